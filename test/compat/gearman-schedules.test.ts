@@ -100,7 +100,9 @@ describe('SUBMIT_JOB_SCHED', () => {
   it('returns an error that names an invalid field, and the connection stays open', async () => {
     const raw = await at(cluster.node('n2'));
     raw.send('SUBMIT_JOB_SCHED', newFunction(), '', '0', '0', '31', '2', '', 'x');
-    expect(await raw.expect('ERROR')).toMatch(/^INVALID_ARGUMENT\0the day of month does not exist in the given month/);
+    expect(await raw.expect('ERROR')).toMatch(
+      /^INVALID_ARGUMENT\0the day of month does not exist in the given month/,
+    );
     raw.send('SUBMIT_JOB_SCHED', newFunction(), '', '61', '', '', '', '', 'x');
     expect(await raw.expect('ERROR')).toMatch(/^INVALID_ARGUMENT\0the minute must be/);
     expect(await raw.packetsSoFar()).toEqual([]);
