@@ -11,7 +11,7 @@ const project = (name: string, order: number, more: Record<string, unknown> = {}
   },
 });
 
-/** Tests that start processes run one file at a time: they measure and load the machine. */
+/** Project whose tests start processes. Its files run one at a time, because they load the machine and measure times. */
 const processes = (name: string, order: number, testTimeout: number) =>
   project(name, order, {
     testTimeout,
@@ -21,12 +21,12 @@ const processes = (name: string, order: number, testTimeout: number) =>
   });
 
 /**
- * What starts processes runs after the rest, one project after the other: a loaded machine would fail what waits for
- * events within a time. Simulated time does not mind.
+ * Projects that start processes run last, one after the other, because their tests could miss time limits on a loaded machine.
+ * The other projects do not depend on real time and run together.
  */
 export default defineConfig({
   test: {
-    // By itself one core would stay free, which is half of a small machine.
+    // By default, vitest leaves one core unused, which is half of a small machine.
     maxWorkers: availableParallelism(),
     projects: [
       project('unit', 0, { testTimeout: 60_000, hookTimeout: 60_000 }),

@@ -1,4 +1,4 @@
-# Image of a node. It contains only Node.js and the bundled program.
+# Image of a node. It adds only the bundled program to the base image of Node.js.
 #   docker build -f deploy/Dockerfile -t gearmesh .          (in the root of the repository)
 #   docker run -p 127.0.0.1:7730:7730 -v gearmesh:/data gearmesh server --insecure
 # scripts/check-image.mjs executes this file without a container engine. The script supports only the instructions used here.
@@ -22,9 +22,9 @@ RUN mkdir data
 FROM ${NODE_IMAGE}
 COPY --from=build /src/build/bundle /opt/gearmesh
 COPY --from=build --chown=10001:10001 /src/data /data
-# Clients and probes connect from outside the container. The peer port is on loopback by default, so that a single node needs
-# no further settings; a cluster must set it. These addresses require --insecure, because there is no encryption. The image
-# does not set this flag: the operator must decide it.
+# gRPC and HTTP listen on all addresses, because clients and probes connect from outside the container. The peer port is on
+# loopback by default, so that a single node needs no further settings; a cluster must set it. Addresses beyond loopback require
+# --insecure, because there is no encryption. The image does not set this flag: that is the operator's decision.
 ENV NODE_ENV=production \
     GEARMESH_DATA_DIR=/data/gearmesh \
     GEARMESH_LISTEN_GRPC=0.0.0.0:7730 \
@@ -36,7 +36,7 @@ VOLUME /data
 EXPOSE 7730 7731 7732 4730
 HEALTHCHECK --interval=10s --timeout=5s --start-period=30s --retries=3 \
   CMD ["node", "-e", "fetch('http://127.0.0.1:' + process.env.GEARMESH_LISTEN_HTTP.split(':').pop() + '/livez').then((answer) => process.exit(answer.ok ? 0 : 1), () => process.exit(1))"]
-# There is no shell, so that signals reach the node, and its exit code reaches the container runtime. The server sets the
-# flags for its heap from the memory limit of the container.
+# The program is started without a shell, so that signals reach the node, and its exit code reaches the container runtime. The
+# server sets the flags for its heap from the memory limit of the container.
 ENTRYPOINT ["node", "/opt/gearmesh/gearmesh.mjs"]
 CMD ["server"]

@@ -15,7 +15,7 @@ groups:
           or
           0 * group by (job) (last_over_time(up{job=~"gearmesh(/.+)?"}[1d]))
 
-      # 1 if a node accepts work, otherwise 0. The names of nodes without metrics come from the metrics of the other nodes.
+      # 1 if a node accepts work, otherwise 0. A node that is down has no metrics: its name comes from those of its peers.
       - record: job_node:gearmesh_ready:max
         expr: |
           max by (job, node) (
@@ -26,7 +26,7 @@ groups:
           or
           0 * group by (job, node) (label_replace(gearmesh_peer_connected, "node", "$1", "peer", "(.+)"))
 
-      # Every node has the same count. A restarted node shows an older count until it has caught up.
+      # Every node has the same count. The maximum hides the lower count of a restarted node that is still catching up.
       - record: job:gearmesh_schedules_skipped:max
         expr: max by (job) (gearmesh_schedule_firings_total{outcome="skipped"})
 

@@ -1,10 +1,10 @@
-// Compiles the project into dist/ and adds two parts of the package: gearmesh.mjs, the command `gearmesh` in one file, and
-// commonjs/, the declarations of the SDK for CommonJS programs. package.json lists the packed files.
+// Compiles the project into dist/ and adds two parts of the package: gearmesh.mjs (the command `gearmesh` in one file) and
+// commonjs/ (the type declarations of the SDK for CommonJS programs). package.json lists the packed files.
 // All steps are in this file instead of pre and post scripts of package.json, which npm skips with --ignore-scripts.
 //
-// `--if-changed`: builds only if the sources differ from those of dist/. npm prepares the package on each installation and on the
-// first `npx gearmesh` in a checkout, possibly while a cluster runs from dist/. For an installation from a git URL, npm does so
-// in a separate clone.
+// `--if-changed`: builds only if the sources have changed since the last build. npm runs this form (the script "prepare") on each
+// installation and on the first `npx gearmesh` in a checkout, possibly while a cluster runs from dist/. For an installation from
+// a git URL, npm does so in a separate clone.
 
 import { spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
@@ -35,7 +35,7 @@ const require = createRequire(import.meta.url);
 const tsc = join(dirname(require.resolve('typescript/package.json')), 'bin/tsc');
 const began = Date.now();
 rmSync(join(dist, STAMP), { force: true });
-// Files are replaced one by one, because a program that runs from dist/ may still load some of them.
+// dist/ is overwritten instead of deleted first, because a program that runs from it may still load files.
 const done = spawnSync(process.execPath, [tsc, '-p', join(root, 'tsconfig.json')], {
   stdio: 'inherit',
   cwd: root,
@@ -49,7 +49,7 @@ chmodSync(join(dist, 'cmd/gearmesh.js'), 0o755);
 writeFileSync(join(dist, STAMP), digest);
 
 async function bundle() {
-  // Loaded only here: loading esbuild takes longer than comparing the sources, after which most calls end.
+  // Imported late, because esbuild is slow to load and most runs with --if-changed end before this step.
   const { bundleServer } = await import('./bundle-server.mjs');
   await bundleServer({ out: dist, protos: '../proto' });
 }

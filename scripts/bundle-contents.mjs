@@ -1,5 +1,5 @@
-// Checks the contents of a bundle with esbuild's metafile, collects the licences of its packages, and finds the files of a
-// module.
+// Checks the contents of a bundle with esbuild's metafile, collects the licences of its packages, and finds the files that a
+// module imports.
 import { readdirSync, readFileSync } from 'node:fs';
 import { isBuiltin } from 'node:module';
 import { join } from 'node:path';

@@ -18,10 +18,10 @@ const require = __createRequire(import.meta.url);
 const __filename = __pathOf(import.meta.url);
 const __dirname = __dirnameOf(__filename);`;
 
-/** Modules that are replaced. The first pattern matches the import, the second the importing file. */
+/** Modules that are replaced. `request` matches the imported path, `from` the importing file. `contents` is the new code. */
 const REPLACED = [
   {
-    // The port imports a single value from the controller of its package, which imports everything else.
+    // The port imports a single value from raft-controller, which would pull the rest of the package into the bundle.
     request: /\/non-ported\/raft-controller$/,
     from: /consensus\.raft\/ported\//,
     contents: 'exports.emptyRaftData = null;',
@@ -42,12 +42,12 @@ const REPLACED = [
 
 const replace = {
   name: 'replace',
-  setup(of) {
+  setup(bundler) {
     REPLACED.forEach(({ request, from, contents }, index) => {
-      of.onResolve({ filter: request }, ({ importer }) =>
+      bundler.onResolve({ filter: request }, ({ importer }) =>
         from.test(importer) ? { path: String(index), namespace: 'replaced' } : null,
       );
-      of.onLoad({ filter: new RegExp(`^${index}$`), namespace: 'replaced' }, () => ({
+      bundler.onLoad({ filter: new RegExp(`^${index}$`), namespace: 'replaced' }, () => ({
         contents,
         loader: 'js',
       }));
@@ -58,8 +58,8 @@ const replace = {
 /** Changes the path from which grpc-js reads the proto of channelz: in a bundle it is with the other protos, in `protos`. */
 const channelz = (protos) => ({
   name: 'channelz',
-  setup(of) {
-    of.onLoad({ filter: /@grpc\/grpc-js\/build\/src\/channelz\.js$/ }, ({ path }) => {
+  setup(bundler) {
+    bundler.onLoad({ filter: /@grpc\/grpc-js\/build\/src\/channelz\.js$/ }, ({ path }) => {
       const text = readFileSync(path, 'utf8');
       const moved = text.replace('/../../proto`', `/${protos}/grpc/channelz/v1\``);
       if (moved === text)

@@ -27,7 +27,7 @@ const expect = (truth, message, detail = '') => {
   print(`ok: ${message}`);
 };
 
-/** Returns free ports below the range that the system uses for outgoing connections, which may occupy a port at any time. */
+/** Returns free ports below the ephemeral range, in which an outgoing connection could take a port at any time. */
 async function freePorts(count) {
   const ports = new Set();
   while (ports.size < count) {
@@ -43,7 +43,7 @@ async function freePorts(count) {
   return [...ports];
 }
 
-/** Follows a started program. Returns its output, and `ended`, which resolves with its exit code. */
+/** Collects the output of a started program in `output`. `ended` resolves with its exit code, or the signal that ended it. */
 function follow(child) {
   const program = { child, output: '' };
   for (const stream of [child.stdout, child.stderr]) {
@@ -96,7 +96,7 @@ function checkContents(folder, image) {
   );
 }
 
-async function checkLife(folder) {
+async function checkRunningNode(folder) {
   const { image } = folder;
   const [grpc, peer, http, gearman] = await freePorts(4);
   const environment = {
@@ -109,7 +109,7 @@ async function checkLife(folder) {
   const refused = await finish(folder, [...image.entrypoint, ...image.cmd], environment);
   expect(
     refused.code !== 0 && refused.output.includes('--insecure'),
-    'the node accepts no connections from other machines by default',
+    'the node does not start without --insecure',
   );
 
   const node = follow(folder.start([...image.entrypoint, ...image.cmd, '--insecure'], environment));
@@ -181,7 +181,10 @@ async function channelzServers(address) {
   }
 }
 
-/** Deletes the folder, unless it contains a mount, whose content would be deleted too. Mounts are normally not visible here. */
+/**
+ * Deletes the folder, unless it contains a mount, whose content would be deleted too. This is a safeguard: the mounts of
+ * `ImageFolder` normally exist only in the mount namespaces of the started programs.
+ */
 function remove(directory) {
   const mounts = '/proc/self/mountinfo';
   if (existsSync(mounts) && readFileSync(mounts, 'utf8').includes(directory)) {
@@ -207,7 +210,7 @@ try {
   const folder = new ImageFolder(built, image, volumes);
   if (!folder.isIsolated)
     print('skipped: running as another user with a read-only root, which requires root');
-  await checkLife(folder);
+  await checkRunningNode(folder);
   print('the image passes all checks that need no container engine');
 } catch (error) {
   process.stderr.write(`check:image: ${error.message}\n`);

@@ -1,6 +1,6 @@
-// Checks k8s/: renders each folder with an old and a new release of kustomize, checks the result, and compares it with the
-// manifests of earlier releases. Fails if no program can render the manifests. With --strict, as in CI, also fails if an
-// available release could not be built.
+// Checks k8s/: renders the base and each overlay with an old and a new release of kustomize, checks the result, and compares it
+// with the manifests of earlier Gearmesh releases. Fails if no program can render the manifests. With --strict, as in CI, also
+// fails if Go is installed but a release of kustomize could not be built.
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parse, parseAllDocuments } from 'yaml';
@@ -38,7 +38,7 @@ function contentOf(objects) {
 }
 
 /** Returns the objects in the files of a kustomization, without rendering them. */
-function plain(folder) {
+function readUnrendered(folder) {
   const { resources } = parse(readFileSync(join(folder, 'kustomization.yaml'), 'utf8'));
   const unlisted = readdirSync(folder).filter(
     (name) => name !== 'kustomization.yaml' && !resources.includes(name),
@@ -81,11 +81,11 @@ if (facts.paths.size !== paths.length)
   report(`the node serves ${paths.join(' ')}`, [[...facts.paths].join(' ')]);
 
 const base = join(root, 'k8s/base');
-report('k8s/base as it stands', manifestFaults(plain(base), facts));
+report('k8s/base without rendering', manifestFaults(readUnrendered(base), facts));
 
 const releases = join(root, 'test/compat/releases');
 for (const version of readdirSync(releases).filter((name) => existsSync(join(releases, name, 'k8s')))) {
-  const faults = upgradeFaults(plain(join(releases, version, 'k8s')), plain(base));
+  const faults = upgradeFaults(readUnrendered(join(releases, version, 'k8s')), readUnrendered(base));
   report(`k8s/base can be applied over that of release ${version}`, faults);
 }
 
@@ -115,5 +115,5 @@ for (const renderer of found) {
 }
 for (const { name, why } of missing) print(`skipped: rendering by ${name}: ${why}`);
 const strict = process.argv.includes('--strict');
-report('old and new releases render', shortcomings({ found, missing }, strict));
+report('the required releases of kustomize are available', shortcomings({ found, missing }, strict));
 process.exitCode = failed ? 1 : 0;

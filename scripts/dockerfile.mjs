@@ -43,7 +43,10 @@ function execForm({ name, text, line }) {
   return words;
 }
 
-/** Returns the stages in order: { name, base, steps }. A step is a COPY, RUN or WORKDIR with its working directory. */
+/**
+ * Returns the stages in order: { name, base, steps, workdir } and the fields of `emptyImage`. A step is a COPY, RUN or WORKDIR
+ * with its working directory.
+ */
 export function parseDockerfile(text) {
   const args = {};
   const stages = [];

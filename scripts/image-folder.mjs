@@ -75,7 +75,11 @@ const MACHINE = ['usr', 'bin', 'sbin', 'lib', 'lib32', 'lib64', 'libx32', 'etc',
 /** Command that starts a program with its own mounts, which other programs do not see. */
 const OWN_MOUNTS = ['unshare', '--mount', '--propagation', 'private', '--'];
 
-/** Script that runs $@ as the user of the image. The root is the folder $1, read-only except for its volumes (from $2). */
+/**
+ * Script that runs a command as the user of the image. Its first line names seven arguments; the command follows them. `root`
+ * becomes the read-only root, with the folders `mounts` of this machine. The folders `names` below `volumes` are mounted
+ * writable.
+ */
 const ENTER = `
 root=$1 volumes=$2 user=$3 group=$4 directory=$5 mounts=$6 names=$7
 shift 7
@@ -91,9 +95,9 @@ exec chroot "$root" setpriv --reuid="$user" --regid="$group" --clear-groups --no
 `;
 
 /**
- * Folder from `buildStages` from which programs can be started as by a container engine: as the user and with the environment of
- * the image, with a read-only root and with volumes that start with the content of the image. This requires root. Other users run
- * the programs under their own user id, from the folder without write permission.
+ * Starts programs from a folder of `buildStages` like a container engine: with the user and environment of the image, a read-only
+ * root, and volumes that start with the content of the image. This isolation requires root. Without root, the programs run as the
+ * current user, and the write permissions of the folder are removed instead.
  */
 export class ImageFolder {
   constructor(folder, image, volumes) {
@@ -130,7 +134,7 @@ export class ImageFolder {
     const names = volumes.map((volume) => volume.slice(1)).join(' ');
     const settings = [this.folder, this.volumes, uid, gid, workdir, this.mounts.join(' '), names];
     const inside = ['sh', '-ec', ENTER, 'enter', ...settings, ...words];
-    // Each program replaces the previous one, so the last program gets the signals and gives the exit code.
+    // Each wrapper uses exec, so the started process becomes the program itself: it gets the signals and returns the exit code.
     const [program, ...args] = [...OWN_MOUNTS, ...inside];
     return spawn(program, args, { env, stdio });
   }

@@ -34,7 +34,7 @@ function onPath() {
   return found;
 }
 
-/** Builds a release with the Go tools, or returns the cached one. */
+/** Builds a release with the Go tools, or returns the cached one. After a failure, returns { why, possible }: see `renderers`. */
 function built({ module, version }, root) {
   const folder = join(root, 'node_modules/.cache', `kustomize-${version}`);
   const program = join(folder, 'kustomize');
@@ -51,7 +51,7 @@ function built({ module, version }, root) {
 
 /**
  * Returns the programs that can render the manifests, and the releases that are missing, each with the reason. `baseOnly`: the
- * program supports no overlays. `possible`: the release could be built on this machine.
+ * program supports no overlays. `possible`: Go is installed, so the build of the missing release was tried and failed.
  */
 export function renderers(root) {
   const found = onPath();
@@ -74,8 +74,8 @@ export function render({ command, name }, folder) {
 }
 
 /**
- * Returns the reasons why the check must fail. Without a program that renders the manifests, it would check nothing. `strict`,
- * used in CI: every release that can be built on this machine is required.
+ * Returns the reasons why the check must fail. One reason is that no program can render the overlays. With `strict`, as in CI,
+ * each failed build of a release is a reason too.
  */
 export function shortcomings({ found, missing }, strict) {
   const faults = [];

@@ -10,7 +10,7 @@ const MUTABLE = ['replicas', 'template', 'updateStrategy', 'minReadySeconds'];
 const isSubset = (part, whole) => Object.entries(part ?? {}).every(([key, value]) => whole?.[key] === value);
 const same = (a, b) => JSON.stringify(a) === JSON.stringify(b);
 
-/** Converts the arguments of a container to flags, by the key of their option. Other arguments are faults. */
+/** Returns the values of the flags in `args`, by the key of their option. Reports invalid arguments through `fault`. */
 function flagsOf(args, environment, options, flagOf, fault) {
   const words = args.map((word) =>
     word.replaceAll(/\$\((\w+)\)/g, (whole, name) => {
@@ -91,9 +91,7 @@ class Rules {
       this.fault('StatefulSet: pods must start in parallel, because they wait for one another');
     }
     if (!(spec.updateStrategy?.rollingUpdate?.partition >= spec.replicas)) {
-      this.fault(
-        'StatefulSet: without a partition of at least its replicas, an update can take the majority',
-      );
+      this.fault('StatefulSet: if the partition is below the replicas, an update can take the majority down');
     }
     if (ports.size !== container.ports.length) this.fault('container: two ports have the same name');
     const volumes = [
@@ -302,8 +300,8 @@ function differences(a = {}, b = {}) {
 }
 
 /**
- * Returns the reasons why `kubectl apply` of `objects` would fail or leave old objects in a cluster with the objects of the
- * release, as messages. Both are the objects of k8s/base.
+ * Returns the reasons why `kubectl apply` of `objects` would fail, or leave obsolete objects behind, in a cluster that has the
+ * objects `released`. Both lists come from k8s/base: the current one, and that of an earlier release.
  */
 export function upgradeFaults(released, objects) {
   return released.flatMap((old) => {

@@ -189,7 +189,7 @@ const template = {
     },
   ],
 };
-// grpc-js implements channelz itself: its proto is only needed for reflection.
+// grpc-js implements channelz itself: no code is generated for its proto.
 buf('generate', '--template', JSON.stringify(template), '--exclude-path', 'proto/grpc/channelz');
 for (const path of filesUnder(out)) writeFileSync(path, improve(path, readFileSync(path, 'utf8')));
 writeFileSync(join(out, 'descriptors.ts'), descriptors());

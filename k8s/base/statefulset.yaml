@@ -74,7 +74,7 @@ spec:
             - --listen-peer=0.0.0.0:7731
             - --listen-http=0.0.0.0:7732
             # Required because other pods must reach these listeners, and this version has no encryption and no
-            # authentication. networkpolicy.yaml restricts access instead. It needs a network plugin that enforces policies.
+            # authentication. networkpolicy.yaml restricts access instead, which needs a network plugin that enforces policies.
             - --insecure
           env:
             - name: POD_NAMESPACE
@@ -106,7 +106,8 @@ spec:
             periodSeconds: 5
             timeoutSeconds: 3
             failureThreshold: 2
-          # Restarts only a process that no longer works. A missing leader is no reason, because a restart would not help.
+          # Restarts only a process that no longer works. The probe succeeds even without a leader, because a restart would not
+          # help.
           livenessProbe:
             httpGet:
               path: /livez

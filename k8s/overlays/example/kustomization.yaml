@@ -1,4 +1,4 @@
-# Example of an overlay. Copy this folder, change it, and run: kubectl apply -k k8s/overlays/example
+# Example of an overlay. Copy this folder, change the copy, and apply it: kubectl apply -k k8s/overlays/YOURS
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: gearmesh
