@@ -8,8 +8,9 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { NonRetryableError, Worker } from 'gearmesh/worker';
 
-/** Name all nodes, so that the worker can continue its jobs if one of them fails. */
+/** List all nodes, so that the worker can continue its jobs if a node fails. */
 const endpoints = process.env.GEARMESH_ENDPOINT ?? '127.0.0.1:7730,127.0.0.1:7740,127.0.0.1:7750';
+/** Count of numbers that are tested between two progress reports. */
 const SLICE = 50_000;
 
 const worker = new Worker({ endpoints, concurrency: 4 });

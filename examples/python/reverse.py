@@ -1,4 +1,4 @@
-"""A worker and a client in Python. Like programs in other languages, they need only gRPC and the proto files.
+"""A worker and a client in Python. They need no SDK, only gRPC and the proto files.
 
     python3 -m pip install grpcio grpcio-tools
     python3 examples/python/reverse.py

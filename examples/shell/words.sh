@@ -1,11 +1,11 @@
 #!/bin/sh
-# A job as a shell script: counts the words of its payload, the most frequent first.
+# A job as a shell script: counts how often each word occurs in the payload, and lists the most frequent word first.
 #
 #     npx gearmesh work words --concurrency 2 -- sh examples/shell/words.sh
 #     npx gearmesh submit words 'the cat and the hat' --wait
 #
 # Standard input is the payload, standard output the result. If the script fails, its standard error becomes the error
-# message. Exit code 65 fails the job without a retry; after any other code but 0, its retry policy applies.
+# message. Exit code 65 fails the job without a retry; after any other failure, the retry policy of the job applies.
 set -eu
 
 # Send the lease token with requests to other systems. It increases with every lease in the cluster, so that these systems

@@ -27,6 +27,7 @@ export interface Method<Q, R> {
  */
 export type RetrySafety = 'read' | 'repeatable' | 'once';
 
+/** State that all unary calls of a client share: the current endpoint and the default time limit. */
 export interface Calls {
   readonly cursor: Cursor;
   readonly timeoutMs: number;
@@ -76,7 +77,9 @@ export async function unary<Q, R>(
 
 const identity = (bytes: Buffer): Buffer => bytes;
 
-/** Sends a unary call to one node, without retries. Rejects with GearmeshError. */
+/**
+ * Sends a unary call to one node, without retries. `until` is the deadline by `performance.now()`. Rejects with GearmeshError.
+ */
 export function callOnce<Q, R>(
   client: GrpcClient,
   method: Method<Q, R>,
@@ -105,7 +108,10 @@ export function callOnce<Q, R>(
   });
 }
 
-/** Opens a long-running call. Throws if the request cannot be encoded. */
+/**
+ * Opens a call with a stream of answers, and counts it as a long-running call of its connection. Throws if the request cannot be
+ * encoded.
+ */
 export function serverStream<Q, R>(
   client: GrpcClient,
   method: Method<Q, R>,

@@ -75,7 +75,10 @@ export interface CancelOptions extends CallOptions {
 
 export interface WatchOptions extends ReadOptions {}
 
-/** A rejected payload up to this size is not uploaded instead, bytes. Practically every cluster accepts it in a message. */
+/**
+ * Size up to which a payload is assumed to fit into a message at every cluster, bytes. If such a submission is rejected, the SDK
+ * does not fall back to an upload.
+ */
 const ALWAYS_INLINE_BYTES = 1_024;
 const NO_BYTES = new Uint8Array(0);
 const TIMEOUT_MS = 30_000;
@@ -148,9 +151,9 @@ export class Client {
    * Submits a job. Resolves once the job is on disk on a majority of the nodes. Jobs submitted in the same turn of
    * the event loop are sent in one message.
    *
-   * A payload that is too large for a message is uploaded first, and again to another node if the first one fails.
-   * For uploads and streams, `timeoutMs` limits the time without progress. Rejects with PayloadLostError if a stream
-   * would have to be read twice.
+   * A payload that is too large for a message is uploaded first. If the node fails, the upload is repeated at another node. For
+   * uploads and streams, `timeoutMs` limits the time without progress. Rejects with PayloadLostError if a stream would have to be
+   * read twice.
    *
    * @param payload bytes, a string, a JSON value, or a stream of bytes such as a `Readable`. This type determines the content
    *   type, unless the options set one.

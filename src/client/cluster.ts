@@ -10,8 +10,8 @@ import type { CallOptions, ClusterInfo, ReadOptions, RecoveryInfo } from './type
 export interface ReplaceOptions {
   readonly signal?: AbortSignal;
   /**
-   * Time limit, milliseconds. By default, the client's `timeoutMs` limits the connection to a node, and the replacement
-   * has no limit. The node may continue for a moment after the limit; a second call resumes the replacement.
+   * Time limit, milliseconds. By default, the client's `timeoutMs` limits only the time for connecting to a node, and the
+   * replacement has no limit. The node may continue for a moment after the limit; a second call resumes the replacement.
    */
   readonly timeoutMs?: number;
   /** Called with a line of text for each step. */
@@ -21,8 +21,8 @@ export interface ReplaceOptions {
 export interface RecoverOptions {
   readonly signal?: AbortSignal;
   /**
-   * Time limit, milliseconds. By default, the client's `timeoutMs` limits the connection to a node, and the recovery
-   * may take an hour.
+   * Time limit, milliseconds. By default, the client's `timeoutMs` limits only the time for connecting to a node, and the
+   * recovery may take an hour.
    */
   readonly timeoutMs?: number;
   /** True: recovers the cluster. Default false: only reports what a recovery would restore. */
@@ -45,7 +45,10 @@ export class Cluster {
     return fromCluster(await unary(this.#calls, ClusterServiceService.getCluster, request, options, 'read'));
   }
 
-  /** Transfers leadership to another node. `node` '' lets the leader choose. Not retried when the outcome is unknown. */
+  /**
+   * Transfers leadership to another node. If `node` is '', the leader chooses its successor. Not retried when the outcome is
+   * unknown.
+   */
   transferLeadership(
     node = '',
     options: CallOptions = {},

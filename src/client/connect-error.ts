@@ -18,7 +18,7 @@ export function combineRefusals(errors: readonly GearmeshError[]): GearmeshError
   return new ConnectError(errors.map(({ message }) => message).join('; '), true);
 }
 
-/** Time limit of the call that retrieves the reason, milliseconds. The call fails before anything is sent. */
+/** Time limit of the call in `connectFailureOf`, milliseconds. The call fails before anything is sent. */
 const PROBE_MS = 1_000;
 const CODES: Readonly<Record<string, string>> = {
   ECONNREFUSED: 'connection refused',
@@ -28,7 +28,10 @@ const CODES: Readonly<Record<string, string>> = {
   ECONNRESET: 'connection reset',
 };
 
-/** Returns why a channel has failed. grpc-js reveals this only in the error of a call, which fails at once. */
+/**
+ * Returns why a channel has failed. grpc-js reveals the reason only in the error of a call, so this function makes a call, which
+ * fails at once.
+ */
 export function connectFailureOf(client: Client): Promise<string> {
   return new Promise((resolve) => {
     const nothing = (): Buffer => Buffer.alloc(0);

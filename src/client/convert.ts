@@ -39,7 +39,10 @@ import type {
 } from './types.js';
 import { weekday } from './weekday.js';
 
-/** Converts milliseconds to a duration of the protocol. Throws RangeError if they are not a number. */
+/**
+ * Converts milliseconds to a duration of the protocol. Throws RangeError for NaN and for values outside the range of safe
+ * integers.
+ */
 export function toDuration(ms: number): Duration;
 export function toDuration(ms: number | undefined): Duration | undefined;
 export function toDuration(ms: number | undefined): Duration | undefined {
@@ -129,8 +132,8 @@ const NO_OPTIONS: JobOptions = {};
 const NO_METADATA: { [key: string]: string } = {};
 
 /**
- * Encodes a submission. Throws RangeError or TypeError if that is not possible, before the job is added to a frame
- * that it shares with other jobs.
+ * Converts a submission to the protocol. Throws RangeError or TypeError for a value that cannot be encoded, so that the value
+ * cannot later break a frame that also contains other jobs.
  */
 export function toSpec(id: string, fn: string, payload: PayloadInput | undefined, o = NO_OPTIONS): JobSpec {
   if (typeof fn !== 'string') throw new TypeError('the name of a function must be a string');
@@ -257,7 +260,7 @@ export function fromQueue(queue: WireQueue): QueueInfo {
   };
 }
 
-/** Encodes a calendar. The server validates all fields but the day of the week. */
+/** Encodes a calendar. Only the day of the week is validated here; the other fields are left to the server. */
 export function toCalendar(calendar: Calendar): WireCalendar {
   return {
     minute: String(calendar.minute ?? ''),

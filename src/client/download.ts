@@ -60,7 +60,7 @@ export async function* download(
     } catch (thrown) {
       const error = thrown as GearmeshError;
       if (performance.now() >= until) throw error;
-      // The node ended the stream because the reader was slow. It still has the rest.
+      // The node ended the stream because the reader was slow. The download continues at the same node.
       if (isSlowReader(error)) continue;
       if (!isRetryable(error)) throw error;
       o.cursor.failed(endpoint);

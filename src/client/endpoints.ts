@@ -66,6 +66,7 @@ export interface LeaderHint {
   readonly endpoint: number;
   /** Resolves when the first lookup has ended, successful or not. Never rejects. Null after the first lookup. */
   readonly firstLookup: Promise<void> | null;
+  /** Reports that a call or a connection to this endpoint has failed. */
   failed(endpoint: number): void;
 }
 
@@ -74,7 +75,9 @@ export class Cursor {
   readonly #pool: EndpointPool;
   readonly #lane: number;
   readonly #leader: LeaderHint | undefined;
+  /** Index of the current endpoint in the pool. */
   #at: number;
+  /** Number of consecutive failures. It determines the backoff. */
   #failures = 0;
   #lastError: GearmeshError | undefined;
 
@@ -112,7 +115,7 @@ export class Cursor {
     return endpoint >= 0 && endpoint !== this.#at;
   }
 
-  /** Makes this the current endpoint, without a backoff. */
+  /** Selects `endpoint` as the current endpoint, and resets the backoff. */
   prefer(endpoint: number): void {
     this.#at = endpoint;
     this.#failures = 0;
@@ -159,7 +162,8 @@ export class Cursor {
           this.#lastError = undefined;
           return { client, endpoint, link };
         }
-        // Another endpoint may connect within the remaining time.
+        // The deadline passed or the call was aborted while connecting. After a missed deadline, later calls start at the next
+        // endpoint.
         if (!signal?.aborted) this.failed(endpoint);
       } catch (error) {
         this.#lastError = error as GearmeshError;

@@ -1,4 +1,4 @@
-/** Why a call failed: the reasons of servers, explained in docs/errors.md, and those that the SDK adds. */
+/** Why a call failed: a reason that the server sent (see docs/errors.md), or a reason of the SDK itself. */
 export type Reason =
   | 'INVALID_FIELD'
   | 'PAYLOAD_TOO_LARGE'
@@ -34,7 +34,7 @@ export type Reason =
   | 'JOB_FAILED'
   | 'JOB_CANCELLED'
   | 'JOB_EXPIRED'
-  /** The error has no reason, e.g. because a proxy sent it. */
+  /** No other reason applies, e.g. because a proxy sent the error. */
   | 'OTHER'
   | (string & {});
 
@@ -76,7 +76,7 @@ export interface GearmeshErrorOptions {
 }
 
 /**
- * Error of every failed call.
+ * Error with which a failed call rejects.
  *
  * @example
  * try {
@@ -123,7 +123,10 @@ export class GearmeshError extends Error {
     return this.outcome === 'NOT_APPLIED' ? this : copyOf(this, { outcome: 'NOT_APPLIED' });
   }
 
-  /** Returns this error with the id to retry with in `metadata`, if the outcome is unknown and no id is set. */
+  /**
+   * If the outcome is unknown, returns a copy whose `metadata` contains the id to use for a retry. An id that is already there is
+   * kept.
+   */
   withId(name: 'jobId' | 'scheduleId', id: string): GearmeshError {
     if (this.outcome !== 'UNKNOWN' || id === '') return this;
     return copyOf(this, { metadata: { [name]: id, ...this.metadata } });

@@ -38,7 +38,7 @@ export type UseBlob<R> = (opened: Opened, blob: Blob, until: number) => Promise<
 
 /**
  * Uploads a source and sends the call that uses the upload, both to the same node. After a temporary error, repeats both at
- * another node. Rejects with GearmeshError, whose outcome is that of the call.
+ * another node. Rejects with GearmeshError, whose `outcome` refers to the call, not to the upload.
  */
 export async function uploadAndUse<R>(
   cursor: Cursor,
@@ -145,7 +145,8 @@ export class LargePayloads {
         const error = this.#refusal(answer);
         if (error === null) return fromSubmitResult(answer.results[0]!);
         const wrongClock = error.reason === 'ID_TOO_OLD' || error.reason === 'ID_IN_FUTURE';
-        // The answer corrected the clock, and a rejected submission did not consume the upload.
+        // One retry with a new id can succeed: the id generator has adopted the server time of the answer, and a rejected
+        // submission does not consume the upload.
         if (!wrongClock || !ownId || sends > 1) throw error;
         job = { ...job, id: this.#ids.next() };
       }
@@ -161,6 +162,7 @@ export class LargePayloads {
     return done;
   }
 
+  /** Returns the error of the submitted job, or null if it was accepted. Also passes the server time to the id generator. */
   #refusal({ serverTime, results }: SubmitJobsResponse): GearmeshError | null {
     if (serverTime !== undefined) this.#ids.observe(timestampMs(serverTime));
     const error = results[0]?.error;

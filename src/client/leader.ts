@@ -12,11 +12,11 @@ export function routeOf(pool: EndpointPool, order: EndpointOrder = 'random'): Ro
   return { first, leader: followsLeader ? new LeaderLocator(pool) : undefined };
 }
 
-/** Interval between checks for a new leader while the endpoint is in use, milliseconds. */
+/** Shortest interval between lookups once the leader has been found, milliseconds. */
 const REFRESH_MS = 2_000;
 /** Delay before the next lookup after a failed one, milliseconds. Doubles with each failure, up to `REFRESH_MS`. */
 const RETRY_MS = 50;
-/** Time for which a failed endpoint is not used as the leader's, milliseconds. */
+/** Time for which a failed endpoint is ignored even if nodes name it as the leader, milliseconds. */
 const AVOID_MS = 5_000;
 /** Time limit for the answer of one node, milliseconds. */
 const ANSWER_MS_MAX = 1_000;
@@ -27,8 +27,9 @@ const ANSWER_MS_MAX = 1_000;
 const LANE = 0;
 
 /**
- * Locates the leader's endpoint, because a call sent there saves a hop between nodes. Queries nodes only while the
- * endpoint is in use. The result is a preference: if the leader cannot be reached, calls go to any other node.
+ * Locates the leader's endpoint, because a call sent there saves a hop between nodes. A lookup starts only when a caller asks for
+ * the endpoint, so an idle client sends no queries. The result is a preference: if the leader cannot be reached, calls go to any
+ * other node.
  */
 class LeaderLocator implements LeaderHint {
   readonly #pool: EndpointPool;
@@ -105,7 +106,10 @@ class LeaderLocator implements LeaderHint {
     }
   }
 
-  /** Returns the endpoint of the leader that this node names; -1 if it names none or does not answer. */
+  /**
+   * Asks the node at `endpoint` for the leader, and returns the leader's index in the pool. Returns -1 if the node does not
+   * answer, knows no leader, or names a leader whose endpoint is unknown.
+   */
   async #leaderAccordingTo(endpoint: number): Promise<number> {
     const request = { consistency: Consistency.EVENTUAL, minRevision: '' };
     const method = ClusterServiceService.getCluster;

@@ -19,7 +19,7 @@ export interface PoolOptions {
 
 /**
  * Long-running calls per connection. A connection supports 1,000 concurrent calls; further ones wait without an error.
- * The difference is reserved for short calls.
+ * The remaining 100 are reserved for short calls.
  */
 const LONG_CALLS_MAX = 900;
 

@@ -13,7 +13,7 @@ export abstract class PendingJob {
   readonly bytes: number;
   /** Deadline by `performance.now()`. */
   readonly until: number;
-  /** True if the SDK generated the id. It may then replace the id, as long as the job was certainly not accepted. */
+  /** True if the SDK generated the id. The SDK may then replace the id, as long as the job was certainly not accepted. */
   readonly ownId: boolean;
   /** Number of times the job was sent. */
   sends = 0;

@@ -70,8 +70,8 @@ export class Queues {
   }
 
   /**
-   * Deletes the jobs in the given states; `running` is rejected. Resolves with the number of jobs. Large queues are
-   * emptied in the background. If the call was retried after a lost connection, the number covers only the jobs that
+   * Deletes the jobs in the given states; the state `running` is not allowed. Resolves with the number of deleted jobs. Large
+   * queues are emptied in the background. If the call was retried after a lost connection, the number covers only the jobs that
    * were left. Throws RangeError for an unknown state.
    */
   purge(

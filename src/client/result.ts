@@ -11,7 +11,7 @@ export interface ResultHost {
 /** Result of a job. A large result is fetched on demand, which must happen before the retention time of the job ends. */
 export class JobResult {
   readonly jobId: string;
-  /** Bytes. */
+  /** Size of the result, bytes. */
   readonly size: number;
   readonly contentType: string;
   /** Number of the successful attempt. */
@@ -61,7 +61,7 @@ export class JobResult {
     return decodePayload(await this.bytes(), this.contentType);
   }
 
-  /** Streams the bytes. Their number is not limited. Continues at another node if the connection is lost. */
+  /** Streams the result, whatever its size. Continues at another node if the connection is lost. */
   async *stream(): AsyncGenerator<Uint8Array, void, undefined> {
     if (this.#inline !== null) yield this.#inline;
     else yield* this.#host.stream(this.jobId, 'result');

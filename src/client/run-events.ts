@@ -12,7 +12,7 @@ export type RunEvent =
       readonly disposition: SubmitResult['disposition'] | undefined;
       readonly progress: JobProgress | undefined;
     }
-  /** The job waits for a worker: for the first time after a delay, or again. */
+  /** The job now waits for a worker, because its delay has ended or it has returned to its queue. */
   | { readonly type: 'queued'; readonly attempt: number }
   | { readonly type: 'started'; readonly attempt: number; readonly worker: string }
   | ({ readonly type: 'progress'; readonly attempt: number } & JobProgress)

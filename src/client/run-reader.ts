@@ -19,11 +19,11 @@ export class EventReader {
   #started = 0;
   /** Latest attempt whose failure was emitted. */
   #failed = 0;
-  /** Attempt for which the cancellation was emitted. */
+  /** Attempt for which the cancellation was emitted. -1: none. */
   #cancelling = -1;
   /** Latest emitted progress, as text. */
   #progress = '';
-  /** ACCEPTED event of a running job whose attempt has not been emitted yet. */
+  /** ACCEPTED event that describes a running attempt, kept until `#emitCurrentAttempt` emits the start of that attempt. */
   #running: JobEvent | null = null;
 
   read(event: JobEvent, emit: (event: RunEvent) => void): void {
@@ -85,8 +85,8 @@ export class EventReader {
   }
 
   /**
-   * Emits the running attempt that ACCEPTED described. The failures of earlier attempts follow ACCEPTED and must come
-   * first.
+   * Emits the start and the progress of the running attempt that ACCEPTED described. They are not emitted right at ACCEPTED,
+   * because the server sends the failures of earlier attempts after it, and the caller must get those failures first.
    */
   #emitCurrentAttempt(emit: (event: RunEvent) => void): void {
     const event = this.#running;
@@ -119,7 +119,10 @@ export class EventReader {
     if (event.worker !== '') this.#running = { ...event, progress: undefined };
   }
 
-  /** Resets the counters of an attempt that was released. Its number and its chunk numbers are used again. */
+  /**
+   * Resets the counters of an attempt that was released. The next attempt has the same number, and numbers its chunks from 0
+   * again.
+   */
   #forgetAttempt(): void {
     if (this.#started <= this.#failed) return;
     this.#started = this.#failed;

@@ -67,7 +67,7 @@ export interface RunStart {
  * data is reported as a `gap`. The iteration ends after the event `ended`, also for a failed job. It throws only if
  * the job cannot be followed any longer.
  *
- * Without an iteration, the run buffers the latest 256 events. A slow iteration delays the stream, and with it
+ * Without an iteration, the run buffers the latest 256 events. A slow iteration pauses the stream of events, which also delays
  * `result`.
  */
 export class Run implements AsyncIterable<RunEvent> {
@@ -124,7 +124,10 @@ export class Run implements AsyncIterable<RunEvent> {
     void this.#follow();
   }
 
-  /** Id of the job. Changes if the submission was coalesced with another job. */
+  /**
+   * Id of the job. Changes if the submission was coalesced with another job, or was repeated with a new id because the local
+   * clock is wrong.
+   */
   get jobId(): string {
     return this.#jobId;
   }
@@ -260,8 +263,8 @@ export class Run implements AsyncIterable<RunEvent> {
   }
 
   /**
-   * If the cluster rejected the payload because it is too large for a message, prepares its upload, which the next attempt
-   * performs, and returns true.
+   * Returns true if the cluster rejected the payload as too large for a message. The payload is then uploaded before the next
+   * submission.
    */
   #switchToUpload(error: GearmeshError): boolean {
     if (this.#accepted || this.#source !== null || !this.#host.large.learnInlineLimit(error)) return false;
@@ -377,7 +380,7 @@ export class Run implements AsyncIterable<RunEvent> {
    * then watches the job.
    */
   async #submitWithNewId(timeoutMs: number): Promise<void> {
-    // If the run ends before the answer, the job may be accepted. A rejection has its own outcome.
+    // If the run ends before the answer arrives, the outcome is unknown. If the submission fails, its error carries the outcome.
     this.#inDoubt = true;
     try {
       const result = await this.#host.submit(this.#spec!, this.#source, timeoutMs, this.#stop.signal);

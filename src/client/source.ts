@@ -142,7 +142,7 @@ class StreamReader implements SourceReader {
   #small: Uint8Array[] = [];
   /** Size of `#small`, bytes. */
   #bytes = 0;
-  /** Latest data of the stream that has not been returned or merged. */
+  /** Part of the stream's latest chunk that has been neither returned nor added to `#small`. */
   #last: Uint8Array = NO_BYTES;
   /** True if `#last` is the rest of a chunk that was split. */
   #isSplit = false;
@@ -173,8 +173,8 @@ class StreamReader implements SourceReader {
     if (this.#ended) return;
     this.#ended = true;
     void (async () => this.#chunks.return?.())().catch(() => {});
-    // `return` of an async generator takes effect only after the pending read, also for a Readable. `destroy` aborts
-    // that read.
+    // `return` of an async generator takes effect only after the pending read has finished. The same holds for the iterator of a
+    // Readable, but there `destroy` aborts the read.
     const { destroy } = this.#stream as { destroy?: unknown };
     if (typeof destroy === 'function') destroy.call(this.#stream);
   }

@@ -13,7 +13,7 @@ export interface CallStatus {
   readonly metadata: Metadata;
 }
 
-/** Codes of a lost connection, when they arrive without error details from the server. */
+/** Status codes that mean a lost connection if they arrive without error details from the server. */
 const CONNECTION_LOST_CODES = new Set<number>([
   grpcStatus.UNAVAILABLE,
   grpcStatus.INTERNAL,
@@ -37,7 +37,7 @@ export function isRetryable(error: GearmeshError): boolean {
   return TEMPORARY_REASONS.has(error.reason) || error.code === 'UNAVAILABLE';
 }
 
-/** Converts the end of a call that was sent. */
+/** Converts the final status of a failed call to an error. Assumes that the call may have reached the server. */
 export function errorOfCall(status: CallStatus): GearmeshError {
   const trailer = status.metadata.get(TRAILER)[0];
   if (trailer instanceof Uint8Array) {

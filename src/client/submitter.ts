@@ -21,8 +21,8 @@ const FRAME_BYTES_MAX = 512 << 10;
 /** Largest number of unanswered frames. Further frames would only queue up in the node. */
 const FRAMES_IN_FLIGHT_MAX = 32;
 /**
- * Time without an answer to a frame after which the next endpoint is used, milliseconds. A node that does not answer
- * may still answer pings.
+ * Time without an answer to a frame after which the next endpoint is used, milliseconds. Keepalive pings are not enough, because
+ * a node that answers no frames may still answer pings.
  */
 const ANSWER_MS_MAX = 10_000;
 
@@ -61,12 +61,13 @@ export class Submitter {
   #closed = false;
   #nextFrameId = 1;
   #timer: NodeJS.Timeout | null = null;
+  /** Time at which `#timer` fires, by `performance.now()`. Infinity: no timer is set. */
   #timerAt = Infinity;
   #drainWaiters: (() => void)[] = [];
   readonly #fullDisks: FullDisks;
   /**
-   * Number of batches at the head of the queue that the current endpoint rejected because its disk is full. Above 0,
-   * the stream moves to another endpoint once all frames are answered.
+   * Number of batches at the head of the queue that the current endpoint rejected because its disk is full. If there are any, the
+   * stream moves to another endpoint once all frames are answered.
    */
   #refusedForDisk = 0;
 
@@ -303,8 +304,8 @@ export class Submitter {
   }
 
   /**
-   * After the first batch that moves to another endpoint because the disk is full, all further batches with this
-   * error move too.
+   * True if a rejected batch should be sent to another endpoint because the disk of this node is full. Once one batch is waiting
+   * to be sent elsewhere, this holds for all further batches with the same error.
    */
   #mayFitElsewhere(error: GearmeshError): boolean {
     return (
@@ -353,8 +354,9 @@ export class Submitter {
   }
 
   /**
-   * Replaces an id that was rejected because the local clock is wrong. The answer has corrected the clock. This is
-   * safe only for an id that the SDK generated and sent once, because such a job was certainly not accepted.
+   * Replaces an id that was rejected because the local clock is wrong. The new id is based on the server time in the answer.
+   * Returns true if the id was replaced. A replacement is safe only for an id that the SDK generated and sent once, because such
+   * a job was certainly not accepted.
    */
   #correctId(job: PendingJob, error: GearmeshError, atomic: boolean): boolean {
     if (error.reason !== 'ID_TOO_OLD' && error.reason !== 'ID_IN_FUTURE') return false;
@@ -364,8 +366,8 @@ export class Submitter {
   }
 
   /**
-   * Closes the stream and sends all unanswered batches to the next endpoint. `first` is a batch that was answered but
-   * must be sent again, before the others.
+   * Closes the stream and sends all unanswered batches to the next endpoint. After a permanent error, the affected batches fail
+   * instead. `first` is a batch that was answered but must be sent again, before the others.
    */
   #leaveStream(error: GearmeshError | null, first: Batch | null = null): void {
     const stream = this.#stream;

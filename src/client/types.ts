@@ -4,8 +4,8 @@ import type { ChannelCredentials, ChannelOptions } from '@grpc/grpc-js';
 export type Priority = 'high' | 'normal' | 'low';
 
 /**
- * State of a job. `scheduled`: waits for its start time or for the next attempt. `queued`: waits for a worker. The last four
- * are terminal.
+ * State of a job. `scheduled`: waits for its start time or for the next attempt. `queued`: waits for a worker. `succeeded`,
+ * `failed`, `cancelled` and `expired` are terminal.
  */
 export type JobState = 'scheduled' | 'queued' | 'running' | 'succeeded' | 'failed' | 'cancelled' | 'expired';
 
@@ -96,7 +96,7 @@ export interface SubmitOptions extends JobOptions, CallOptions {}
  */
 export type EndpointOrder = 'listed' | 'random' | 'leader';
 
-/** The constructor throws RangeError for a number that is not positive. */
+/** Options of `Client`. Its constructor throws RangeError for a number that is not positive. */
 export interface ClientOptions {
   /**
    * `host:port` of one or more nodes, as a list or separated by commas. Name several, so that the client survives the loss of
@@ -146,8 +146,7 @@ export interface SubmitResult {
   /** State of the job at `revision`. */
   readonly state: JobState;
   /**
-   * Log position of the latest change of the job: of its creation, unless the job existed before. Opaque; can be passed as
-   * `minRevision`.
+   * Log position of the latest change of the job. For a new job, that is its creation. Opaque; can be passed as `minRevision`.
    */
   readonly revision: string;
 }
@@ -223,7 +222,7 @@ export interface JobInfo {
   readonly leaseToken: number;
   /** Time of acceptance. */
   readonly createdAt: Date | undefined;
-  /** Time at which the job is queued. Only while it is `scheduled`. */
+  /** Time at which the job will be queued. Set only while the job is `scheduled`. */
   readonly dueAt: Date | undefined;
   /** Start of the running or last attempt. */
   readonly startedAt: Date | undefined;
@@ -352,10 +351,7 @@ export interface ScheduleInfo {
   readonly coalesced: number;
   /** Number of submissions that the cluster rejected. They are not retried. */
   readonly skipped: number;
-  /**
-   * Why the latest rejected submission was rejected: a limit, e.g. `limits.jobs-max`, or an error reason. '' if none was
-   * rejected.
-   */
+  /** Cause of the latest rejection: a limit, e.g. `limits.jobs-max`, or an error reason. '' if no submission was rejected. */
   readonly skippedBy: string;
   /** Handle of the schedule for Gearman clients. */
   readonly gearmanHandle: string;
@@ -412,7 +408,7 @@ export type NodeCondition =
   | 'empty'
   | 'unreachable';
 
-/** Data that a recovery from one node restores, and what it loses. */
+/** Report of a recovery from one node: which data is restored and which is lost. */
 export interface RecoveryInfo {
   readonly node: string;
   /** Number of restored jobs, ended ones included. */
@@ -449,7 +445,7 @@ export interface ClusterInfo {
   /** Raft term. */
   readonly term: number;
   readonly nodes: readonly NodeInfo[];
-  /** Nodes whose replicated states differ, and where; '' if all compared states are equal. */
+  /** Description of a difference between the replicated states of the nodes; '' if all compared states are equal. */
   readonly hashDisagreement: string;
   /** Name of the node that answered. */
   readonly answeredBy: string;

@@ -26,18 +26,20 @@ const TOLERATED_SKEW_MS = 1_000;
 /**
  * Generates job ids: ULIDs in ascending order, with the time of the cluster as far as it is known.
  *
- * The 80 random bits are drawn once per millisecond and incremented within it. Ids of one generator are therefore
- * unique. Ids of two generators can only be equal if both draw nearly the same 79 bits in the same millisecond.
+ * The random part has 80 bits, of which the highest starts as 0. It is drawn once per millisecond, and incremented for each
+ * further id in that millisecond. Ids of one generator are therefore unique. Ids of two generators can only be equal if both draw
+ * nearly the same 79 bits in the same millisecond.
  */
 export class JobIdGenerator {
   readonly #now: () => number;
   readonly #random = new Uint8Array(10);
+  /** Time of the cluster minus the local time, milliseconds. */
   #skewMs = 0;
   /** Time in the latest id, milliseconds since 1970-01-01 UTC. */
   #lastMs = -1;
   /** The first 10 characters of the latest id, which encode its time. */
   #head = '';
-  /** Upper and lower 40 of the random bits of the latest id. */
+  /** Upper and lower 40 bits of the random part of the latest id. */
   #high = 0;
   #low = 0;
 

@@ -40,7 +40,7 @@ export function isUploadRetryable(error: GearmeshError, source: Source): boolean
   return isTransient || isRetryable(error) || error.reason === 'NOT_FOUND';
 }
 
-/** Returns the error to report. It is a PayloadLostError if only the stream prevents a retry. */
+/** Returns the error to report. It is a PayloadLostError if the error is temporary but the source cannot be read again. */
 export function uploadError(error: GearmeshError, source: Source): GearmeshError {
   const lost = !source.repeatable && (isRetryable(error) || error.reason === 'NOT_FOUND');
   return lost ? new PayloadLostError(error) : error;

@@ -4,8 +4,8 @@ import { GearmeshError } from './errors.js';
 const DAYS = ['monday', 'tuesday', 'wednesday', 'thursday', 'friday', 'saturday', 'sunday'];
 
 /**
- * Converts a day of the week to the protocol's number. Throws INVALID_FIELD for an unknown name, and for a number,
- * because cron counts from Sunday.
+ * Converts a day of the week to the protocol's number. Throws INVALID_FIELD for an unknown name. Numbers are rejected too,
+ * because they are ambiguous: cron counts from Sunday and the protocol from Monday.
  */
 export function weekday(day: number | string | undefined): string {
   const text = String(day ?? '')
