@@ -8,18 +8,18 @@ import { refusesFunctions } from './functions.js';
 import { WorkStream } from './stream.js';
 
 /**
- * Shortest duration of a successful stream, milliseconds. Shorter ones count as failures, so that an unstable node is
- * not flooded with attempts.
+ * Time for which a stream must last to reset the backoff, milliseconds. A stream that ends earlier counts as a failure, so that
+ * an unstable node is not flooded with attempts.
  */
 const STABLE_MS = 1_000;
 /** Default time for which the cluster keeps a disconnected session, milliseconds. */
 const GRACE_MS = 10_000;
 /** Interval between checks whether another node is the leader, milliseconds. */
 const LEADER_CHECK_MS = 2_000;
-/** Time without a session after which the reason is reported, milliseconds. */
+/** Time for which connecting may fail with temporary errors before an error is reported, milliseconds. */
 const REPORT_MS = 5_000;
 
-/** Session with the cluster, as confirmed by the latest welcome. */
+/** Session with the cluster, as confirmed by the latest welcome, the first message that a node sends on a stream. */
 export interface Session {
   readonly id: number;
   readonly secret: Uint8Array;
@@ -95,7 +95,7 @@ export class Connection {
     return this.#serverMs + performance.now() - this.#serverAt;
   }
 
-  /** Opens streams until `close` is called or the last stream has ended. */
+  /** Opens streams until `close` is called or, after `finish`, until the current stream has ended. */
   async run(): Promise<void> {
     let tries = 0;
     // Temporary errors, such as a missing leader, are reported only if they last.
@@ -226,7 +226,7 @@ export class Connection {
     const named = frame.redirect?.endpoints ?? [];
     const at = this.#pool.addresses.findIndex((address, i) => i !== endpoint && named.includes(address));
     if (at >= 0) {
-      // Marks the endpoint as failed, because it may be the leader's and would be preferred again.
+      // Marks the current endpoint as failed. Otherwise, if its node is the leader, the cursor would return to it.
       this.#cursor.failed(endpoint);
       this.#cursor.prefer(at);
     }

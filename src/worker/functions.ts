@@ -7,8 +7,8 @@ import type { HandleOptions, Handler } from './types.js';
 interface Handled {
   readonly handler: Handler;
   readonly options: HandleOptions;
-  /** Number of the update in which the function was first sent to the cluster. */
-  readonly change: number;
+  /** Number of the first update that contains the function. An update is one transmission of the function list to the cluster. */
+  readonly update: number;
 }
 
 const LIMITS = new Set(['limits.functions-per-session-max', 'limits.functions-max']);
@@ -22,7 +22,8 @@ export function refusesFunctions(error: GearmeshError): boolean {
 /** Functions that a worker offers, with their handlers. */
 export class Functions {
   readonly #all = new Map<string, Handled>();
-  #change = 0;
+  /** Number of the next update. */
+  #update = 0;
 
   get size(): number {
     return this.#all.size;
@@ -39,7 +40,7 @@ export class Functions {
     const { concurrency, runTimeoutMs } = options;
     if (concurrency !== undefined) positive('concurrency', concurrency);
     if (runTimeoutMs !== undefined && runTimeoutMs !== 0) positive('runTimeoutMs', runTimeoutMs);
-    this.#all.set(fn, { handler, options, change: this.#all.get(fn)?.change ?? this.#change });
+    this.#all.set(fn, { handler, options, update: this.#all.get(fn)?.update ?? this.#update });
   }
 
   list(): WorkerFunction[] {
@@ -52,18 +53,18 @@ export class Functions {
 
   /** Starts a new update. Call this when the list has been sent. */
   sent(): void {
-    this.#change++;
+    this.#update++;
   }
 
   /**
-   * Removes the functions of the latest update and returns their names. Removes none if all functions belong to the
-   * same update.
+   * Removes the most recently added functions, those with the highest update number, and returns their names. Removes nothing if
+   * no function would be left.
    */
   withdraw(): string[] {
-    const changes = Array.from(this.#all.values(), ({ change }) => change);
-    const last = Math.max(...changes);
-    if (changes.every((change) => change === last)) return [];
-    const names = Array.from(this.#all.keys()).filter((name) => this.#all.get(name)!.change === last);
+    const updates = Array.from(this.#all.values(), ({ update }) => update);
+    const last = Math.max(...updates);
+    if (updates.every((update) => update === last)) return [];
+    const names = Array.from(this.#all.keys()).filter((name) => this.#all.get(name)!.update === last);
     for (const name of names) this.#all.delete(name);
     return names;
   }

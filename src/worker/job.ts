@@ -17,7 +17,7 @@ export class Job {
   readonly id: string;
   readonly namespace: string;
   readonly function: string;
-  /** Bytes. */
+  /** Size of the payload, bytes. */
   readonly payloadSize: number;
   readonly contentType: string;
   readonly metadata: Readonly<Record<string, string>>;

@@ -36,8 +36,9 @@ export class LargeTransfers {
   }
 
   /**
-   * Uploads a result and completes its job, both at the same node. If one of the two fails, both are repeated at another node.
-   * While the handler's stream is silent, only the end of the lease stops the upload. Rejects with GearmeshError.
+   * Uploads a result and completes its job, both at the same node. After a temporary error, both steps are repeated at another
+   * node if the result can be read again. Waiting for data from the handler's stream has no time limit, but ends with the lease.
+   * Rejects with GearmeshError.
    */
   complete(
     { jobId, leaseToken }: Leased,

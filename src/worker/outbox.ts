@@ -30,6 +30,7 @@ export class Outbox {
   #data: LeaseData[] = [];
   #dataBytes = 0;
   #outcomes: JobOutcome[] = [];
+  /** Total credit to send with the next frame. 0: unchanged. */
   #credit = 0;
   #functions: WorkerFunction[] | null = null;
   #goodbye: string | null = null;
@@ -54,7 +55,7 @@ export class Outbox {
     return true;
   }
 
-  /** Resolves when little data is waiting, or when the signal is aborted. */
+  /** Resolves when at most `DATA_WAIT_BYTES` of data are waiting, or when the signal is aborted. */
   untilRoom(signal: AbortSignal): Promise<void> {
     if (this.#dataBytes <= DATA_WAIT_BYTES || signal.aborted) return Promise.resolve();
     return new Promise((resolve) => {
@@ -80,7 +81,10 @@ export class Outbox {
     this.#goodbye = reason;
   }
 
-  /** Removes the messages that the hello of a new stream replaces. Data and progress are kept. */
+  /**
+   * Prepares for a new stream: removes the messages that the worker creates again for the first frame of that stream. Data and
+   * progress are kept.
+   */
   restart(): void {
     this.#acks = [];
     this.#outcomes = [];
@@ -143,6 +147,7 @@ export class Outbox {
     return frame;
   }
 
+  /** Moves data chunks of up to `budget` bytes into the frame, but at least one chunk. Returns the rest of the budget. */
   #takeData(frame: WorkFrame, budget: number): number {
     let left = budget;
     while (this.#data.length > 0) {

@@ -11,7 +11,7 @@ interface Unanswered {
   readonly running: Running;
   readonly type: JobReport['type'];
   readonly error: Error | undefined;
-  /** True if this outcome reports that the original one was rejected. */
+  /** True if this is the failure that `#replace` sent because the cluster rejected the handler's outcome. */
   readonly replaced: boolean;
 }
 
@@ -24,7 +24,7 @@ export interface OutcomesHost {
 
 /**
  * Outcomes without an answer. They are sent again after each reconnect. The cluster recognises repeated outcomes by
- * job and lease token, so a lost answer has no effect.
+ * job and lease token, so a repetition after a lost answer is safe.
  */
 export class Outcomes {
   readonly #outbox: Outbox;
@@ -45,13 +45,13 @@ export class Outcomes {
     return this.#unanswered.keys();
   }
 
-  /** Sends an outcome and waits for its answer. */
+  /** Puts an outcome into the outbox, and keeps it until the cluster has answered. */
   add(running: Running, outcome: JobOutcome, type: JobReport['type'], error?: Error): void {
     this.#unanswered.set(outcome.leaseToken, { outcome, running, type, error, replaced: false });
     this.#outbox.outcome(outcome);
   }
 
-  /** Sends all unanswered outcomes again. */
+  /** Puts all unanswered outcomes into the outbox again. */
   resendAll(): void {
     for (const { outcome } of this.#unanswered.values()) this.#outbox.outcome(outcome);
   }

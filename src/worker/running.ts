@@ -40,7 +40,7 @@ export interface RunningHost {
   produced(): void;
 }
 
-/** A job whose handler is running. The lease may already be lost. */
+/** A job on this worker, from its assignment until its handler has finished. The lease may already be lost. */
 export class Running implements JobContext {
   readonly job: Job;
   readonly leaseToken: number;
@@ -63,7 +63,10 @@ export class Running implements JobContext {
   /** Number of data chunks that the handler has sent. */
   #chunks = 0;
 
-  /** @param serverNow current time of the cluster, milliseconds since 1970-01-01 UTC */
+  /**
+   * @param deadlineMs end of the run timeout by the clock of the cluster; undefined if there is none
+   * @param serverNow current time of the cluster, milliseconds since 1970-01-01 UTC
+   */
   constructor(host: RunningHost, assignment: Assignment, deadlineMs: number | undefined, serverNow: number) {
     this.#host = host;
     this.job = new Job(assignment, {
@@ -120,7 +123,7 @@ export class Running implements JobContext {
     this.#abort?.abort(this.aborted);
   }
 
-  /** Marks the job as started. Throws the reason if the job was cancelled or has timed out before. */
+  /** Marks the job as started. Throws JobAbortedError if the job has already been cancelled or has timed out. */
   begin(): void {
     if (this.aborted !== null) throw this.aborted;
     this.begun = true;
@@ -144,8 +147,8 @@ export class Running implements JobContext {
   }
 
   /**
-   * Returns the outcome of a handler that has returned; null if the result was uploaded, because the upload includes
-   * the outcome. Throws or rejects if the result cannot be encoded, exceeds a limit, or cannot be uploaded.
+   * Returns the outcome of a handler that has returned. For a large result, uploads it, completes the job with a separate call,
+   * and resolves with null. Throws or rejects if the result cannot be encoded, exceeds a limit, or cannot be uploaded.
    */
   complete(result: PayloadInput | PayloadStream | undefined): JobOutcome | Promise<JobOutcome | null> {
     const { resultContentType } = this;

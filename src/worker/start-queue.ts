@@ -1,4 +1,4 @@
-/** Time for which handlers are called in one turn of the event loop, milliseconds. */
+/** Time after which no further handler is called in the same turn of the event loop, milliseconds. */
 const TURN_MS = 10;
 /**
  * Delay after handlers that blocked the event loop, as a share of the blocked time. The connection needs the delay to answer
@@ -9,8 +9,8 @@ const DELAY_SHARE = 0.05;
 const DELAY_MS_MAX = 50;
 
 /**
- * Calls the handlers of new jobs. A handler may block the event loop for any time, so it is called only after the
- * operating system has received the acknowledgement of its job.
+ * Calls the handlers of new jobs. A handler may block the event loop for any time, so it is called only after the acknowledgement
+ * of its job has been written to the socket. Otherwise the cluster could take the job back as unacknowledged.
  */
 export class StartQueue<T> {
   readonly #start: (item: T) => void;

@@ -12,8 +12,9 @@ import { type CallStatus, errorOfCall } from '../client/status.js';
 import { emptyFrame } from './outbox.js';
 
 /**
- * Time within which a node must send its welcome, milliseconds. Checked twice within this time: after a handler has
- * blocked the event loop, a timer may fire before received data is read.
+ * Time within which a node must send its welcome, milliseconds. The time is split into two checks, and only the second one ends
+ * the stream. A single timer is not enough: after a handler has blocked the event loop, the timer may fire while a received
+ * welcome is still unread.
  */
 const WELCOME_MS_MAX = 5_000;
 /** Number of heartbeat intervals without data after which the stream is considered broken. */
@@ -23,7 +24,7 @@ const HEARTBEAT_MS = 5_000;
 
 export interface StreamEvents {
   welcome(welcome: Welcome): void;
-  /** Called for every frame. For the first one, `welcome` is called before. */
+  /** Called for every frame. For the first frame, it is called after `welcome`. */
   frame(frame: ServeFrame): void;
   /** The stream has room again. */
   drain(): void;
@@ -42,6 +43,7 @@ export class WorkStream {
   #isEnded = false;
   #blocked = false;
   #receivedAt = performance.now();
+  /** True if a frame was sent since the last check, so that no heartbeat is needed. */
   #sent = false;
   #timer: NodeJS.Timeout;
   /** Time of the next check for silence, by `performance.now()`. */
@@ -62,7 +64,7 @@ export class WorkStream {
       this.#receivedAt = performance.now();
       this.#wasSilent = false;
       if (frame.welcome !== undefined) {
-        this.#beat(fromDuration(frame.welcome.heartbeatInterval) || HEARTBEAT_MS);
+        this.#startHeartbeats(fromDuration(frame.welcome.heartbeatInterval) || HEARTBEAT_MS);
         events.welcome(frame.welcome);
       }
       if (!this.#isEnded) events.frame(frame);
@@ -98,9 +100,9 @@ export class WorkStream {
     this.#end(error);
   }
 
-  #beat(everyMs: number): void {
+  #startHeartbeats(everyMs: number): void {
     clearInterval(this.#timer);
-    // Twice as often as agreed, so that a late timer does not delay the heartbeat too much.
+    // The timer fires twice per heartbeat interval, so that a late timer does not delay the heartbeat too much.
     const checkMs = everyMs / 2;
     this.#nextCheckAt = performance.now() + checkMs;
     this.#timer = setInterval(() => {
@@ -115,7 +117,10 @@ export class WorkStream {
     }, checkMs);
   }
 
-  /** Ends the stream if the node was silent at two successive checks. All received data was read between them. */
+  /**
+   * Ends the stream if the node was silent at two successive checks. One check is not enough: after a blocked event loop,
+   * received data may still be unread.
+   */
   #checkSilence(silent: boolean, why: string): void {
     if (silent && this.#wasSilent) this.#timeout(why);
     this.#wasSilent = silent;

@@ -21,7 +21,7 @@ export interface Thrown {
   readonly retryAfterMs: number | undefined;
 }
 
-/** Converts a thrown value. Never throws, even if its getters, proxy traps or conversions do. */
+/** Converts a thrown value. Never throws, even if a getter, proxy trap or conversion of the value throws. */
 export function readThrown(given: unknown): Thrown {
   // If the handler returns a stream, the errors of this stream arrive as the cause of a PayloadStreamError.
   const thrown = isA(given, PayloadStreamError) ? given.cause : given;

@@ -3,7 +3,7 @@ import type { PayloadInput, PayloadStream } from '../client/payload.js';
 import type { EndpointOrder } from '../client/types.js';
 import type { Job, JobContext } from './job.js';
 
-/** The constructor throws RangeError for a number outside its range. */
+/** Options of `Worker`. Its constructor throws RangeError for a number outside its range. */
 export interface WorkerOptions {
   /**
    * `host:port` of one or more nodes, as a list or separated by commas. Name several, so that the worker survives the
@@ -99,8 +99,8 @@ export interface WorkerEvents {
   /** The session was opened, interrupted, resumed or closed. */
   session: [SessionReport];
   /**
-   * A problem that needs attention, such as an unreachable cluster. The worker continues. Without a listener, the first of
-   * successive errors with the same reason becomes a warning of the process.
+   * A problem that needs attention, such as an unreachable cluster. The worker continues. Without a listener, the error becomes a
+   * process warning, unless the previous error had the same reason.
    */
   error: [Error];
 }

@@ -1,6 +1,6 @@
 /**
- * Name and version that a worker reports to the cluster. A test compares the version with package.json, which a
- * bundle may not contain.
+ * Name and version that a worker reports to the cluster. The version is not read from package.json, because a bundle may not
+ * contain that file. A test checks that the two versions are equal.
  */
 export const SDK_NAME = 'gearmesh-node';
 export const SDK_VERSION = '0.1.0';

@@ -72,8 +72,7 @@ const LEASE_LOST_MESSAGES: Readonly<Partial<Record<LeaseLostReason, string>>> = 
  * or returns them to their queues.
  *
  * The worker keeps one connection. If its node fails, the worker resumes its session at another node. Running
- * handlers are not affected, unless the worker is disconnected for longer than the cluster's session grace, 10 s by
- * default.
+ * handlers are not affected, unless the worker is disconnected for longer than the cluster's grace period, 10 s by default.
  *
  * @example
  * const worker = new Worker({ endpoints: ['n1:7730', 'n2:7730', 'n3:7730'], concurrency: 16 });
@@ -97,7 +96,7 @@ export class Worker extends EventEmitter<WorkerEvents> {
   readonly #connection: Connection;
   readonly #outbox = new Outbox();
   readonly #outcomes: Outcomes;
-  /** Running handlers by lease token. A handler whose lease was lost occupies its place until it returns. */
+  /** Running handlers by lease token. A handler whose lease was lost counts towards `concurrency` until it returns. */
   readonly #running = new Map<number, Running>();
   readonly #starts = new StartQueue<Start>((start) => void this.#run(start));
   readonly #blockedMsMax: number;
@@ -106,7 +105,7 @@ export class Worker extends EventEmitter<WorkerEvents> {
   #credit = 0;
   #phase: 'new' | 'running' | 'stopping' | 'stopped' = 'new';
   #scheduled = false;
-  /** True if the functions were changed since the last hello. */
+  /** True if the functions were changed since the last hello, the first message of a stream. */
   #changed = false;
   /** Settles the promise of `start`. Null before `start` is called and after the promise has settled. */
   #started: { resolve: () => void; reject: (error: Error) => void } | null = null;
@@ -176,12 +175,11 @@ export class Worker extends EventEmitter<WorkerEvents> {
   }
 
   /**
-   * Connects and starts to accept jobs. Resolves when the first session is open, without a time limit. Rejects if the
-   * cluster permanently rejects the worker, e.g. for a missing permission or too many functions, or if the worker is
-   * stopped before.
+   * Connects and starts to accept jobs. Resolves when the first session is open, however long that takes. Rejects if the cluster
+   * permanently rejects the worker, e.g. for a missing permission or too many functions, or if the worker is stopped before a
+   * session is open.
    *
-   * While no node can be reached, the worker emits `error` events, or a warning of the process if there is no
-   * listener.
+   * While no node can be reached, the worker emits `error` events, or a process warning if there is no listener.
    */
   start(): Promise<void> {
     if (this.#phase !== 'new')
@@ -197,7 +195,7 @@ export class Worker extends EventEmitter<WorkerEvents> {
 
   /**
    * Stops accepting jobs and waits for the running ones. After `timeoutMs` the signals of the remaining jobs are aborted,
-   * and these jobs return to their queues. Resolves when the session is closed, or a few seconds later if no node answers.
+   * and these jobs return to their queues. Resolves when the session is closed, or after a few more seconds if no node answers.
    */
   stop(options: StopOptions = {}): Promise<void> {
     this.#stopping ??= this.#stop(options.timeoutMs ?? STOP_TIMEOUT_MS);
@@ -233,7 +231,7 @@ export class Worker extends EventEmitter<WorkerEvents> {
   }
 
   async #untilSettled(ms: number): Promise<void> {
-    // Without a connection, the cluster returns the jobs to their queues after the session grace.
+    // Without a connection, the cluster returns the jobs to their queues after the grace period.
     await this.#until(() => this.#outcomes.unanswered === 0 || this.#connection.stream === null, ms);
   }
 
@@ -352,7 +350,7 @@ export class Worker extends EventEmitter<WorkerEvents> {
   }
 
   async #run({ running, handler }: Start): Promise<void> {
-    // The lease may have been lost, or the worker may be stopping.
+    // While the job waited in `#starts`, its lease may have been lost, or `stop` may have been called.
     if (this.#phase !== 'running') this.#releaseJob(running);
     let thrown: Thrown | null = null;
     let outcome = null;
@@ -395,7 +393,7 @@ export class Worker extends EventEmitter<WorkerEvents> {
 
   #leaseLost(lost: LeaseLost): void {
     const running = this.#running.get(lost.leaseToken);
-    // If an outcome was already sent, its answer decides.
+    // If an outcome was already sent, the answer to that outcome shows whether it still counted.
     if (running?.live) this.#lose(running, LEASE_LOST_MESSAGES[lost.reason] ?? 'the lease was lost');
   }
 
@@ -441,7 +439,7 @@ export class Worker extends EventEmitter<WorkerEvents> {
 
   #flush(): void {
     const { stream } = this.#connection;
-    if (stream === null) return; // the hello of the next stream replaces these frames
+    if (stream === null) return; // `#hello` sends the pending messages on the next stream
     while (!this.#outbox.empty && !stream.blocked) {
       const frame = this.#outbox.take();
       if (frame.functionsChanged !== undefined) this.#functions.sent();
@@ -459,7 +457,7 @@ export class Worker extends EventEmitter<WorkerEvents> {
     if (this.listenerCount('job') > 0) this.#safely(() => this.emit('job', report));
   }
 
-  /** Emits `error`. Without a listener, writes a warning of the process, once for successive errors with the same reason. */
+  /** Emits `error`. Without a listener, emits a process warning, once for successive errors with the same reason. */
   #reportError(error: Error): void {
     if (this.listenerCount('error') > 0) {
       queueMicrotask(() => this.emit('error', error));
