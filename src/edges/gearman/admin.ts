@@ -53,6 +53,7 @@ const COMMANDS: ReadonlyMap<string, Command> = new Map<string, Command>([
   ['create function', createFunction],
   ['drop function', dropFunction],
 ]);
+/** Number of words in the longest key of `COMMANDS`. */
 const WORDS_MAX = 3;
 
 /** Answers one line of the text protocol. In the line and in the answer, each character stands for one byte. */
@@ -74,7 +75,7 @@ export async function admin(deps: Deps, line: string): Promise<string> {
   return err('UNKNOWN_COMMAND', 'Unknown server command');
 }
 
-/** Runs a linearizable read, at any node. Fails after `readWaitMs` without a leader. */
+/** Runs a linearizable read. Fails after `readWaitMs` without a leader. */
 async function readState<T>(deps: Deps, ask: (read: ReadOptions) => Promise<T>): Promise<T> {
   const timeout = timeoutSignal(deps.clock, deps.limits.readWaitMs);
   try {
@@ -108,7 +109,7 @@ function eachQueue(deps: Deps, lineOf: (queue: QueueView) => string): Promise<st
       for (const queue of page.queues) out += lineOf(queue);
       if (page.next === null) return `${out}.\n`;
       after = page.next;
-      // This node has applied the state read above, so the remaining pages are read locally.
+      // The first read has brought this node up to date, so the remaining pages are read locally.
       options = { ...read, consistency: 'eventual' };
       await nextTurn(deps.clock);
     }
@@ -180,7 +181,7 @@ async function eachJob(deps: Deps, each: (job: JobView) => void): Promise<void> 
     left -= page.jobs.length;
     if (page.next === 0 || left <= 0) return;
     await nextTurn(deps.clock);
-    // This node has applied the state read above, so the remaining pages are read locally.
+    // The first read has brought this node up to date, so the remaining pages are read locally.
     page = await pageAfter(page.next, left, { consistency: 'eventual', minRevision: 0 });
   }
 }
@@ -230,8 +231,8 @@ function functionArgument(args: readonly string[]): { readonly name: string } | 
 }
 
 /**
- * Limits the unfinished jobs of a function. One limit applies to all priorities; two or three limits apply to high,
- * normal and low. A missing limit, 0 or a negative number means no limit.
+ * Limits the unfinished jobs of a function. A single number is the limit for all priorities. Two or three numbers are the limits
+ * for high, normal and low, in this order. A missing limit, 0 or a negative number means no limit.
  */
 async function maxQueue(deps: Deps, [fn, ...numbers]: readonly string[]): Promise<string> {
   const named = functionArgument(fn === undefined ? [] : [fn]);

@@ -1,14 +1,17 @@
 import type { Outgoing } from './out-queue.js';
 
+/** Place of one answer in the order of the requests. */
 interface Slot {
+  /** Null until the answer is ready. */
   out: Outgoing | null;
-  /** Computes the answer. Called once all earlier answers have been sent. */
+  /** Computes the answer. Called once all earlier answers have been sent. Null if the computation has started. */
   begin: ((answer: Answer) => void) | null;
   sent: (() => void) | null;
 }
 
 /** Number of sent slots after which they are removed from the list. */
 const COMPACT_AFTER = 256;
+/** Placeholder for a slot whose answer has been sent. */
 const SENT_SLOT = {} as Slot;
 
 /**

@@ -181,7 +181,7 @@ export class Connection implements DecoderEvents, RequestContext, WorkerPort, La
     this.answers.slot()(this.#error(error));
   }
 
-  /** Sends an error for a packet that has no answer otherwise. */
+  /** Sends an error at once, without waiting for earlier answers. Used for packets that get no answer when they succeed. */
   error(error: WireError): void {
     this.send(this.#error(error));
   }
@@ -236,7 +236,7 @@ export class Connection implements DecoderEvents, RequestContext, WorkerPort, La
 
   upload(size: number): Upload {
     const upload = new Upload(this.deps, size, {
-      busyChanged: () => this.#updateReading(),
+      drained: () => this.#updateReading(),
       timedOut: () =>
         this.#drop(`no data arrived for ${this.deps.limits.slowWriterMs} ms in the middle of a packet`),
       ended: () => this.#uploads.delete(upload),
@@ -283,7 +283,7 @@ export class Connection implements DecoderEvents, RequestContext, WorkerPort, La
     );
   }
 
-  /** Creates a schedule. Its handle looks like the handle of a job, but no client waits for it. */
+  /** Creates a schedule. Its handle looks like the handle of a job, but the client gets no events for it. */
   #schedule(body: Buffer): void {
     const answer = this.answers.slot();
     const spec = scheduleSpec(this.deps, body);

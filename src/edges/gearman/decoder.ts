@@ -6,8 +6,8 @@ export interface DecoderEvents {
   packet(type: number, body: Buffer): void;
   /**
    * A packet larger than `bodyBytesMax` has started. `size` is the length of its body. `head` holds the first
-   * `argumentsBytesMax` bytes and belongs to the callee. The rest of the body goes to the returned receiver. With
-   * null, the rest is skipped and `tooLarge` is called at its end.
+   * `argumentsBytesMax` bytes and belongs to the callee. The rest of the body goes to the returned receiver. If the callee
+   * returns null, the rest is skipped and `tooLarge` is called at its end.
    */
   large(type: number, size: number, head: Buffer): LargeBody | null;
   /** A text line without its line end. Each character stands for one byte. */
@@ -16,7 +16,7 @@ export interface DecoderEvents {
   responseMagic(type: number): void;
   /** A packet for which `large` returned null. Called once its body was skipped. `head` holds its first bytes. */
   tooLarge(type: number, size: number, head: Buffer): void;
-  /** The input is invalid and its end cannot be found. The decoder ignores all further bytes. */
+  /** The input is invalid, and the start of the next packet or line cannot be found. The decoder ignores all further bytes. */
   broken(reason: string): void;
 }
 
@@ -63,6 +63,7 @@ export class Decoder {
   #type = 0;
   #magic = 0;
   #size = 0;
+  /** Bytes of the current packet's body that have not arrived yet. */
   #remaining = 0;
   #head = NOTHING;
   #receiver: LargeBody | null = null;

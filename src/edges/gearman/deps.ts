@@ -50,8 +50,8 @@ export interface Deps {
 }
 
 /**
- * Progress reported by workers of this node that is not applied yet. A status request that arrives later must include
- * it.
+ * Tracks the progress reports of this node's workers that are not applied yet. A status request waits for them, so that its
+ * answer includes all progress that was reported before the request.
  */
 export class ProgressReports {
   #last: Promise<void> | null = null;

@@ -13,7 +13,7 @@ export class GrabQueue {
   readonly #onNext: () => void;
   #waiting: { readonly kind: GrabKind; readonly answer: Answer }[] = [];
   #timer: Timer | null = null;
-  /** Until this time a job reserved for another, busy worker may be released. Monotonic milliseconds. */
+  /** Time until which NO_JOB is delayed, monotonic milliseconds. See `expectJob`. */
   #jobExpectedUntilMs = 0;
 
   /** `onNext` is called whenever another request has become the first. */
@@ -42,14 +42,15 @@ export class GrabQueue {
     this.#timer = this.#deps.clock.setTimer(ms, () => this.answer(NO_JOB));
   }
 
+  /** Delays NO_JOB for the next `wokenGrabMs`, because a job that is reserved for another, busy worker may be released soon. */
   expectJob(): void {
     const { clock, limits } = this.#deps;
     this.#jobExpectedUntilMs = clock.monotonicMs() + limits.wokenGrabMs;
   }
 
   /**
-   * No job is available for the first request. It is answered with NO_JOB, at once or when no job is expected any
-   * more.
+   * Called when no job is available for the first request. Answers it with NO_JOB, at once or after the delay that `expectJob`
+   * has started.
    */
   noJobYet(): void {
     const left = this.#jobExpectedUntilMs - this.#deps.clock.monotonicMs();

@@ -13,21 +13,24 @@ export type GrabKind = 'plain' | 'unique' | 'all';
 /** A job that is assigned to the worker or reserved for it. */
 export interface HeldJob {
   readonly handle: string;
+  /** Lease token. */
   readonly token: number;
   /** True if the attempt began with the assignment, without a reservation. */
   readonly begun: boolean;
   readonly jobId: string;
   readonly function: string;
   readonly unique: string | Buffer;
+  /** Reducer of a SUBMIT_REDUCE_JOB; '' for other jobs. */
   readonly reducer: string;
   /**
-   * Copy of the payload, because the assigned view is valid only until the end of the turn. Empty after the payload
+   * Copy of the payload, because the bytes in the assignment are valid only until the end of the turn. Empty after the payload
    * was sent.
    */
   payload: Buffer;
   readonly payloadBlob: BlobRef | null;
   /** Number of the next data chunk. */
   nextChunk: number;
+  /** Latest progress that the worker has reported with WORK_STATUS. */
   numerator: number;
   denominator: number;
 }
@@ -39,7 +42,7 @@ export interface PendingOutcome {
   readonly upload: Upload | undefined;
 }
 
-/** Converts an assignment. */
+/** Creates the record of a job that the node has assigned. `cluster` is the name of the cluster, which is part of the handle. */
 export function heldJob(cluster: string, { token, job }: Assignment): HeldJob {
   return {
     handle: gearmanHandle(cluster, job.seq),

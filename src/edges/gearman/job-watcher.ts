@@ -57,7 +57,7 @@ export class GearmanJobWatcher implements JobWatcher {
     this.#port.ended();
   }
 
-  /** Gearman has no packet for a message, so it is sent as WORK_WARNING. */
+  /** WORK_STATUS has no field for the message of a progress report, so the message is sent as WORK_WARNING. */
   progress(numerator: number, denominator: number, message: string): void {
     if (message !== '') this.#port.send(response(PACKET_TYPE.WORK_WARNING, [this.#handle, message]));
     const same = numerator === this.#numerator && denominator === this.#denominator;

@@ -10,7 +10,7 @@ import { argumentCount, jobSpec, SUBMIT_KINDS, type SubmitKind } from './submiss
 import type { Upload } from './upload.js';
 import type { GearmanWorker } from './worker.js';
 
-/** Interface of a connection for large packets. */
+/** The parts of a connection that the receivers of large packets use. */
 export interface LargePort {
   readonly deps: Deps;
   readonly worker: GearmanWorker;
@@ -58,7 +58,10 @@ export function largeBody(port: LargePort, type: number, size: number, head: Buf
   }
 }
 
-/** True if a complete packet carries more than `inlineBytesMax` bytes of data, which is the limit of the log. */
+/**
+ * True if a complete packet carries more than `inlineBytesMax` bytes of data, the most that a payload or result in the log may
+ * have.
+ */
 export function isLarge(type: number, body: Buffer, inlineBytesMax: number): boolean {
   if (body.length <= inlineBytesMax) return false;
   const kind = SUBMIT_KINDS.get(type);
@@ -107,7 +110,7 @@ function submission(port: LargePort, kind: SubmitKind, size: number, head: Buffe
 }
 
 /**
- * Handles a packet about a job that the worker of this connection holds. Its arguments are the handle and the data.
+ * Handles a packet about a job that the worker of this connection holds. The arguments of the packet are the handle and the data.
  */
 function workPacket(
   port: LargePort,
@@ -120,9 +123,9 @@ function workPacket(
     return DISCARDED;
   }
   const [handle, first] = args as [Buffer, Buffer];
-  const shown = handle.toString('latin1');
-  if (!port.worker.holds(shown)) return DISCARDED;
-  const body = receiver(shown, first);
+  const handleText = handle.toString('latin1');
+  if (!port.worker.holds(handleText)) return DISCARDED;
+  const body = receiver(handleText, first);
   if (first.length > 0) body?.chunk(first);
   return body;
 }

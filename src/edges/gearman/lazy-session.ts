@@ -4,8 +4,7 @@ import type { FunctionSpec } from '../../state/types.js';
 import type { Deps } from './deps.js';
 
 /**
- * Session of a worker. It is opened with the first functions of the worker; calls made while it is opening are
- * buffered.
+ * Session of a worker. It is opened when the worker registers its first function; calls made while it is opening are buffered.
  */
 export class LazySession {
   readonly #deps: Deps;
@@ -13,7 +12,7 @@ export class LazySession {
   #current: WorkerSession | null = null;
   #id = 0;
   #isOpening = false;
-  /** Port of the latest attachment. Events of earlier attachments are ignored. */
+  /** Port of the latest attachment. Assignments, lost leases and `closed` events of earlier attachments are ignored. */
   #port: SessionPort | null = null;
   #buffered: ((session: WorkerSession) => void)[] = [];
   /** Function changes that are not applied yet, including the opening of the session. */
@@ -119,7 +118,10 @@ export class LazySession {
     this.whenOpen((session) => this.#trackChange(session.changeFunctions(functions).catch(this.#onRefused)));
   }
 
-  /** Calls `done` once the cluster has applied all function changes so far, or after `readWaitMs`. */
+  /**
+   * Calls `done` once the cluster has applied all function changes so far, or after `readWaitMs`. After such a timeout, `done` is
+   * called a second time when the changes are applied.
+   */
   whenFunctionsApplied(done: () => void): void {
     if (this.#pendingChanges === 0) {
       done();

@@ -15,7 +15,7 @@ export interface GearmanLimits {
   readonly submissionsHeldMax: number;
   /** Unsent bytes above which a connection is not read until the client has received some of them. */
   readonly outBytesSoftMax: number;
-  /** Unsent bytes above which a connection is closed: the client watches jobs and does not read. */
+  /** Unsent bytes above which a connection is closed. This happens if a client waits for jobs but does not read their events. */
   readonly outBytesMax: number;
   /** Time after which a connection with unsent bytes is closed if the client reads nothing, milliseconds. */
   readonly slowReaderMs: number;
@@ -35,8 +35,7 @@ export interface GearmanLimits {
   /** Time for which a job stays reserved for a worker before the other workers are woken, milliseconds. */
   readonly reserveMs: number;
   /**
-   * After a worker was woken for a job reserved for another worker, its GRAB_JOB waits for that job up to this time,
-   * milliseconds.
+   * Time for which NO_JOB is delayed for a worker that was woken to take over the reserved job of another worker, milliseconds.
    */
   readonly wokenGrabMs: number;
   /** Largest number of jobs that `show jobs` and `show unique jobs` list. */
@@ -81,11 +80,11 @@ export const WARNING_BYTES_MAX = 4_096;
 export const FOREGROUND_RETENTION_MS_MIN = 10_000;
 /** Namespace of all jobs and workers that use the Gearman protocol. */
 export const NAMESPACE = 'default';
-/** Prefix of the name of a worker without a client id. Its address follows. */
+/** Prefix of the name of a worker without a client id. The rest of the name is the address of the worker. */
 export const UNNAMED_PREFIX = 'gearman-';
 
 /**
- * Time in which a woken worker must send something, milliseconds. A worker that is busy for another server sends
- * nothing in this time.
+ * Time in which a woken worker must send a packet to keep its credit, milliseconds. A worker that stays silent is assumed to be
+ * running a job of another server.
  */
 export const WAKE_GRACE_MS = 4;

@@ -18,17 +18,15 @@ export interface OutQueueOptions {
   /** Time after which the connection fails if the peer reads nothing of a large packet, milliseconds. */
   readonly slowReaderMs: number;
   read(blob: BlobRef, signal: AbortSignal): AsyncIterable<Uint8Array>;
-  /** A large packet cannot be completed. A part of it was already sent, so the connection must be destroyed. */
+  /** A large packet cannot be completed. A part of it may already have been sent, so the connection must be destroyed. */
   failed(reason: string): void;
   /** Queued packets were passed to the socket. */
   dequeued(): void;
 }
 
-/**
- * A chunk is written in pieces of PIECE_BYTES, which makes progress measurable. The next chunk is written only when
- * at most SOCKET_BYTES_MAX wait in the socket.
- */
+/** Size of the pieces in which a chunk of a blob is written, bytes. Each completed write shows that the peer is still reading. */
 const PIECE_BYTES = 64 << 10;
+/** The next chunk of a blob is written only when at most this many bytes wait in the socket. */
 const SOCKET_BYTES_MAX = 256 << 10;
 /** The packets of one turn are joined into one buffer up to this size, which is cheaper than several writes. */
 const JOINED_BYTES = 16 << 10;
@@ -41,11 +39,13 @@ const JOINED_BYTES = 16 << 10;
 export class OutQueue {
   readonly #socket: Socket;
   readonly #options: OutQueueOptions;
+  /** Packets that wait behind a large packet. */
   #queue: Outgoing[] = [];
   #queuedBytes = 0;
   /** Packets of this turn that were not passed to the socket yet. */
   #turnPackets: Buffer[] = [];
   #turnBytes = 0;
+  /** Aborts the large packet that is being sent. Null if there is none. */
   #large: AbortController | null = null;
   #whenEmpty: (() => void) | null = null;
   /** Pieces that the socket has passed to the kernel. */
@@ -75,7 +75,7 @@ export class OutQueue {
     }
   }
 
-  /** Calls `fn` once all packets so far were passed to the socket. Later packets are dropped. */
+  /** Calls `fn` once all packets have been passed to the socket. From then on, `send` drops its packets. */
   end(fn: () => void): void {
     if (this.#isEnded || this.#whenEmpty !== null) return;
     if (this.#large === null) {

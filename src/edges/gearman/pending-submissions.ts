@@ -37,7 +37,8 @@ export class PendingSubmissions {
   }
 
   /**
-   * Reserves a slot. `changed` is called once further submissions may be complete, `refused` if the submission fails.
+   * Reserves a slot for a submission whose payload is still being received. `changed` is called when the slot is filled or
+   * refused, because `takeComplete` may then return more submissions. `refused` receives the error of a refused slot.
    */
   reserve(answer: Answer, changed: () => void, refused: (error: WireError) => void): SubmissionSlot {
     const submission: Submission = { spec: null, upload: null, answer };

@@ -11,7 +11,7 @@ import { functionName, uniqueIdOf } from './submissions.js';
 import { nameFromBytes, wireNumber, withoutNul } from './text.js';
 import type { GearmanWorker } from './worker.js';
 
-/** Interface of a connection for its requests. */
+/** The parts of a connection that the handlers of requests use. */
 export interface RequestContext {
   readonly deps: Deps;
   readonly answers: Answers;
@@ -112,7 +112,10 @@ function canDo(from: RequestContext, bytes: Buffer, ms: number): void {
   else from.refuse(name);
 }
 
-/** NOOP announces a job. It is not an answer, but it must not overtake earlier answers. */
+/**
+ * PRE_SLEEP has no answer, but it leads to a NOOP when a job is available. That NOOP must not overtake the answers to earlier
+ * requests, so the worker counts as asleep only after they have been sent.
+ */
 function preSleep(answers: Answers, worker: GearmanWorker): void {
   answers.whenFirst((answer) => answer(Buffer.alloc(0), () => worker.sleep()));
 }
@@ -133,21 +136,25 @@ function setClientId(from: RequestContext, [id]: readonly Buffer[]): void {
 }
 
 function getStatus(from: RequestContext, [handle]: readonly Buffer[]): void {
-  const shown = text(handle!);
-  const seq = seqOfHandle(from.deps.api.clusterName, shown);
+  const requested = text(handle!);
+  const seq = seqOfHandle(from.deps.api.clusterName, requested);
   answerStatus(from, seq === 0 ? null : { seq }, (job, schedule) => {
-    // A schedule exists until it is cancelled and never runs. Only its jobs run.
+    // A schedule is reported as a waiting job until it is cancelled, because the schedule itself never runs.
     const [known, running, numerator, denominator] = schedule ? WAITING : statusFields(job);
-    return response(PACKET_TYPE.STATUS_RES, [shown, known, running, numerator, denominator]);
+    return response(PACKET_TYPE.STATUS_RES, [requested, known, running, numerator, denominator]);
   });
 }
 
 function getStatusUnique(from: RequestContext, [unique]: readonly Buffer[]): void {
-  const shown = withoutNul(unique!);
-  const uniqueKey = nameFromBytes(shown);
+  const requested = withoutNul(unique!);
+  const uniqueKey = nameFromBytes(requested);
   const known = uniqueKey !== '' && uniqueIdOf(uniqueKey) === uniqueKey;
   answerStatus(from, known ? { uniqueKey } : null, (job) => {
-    return response(PACKET_TYPE.STATUS_RES_UNIQUE, [shown, ...statusFields(job), String(job?.waiters ?? 0)]);
+    return response(PACKET_TYPE.STATUS_RES_UNIQUE, [
+      requested,
+      ...statusFields(job),
+      String(job?.waiters ?? 0),
+    ]);
   });
 }
 
@@ -164,7 +171,10 @@ function statusFields(job: JobView | null): StatusFields {
   return ['1', '1', String(job.progress.numerator), String(job.progress.denominator)];
 }
 
-/** Builds the answer from the job that was found, or from the fact that a schedule was found. */
+/**
+ * Builds the answer to a status request. `job` is null if no job was found. `schedule` is true if the handle is that of a
+ * schedule.
+ */
 type FormatStatus = (job: JobView | null, schedule: boolean) => Buffer;
 
 /** Answers a status request once all earlier requests of this connection are answered. */
@@ -189,7 +199,7 @@ async function findAndAnswer(
     const job = await deps.api.findJob(NAMESPACE, by, read);
     if (job !== null || !('seq' in by)) answer(make(job, false));
     else {
-      // This node has applied the state read above, so the schedule is read locally.
+      // The first read has brought this node up to date, so the schedule is read locally.
       const schedule = await deps.api.findSchedule(NAMESPACE, by.seq, { ...read, consistency: 'eventual' });
       answer(make(null, schedule !== null));
     }

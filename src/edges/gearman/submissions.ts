@@ -19,7 +19,8 @@ import { argumentsOf, PACKET_TYPE, type PacketType } from './packets.js';
 import { hexBytes, nameFromBytes } from './text.js';
 
 /**
- * Number of arguments of a submission, including the payload, by the kind of arguments between unique id and payload.
+ * Number of arguments of a submission, including the payload, for each kind of extra arguments. The extra arguments stand between
+ * the unique id and the payload.
  */
 const ARGUMENTS = { none: 3, epoch: 4, reducer: 5, calendar: 8 } as const;
 
@@ -58,7 +59,7 @@ const NOTHING = Buffer.alloc(0);
 const NO_METADATA: readonly (readonly [string, string])[] = [];
 /** Key of a job's metadata that holds the reducer. */
 export const REDUCER_KEY = 'gearman-reducer';
-/** End of the year 9999, seconds since 1970. A current time in milliseconds is far above it and is refused. */
+/** End of the year 9999, seconds since 1970. A client that sends milliseconds by mistake exceeds this limit and gets an error. */
 const EPOCH_MAX = 253_402_300_799;
 
 const refuse = (code: WireError['code'], text: string): WireError => ({ code, text });
@@ -179,23 +180,25 @@ const FIELD_NAMES: { readonly [field in keyof CalendarFields]: string } = {
   dayOfWeek: 'the day of week',
 };
 
-const BY_PAYLOAD = '-';
+const UNIQUE_BY_PAYLOAD = '-';
 
 /**
  * Returns the key by which the cluster coalesces jobs. The unique id `-` stands for the payload's SHA-256 digest.
  * That key is longer than any unique id that a client may send, so the two cannot collide.
  */
 function uniqueKeyOf(unique: Buffer, payload: Buffer, blob: BlobRef | null): string {
-  if (unique.length === 1 && unique[0] === BY_PAYLOAD.charCodeAt(0)) {
+  if (unique.length === 1 && unique[0] === UNIQUE_BY_PAYLOAD.charCodeAt(0)) {
     const digest = blob?.digest ?? createHash('sha256').update(payload).digest();
-    return BY_PAYLOAD + Buffer.from(digest).toString('hex');
+    return UNIQUE_BY_PAYLOAD + Buffer.from(digest).toString('hex');
   }
   return nameFromBytes(unique);
 }
 
 /** Returns the unique id that the client sent, in the cluster's text form. */
 export function uniqueIdOf(uniqueKey: string): string {
-  return uniqueKey.length > UNIQUE_BYTES_MAX && uniqueKey.startsWith(BY_PAYLOAD) ? BY_PAYLOAD : uniqueKey;
+  return uniqueKey.length > UNIQUE_BYTES_MAX && uniqueKey.startsWith(UNIQUE_BY_PAYLOAD)
+    ? UNIQUE_BY_PAYLOAD
+    : uniqueKey;
 }
 
 export { uniqueKeyOf };

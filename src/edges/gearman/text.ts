@@ -5,9 +5,9 @@ const HEX = 'hex:';
 const HEX_NAME = /^hex:(?:[0-9a-f]{2})+$/;
 
 /**
- * Returns the text under which the cluster keeps a name or id, which is a byte string in Gearman. UTF-8 without
- * control characters is kept as it is. Anything else becomes `hex:` and its hexadecimal digits, and so does a text
- * that itself looks like such a form. Different bytes therefore have different texts.
+ * Converts a name or id from Gearman, where it is a byte string, to the text under which the cluster keeps it. UTF-8 without
+ * control characters is kept as it is. Anything else becomes `hex:` followed by its hexadecimal digits. A text that is itself the
+ * `hex:` form of other bytes is encoded in the same way. Different bytes therefore have different texts.
  */
 export function nameFromBytes(bytes: Buffer): string {
   const text = bytes.toString('utf8');

@@ -11,8 +11,8 @@ import { type Deps, type EvictableUpload, timeoutSignal } from './deps.js';
 const RETRY_MS = 50;
 
 export interface UploadEvents {
-  /** `busy` has changed. The connection must stop or resume reading. */
-  busyChanged(): void;
+  /** `busy` has become false, so the connection may resume reading. */
+  drained(): void;
   /** No bytes arrived for too long, or the upload was evicted. */
   timedOut(): void;
   /** The upload has ended, successfully or not. */
@@ -30,7 +30,9 @@ export class Upload implements EvictableUpload {
   readonly #writer: Promise<BlobWriter>;
   /** Resolves once all bytes so far are written. Rejects if the blob cannot be completed. */
   #written: Promise<void>;
+  /** Number of received parts that are not written yet. */
   #pending = 0;
+  /** Time at which the last bytes arrived, monotonic milliseconds. */
   #receivedMs: number;
   #idleTimer: Timer | null = null;
   #state: 'open' | 'received' | 'closed' = 'open';
@@ -74,7 +76,7 @@ export class Upload implements EvictableUpload {
     this.#written = written;
     const done = (): void => {
       this.#pending--;
-      if (this.#pending === 0) this.#events.busyChanged();
+      if (this.#pending === 0) this.#events.drained();
     };
     written.then(done, done);
   }

@@ -2,10 +2,10 @@ import type { Clock } from '../../base/clock.js';
 import { WAKE_GRACE_MS } from './limits.js';
 import type { GearmanWorker } from './worker.js';
 
-/** Average limit of wake-ups for one function, workers per millisecond. */
+/** Highest average rate at which the workers of one function are woken, workers per millisecond. */
 const WAKES_PER_MS = 20;
 
-/** Interface of a connection for wake-ups. */
+/** The parts of a connection that `WorkerWakeups` uses. */
 export interface WakeableConnection {
   /** Time at which the last bytes were read, monotonic milliseconds. */
   readonly lastReadMs: number;
@@ -14,9 +14,10 @@ export interface WakeableConnection {
 }
 
 /**
- * Wakes all workers of a function if the worker for which a job is reserved does not grab it. A worker that is
- * connected to several servers sleeps at all of them while it is busy for one. Woken workers that send nothing within
- * WAKE_GRACE_MS lose their credit, so the job goes to a free worker instead of to the next busy one.
+ * Wakes all workers of a function if the worker for which a job is reserved does not grab it. This happens with workers that are
+ * connected to several servers: while such a worker runs a job of one server, the other servers still consider it asleep and
+ * available. Woken workers that send nothing within WAKE_GRACE_MS lose their credit, so the job goes to a free worker instead of
+ * to the next busy one.
  */
 export class WorkerWakeups {
   readonly #clock: Clock;

@@ -14,7 +14,7 @@ import type { Outgoing } from './out-queue.js';
 import { PACKET_TYPE, response } from './packets.js';
 import type { Upload } from './upload.js';
 
-/** Interface of a connection for its worker. */
+/** The parts of a connection that its worker uses. */
 export interface WorkerPort {
   readonly clientId: string;
   readonly address: string;
@@ -25,13 +25,13 @@ export interface WorkerPort {
 }
 
 const NOTHING = Buffer.alloc(0);
-/** Number of remembered jobs that failed with WORK_EXCEPTION. Workers then also send WORK_FAIL for them. */
+/** Number of handles remembered after WORK_EXCEPTION, to ignore the WORK_FAIL that workers then send for the same job. */
 const EXCEPTION_HANDLES_MAX = 64;
 const NOOP = response(PACKET_TYPE.NOOP);
 
 /**
- * Worker behind one connection. Its session cannot be resumed. The worker has at most one open credit. GRAB_JOB,
- * PRE_SLEEP and each outcome grant a credit, so a job may be assigned before the worker requests it.
+ * Worker behind one connection. Its session cannot be resumed. GRAB_JOB, PRE_SLEEP and each outcome grant credit for one job,
+ * unless the worker still has unused credit. A job may therefore be assigned before the worker requests it.
  *
  *     no credit ──GRAB_JOB, PRE_SLEEP, outcome──▶ credit ──assigned──▶ reserved ──GRAB_JOB──▶ held ──outcome──▶ …
  *         ▲                                                               │
@@ -41,7 +41,7 @@ const NOOP = response(PACKET_TYPE.NOOP);
  * of its function are woken (see `WorkerWakeups`). The attempt begins when GRAB_JOB is answered. The answer does not
  * wait for the log entry of that start. If a GRAB_JOB is already waiting when the credit is granted, the assigned job
  * starts at once, without a reservation.
- * An open credit without a job means that no job is available, so NO_JOB needs no request to the cluster.
+ * While credit that the cluster has applied stays unused, no job is available, so NO_JOB needs no request to the cluster.
  */
 export class GearmanWorker implements SessionPort {
   readonly #deps: Deps;
@@ -137,7 +137,7 @@ export class GearmanWorker implements SessionPort {
   sleep(): void {
     this.sendFunctions();
     if (this.#reserved !== null) {
-      // PRE_SLEEP does not extend the reservation: a worker that is busy for another node may repeat it.
+      // PRE_SLEEP does not extend the reservation: a worker that runs jobs of another node may send it repeatedly.
       this.#port.send(NOOP);
       return;
     }
@@ -147,7 +147,7 @@ export class GearmanWorker implements SessionPort {
     this.#session.whenOpen((session) => session.credit(total));
   }
 
-  /** True if the worker has an open credit or a reserved job for the function, and nothing else is pending. */
+  /** True if the worker has unused credit or a reserved job for the function, and nothing else is pending. */
   isWaitingFor(fn: string): boolean {
     const idle = this.#held.size === (this.#reserved === null ? 0 : 1) && this.#storing.size === 0;
     const nothingPending = this.#grabs.count + this.#outcomes.length + this.#pendingCredits === 0;
@@ -171,7 +171,7 @@ export class GearmanWorker implements SessionPort {
     this.#session.reattach(this);
   }
 
-  /** True if the worker holds the job. Otherwise it gets a JOB_NOT_FOUND error. */
+  /** True if the worker holds the job. Otherwise sends JOB_NOT_FOUND to the worker. */
   holds(handle: string): boolean {
     return this.#find(handle) !== null;
   }
@@ -202,7 +202,7 @@ export class GearmanWorker implements SessionPort {
     if (held !== null) this.#complete(held, result, null);
   }
 
-  /** A large result is complete. Returns null, after a JOB_NOT_FOUND error, if the worker does not hold the job. */
+  /** Called once a large result has arrived. Returns its job, or null (see `#find`). */
   resultReceived(handle: string): HeldJob | null {
     const held = this.#find(handle);
     if (held === null) return null;
@@ -357,9 +357,7 @@ export class GearmanWorker implements SessionPort {
     }
   }
 
-  /**
-   * A credit was applied or refused. Jobs arrive after the answers of a turn, so NO_JOB waits for the end of the turn.
-   */
+  /** Called when a credit was applied or refused. NO_JOB is deferred, because a job may still be assigned in this turn. */
   readonly #creditApplied = (): void => {
     this.#pendingCredits--;
     if (this.#grabs.count === 0) return;
@@ -409,7 +407,7 @@ export class GearmanWorker implements SessionPort {
     this.#reserveEnd?.cancel();
   }
 
-  /** Returns a job that the worker holds. Otherwise the worker gets a JOB_NOT_FOUND error. */
+  /** Returns the job if the worker holds it. Otherwise sends JOB_NOT_FOUND and returns null. */
   #find(handle: string): HeldJob | null {
     const held = this.#held.get(handle);
     if (held !== undefined && held !== this.#reserved) return held;
