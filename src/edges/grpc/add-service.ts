@@ -41,7 +41,7 @@ type AnyMethod = MethodDefinition<unknown, unknown>;
 
 /**
  * Adds a service to the server. Answers are encoded before grpc-js gets them. A request that cannot be decoded is passed on as
- * `MalformedMessage`, so that the error has details.
+ * `MalformedMessage`, so that the client gets INVALID_FIELD with details instead of a generic error of grpc-js.
  */
 export function addService<S extends object>(
   server: Server,

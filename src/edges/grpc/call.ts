@@ -38,6 +38,7 @@ export function shuttingDownError(): GearmeshError {
 export class Call {
   readonly method: string;
   readonly #deps: Deps;
+  /** Milliseconds since 1970-01-01 UTC. Infinity: the call has no deadline. */
   readonly #deadline: number;
   readonly #abortController = new AbortController();
   #timer: Timer | null = null;
@@ -54,8 +55,8 @@ export class Call {
   }
 
   /**
-   * Aborted when the client disconnects or cancels, and shortly before the deadline, so that an answer can still arrive in
-   * time. The margin is `deadlineMarginMs` or a tenth of the time until the deadline, whichever is shorter.
+   * Aborted when the client disconnects or cancels, and also shortly before the deadline, so that an answer can still reach the
+   * client in time. The margin is `deadlineMarginMs` or a tenth of the time until the deadline, whichever is shorter.
    */
   get signal(): AbortSignal {
     return this.#abortController.signal;
@@ -140,7 +141,7 @@ export class ResponseStream<A> extends Call {
   readonly #encode: Encode<A>;
   #waitingBytes = 0;
   #checkRoom: (() => void) | null = null;
-  /** True once the end of the call also ends `waitForRoom`. */
+  /** True once `waitForRoom` has registered its listener for the end of the call. */
   #checksRoomAtEnd = false;
 
   constructor(
@@ -239,7 +240,7 @@ export class Duplex<Q, A> extends ResponseStream<A> {
   ) {
     super(deps, method, encode, grpc);
     this.#grpc = grpc;
-    // Each unanswered message has a listener. 0 disables the warning about many listeners.
+    // Each unanswered message adds a listener to the signal. 0 disables the warning about many listeners.
     setMaxListeners(0, this.signal);
   }
 

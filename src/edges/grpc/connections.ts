@@ -69,8 +69,8 @@ export class Connections {
   }
 
   /**
-   * Requests all clients to make further calls on other connections. Resolves when all earlier calls have arrived, at the
-   * latest after `retireMs`. Running calls continue.
+   * Asks all clients to make further calls on other connections. Resolves when the calls that they had already sent have arrived,
+   * at the latest after `retireMs`. Running calls continue.
    */
   async retire(): Promise<void> {
     let timer: Timer | undefined;
@@ -80,7 +80,7 @@ export class Connections {
     await Promise.race([Promise.all([...this.#all].map(retire)), late]);
     timer?.cancel();
     this.#closeAll();
-    // Calls that arrived together with the last answer reach their handlers in this turn.
+    // Calls that arrived together with the answer to the last ping reach their handlers in this turn.
     await new Promise<void>((resolve) => this.#clock.defer(resolve));
   }
 
@@ -109,7 +109,8 @@ export class Connections {
       workStreams: 0,
     };
     this.#all.add(connection);
-    // A worker whose jobs block its event loop answers no pings. The heartbeats of its Work stream detect lost connections.
+    // A worker whose jobs block its event loop answers no pings, so its connection is not closed for that. Instead, the
+    // heartbeats of its Work stream detect lost connections.
     keepAlive(session, systemClock, this.#limits, () => connection.workStreams > 0);
     session.once('localSettings', () => {
       connection.isReady = true;

@@ -6,7 +6,9 @@ import type { ApiLimits } from './limits.js';
 export interface ApiMetrics {
   /** Counts a finished call. `method`: for example `gearmesh.v1.JobService/SubmitJob`; `code`: for example `INVALID_ARGUMENT`. */
   rpc(method: string, code: string): void;
-  /** Counts an error that was returned for a whole call or for one item of it. `reason`: code in the table of errors. */
+  /**
+   * Counts an error that was returned for a whole call or for one item of it. `reason`: an `ErrorCode`, for example `NOT_FOUND`.
+   */
   error(reason: string): void;
 }
 

@@ -44,7 +44,7 @@ const TYPE_PREFIX = 'type.googleapis.com/';
 
 /**
  * Size limits of the parts of an error. Its trailers must fit into 8 KiB, the largest headers that many clients accept. The
- * message is percent-encoded, and the details are in base64.
+ * limits leave room for the encoding: the message is percent-encoded, and the details are in base64.
  */
 const MESSAGE_BYTES_MAX = 700;
 const VIOLATION_BYTES_MAX = 160;
@@ -71,8 +71,8 @@ function toGearmeshError(error: unknown): GearmeshError {
 }
 
 /**
- * Replaces an error whose status is UNAVAILABLE by OUTCOME_UNKNOWN if its outcome is unknown, because UNAVAILABLE means that
- * nothing was applied. The metadata keep the original code as `cause`.
+ * The status UNAVAILABLE promises that nothing was applied. An error that would get this status although its outcome is unknown
+ * is therefore replaced by OUTCOME_UNKNOWN. The metadata keep the original code as `cause`.
  */
 function withCorrectStatus(error: GearmeshError): GearmeshError {
   if (error.outcome !== 'UNKNOWN' || GRPC_STATUS[error.code] !== status.UNAVAILABLE) return error;
@@ -100,7 +100,7 @@ function violationsOf(error: GearmeshError) {
   return sent;
 }
 
-/** Converts an error to a google.rpc.Status with details. `code` overrides the status of the table, e.g. for a deadline. */
+/** Converts an error to a google.rpc.Status with details. `code` overrides the status from `GRPC_STATUS`, e.g. for a deadline. */
 export function toStatus(thrown: unknown, code?: status): Status {
   const error = withCorrectStatus(toGearmeshError(thrown));
   const metadata: Record<string, string> = {};
@@ -158,8 +158,8 @@ export function toCallStatus(thrown: unknown, code?: status): CallStatus {
 }
 
 /**
- * Returns the status with details for an error that grpc-js raised before a handler ran: a message over the limit, invalid
- * compression, or a deadline.
+ * Returns a status with details for an error that comes from grpc-js itself, not from a handler: a message over the limit,
+ * invalid compression, or a deadline.
  */
 export function describeLibraryError(code: status, details: string, messageBytesMax: number): CallStatus {
   switch (code) {

@@ -80,7 +80,7 @@ interface Gap {
 }
 
 /**
- * Sends the events of one job to a client. While more than `followBytesMax` bytes are waiting because the client reads slowly,
+ * Sends the events of one job to a client. While at least `followBytesMax` bytes are waiting because the client reads slowly,
  * progress is dropped, and data chunks are replaced by a gap, which is sent when there is room again. Changes of the job's state
  * are always sent.
  */

@@ -26,8 +26,8 @@ const SERVICES_WITH_LITTLE_DISK_USE: ReadonlySet<string> = new Set([
  * Implements grpc.health.v1. A service is SERVING while the node is ready and has known a leader within the last
  * `leaderlessMs`. Exceptions:
  * - The cluster service also works without a leader. It is SERVING until the node shuts down.
- * - While the disk is nearly full and other nodes have space, services that accept new jobs are NOT_SERVING. If no node has
- *   space, they are SERVING: clients can still read results, and the errors of submissions name the reason.
+ * - While the disk is nearly full and a majority of the voters has space, services that accept new jobs are NOT_SERVING.
+ * - If no majority has space, those services are SERVING: clients can still read results, and errors name the reason.
  */
 export class Health {
   readonly #deps: Deps;
@@ -42,7 +42,9 @@ export class Health {
 
   readonly #services: readonly string[];
 
-  /** `deps`: with the `draining` signal of the server. `offered`: names of all services of the server. */
+  /**
+   * `deps.draining` must be the signal that the server aborts at its shutdown. `offered`: names of all services of the server.
+   */
   constructor(deps: Deps, offered: readonly string[]) {
     this.#deps = deps;
     this.#services = [WHOLE_SERVER, ...offered.filter((name) => name.startsWith(OWN_PREFIX))];

@@ -80,7 +80,8 @@ async function leaseJobs(deps: Deps, request: LeaseJobsRequest, call: Call): Pro
     { namespace, worker, functions, maxJobs, bytesMax, waitMs, durationMs, requestId },
     { signal: call.signal },
   );
-  // The client has disconnected, and without a request id it cannot request the same leases again.
+  // If the client has disconnected, it can get these leases only by a retry with the same request id. Without an id, they are
+  // released.
   if (call.isEnded && requestId === '') await releaseAll(deps, assignments);
   return {
     assignments: assignments.map(toAssignment),
@@ -128,7 +129,9 @@ interface JobLease {
 const NO_BYTES = new Uint8Array(0);
 const NO_ERROR: JobError | undefined = undefined;
 
-/** Checks an outcome of a unary call like one of a Work stream, and applies it. Throws if it is rejected. */
+/**
+ * Checks the outcome in a unary call by the same rules as an outcome in a Work stream, and applies it. Throws if it is rejected.
+ */
 async function settle(
   deps: Deps,
   request: JobLease,

@@ -8,7 +8,10 @@ export interface ApiLimits {
   readonly submitFramesInFlightMax: number;
   /** Maximum total payload size of the unanswered frames of one SubmitStream, bytes. */
   readonly submitBytesInFlightMax: number;
-  /** Maximum number of jobs that wait in the node to be sent over one Work stream. Credit beyond it is withheld. */
+  /**
+   * Maximum number of jobs that wait in the node to be sent over one Work stream. Further credit of the worker is passed to the
+   * cluster only after these jobs have been sent.
+   */
   readonly assignmentsWaitingMax: number;
   /** Size at which a frame to a worker is finished and the next one begins, bytes. */
   readonly serveFrameBytes: number;
@@ -104,12 +107,13 @@ export const LEASES_MAX = 1_000;
 /** Default maximum size of an answer to LeaseJobs, bytes: the largest message that gRPC clients accept by default. */
 export const LEASE_BYTES_DEFAULT = 4 << 20;
 export const LEASE_BYTES_MAX = 64 << 20;
-/** Part of the size of an answer to LeaseJobs that is reserved for its other fields, bytes. */
+/** Part of the size of an answer to LeaseJobs that is reserved for the fields other than the assignments, bytes. */
 export const LEASE_HEAD_BYTES = 128;
 export const HEARTBEAT_MS_MIN = SECOND;
 export const HEARTBEAT_MS_MAX = 600 * SECOND;
 /**
- * Minimum of the retention that a RunJob request sets, milliseconds. The client can then get the result after a lost connection.
+ * Shortest retention that a RunJob request can set, milliseconds. Lower values are raised, so that the client can still get the
+ * result after a lost connection.
  */
 export const FOLLOWED_RETENTION_MS_MIN = 10 * SECOND;
 export const JOBS_PAGE_DEFAULT = 100;

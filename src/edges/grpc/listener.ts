@@ -3,7 +3,7 @@ import type { Clock, Timer } from '../../base/clock.js';
 import type { Log } from '../../base/log.js';
 import type { ApiLimits } from './limits.js';
 
-/** Minimum interval between log entries about dropped connections, milliseconds. */
+/** Minimum interval between log messages about dropped connections, milliseconds. */
 const LOG_INTERVAL_MS = 10_000;
 
 export interface ListenerParts {
@@ -23,14 +23,16 @@ interface Handshake {
 
 /**
  * Accepts connections to the gRPC port. The handshake of a connection ends when its client has confirmed the HTTP/2 SETTINGS.
- * Duration and number of the handshakes are limited, so that clients of other protocols occupy sockets only briefly. Later, a
- * connection can be idle for long (`connectionIdleMs`), because gRPC channels keep connections open for future calls.
+ * The duration and the number of handshakes are limited, so that clients of other protocols occupy sockets only briefly. After
+ * the handshake, a connection may stay idle for a long time (`connectionIdleMs`), because gRPC channels keep connections open for
+ * future calls.
  */
 export class Listener {
   readonly #parts: ListenerParts;
   readonly #server: Server;
   /** Connections in the HTTP/2 handshake by remote address, oldest first. */
   readonly #handshakes = new Map<string, Handshake>();
+  /** Number of connections that were dropped since the last log message. */
   #dropped = 0;
   #loggedMs = Number.NEGATIVE_INFINITY;
 

@@ -36,6 +36,7 @@ class Upload {
   readonly #requests: RequestStream<UploadPayloadRequest>;
   #writer: BlobWriter | null = null;
   #messageCount = 0;
+  /** Size that the first message announced, bytes. 0: unknown. */
   #declaredSize = 0;
   #receivedBytes = 0;
   #timeout: Timer | null = null;
@@ -55,7 +56,7 @@ class Upload {
       await this.#requests.handleEach((message) => this.#receive(message), failed);
       this.#timeout?.cancel();
       const blob = toBlob(await this.#finish());
-      // The client has disconnected and does not know the blob.
+      // A client that has disconnected never learns the id of the blob, so the blob is deleted.
       if (this.#requests.isEnded) this.#writer?.abort();
       return { blob };
     } catch (error) {
@@ -143,7 +144,7 @@ function* chunksOf(bytes: Buffer, offset: number): Iterable<Uint8Array> {
   }
 }
 
-/** Returns null if the job has the requested part and lease, otherwise an error. */
+/** Returns an error if the job lacks the requested part, or if `leaseToken` is neither 0 nor the token of its lease. */
 function checkPart(job: JobView, part: PayloadPart, leaseToken: number): GearmeshError | null {
   if (leaseToken !== 0 && job.token !== leaseToken) return new GearmeshError('LEASE_LOST');
   if (part === PayloadPart.PAYLOAD || job.state === 'succeeded') return null;

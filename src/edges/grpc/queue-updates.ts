@@ -14,7 +14,7 @@ const EMPTY_UPDATE: QueuesUpdate = { snapshot: false, queues: [], removed: [], m
 const SNAPSHOT = toBuffer(QueuesUpdate, { ...EMPTY_UPDATE, snapshot: true });
 const MORE = toBuffer(QueuesUpdate, { ...EMPTY_UPDATE, more: true });
 
-/** Latest reading of the counters (`QueueReading`) that a client has received. */
+/** Latest reading that a client has received. A reading (`QueueReading`) holds the counters of all queues at one time. */
 export interface SentReading {
   /** Number of the reading. -1: none yet. */
   readonly number: number;
@@ -49,7 +49,7 @@ export class WatchedQueues {
 interface EncodedUpdates {
   /** Messages by number of the previous reading and key of the selection. */
   readonly updates: Map<string, Promise<readonly Buffer[]>>;
-  /** Resolves in the turn of the last caller of `waitForTurn`. */
+  /** Promise that `waitForTurn` returned last. The next caller continues one turn after it resolves. */
   lastTurn: Promise<void>;
 }
 
@@ -64,7 +64,10 @@ function updatesOf(reading: QueueReading): EncodedUpdates {
   return found;
 }
 
-/** Resolves in a separate turn of the event loop for each caller, because many large updates in one turn would block it. */
+/**
+ * Resolves in a separate turn of the event loop for each caller, because sending many large updates in one turn would block the
+ * event loop.
+ */
 export function waitForTurn({ clock }: Deps, reading: QueueReading): Promise<void> {
   const encoded = updatesOf(reading);
   encoded.lastTurn = encoded.lastTurn.then(() => nextTurn(clock));

@@ -32,7 +32,10 @@ function digest(query: readonly unknown[]): Buffer {
   return createHash('sha256').update(JSON.stringify(query)).digest().subarray(0, DIGEST_BYTES);
 }
 
-/** Encodes the start of the next page. `query`: all filters, to which the token is bound. Returns '' if `position` is ''. */
+/**
+ * Encodes the start of the next page. `query` lists the filters of the request; the token is valid only with the same filters.
+ * Returns '' if `position` is ''.
+ */
 export function toPageToken(query: readonly unknown[], position: string): string {
   if (position === '') return '';
   return Buffer.concat([Buffer.of(TOKEN_VERSION), digest(query), Buffer.from(position, 'utf8')]).toString(

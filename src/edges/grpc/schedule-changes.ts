@@ -5,7 +5,7 @@ import { toRetry } from './convert.js';
 
 /**
  * Returns the paths of the fields in which a requested schedule differs from the existing one with the same unique key. Ignores
- * metadata and trace context, because they can identify the caller.
+ * metadata and trace context, because they can describe the caller and therefore differ between requests for the same schedule.
  */
 export function changedFields(requested: ScheduleSpec, request: ProtoSpec, existing: ScheduleView): string[] {
   const { job } = requested;
@@ -31,7 +31,10 @@ export function changedFields(requested: ScheduleSpec, request: ProtoSpec, exist
   return fields;
 }
 
-/** Compares only the fields that the request sets. The others have defaults, which may have changed since. */
+/**
+ * Compares only the fields that the request sets. The other fields hold the defaults of the cluster, which may have changed since
+ * the schedule was created.
+ */
 function isSameRetry(
   requested: ProtoSpec['retry'],
   wanted: RetryPolicy | null,

@@ -48,7 +48,7 @@ const FIELD_NAMES: { readonly [field in keyof CalendarFields]: string } = {
 };
 const DAYS = ['mon', 'tue', 'wed', 'thu', 'fri', 'sat', 'sun'];
 const EVERY_MINUTE: ProtoCalendar = { minute: '', hour: '', dayOfMonth: '', month: '', dayOfWeek: '' };
-/** Fields that cannot be set in the template, because they differ between the jobs of a schedule. */
+/** Fields that cannot be set in the job template of a schedule, because their values apply to a single job. */
 const PER_JOB_FIELDS = [
   ['run_at', 'runAt'],
   ['delay', 'delay'],

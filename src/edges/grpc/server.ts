@@ -52,9 +52,9 @@ export interface GrpcServer {
   readonly address: string;
   start(): Promise<void>;
   /**
-   * Closes the port and requests all clients to use other connections. Then ends the calls that only watch, and reports
-   * NOT_SERVING. Resolves when no further calls can arrive, so that none has to be rejected. Other running calls continue. Work
-   * streams stay open until the node redirects them.
+   * Closes the port and asks all clients to use other connections. Then ends the calls that only watch, and reports NOT_SERVING.
+   * Resolves when no further calls can arrive, so that none has to be rejected. Other running calls continue. Work streams stay
+   * open until the node redirects them.
    */
   drain(reason: string): Promise<void>;
   /** Waits up to `graceMs` (default 0) for running calls, then aborts them and closes all connections. */
@@ -175,11 +175,12 @@ function addErrorDetails(deps: Deps): ServerInterceptor {
         deps.limits.messageBytesMax,
       );
       deps.metrics?.error(described.reason);
-      // Unary calls are otherwise counted by their handler, which did not run.
+      // Handlers count their calls. For a call with a single request, the handler starts only once the request has been read, so
+      // a call that fails earlier must be counted here.
       if (!method.requestStream) deps.metrics?.rpc(method.path.slice(1), status[described.code]);
       sendStatus(described);
     };
-    // The original call is returned, with a different `sendStatus`, instead of a slower wrapper.
+    // Replacing `sendStatus` on the original call is faster than wrapping the call.
     return call as ServerInterceptingCall;
   };
 }

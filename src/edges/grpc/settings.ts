@@ -18,7 +18,7 @@ interface DurationSetting {
 }
 
 interface NumberSetting extends DurationSetting {
-  /** 1000: the state stores the value in per mille. */
+  /** Factor from the value in the API to the value in the state: 1000 if the state stores it in per mille. */
   readonly scale: 1 | 1000;
 }
 

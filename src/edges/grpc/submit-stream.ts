@@ -13,7 +13,9 @@ import { toTimestamp } from './time.js';
 /** Frame whose answer was not sent yet. */
 interface Pending {
   readonly frameId: number;
+  /** Total size of the payloads in the frame. */
   readonly bytes: number;
+  /** Encoded answer. Null until the node has returned the results. */
   answer: Buffer | null;
 }
 

@@ -1,7 +1,10 @@
 import type { Duration } from '../../../proto/gen/google/protobuf/duration.js';
 import type { Timestamp } from '../../../proto/gen/google/protobuf/timestamp.js';
 
-/** Converts milliseconds. For a negative duration, both parts are negative, as protobuf requires. */
+/**
+ * Converts milliseconds to a protobuf duration. For a negative duration, `seconds` and `nanos` are both negative or 0, as
+ * protobuf requires.
+ */
 export function toDuration(ms: number): Duration {
   const seconds = Math.trunc(ms / 1000);
   return { seconds, nanos: Math.round((ms - seconds * 1000) * 1e6) };

@@ -6,7 +6,7 @@ const DEFAULT_WINDOW_BYTES = 65_535;
 
 /**
  * Flow control of one connection. A window is the number of bytes that a client may send before the server has read them. HTTP/2
- * has one window size for all calls of a connection, so every call counts, not only the uploads.
+ * has one window size for all calls of a connection, so a larger window for an upload also applies to the other calls.
  */
 export interface ConnectionFlow {
   readonly session: ServerHttp2Session;
@@ -14,13 +14,13 @@ export interface ConnectionFlow {
   calls: number;
   /** Number of running calls that are uploads. */
   uploads: number;
-  /** Number of calls that can have a large window, at most `calls`. */
+  /** Number of calls of this connection that count towards the limit of large windows, at most `calls`. */
   largeWindows: number;
   /** Window size that the connection should have, bytes. */
   wantedBytes: number;
   /** Window size that was last sent to the client, bytes. */
   announcedBytes: number;
-  /** True until the client has confirmed this size. */
+  /** True until the client has confirmed `announcedBytes`. */
   isAnnouncing: boolean;
 }
 
@@ -86,7 +86,8 @@ export class UploadWindows {
   #announce(flow: ConnectionFlow): void {
     const { session, wantedBytes } = flow;
     if (session.destroyed) return;
-    // The window of the whole connection needs no limit: Node.js extends it by the bytes that have arrived.
+    // The connection as a whole has a window too. It is set to the total of all large windows. A smaller value would not limit
+    // the memory use, because Node.js extends this window as soon as bytes arrive.
     if (wantedBytes > DEFAULT_WINDOW_BYTES)
       session.setLocalWindowSize(this.#largeWindowsMax * this.#windowBytes);
     flow.isAnnouncing = true;

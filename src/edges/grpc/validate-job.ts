@@ -17,8 +17,8 @@ import { blobTooLarge, checkBlob, payloadTooLarge } from './validate-payload.js'
 const NO_METADATA: readonly (readonly [string, string])[] = [];
 
 /**
- * Checks a job and converts it for the core. Returns null after violations, which `checker` then holds. The payload remains a
- * view of the message. Runs for every submitted job, and therefore allocates only the result.
+ * Checks a job and converts it for the core. Returns null if `checker` holds violations afterwards. The payload remains a view of
+ * the message. Runs for every submitted job, and therefore avoids temporary objects.
  */
 export function checkJobSpec(
   checker: Checker,
@@ -120,6 +120,7 @@ function retryPolicy(checker: Checker, settings: Settings, retry: ProtoRetry): R
   };
 }
 
+/** Returns the retention in milliseconds, or -1 for the default of the cluster. */
 function retention(checker: Checker, spec: ProtoSpec, foreground: boolean): number {
   const ms = checker.duration('result_retention', spec.resultRetention, 0, DURATION_MS_MAX, -1);
   return foreground && ms >= 0 ? Math.max(ms, FOLLOWED_RETENTION_MS_MIN) : ms;

@@ -35,7 +35,10 @@ export function blobTooLarge(field: string, size: number, settings: Settings): G
   return tooLarge('blobBytesMax', most, `${field} has ${size} bytes, the limit is ${most}`, field);
 }
 
-/** Checks the field `<part>_blob` against `inline`, the content of the field `<part>`. Returns null if it is not set. */
+/**
+ * Checks and converts the field `<part>_blob`. Returns null if it is not set. `inline` is the content of the field `<part>`,
+ * which must be empty if there is a blob.
+ */
 export function checkBlob(
   checker: Checker,
   part: string,

@@ -19,8 +19,8 @@ export function utf8Length(text: string): number {
 }
 
 /**
- * Returns true if the text has at most `max` bytes of UTF-8. The bytes are only counted if the number of characters does not
- * decide.
+ * Returns true if the text has at most `max` bytes of UTF-8. A UTF-16 code unit takes 1 to 3 bytes, so the length of the text
+ * usually gives the answer without counting the bytes.
  */
 function fits(text: string, max: number): boolean {
   return text.length * 3 <= max || (text.length <= max && utf8Length(text) <= max);
@@ -43,7 +43,10 @@ export class Checker {
   #prefix = '';
   #index = -1;
 
-  /** Sets the parent of the following fields: `prefix`, or its element `index`. Their path is only built for a violation. */
+  /**
+   * Sets the path of the message whose fields are checked next: `prefix`, or `prefix[index]` unless `index` is -1. The full path
+   * of a field is built only for a violation.
+   */
   within(prefix: string, index = -1): void {
     this.#prefix = prefix;
     this.#index = index;

@@ -41,7 +41,10 @@ export async function watchQueues(
   }
 }
 
-/** Sends updates until the call ends. Requests the next reading only after the client has read the previous update. */
+/**
+ * Sends updates until the call ends. Requests the next reading of the counters only after the previous update has been written to
+ * the connection.
+ */
 async function follow(
   deps: Deps,
   watched: WatchedQueues,

@@ -20,8 +20,9 @@ import { ServeFrames } from './serve-frames.js';
 import { toDuration } from './time.js';
 
 /**
- * Sends messages to one worker, all messages of one turn in as few frames as possible. While the worker reads slowly, nothing is
- * sent or read. Credit is withheld, so that at most `assignmentsWaitingMax` jobs wait here.
+ * Sends messages to one worker. The messages of one turn are packed into as few frames as possible. While the send buffer is full
+ * because the worker reads slowly, the stream is neither written nor read. The credit of the worker is passed to its session in
+ * steps, so that at most `assignmentsWaitingMax` jobs wait here.
  */
 export class WorkPort implements SessionPort {
   readonly #deps: Deps;
@@ -158,7 +159,7 @@ export class WorkPort implements SessionPort {
     );
   }
 
-  /** Receives the total credit of the worker; 0 means unchanged. Passes it to the session if the session can use more. */
+  /** Receives the total credit of the worker; 0 means unchanged. Passes as much of it to the session as `limitCredit` allows. */
   credit(total: number): void {
     const allowed = this.limitCredit(total);
     if (allowed <= this.#sessionCredit || this.#session === null) return;

@@ -34,6 +34,7 @@ class WorkStream {
   #state: 'hello' | 'opening' | 'open' | 'leaving' | 'ended' = 'hello';
   #session: WorkerSession | null = null;
   #heartbeat: Timer | null = null;
+  /** Interval between the heartbeats of the worker, milliseconds. The worker can set it in its hello. */
   #workerIntervalMs: number;
   #lastFrameMs = 0;
 

@@ -13,9 +13,7 @@ export interface Verdict {
 
 /** A node that has known no leader for this time is not ready, because another node may serve clients better. */
 const LEADERLESS_MAX_MS = 10_000;
-/**
- * Time limit for the answer of the node. The node answers from memory, so a later answer means that it does not work.
- */
+/** Time limit for the answer of the node. The node answers from memory, so it exceeds this limit only if it is faulty. */
 const ANSWER_MAX_MS = 2_000;
 
 const NOT_READY: Readonly<Record<Exclude<NodeApi['phase'], 'ready'>, string>> = {
@@ -28,8 +26,8 @@ const NOT_READY: Readonly<Record<Exclude<NodeApi['phase'], 'ready'>, string>> = 
 
 /**
  * A node whose disk is nearly full is not ready while other nodes have space. If too many nodes lack space, all stay
- * ready: workers must reach them, because only finished jobs free space. A full disk therefore makes less than half
- * of the nodes not ready.
+ * ready: workers must reach them, because only finished jobs free space. Full disks therefore always leave a majority of the
+ * voters ready.
  */
 const REASON_BY_DISK_SPACE: Readonly<Record<NodeApi['diskSpace'], string>> = {
   here: 'the node accepts work',
@@ -38,16 +36,20 @@ const REASON_BY_DISK_SPACE: Readonly<Record<NodeApi['diskSpace'], string>> = {
 };
 
 /**
- * The three probes.
- * live: the process can work. An answer also proves that its event loop runs. False means that the process must be
+ * The three probes of a node.
+ *
+ * `live`: the node has not stopped. An answer also proves that the event loop runs. If this probe fails, the process must be
  * restarted.
- * started: the data on disk has been read. A node that waits for other nodes counts as started; otherwise nodes that
- * wait for each other would be restarted forever.
- * ready: the node should receive traffic.
+ *
+ * `started`: the data on disk has been read. A node that waits for other nodes counts as started; otherwise nodes that wait for
+ * each other would be restarted forever.
+ *
+ * `ready`: the node should receive traffic.
  */
 export class Probes {
   readonly #api: NodeApi;
   readonly #clock: Clock;
+  /** Time at which `ready` first found no leader, monotonic milliseconds. Null once it finds a leader. */
   #leaderlessSinceMs: number | null = null;
 
   constructor(api: NodeApi, clock: Clock) {

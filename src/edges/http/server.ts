@@ -21,9 +21,11 @@ export interface HttpOptions {
 export interface HttpLimits {
   readonly connectionsMax: number;
   readonly headerBytesMax: number;
-  /** Time from the start of the connection until its request headers are complete. */
+  /** Time limit for receiving the headers of a request. */
   readonly headersTimeoutMs: number;
+  /** Time limit for receiving a whole request. */
   readonly requestTimeoutMs: number;
+  /** Time for which a connection stays open after a response, waiting for the next request. */
   readonly keepAliveMs: number;
   /** A connection without any traffic for this time is closed, for example if the client does not read. */
   readonly idleTimeoutMs: number;
@@ -81,6 +83,7 @@ class NodeHttpServer implements HttpServer {
   readonly #server: Server;
   /** Last rendering of the metrics. `atMs` is the time of its completion, Infinity while it is running. */
   #rendered: { readonly text: Promise<string>; atMs: number } | null = null;
+  /** Result of the latest readiness probe, kept so that only changes are logged. Null before the first probe. */
   #ready: boolean | null = null;
 
   constructor(options: HttpOptions) {
