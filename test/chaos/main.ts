@@ -1,6 +1,7 @@
 import { randomInt } from 'node:crypto';
 import { join } from 'node:path';
 import { examine, type Violation } from '../checker/index.js';
+import { checkNamedFaults } from './faults/schedule.js';
 import { readHistory, writeHistory } from './history-file.js';
 import { inspectMachine, isInNamespace, runInNamespace } from './machine.js';
 import { HELP, type Options, readOptions, UsageError } from './options.js';
@@ -59,6 +60,7 @@ async function chaos(options: Options): Promise<number> {
   if (options.network === 'packets' && machine.packets !== '') {
     throw new UsageError(`--network packets: ${machine.packets}`);
   }
+  checkNamedFaults(options, machine);
   log(`seed ${options.seed}`);
   const stop = new AbortController();
   for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => stop.abort());

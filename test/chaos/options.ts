@@ -22,7 +22,8 @@ export const HELP = `Runs a cluster of real processes under load and faults, and
     .map(([name, kinds]) => `${name.padEnd(10)} ${kinds.join(', ')}`)
     .join('\n          ')}
 
-  Kinds that this machine does not allow are skipped, with the reason. docs/reliability.md describes all kinds.
+  kill-two needs five nodes, and some kinds are not possible on every machine. A kind that cannot be injected is an error
+  if --faults names it. It is skipped if it is selected by a group or by default. docs/reliability.md describes all kinds.
 
   Exit code 0: no violation; 1: a violation (prints the ends of the logs and keeps all data); 2: the run was not possible.
 `;
@@ -48,8 +49,10 @@ export interface Options {
   /** Duration of the faults. */
   readonly minutes: number;
   readonly nodes: 3 | 5;
-  /** Selected faults. `kill-two` is removed in a cluster of three nodes. */
+  /** Selected faults. With three nodes, the default and the group `kill` do not include `kill-two`. */
   readonly faults: readonly FaultKind[];
+  /** Kinds that `--faults` selects by their own names, not through a group. They must not be skipped. */
+  readonly namedFaults: readonly FaultKind[];
   readonly seed: number;
   /** Largest number of client calls per second. */
   readonly rate: number;
@@ -70,8 +73,13 @@ export function readOptions(args: readonly string[], drawSeed: () => number): Op
   if (!['auto', 'packets', 'proxy'].includes(network)) {
     throw new UsageError(`--network ${network}: expected auto, packets or proxy`);
   }
-  const faults = values.faults === undefined ? [...ALL_FAULTS] : faultsOf(values.faults.split(','));
+  const words = values.faults?.split(',') ?? [];
+  const faults = words.length === 0 ? [...ALL_FAULTS] : faultsOf(words);
   if (typeof faults === 'string') throw new UsageError(faults);
+  const namedFaults = faults.filter((kind) => words.includes(kind));
+  if (nodes === 3 && namedFaults.includes('kill-two')) {
+    throw new UsageError('--faults kill-two: this fault needs five nodes; use --nodes 5');
+  }
   return {
     help: values.help,
     json: values.json,
@@ -80,6 +88,7 @@ export function readOptions(args: readonly string[], drawSeed: () => number): Op
     minutes: number('minutes', values.minutes, 0.1, 24 * 60),
     nodes,
     faults: faults.filter((kind) => nodes === 5 || kind !== 'kill-two'),
+    namedFaults,
     seed: values.seed === undefined ? drawSeed() : number('seed', values.seed, 0, 2 ** 32 - 1),
     rate: number('rate', values.rate, 1, 2_000),
     network,

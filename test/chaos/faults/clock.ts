@@ -24,7 +24,7 @@ async function offsetOf(node: RealNode): Promise<number | null> {
 export const CLOCK: Fault = {
   kind: 'clock',
   lane: 'beside',
-  unavailableReason: (stage) => stage.machine.clocks,
+  unavailableReason: (machine) => machine.clocks,
   inject: async (stage, random) => {
     const node = random.pick(stage.cluster.nodes);
     const seconds = Math.round(random.between(...OFFSET_SECONDS)) * (random.chance(500) ? 1 : -1);

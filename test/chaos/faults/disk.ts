@@ -30,7 +30,7 @@ function freeBytes(folder: string): number {
 const FULL_DISK: Fault = {
   kind: 'full-disk',
   lane: 'nodes',
-  unavailableReason: (stage) => stage.machine.volumes,
+  unavailableReason: (machine) => machine.volumes,
   inject: async (stage, random) => {
     const node = await someNode(stage, random);
     const left = random.chance(500) ? 0 : LEFT_BYTES;

@@ -1,5 +1,6 @@
 import type { SeededRandom } from '../../simulator/random.js';
 import type { RealNode } from '../../support/real-cluster.js';
+import type { Machine } from '../machine.js';
 import type { Stage } from '../stage.js';
 import type { FaultKind } from './kinds.js';
 
@@ -22,7 +23,7 @@ export interface Fault {
    */
   readonly lane: 'nodes' | 'beside';
   /** Reason why the fault is not possible on this machine; '' if it is possible. */
-  unavailableReason(stage: Stage): string;
+  unavailableReason(machine: Machine): string;
   /** Injects the fault. Returns null if it cannot be applied at the moment. */
   inject(stage: Stage, random: SeededRandom): Promise<Injected | null>;
 }

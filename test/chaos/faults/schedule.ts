@@ -1,4 +1,6 @@
 import type { SeededRandom } from '../../simulator/random.js';
+import type { Machine } from '../machine.js';
+import { type Options, UsageError } from '../options.js';
 import type { Stage } from '../stage.js';
 import { Stoppable } from '../stoppable.js';
 import { CLOCK } from './clock.js';
@@ -21,6 +23,16 @@ const FAULTS: readonly Fault[] = [
 ];
 /** Time between two faults of a lane, so that some faults hit a healthy cluster. */
 const REST_MS = [200, 2_500] as const;
+
+/** Throws a `UsageError` if `--faults` names a kind that this machine cannot inject. */
+export function checkNamedFaults({ namedFaults }: Options, machine: Machine): void {
+  for (const fault of FAULTS) {
+    const reason = fault.unavailableReason(machine);
+    if (reason !== '' && namedFaults.includes(fault.kind)) {
+      throw new UsageError(`--faults ${fault.kind}: not possible on this machine: ${reason}`);
+    }
+  }
+}
 
 export interface Count {
   injected: number;
@@ -57,7 +69,7 @@ export class FaultSchedule {
     this.#recordInterruption = recordInterruption;
     for (const kind of kinds) {
       const fault = FAULTS.find((one) => one.kind === kind)!;
-      const reason = fault.unavailableReason(stage);
+      const reason = fault.unavailableReason(stage.machine);
       if (reason !== '') this.skipped.set(kind, reason);
       else {
         this.#usable.push(fault);
