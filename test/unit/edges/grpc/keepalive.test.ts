@@ -1,6 +1,11 @@
 import { credentials } from '@grpc/grpc-js';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { type ServeFrame, WorkerServiceClient, WorkFrame } from '../../../../proto/gen/gearmesh/v1/worker.js';
+import {
+  LeaseJobsRequest,
+  type ServeFrame,
+  WorkerServiceClient,
+  WorkFrame,
+} from '../../../../proto/gen/gearmesh/v1/worker.js';
 import { type Link, startLink } from '../../../support/link.js';
 import { Answers, type GrpcFixture, startGrpcFixture } from './harness.js';
 
@@ -41,14 +46,21 @@ test('a client that does not answer pings loses its connection, a worker does no
   worker.link.hold();
 
   const other = await linked();
-  const call = other.client.leaseJobs(
-    { workerName: 'x', functions: ['f'], wait: { seconds: 60, nanos: 0 } } as never,
+  // The node aborts a waiting call when its connection is closed.
+  const lost = new Promise((resolve) => {
+    fixture.node.leasing = (signal) => {
+      other.link.hold();
+      signal!.addEventListener('abort', resolve);
+      return new Promise(() => {});
+    };
+  });
+  other.client.leaseJobs(
+    LeaseJobsRequest.create({ workerName: 'x', functions: ['f'], wait: { seconds: 60 } }),
     () => {},
   );
-  const lost = new Promise((resolve) => call.once('status', resolve));
-  await other.link.carried(1);
-  other.link.hold();
   await lost;
+  // Gives the ping to the worker time to expire too.
+  await new Promise((resolve) => setTimeout(resolve, 2 * KEEPALIVE_MS));
 
   worker.link.release();
   const session = fixture.node.sessions.at(-1)!;
