@@ -127,7 +127,7 @@ describe('the decoder', () => {
     ]);
   });
 
-  it('allocates no memory for a claimed length', () => {
+  it('holds only the received bytes, whatever length the header declares', () => {
     const fixture = new DecoderFixture({ ...LIMITS, bodyBytesMax: 2 ** 32 });
     fixture.decoder.push(header(REQUEST_MAGIC, PACKET_TYPE.SUBMIT_JOB, 0xffff_ffff));
     fixture.decoder.push(Buffer.from('abc'));

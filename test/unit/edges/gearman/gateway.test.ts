@@ -14,8 +14,8 @@ import { assignment, FakeNode, type FakeSession, JOB_ID, jobView, reservation } 
 import { ManualClock } from '../grpc/manual-clock.js';
 
 /**
- * Goal: the gateway makes the right calls to its node at the right time: one open credit, short reservations, answers in
- * order, limits. The node is a fake, so that the test controls the time of each answer.
+ * Goal: the gateway makes the right calls to its node at the right time. A waiting worker has credit for one job, reservations
+ * are short, answers keep their order, and limits hold. The node is a fake, so that the test controls the time of each answer.
  */
 const HANDLE = 'H:test:42';
 let server: GearmanServer | undefined;
@@ -52,7 +52,7 @@ async function startGateway(options: Partial<Parameters<typeof createGearmanServ
   return { node, clock, counted, open };
 }
 
-/** Starts a worker with an open session that sleeps until there is a job. */
+/** Connects a worker, waits for its session, and puts the worker to sleep with PRE_SLEEP. */
 async function sleepingWorker(from: Awaited<ReturnType<typeof startGateway>>) {
   const raw = (await from.open()).send('CAN_DO', 'resize');
   await from.node.until(() => from.node.sessions.length === 1);
@@ -110,9 +110,10 @@ describe('a client', () => {
 
   it('gets NO_LEADER after 10 s without a leader', async () => {
     const { node, clock, counted, open } = await startGateway();
+    let signal: AbortSignal | undefined;
     node.submit = (_namespace, _specs, options) => {
       node.note('submitting');
-      const { signal } = options as { signal?: AbortSignal };
+      signal = (options as { signal?: AbortSignal }).signal;
       return new Promise((_, reject) => {
         signal!.addEventListener('abort', () => reject(new GearmeshError('NO_LEADER')));
       });
@@ -120,6 +121,7 @@ describe('a client', () => {
     const raw = (await open()).send('SUBMIT_JOB', 'a', '', 'x');
     await node.until(() => node.calls.length === 1);
     clock.advance(9_999);
+    expect(signal!.aborted).toBe(false);
     clock.advance(1);
     expect(await raw.expect('ERROR')).toMatch(/^NO_LEADER\0/);
     expect(counted).toEqual(['SUBMIT_JOB', 'error NO_LEADER']);
@@ -135,8 +137,8 @@ describe('a client', () => {
     watcher!.data(1, 0, [Buffer.from('d1'), Buffer.from('d2')]);
     watcher!.progress(1, 2, 'careful');
     watcher!.state('ended', jobView({ state: 'succeeded', result: Buffer.from('r') }));
-    const came = (await raw.packetsSoFar()).map(({ name, body }) => `${name} ${body}`);
-    expect(came).toEqual([
+    const received = (await raw.packetsSoFar()).map(({ name, body }) => `${name} ${body}`);
+    expect(received).toEqual([
       `WORK_STATUS ${HANDLE}\x001\x002`,
       `WORK_DATA ${HANDLE}\0d1`,
       `WORK_DATA ${HANDLE}\0d2`,
@@ -251,8 +253,8 @@ describe('a client', () => {
 describe('SUBMIT_JOB_SCHED', () => {
   const fields = (...more: string[]): string[] => ['report', 'daily', ...more, 'payload'];
   const sched = async (raw: RawGearman, ...more: string[]): Promise<string> => {
-    const came = await raw.send('SUBMIT_JOB_SCHED', ...fields(...more)).next();
-    return `${came.name} ${came.body}`;
+    const received = await raw.send('SUBMIT_JOB_SCHED', ...fields(...more)).next();
+    return `${received.name} ${received.body}`;
   };
 
   it('creates a schedule for a background job and returns its handle', async () => {
@@ -372,7 +374,7 @@ describe('SUBMIT_JOB_SCHED', () => {
 });
 
 describe('a worker', () => {
-  it('has one open credit, so that a repeated GRAB_JOB needs no call to the cluster', async () => {
+  it('keeps its credit for one job, so that a repeated GRAB_JOB needs no call to the cluster', async () => {
     const { node, open } = await startGateway();
     const raw = (await open()).send('SET_CLIENT_ID', 'me').send('CAN_DO', 'a').send('CAN_DO', 'b');
     await node.until(() => node.sessions.length === 1);
@@ -473,9 +475,9 @@ describe('a worker', () => {
   });
 
   it('that does not respond loses its reserved job to another worker', async () => {
-    const came: string[] = [];
+    const received: string[] = [];
     const gearmanPacket = (type: string): void => {
-      came.push(type);
+      received.push(type);
       gateway.node.note();
     };
     const gateway = await startGateway({ metrics: { gearmanPacket, gearmanError: () => {} } });
@@ -502,9 +504,9 @@ describe('a worker', () => {
     await silent.expect('NOOP');
     await idle.expect('NOOP');
     expect(await other.packetsSoFar()).toEqual([]);
-    // The job is still reserved for the other worker, so the answer waits.
+    // The job is still reserved for `busy`, so the answer waits.
     idle.send('GRAB_JOB');
-    await node.until(() => came.at(-1) === 'GRAB_JOB');
+    await node.until(() => received.at(-1) === 'GRAB_JOB');
     clock.advance(4);
     // The workers that did not respond have lost their credit.
     expect(node.calls.filter(([name]) => name === 'attachSession')).toHaveLength(2);

@@ -8,7 +8,7 @@ import { type FakeSession, jobView, reservation } from '../grpc/fake-node.js';
 import { created, GatewayFixture } from './gateway-fixture.js';
 
 /**
- * Goal: payloads and results over the limit of the log are streamed into and out of blobs. They are never held whole,
+ * Goal: payloads and results that are too large for the log are streamed into and out of blobs. They are never held whole,
  * each side waits for the slower one, and answers keep their order. An interrupted transfer closes its own connection and
  * leaves no data behind.
  */
@@ -29,7 +29,7 @@ afterEach(() => fixture.close());
 
 const bytesOf = (size: number): Buffer => randomBytes(size);
 
-/** Starts a worker for which the job 42 is reserved with this lease token. */
+/** Starts a worker for which the job 42 is reserved with this lease token. `payload` is stored as a blob. */
 async function worker(token: number, payload?: Buffer): Promise<{ raw: RawGearman; session: FakeSession }> {
   const { node } = fixture;
   const at = node.sessions.length;
@@ -82,7 +82,7 @@ describe('a large submission', () => {
     },
   );
 
-  it('is not overtaken by later submissions, neither in the queue nor in the answers', async () => {
+  it('is not overtaken by later submissions, either in the queue or in the answers', async () => {
     const { node } = fixture;
     let finish = (): void => {};
     node.blobs.finishAnswer = () =>
@@ -184,7 +184,7 @@ describe('an incomplete payload', () => {
   const incomplete = (): Buffer =>
     packet(REQUEST_MAGIC, PACKET_TYPE.SUBMIT_JOB, ['f', '', Buffer.alloc(1 << 20)]).subarray(0, 100_000);
 
-  it('is deleted when its connection is reset, a thousand times', async () => {
+  it('is deleted for each of 1,000 connections that are reset', async () => {
     const { node } = fixture;
     for (let i = 0; i < 1_000; i++) {
       const raw = await fixture.open();
@@ -200,16 +200,16 @@ describe('an incomplete payload', () => {
 
   it('closes the connection when the client closes its side or stops sending', async () => {
     const { node, clock } = fixture;
-    // Without the header, the function name and the two NUL bytes around the empty unique id.
-    const came = 100_000 - 12 - 3;
+    // Bytes of the payload: all sent bytes minus the header, the function name and the two NUL bytes around the empty unique id.
+    const received = 100_000 - 12 - 3;
     const closing = await fixture.open();
     closing.bytes(incomplete());
-    await node.until(() => node.blobs.writers[0]?.bytes === came);
+    await node.until(() => node.blobs.writers[0]?.bytes === received);
     closing.socket.end();
     await closing.closed();
     const silent = await fixture.open();
     silent.bytes(incomplete());
-    await node.until(() => node.blobs.writers[1]?.bytes === came);
+    await node.until(() => node.blobs.writers[1]?.bytes === received);
     await clock.walk(60_000, 10_000);
     await silent.closed();
     await node.until(() => node.blobs.writers.every(({ state }) => state === 'aborted'));
@@ -261,9 +261,9 @@ describe('an incomplete payload', () => {
     await node.until(() => refused === 2);
     const answer = raw.next();
     for (let ms = 0; ms < 10_000; ms += 500) {
-      const came = node.blobs.writers[2]!.bytes;
+      const received = node.blobs.writers[2]!.bytes;
       slow.bytes(Buffer.alloc(100));
-      await node.until(() => node.blobs.writers[2]!.bytes > came);
+      await node.until(() => node.blobs.writers[2]!.bytes > received);
       await clock.walk(500, 50);
     }
     expect((await answer).body.toString()).toMatch(/^QUEUE_ERROR\0/);
@@ -293,10 +293,10 @@ describe('a large job', () => {
       const payload = bytesOf(2 << 20);
       const { raw } = await worker(11, payload);
       raw.send(kind).send('ECHO_REQ', 'behind');
-      const came = await raw.next();
-      expect(came.name).toBe(name);
-      expect(argsOf(came, count).slice(0, 2)).toEqual([HANDLE, 'resize']);
-      expect(came.body.subarray(-payload.length).equals(payload)).toBe(true);
+      const received = await raw.next();
+      expect(received.name).toBe(name);
+      expect(argsOf(received, count).slice(0, 2)).toEqual([HANDLE, 'resize']);
+      expect(received.body.subarray(-payload.length).equals(payload)).toBe(true);
       expect(await raw.expect('ECHO_RES')).toBe('behind');
     }
   });
@@ -320,7 +320,7 @@ describe('a large job', () => {
     expect((await raw.next()).name).toBe('JOB_ASSIGN');
   });
 
-  it('is released when its worker stops reading', async () => {
+  it('is taken from a worker that stops reading', async () => {
     const { node, clock } = fixture;
     const { raw, session } = await worker(11, bytesOf(8 << 20));
     raw.socket.pause();
@@ -332,7 +332,7 @@ describe('a large job', () => {
   });
 
   it.each([0, 1 << 20])(
-    'is released, and the connection closed, if the blob cannot be read from byte %i on',
+    'is taken from its worker, whose connection is closed, if the blob cannot be read from byte %i on',
     async (from) => {
       const { node } = fixture;
       node.blobs.readAnswer = async (at) => {
@@ -344,7 +344,7 @@ describe('a large job', () => {
     },
   );
 
-  it('is released if the blob is too short', async () => {
+  it('is taken from its worker if the blob is too short', async () => {
     const { node } = fixture;
     const { raw, session } = await worker(11, bytesOf(2 << 20));
     for (const [id, bytes] of node.blobs.stored) node.blobs.stored.set(id, bytes.subarray(1));
@@ -414,7 +414,7 @@ describe('a large result', () => {
     expect(session.calls.slice(-2)).toEqual([['settle', ['complete 11'], 0], ['detach']]);
   });
 
-  it('that is incomplete releases the job', async () => {
+  it('that is incomplete is discarded, and the session detaches without an outcome', async () => {
     const { node } = fixture;
     const { raw, session } = await worker(11);
     await raw.send('GRAB_JOB').expect('JOB_ASSIGN');
@@ -452,8 +452,8 @@ describe('a large result', () => {
   it('for a job that the worker does not hold gets one error and is not stored', async () => {
     const { raw } = await worker(11);
     raw.send('WORK_COMPLETE', 'H:test:9', bytesOf(100_000)).send('WORK_DATA', 'H:test:9', bytesOf(500_000));
-    const came = await raw.packetsSoFar();
-    expect(came.map(({ name, body }) => `${name} ${body.toString().split('\0')[0]}`)).toEqual([
+    const received = await raw.packetsSoFar();
+    expect(received.map(({ name, body }) => `${name} ${body.toString().split('\0')[0]}`)).toEqual([
       'ERROR JOB_NOT_FOUND',
       'ERROR JOB_NOT_FOUND',
     ]);
@@ -472,10 +472,10 @@ describe('a large result', () => {
     node.watchers[0]!.state('ended', jobView({ state: 'succeeded', resultBlob: node.blobs.put(result) }));
     node.watchers[1]!.progress(1, 2, '');
     node.watchers[1]!.state('ended', small);
-    const came = await raw.next();
-    expect(came.name).toBe('WORK_COMPLETE');
-    expect(came.body.subarray(0, HANDLE.length + 1).toString()).toBe(`${HANDLE}\0`);
-    expect(came.body.subarray(HANDLE.length + 1).equals(result)).toBe(true);
+    const received = await raw.next();
+    expect(received.name).toBe('WORK_COMPLETE');
+    expect(received.body.subarray(0, HANDLE.length + 1).toString()).toBe(`${HANDLE}\0`);
+    expect(received.body.subarray(HANDLE.length + 1).equals(result)).toBe(true);
     expect((await raw.next()).name).toBe('WORK_STATUS');
     expect(await raw.expect('WORK_COMPLETE')).toBe(`${HANDLE}\0r`);
   });

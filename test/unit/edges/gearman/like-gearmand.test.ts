@@ -2,7 +2,7 @@ import { afterEach, describe, expect, it } from 'vitest';
 import { jobView } from '../grpc/fake-node.js';
 import { created, GatewayFixture } from './gateway-fixture.js';
 
-/** Goal: small details of gearmand on which clients rely. */
+/** Goal: the gateway reproduces small details of gearmand on which clients rely. */
 describe('compatibility with gearmand', () => {
   let fixture: GatewayFixture;
   afterEach(() => fixture.close());

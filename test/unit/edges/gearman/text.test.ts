@@ -21,7 +21,7 @@ describe('names and ids', () => {
     expect(Buffer.from(nameToBytes(kept) as string)).toEqual(bytes);
   });
 
-  it('differ exactly if their texts differ', () => {
+  it('with different bytes are kept as different texts', () => {
     const texts = new Set<string>();
     const pairs = Array.from({ length: 65_536 }, (_, i) => Buffer.of(i >> 8, i & 255));
     for (const bytes of pairs) {
@@ -40,7 +40,7 @@ describe('names and ids', () => {
     expect(nameToBytes('a\0b')).toBe('hex:610062');
   });
 
-  it('have limits that count the kept text', () => {
+  it('have a length limit that applies to the stored text, not to the original bytes', () => {
     expect(functionName(Buffer.alloc(255, 'x'))).toBe('x'.repeat(255));
     expect(functionName(Buffer.alloc(256, 'x'))).toMatchObject({ code: 'ARGUMENT_TOO_LARGE' });
     expect(functionName(Buffer.alloc(125, 0xff))).toBe(`hex:${'ff'.repeat(125)}`);

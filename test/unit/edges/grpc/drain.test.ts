@@ -76,12 +76,12 @@ test.each<[string, ChannelOptions]>([
   const [first, second, third] = fixtures as [GrpcFixture, GrpcFixture, GrpcFixture];
   await running.reaches(first, 20);
   await first.server.drain('test');
-  const left = first.node.submitted.length;
+  const submittedAtDrain = first.node.submitted.length;
   await running.reaches(second, 20);
   await second.server.drain('test');
   await running.reaches(third, 20);
   await running.stop();
-  expect(first.node.submitted).toHaveLength(left);
+  expect(first.node.submitted).toHaveLength(submittedAtDrain);
 });
 
 test('an SDK client behind a load balancer switches to the next node', async () => {

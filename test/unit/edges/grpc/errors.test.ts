@@ -26,7 +26,7 @@ describe('an error as google.rpc.Status', () => {
     expect(sent.metadata.outcome).toBe('UNKNOWN');
   });
 
-  test('is ABORTED and names the cause for NO_LEADER with an unknown outcome', () => {
+  test('is ABORTED if NO_LEADER has an unknown outcome, and names NO_LEADER as the cause', () => {
     const sent = detailsOfStatus(toStatus(new GearmeshError('NO_LEADER', { outcome: 'UNKNOWN' })));
     expect(sent).toMatchObject({ code: status.ABORTED, reason: 'OUTCOME_UNKNOWN' });
     expect(sent.metadata).toEqual({ outcome: 'UNKNOWN', cause: 'NO_LEADER' });

@@ -9,8 +9,10 @@ const CHUNK_BYTES = 128 << 10;
 export class FakeWriter implements BlobWriter {
   readonly #blobs: FakeBlobs;
   readonly #parts: Buffer[] = [];
+  /** Declared size, bytes; -1 if it is not known. */
   readonly size: number;
   readonly id: string;
+  /** Number of writes that have not resolved yet. */
   writing = 0;
   writes = 0;
   /** Maximum number of concurrent writes. Above 1, the caller did not wait for the previous write. */
@@ -52,11 +54,12 @@ export class FakeWriter implements BlobWriter {
 export class FakeBlobs {
   readonly stored = new Map<string, Buffer>();
   readonly writers: FakeWriter[] = [];
+  /** Called after each change, so that `FakeNode.until` checks its condition again. */
   readonly note: () => void;
   createAnswer: (size: number, call: CallOptions) => Promise<void> = async () => {};
   writeAnswer: (writer: FakeWriter) => Promise<void> = async () => {};
   finishAnswer: (writer: FakeWriter) => Promise<void> = async () => {};
-  /** Called before each chunk that is read. */
+  /** Called before each chunk is read, with the offset of the chunk. */
   readAnswer: (at: number) => Promise<void> = async () => {};
   /** Number of unfinished readers. */
   reading = 0;

@@ -266,6 +266,7 @@ export class FakeNode implements NodeApi {
   async until(condition: () => boolean): Promise<void> {
     while (!condition()) await new Promise<void>((resolve) => this.#changed.push(resolve));
   }
+  /** Records a call if there are arguments, and makes `until` check its condition again. */
   note(...what: unknown[]): void {
     if (what.length > 0) this.calls.push(what);
     for (const fn of this.#changed.splice(0)) fn();
@@ -313,6 +314,7 @@ export class FakeNode implements NodeApi {
     return this.jobs[0] ?? null;
   }
   jobs = [jobView()];
+  /** Position of the next page that `listJobs` returns; 0: there is no further page. */
   nextSeq = 0;
   async listJobs(query: Parameters<NodeApi['listJobs']>[0], _read: ReadOptions) {
     this.note('listJobs', query);
@@ -402,9 +404,11 @@ export class FakeNode implements NodeApi {
     this.note('listSessions', namespace);
     return this.sessionViews;
   }
+  /** Resolves the pending calls of `nextQueueReading` if the test has changed `queues`. */
   queuesChanged() {
     for (const look of this.#following) look();
   }
+  /** If set, opening or attaching a session waits for this function and fails with its error. */
   openAnswer: (() => Promise<void>) | null = null;
   async openSession(o: Parameters<NodeApi['openSession']>[0], port: SessionPort) {
     this.note('openSession', o.namespace, o.name, o.functions, o.resumable, o.credit);
@@ -423,6 +427,7 @@ export class FakeNode implements NodeApi {
     this.note();
     return session;
   }
+  /** If set, `leaseJobs` waits for this function. */
   leasing: ((signal: AbortSignal | undefined) => Promise<void>) | null = null;
   async leaseJobs(o: Parameters<NodeApi['leaseJobs']>[0], call: Parameters<NodeApi['leaseJobs']>[1]) {
     this.note('leaseJobs', o);
@@ -511,6 +516,7 @@ export class FakeNode implements NodeApi {
     return this.scheduleAnswer(spec);
   }
   schedules = [scheduleView()];
+  /** Position of the next page that `listSchedules` returns; 0: there is no further page. */
   nextSchedule = 0;
   async getSchedule(namespace: string, id: string, read: { consistency: string; minRevision: number }) {
     this.note('getSchedule', namespace, id, read.consistency, read.minRevision);

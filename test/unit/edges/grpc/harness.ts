@@ -82,6 +82,7 @@ export interface ErrorDetails {
   readonly domain: string;
   readonly metadata: Readonly<Record<string, string>>;
   readonly fields: readonly string[];
+  /** Delay from RetryInfo, milliseconds; null if the status has none. */
   readonly retryMs: number | null;
 }
 
@@ -129,7 +130,7 @@ export async function errorOf(call: Promise<unknown>): Promise<ErrorDetails> {
   throw new Error(`the call succeeded: ${JSON.stringify(answer)}`);
 }
 
-/** Collects the messages of a stream. `end` resolves with the error of the stream, or null. */
+/** Collects the messages of a stream. `end` resolves with the error of the stream, or with null after a normal end. */
 export class Answers<A> {
   readonly all: A[] = [];
   readonly end: Promise<Error | null>;
@@ -154,7 +155,7 @@ export class Answers<A> {
   #notify(): void {
     for (const fn of this.#changed.splice(0)) fn();
   }
-  /** Resolves with all messages when `condition` is true for them. Throws if the stream ends before. */
+  /** Resolves with all messages when `condition` is true for them. Throws if the stream ends first. */
   async until(condition: (all: readonly A[]) => boolean): Promise<readonly A[]> {
     while (!condition(this.all)) {
       if (this.#isEnded)

@@ -30,7 +30,7 @@ test.each<[string, Parameters<typeof JobSpec.create>[0], string[]]>([
   ['a missing function', {}, ['job.function']],
   ['a function name that is too long', { function: 'ü'.repeat(128) }, ['job.function']],
   ['a function name with control characters', { function: 'a\u0000b' }, ['job.function']],
-  ['an id that is no ULID', { function: 'f', id: 'x'.repeat(26) }, ['job.id']],
+  ['an id that is not a ULID', { function: 'f', id: 'x'.repeat(26) }, ['job.id']],
   ['a negative delay', { function: 'f', delay: seconds(-1) }, ['job.delay']],
   ['a delay of mixed signs', { function: 'f', delay: seconds(1, -1) }, ['job.delay']],
   ['run_at together with delay', { function: 'f', delay: seconds(1), runAt: seconds(1) }, ['job.delay']],

@@ -57,7 +57,7 @@ test('a connection without a complete HTTP/2 handshake is closed, an idle connec
   expect(socket.destroyed).toBe(false);
 });
 
-test('a new connection closes the oldest one in the handshake if there are too many', async () => {
+test('if too many connections are in the handshake, a new connection closes the oldest of them', async () => {
   fixture = await startGrpcFixture({ limits: { handshakesMax: 2, handshakeMs: 60_000 } });
   await connectIdle();
   const first = await connectSilently();

@@ -124,7 +124,7 @@ describe('an upload', () => {
     });
     fixture.node.blobs.writeAnswer = () => held;
     const answer = upload(Buffer.alloc(2 * CHUNK_BYTES + 1), 0);
-    // Gives the remaining messages time to arrive. They wait for the first one.
+    // Gives the remaining messages time to arrive. They are not processed until the first message is stored.
     for (let i = 0; i < 50; i++) await unary(fixture.health, HealthService.check, { service: '' });
     release();
     expect(await errorOf(answer)).toMatchObject({ reason: 'PAYLOAD_TOO_LARGE' });

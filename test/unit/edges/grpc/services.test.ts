@@ -512,6 +512,7 @@ test('the methods of ClusterService pass their requests to the node', async () =
   expect((await errorOf(nothing)).fields).toEqual(['settings']);
 });
 
+// This test reads the counts of the calls that the tests above have made.
 test('each call is counted once with its status', () => {
   expect(fixture.counted).toContain('SubmitJob OK');
   expect(fixture.counted).toContain('CompleteJob FAILED_PRECONDITION');

@@ -50,7 +50,7 @@ function upload(address: string, bytes: number): void {
 
 test('a client can send a large part of an upload before the server reads it', async () => {
   fixture = await startGrpcFixture();
-  // The server only reads the first messages.
+  // The blob is never created, so the server stops reading after the first messages.
   fixture.node.createBlob = () => new Promise(() => {});
   const far = await link();
   upload(far.address, 1_024);
@@ -62,7 +62,7 @@ test('the total size of the large windows of all clients is limited', async () =
   fixture = await startGrpcFixture({
     limits: { uploadWindowBytes, uploadWindowsBytesMax: 2 * uploadWindowBytes },
   });
-  // The server only reads the first messages.
+  // The blob is never created, so the server stops reading after the first messages.
   fixture.node.createBlob = () => new Promise(() => {});
   const all = await Promise.all([link(), link(), link(), link()]);
   for (const { address } of all) upload(address, 1_024);

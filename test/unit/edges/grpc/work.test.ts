@@ -271,7 +271,7 @@ describe('errors of a Work stream', () => {
     ],
     [{ hello: { ...HELLO, heartbeatInterval: { seconds: 0, nanos: 1 } } }, ['hello.heartbeat_interval']],
     [{ hello: { resume: { sessionId: 0 } } }, ['hello.resume.session_id']],
-  ])('reject %j and name the fields %j', async (frame, fields) => {
+  ])('for the first frame %j name the fields %j', async (frame, fields) => {
     const stream: Stream = fixture.worker.work();
     const answers = new Answers<ServeFrame>(stream);
     send(stream, frame);
