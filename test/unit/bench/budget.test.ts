@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { leaderTimeUs, type Profile, rooms } from '../../bench/budget/rooms.js';
 
+/** Builds a CPU profile with one sample per frame. `parent`: index of the calling frame, -1 for none. `us`: own time, µs. */
 function profile(frames: readonly [name: string, url: string, parent: number, us: number][]): Profile {
   const nodes = frames.map(([functionName, url], id) => ({
     id,
@@ -10,7 +11,7 @@ function profile(frames: readonly [name: string, url: string, parent: number, us
   return { nodes, samples: frames.map((_, id) => id), timeDeltas: frames.map(([, , , us]) => us) };
 }
 
-describe('rooms', () => {
+describe('the analysis of a CPU profile', () => {
   it('counts time inside Node.js and the system for the room that made the call', () => {
     const made = rooms(
       profile([

@@ -6,18 +6,18 @@ import { longestGap } from '../../bench/gaps.js';
 import { readOptions } from '../../bench/options.js';
 import { type MachineSpeed, Report } from '../../bench/report.js';
 
+/** Times of the spin loop before and after a run, milliseconds. A run is calm if both are close to the best time of all runs. */
 const CALM: MachineSpeed = { spinBefore: 50, spinAfter: 51 };
 const LOADED: MachineSpeed = { spinBefore: 50, spinAfter: 80 };
 
-function reported(): { report: Report; lines: string[] } {
+function newReport(): { report: Report; lines: string[] } {
   const lines: string[] = [];
   return { report: new Report((line) => lines.push(line)), lines };
 }
 
-/** The checks of limits and ratios depend only on the figures of the report. */
 describe('limits', () => {
   test('apply to each run, and are also counted for calm runs alone', () => {
-    const { report, lines } = reported();
+    const { report, lines } = newReport();
     report.add('W3', '', { p50: 1, p99: 6, fdatasyncP50: 0.2 }, { run: 1, speed: CALM });
     report.add('W3', '', { p50: 1, p99: 4, fdatasyncP50: 0.1 }, { run: 2, speed: LOADED });
     report.checkLimits();
@@ -28,7 +28,7 @@ describe('limits', () => {
   });
 
   test('can be lower bounds, and are skipped for missing figures', () => {
-    const { report, lines } = reported();
+    const { report, lines } = newReport();
     report.add('W10a', '', { ratio: 0.25 }, { run: 1 });
     report.add('W10b', '', { value: 1 }, { run: 1 });
     report.checkLimits();
@@ -37,14 +37,14 @@ describe('limits', () => {
   });
 
   test('count as exceeded if they depend on a figure that was not measured', () => {
-    const { report, lines } = reported();
+    const { report, lines } = newReport();
     report.add('W3f', '', { p50: 1 });
     report.checkLimits();
     expect(lines.join('\n')).toContain('met in 0 of 1');
   });
 
   test('do not apply to other systems', () => {
-    const { report, lines } = reported();
+    const { report, lines } = newReport();
     report.add('W1', '', { perSecond: 1, serversUs: 1_000 }, { side: 'nats' });
     report.checkLimits();
     expect(lines.join('\n')).not.toContain('serversUs');
@@ -53,7 +53,7 @@ describe('limits', () => {
 
 describe('ratios', () => {
   const bench = (): Report => {
-    const { report } = reported();
+    const { report } = newReport();
     for (const [run, ours] of [100, 300, 200].entries()) {
       report.add('W1', '', { perSecond: ours, serversUs: 10, clientUs: 2 }, { run: run + 1 });
     }
@@ -84,8 +84,8 @@ describe('ratios', () => {
   });
 });
 
-describe('counts', () => {
-  test('sum up the calls in a table of strace, with and without errors, but not its total', () => {
+describe('the number of system calls', () => {
+  test('is the sum of the rows in a table of strace, with or without errors, except the row "total"', () => {
     const table = `% time     seconds  usecs/call     calls    errors syscall
 ------ ----------- ----------- --------- --------- ----------------
  99.10    1.203045         512      2349         1 fdatasync
@@ -96,8 +96,10 @@ describe('counts', () => {
     expect(calls(table)).toBe(2_449);
     expect(calls('')).toBe(0);
   });
+});
 
-  test('include gaps that extend beyond the given period', () => {
+describe('the longest gap between acknowledgements', () => {
+  test('counts in full even if it extends beyond the given period', () => {
     const acknowledged = (...times: readonly number[]) => ({
       at: times.map((t) => t - 1),
       waits: times.map(() => 1),
@@ -110,7 +112,7 @@ describe('counts', () => {
 });
 
 describe('options', () => {
-  test('select all parts of a family, and all workloads by default', () => {
+  test('select a workload with all its variants, and all workloads by default', () => {
     expect([...readOptions(['--only', 'W5'])!.only]).toEqual(['W5', 'W5j', 'W5f', 'W5w']);
     expect(readOptions([])!.only.has('W11')).toBe(true);
     expect(readOptions(['--help'])).toBeNull();

@@ -75,6 +75,7 @@ describe('a proxy between two nodes', () => {
     return socket;
   }
 
+  /** Waits until the socket has received `text`. Returns the time of the wait, milliseconds. */
   async function echoed(socket: Socket, text: string): Promise<number> {
     const begin = performance.now();
     let received = '';
@@ -101,7 +102,7 @@ describe('a proxy between two nodes', () => {
       received += String(bytes);
     });
     socket.write('b');
-    // A direct connection completes a round trip in the meantime.
+    // A round trip on a direct connection gives the echo of 'b' time to arrive, in case the proxy ignores the cut.
     await new Promise<void>((resolve) => {
       const other = connect((target.address() as AddressInfo).port, '127.0.0.1', () => other.write('x'));
       sockets.push(other);
@@ -120,6 +121,8 @@ describe('a proxy between two nodes', () => {
     target.on('connection', () => arrived++);
     const socket = await open();
     socket.write('late');
+    // Gives the connection time to arrive, in case the proxy ignores the cut.
+    await new Promise((resolve) => setTimeout(resolve, 50));
     expect(arrived).toBe(0);
     heal();
     await echoed(socket, 'late');

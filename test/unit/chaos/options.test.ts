@@ -5,7 +5,7 @@ import { HELP, readOptions, UsageError } from '../../chaos/options.js';
 const read = (...args: string[]) => readOptions(args, () => 7);
 
 describe('the command line of the chaos runs', () => {
-  it('defaults to all faults, three nodes, five minutes and a random seed', () => {
+  it('defaults to three nodes, five minutes, a random seed and all faults that suit the number of nodes', () => {
     const options = read();
     expect(options).toMatchObject({
       minutes: 5,
@@ -19,7 +19,7 @@ describe('the command line of the chaos runs', () => {
     expect(read('--nodes', '5').faults).toEqual([...ALL_FAULTS]);
   });
 
-  it('accepts kinds and groups, and includes each kind once', () => {
+  it('accepts kinds of faults and groups of kinds, and includes each kind once', () => {
     expect(faultsOf(['partition', 'cut-one', 'pause'])).toEqual([
       'pause',
       'cut-one',
@@ -43,7 +43,7 @@ describe('the command line of the chaos runs', () => {
     expect(() => read(...args)).toThrow(UsageError);
   });
 
-  it('lists every kind in its help', () => {
+  it('lists every kind of fault in its help', () => {
     for (const kind of ALL_FAULTS) expect(HELP).toContain(kind);
   });
 });

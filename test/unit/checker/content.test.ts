@@ -8,11 +8,11 @@ describe('altered', () => {
     rejects('altered', [submit('a', [0, 10]), local('a', [20, 30], seen('a', 'queued', 0, { payload: '' }))]);
   });
 
-  it('rejects another function', () => {
+  it('rejects a function that differs from the submitted one', () => {
     rejects('altered', [submit('a', [0, 10]), lease('a', 20, 1, { function: 'resize' })]);
   });
 
-  it('rejects the payload of a submission that found the job existing', () => {
+  it('rejects the payload of a submission whose job id already existed', () => {
     rejects('altered', [
       submit('a', [0, 10]),
       submit('a', [0, 12], { payload: 'x', answer: { job: 'a', disposition: 'same-id' } }),
@@ -51,7 +51,7 @@ describe('replicas-differ', () => {
     expect(text).toContain('on n2');
   });
 
-  it('accepts nodes with the same final state, or without the expired job', () => {
+  it('accepts nodes with the same final state, and a node that has deleted the job after its retention', () => {
     accepts([...earlier, last('a', 99, succeeded('a')), last('a', 99, succeeded('a'), { node: 'n2' })]);
     accepts([
       ...earlier,

@@ -82,6 +82,7 @@ export function read(job: string, span: Span, answer: Read['answer'], more: Part
   };
 }
 
+/** Returns a read of the local state of a node, which may lag behind the cluster. */
 export function local(job: string, span: Span, answer: Read['answer'], node = 'n1'): Read {
   return read(job, span, answer, { consistency: 'local', node });
 }
@@ -144,6 +145,7 @@ export function watched(
   return { type: 'watched', at, watch, node: 'n1', job, event, seen: what };
 }
 
+/** Returns the state that a job has on a node at the end of the run. */
 export function last(
   job: string,
   at: number,
@@ -186,6 +188,7 @@ export function rejects(
   return violations.map((one) => one.text);
 }
 
+/** Expects that the history violates no rule. */
 export function accepts(events: readonly HistoryEvent[], guarantees: Partial<Guarantees> = {}): void {
   expect(violationsOf(events, guarantees).map((one) => `${one.rule}: ${one.text}`)).toEqual([]);
 }

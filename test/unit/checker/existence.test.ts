@@ -47,7 +47,7 @@ describe('lost', () => {
     ]);
   });
 
-  it('accepts that a job is gone if it may have expired by a clock that is off', () => {
+  it('accepts that a job is gone if its retention may have ended, given the tolerance for clock errors', () => {
     const earlier = [submit('a', [0, 10]), lease('a', 20, 1), complete('a', [30, 40], 1)];
     accepts([...earlier, last('a', 30 + 10_000 - 200, 'absent')]);
     rejects('lost', [...earlier, last('a', 30 + 10_000 - 201, 'absent')]);
@@ -92,7 +92,7 @@ describe('invented', () => {
     ]);
   });
 
-  it('rejects that a submission was coalesced with a job without a submission', () => {
+  it('rejects that a submission was coalesced with a job that was never submitted', () => {
     const joined = submit('b', [20, 30], {
       uniqueKey: 'k',
       answer: { job: 'a', disposition: 'coalesced' },

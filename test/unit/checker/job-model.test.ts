@@ -21,6 +21,7 @@ const made = submit('a', [0, 10]);
 const failed = seen('a', 'failed', 1, { errorCode: 'E' });
 const cancelled = seen('a', 'cancelled', 0, { errorCode: 'CANCELLED' });
 
+/** Expects that the history is not linearizable. Returns the text of the violation. */
 function rejected(...events: HistoryEvent[]): string {
   return rejects('not-linearizable', events)[0]!;
 }
@@ -116,7 +117,7 @@ describe('not-linearizable', () => {
     ]);
   });
 
-  it('accepts a result at any time after a report without a reply, but only one', () => {
+  it('accepts that a result without a reply takes effect at any later time, but not that the job runs again afterwards', () => {
     const earlier = [made, lease('a', 20, 1), complete('a', [30, null], 1), complete('a', [31, null], 1)];
     accepts([
       ...earlier,
@@ -155,7 +156,7 @@ describe('not-linearizable', () => {
     ]);
   });
 
-  it('names the states that were possible before', () => {
+  it('names the states that were possible before the contradicting call', () => {
     expect(
       rejected(made, lease('a', 20, 1), complete('a', [30, 40], 1), read('a', [50, 60], seen('a', 'queued'))),
     ).toContain('succeeded result of a');
@@ -186,7 +187,7 @@ describe('the search limit', () => {
     rejected(made, ...unknown, ...reads, late, read('a', [910, 915], seen('a', 'queued')));
   });
 
-  it('returns the jobs for which it was reached as undecided, without a violation', () => {
+  it('leaves a job undecided when it is reached, and causes no violation', () => {
     const many = Array.from({ length: 12 }, (_, i) => read('a', [20 + i, 60 + i], seen('a', 'queued')));
     const found = examine({ events: [made, ...many], guarantees: GUARANTEES }, 50);
     expect(found).toEqual({ violations: [], undecided: ['a'] });

@@ -72,7 +72,7 @@ describe('fence', () => {
     rejects('fence', [submit('a', [0, 10]), complete('a', [20, 30], 1), lease('a', 35, 1)]);
   });
 
-  it('accepts outcomes without a token, which Gearman does not show', () => {
+  it('accepts outcomes without a token, because Gearman workers see no tokens', () => {
     accepts([
       submit('a', [0, 10]),
       lease('a', 20, 0, { attempt: 0 }),
@@ -114,7 +114,7 @@ describe('lease-overlap', () => {
       submit('a', [0, 10]),
       submit('b', [0, 10], { priority: 2 }),
       lease('a', 20, 1),
-      // Token 2 was granted by then, although its lease is observed later.
+      // Token 3 is observed at 30 ms, so token 2 was granted by then, although its lease is observed later.
       lease('b', 30, 3),
       fail('a', [40, 50], 1),
       lease('a', 60, 2, { worker: 'w2', attempt: 2 }),
@@ -199,7 +199,7 @@ describe('lease-order', () => {
     expect(text).toContain('before the first submission of b at 30 ms');
   });
 
-  it('accepts leases that are observed in another order than they were granted', () => {
+  it('accepts leases that are observed out of the order in which they were granted', () => {
     accepts([
       submit('a', [0, 10]),
       submit('b', [15, 18], { priority: 0 }),
@@ -218,7 +218,7 @@ describe('lease-order', () => {
 });
 
 describe('attempts', () => {
-  const two = [submit('a', [0, 10]), lease('a', 20, 1)];
+  const firstAttempt = [submit('a', [0, 10]), lease('a', 20, 1)];
 
   it('rejects more attempts than the limit of the job', () => {
     rejects('attempts', [submit('a', [0, 10], { maxAttempts: 1 }), lease('a', 20, 4, { attempt: 2 })]);
@@ -226,8 +226,8 @@ describe('attempts', () => {
   });
 
   it('rejects an attempt number that increases by more than the possible number of leases', () => {
-    rejects('attempts', [...two, lease('a', 40, 2, { attempt: 3 })]);
-    accepts([...two, lease('a', 40, 3, { attempt: 3 })]);
+    rejects('attempts', [...firstAttempt, lease('a', 40, 2, { attempt: 3 })]);
+    accepts([...firstAttempt, lease('a', 40, 3, { attempt: 3 })]);
   });
 
   it('rejects an attempt number that decreases, except after a retry', () => {
@@ -237,13 +237,13 @@ describe('attempts', () => {
   });
 
   it('rejects an unchanged attempt number after a failure, but not after a release or a loss', () => {
-    rejects('attempts', [...two, fail('a', [25, 30], 1), lease('a', 40, 3)]);
-    accepts([...two, fail('a', [25, null], 1), lease('a', 40, 3)]);
-    accepts([...two, release('a', [25, 30], 1), lease('a', 40, 3)]);
-    accepts([...two, lease('a', 40, 3)]);
+    rejects('attempts', [...firstAttempt, fail('a', [25, 30], 1), lease('a', 40, 3)]);
+    accepts([...firstAttempt, fail('a', [25, null], 1), lease('a', 40, 3)]);
+    accepts([...firstAttempt, release('a', [25, 30], 1), lease('a', 40, 3)]);
+    accepts([...firstAttempt, lease('a', 40, 3)]);
   });
 
   it('rejects two attempt numbers with one token', () => {
-    rejects('attempts', [...two, lease('a', 40, 1, { attempt: 2, node: 'n2' })]);
+    rejects('attempts', [...firstAttempt, lease('a', 40, 1, { attempt: 2, node: 'n2' })]);
   });
 });

@@ -1,7 +1,9 @@
 import { describe, expect, it } from 'vitest';
 import { linearize, type Model, type Operation } from '../../checker/linear/linearize.js';
 
+/** Limit of search steps that the small histories of these tests do not reach. */
 const ENOUGH = 10_000;
+/** End time of a call without a reply. */
 const NEVER = Number.POSITIVE_INFINITY;
 
 interface RegisterCall extends Operation {
@@ -99,7 +101,7 @@ describe('a register', () => {
     expect(register(write(1, 15, NEVER), read(1, 10, 11))).toBe('not-linearizable');
   });
 
-  it('accepts as many effects of equal unanswered writes as there are writes', () => {
+  it('lets each of several equal unanswered writes take effect once', () => {
     const twin = { write: 1, begin: 0, end: NEVER, twin: 'write 1' };
     const between = [read(1, 1, 2), write(2, 3, 4), read(1, 5, 6), write(3, 7, 8), read(1, 9, 10)];
     expect(register({ ...twin }, { ...twin }, { ...twin }, ...between)).toBe('linearizable');
@@ -129,8 +131,8 @@ describe('a queue', () => {
     expect(queue(put('a', 0, 1), put('a', 0, 1), take('a', 2, 3), take('a', 2, 3))).toBe('linearizable');
   });
 
-  it('detects a contradiction to an order that was fixed long before', () => {
-    // Only the third take shows that a was put before b.
+  it('may reveal the order of concurrent puts in later takes, but returns each item only once', () => {
+    // The order of a and b is open until the second take.
     const calls = [put('a', 0, 10), put('b', 0, 10), put('c', 0, 10), take('c', 11, 12)];
     expect(queue(...calls, take('b', 13, 14), take('a', 15, 16))).toBe('linearizable');
     expect(queue(...calls, take('b', 13, 14), take('b', 15, 16))).toBe('not-linearizable');

@@ -23,6 +23,7 @@ function of<T extends HistoryEvent['type']>(events: readonly HistoryEvent[], typ
   return events.filter((one): one is Of<T> => one.type === type);
 }
 
+/** Replaces the first event of each pair by the second one, or removes it if the second one is null. */
 function replace(
   events: readonly HistoryEvent[],
   ...changed: [HistoryEvent, HistoryEvent | null][]
@@ -34,7 +35,7 @@ function replace(
   });
 }
 
-function one<T>(dice: Dice, list: readonly T[]): T | null {
+function pickOrNull<T>(dice: Dice, list: readonly T[]): T | null {
   return list.length === 0 ? null : dice.pick(list);
 }
 
@@ -50,7 +51,7 @@ export const MUTATIONS: Readonly<Record<string, { readonly mutate: Mutation; rea
       minPercent: 90,
       mutate: (events, dice) => {
         const known = acknowledged(events);
-        const job = one(
+        const job = pickOrNull(
           dice,
           of(events, 'last').filter((each) => each.seen !== 'absent' && known.has(each.job)),
         )?.job;
@@ -63,7 +64,7 @@ export const MUTATIONS: Readonly<Record<string, { readonly mutate: Mutation; rea
     'a job is missing on one node at the end': {
       minPercent: 80,
       mutate: (events, dice) => {
-        const last = one(
+        const last = pickOrNull(
           dice,
           of(events, 'last').filter((each) => each.seen !== 'absent'),
         );
@@ -73,7 +74,7 @@ export const MUTATIONS: Readonly<Record<string, { readonly mutate: Mutation; rea
     'a node has another result': {
       minPercent: 100,
       mutate: (events, dice) => {
-        const last = one(dice, finalStatesOf(of(events, 'last'), 'succeeded'));
+        const last = pickOrNull(dice, finalStatesOf(of(events, 'last'), 'succeeded'));
         return last === null
           ? null
           : replace(events, [last, { ...last, seen: { ...last.seen, result: 'other' } }]);
@@ -83,8 +84,8 @@ export const MUTATIONS: Readonly<Record<string, { readonly mutate: Mutation; rea
       minPercent: 100,
       mutate: (events, dice) => {
         const reads = readsOf(events, 'succeeded');
-        const first = one(dice, reads);
-        const second = one(
+        const first = pickOrNull(dice, reads);
+        const second = pickOrNull(
           dice,
           reads.filter((each) => each.job !== first?.job),
         );
@@ -99,15 +100,15 @@ export const MUTATIONS: Readonly<Record<string, { readonly mutate: Mutation; rea
     'one lease goes to two workers': {
       minPercent: 100,
       mutate: (events, dice) => {
-        const lease = one(dice, leasesWithToken(events));
+        const lease = pickOrNull(dice, leasesWithToken(events));
         return lease === null ? null : [...events, { ...lease, worker: 'another', at: lease.at + 1 }];
       },
     },
     'two leases have the same token': {
       minPercent: 100,
       mutate: (events, dice) => {
-        const lease = one(dice, leasesWithToken(events));
-        const other = one(
+        const lease = pickOrNull(dice, leasesWithToken(events));
+        const other = pickOrNull(
           dice,
           leasesWithToken(events).filter((each) => each.job !== lease?.job),
         );
@@ -119,7 +120,7 @@ export const MUTATIONS: Readonly<Record<string, { readonly mutate: Mutation; rea
     'a job is assigned again after its end': {
       minPercent: 100,
       mutate: (events, dice) => {
-        const settle = one(dice, accepted(events));
+        const settle = pickOrNull(dice, acceptedCompletions(events));
         const lease = of(events, 'lease').find((each) => each.token === settle?.token);
         if (settle === null || lease === undefined) return null;
         const token = 1 + Math.max(...of(events, 'lease').map((each) => each.token));
@@ -129,7 +130,7 @@ export const MUTATIONS: Readonly<Record<string, { readonly mutate: Mutation; rea
     'a late outcome is accepted': {
       minPercent: 75,
       mutate: (events, dice) => {
-        const late = one(
+        const late = pickOrNull(
           dice,
           of(events, 'settle').filter((each) => each.fate === 'not-applied' && each.token > 0),
         );
@@ -139,7 +140,7 @@ export const MUTATIONS: Readonly<Record<string, { readonly mutate: Mutation; rea
     'an outcome takes effect although it was refused': {
       minPercent: 90,
       mutate: (events, dice) => {
-        const settle = one(dice, accepted(events));
+        const settle = pickOrNull(dice, acceptedCompletions(events));
         const seen = isSeenSucceeded(events, settle?.job);
         if (settle === null || !seen) return null;
         return events.map((each) =>
@@ -153,7 +154,7 @@ export const MUTATIONS: Readonly<Record<string, { readonly mutate: Mutation; rea
       minPercent: 95,
       mutate: (events, dice) => {
         const known = acknowledged(events);
-        const lease = one(
+        const lease = pickOrNull(
           dice,
           of(events, 'lease').filter((each) => known.has(each.job)),
         );
@@ -170,7 +171,7 @@ export const MUTATIONS: Readonly<Record<string, { readonly mutate: Mutation; rea
           reads.filter(
             (each) => each.job === first.job && each.begin > first.end! && rank(each) > rank(first),
           );
-        const first = one(
+        const first = pickOrNull(
           dice,
           reads.filter((each) => later(each).length > 0),
         );
@@ -187,7 +188,7 @@ export const MUTATIONS: Readonly<Record<string, { readonly mutate: Mutation; rea
       minPercent: 85,
       mutate: (events, dice) => {
         const submits = of(events, 'submit').filter((each) => each.answer?.disposition === 'created');
-        const read = one(
+        const read = pickOrNull(
           dice,
           of(events, 'read').filter(
             (each) =>
@@ -204,7 +205,7 @@ export const MUTATIONS: Readonly<Record<string, { readonly mutate: Mutation; rea
       minPercent: 100,
       mutate: (events, dice) => {
         const submits = of(events, 'submit');
-        const again = one(
+        const again = pickOrNull(
           dice,
           submits.filter(
             (each) =>
@@ -221,7 +222,7 @@ export const MUTATIONS: Readonly<Record<string, { readonly mutate: Mutation; rea
       mutate: (events, dice) => {
         const known = new Set(of(events, 'lease').map((each) => each.job));
         const submits = of(events, 'submit');
-        const submit = one(
+        const submit = pickOrNull(
           dice,
           submits.filter((each) => known.has(each.job)),
         );
@@ -235,7 +236,7 @@ export const MUTATIONS: Readonly<Record<string, { readonly mutate: Mutation; rea
       minPercent: 100,
       mutate: (events, dice) => {
         const known = new Set(of(events, 'lease').map((each) => each.job));
-        const submit = one(
+        const submit = pickOrNull(
           dice,
           of(events, 'submit').filter((each) => known.has(each.job)),
         );
@@ -243,15 +244,15 @@ export const MUTATIONS: Readonly<Record<string, { readonly mutate: Mutation; rea
         return events.filter((each) => each.type !== 'submit' || each.job !== submit.job);
       },
     },
-    'a watch has no first event or two last ones': {
+    'a watch lacks its "accepted" event or has two "ended" events': {
       minPercent: 100,
       mutate: (events, dice) => {
         const watched = of(events, 'watched');
-        const accepting = one(
+        const accepting = pickOrNull(
           dice,
           watched.filter((each) => each.event === 'accepted' && hasProgress(watched, each)),
         );
-        const ended = one(
+        const ended = pickOrNull(
           dice,
           watched.filter((each) => each.event === 'ended'),
         );
@@ -264,7 +265,7 @@ export const MUTATIONS: Readonly<Record<string, { readonly mutate: Mutation; rea
     'a watch hangs': {
       minPercent: 90,
       mutate: (events, dice) => {
-        const ended = one(
+        const ended = pickOrNull(
           dice,
           of(events, 'watched').filter((each) => each.event === 'ended'),
         );
@@ -275,7 +276,7 @@ export const MUTATIONS: Readonly<Record<string, { readonly mutate: Mutation; rea
       minPercent: 95,
       mutate: (events, dice) => {
         const due = new Map(of(events, 'submit').map((each) => [each.job, each.due]));
-        const lease = one(
+        const lease = pickOrNull(
           dice,
           of(events, 'lease').filter((each) => (due.get(each.job) ?? 0) > 1_000),
         );
@@ -286,7 +287,7 @@ export const MUTATIONS: Readonly<Record<string, { readonly mutate: Mutation; rea
       minPercent: 100,
       mutate: (events, dice) => {
         const submitted = new Set(of(events, 'submit').map((each) => each.job));
-        const lease = one(
+        const lease = pickOrNull(
           dice,
           leasesWithToken(events).filter((each) => submitted.has(each.job)),
         );
@@ -297,7 +298,7 @@ export const MUTATIONS: Readonly<Record<string, { readonly mutate: Mutation; rea
       minPercent: 95,
       mutate: (events, dice) => {
         const submitted = new Set(of(events, 'submit').map((each) => each.job));
-        const last = one(
+        const last = pickOrNull(
           dice,
           of(events, 'last').filter((each) => each.seen !== 'absent' && submitted.has(each.job)),
         );
@@ -315,7 +316,7 @@ export const MUTATIONS: Readonly<Record<string, { readonly mutate: Mutation; rea
         const leases = leasesWithToken(events).filter(
           (each) => each.attempt === 1 && made.get(each.job)?.fate === 'done',
         );
-        const first = one(dice, leases);
+        const first = pickOrNull(dice, leases);
         const second = leases.find(
           (each) => first !== null && isBehindInQueue(made, first, each) && each.token > first.token,
         );
@@ -333,7 +334,7 @@ function leasesWithToken(events: readonly HistoryEvent[]): Lease[] {
   return of(events, 'lease').filter((each) => each.token > 0);
 }
 
-function accepted(events: readonly HistoryEvent[]): Settle[] {
+function acceptedCompletions(events: readonly HistoryEvent[]): Settle[] {
   return of(events, 'settle').filter(
     (each) => each.fate === 'done' && each.outcome === 'complete' && each.token > 0,
   );
@@ -386,7 +387,7 @@ function swapTokens(events: readonly HistoryEvent[], a: number, b: number): Hist
   return events.map((each) => ('token' in each ? { ...each, token: other(each.token) } : each));
 }
 
-/** Applies a mutation to a history. Returns null if it has nothing to change. */
+/** Applies a mutation to a history. Returns null if the history has no event that the mutation can change. */
 export function mutateHistory(history: History, mutation: Mutation, dice: Dice): History | null {
   const events = mutation(history.events, dice);
   return events === null ? null : { ...history, events };

@@ -43,11 +43,11 @@ describe('order', () => {
     ]);
   });
 
-  it('accepts leases that are observed in another order than they were granted', () => {
+  it('accepts leases that are observed out of the order in which they were granted', () => {
     accepts([submit('a', [0, 10]), submit('b', [11, 20]), lease('b', 30, 2), lease('a', 35, 1)]);
   });
 
-  it('ignores jobs of different functions, namespaces and priorities, and delayed jobs', () => {
+  it('ignores jobs of different namespaces and priorities, and delayed jobs', () => {
     accepts(overtaking({ priority: 2 }, { priority: 1 }));
     accepts(overtaking({ namespace: 'other' }));
     accepts(overtaking({ due: 5 }));
@@ -84,6 +84,7 @@ describe('order', () => {
     ];
     // `a` may have returned before `b` was accepted.
     accepts(earlier);
+    // Token 1 was granted at 30 ms or later, and so was token 2. `a` therefore returned after `b` was accepted.
     const later = [submit('c', [30, 31], { priority: 2 }), lease('c', 35, 1, { worker: 'w3' })];
     rejects('order', [...earlier, ...later]);
   });
@@ -105,7 +106,7 @@ describe('order', () => {
   it('rejects that a delayed job was assigned before one that was waiting when the delayed job became due', () => {
     const waits = [submit('b', [400, 500]), lease('b', 1_010, 2, { worker: 'w2' })];
     rejects('order', [submit('a', [0, 10], { due: 1_000 }), ...waits, lease('a', 1_005, 1)]);
-    // Within the tolerance for clock errors, it may have been due by then.
+    // Within the tolerance for clock errors, `a` may have been due before `b` was accepted.
     accepts([submit('a', [0, 10], { due: 550 }), ...waits, lease('a', 1_005, 1)]);
   });
 

@@ -116,7 +116,7 @@ describe('outcome-invented', () => {
     ]);
   });
 
-  it('rejects a failure that no worker reported, or that allows another attempt', () => {
+  it('rejects a failed job if no worker reported a failure, or if the reported failure allows another attempt', () => {
     const earlier = [submit('a', [0, 10]), lease('a', 20, 1)];
     rejects('outcome-invented', [...earlier, read('a', [30, 40], failed)]);
     const [text] = rejects('outcome-invented', [
@@ -134,7 +134,7 @@ describe('outcome-invented', () => {
     accepts([submit('a', [0, 10], { maxAttempts: 2 }), read('a', [30, 40], lost(2))]);
   });
 
-  it('accepts the failure of the last attempt, and one that allows no other attempt', () => {
+  it('accepts the failure of the last attempt, and a failure that is not retryable', () => {
     const earlier = [submit('a', [0, 10], { maxAttempts: 1 }), lease('a', 20, 1)];
     accepts([...earlier, fail('a', [25, null], 1), read('a', [30, 40], failed)]);
     accepts([

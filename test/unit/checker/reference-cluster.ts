@@ -7,17 +7,21 @@ export const GEARMAN = 'gearman';
 
 export interface Job {
   readonly spec: SubmittedJob;
+  /** `schedule/minute` if a schedule created the job, otherwise ''. */
   readonly madeBy: string;
   state: SeenState;
   attempt: number;
   result: string;
   errorCode: string;
+  /** Token of the current lease; 0 without a lease. */
   token: number;
   holder: Worker | null;
   cancelling: boolean;
+  /** Start deadline by the clock of the cluster, milliseconds; 0 for none. */
   deadline: number;
-  /** The last outcome that was applied. */
+  /** The last outcome that was applied, as `token outcome result`; '' for none. */
   settled: string;
+  /** True after the job was deleted or its retention has ended. */
   gone: boolean;
   /** All states so far, each with the time at which it began. */
   readonly past: { readonly at: number; readonly seen: SeenJob | 'absent' }[];
@@ -38,11 +42,12 @@ export interface Watch {
   isClosed: boolean;
 }
 
-/** A correct cluster that processes one request at a time. Its clock is off by a constant. */
+/** A correct cluster that processes one request at a time. Its clock has a constant offset from the virtual time. */
 export class ReferenceCluster {
   readonly jobs = new Map<string, Job>();
   readonly #time: Timeline;
   readonly #granted: (job: Job, worker: Worker, token: number) => void;
+  /** For the job id of each coalesced submission: the id of the job that it joined. */
   readonly #aliases = new Map<string, string>();
   readonly #waiting: Job[] = [];
   readonly #workers: Worker[];
@@ -198,6 +203,7 @@ export class ReferenceCluster {
     return null;
   }
 
+  /** Returns false if the outcome is refused: its lease has ended, and it does not repeat the last applied outcome. */
   applyOutcome(job: Job, token: number, { outcome, result, retryable }: Settle): boolean {
     const report = `${token} ${outcome} ${result}`;
     if (job.token !== token) return job.settled === report;
@@ -234,6 +240,7 @@ export class ReferenceCluster {
     } else this.#queue(job);
   }
 
+  /** Ends the running attempt as failed. `delayMs`: backoff before the next attempt. */
   failed(job: Job, retryable: boolean, code: string, delayMs: number): void {
     this.#free(job);
     const limit = job.spec.maxAttempts || GUARANTEES.maxAttempts;
@@ -246,6 +253,7 @@ export class ReferenceCluster {
     }
   }
 
+  /** Returns a random job, usually one of the newest; null if there is none. */
   pickJob(): Job | null {
     const all = [...this.jobs.values()];
     return all.length === 0 ? null : this.#time.dice.pick(this.#time.dice.chance(700) ? all.slice(-6) : all);
@@ -254,11 +262,11 @@ export class ReferenceCluster {
   /** Returns the job as it was `ago` milliseconds before. */
   view(job: Job, ago: number): SeenJob | 'absent' {
     let seen: SeenJob | 'absent' = 'absent';
-    for (const one of job.past)
-      if (one.at <= this.#time.now - ago || (ago === 0 && one.at <= this.#time.now)) seen = one.seen;
+    for (const one of job.past) if (one.at <= this.#time.now - ago) seen = one.seen;
     return seen;
   }
 
+  /** Applies the request of an operator. Returns false if the request is refused. */
   change(job: Job, type: 'cancel' | 'retry' | 'delete'): boolean {
     if (job.gone) return false;
     if (type === 'delete') {

@@ -13,6 +13,7 @@ import { Timeline } from './timeline.js';
 
 const FUNCTIONS = ['mail', 'resize'];
 const NODES = ['n1', 'n2', 'n3'];
+/** Length of the period in which clients begin their calls, milliseconds. */
 const BUSY_MS = 20_000;
 
 /**
@@ -22,6 +23,7 @@ const BUSY_MS = 20_000;
 export class ReferenceRun {
   readonly #time: Timeline;
   readonly #cluster: ReferenceCluster;
+  /** By client: the position of its last submission, and the earliest time at which its next submission may take effect. */
   readonly #streams = new Map<string, { position: number; effect: number }>();
 
   constructor(seed: number) {
@@ -62,7 +64,7 @@ export class ReferenceRun {
 
   #spec(): SubmittedJob {
     const dice = this.#time.dice;
-    const job = `j${this.#time.name()}`;
+    const job = `j${this.#time.nextNumber()}`;
     const gearman = dice.chance(150);
     return {
       job,
@@ -80,7 +82,7 @@ export class ReferenceRun {
   }
 
   #submit(by: string, specs: readonly SubmittedJob[], allOrNothing: boolean, tries: number): void {
-    const name = `${by}-${this.#time.name()}`;
+    const name = `${by}-${this.#time.nextNumber()}`;
     const stream = this.#streams.get(by) ?? { position: 0, effect: 0 };
     this.#streams.set(by, stream);
     const positions = specs.map(() => ++stream.position);
@@ -148,6 +150,7 @@ export class ReferenceRun {
       return;
     }
     if (dice.chance(15)) {
+      // The assignment is lost without an interruption: the cluster releases the job because no acknowledgement arrives.
       this.#time.after(GUARANTEES.unseenLeaseMs!, () => ifStillLeased(() => this.#cluster.release(job)));
       return;
     }
@@ -177,7 +180,7 @@ export class ReferenceRun {
           }
           ifStillLeased(() => this.#cluster.failed(job, true, dice.pick(['WORKER_LOST', 'TIMEOUT']), 0));
         });
-        // A worker may report an outcome after it hung.
+        // The worker hangs and loses its lease. In half of the cases it still reports an outcome.
         if (dice.chance(500)) return;
       }
       this.#time.after(dice.below(300), () => this.#work(job, worker, token));
@@ -187,7 +190,7 @@ export class ReferenceRun {
   #work(job: Job, worker: Worker, token: number): void {
     const dice = this.#time.dice;
     const outcome = dice.chance(150) ? 'fail' : dice.chance(60) ? 'release' : 'complete';
-    const reply: Settle = {
+    const report: Settle = {
       type: 'settle',
       by: worker.name,
       node: 'n1',
@@ -201,22 +204,22 @@ export class ReferenceRun {
       result: outcome === 'complete' ? `r${dice.below(1_000_000)}` : '',
       retryable: outcome === 'fail' && dice.chance(800),
     };
-    this.#settle(job, token, reply, 3);
+    this.#settle(job, token, report, 3);
   }
 
-  #settle(job: Job, token: number, reply: Settle, tries: number): void {
+  #settle(job: Job, token: number, report: Settle, tries: number): void {
     this.#time.call(
       () => ({
-        fate: this.#cluster.applyOutcome(job, token, reply) ? ('done' as const) : ('not-applied' as const),
+        fate: this.#cluster.applyOutcome(job, token, report) ? ('done' as const) : ('not-applied' as const),
         answer: null,
       }),
       (begin, end, answer) => {
         const fate =
-          reply.token === 0 && answer?.fate !== 'not-applied' ? 'unknown' : (answer?.fate ?? 'unknown');
-        this.#time.note({ ...reply, begin, end, fate, error: fate === 'not-applied' ? 'LEASE_LOST' : '' });
+          report.token === 0 && answer?.fate !== 'not-applied' ? 'unknown' : (answer?.fate ?? 'unknown');
+        this.#time.note({ ...report, begin, end, fate, error: fate === 'not-applied' ? 'LEASE_LOST' : '' });
         const again = answer === null ? tries > 0 : this.#time.dice.chance(30);
         if (again)
-          this.#time.at((end ?? this.#time.now) + 40, () => this.#settle(job, token, reply, tries - 1));
+          this.#time.at((end ?? this.#time.now) + 40, () => this.#settle(job, token, report, tries - 1));
       },
     );
   }
@@ -258,7 +261,7 @@ export class ReferenceRun {
   #watch(job: Job): void {
     if (job.gone) return;
     const dice = this.#time.dice;
-    const watch: Watch = { name: `watch${this.#time.name()}`, delay: dice.below(200), isClosed: false };
+    const watch: Watch = { name: `watch${this.#time.nextNumber()}`, delay: dice.below(200), isClosed: false };
     const record = (event: 'accepted' | 'started' | 'ended' | 'broken', seen: SeenJob | null) =>
       this.#time.note({
         type: 'watched',

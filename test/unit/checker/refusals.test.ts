@@ -17,18 +17,18 @@ import {
   succeeded,
 } from './events.js';
 
-const GIVEN = [submit('a', [0, 10]), lease('a', 20, 1)];
+const LEASED = [submit('a', [0, 10]), lease('a', 20, 1)];
 const LOST = 'LEASE_LOST';
 
 describe('repeated-outcome', () => {
   it('rejects that the outcome that ended the job is refused when it is repeated', () => {
     rejects('repeated-outcome', [
-      ...GIVEN,
+      ...LEASED,
       complete('a', [30, 40], 1),
       refused(complete('a', [50, 60], 1, { node: 'n2' }), LOST),
     ]);
     rejects('repeated-outcome', [
-      ...GIVEN,
+      ...LEASED,
       fail('a', [30, 40], 1, { retryable: false }),
       refused(fail('a', [50, 60], 1, { retryable: false }), LOST),
     ]);
@@ -36,7 +36,7 @@ describe('repeated-outcome', () => {
 
   it('rejects the refusal of one of two equal reports that were sent at the same time', () => {
     rejects('repeated-outcome', [
-      ...GIVEN,
+      ...LEASED,
       refused(complete('a', [30, 36], 1), LOST),
       complete('a', [30, 40], 1, { node: 'n2' }),
     ]);
@@ -44,7 +44,7 @@ describe('repeated-outcome', () => {
 
   it('rejects the refusal if the first report got no reply but the job has this result', () => {
     const withoutReply = [
-      ...GIVEN,
+      ...LEASED,
       complete('a', [30, null], 1),
       refused(complete('a', [50, 60], 1, { node: 'n2' }), LOST),
     ];
@@ -55,7 +55,7 @@ describe('repeated-outcome', () => {
 
   it('rejects the refusal for a deleted job', () => {
     rejects('repeated-outcome', [
-      ...GIVEN,
+      ...LEASED,
       complete('a', [30, 40], 1),
       change('delete', 'a', [41, 42]),
       refused(complete('a', [50, 60], 1), LOST),
@@ -64,18 +64,18 @@ describe('repeated-outcome', () => {
 
   it('accepts the refusal once the cluster may have forgotten the job id', () => {
     const late = refused(complete('a', [50, 60], 1), LOST);
-    accepts([...GIVEN, complete('a', [30, 40], 1), late], { dedupeWindowMs: 100 });
+    accepts([...LEASED, complete('a', [30, 40], 1), late], { dedupeWindowMs: 100 });
   });
 
   it('accepts the refusal of a different outcome, of the same lease or another', () => {
-    accepts([...GIVEN, complete('a', [30, 40], 1), refused(fail('a', [50, 60], 1), LOST)]);
+    accepts([...LEASED, complete('a', [30, 40], 1), refused(fail('a', [50, 60], 1), LOST)]);
     accepts([
-      ...GIVEN,
+      ...LEASED,
       complete('a', [30, 40], 1, { result: 'x' }),
       refused(complete('a', [50, 60], 1, { result: 'y' }), LOST),
     ]);
     accepts([
-      ...GIVEN,
+      ...LEASED,
       lease('a', 30, 2, { worker: 'w2', attempt: 2 }),
       complete('a', [40, 50], 2),
       refused(complete('a', [45, 60], 1), LOST),
@@ -85,10 +85,10 @@ describe('repeated-outcome', () => {
   });
 
   it('ignores outcomes that do not end the job', () => {
-    accepts([...GIVEN, release('a', [30, 40], 1), refused(release('a', [50, 60], 1), LOST)]);
-    accepts([...GIVEN, fail('a', [30, 40], 1), refused(fail('a', [50, 60], 1), LOST)]);
+    accepts([...LEASED, release('a', [30, 40], 1), refused(release('a', [50, 60], 1), LOST)]);
+    accepts([...LEASED, fail('a', [30, 40], 1), refused(fail('a', [50, 60], 1), LOST)]);
     accepts([
-      ...GIVEN,
+      ...LEASED,
       fail('a', [30, 40], 1, { retryable: false }),
       change('retry', 'a', [42, 44]),
       refused(fail('a', [50, 60], 1, { retryable: false }), LOST),
@@ -96,19 +96,19 @@ describe('repeated-outcome', () => {
   });
 
   it('accepts a refusal for another reason', () => {
-    accepts([...GIVEN, complete('a', [30, 40], 1), refused(complete('a', [50, 60], 1), 'LIMIT_REACHED')]);
+    accepts([...LEASED, complete('a', [30, 40], 1), refused(complete('a', [50, 60], 1), 'LIMIT_REACHED')]);
   });
 });
 
 describe('lease-short', () => {
   const untilOneSecond: HistoryEvent[] = [submit('a', [0, 10]), lease('a', 20, 1, { until: 1_000 })];
 
-  it('rejects that a lease ends before its duration', () => {
+  it('rejects that a lease ends before its duration has passed', () => {
     rejects('lease-short', [...untilOneSecond, leaseLost('w1', 40, 1)]);
     rejects('lease-short', [...untilOneSecond, lease('a', 40, 2, { worker: 'w2', attempt: 2 })]);
   });
 
-  it('accepts that a lease ends after its duration', () => {
+  it('accepts that a lease ends after its duration has passed', () => {
     accepts([...untilOneSecond, leaseLost('w1', 1_001, 1)]);
     accepts([...untilOneSecond, lease('a', 1_002, 2, { worker: 'w2', attempt: 2 })]);
   });
@@ -136,6 +136,6 @@ describe('lease-short', () => {
   });
 
   it('ignores leases that last as long as a connection', () => {
-    accepts([...GIVEN, refused(complete('a', [30, 40], 1), LOST)]);
+    accepts([...LEASED, refused(complete('a', [30, 40], 1), LOST)]);
   });
 });

@@ -117,7 +117,7 @@ describe('all-or-nothing', () => {
     accepts([...there, whole('b', null), read('b', [10, 40], 'absent')]);
   });
 
-  it('accepts a missing job if another submission may have created the first one', () => {
+  it('accepts that only one of the jobs exists if another submission may have created it', () => {
     accepts([
       whole('a', null),
       whole('b', null),
@@ -127,7 +127,7 @@ describe('all-or-nothing', () => {
     ]);
   });
 
-  it('ignores other submissions', () => {
+  it('ignores submissions that are not all-or-nothing', () => {
     accepts([submit('a', [0, 10], { call: 'c' }), refused(submit('b', [0, 10], { call: 'c' }))]);
   });
 });

@@ -8,9 +8,10 @@ export class Timeline {
     readonly at: number;
     readonly sequence: number;
     readonly act: () => void;
-    readonly counts: boolean;
+    readonly isAwaited: boolean;
   }[] = [];
   readonly #events: { readonly at: number; readonly sequence: number; readonly event: HistoryEvent }[] = [];
+  /** Current time, milliseconds. */
   now = 0;
   /** Number of future actions for which `run` waits. */
   #awaited = 0;
@@ -21,12 +22,12 @@ export class Timeline {
     this.dice = new Dice(seed);
   }
 
-  /** Runs actions until none is left that must be waited for. `each`: called after each action. */
+  /** Runs actions in the order of time until all awaited actions have run. `each`: called after each action. */
   run(each: () => void): void {
     while (this.#awaited > 0) {
       const next = this.#actions.pop()!;
       this.now = next.at;
-      if (next.counts) this.#awaited--;
+      if (next.isAwaited) this.#awaited--;
       next.act();
       each();
     }
@@ -37,15 +38,15 @@ export class Timeline {
     return this.#events.sort((a, b) => a.at - b.at || a.sequence - b.sequence).map(({ event }) => event);
   }
 
-  /** Returns a new number. */
-  name(): number {
+  /** Returns a number that was not returned before, for unique names. */
+  nextNumber(): number {
     return ++this.#names;
   }
 
-  /** Schedules an action. `counts` false: `run` does not wait for it. */
-  at(at: number, act: () => void, counts = true): void {
-    const entry = { at: Math.max(at, this.now), sequence: ++this.#sequence, act, counts };
-    if (counts) this.#awaited++;
+  /** Schedules an action. If `isAwaited` is false, `run` may end before the action is due. */
+  at(at: number, act: () => void, isAwaited = true): void {
+    const entry = { at: Math.max(at, this.now), sequence: ++this.#sequence, act, isAwaited };
+    if (isAwaited) this.#awaited++;
     // The list is sorted with the latest action first.
     let i = this.#actions.length;
     while (i > 0 && this.#actions[i - 1]!.at <= entry.at) i--;
@@ -56,6 +57,7 @@ export class Timeline {
     this.at(this.now + delay, act);
   }
 
+  /** Records an event. A call is recorded at its end, or 5 s after its beginning if it got no reply. */
   note(event: HistoryEvent): void {
     const at = 'at' in event ? event.at : (event.end ?? event.begin + 5_000);
     this.#events.push({ at, sequence: ++this.#sequence, event });
@@ -63,7 +65,7 @@ export class Timeline {
 
   /**
    * Simulates a call that begins now. `act` applies its effect at some later time and returns its fate and reply. `note`
-   * records the call. Calls without a reply may take effect now, much later or never.
+   * records the call. Calls without a reply may take effect soon, much later or never. `notBefore`: earliest time of the effect.
    */
   call<T>(
     act: () => { fate: Fate; answer: T },

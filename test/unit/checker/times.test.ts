@@ -15,7 +15,7 @@ describe('early', () => {
     rejects('early', [delayed, read('a', [100, 200], seen('a', 'queued', 1))]);
   });
 
-  it('rejects a delayed job whose token shows an earlier grant than its observation', () => {
+  it('rejects a delayed job whose lease is observed after the due time but was granted before it, as a larger token shows', () => {
     rejects('early', [
       delayed,
       submit('b', [0, 10], { priority: 2 }),

@@ -14,7 +14,7 @@ describe('unique-key', () => {
     expect(text).toContain('"k"');
   });
 
-  it('rejects a job that was created while another one was live, whatever its end', () => {
+  it('rejects a job that was created while another one with its key was live, even if the new job is never observed again', () => {
     rejects('unique-key', [
       submit('a', [0, 10], key),
       submit('b', [20, 30], key),

@@ -3,7 +3,7 @@ import { hunt } from '../../mutants/hunt.js';
 import { planOf, type SimPlan } from '../../simulator/plan.js';
 import type { SimViolation } from '../../simulator/report.js';
 
-const inside: SimViolation = { foundIn: 'nodes', rule: 'replicas', text: 'states differ' };
+const inNodes: SimViolation = { foundIn: 'nodes', rule: 'replicas', text: 'states differ' };
 const lost: SimViolation = { foundIn: 'history', rule: 'lost', text: 'a job is lost' };
 const plans = Array.from({ length: 10 }, (_, i) => planOf(i + 1));
 
@@ -19,17 +19,17 @@ function runs(shown: Readonly<Record<number, readonly SimViolation[]>>) {
 }
 
 describe('the search for a planted bug', () => {
-  it('ends with the first seed that exposes the bug and the seeds that run at the same time', async () => {
-    const { run, seeds } = runs({ 3: [inside], 4: [lost] });
+  it('starts no further seeds after one has exposed the bug, and reports the lowest such seed', async () => {
+    const { run, seeds } = runs({ 3: [inNodes], 4: [lost] });
     const hunted = await hunt(run, { plans, width: 2, untilHistory: false });
-    expect(hunted.found).toEqual({ seeds: 3, violation: inside });
+    expect(hunted.found).toEqual({ seeds: 3, violation: inNodes });
     expect(seeds).toEqual([1, 2, 3, 4]);
   });
 
-  it('continues until the history exposes the bug', async () => {
-    const { run, seeds } = runs({ 3: [inside], 6: [inside, lost] });
+  it('continues until the history exposes the bug too, if untilHistory is set', async () => {
+    const { run, seeds } = runs({ 3: [inNodes], 6: [inNodes, lost] });
     expect(await hunt(run, { plans, width: 1, untilHistory: true })).toEqual({
-      found: { seeds: 3, violation: inside },
+      found: { seeds: 3, violation: inNodes },
       byHistory: { seeds: 6, violation: lost },
       runs: 6,
     });
@@ -37,7 +37,7 @@ describe('the search for a planted bug', () => {
   });
 
   it('ends after the last seed', async () => {
-    const { run } = runs({ 10: [inside] });
+    const { run } = runs({ 10: [inNodes] });
     expect(await hunt(run, { plans, width: 3, untilHistory: true })).toMatchObject({
       found: { seeds: 10 },
       byHistory: null,
@@ -47,7 +47,7 @@ describe('the search for a planted bug', () => {
   });
 
   it('has the same result for any number of parallel runs', async () => {
-    const shown = { 4: [inside], 5: [lost], 6: [inside, lost] };
+    const shown = { 4: [inNodes], 5: [lost], 6: [inNodes, lost] };
     for (const width of [1, 2, 3, 5, 10]) {
       const hunted = await hunt(runs(shown).run, { plans, width, untilHistory: true });
       expect([hunted.found?.seeds, hunted.byHistory?.seeds]).toEqual([4, 5]);

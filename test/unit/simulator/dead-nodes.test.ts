@@ -12,11 +12,11 @@ function fixture() {
   const rules: string[] = [];
   const invariants = { report: (rule: string) => rules.push(rule) };
   const checker = new DeadNodes(cluster as unknown as SimCluster, invariants as unknown as InvariantChecker);
-  /** Lets time pass, with an event every 100 ms. `decides`: the leader applies new entries. */
-  const pass = (ms: number, decides = true): void => {
+  /** Lets time pass, with an event every 100 ms. If `hasMajority` is true, the leader applies a new entry at each event. */
+  const pass = (ms: number, hasMajority = true): void => {
     for (const end = cluster.world.now + ms; cluster.world.now < end; ) {
       cluster.world.now += 100;
-      if (decides) core.appliedIndex += 1;
+      if (hasMajority) core.appliedIndex += 1;
       checker.check();
     }
   };
@@ -35,7 +35,7 @@ describe('a dead node', () => {
     expect(rules).toEqual(['node-down']);
   });
 
-  it('may be listed as up while there is no majority, or no leader for long enough', () => {
+  it('may be listed as up while there is no majority, or while no leader stays in office for long enough', () => {
     const { dead, cluster, leader, rules, pass } = fixture();
     dead.started = false;
     pass(10_000, false);

@@ -76,6 +76,7 @@ describe('work that waits for a condition', () => {
       () => done.push('never'),
       () => done.push('late'),
     );
+    // Keeps `end` from starting the nodes: it skips those with a damaged disk.
     for (const node of context.cluster.nodes) context.damaged.add(node);
     context.end();
     expect(done).toEqual(['late']);

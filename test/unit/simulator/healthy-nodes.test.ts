@@ -28,20 +28,20 @@ function fixture() {
       checker.check();
     }
   };
-  const declare = (): void => cluster.onLog(node as unknown as SimNode, 'member.marked_down', {});
-  return { node, state, faults, rules, pass, declare };
+  const declareDown = (): void => cluster.onLog(node as unknown as SimNode, 'member.marked_down', {});
+  return { node, state, faults, rules, pass, declareDown };
 }
 
 describe('a healthy node', () => {
   it('must not be declared down', () => {
-    const { rules, pass, declare } = fixture();
+    const { rules, pass, declareDown } = fixture();
     pass(10_000);
-    declare();
+    declareDown();
     expect(rules).toEqual(['node-well']);
   });
 
   it('may be declared down shortly after a fault of the node, the network or the disk', () => {
-    const { node, state, faults, rules, pass, declare } = fixture();
+    const { node, state, faults, rules, pass, declareDown } = fixture();
     const troubles: [begin: () => void, end: () => void][] = [
       [() => (node.paused = true), () => (node.paused = false)],
       [() => (node.up = false), () => (node.up = true)],
@@ -55,7 +55,7 @@ describe('a healthy node', () => {
       pass(1_000);
       end();
       pass(3_000);
-      declare();
+      declareDown();
     }
     expect(rules).toEqual([]);
   });

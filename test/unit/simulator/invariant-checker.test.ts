@@ -22,7 +22,7 @@ function entry(index: number, term: number, text = ''): LogEntry {
   return { index, term, kind: 'command', data: Buffer.from(text) };
 }
 
-/** A consensus core that returns the outputs given by a test. */
+/** A fake `Consensus` that returns the outputs given by a test. */
 class Script {
   readonly #outputs: Output[] = [];
   readonly #started: object;
@@ -61,7 +61,7 @@ function fixture() {
 const LEADS = { role: 'leader', term: 2, leader: 1 } as const;
 
 describe('the invariants inside nodes', () => {
-  it('are violated by two leaders of one term, but not by one that reports it twice', () => {
+  it('are violated by two leaders of one term, but not by one leader that reports its role twice', () => {
     const { start, rules, coverage } = fixture();
     const [one, other] = [start(0), start(1)];
     one.take({ standing: LEADS });

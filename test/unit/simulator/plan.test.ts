@@ -8,7 +8,7 @@ it('a seed always gives the same plan', () => {
   expect(PLANS.map((plan) => plan.seed)).toEqual(PLANS.map((_, i) => i + 1));
 });
 
-it('a third of the plans has five nodes, and each has a minute of load and 2,000 operations', () => {
+it('about a third of the plans have five nodes, and every plan has at least a minute of load and 2,000 operations', () => {
   const five = PLANS.filter(({ nodes }) => nodes === 5).length;
   expect(five / PLANS.length).toBeGreaterThan(0.28);
   expect(five / PLANS.length).toBeLessThan(0.39);

@@ -29,7 +29,7 @@ describe('virtual time', () => {
     expect(seen).toEqual(['chain', 'next']);
   });
 
-  it('runs an interrupt after the given number of events', async () => {
+  it('runs the callback of afterEvents after the given number of events', async () => {
     const world = new World(1);
     const seen: string[] = [];
     for (let i = 1; i <= 4; i++) world.after(i, () => seen.push(`${i}`));
