@@ -1,4 +1,4 @@
-/** Goal: a measurement cancels its own jobs, however it ends, and no others. */
+/** Goal: `gearmesh bench` cancels its own jobs and no others, whether it finishes, fails or is stopped. */
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { GearmeshError } from '../../../src/state/errors.js';
 import { type GrpcFixture, startGrpcFixture } from '../edges/grpc/harness.js';
@@ -19,14 +19,14 @@ const cancelled = (): unknown[] =>
   fixture.node.calls.filter(([call]) => call === 'cancelJob').map((call) => call[2]);
 
 /**
- * Records accepted jobs. Calls `then` before each submission once more than `count` jobs would be accepted; -1:
- * never.
+ * Records the ids of accepted jobs. Calls `onExceeded` before each submission that would take their number above `count`. A
+ * `count` of -1 means no limit.
  */
-function acceptUntil(count: number, then: () => void): void {
+function acceptUntil(count: number, onExceeded: () => void): void {
   accepted.length = 0;
   const answer = fixture.node.submitAnswer;
   fixture.node.submitAnswer = async (specs) => {
-    if (count >= 0 && accepted.length + specs.length > count) then();
+    if (count >= 0 && accepted.length + specs.length > count) onExceeded();
     accepted.push(...specs.map((spec) => spec.id));
     return answer(specs);
   };
@@ -44,7 +44,7 @@ describe('gearmesh bench', () => {
     expect(fixture.node.submitted.flat().every((spec) => spec.retentionMs === 0)).toBe(true);
   });
 
-  test('does not cancel them with --keep', async () => {
+  test('does not cancel its jobs with --keep', async () => {
     expect((await bench(['--keep'])).code).toBe(0);
     expect(cancelled()).toEqual([]);
   });

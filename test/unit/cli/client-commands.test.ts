@@ -1,4 +1,4 @@
-/** Commands of clients, run within the test process. They connect to a real gRPC server whose node is programmed by the test. */
+/** Commands of clients, run within the test process. They connect to a real gRPC server with a fake node. */
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import type { JobWatcher } from '../../../src/node/contract/interface.js';
 import { GearmeshError } from '../../../src/state/errors.js';
@@ -6,8 +6,7 @@ import { jobView, queueView } from '../edges/grpc/fake-node.js';
 import { type GrpcFixture, startGrpcFixture } from '../edges/grpc/harness.js';
 import { gearmesh } from './context.js';
 
-/** Id of a job. */
-const ID = '01ARZ3NDEKTSV4RRFFQ69G5FAV';
+const JOB_ID = '01ARZ3NDEKTSV4RRFFQ69G5FAV';
 /** Address without a listener: port 1 requires privileges. */
 const UNREACHABLE = '127.0.0.1:1';
 
@@ -57,7 +56,7 @@ describe('--timeout', () => {
     });
     await Promise.race([fixture.node.until(() => fixture.node.sessions.length === 1), done]);
     stop.abort();
-    expect(await done).toMatchObject({ code: 0, err: expect.not.stringContaining('in time') });
+    expect(await done).toMatchObject({ code: 0, err: expect.not.stringContaining('--timeout') });
   });
 
   test('limits the total time of "cluster replace"', async () => {
@@ -176,7 +175,7 @@ describe('the JSON of a job', () => {
         error,
         attempts: [{ number: 1, worker: 'w', node: 'n1', startedWall: 1, endedWall: 2, error }],
       });
-    const job = JSON.parse((await gearmesh(['jobs', 'get', ID, ...at(), '--json'])).out) as object;
+    const job = JSON.parse((await gearmesh(['jobs', 'get', JOB_ID, ...at(), '--json'])).out) as object;
     expect(job).toMatchObject({
       foreground: true,
       traceparent: 'tp',
@@ -191,7 +190,7 @@ describe('the JSON of a job', () => {
       error: { code: 'E', message: 'why', details: 'more' },
       attempts: [{ number: 1, error: { code: 'E', message: 'why', details: 'more' } }],
     });
-    const text = (await gearmesh(['jobs', 'get', ID, ...at()])).out;
+    const text = (await gearmesh(['jobs', 'get', JOB_ID, ...at()])).out;
     expect(text).toMatch(/^cancel_reason +because$/m);
   });
 
@@ -267,9 +266,9 @@ test('gearmesh jobs watch prints the result of a job that was submitted earlier'
     });
     return { close: () => {} };
   };
-  expect(await gearmesh(['jobs', 'watch', ID, ...at()])).toEqual({ code: 0, out: 'done', err: '' });
+  expect(await gearmesh(['jobs', 'watch', JOB_ID, ...at()])).toEqual({ code: 0, out: 'done', err: '' });
   fixture.node.watchJob = async () => ({ close: () => {} });
-  const late = await gearmesh(['jobs', 'watch', ID, '--timeout', '200ms', ...at()]);
+  const late = await gearmesh(['jobs', 'watch', JOB_ID, '--timeout', '200ms', ...at()]);
   expect(late).toMatchObject({ code: 5, err: expect.stringContaining('time') });
 });
 

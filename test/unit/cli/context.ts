@@ -15,7 +15,7 @@ export interface ContextOptions {
 }
 
 /** Context for running a command line within the test process. `out` and `err` return its output so far. */
-export function testContext(around: ContextOptions = {}): {
+export function testContext(options: ContextOptions = {}): {
   context: CliContext;
   out: () => string;
   err: () => string;
@@ -27,14 +27,14 @@ export function testContext(around: ContextOptions = {}): {
     return stream;
   }) as [PassThrough, PassThrough];
   const stdin = new PassThrough();
-  stdin.end(around.stdin ?? '');
+  stdin.end(options.stdin ?? '');
   const context: CliContext = {
     stdin,
     stdout,
     stderr,
-    environment: around.environment ?? {},
+    environment: options.environment ?? {},
     entry: '/nowhere/gearmesh.js',
-    signal: around.signal ?? new AbortController().signal,
+    signal: options.signal ?? new AbortController().signal,
     exitCode: 0,
   };
   return { context, out: () => parts[0].join(''), err: () => parts[1].join('') };
@@ -43,9 +43,9 @@ export function testContext(around: ContextOptions = {}): {
 /** Runs a command line, given as a list of arguments, within the test process. */
 export async function gearmesh(
   args: readonly string[],
-  around: ContextOptions = {},
+  options: ContextOptions = {},
 ): Promise<CommandOutcome> {
-  const { context, out, err } = testContext(around);
+  const { context, out, err } = testContext(options);
   const code = await run(args, context);
   return { code, out: out(), err: err() };
 }

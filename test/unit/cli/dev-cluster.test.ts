@@ -65,6 +65,7 @@ async function start(more: Partial<DevClusterOptions> = {}): Promise<DevCluster>
   return cluster;
 }
 
+/** Resolves with the first line that the cluster reports and that matches the pattern. */
 function line(pattern: RegExp): Promise<string> {
   return new Promise((done) => {
     onLine = () => {
@@ -146,7 +147,7 @@ test('stop ends all nodes', async () => {
   expect(lines.some((l) => l.includes('ended'))).toBe(false);
 });
 
-test('the start fails with the end of the log if a node fails to start', async () => {
+test('the error for a node that fails to start contains the last lines of its log', async () => {
   const failed = DevCluster.start(await options({ serverFlags: ['--fail'] }));
   await expect(failed).rejects.toMatchObject({
     exit: 'FAILED',

@@ -5,7 +5,7 @@ import { EXIT_CODES } from '../../../src/server/exit-codes.js';
 import { ERRORS } from '../../../src/state/errors.js';
 import { gearmesh } from './context.js';
 
-/** Flags with an address without a listener: port 1 requires privileges. */
+/** Flags for an endpoint that refuses connections: port 1 is privileged and unused. */
 const UNREACHABLE = ['--endpoint', '127.0.0.1:1', '--timeout', '200ms'];
 
 test('the exit codes are unique and never change', () => {
@@ -83,10 +83,10 @@ describe('command lines', () => {
   });
 
   test.each([
-    ['reading', ['queues', 'list']],
-    ['submitting', ['submit', 'f', 'x']],
+    ['a read', ['queues', 'list']],
+    ['a submission', ['submit', 'f', 'x']],
   ])(
-    '%s from an unreachable cluster without --timeout prints what it waits for and fails early',
+    '%s without --timeout prints the address that it tries, and fails early if the cluster is unreachable',
     async (_, args) => {
       // Longer than the wait for a node that restarts, and much shorter than the default timeout of a call.
       const late = AbortSignal.timeout(20_000);

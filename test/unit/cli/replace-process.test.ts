@@ -11,7 +11,10 @@ import { CliProcess } from '../../support/cli.js';
 import { freePorts } from '../../support/real-cluster.js';
 
 const SOURCE = fileURLToPath(new URL('../../../src/cli/replace-process.ts', import.meta.url));
-/** Program that replaces itself once, and then reports its properties on its IPC channel, or otherwise on standard output. */
+/**
+ * Program that replaces itself once, and then reports its flags and arguments. It uses its IPC channel if it has one, otherwise
+ * standard output.
+ */
 const PROGRAM = `
 import { replaceProcess } from ${JSON.stringify(SOURCE)};
 const before = process.env.BEFORE;
@@ -36,7 +39,7 @@ beforeAll(() => {
 afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
 describe('a process that restarts its program', () => {
-  // Node.js 20 has no execve; .ci/run repeats this test with the release of the image.
+  // Node.js 20 has no execve; .ci/run repeats this test with the Node.js of the container image.
   it.skipIf(!('execve' in process))('keeps its process id, flags and arguments', () => {
     const args = ['--trace-warnings', script, 'one', 'two words'];
     expect(JSON.parse(execFileSync(process.execPath, args, { encoding: 'utf8' }))).toEqual({

@@ -114,7 +114,7 @@ test('a background process that ignores SIGTERM is killed after the grace period
   await expect.poll(() => isAlive(Number(result.errorTail)), { timeout: 10_000 }).toBe(false);
 });
 
-test('a run does not wait for processes outside of the group or for stalled input', async () => {
+test('a run does not wait for processes outside of its process group or for stalled input', async () => {
   async function* stalled(): AsyncGenerator<Uint8Array, void, undefined> {
     yield Buffer.from('first');
     await new Promise(() => {});
@@ -137,14 +137,14 @@ test('input and output are streamed with backpressure', async () => {
   const output = command.output[Symbol.asyncIterator]();
   let taken = 0;
   while (taken < 5_000_000) taken += (await output.next()).value.length;
-  // Pipes and streams buffer a small amount, and a command that runs in Node.js slightly more.
+  // The bound allows for the buffers of the pipes and streams, including those inside the command.
   expect(given - taken).toBeLessThan(2_000_000);
   command.end();
   await output.return?.();
   expect((await command.result).signal).toBe('SIGTERM');
 });
 
-test('a command whose input fails is terminated and has not succeeded', async () => {
+test('a command whose input fails is terminated, and the run rejects with the error of the input', async () => {
   async function* broken(): AsyncGenerator<Uint8Array, void, undefined> {
     yield Buffer.from('half');
     throw new Error('the payload is gone');

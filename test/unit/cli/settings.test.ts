@@ -1,4 +1,4 @@
-/** Tests of `gearmesh cluster settings`, connected to a real gRPC server whose node is programmed by the test. */
+/** Tests of `gearmesh cluster settings`, connected to a real gRPC server with a fake node. */
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { REPLICATED } from '../../../src/config/index.js';
 import { GearmeshError } from '../../../src/state/errors.js';
@@ -106,7 +106,8 @@ describe('gearmesh cluster settings set', () => {
   });
 
   test('changes nothing if the node does not know one of the settings', async () => {
-    // Release 0.1.0 would ignore the unknown field and change the other one. The stand-in supports no changes.
+    // A node of release 0.1.0 would ignore retry.attempts-kept and change limits.jobs-max. The stand-in does not implement
+    // ChangeSettings, so an attempt to change anything would cause a different error.
     const old = await standInCluster();
     const args = ['retry.attempts-kept=3', 'limits.jobs-max=7', '--endpoint', old.address];
     const done = await gearmesh(['cluster', 'settings', 'set', ...args]);

@@ -79,7 +79,7 @@ test('the JSON of "cluster status" does not change', () => {
   });
 });
 
-test('the JSON of a cluster without a leader has the leader null', () => {
+test('the JSON of a cluster without a leader has null in the field "leader"', () => {
   const leaderless = {
     ...{ id: '', name: '', leader: '', term: 0, answeredBy: 'n1', hashDisagreement: '', nodes: [] },
     ...{ featureLevel: 1, nextFeatureLevel: 1, featureLevelRaiseInMs: undefined, featureLevelWaitsFor: [] },

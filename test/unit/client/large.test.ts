@@ -113,7 +113,7 @@ describe('a large payload', () => {
     await done;
   });
 
-  test('is any payload above the limit that the cluster reported', async () => {
+  test('is also uploaded if it exceeds only a lower limit that the cluster has reported', async () => {
     const done = client.submit('f', randomBytes(100 << 10));
     const stream = await a.submits.next();
     const frame = await stream.frames.next();
@@ -227,7 +227,7 @@ describe('a payload stream', () => {
     await again;
   });
 
-  test('that throws rejects the submission with its error', async () => {
+  test('that throws fails the submission, with the thrown error as the cause', async () => {
     async function* broken(): AsyncGenerator<Buffer, void, undefined> {
       yield Buffer.alloc(LARGE_BYTES);
       throw new Error('the disk is gone');

@@ -8,10 +8,11 @@ import { Worker } from '../../../src/worker/index.js';
 import { accepted, refusal, ScriptedNode } from './scripted-node.js';
 
 let nodes: [ScriptedNode, ScriptedNode, ScriptedNode];
+/** Index of the leader in `nodes`; -1 if there is none. */
 let leader: number;
 let client: Client;
 
-/** Answer of node number `at` to getCluster. */
+/** Returns the getCluster handler for the node with index `at`. */
 function answer(at: number, addresses = nodes.map((node) => node.address)) {
   return () =>
     Cluster.fromPartial({
@@ -59,7 +60,7 @@ async function accept(at: number): Promise<void> {
   }
 }
 
-/** Submits jobs until one arrives at a suitable node. */
+/** Submits jobs until one arrives at a node whose index satisfies `isWanted`. */
 async function until(isWanted: (at: number) => boolean): Promise<void> {
   do {
     await new Promise((resolve) => setTimeout(resolve, 20));
@@ -104,7 +105,7 @@ describe('a client that prefers the leader', () => {
     }
     expect(new Set(taken.map(([at]) => at)).size).toBe(1);
     expect(taken).toHaveLength(40);
-    // Each lookup queries two nodes, after 0, 100, 200, 400, … ms.
+    // Each lookup queries two nodes, and the delay between lookups doubles each time.
     expect(lookups()).toBeLessThan(16);
   });
 

@@ -46,12 +46,12 @@ test('submissions, uploads, streams and connections wait for their answers', asy
 
 test('a unary call has a deadline that servers of release 0.1.0 support', async () => {
   const server = new Server();
-  const left: number[] = [];
+  const remainingMs: number[] = [];
   server.addService(
     { getCluster: ClusterServiceService.getCluster },
     {
       getCluster: (call: ServerUnaryCall<GetClusterRequest, Cluster>, answer: sendUnaryData<Cluster>) => {
-        left.push(Number(call.getDeadline()) - Date.now());
+        remainingMs.push(Number(call.getDeadline()) - Date.now());
         answer(null, Cluster.fromPartial({}));
       },
     },
@@ -63,8 +63,9 @@ test('a unary call has a deadline that servers of release 0.1.0 support', async 
   });
   const client = new Client({ endpoints: `127.0.0.1:${port}` });
   await client.cluster.get({ timeoutMs: LONG_MS }).catch(() => {});
-  expect(left).toHaveLength(1);
-  expect(left[0]).toBeGreaterThan(0);
+  expect(remainingMs).toHaveLength(1);
+  // Such a server stores the timeout in 32 bits. A longer timeout would overflow to a deadline in the past.
+  expect(remainingMs[0]).toBeGreaterThan(0);
   await client.close();
   server.forceShutdown();
 });

@@ -130,7 +130,7 @@ describe('a run with one stream', () => {
     await expect(events).rejects.toBeInstanceOf(GearmeshError);
   });
 
-  test('repeats the number and the chunks of a released attempt', async () => {
+  test('reports the same attempt number and its chunks again after the job was released', async () => {
     const run = client.watch('j');
     const events = all(run);
     const { send } = await a.watches.next();
@@ -170,7 +170,7 @@ test('watch reports earlier failures before the running attempt', async () => {
   ]);
 });
 
-describe('a run that continues at another node', () => {
+describe('a run whose stream fails', () => {
   test('continues with WatchJob, drops repeated events and reports lost chunks as gaps', async () => {
     const run = client.run('f');
     const iterator = run[Symbol.asyncIterator]();

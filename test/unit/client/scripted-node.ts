@@ -104,7 +104,7 @@ export interface ScriptedResponse<Q, A = JobEvent> {
 /** Server side of an upload. The test decides when to answer. */
 export class Upload {
   readonly parts: Uint8Array[] = [];
-  /** Size from the first message. */
+  /** Size that the first message declares, bytes; 0 if the client does not know it. */
   size = 0;
   /** Resolves with all bytes when the client has sent the last one. */
   readonly whole: Promise<Buffer>;

@@ -22,11 +22,11 @@ afterEach(() => {
   node.kill();
 });
 
-/** Resolves once the node has received everything that was sent over the slow link. */
+/** Lets the slow link forward. Resolves once the node has received everything that was sent over it. */
 async function untilConnected(): Promise<void> {
   opened.open();
   await slow.carried(1);
-  // Calls on another connection ensure that the node has processed the data of the first one.
+  // Calls on another connection give the node time to process the data from the slow link.
   node.unary.set('getCluster', () => Cluster.fromPartial({}));
   const client = new Client({ endpoints: node.address });
   for (let i = 0; i < 10; i++) await client.cluster.get();

@@ -353,7 +353,7 @@ describe('abort and close', () => {
   });
 
   // Closing would take 10 s if it waited for the answer.
-  test('close does not wait for the answers to rejected calls', { timeout: 9_000 }, async () => {
+  test('close does not wait for the answers to calls that have timed out', { timeout: 9_000 }, async () => {
     const late = client.submit('f', 'x', { timeoutMs: 60 });
     const stream = await a.submits.next();
     await stream.frames.next();

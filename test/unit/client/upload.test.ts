@@ -1,6 +1,6 @@
 /**
- * Goal: if a silent source is allowed, neither the client nor the node aborts the upload. A node that stops reading
- * still causes a timeout.
+ * Goal: with `allowsSilentSource`, an upload stays open while its source yields no bytes. A node that stops reading still causes
+ * a timeout.
  */
 import { Client, credentials } from '@grpc/grpc-js';
 import { afterEach, beforeEach, expect, test } from 'vitest';

@@ -1,4 +1,4 @@
-/** Job ids, payloads and backoff. */
+/** Durations, job ids, payloads and backoff. */
 import { describe, expect, test } from 'vitest';
 import { isUlid, ulidTimeMs, ulidToBytes } from '../../../src/base/ulid.js';
 import { backoffMs } from '../../../src/client/backoff.js';
@@ -11,7 +11,7 @@ describe('a duration', () => {
     [0.57 * 100 * 1000, { seconds: 57, nanos: 0 }],
     [1_500.5, { seconds: 1, nanos: 500_500_000 }],
     [999.9999999999, { seconds: 1, nanos: 0 }],
-  ])('of %d ms is sent with less than a second of nanoseconds', (ms, duration) => {
+  ])('of %d ms is converted so that `nanos` stays below one second', (ms, duration) => {
     expect(toDuration(ms)).toEqual(duration);
   });
 });
@@ -47,7 +47,7 @@ describe('ids', () => {
     expect(timeOf(ids.next())).toBe(1_000_000);
   });
 
-  test('of two sources are different', () => {
+  test('of two generators are different', () => {
     const [a, b] = [new JobIdGenerator(() => 1), new JobIdGenerator(() => 1)];
     expect(a.next()).not.toBe(b.next());
   });

@@ -12,9 +12,9 @@ import { noLeader, ScriptedNode } from '../client/scripted-node.js';
 import { assignment, WorkSession } from './work-session.js';
 
 /**
- * Goal: a payload that is too large for a frame is loaded before the handler is called, or read as a stream. A large
- * result is uploaded, which also completes the job; if a node is lost, both are repeated at another one. Losing the
- * lease stops the transfers.
+ * Goal: a payload that is too large for a frame is loaded before the handler is called, or read as a stream. A large result is
+ * uploaded, and CompleteJob then ends the job. If a node fails, a transfer continues or restarts at another node. Losing the
+ * lease stops the transfer.
  */
 const LARGE_BYTES = 300 << 10;
 let a: ScriptedNode;
@@ -51,7 +51,7 @@ async function attached(
   return node;
 }
 
-function given(payload: Buffer, token = 1): Assignment {
+function blobAssignment(payload: Buffer, token = 1): Assignment {
   const sha256 = createHash('sha256').update(payload).digest();
   return assignment(token, { payloadBlob: { id: 'a'.repeat(32), size: payload.length, sha256 } });
 }
@@ -72,7 +72,7 @@ describe('a large payload', () => {
     const node = await attached({}, (job) => {
       seen = job.payload;
     });
-    node.send({ assignments: [given(payload)] });
+    node.send({ assignments: [blobAssignment(payload)] });
     const download = await a.downloads.next();
     expect(download.request).toMatchObject({ jobId: 'job-1', part: PayloadPart.PAYLOAD, leaseToken: 1 });
     expect(seen).toBeUndefined();
@@ -100,7 +100,7 @@ describe('a large payload', () => {
       for await (const part of job.stream()) parts.push(part);
       return Buffer.concat(parts).length;
     });
-    node.send({ assignments: [given(payload)] });
+    node.send({ assignments: [blobAssignment(payload)] });
     const download = await a.downloads.next();
     download.send({ size: LARGE_BYTES, data: payload });
     download.end();
@@ -112,7 +112,7 @@ describe('a large payload', () => {
 
   test('that cannot be loaded fails the attempt', async () => {
     const node = await attached({}, () => 'never');
-    node.send({ assignments: [given(payload)] });
+    node.send({ assignments: [blobAssignment(payload)] });
     const download = await a.downloads.next();
     download.send({ size: 3, sha256: Buffer.alloc(32), data: Buffer.from('abc') });
     download.end();
@@ -145,7 +145,7 @@ describe('a large result', () => {
       dataCount: 1,
       resultBlob: { id: blob.id, size: LARGE_BYTES },
     });
-    // The worker can accept another job. It sends no outcome, because the upload included it.
+    // The worker can accept another job. The frame has no outcome, because CompleteJob has already ended the job.
     let frame = await node.next();
     while (frame.credit === 0) frame = await node.next();
     expect([frame.credit, frame.outcomes.length]).toEqual([2, 0]);

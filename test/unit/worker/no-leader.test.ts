@@ -19,7 +19,7 @@ it('a worker reports a missing leader only after some time, and starts when ther
     refused++;
   }
   expect(await reported).toMatchObject({ code: 'UNAVAILABLE', reason: 'NO_LEADER' });
-  // Not at the first failure, because an election takes less time.
+  // The first failures are not reported, because a normal election causes them too.
   expect(refused).toBeGreaterThan(3);
   await WorkSession.welcome(node);
   await started;

@@ -107,7 +107,7 @@ test.each<[string, unknown, string, string | RegExp]>([
     'RETRY_AFTER',
     'x',
   ],
-])('a handler rejects with %s', async (_, thrown, code, message) => {
+])('a handler fails only its own job if it rejects with %s', async (_, thrown, code, message) => {
   const failed = await failure(async () => {
     throw thrown;
   });
@@ -171,7 +171,7 @@ test.each<[string, () => unknown]>([
         yield 5;
       },
   ],
-])('a handler returns %s', async (_, value) => {
+])('a handler fails only its own job if it returns %s', async (_, value) => {
   const failed = await failure(value as Handler);
   expect(failed.error?.code).not.toBe('');
 });
@@ -187,9 +187,12 @@ test.each<[string, Handler, RegExp]>([
   ],
   ['a message of progress', (_job, ctx) => ctx.progress(1, 2, ['x'] as never), /message of progress/],
   ['a chunk of data', (_job, ctx) => ctx.data({ length: 1 } as never) as Promise<never>, /chunk of data/],
-])('a handler passes an object to its context as %s', async (_, handler, message) => {
-  expect((await failure(handler)).error?.message).toMatch(message);
-});
+])(
+  'a handler fails only its own job if it passes an object to its context as %s',
+  async (_, handler, message) => {
+    expect((await failure(handler)).error?.message).toMatch(message);
+  },
+);
 
 test('handle throws for an invalid function name, handler or limit', () => {
   const handler = () => undefined;

@@ -30,7 +30,7 @@ describe('frames', () => {
     ]);
   });
 
-  test('contain data before the outcome that counts it, with consecutive numbers', async () => {
+  test('carry the data chunks of a job with consecutive numbers, and none after the outcome of the job', async () => {
     const outbox = new Outbox();
     for (let i = 0; i < 12; i++) expect(outbox.data(1, i, new Uint8Array(200 * KIB))).toBe(true);
     outbox.outcome(complete(1, 1));
@@ -45,7 +45,7 @@ describe('frames', () => {
     }
   });
 
-  test('contain only one outcome if it exceeds the size limit', () => {
+  test('carry an outcome above the size limit without any other outcome', () => {
     const outbox = new Outbox();
     outbox.outcome(complete(1, 10));
     outbox.outcome(complete(2, 2_000 * KIB));
@@ -91,7 +91,7 @@ describe('waiting data', () => {
   });
 });
 
-test('restart removes the messages of the old stream, and keeps data and progress', () => {
+test('restart removes acknowledgements, credit and outcomes, and keeps data and progress', () => {
   const outbox = new Outbox();
   outbox.ack(1);
   outbox.credit(5);

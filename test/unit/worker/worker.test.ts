@@ -1,7 +1,7 @@
 /** A worker with scripted nodes: credit, outcomes, reconnects, aborted jobs, stopping. */
 import { status } from '@grpc/grpc-js';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { OutcomeKind } from '../../../proto/gen/gearmesh/v1/worker.js';
+import { LeaseLostReason, OutcomeKind } from '../../../proto/gen/gearmesh/v1/worker.js';
 import type { JobAbortedError, JobContext, JobReport } from '../../../src/worker/index.js';
 import { NonRetryableError, RetryAfter, Worker, type WorkerOptions } from '../../../src/worker/index.js';
 import { noLeader, refusal, ScriptedNode } from '../client/scripted-node.js';
@@ -238,14 +238,14 @@ describe('jobs', () => {
     expect(frame.credit).toBe(2);
   });
 
-  test('a job whose lease is lost before its handler is called is not started, and frees its place', async () => {
+  test('a job whose lease is lost before its handler is called is not started, and the worker grants credit for another job', async () => {
     const started: number[] = [];
     const worker = make().handle('f', (_job, ctx) => void started.push(ctx.leaseToken));
     const reports: string[] = [];
     worker.on('job', ({ type, leaseToken }) => reports.push(`${type} ${leaseToken}`));
     const node = await attached(worker);
     node.send({ assignments: [assignment(1)] });
-    node.send({ leasesLost: [{ leaseToken: 1, reason: 5 }] });
+    node.send({ leasesLost: [{ leaseToken: 1, reason: LeaseLostReason.UNACKNOWLEDGED }] });
     expect((await node.next()).acks).toEqual([1]);
     expect((await node.next()).credit).toBe(2);
     node.send({ assignments: [assignment(2)] });
@@ -313,7 +313,7 @@ describe('the signal of a job', () => {
   test('is aborted when the lease is lost; another job can start, and no outcome is sent', async () => {
     const { worker, node, ctx } = await waiting({ swallow: true });
     const lost = report(worker, 'lost');
-    node.send({ leasesLost: [{ leaseToken: 1, reason: 1 }] });
+    node.send({ leasesLost: [{ leaseToken: 1, reason: LeaseLostReason.TIMEOUT }] });
     const frame = await node.next();
     expect((ctx.signal.reason as JobAbortedError).kind).toBe('lease-lost');
     expect((await lost).leaseToken).toBe(1);
@@ -334,7 +334,7 @@ describe('the signal of a job', () => {
   });
 
   test('is aborted when the session is lost, and the worker opens a new session', async () => {
-    const { node, ctx } = await waiting();
+    const { ctx } = await waiting();
     const aborted = new Promise((resolve) => ctx.signal.addEventListener('abort', resolve));
     a.kill();
     const refusing = await b.works.next();
@@ -344,7 +344,6 @@ describe('the signal of a job', () => {
     expect((ctx.signal.reason as JobAbortedError).kind).toBe('lease-lost');
     const fresh = await (await b.works.next()).frames.next();
     expect(fresh.hello?.resume).toBeUndefined();
-    expect(node).toBeDefined();
   });
 
   test('rule: attach and detach - a worker aborts its jobs after the session grace without contact', async () => {
@@ -410,8 +409,9 @@ describe('a change of the node', () => {
     expect(first.outcomes[0]).toMatchObject({ leaseToken: 5, jobId: 'job-5', kind: OutcomeKind.COMPLETE });
     expect(first.credit).toBe(2);
     stream.send(welcome());
-    // The first outcome was applied, so the lease has ended. The answer to the repeated outcome decides.
-    stream.send(serve({ leasesLost: [{ leaseToken: 5, reason: 4 }] }));
+    // The first outcome was applied, so the node reports the lease as lost. The worker must still wait for the answer to the
+    // repeated outcome.
+    stream.send(serve({ leasesLost: [{ leaseToken: 5, reason: LeaseLostReason.RELEASED }] }));
     stream.send(serve({ outcomeResults: [result(5)] }));
     expect((await succeeded).leaseToken).toBe(5);
   });
@@ -527,7 +527,7 @@ describe('stop', () => {
   test('rejects new jobs, waits for running ones, and closes the session', async () => {
     const { stopped, node, hold } = await stopping(10_000);
     expect((await node.next()).functionsChanged?.functions).toEqual([]);
-    node.send({ assignments: [assignment(2)] }); // was sent before the node received the change
+    node.send({ assignments: [assignment(2)] }); // sent before the node received the empty list of functions
     expect((await node.next()).outcomes[0]).toMatchObject({ leaseToken: 2, kind: OutcomeKind.RELEASE });
     hold.open('done');
     const frame = await node.next();

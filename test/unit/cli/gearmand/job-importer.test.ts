@@ -6,6 +6,7 @@ import { JobImporter } from '../../../../src/cli/gearmand/job-importer.js';
 import { type Client, GearmeshError, type SubmitResult } from '../../../../src/client/index.js';
 import { HEADER_BYTES, PACKET_TYPE, response } from '../../../../src/edges/gearman/packets.js';
 
+/** Smallest size of a payload that is uploaded instead of being sent in a message, bytes. */
 const LARGE = (256 << 10) + 1;
 
 let gearmand: Server;
@@ -42,7 +43,8 @@ afterEach(() => {
 });
 
 interface Submitted {
-  readonly what: string;
+  /** Function and number of the job, e.g. `a1`, or `run a1` for a foreground job. */
+  readonly label: string;
   readonly accept: () => void;
   readonly refuse: (error: GearmeshError) => void;
 }
@@ -53,10 +55,10 @@ function startImport(foreground: readonly string[] = []) {
   const submit = (fn: string, payload: Buffer) =>
     new Promise<SubmitResult>((resolve, refuse) => {
       const accept = (): void => resolve({ disposition: 'created' } as SubmitResult);
-      submitted.push({ what: `${fn}${payload[0]}`, accept, refuse });
+      submitted.push({ label: `${fn}${payload[0]}`, accept, refuse });
     });
   const run = (fn: string, payload: Buffer) => {
-    submitted.push({ what: `run ${fn}${payload[0]}`, accept: () => {}, refuse: () => {} });
+    submitted.push({ label: `run ${fn}${payload[0]}`, accept: () => {}, refuse: () => {} });
     throw new GearmeshError('INVALID_ARGUMENT', 'INVALID_FIELD', 'a run of a test');
   };
   const importer = new JobImporter({
@@ -70,17 +72,18 @@ function startImport(foreground: readonly string[] = []) {
     signal: new AbortController().signal,
     refused: () => {},
   });
+  /** Waits for `count` submissions, then 20 more turns for unexpected ones. Returns the labels of all submissions. */
   const until = async (count: number): Promise<string[]> => {
     while (submitted.length < count) await new Promise(setImmediate);
     for (let i = 0; i < 20; i++) await new Promise(setImmediate);
-    return submitted.map(({ what }) => what);
+    return submitted.map(({ label }) => label);
   };
   return { done: importer.run(), counts: importer.counts, submitted, until };
 }
 
 const job = (fn: string, number: number, size: number) => [fn, Buffer.alloc(size, number)] as const;
 
-it('submits a large job while no other job of its function is being submitted', async () => {
+it('submits a large job only while no other job of its function is being submitted', async () => {
   jobs = [job('a', 1, 10), job('a', 2, LARGE), job('a', 3, 10), job('b', 4, 10)];
   const { done, submitted, until, counts } = startImport();
   expect(await until(2)).toEqual(['a1', 'b4']);

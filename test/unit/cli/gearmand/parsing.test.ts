@@ -90,7 +90,7 @@ describe('assignments', () => {
 describe('ids', () => {
   const minute = Date.UTC(2030, 0, 31, 12, 0);
 
-  it('are ULIDs with the nearest minute, and equal for the same job', () => {
+  it('are ULIDs whose time is rounded to the minute, and whose remaining part does not depend on the time', () => {
     const id = importId('OK 1', job, minute);
     expect(isUlid(id)).toBe(true);
     const bytes = new Uint8Array(16);
