@@ -52,7 +52,7 @@ test.each<[string, string | Uint8Array]>([
   ]);
 });
 
-test('a file in another encoding is read like in release 0.1.0, with a warning', () => {
+test('a file in another encoding is read as UTF-8, as in release 0.1.0, and causes a warning', () => {
   const { id, warnings } = load(Buffer.from('id: n2\n# Zürich\n', 'latin1'));
   expect(id).toBe('n2');
   expect(warnings).toEqual([`file ${file}, line 2: invalid UTF-8, read as "\ufffd": save the file as UTF-8`]);
@@ -81,8 +81,10 @@ describe('the error for an invalid file contains the position of', () => {
   ])('%s', (_what, content, message) => {
     expect(problems(content)[0]).toBe(`file ${message}`);
   });
+});
 
-  test('no white space that YAML accepts', () => {
+describe('tabs and no-break spaces', () => {
+  test('are not reported where YAML accepts them', () => {
     const valid = `id:\tn1 #${NBSP}first\ndata-dir: /tmp/a${NBSP}b\n# a\n\t# b\n`;
     expect(load(valid).values['data-dir']).toBe(`/tmp/a${NBSP}b`);
     expect(problems(`${valid}idd: n1\n`)).toEqual(['unknown setting idd (from file F): did you mean id?']);

@@ -38,7 +38,7 @@ function problems(run: () => unknown): readonly string[] {
 }
 
 describe('sources of settings', () => {
-  test('a flag overrides the environment, the file and the default, in this order', () => {
+  test('take precedence in the order flag, environment, file, default', () => {
     const file = yaml('drain-timeout-ms: 3s\n');
     const environment = { GEARMESH_DRAIN_TIMEOUT_MS: '2s' };
     const of = (...o: Parameters<typeof load>) => load(...o).values['drain-timeout-ms'];
@@ -185,7 +185,8 @@ describe('values of settings', () => {
     }
   });
   test('a new cluster starts with the defaults of the options, and each replicated setting has one option', () => {
-    // Older clusters use `DEFAULT_SETTINGS` for settings that a later release added. These must not change their behaviour.
+    // An existing cluster takes settings that a later release added from `DEFAULT_SETTINGS`, and its behaviour must not change.
+    // The defaults for new clusters can therefore differ from `DEFAULT_SETTINGS`.
     const changed = { retentionMs: 86_400_000, retainedBytesMax: 512 * 2 ** 20 };
     expect(load().settings).toEqual({ ...DEFAULT_SETTINGS, ...changed });
     expect(new Set(Object.values(OPTION_OF_SETTING)).size).toBe(Object.keys(DEFAULT_SETTINGS).length);

@@ -18,6 +18,7 @@ import {
 const missing = whyNoPromtool();
 const { alerts } = readRules();
 
+/** Times in this file are numbers of scrapes. */
 const MINUTE = 60 / SCRAPE_SECONDS;
 const HOUR = 60 * MINUTE;
 /** States of a healthy node, one for each scrape. The series is longer than all time windows and delays of the rules. */
@@ -28,7 +29,7 @@ const OTHER: ScrapedCluster = { job: 'gearmesh/other', nodes: { n1: HEALTHY } };
 
 const time = (scrape: number): string => `${scrape * SCRAPE_SECONDS}s`;
 
-/** Returns the same series with another state during these scrapes. */
+/** Returns a copy of `whole` in which `part` replaces the states from scrape `from` on. */
 const except = (whole: Life, from: number, part: Life): Life => [
   ...whole.slice(0, from),
   ...part,
@@ -68,6 +69,7 @@ interface Case {
   readonly ended?: number;
 }
 
+/** Runs a case with promtool. Returns the differences from the expected alerts; '' if there are none. */
 function faultsOf({ alert, clusters, at, fired, ended }: Case): string {
   const tests = [
     { alertname: alert, eval_time: time(at), exp_alerts: fired.map((one) => expected(alert, one)) },
@@ -80,7 +82,7 @@ function faultsOf({ alert, clusters, at, fired, ended }: Case): string {
   });
 }
 
-/** Returns the names of all alerts that fired at any time, as reported by promtool; '' if there were none. */
+/** Returns the report of promtool that names the alerts that fired in the first 45 minutes; '' if there were none. */
 function anyFired(clusters: readonly ScrapedCluster[], more: readonly object[] = []): string {
   return testRules({
     interval: time(1),
@@ -145,7 +147,7 @@ const CASES: readonly Case[] = [
     ended: END + 1,
   },
   {
-    what: 'the nodes answer without the metric of the leader',
+    what: 'the nodes answer without the metric gearmesh_raft_leader_known',
     alert: 'GearmeshNoLeader',
     clusters: clustersWith({ 'gearmesh_raft_leader_known{}': (_, at) => (at < BEGIN ? 1 : undefined) }),
     at: BEGIN + 2 * MINUTE,
@@ -246,7 +248,7 @@ const CASES: readonly Case[] = [
     ended: END + 1,
   },
   {
-    what: 'a limit has prevented jobs of schedules',
+    what: 'firings of schedules were skipped because of a limit',
     alert: 'GearmeshSchedulesSkipped',
     clusters: clustersWith({
       'gearmesh_schedule_firings_total{outcome="skipped"}': (_, at) => (at < BEGIN ? 7 : 9),
@@ -366,7 +368,7 @@ describe.skipIf(missing !== null)(`the alerts${missing === null ? '' : ` (skippe
     expect(anyFired([{ job: 'gearmesh', nodes: all(election) }])).toBe('');
   });
 
-  it('work with two versions of a node, as after an upgrade in Kubernetes', () => {
+  it('do not fire if a node has series of two versions, as after an upgrade in Kubernetes', () => {
     const old = {
       series: 'gearmesh_info{job="gearmesh",instance="n1",node="n1",version="0"}',
       values: '1x400',

@@ -5,7 +5,7 @@ import { readQuery } from '../../support/promql.js';
 import { queryFaults } from '../../support/query-faults.js';
 import { textOf } from './scripts.js';
 
-/** Goal: an alert contains its urgency, the affected node and cluster, and the remedy, and the documentation describes it. */
+/** Goal: the alert rules match the metrics and the deployments, and the documentation lists each alert with its runbook. */
 const PAGE = 'docs/operations.md';
 const { alerts, recordings } = readRules();
 const page = textOf(PAGE);
@@ -70,7 +70,7 @@ describe('the alert rules', () => {
     expect(services.prometheus.volumes).toContain(`./${name}:/etc/prometheus/${name}:ro`);
   });
 
-  it('apply only to the scrape jobs in deploy/', () => {
+  it('apply only to the scrape jobs of Gearmesh in deploy/ and k8s/', () => {
     const jobs = new Set(
       [...alerts, ...recordings].flatMap(({ expr }) =>
         [...expr.matchAll(/\bup\{job=~"([^"]+)"\}/g)].map((match) => match[1]!),

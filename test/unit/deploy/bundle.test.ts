@@ -13,10 +13,10 @@ const { unwanted, packageFolders, reachable } = await script<{
 }>('bundle-contents.mjs');
 
 describe('the contents of a bundle', () => {
-  it('are rejected if they include more of the Raft package than its port', () => {
+  it('are rejected if they include parts of the Raft package outside its folder "ported", or its dependencies', () => {
     const raft = 'node_modules/@coaty/consensus.raft';
     const fine = ['src/cli/main.ts', `${raft}/ported/raft.js`, 'replaced:0', 'node_modules/ws/index.js'];
-    const not = [
+    const rejected = [
       `${raft}/index.js`,
       `${raft}/non-ported/raft-controller.js`,
       `${raft}/@nodeguy/channel/lib/index.js`,
@@ -25,7 +25,7 @@ describe('the contents of a bundle', () => {
       'node_modules/@coaty/core/db/index.js',
       'vendor/stubs/rxjs/index.js',
     ];
-    expect(unwanted([...fine, ...not])).toEqual(not);
+    expect(unwanted([...fine, ...rejected])).toEqual(rejected);
   });
 
   it('are attributed to their packages', () => {
@@ -61,7 +61,7 @@ describe('the files of an SDK entry', () => {
 });
 
 describe('the bundle', () => {
-  // Outside of the checkout, so that no packages are found.
+  // The folder is outside the checkout, so that the bundle cannot load packages from node_modules.
   const out = mkdtempSync(join(tmpdir(), 'gearmesh-bundle-'));
   afterAll(() => rmSync(out, { recursive: true, force: true }));
   const node = (...args: string[]) => spawnSync(process.execPath, args, { encoding: 'utf8', cwd: out });

@@ -8,7 +8,7 @@ import { textOf } from './scripts.js';
 const dashboard = readDashboard();
 const queries = dashboardQueries(dashboard);
 
-/** Returns the metrics of nodes in a text. Ignores names of recorded series, which have a colon before this part. */
+/** Returns the names of node metrics in a text. Ignores a name after a colon: it is part of the name of a recorded series. */
 const metricsOf = (text: string): string[] => [
   ...new Set([...text.matchAll(/(?<![\w:])(?:gearmesh|process|nodejs)_\w+/g)].map((match) => match[0])),
 ];
@@ -105,7 +105,7 @@ describe('the dashboard', () => {
     expect(named.filter((name) => !shown.includes(name) && !shown.includes(`${name}_bucket`))).toEqual([]);
   });
 
-  it('has panels with descriptions that do not overlap', () => {
+  it('has a description for each panel, and no panels that overlap', () => {
     const { panels } = dashboard;
     expect(new Set(panels.map((panel) => panel.id)).size).toBe(panels.length);
     for (const panel of panels.filter((one) => one.type !== 'row')) {

@@ -15,7 +15,7 @@ describe('the parser for Dockerfiles', () => {
       [
         'ARG BASE=x:1',
         '# a comment',
-        // biome-ignore lint/suspicious/noTemplateCurlyInString: it is the Dockerfile's.
+        // biome-ignore lint/suspicious/noTemplateCurlyInString: the placeholder is Dockerfile syntax.
         'FROM ${BASE} AS one',
         'WORKDIR /a',
         'RUN first && \\',
@@ -81,7 +81,7 @@ describe('deploy/Dockerfile', () => {
     expect(build.steps.map((step) => step.text)).toContain('npm ci --ignore-scripts');
   });
 
-  it('sets only existing settings, and listens on other addresses than loopback only with --insecure', () => {
+  it('sets only existing settings, and listens on non-loopback addresses only with --insecure', () => {
     const load = (insecure: boolean) =>
       loadServerConfig({ flags: { insecure }, environment: image.env }, 'host');
     expect(() => load(false)).toThrow('--insecure');

@@ -32,7 +32,7 @@ function faults(list: readonly Tree[], paths = ['/metrics', '/livez', '/readyz',
   return manifestFaults(list, { config, image, paths: new Set(paths), rules });
 }
 
-/** Changes the object of this kind and name. Returns the faults that the rules then find. */
+/** Changes one object, given as `Kind/name`, or as `Kind` if its name is gearmesh. Returns the faults that the rules then find. */
 function faultsAfter(kind: string, change: (object: Tree) => void): string {
   const list = objects();
   const [wanted, name = 'gearmesh'] = kind.split('/');
@@ -49,7 +49,7 @@ const replaceArgument = (set: Tree, from: string, to: string): void => {
     args[i] = word.replace(from, to);
   });
 };
-/** Sets the value at a path of keys, e.g. `spec.replicas`. */
+/** Sets the value at a path of keys, e.g. `spec.replicas`. The value undefined deletes the key. */
 const set =
   (path: string, value: unknown) =>
   (object: Tree): void => {

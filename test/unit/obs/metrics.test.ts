@@ -120,8 +120,7 @@ describe('the table of metrics', () => {
   it('follows the naming rules of Prometheus', () => {
     for (const { name, type } of metricsOf().table()) {
       if (!name.startsWith('gearmesh_')) continue;
-      expect(name.endsWith('_total'), name).toBe(type === 'counter' && name.endsWith('_total'));
-      if (type === 'counter') expect(name).toMatch(/_total$/);
+      expect(name.endsWith('_total'), name).toBe(type === 'counter');
       expect(name).not.toMatch(/_(ms|milliseconds|us|kb|mb|minutes)(_|$)/);
     }
   });
@@ -137,7 +136,7 @@ describe('functions above the limit of series', () => {
       sourceOf(() => many(50)),
       { functionsMax: 10 },
     );
-    // The summed functions cause no allocation of objects.
+    // A view object is allocated only for the 10 functions with their own series.
     expect(view).toHaveBeenCalledTimes(10);
     view.mockRestore();
     const submitted = [...samples].filter(([key]) => key.startsWith('gearmesh_jobs_submitted_total'));

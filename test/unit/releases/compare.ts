@@ -23,7 +23,7 @@ export function broken(released: Surface, today: Surface): string[] {
   ];
 }
 
-/** Returns the defaults that differ from the release, by setting or by command and flag. */
+/** Returns today's defaults that differ from the release. The key is the name of a setting, or a command with its flag. */
 export function changedDefaults(released: Surface, today: Surface): Table<string | undefined> {
   const found: Record<string, string | undefined> = {};
   const compare = (name: string, was: string | undefined, is: string | undefined): void => {

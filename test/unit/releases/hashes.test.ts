@@ -18,7 +18,7 @@ import { replay } from '../../support/releases/replay.js';
  * Goal: nodes of two versions can run in one cluster, because they compute the same state from the same log. The tests apply
  * recorded logs with the present state machine and compare the hashes with those of the release.
  */
-describe.each(releases())('the state machine and the data of release %s', (version) => {
+describe.each(releases())('the present state machine and that of release %s', (version) => {
   let directory: string;
   beforeEach(() => {
     directory = mkdtempSync(join(tmpdir(), 'gearmesh-replay-'));
@@ -37,11 +37,14 @@ describe.each(releases())('the state machine and the data of release %s', (versi
     expect(await replay(directory, 'n1', indexes)).toEqual(recorded);
   });
 
-  it.each(['one', 'three', 'torn'])('compute the same hash after the snapshots of "%s"', async (part) => {
-    const { nodes, state } = JSON.parse(read(part, CONTENTS).toString()) as Recorded;
-    unpackTree(read(part, DATA), directory);
-    for (let i = 1; i <= nodes; i++) {
-      expect(await replay(join(directory, `n${i}`), `n${i}`, [state.index])).toEqual([state]);
-    }
-  });
+  it.each(['one', 'three', 'torn'])(
+    'compute the same hash from the snapshots and logs of the recording "%s"',
+    async (part) => {
+      const { nodes, state } = JSON.parse(read(part, CONTENTS).toString()) as Recorded;
+      unpackTree(read(part, DATA), directory);
+      for (let i = 1; i <= nodes; i++) {
+        expect(await replay(join(directory, `n${i}`), `n${i}`, [state.index])).toEqual([state]);
+      }
+    },
+  );
 });

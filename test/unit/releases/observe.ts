@@ -8,7 +8,9 @@ import { gearmesh } from '../cli/context.js';
 import { type Fields, fieldsOf } from './fields.js';
 import { standInCluster, standInGearmand } from './stand-ins.js';
 
-/** Part of the surface that is observed at run time: the output of a node and of commands. */
+/**
+ * The part of the public interface (`Surface` in surface.ts) that is observed at run time: the output of a node and of commands.
+ */
 export interface Observed {
   /** Fields of the output of each command with `--json`. */
   readonly json: Readonly<Record<string, Fields>>;
@@ -31,7 +33,7 @@ const LARGE_BYTES = 600 * 1024;
 /** Flags that change the fields of a command's output. */
 const VARIANTS = new Set(['--dry-run', '--wait']);
 
-/** Starts a node in this process, runs every command with `--json` on it, and stops the node. */
+/** Starts a node in this process, runs every command that has `--json` except `dev`, and stops the node. */
 export async function observe(): Promise<Observed> {
   const directory = mkdtempSync(join(tmpdir(), 'gearmesh-surface-'));
   const ports = await freePorts(3);
@@ -58,7 +60,7 @@ export async function observe(): Promise<Observed> {
     await samples.run('cluster settings set', ['limits.jobs-max=5000000']);
     const labelValues = fixedLabels(await (await fetch(`http://${http}/metrics`)).text());
     await samples.run('bench', ['--jobs', '10']);
-    await elsewhere(samples);
+    await withStandIns(samples);
     return {
       json: samples.fields(),
       environment: await environment(grpc),
@@ -103,7 +105,7 @@ class Samples {
   }
 }
 
-/** Creates jobs in all states, with all kinds of payloads, results and errors. */
+/** Runs the commands for jobs on scheduled, running, succeeded and failed jobs, with text, binary and large payloads. */
 async function jobs(samples: Samples, client: Client, worker: Worker): Promise<void> {
   worker.handle('echo', async (job, ctx) => {
     ctx.progress(1, 2, 'half');
@@ -173,7 +175,7 @@ async function queues(samples: Samples): Promise<void> {
 }
 
 async function schedules(samples: Samples, client: Client): Promise<void> {
-  // The schedule has a leap day, so that it submits no job during the test.
+  // The schedule fires only on 29 February, so that it submits no job during the test.
   const calendar = { minute: 0, hour: 0, dayOfMonth: 29, month: 2 };
   const { scheduleId } = await client.schedules.create(calendar, 'later', 'text', {
     retry: { maxAttempts: 2 },
@@ -185,7 +187,7 @@ async function schedules(samples: Samples, client: Client): Promise<void> {
 }
 
 /** Runs the commands that need several nodes or a gearmand. */
-async function elsewhere(samples: Samples): Promise<void> {
+async function withStandIns(samples: Samples): Promise<void> {
   const cluster = await standInCluster();
   const gearmand = await standInGearmand();
   try {

@@ -53,7 +53,7 @@ const TEXT_ANSWERS: Readonly<Record<string, string>> = {
   'show jobs': '.\n',
 };
 
-/** Starts a gearmand with one function and no jobs. */
+/** Starts a server that answers like a gearmand with one function and no jobs. */
 export async function standInGearmand(): Promise<StandIn> {
   const sockets = new Set<Socket>();
   const server = createServer((socket) => {

@@ -1,6 +1,6 @@
 /**
  * Goal: everything that a release offered works in all later releases. The tests compare the recorded surface of each release
- * with that of this checkout. Additions are allowed.
+ * (its settings, commands, exit codes, errors and metrics) with that of this checkout. Additions are allowed.
  */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -9,7 +9,10 @@ import { ROOT } from '../../support/root.js';
 import { broken, changedDefaults } from './compare.js';
 import { type Surface, surface } from './surface.js';
 
-/** Defaults that were changed intentionally since a release. New default by setting, or by command and flag. */
+/**
+ * Defaults that were changed intentionally since a release. The key is a setting, or a command with its flag. The value is the
+ * new default.
+ */
 const CHANGED_DEFAULTS: Readonly<Record<string, string>> = { 'jobs.retention-ms': '1d' };
 
 /** The only command whose JSON requires separate processes: test/integration/cli.test.ts checks it. */
@@ -47,7 +50,7 @@ test('the surface includes the JSON of every command', () => {
 describe('the comparison of surfaces finds', () => {
   type Mutable<T> = { -readonly [K in keyof T]: Mutable<T[K]> };
 
-  /** Applies `change` to the present surface. Returns the differences. */
+  /** Applies `change` to a copy of the present surface. Returns the differences. */
   const differences = (change: (later: Mutable<Surface>) => void): string[] => {
     const later = structuredClone(today) as Mutable<Surface>;
     change(later);

@@ -12,7 +12,7 @@ describe('the growth of the heap between two major collections', () => {
     }
   });
 
-  it('is decided by V8 for large heaps, because V8 allows more', () => {
+  it('is left to V8 (0) for large heaps, which V8 lets grow by more than 128 MiB', () => {
     expect(growingPercent(400 * MIB)).toBe(32);
     expect(growingPercent(500 * MIB)).toBe(0);
     expect(growingPercent(4_000 * MIB)).toBe(0);

@@ -56,7 +56,7 @@ describe('client connections', () => {
     return acceptedCount;
   }
 
-  it('leave the reserve free, and an eighth of the other files to each other listener', async () => {
+  it('of one listener cannot use the files reserved for the node, or the share of another listener', async () => {
     const [one, other, small] = [await listener('one'), await listener('other'), await listener('small', 4)];
     expect(await open(one, 70)).toBe(64 - 8 - 4);
     expect(await open(other, 20)).toBe(8);
@@ -79,7 +79,7 @@ describe('client connections', () => {
     expect(await open(other, 12)).toBe(9);
   });
 
-  it('cause a log line at most every 10 s if they are refused, with limit and remedy', async () => {
+  it('that are refused cause at most one log line per 10 s, which names the limit and a remedy', async () => {
     const one = await listener('one');
     await open(one, 70);
     expect(logged.length).toBe(1);

@@ -62,7 +62,12 @@ describe('the memory limit of a container', () => {
       { bytes: 2 ** 29, file: `/${V1}/docker/abc/memory.limit_in_bytes` },
     ],
     ['the word max', '0::/\n', { [`${V2}/memory.max`]: 'max\n' }, null],
-    ['the number of cgroup v1 for none', '4:memory:/\n', { [`${V1}/memory.limit_in_bytes`]: V1_NONE }, null],
+    [
+      'the value that means "no limit" in cgroup v1',
+      '4:memory:/\n',
+      { [`${V1}/memory.limit_in_bytes`]: V1_NONE },
+      null,
+    ],
     ['more than the machine has', '0::/\n', { [`${V2}/memory.max`]: `${2 * MACHINE}\n` }, null],
     ['no file with a limit', '0::/a/b\n', {}, null],
     ['a cgroup outside of the namespace', '0::/../../x\n', { 'memory.max': `${MIB}\n` }, null],
@@ -82,7 +87,7 @@ describe('the division of the memory', () => {
   it.each([384, 512, 700, 1_024, 2_048, 8_192, 65_536])('stays below a limit of %d MiB', (limitMiB) => {
     const plan = planMemory(limitMiB * MIB);
     const parts = plan.jobsBytes / MIB + plan.oldSpaceMiB + 3 * plan.semiSpaceMiB;
-    // Memory that a server needs in addition to jobs and heap, measured at 512 MiB.
+    // Memory that a server needs in addition to jobs and heap, in MiB, as measured with a limit of 512 MiB.
     expect(limitMiB - parts).toBeGreaterThanOrEqual(112);
     expect(plan.oldSpaceMiB).toBeGreaterThanOrEqual(128);
     expect(plan.semiSpaceMiB).toBeGreaterThanOrEqual(8);

@@ -16,7 +16,7 @@ const config = (flags: Record<string, string> = {}) =>
   loadServerConfig({ flags: { 'data-dir': data, ...flags }, environment: {} }, 'host');
 const user = { uid: 10_001, gid: 10_002 };
 
-/** Creates an error like that of the system. Tests run as root, for whom permissions do not apply. */
+/** Imitates an error of the file system. A real one cannot be provoked if the tests run as root, which ignores permissions. */
 const refused = (code: string, path: string): Error =>
   diskError('opening', Object.assign(new Error(code), { code, errno: -1, path }));
 

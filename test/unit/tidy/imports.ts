@@ -31,12 +31,12 @@ export function importsOf(source: Source): Import[] {
 
 const NAMES = Object.keys(ROOMS).sort((a, b) => b.length - a.length);
 
-/** Returns the room of a path, as named in the table; undefined if the path is in no room. */
+/** Returns the room of a path, as a key of `ROOMS`; undefined if the path is in no room. */
 function folderOf(path: string): string | undefined {
   return NAMES.find((name) => path.startsWith(`${name}/`));
 }
 
-/** Returns the name of a room in the table: `src/node/calls` → `node/calls`. */
+/** Returns a room or file as the `imports` of a room name it: `src/node/calls` → `node/calls`. */
 function shortName(path: string): string {
   return path.replace(/^(src|test)\//, '').replace(/\.(js|ts)$/, '');
 }

@@ -4,7 +4,7 @@ import { LOG_EVENTS } from '../../../src/base/log-events.js';
 import { repository } from './source.js';
 
 const EVENTS = Object.keys(LOG_EVENTS);
-/** Names with the same form that are no events: options of gRPC channels. */
+/** Names that look like events but are not: options of gRPC channels. */
 const OTHERS = ['grpc.enable_http_proxy'];
 const all = repository();
 

@@ -1,4 +1,4 @@
-/** Installed packages are those that were tested, and the package cannot be published by mistake. */
+/** Goal: the lockfiles pin the dependencies, all files name the same version, and Gearmesh cannot be published by mistake. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
@@ -54,7 +54,7 @@ describe('the lockfile', () => {
     expect(unpinned(packages)).toEqual([]);
   });
 
-  test('for the clients of measured servers pins every package too', () => {
+  test('for the client libraries of the benchmarks pins every package too', () => {
     const { packages } = JSON.parse(text('test/bench/peers/package-lock.json')) as typeof lock;
     expect(Object.keys(packages)).toContain('node_modules/amqplib');
     expect(unpinned(packages)).toEqual([]);
@@ -68,7 +68,7 @@ describe('the lockfile', () => {
       { optional: true, os: ['linux'], cpu: ['arm64'], libc: ['glibc'] },
     ],
     ['a required package of another system', { os: ['win32'] }],
-  ])('reports %s', (_, one) => {
+  ])('must not contain %s', (_, one) => {
     expect(unpinned({ 'node_modules/a': one })).toEqual(['node_modules/a']);
   });
 
@@ -76,15 +76,15 @@ describe('the lockfile', () => {
     ['an optional package of another system', 'node_modules/a', { optional: true, os: ['win32'] }],
     ['a folder of this repository', 'vendor/stubs/a', {}],
     ['a link', 'node_modules/a', { link: true }],
-  ])('accepts %s', (_, path, one) => {
+  ])('needs no hash for %s', (_, path, one) => {
     expect(unpinned({ [path]: one })).toEqual([]);
   });
 
-  test('has no package with an install script that package.json does not disable', () => {
+  test('has install scripts only in packages for which package.json disables them', () => {
     const scripted = Object.entries(lock.packages)
       .filter(([, one]) => one.hasInstallScript)
       .map(([path]) => path.replace(/.*node_modules\//, ''))
-      // The project itself has one, which builds it.
+      // The name '' is the project itself, whose install script builds it.
       .filter((name) => name !== '');
     expect(Object.keys(manifest.allowScripts).sort()).toEqual([...new Set(scripted)].sort());
     expect(new Set(Object.values(manifest.allowScripts))).toEqual(new Set([false]));

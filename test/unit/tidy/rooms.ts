@@ -1,9 +1,13 @@
 /**
- * The rooms of the code: folders, each with its purpose and with what it may import. A room may import itself and what is
- * listed: a room, or one file of it; `type …` allows only `import type`. docs/code.md shows this table.
+ * The rooms of the code: folders, each with its purpose and with what it may import. The files of a room may always import one
+ * another. docs/code.md shows the rooms and their purposes.
  */
 export interface Room {
   readonly purpose: string;
+  /**
+   * Rooms (`state`), single files (`state/errors`), or all rooms in a folder (`node/*`). The prefix `type` allows only
+   * `import type`.
+   */
   readonly imports: readonly string[];
   /** Packages, each with its subpaths; `node:*` for all modules of Node.js. */
   readonly packages: readonly string[];

@@ -19,7 +19,7 @@ const BANNED =
   /\b(Date\.now|Math\.random|performance\.now|process\.hrtime|(?<![.\w])(setTimeout|setInterval|setImmediate)(?=\s*\()|randomBytes|randomInt|randomUUID|randomFillSync|getRandomValues)\b|\bnew Date\(\s*\)/g;
 const TIMER_MODULES = /\bfrom\s*['"](node:)?timers\b/g;
 
-/** Finds direct uses of clocks, timers and randomness. A seed reproduces a simulated run only without them. */
+/** Finds direct uses of clocks, timers and randomness. With such uses, a seed would not reproduce its simulated run. */
 export function bannedCalls(sources: readonly Source[]): Finding[] {
   return sources
     .filter((s) => inRooms(s) && !MAY_READ_CLOCKS.test(s.path))
@@ -29,7 +29,7 @@ export function bannedCalls(sources: readonly Source[]): Finding[] {
     });
 }
 
-/** Finds files that are too long to read at once. */
+/** Finds files with more than `most` lines in src, cmd, the simulator and the checker. */
 export function longFiles(sources: readonly Source[], most = 500): Finding[] {
   return sources
     .filter((s) => inRooms(s) && s.text.split('\n').length - 1 > most)
