@@ -3,7 +3,7 @@ import { createReadStream, createWriteStream } from 'node:fs';
 import { createInterface } from 'node:readline';
 import type { Guarantees, History, HistoryEvent } from '../checker/index.js';
 
-/** Writes a history as JSON lines: first the guarantees, then the events. */
+/** Writes a history as JSON lines: first the guarantees, under the key `promises`, then the events. */
 export async function writeHistory(file: string, { guarantees, events }: History): Promise<void> {
   const out = createWriteStream(file);
   out.write(`${JSON.stringify({ promises: guarantees })}\n`);
@@ -16,15 +16,15 @@ export async function writeHistory(file: string, { guarantees, events }: History
 
 /** Reads a history file. Throws if the file cannot be read or has another format. */
 export async function readHistory(file: string): Promise<History> {
-  let promises: Guarantees | null = null;
+  let guarantees: Guarantees | null = null;
   const events: HistoryEvent[] = [];
   for await (const line of createInterface({ input: createReadStream(file), crlfDelay: Infinity })) {
     if (line === '') continue;
     const parsed: unknown = JSON.parse(line);
-    if (promises === null) promises = (parsed as { promises?: Guarantees }).promises ?? fail(file);
+    if (guarantees === null) guarantees = (parsed as { promises?: Guarantees }).promises ?? fail(file);
     else events.push(parsed as HistoryEvent);
   }
-  return { guarantees: promises ?? fail(file), events };
+  return { guarantees: guarantees ?? fail(file), events };
 }
 
 function fail(file: string): never {

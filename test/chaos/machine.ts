@@ -40,7 +40,7 @@ export async function runInNamespace(network: NetworkMode): Promise<number | nul
     stdio: 'inherit',
     env: { ...process.env, [NAMESPACE_VARIABLE]: net.length > 0 ? 'net' : 'mount' },
   });
-  // Ctrl-C reaches both processes. This process waits until the child has exited.
+  // This process passes signals on instead of exiting, so that it can return the exit code of the child.
   for (const signal of ['SIGINT', 'SIGTERM'] as const) process.on(signal, () => child.kill(signal));
   return new Promise((resolve, reject) => {
     child.on('error', reject);
@@ -84,7 +84,7 @@ function packetsUnavailable(): string {
   return spawnSync('nft', ['delete', 'table', 'ip', 'probe']).status === 0 ? '' : 'nft failed';
 }
 
-/** Tests whether a small file system can be mounted. */
+/** Tests whether a small file system can be mounted. Returns '' if so, and otherwise the reason. */
 function volumesUnavailable(): string {
   if (!isInNamespace()) return 'no permission to mount file systems';
   const folder = mkdtempSync(join(tmpdir(), 'gearmesh-chaos-probe-'));
@@ -100,8 +100,8 @@ function volumesUnavailable(): string {
 }
 
 /**
- * Creates a file system of `bytes` bytes and mounts it on a folder: ext4 in a sparse file if possible, which has a real
- * fdatasync, otherwise in memory. Throws an error with the reason if neither is possible.
+ * Creates a file system of `bytes` bytes and mounts it on a folder. Prefers ext4 in a sparse file, because its fdatasync really
+ * writes to disk, and falls back to tmpfs. Throws an error with the reason if neither is possible.
  */
 export function mountVolume(image: string, folder: string, bytes: number): void {
   const steps = [

@@ -12,13 +12,13 @@ const SEEDS = 1_000_000;
 const EVENTS_SHOWN = 8;
 const EXIT_MS = 3_000;
 
-// A defect of this program gets another exit code than a violation.
+// A defect of this program leads to exit code 2, so that it is not mistaken for a violation (exit code 1).
 process.on('uncaughtException', (error) => {
   process.stderr.write(`${error.stack}\n`);
   process.exit(2);
 });
 process.exitCode = await main();
-// Workers that were abandoned may still try to connect.
+// Workers that were abandoned may still try to connect, which would keep the process alive.
 setTimeout(() => process.exit(), EXIT_MS).unref();
 
 /** Runs the command and returns its exit code. */

@@ -5,7 +5,7 @@ import type { Stage } from './stage.js';
 const PAGE = 500;
 const CALL_MS = 30_000;
 
-/** Records the final state on each node of all submitted jobs and of any other job on the node. */
+/** Records the final state of the jobs on each node. A submitted job that a node does not have is recorded as absent. */
 export async function observe(stage: Pick<Stage, 'cluster'>, observations: Observations): Promise<void> {
   for (const node of stage.cluster.nodes) {
     const client = new Client({ endpoints: node.grpc, timeoutMs: CALL_MS });

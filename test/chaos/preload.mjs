@@ -1,5 +1,6 @@
-// Loaded into a node before its own code (`node --import`). Delays its syncs by the time in a file, and sets the local address of
-// its connections, by which a proxy identifies the node. The product contains no code for these faults.
+// Loaded into a node before its own code (`node --import`). It delays each sync by the number of milliseconds in the file that
+// CHAOS_SLOW_SYNC names. It also makes outgoing connections use the local address CHAOS_DIAL_FROM, by which a proxy identifies
+// the node. The product contains no code for these faults.
 import fs from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
 import net from 'node:net';
@@ -11,14 +12,14 @@ const CHECK_MS = 200;
 if (file !== '') {
   let delayMs = 0;
   let delayed = 0;
-  const look = () => {
+  const readDelay = () => {
     try {
       delayMs = Number(fs.readFileSync(file, 'utf8'));
     } catch {
       delayMs = 0;
     }
   };
-  setInterval(look, CHECK_MS).unref();
+  setInterval(readDelay, CHECK_MS).unref();
   const { fdatasync } = fs;
   fs.fdatasync = (fd, callback) => {
     if (!(delayMs > 0)) return fdatasync(fd, callback);

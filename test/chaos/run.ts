@@ -20,7 +20,7 @@ export interface Outcome {
   readonly stage: Stage;
 }
 
-/** Makes one run: load with faults, healing, the end of all accepted jobs, and the final state on every node. */
+/** Runs the load with faults, heals all faults, waits for all accepted jobs to end, and records the final state on every node. */
 export async function run(
   options: Options,
   machine: Machine,
@@ -64,7 +64,7 @@ export async function run(
       schedule.end();
     });
     const end = (): void => {
-      // Ctrl-C reaches the nodes too.
+      // Ctrl-C reaches the nodes too, and their exits must not be reported as findings.
       stage.stopWatching();
       schedule.end();
     };
@@ -114,8 +114,8 @@ async function waitForJobs(stage: Stage, observations: Observations): Promise<vo
 }
 
 /**
- * Waits until all nodes have the same state hash at the same log index. Only nodes with damaged disks may have set data
- * aside.
+ * Waits until all nodes have the same state hash at the same log index. Reports a finding after a timeout, or if a node has set
+ * its data aside although no fault damaged its disk.
  */
 async function waitForAgreement(stage: Stage): Promise<void> {
   await until(END_MS, () =>

@@ -39,6 +39,7 @@ export class Stage {
   /** True if each node has its own file system. */
   readonly #volumes: boolean;
   readonly #mounted = new Set<RealNode>();
+  /** Number of active faults of each node that counts as down. */
   readonly #down = new Map<RealNode, number>();
   #watch: NodeJS.Timeout | null = null;
   /** Ends all nodes if this program fails. */
@@ -145,13 +146,13 @@ export class Stage {
     writeFileSync(this.#fileOf(node, 'slow'), String(ms));
   }
 
-  /** Sets the error of the node's wall clock, in seconds. */
+  /** Sets the offset of the node's wall clock from the correct time, in seconds; positive: ahead. */
   setClock(node: RealNode, seconds: number): void {
     writeFileSync(this.#fileOf(node, 'clock'), `${seconds < 0 ? '' : '+'}${seconds}s\n`);
   }
 
-  #fileOf(node: RealNode, text: string): string {
-    return join(this.cluster.directory, `${node.name}.${text}`);
+  #fileOf(node: RealNode, extension: string): string {
+    return join(this.cluster.directory, `${node.name}.${extension}`);
   }
 
   /** Marks a node as affected by a fault. It counts as down until `markUp` was called as often as `markDown`. */
@@ -196,7 +197,7 @@ export class Stage {
     if (this.spans.at(-1)?.majority !== majority) this.spans.push({ from: this.now(), majority });
   }
 
-  /** True if a majority is up and all its nodes are connected to each other. */
+  /** True if a majority of the nodes are up and connected to each other. */
   #hasMajority(): boolean {
     const up = this.cluster.nodes.filter((node) => !this.#down.has(node));
     const wanted = (this.cluster.nodes.length >> 1) + 1;
@@ -217,8 +218,8 @@ export class Stage {
   }
 
   /**
-   * Ends processes and unmounts file systems. `keep`: their content is copied to the data directories; otherwise everything
-   * is removed.
+   * Ends processes and unmounts file systems. With `keep`, the content of the file systems is copied to the data directories;
+   * otherwise everything is removed.
    */
   async close(o: { keep: boolean }): Promise<void> {
     this.stopWatching();
@@ -252,7 +253,7 @@ function clockEnvironment(library: string, file: string): Record<string, string>
     LD_PRELOAD: library,
     FAKETIME_TIMESTAMP_FILE: file,
     FAKETIME_CACHE_DURATION: '1',
-    // Versions of libfaketime use different names. Timers must not be affected.
+    // Leaves the monotonic clock, and thus timers, unchanged. The name of the variable depends on the version of libfaketime.
     DONT_FAKE_MONOTONIC: '1',
     FAKETIME_DONT_FAKE_MONOTONIC: '1',
     NO_FAKE_STAT: '1',

@@ -37,6 +37,7 @@ export function summaryOf(o: {
   stage: Stage;
   observations: Observations;
   schedule: FaultSchedule;
+  /** Start and end of the faults, in milliseconds since the start of the run. */
   from: number;
   to: number;
   /** Time at which the run ended. */
@@ -70,7 +71,7 @@ export function summaryOf(o: {
   };
 }
 
-/** True if the job has ended. Deleted and expired jobs are absent, so they had ended too. */
+/** True if the job has ended. An absent job counts as ended: it was deleted, or its retention has passed. */
 function hasEnded({ seen }: FinalState): boolean {
   return seen === 'absent' || ENDED.has(seen.state);
 }
@@ -88,7 +89,9 @@ export function spansWithMajority(spans: readonly Span[], from: number, to: numb
   return found;
 }
 
-/** Returns the longest time within one interval without any of the moments, which must be in ascending order. */
+/**
+ * Returns the length of the longest period that lies within one interval and contains none of the `moments` (sorted ascending).
+ */
 export function longestGap(moments: readonly number[], intervals: readonly Interval[]): number {
   let longest = 0;
   for (const [begin, end] of intervals) {

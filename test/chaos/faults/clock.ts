@@ -20,7 +20,7 @@ async function offsetOf(node: RealNode): Promise<number | null> {
   }
 }
 
-/** The wall clock of one node jumps forward or backward, and later back. Its monotonic clock stays correct. */
+/** The wall clock of one node jumps forward or backward, and is corrected later. The node's monotonic clock stays correct. */
 export const CLOCK: Fault = {
   kind: 'clock',
   lane: 'beside',

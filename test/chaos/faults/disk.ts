@@ -35,7 +35,7 @@ const FULL_DISK: Fault = {
     const node = await someNode(stage, random);
     const left = random.chance(500) ? 0 : LEFT_BYTES;
     const filler = join(node.directory, FILLER);
-    // This node may end because of its full disk. The end of any other node would be a finding.
+    // This node may exit because of its full disk. `Stage` reports an exit as a finding unless the node is marked as down.
     stage.markDown(node);
     await run('fallocate', ['-l', String(freeBytes(node.directory) - left), filler]).catch(() => {});
     const free = freeBytes(node.directory);
@@ -94,7 +94,8 @@ const BIT_FLIP: Fault = {
         const from = node.log().length;
         node.start();
         const isDetected = await wasDetected(stage, node, from, asideBefore);
-        // Undetected damage stays on the disk. A second damaged disk could then affect a majority, so this disk is wiped.
+        // Undetected damage would stay on the disk, and after the next fault a majority of the disks could be damaged. The disk
+        // is therefore wiped.
         if (isDetected) await replace(stage, node);
         else await wipeAndReplace(stage, node);
         stage.markUp(node);
@@ -117,7 +118,8 @@ function countSetAside(node: RealNode): number {
 
 /**
  * Waits until the node is ready or has set its damaged data aside. Returns true if it has set the data aside. After a timeout,
- * reports a finding and returns false.
+ * reports a finding and returns false. `from`: length of the node's output before its start. `before`: the result of
+ * `countSetAside` at that time.
  */
 async function wasDetected(stage: Stage, node: RealNode, from: number, before: number): Promise<boolean> {
   const end = stage.now() + DETECTION_MS;

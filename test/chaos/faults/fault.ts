@@ -8,7 +8,7 @@ import type { FaultKind } from './kinds.js';
 export interface Injected {
   /** Description of the affected nodes and the extent, for the log. */
   readonly description: string;
-  /** Duration of the fault, in milliseconds. */
+  /** Time until `heal` is called, in milliseconds. */
   readonly lastsMs: number;
   /** Ends the fault and resolves once the cluster is as healthy as before. Returns true if the fault had an observed effect. */
   heal(): Promise<boolean>;
@@ -17,9 +17,9 @@ export interface Injected {
 export interface Fault {
   readonly kind: FaultKind;
   /**
-   * Each lane has at most one active fault. `nodes`: stops nodes, cuts connections or damages a disk; because these faults do not
-   * overlap, a majority of the disks is always intact. `beside`: milder faults, which run at the same time as those of the lane
-   * `nodes`.
+   * A lane is a sequence of faults, of which at most one is active. Faults of the lane `nodes` stop nodes, cut connections or
+   * damage a disk. Because they do not overlap, a majority of the disks is always intact. Faults of the lane `beside` are milder,
+   * and run at the same time as those of the lane `nodes`.
    */
   readonly lane: 'nodes' | 'beside';
   /** Reason why the fault is not possible on this machine; '' if it is possible. */
@@ -30,7 +30,7 @@ export interface Fault {
 
 export const alwaysAvailable = (): string => '';
 
-/** Returns the leader in half of the calls, if one is known, and otherwise any node. */
+/** Picks a node. Half of the calls return the leader, if one is known. The other calls return a random node. */
 export async function someNode(stage: Stage, random: SeededRandom): Promise<RealNode> {
   const leader = random.chance(500) ? await stage.leader() : null;
   return leader ?? random.pick(stage.cluster.nodes);

@@ -5,7 +5,7 @@ import type { FaultKind } from './kinds.js';
 
 const DOWN_MS = [100, 6_000] as const;
 
-/** Sends SIGKILL to some nodes at the same time. They restart with their disks. */
+/** Creates a fault that sends SIGKILL to the chosen nodes at the same time. They restart with their disks. */
 function killing(
   kind: FaultKind,
   choose: (stage: Stage, random: Parameters<Fault['inject']>[1]) => Promise<readonly RealNode[]>,

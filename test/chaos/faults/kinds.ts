@@ -20,7 +20,7 @@ export const ALL_FAULTS = [
 ] as const;
 export type FaultKind = (typeof ALL_FAULTS)[number];
 
-/** Names for several kinds. `--faults kill` selects the group `kill`, not only the kind of the same name. */
+/** Groups of kinds, by name. `--faults kill` selects the group `kill`, not only the kind of the same name. */
 export const GROUPS: Readonly<Record<string, readonly FaultKind[]>> = {
   kill: ['kill', 'kill-two', 'kill-all'],
   partition: ['cut-one', 'cut-one-way', 'cut-halves', 'cut-leader'],

@@ -63,7 +63,7 @@ function isolate(stage: Stage, name: string): NetworkFault {
   };
 }
 
-/** Blocks one direction between a node and all others, or one other node. */
+/** Blocks either the outgoing or the incoming traffic of a random node. The block affects all its peers or only one of them. */
 function oneWay(stage: Stage, random: SeededRandom): NetworkFault {
   const [name, ...rest] = shuffled(stage.names, random) as [string, ...string[]];
   const far = random.chance(500) ? rest : rest.slice(0, 1);
@@ -94,7 +94,7 @@ async function leaderAlone(stage: Stage): Promise<NetworkFault | null> {
   return leader === null ? null : isolate(stage, leader.name);
 }
 
-/** Returns the connections of one node, or all connections. */
+/** Picks at random either the connections of one node or all connections. Returns both directions of each. */
 function randomDirections(
   stage: Stage,
   random: SeededRandom,

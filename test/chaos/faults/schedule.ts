@@ -55,8 +55,8 @@ export class FaultSchedule {
   readonly #recordInterruption: (since: number) => void;
 
   /**
-   * `recordInterruption`: called at the end of a fault that may have made the cluster consider nodes as down without their
-   * workers noticing. `since` is the start of the fault.
+   * `recordInterruption` is called at the end of each fault during which workers may have lost leases without noticing, because
+   * the cluster marked their node as down. `since` is the start of the fault.
    */
   constructor(
     stage: Stage,
@@ -78,7 +78,7 @@ export class FaultSchedule {
     }
   }
 
-  /** Injects faults for `ms` milliseconds or until `end`. Resolves once all faults have healed. */
+  /** Injects faults for `ms` milliseconds or until `end` is called. Resolves once all faults have healed. */
   async run(ms: number): Promise<void> {
     const timer = setTimeout(() => this.end(), ms);
     await Promise.all([this.#lane('nodes'), this.#lane('beside')]);

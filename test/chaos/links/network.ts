@@ -4,9 +4,9 @@ import { Conditions, type Network } from './conditions.js';
 import { addressIn, NODE_NET, namespaceOf, Packets, PROXY_NET, SOURCE_NET } from './packets.js';
 import { PeerProxies } from './proxy.js';
 
-/** Ports of each node, which has its own address. */
+/** Ports of a node in `packetNetwork`. All nodes use the same ports, because each node has its own address. */
 const PORTS = { grpc: 7_730, peer: 7_731, http: 7_732, gearman: 4_730 };
-/** Each node connects from its own loopback address, so that proxies can identify it. */
+/** Address prefix in `proxyNetwork`. Each node connects from its own loopback address, so that proxies can identify it. */
 const LOOPBACK = '127.99.0';
 
 /** A network for the nodes, and the settings with which they use it. */
@@ -14,7 +14,7 @@ export interface NodeNetwork {
   readonly network: Network;
   /** Addresses of each node, in the order of the names. */
   readonly addresses: readonly NodeAddresses[];
-  /** Command that is put before the node's program. */
+  /** Returns the prefix for the node's command line that runs the node in its network namespace; empty without namespaces. */
   readonly wrap: (name: string) => readonly string[];
   /** Local address for the node's connections; '' if none has to be set. */
   readonly dialFrom: (name: string) => string;
@@ -22,7 +22,7 @@ export interface NodeNetwork {
   readonly flags: readonly string[];
 }
 
-/** Packets are dropped by a filter in the network namespace of each node. Proxies add delays. */
+/** Creates a network namespace for each node, in which a filter drops packets. Proxies add delays. */
 export async function packetNetwork(names: readonly string[], random: SeededRandom): Promise<NodeNetwork> {
   const conditions = new Conditions();
   const packets = new Packets(names, conditions);
@@ -67,7 +67,7 @@ export async function packetNetwork(names: readonly string[], random: SeededRand
   };
 }
 
-/** TCP proxies on loopback, for machines without the permission to filter packets. */
+/** Creates a network of TCP proxies on loopback, for machines without the permission to filter packets. */
 export async function proxyNetwork(names: readonly string[], random: SeededRandom): Promise<NodeNetwork> {
   const conditions = new Conditions();
   const sourceOf = (name: string): string => addressIn(LOOPBACK, name);

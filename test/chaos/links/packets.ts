@@ -8,8 +8,8 @@ const TABLE = 'chaos';
 const NAMESPACE_FOLDER = '/run/netns';
 
 /**
- * Networks on the bridge 10.99.0.0/16: addresses of the nodes, addresses on which the proxies in front of them listen, and
- * addresses from which the proxies connect.
+ * Address prefixes on the bridge 10.99.0.0/16. Nodes have addresses in `NODE_NET`. The proxies in front of the nodes listen in
+ * `PROXY_NET`, and connect to the nodes from `SOURCE_NET`.
  */
 export const NODE_NET = '10.99.0';
 export const PROXY_NET = '10.99.1';
@@ -38,15 +38,19 @@ export function rulesOf(name: string, names: readonly string[], conditions: Cond
 }
 
 /**
- * A network namespace for each node, joined by a bridge that this process uses too. Only for a process in its own network
- * namespace, so that all these networks disappear when the process ends.
+ * A network namespace for each node, joined by a bridge that this process uses too. This process must run in a network namespace
+ * of its own, so that all these networks disappear when the process ends.
  */
 export class Packets {
   readonly #names: readonly string[];
   readonly #conditions: Conditions;
+  /** Number of packets dropped by earlier rules. Replacing the rules resets the counters of nftables. */
   #dropped = 0;
   #last: Promise<void> = Promise.resolve();
-  /** The first error while setting a rule. The run would then not match its description. */
+  /**
+   * The first error that occurred while rules were set; null if there was none. After an error, logged faults may not be in
+   * effect.
+   */
   failure: Error | null = null;
 
   constructor(names: readonly string[], conditions: Conditions) {
@@ -59,7 +63,7 @@ export class Packets {
     const ip = (line: string): void => {
       execFileSync('ip', line.split(' '));
     };
-    // Names of network namespaces are files. They go to a mount that ends with this process.
+    // `ip netns` creates a file for each namespace. The files are kept on a mount that disappears when this process ends.
     mkdirSync(NAMESPACE_FOLDER, { recursive: true });
     execFileSync('mount', ['-t', 'tmpfs', 'tmpfs', NAMESPACE_FOLDER]);
     ip('link set lo up');

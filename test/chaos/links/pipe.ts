@@ -12,23 +12,24 @@ export interface PipeHost {
   condition(): Condition;
   /** Returns a random number from 0 to 999. */
   draw(): number;
-  /** False if a packet filter simulates the loss instead of the proxy. */
+  /** True if the proxy simulates packet loss; false if a packet filter drops real packets. */
   readonly losesByItself: boolean;
   readonly counts: { held: number; delayed: number };
 }
 
 /**
- * One direction of a connection through a proxy. Data is forwarded in order, after a delay. A lost packet is simulated as
- * the delay that TCP causes until the packet is sent again, which also applies to all data behind it. While the direction
- * is cut, nothing is forwarded, not even the end of the connection.
+ * One direction of a connection through a proxy. Data is forwarded in order, after a delay. A lost packet is simulated by the
+ * delay until TCP would send it again. All later data waits for that packet. While the direction is cut, nothing is forwarded,
+ * not even the end of the connection.
  */
 export class Pipe {
   readonly #source: Socket;
   readonly #sink: Socket;
   readonly #host: PipeHost;
+  /** Chunks that wait, each with the time at which it is due. `bytes` is null for the end of the connection. */
   #queue: { readonly bytes: Buffer | null; readonly at: number }[] = [];
-  #waiting = 0;
-  #last = 0;
+  #waitingBytes = 0;
+  #lastDueMs = 0;
   #timer: NodeJS.Timeout | null = null;
 
   constructor(source: Socket, sink: Socket, host: PipeHost) {
@@ -51,10 +52,10 @@ export class Pipe {
       if (lost > 0) counts.held++;
       totalDelayMs += lost;
     }
-    this.#last = Math.max(this.#last, performance.now() + totalDelayMs);
-    this.#queue.push({ bytes, at: this.#last });
-    this.#waiting += bytes?.length ?? 0;
-    if (this.#waiting > WAITING_BYTES_MAX) this.#source.pause();
+    this.#lastDueMs = Math.max(this.#lastDueMs, performance.now() + totalDelayMs);
+    this.#queue.push({ bytes, at: this.#lastDueMs });
+    this.#waitingBytes += bytes?.length ?? 0;
+    if (this.#waitingBytes > WAITING_BYTES_MAX) this.#source.pause();
     this.flush();
   }
 
@@ -85,10 +86,10 @@ export class Pipe {
         this.#sink.destroySoon();
         continue;
       }
-      this.#waiting -= bytes.length;
+      this.#waitingBytes -= bytes.length;
       if (this.#sink.writable) this.#sink.write(bytes);
     }
-    if (this.#waiting <= WAITING_BYTES_MAX / 2) this.#source.resume();
+    if (this.#waitingBytes <= WAITING_BYTES_MAX / 2) this.#source.resume();
   }
 
   close(): void {

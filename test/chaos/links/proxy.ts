@@ -20,8 +20,9 @@ export interface ProxyHost {
   readonly random: SeededRandom;
   /** Returns the node that connects from this address; null if there is none. */
   readonly nameOf: (address: string) => string | null;
-  /** Returns the source address for forwarded connections of this node, by which packet filters identify them. */
+  /** Returns the address from which proxies forward the connections of this node. Packet filters identify the node by it. */
   readonly sourceOf: (name: string) => string;
+  /** True if the proxies simulate packet loss; false if a packet filter drops real packets. */
   readonly losesByItself: boolean;
 }
 
@@ -40,7 +41,7 @@ export class PeerProxies {
   constructor(host: ProxyHost) {
     this.#host = host;
     host.conditions.onChange(() => {
-      for (const again of [...this.#unanswered]) again();
+      for (const tryForward of [...this.#unanswered]) tryForward();
       for (const pipe of this.#pipes) pipe.flush();
     });
   }
@@ -64,18 +65,18 @@ export class PeerProxies {
       return;
     }
     socket.pause();
-    const go = (): void => {
+    const tryForward = (): void => {
       const { conditions } = this.#host;
       if (conditions.of(from, addresses.name).cut || conditions.of(addresses.name, from).cut) {
         this.counts.held++;
         return;
       }
-      this.#unanswered.delete(go);
+      this.#unanswered.delete(tryForward);
       if (!socket.destroyed) this.#join(addresses, from, socket);
     };
-    this.#unanswered.add(go);
-    socket.once('close', () => this.#unanswered.delete(go));
-    go();
+    this.#unanswered.add(tryForward);
+    socket.once('close', () => this.#unanswered.delete(tryForward));
+    tryForward();
   }
 
   #join(addresses: ProxyAddresses, from: string, socket: Socket): void {

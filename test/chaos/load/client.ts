@@ -18,14 +18,14 @@ import { follow } from './watch.js';
 const CALL_MS = 4_000;
 const RUN_MS = 60_000;
 const RETRY_MS = 300;
-/** Age up to which a submission is repeated, in milliseconds. Its id is remembered for five minutes. */
+/** Age up to which a submission is repeated, in milliseconds. It is below the dedupe window of five minutes. */
 const RETRY_MAX_MS = 200_000;
 const BATCH_MAX = 8;
-/** Number of jobs that the client remembers. Each call for an existing job picks one of them. */
+/** Largest number of jobs that the client remembers. Each call for an existing job picks one of them. */
 const REMEMBERED_MAX = 200;
-/** Calls that are meant for running jobs pick one of this many newest jobs. */
+/** Number of newest jobs from which reads and deletions pick. These jobs may be running. */
 const MAYBE_RUNNING = 20;
-/** Calls that are meant for jobs before their start pick one of this many newest jobs. */
+/** Number of newest jobs from which watches and cancellations pick. These jobs may still be waiting. */
 const MAYBE_WAITING = 3;
 const KEYS = ['red', 'green', 'blue'];
 
@@ -34,6 +34,7 @@ interface NewJob {
   readonly fn: string;
   readonly payload: string;
   readonly options: JobOptions;
+  /** In milliseconds since the start of the run; 0: no deadline. */
   readonly startDeadline: number;
 }
 
@@ -47,8 +48,8 @@ export interface ClientPlace {
 }
 
 /**
- * A client that makes calls of all kinds. It repeats submissions until their results are known. Only `run` and watches continue
- * in the background while it makes the next calls.
+ * A client that makes calls of all kinds. It repeats submissions until their results are known. It makes one call at a time,
+ * except that `Client.run` and watches continue in the background.
  */
 export class LoadClient {
   readonly #place: ClientPlace;
@@ -60,7 +61,7 @@ export class LoadClient {
   readonly #stopSignal = new Stoppable();
   readonly #background = new Set<Promise<void>>();
   #recent: string[] = [];
-  #epoch = 0;
+  #streamNumber = 0;
   #position = 0;
   #count = 0;
 
@@ -74,7 +75,7 @@ export class LoadClient {
     );
   }
 
-  /** Makes calls until `end`. After each call, waits for a random time of `everyMs` milliseconds on average. */
+  /** Makes calls until `end` is called. After each call, waits for a random time of `everyMs` milliseconds on average. */
   async run(everyMs: number): Promise<void> {
     while (!this.#stopSignal.isEnded) {
       await this.#randomCall();
@@ -184,10 +185,11 @@ export class LoadClient {
   ): void {
     const { name, node } = this.#place;
     const call = `${name}/${this.#count++}`;
-    // The cluster may apply a submission without a reply after later ones. Jobs of different streams need not keep their order.
+    // The checker expects the jobs of one stream to keep their order. The cluster may apply a submission without a reply after
+    // later submissions, so such a submission ends the stream.
     const isOrdered = results.every((result) => !isUnknown(result));
-    const stream = `${name}/${this.#epoch}`;
-    if (!isOrdered) this.#epoch++;
+    const stream = `${name}/${this.#streamNumber}`;
+    if (!isOrdered) this.#streamNumber++;
     jobs.forEach((wanted, i) => {
       const result = results[i]!;
       const failed = result instanceof Error ? result : null;
@@ -212,7 +214,7 @@ export class LoadClient {
     });
   }
 
-  /** Submits a job with `run`, which follows it to its end even if nodes fail meanwhile. */
+  /** Submits a job with `Client.run`, which follows the job to its end even if nodes fail meanwhile. */
   async #runOne(): Promise<void> {
     const { job, fn, payload, options, startDeadline } = this.#newJob();
     const { name, node } = this.#place;

@@ -17,7 +17,7 @@ import {
 
 const run = promisify(execFile);
 const CALL_MS = 4_000;
-/** A worker without messages for this long connects again, possibly to another node. */
+/** Time without a message after which a worker connects again, possibly to another node. */
 const IDLE_MS = 6_000;
 const RETRY_MS = 300;
 const CLI_MS = 8_000;
@@ -33,18 +33,19 @@ const SUBMIT_PACKETS = {
 
 type Priority = keyof typeof SUBMIT_PACKETS;
 
-/** Number of jobs submitted by all Gearman clients, from which their names derive. */
+/** Number of jobs submitted by all Gearman clients. The jobs are named `g-1`, `g-2`, and so on. */
 let jobCount = 0;
 
 /**
- * Submits background jobs to one node's Gearman port. It never repeats a submission: the unique id joins only an unfinished job,
- * so a repetition after the end of the first job would create a second one.
+ * Submits background jobs to one node's Gearman port. The client never repeats a submission. A unique key prevents a duplicate
+ * only while the first job is unfinished, so a late repetition would create a second job.
  */
 export class GearmanClient {
   readonly #name: string;
   readonly #node: RealNode;
   readonly #observations: Observations;
   readonly #random: SeededRandom;
+  /** True if the command `gearman` is installed. */
   readonly #hasCommand: boolean;
   readonly #stopSignal = new Stoppable();
   #raw: RawGearman | null = null;
@@ -103,7 +104,8 @@ export class GearmanClient {
       this.#raw = null;
     }
     this.#recordSubmission({ job, payload, priority }, begin, fate, error, `${this.#name}/${this.#stream}`);
-    // The cluster may apply a submission without a reply after later ones. Jobs of different streams need not keep their order.
+    // The checker expects the jobs of one stream to keep their order. The cluster may apply a submission without a reply after
+    // later submissions, so such a submission ends the stream.
     if (fate === 'unknown') this.#stream++;
   }
 
@@ -121,7 +123,7 @@ export class GearmanClient {
 
   /**
    * Submits a job with gearmand's command `gearman`. The command exits with 0 even if the server rejects the job, so only its
-   * output counts.
+   * output shows whether the job was created.
    */
   async #submitByCommand(): Promise<void> {
     const { job, payload } = this.#newJob();

@@ -5,7 +5,7 @@ import { GearmanClient, GearmanWorker } from './gearman.js';
 import type { Observations } from './observations.js';
 import { LoadWorker } from './worker.js';
 
-/** Number of workers that run at the same time. */
+/** Number of SDK workers that run at the same time. */
 const WORKERS = 4;
 const GEARMAN_WORKERS = 3;
 /** Share of the calls that go to the Gearman ports, in percent. */
@@ -20,6 +20,7 @@ export class Load {
   readonly #workers: LoadWorker[];
   readonly #gearmanClients: GearmanClient[];
   readonly #gearmanWorkers: GearmanWorker[];
+  /** Largest number of calls per second, of all clients together. */
   readonly #rate: number;
   #calling: Promise<unknown> = Promise.resolve();
   #working: Promise<unknown> = Promise.resolve();

@@ -68,7 +68,7 @@ export function jobOf(payload: string): string {
   return end < 0 ? payload : payload.slice(0, end);
 }
 
-/** Creates a payload of any size. The history contains it as returned by `recordedText`. */
+/** Creates a payload that consists of the name of the job and `bytes` bytes of padding. */
 export function payloadOf(job: string, bytes: number): string {
   return bytes === 0 ? job : `${job} ${'x'.repeat(bytes)}`;
 }

@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net';
 
-/** A proxy to one node whose connections can be reset at once, as when a process dies. */
+/** A TCP proxy in front of one node. It can reset all its connections at once, as happens when a process dies. */
 export class ResettableProxy {
   readonly #server: Server;
   readonly #sockets = new Set<Socket>();

@@ -28,8 +28,8 @@ export interface WatchTarget {
 }
 
 /**
- * Watches a job at one node as a plain gRPC client. The SDK would continue at other nodes, but all events must come from
- * this node.
+ * Watches a job at one node as a plain gRPC client. The SDK is not used, because it would fail over to another node, and the
+ * history attributes all events of the watch to this node.
  */
 export function follow({ endpoint, node, job, watch, observations, signal }: WatchTarget): Promise<void> {
   const client = new Client(endpoint, credentials.createInsecure());

@@ -14,7 +14,7 @@ import { FUNCTIONS, jobOf, type Observations, recordedText } from './observation
 import { ResettableProxy } from './resettable-proxy.js';
 
 const CONCURRENCY = 6;
-/** Time until a worker stops, dies, loses its connections or continues undisturbed. */
+/** Range of the time between two random decisions whether a worker stops, dies, loses its connections or continues. */
 const UNTIL_EVENT_MS = [4_000, 20_000] as const;
 /** Longest time without connections. */
 const DISCONNECTED_MAX_MS = 1_500;
@@ -30,7 +30,10 @@ interface PendingOutcome {
   readonly retryable: boolean;
 }
 
-/** Runs SDK workers one after the other. Each works until it stops or dies, and may lose its connections several times before. */
+/**
+ * Runs SDK workers one after the other. Each worker runs until it stops or dies. Until then, it may lose its connections several
+ * times.
+ */
 export class LoadWorker {
   readonly #name: string;
   readonly #nodes: readonly { readonly name: string; readonly grpc: string }[];
@@ -80,10 +83,10 @@ export class LoadWorker {
     for (;;) {
       await this.#stopSignal.sleep(this.#random.between(...UNTIL_EVENT_MS));
       if (this.#stopSignal.isEnded || this.#isReliable) break;
-      // Of ten times: five losses of all connections, two deaths, two stops, and one time nothing.
+      // Percent: 50 loss of all connections, 20 death, 20 stop, 10 no disturbance.
       const dice = this.#random.below(10);
       if (dice < 5) {
-        // The connections break but the process lives, so the session continues at another node.
+        // The connections break but the process lives, so the worker resumes its session, possibly at another node.
         for (const { proxy } of proxies) proxy.setLocked(true);
         worker.cut();
         await this.#stopSignal.sleep(this.#random.between(0, DISCONNECTED_MAX_MS));
@@ -117,8 +120,8 @@ class WorkerRun {
   readonly #held = new Map<number, string>();
   readonly #pending = new Map<number, PendingOutcome>();
   #node = '';
-  /** Time at which the worker began to stop. Jobs that it releases are released after this time. */
-  #stopping = 0;
+  /** Time at which the worker began to stop; 0 before that. The history uses it as the start time of each release. */
+  #stopBeganAt = 0;
   #dead = false;
   /** Time at which the worker lost its connection; null while it is connected. */
   #disconnectedAt: number | null = null;
@@ -192,7 +195,7 @@ class WorkerRun {
       });
     }
     this.#held.set(ctx.leaseToken, name);
-    // `CompleteJob` must report exactly the same outcome, including the content type.
+    // Some outcomes are reported by both the SDK and `#completeElsewhere`. The two must be equal, including the content type.
     ctx.resultContentType = 'text/plain';
     const result = `done ${name} ${ctx.leaseToken}`;
     const report = (outcome: PendingOutcome['outcome'], retryable: boolean): void => {
@@ -252,7 +255,7 @@ class WorkerRun {
     // The job arrived while the worker was stopping, and was released without a call of the handler.
     if (job === undefined) return;
     if (report.type === 'released') {
-      this.#recordOutcome(leaseToken, released(job, this.#stopping), null);
+      this.#recordOutcome(leaseToken, released(job, this.#stopBeganAt), null);
       return;
     }
     if (pending === undefined) {
@@ -291,17 +294,17 @@ class WorkerRun {
   }
 
   async stop(timeoutMs: number): Promise<void> {
-    this.#stopping = this.#observations.now();
+    this.#stopBeganAt = this.#observations.now();
     await this.#worker.stop({ timeoutMs });
-    this.#recordInterruption(this.#stopping);
+    this.#recordInterruption(this.#stopBeganAt);
     for (const [token, job] of this.#held) {
-      if (!this.#pending.has(token)) this.#pending.set(token, released(job, this.#stopping));
+      if (!this.#pending.has(token)) this.#pending.set(token, released(job, this.#stopBeganAt));
     }
     this.#recordPending();
     for (const { proxy } of this.#proxies) proxy.close();
   }
 
-  /** Records the outcomes without a reply, which the cluster may have applied. Nothing is recorded after them. */
+  /** Records the outcomes without a reply, which the cluster may have applied. Later events of the SDK worker are ignored. */
   #recordPending(): void {
     this.#dead = true;
     for (const [token, pending] of this.#pending) {
