@@ -75,7 +75,7 @@ export function examine(recorded: History, maxSteps: number = MAX_STEPS): CheckR
   }
   for (const history of histories.jobs.values()) {
     const found = JOB_RULES.flatMap((rule) => rule(history, histories));
-    // If another rule has found a specific error, a general one would add nothing.
+    // Linearizability is checked only for jobs without other violations, because its report is less specific.
     if (found.length === 0 && !reported.has(history.job)) {
       const verdict = notLinearizable(history, histories, maxSteps);
       if (verdict === null) undecided.push(history.job);

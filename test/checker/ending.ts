@@ -37,7 +37,7 @@ function possibleEndsOf(history: JobHistory, { skewMs }: Guarantees): PossibleEn
     else ends.push({ state: 'failed', after: one.begin });
   }
   if (accepted !== undefined) return ends.filter((one) => one.state === 'succeeded');
-  // All attempts may have been lost before any worker received one.
+  // The job can fail at any time after its creation, because all its attempts may be lost before a worker receives one.
   ends.push({ state: 'failed', after: history.createdAfter });
   for (const one of history.changes) {
     if (one.type === 'cancel' && mayHaveApplied(one)) ends.push({ state: 'cancelled', after: one.begin });
@@ -59,7 +59,10 @@ function retentionOf(history: JobHistory, state: SeenState, guarantees: Guarante
   return Math.min(...history.creators.map((one) => (one.retentionMs >= 0 ? one.retentionMs : common)));
 }
 
-/** True if the job may be gone at `time`: deleted, or expired by the clocks of the cluster. */
+/**
+ * True if the job may be gone at `time`: it may have been deleted, or its retention may have passed according to the clocks of
+ * the cluster.
+ */
 export function mayBeGone(history: JobHistory, guarantees: Guarantees, time: number): boolean {
   if (history.hasUnknownSpec) return true;
   if (history.changes.some((one) => one.type === 'delete' && mayHaveApplied(one) && one.begin <= time))

@@ -86,7 +86,7 @@ export interface Change extends Call {
   readonly job: string;
 }
 
-/** A worker received a job. The lease has this token until it is settled or lost. */
+/** A worker received a job. The lease lasts until the worker reports an outcome or loses the lease. */
 export interface Lease {
   readonly type: 'lease';
   readonly at: number;
@@ -119,8 +119,8 @@ export interface Interrupted {
   readonly type: 'interrupted';
   readonly at: number;
   /**
-   * End of the interruption. Jobs that were assigned until then may have returned to their queue without reaching the worker, as
-   * happens while it stops.
+   * End of the interruption. Default: `at`. Jobs that were assigned until then may have returned to their queue without reaching
+   * the worker, for example while the worker was stopping.
    */
   readonly until?: number;
   readonly worker: string;
@@ -131,6 +131,7 @@ export interface Interrupted {
 export interface Settle extends Call {
   readonly type: 'settle';
   readonly job: string;
+  /** 0 if the protocol does not show it (Gearman). */
   readonly token: number;
   readonly outcome: 'complete' | 'fail' | 'release';
   /** Result of a `complete`; otherwise ''. */
@@ -149,7 +150,7 @@ export interface Watched {
   readonly job: string;
   /** `ended`: last event of a complete watch. `broken`: the connection or the node failed, and no event follows. */
   readonly event: 'accepted' | 'queued' | 'started' | 'attempt-failed' | 'cancelling' | 'ended' | 'broken';
-  /** Null for `broken`. */
+  /** Null for `broken`. May also be null for `accepted` if the job had already ended. */
   readonly seen: SeenJob | null;
 }
 
@@ -161,7 +162,9 @@ export interface FinalState {
   /** Time of the observation, from which the age of an ended job is derived. */
   readonly at: number;
   readonly seen: SeenJob | 'absent';
-  /** `schedule id/nominal minute` if a schedule created the job, even if it is absent by now; otherwise ''. */
+  /**
+   * For a job that a schedule created: `<schedule id>/<minute of the firing>`, even if the job is absent by now. Otherwise ''.
+   */
   readonly madeBy: string;
 }
 
@@ -181,8 +184,9 @@ export interface Guarantees {
   /** Largest difference between the clock that makes jobs due and the clock of the observers. */
   readonly skewMs: number;
   readonly maxAttempts: number;
-  /** Retention of jobs that succeeded, were cancelled or expired, and of jobs that failed. */
+  /** Retention of jobs that succeeded, were cancelled or expired. */
   readonly retentionMs: number;
+  /** Retention of jobs that failed. */
   readonly failedRetentionMs: number;
   /** Time after a submission for which its job id is remembered. */
   readonly dedupeWindowMs: number;

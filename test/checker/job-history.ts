@@ -74,7 +74,7 @@ export interface JobHistories {
   readonly interrupted: readonly Interrupted[];
 }
 
-/** True unless the call was certainly not applied. It may also still be applied later. */
+/** True unless the call was certainly not applied. This includes calls that may still be applied later. */
 export function mayHaveApplied(call: Submit | Read | Change | Settle): boolean {
   return call.fate !== 'not-applied';
 }
@@ -171,6 +171,7 @@ function addObservation(
   history.observations.push({ at, event, seen, payload: seen.payload });
 }
 
+/** Sorts the events of a job and derives `createdAfter` and `knownBy` from them. */
 function complete(history: JobHistory): void {
   history.leases.sort((a, b) => a.token - b.token || a.at - b.at);
   history.observations.sort((a, b) => a.at - b.at);

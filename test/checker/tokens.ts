@@ -14,7 +14,7 @@ interface GrantTime {
  */
 export class TokenOrder {
   readonly #known: GrantTime[] = [];
-  /** Leases by time of observation, each replaced by the lease with the largest token observed until then. */
+  /** For each time at which a lease was observed, in ascending order: the lease with the largest token observed until then. */
   readonly #seen: { readonly at: number; readonly lease: Lease }[] = [];
 
   /** `createdAfter`: the job did not exist before this time; Infinity if there was no submission that can have created it. */

@@ -37,6 +37,7 @@ export type JobState =
       readonly granted: number;
       readonly settled: string;
     }
+  /** The job was deleted, or its retention has passed. */
   | { readonly phase: 'gone'; readonly settled: string };
 
 type Live = Extract<JobState, { phase: 'live' }>;
@@ -46,7 +47,7 @@ export interface JobCall extends Operation {
     | { readonly kind: 'submit'; readonly delayed: boolean; readonly answer: 'created' | 'same-id' | 'none' }
     /** Another submission was coalesced with this job, so the job was live. */
     | { readonly kind: 'joined' }
-    /** `mayBeGone`: the job may have expired or been deleted. */
+    /** `mayBeGone`: the job may have been deleted, or its retention may have passed. */
     | { readonly kind: 'seen'; readonly seen: SeenJob | 'absent'; readonly mayBeGone: boolean }
     | { readonly kind: 'granted'; readonly token: number; readonly attempt: number }
     | {
@@ -189,7 +190,8 @@ export class JobModel implements Model<JobState, JobCall> {
     const repeated = token !== 0 && 'settled' in state && state.settled === report ? [state] : [];
     if (state.phase !== 'live') return repeated;
     if (token !== 0 && (state.kind !== 'running' || state.token !== token)) return repeated;
-    // Without a token the lease is not known. The smallest possible number of attempts covers all cases.
+    // Without a token the lease is not known. The model assumes the smallest possible number of attempts, because every larger
+    // number can follow from it.
     const attempt = token === 0 ? leastAttempts(state, 'running') : state.attempt;
     const { granted } = state;
     const end = (as: SeenState, results = ''): JobState => ({
@@ -226,7 +228,7 @@ export class JobModel implements Model<JobState, JobCall> {
   #changed(state: JobState, kind: 'cancel' | 'retry' | 'delete'): readonly JobState[] {
     if (kind === 'cancel') return this.#cancelled(state);
     if (state.phase === 'live') {
-      // The job may have ended without a call before.
+      // Retry and delete need an ended job. The job may have ended without a call since it was last observed.
       const settled = { phase: 'gone', settled: state.settled } as const;
       return kind === 'delete' ? [settled] : [retried(state)];
     }

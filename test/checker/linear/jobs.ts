@@ -82,7 +82,8 @@ function submissions(history: JobHistory, jobs: JobHistories['jobs']): Evidence[
     });
   }
   for (const event of history.coalesced) {
-    // A repeated submission gets the reply of the first one, even if the job that it joined has ended.
+    // A repeated submission gets the reply of the first one, even if the job that it joined has ended. Only a submission that was
+    // not repeated proves that the job was live.
     const once = jobs.get(event.job)!.submits.filter(mayHaveApplied).length === 1;
     if (!once || event.fate !== 'done' || event.answer!.disposition !== 'coalesced') continue;
     list.push({ begin: event.begin, end: endOf(event), call: { kind: 'joined' }, event });
@@ -106,7 +107,7 @@ function reads(history: JobHistory, guarantees: Guarantees): Evidence[] {
   return list;
 }
 
-/** Leases. Each was granted at some time before it was observed. */
+/** Returns a call for the grant of each lease. A lease was granted at some time before it was observed. */
 function leases(history: JobHistory, tokens: TokenOrder): Evidence[] {
   const list: Evidence[] = [];
   let before = 0;
@@ -144,7 +145,10 @@ function changes(history: JobHistory): Evidence[] {
   }));
 }
 
-/** Ends shown by watches and local reads. These can be late, so the job had the state at or before that time. */
+/**
+ * Returns a call for each end of the job that a watch, a local read or a final state shows. Such an observation can be stale, so
+ * it proves only that the job had this state at some time up to the observation.
+ */
 function ends(history: JobHistory): Evidence[] {
   const kept: SeenJob[] = [];
   const list: Evidence[] = [];

@@ -1,8 +1,8 @@
 /**
- * A linearizability checker: Wing and Gong's search in the form of Lowe's "just-in-time" algorithm. It processes the begin
- * and end times of all calls on one object in order, and keeps the set of possible configurations. A configuration is a
- * state of the object and the set of pending calls that have taken effect. When a call returns, each configuration is
- * extended until the call has taken effect in it. If none is left, no order of the calls explains their results.
+ * A linearizability checker: Wing and Gong's search in the form of Lowe's "just-in-time" algorithm. It processes the begin and
+ * end times of all calls on one object in order, and keeps the set of possible configurations. A configuration is a state of the
+ * object and the set of pending calls that have taken effect. When a call returns, each configuration is extended until the call
+ * has taken effect in it. If no configuration is left, no order of the calls explains their results.
  */
 
 /** A call on the object. Its effect lies between the two times. */
@@ -10,7 +10,7 @@ export interface Operation {
   readonly begin: number;
   /** Infinity: no reply. The call may take effect at any later time, or never. */
   readonly end: number;
-  /** Unanswered calls with the same text are interchangeable. */
+  /** Unanswered calls with the same `twin` are interchangeable, so the search tries only one of them at each step. */
   readonly twin?: string;
 }
 
@@ -131,7 +131,10 @@ interface Moment<O> {
   readonly begins: boolean;
 }
 
-/** Begin and end times in order. At equal times begins come first, because such calls may have overlapped. */
+/**
+ * Returns the start and end times of all calls in order. A start sorts before an end at the same time, because the two calls may
+ * have overlapped.
+ */
 function moments<O extends Operation>(operations: readonly O[]): Moment<O>[] {
   const all: Moment<O>[] = [];
   for (const operation of operations) {

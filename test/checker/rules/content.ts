@@ -6,7 +6,7 @@ import { describeEvent, describeJob, quote, violation } from '../text.js';
 export function altered(history: JobHistory): Violation[] {
   const { job, creators } = history;
   if (creators.length === 0) return [];
-  // If one submission is known to have created the job, the others found it existing.
+  // If one submission is known to have created the job, only its payload and function count.
   const created = creators.filter((one) => one.answer?.disposition === 'created');
   const possible = created.length > 0 ? created : creators;
   const payloads = new Set(possible.map((one) => one.payload));

@@ -3,7 +3,7 @@ import type { Violation } from '../history.js';
 import { endOf, isFinalState, type JobHistories, type JobHistory } from '../job-history.js';
 import { describeEvent, ms, span, violation } from '../text.js';
 
-/** At the end every node has all accepted jobs, except those that were deleted or may have expired. */
+/** At the end every node has all accepted jobs, except those that may have been deleted or whose retention may have passed. */
 export function lost(history: JobHistory, { guarantees }: JobHistories): Violation[] {
   const { job, finalStates, knownBy } = history;
   return finalStates
@@ -37,7 +37,7 @@ export function invented(history: JobHistory): Violation[] {
   const answered = coalesced.find((one) => endOf(one) < createdAfter);
   const event = seen?.event ?? answered;
   if (event === undefined) return [];
-  // If all submissions were refused or coalesced, other rules report it.
+  // If all submissions were refused or coalesced, the rule `not-applied` or `same-id` reports the violation.
   if (creators.length === 0 && submits.length > 0) return [];
   const reason =
     creators.length === 0
@@ -57,7 +57,7 @@ export function refusedSubmission(history: JobHistory): Violation[] {
   return [violation('not-applied', text, submits[0]!, event)];
 }
 
-/** Every reader finds an ended job during its retention period. */
+/** Every linearizable read finds an ended job during its retention period. */
 export function retention(history: JobHistory, { guarantees }: JobHistories): Violation[] {
   const { job } = history;
   const ended = endedBy(history);
@@ -79,7 +79,7 @@ export function retention(history: JobHistory, { guarantees }: JobHistories): Vi
     );
 }
 
-/** All accepted jobs have ended once the faults are over and the cluster is at rest. */
+/** All accepted jobs have ended once the faults are over and the cluster is at rest, except jobs that may not be due yet. */
 export function unfinished(history: JobHistory, { guarantees }: JobHistories): Violation[] {
   if (history.hasUnknownSpec) return [];
   const due = Math.max(...history.creators.map((one) => one.due));

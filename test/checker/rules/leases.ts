@@ -18,7 +18,9 @@ export function firstReport(history: JobHistory, settle: Settle): number {
   return first;
 }
 
-/** True if the outcome ended the job, so that no lease can follow. A failed job can still be retried by a request. */
+/**
+ * True if the outcome ended the job, so that no lease can follow. A failure does not count if a client may have retried the job.
+ */
 export function isFinal(history: JobHistory, settle: Settle): boolean {
   if (settle.fate !== 'done' || settle.token === 0) return false;
   if (settle.outcome === 'complete') return true;
@@ -33,8 +35,8 @@ function newerLeaseBefore(history: JobHistory, settle: Settle): Lease | undefine
 }
 
 /**
- * An outcome with an old token is rejected once a newer lease was granted, or once the worker was notified that its lease
- * has ended. An outcome for a lease that no worker had is rejected too.
+ * An outcome with an old token is rejected once a newer lease was granted. An outcome for a lease that no worker had is rejected
+ * too.
  */
 export function fence(history: JobHistory): Violation[] {
   const found: Violation[] = [];
@@ -102,7 +104,7 @@ export function leaseOverlap(history: JobHistory, { tokens }: JobHistories): Vio
   for (const settle of history.settles) {
     if (settle.fate !== 'done' || settle.token === 0) continue;
     const newer = history.leases.find((one) => one.token > settle.token);
-    // If the newer lease was observed before, the rule `fence` reports it.
+    // If the newer lease was observed before the outcome was reported, the rule `fence` reports the violation.
     if (newer === undefined || newerLeaseBefore(history, settle) !== undefined) continue;
     if (tokens.grantedBefore(newer.token) < firstReport(history, settle)) {
       const text = `two leases of ${history.job} were live at the same time: ${describeEvent(settle)} was accepted, but ${describeEvent(newer)} had been granted before, because a larger token had already been observed`;

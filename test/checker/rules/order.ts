@@ -3,7 +3,7 @@ import { endOf, type JobHistories, type JobHistory, mayHaveApplied } from '../jo
 import { describeEvent, ms, violation } from '../text.js';
 import { firstReport } from './leases.js';
 
-/** One stay of a job in a queue, from joining its tail to the lease that removed it. */
+/** One stay of a job in a queue, from the moment at which it joins the queue until it is leased. */
 interface QueueStay {
   readonly history: JobHistory;
   readonly lease: Lease;
@@ -28,7 +28,8 @@ export function order(histories: JobHistories): Violation[] {
   }
   const queues = new Map<string, QueueStay[]>();
   for (const history of histories.jobs.values()) {
-    // Jobs reserved for Gearman workers return ahead of others, and the history does not show the reservation.
+    // Functions with Gearman workers are skipped. A job that was reserved for such a worker can return to the front of its queue,
+    // and the history does not show the reservation.
     const stays = staysOf(history, histories).filter(({ lease }) => !withoutTokens.has(lease.function));
     if (stays.length === 0) continue;
     const { namespace, function: name, priority } = history.creators[0]!;
@@ -38,6 +39,7 @@ export function order(histories: JobHistories): Violation[] {
     queues.set(key, queue);
   }
   const isInterrupted = interruptions(histories.interrupted);
+  /** True if the job cannot have had an unobserved lease during this stay. */
   const isCertain = (one: QueueStay): boolean =>
     one.lease.attempt === (one.before?.attempt ?? 1) &&
     one.lease.at - one.from < unseenLeaseMs &&
@@ -48,7 +50,7 @@ export function order(histories: JobHistories): Violation[] {
   ]);
 }
 
-/** Returns the stays of a job in its queue. Empty if its place is not known or it was never assigned. */
+/** Returns the stays of a job in its queue. Empty if its position in the queue is not known or the job was never assigned. */
 function staysOf(history: JobHistory, histories: JobHistories): QueueStay[] {
   const { creators, leases } = history;
   const [creator] = creators;

@@ -80,7 +80,7 @@ interface MissingCause {
   readonly text: string;
 }
 
-/** Returns what is missing to explain the end; null if nothing is. */
+/** Describes the cause that the history lacks for an observed end. Null if the history explains the end. */
 function missingCauseOf(
   history: JobHistory,
   { seen, at }: SeenEnd,

@@ -35,7 +35,7 @@ function proofOf(history: JobHistory, refused: Settle): HistoryEvent | undefined
   );
   const accepted = others.find((one) => isFinal(history, one));
   if (accepted !== undefined || others.length === 0 || refused.outcome !== 'complete') return accepted;
-  // No reply confirmed it, but the job shows this result. That is proof only if no other lease reported the same result.
+  // No reply confirmed the outcome, but the job shows this result. That is proof only if no other lease reported the same result.
   const { result, token } = refused;
   const isOnlyReport = history.settles.every(
     (one) => one.outcome !== 'complete' || one.result !== result || one.token === token,
@@ -67,9 +67,9 @@ export function leaseShort(history: JobHistory, { leasesLost }: JobHistories): V
 }
 
 /**
- * True if the lease may have been ended by then: by a request to cancel the job, or by an outcome from its worker. A
- * rejected outcome counts too. If a leader dies, the worker's node repeats the report, and the repetition is rejected when
- * the job has moved on meanwhile.
+ * True if the lease may have been ended by `time`: by a request to cancel the job, or by an outcome from its worker. A rejected
+ * outcome counts too, because it may have been applied nevertheless: if a leader dies, the worker's node repeats the report, and
+ * the repetition can be rejected although the first report was applied.
  */
 function endedBefore(history: JobHistory, { token }: Lease, time: number): boolean {
   return (

@@ -30,7 +30,7 @@ export function uniqueKey({ jobs, tokens }: JobHistories): Violation[] {
   );
 }
 
-/** Latest time at which the history proves that the job was live. */
+/** Latest time at which the history proves that the job was live; -Infinity without such a proof. */
 function liveUntil(history: JobHistory, tokens: TokenOrder): number {
   /** Periods within which the job was live at some moment. */
   const livePeriods: { readonly after: number; readonly before: number }[] = [];
@@ -52,7 +52,7 @@ function liveUntil(history: JobHistory, tokens: TokenOrder): number {
     if (settle.fate !== 'done' || history.settles.some(again)) continue;
     livePeriods.push({ after: settle.begin, before: endOf(settle) });
   }
-  // Observations that may follow a retry do not prove that the job was live all the time.
+  // Observations that may follow a retry are ignored, because the job was not live between its end and the retry.
   return Math.max(...livePeriods.filter((one) => !history.retriedBefore(one.before)).map((one) => one.after));
 }
 
@@ -71,7 +71,7 @@ function overlapping(holders: readonly KeyHolder[]): Violation[] {
 /** Finds jobs that were created while another one was certainly live, even if they ended at once. */
 function createdBeside(holders: readonly KeyHolder[]): Violation[] {
   const certain = holders.filter((one) => one.from < one.to).sort((a, b) => a.from - b.from);
-  // A job whose deadline has passed at its creation ends at once. It should still have been coalesced before that.
+  // This includes a job that expires at its creation because its deadline has passed: the cluster must coalesce such a job too.
   const made = [...holders].sort((a, b) => a.history.createdAfter - b.history.createdAfter);
   const found: Violation[] = [];
   let longest: KeyHolder | undefined;

@@ -82,7 +82,7 @@ function isPossible(event: keyof typeof STATES, seen: SeenJob | null): boolean {
   return seen !== null && STATES[event].includes(seen.state);
 }
 
-/** Once the cluster is at rest, a watch on a running node has ended if its job has. */
+/** Once the cluster is at rest, every watch of an ended job must have ended or broken. */
 function checkEnd(history: JobHistory, last: Watched): Violation | null {
   if (last.event === 'ended' || last.event === 'broken') return null;
   const [end] = history.finalStates;
