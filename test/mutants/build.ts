@@ -4,7 +4,7 @@ import { ROOT } from '../support/root.js';
 import { type Mutant, mutated, sources } from './mutant.js';
 
 const ENTRY = 'test/simulation/cli/child.ts';
-/** The only npm package that is bundled, because bugs are planted in it: the Raft port. */
+/** The Raft library, a port of etcd's Raft. Unlike other npm packages it is bundled, because bugs are planted in it. */
 const PORT_PACKAGE = /^@coaty\/consensus\.raft(\/|$)/;
 
 /** Defines `require`, which CommonJS packages need inside an ES module. */
@@ -35,13 +35,13 @@ export async function bundle(mutant: Mutant | null): Promise<string> {
   return outfile;
 }
 
-/** Keeps npm packages external, except the Raft port. */
+/** Keeps npm packages external, except the Raft library. */
 const packages: Plugin = {
   name: 'packages',
   setup(of) {
     of.onResolve({ filter: /^[^./]/ }, ({ path, importer }) => {
       if (path.startsWith('node:') || importer === '') return null;
-      // Imports within the port and its own dependencies are resolved as usual, so they are bundled too.
+      // Imports within the library and its own dependencies are resolved as usual, so they are bundled too.
       if (PORT_PACKAGE.test(path) || importer.includes('/@coaty/')) return null;
       return { path, external: true };
     });

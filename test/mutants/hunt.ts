@@ -26,7 +26,7 @@ export interface HuntOptions {
   readonly untilHistory: boolean;
 }
 
-/** Runs plans in order until the mutant is found. The result does not depend on the duration of the runs. */
+/** Runs plans in order until the mutant is found. The result does not depend on the order in which parallel runs finish. */
 export async function hunt(
   run: (plan: SimPlan) => Promise<Pick<Outcome, 'violations'>>,
   { plans, width, untilHistory }: HuntOptions,

@@ -11,11 +11,11 @@ import { MUTANTS } from './planted/index.js';
 /** Number of mutants that must be exposed by the history of clients and workers, without inspecting the nodes. */
 const BY_HISTORY = 12;
 /**
- * Shorter runs than in the simulation. Most bugs appear only at one rare moment, so many short runs find them faster
- * than a few long ones.
+ * Makes the runs shorter than those of `npm run sim`. Most bugs appear only at one rare moment, so many short runs find them
+ * faster than a few long ones.
  */
 const SHORT_RUN = { chaosMs: 25_000, operations: 800 } as const;
-/** A run that takes longer counts as hanging: a mutant may loop forever. */
+/** Time limit of a run, because a mutant may loop forever. */
 const LIMIT_SECONDS = 300;
 
 const HELP = `Plants known bugs in the simulator, one at a time, and runs seeds until each bug is found. This proves that
@@ -34,7 +34,7 @@ exposes fewer than ${BY_HISTORY} bugs.
   --verbose    print the text of each violation
   -h, --help   print this text
 
-Exit code 0: all bugs were found; 1: not all were found; 2: invalid arguments.
+Exit code 0: all bugs were found; 1: too few were found, or the unchanged code fails too; 2: invalid arguments.
 `;
 
 const { values: flags } = parseArgs({

@@ -20,19 +20,20 @@ export interface Mutant {
   readonly rule: string;
   readonly edits: readonly Edit[];
   /**
-   * Kinds of faults that expose the bug, if all kinds together expose it too rarely. The seed determines the rest of the
-   * plan.
+   * Kinds of faults to inject instead of those of the seed, for a bug that a random mix of faults exposes too rarely. The seed
+   * determines the rest of the plan.
    */
   readonly faults?: readonly FaultKind[];
   /**
-   * Reason why only the state of the nodes can expose the bug, not the history of clients and workers. Absent if the
-   * history can.
+   * Reason why only the state of the nodes can expose the bug, not the history of clients and workers. Absent if the history can
+   * expose the bug.
    */
   readonly whyNotInHistory?: string;
 }
 
-/** Folders in which bugs can be planted: the product and the Raft port. */
+/** Folders in which bugs can be planted: the product and the Raft library. */
 const FOLDERS = ['src', 'node_modules/@coaty/consensus.raft/ported'];
+/** Pattern for the white space and comments between two tokens. */
 const GAP = '(?:\\s|//[^\\n]*\\n|/\\*[^]*?\\*/)*';
 
 /** Returns the content of all source files by their path from the root of the repository. */
@@ -49,8 +50,8 @@ export function sources(): ReadonlyMap<string, string> {
 }
 
 /**
- * Returns the changed files with their new content. Throws an error if a text does not occur exactly once, because the
- * mutant would then plant nothing or another bug.
+ * Returns the changed files with their new content. Throws an error if a text does not occur exactly once, because the mutant
+ * would then plant no bug or an unintended one.
  */
 export function mutated(mutant: Mutant, files: ReadonlyMap<string, string>): ReadonlyMap<string, string> {
   const changed = new Map<string, string>();

@@ -47,7 +47,7 @@ export const NODE: readonly Mutant[] = [
   },
   {
     name: 'NodeDown forgotten on leader change',
-    rule: 'a new leader also declares those nodes down that died before its term',
+    rule: 'a new leader declares a dead node down even if the node died before the election',
     faults: ['silent-node', 'transfer'],
     edits: [
       {

@@ -1,6 +1,6 @@
 import type { Mutant } from '../mutant.js';
 
-/** Bugs in what is written to disk and read back. */
+/** Bugs in writing and reading the log and the snapshots. */
 export const STORAGE: readonly Mutant[] = [
   {
     name: 'acknowledge before the sync',
@@ -87,18 +87,18 @@ export const STORAGE: readonly Mutant[] = [
       },
     ],
     whyNotInHistory:
-      'the node compares the log with the known terms at startup and ends before it serves clients',
+      'the node compares the log with the known terms at startup and exits before it serves clients',
   },
   {
     name: 'replaceable entries not loaded at startup',
-    rule: 'a node loads all entries at startup that are not known to be committed',
+    rule: 'at startup, a node loads all entries that are not known to be committed',
     edits: [
       {
         text: '(this.hardState?.commit ?? 0) + 1',
         replacement: '(this.hardState?.commit ?? 0) + 2',
       },
     ],
-    whyNotInHistory: 'the node needs these entries in memory and ends during startup without them',
+    whyNotInHistory: 'the node needs these entries in memory and exits during startup without them',
   },
   {
     name: 'snapshot install keeps the old log',
@@ -130,6 +130,6 @@ export const STORAGE: readonly Mutant[] = [
       },
     ],
     whyNotInHistory:
-      'the node ends when the entries are missing, and after its restart the log begins at the snapshot',
+      'the node exits when the entries are missing, and after its restart the log begins at the snapshot',
   },
 ];
