@@ -17,12 +17,11 @@ interface Accepted {
   readonly ref: BlobRef;
 }
 
-/** Uploads and submissions through all nodes while nodes are killed, lose power and are cut off. */
+/** Uploads blobs and submits jobs through all nodes while nodes are killed, lose power and are cut off. */
 class ClientLoad {
   readonly fixture: BlobFixture;
   readonly random: SeededRandom;
   readonly accepted: Accepted[] = [];
-  attempts = 0;
   isEnded = false;
   /** True once no more faults are injected. */
   isCalm = false;
@@ -37,7 +36,6 @@ class ClientLoad {
     for (let i = 0; !this.isEnded; i++) {
       await fixture.world.sleep(random.between(10, 400));
       const node = fixture.cluster.nodes[random.below(3)]!;
-      this.attempts += 1;
       await this.#uploadAndSubmit(node, content(random.below(700_000) + 1, number * 1_000 + i)).catch(
         () => {},
       );
@@ -47,7 +45,7 @@ class ClientLoad {
   async #uploadAndSubmit(node: SimNode, bytes: Buffer): Promise<void> {
     const { fixture, random } = this;
     const signal = new AbortController();
-    const timer = fixture.world.sleep(8_000).then(() => signal.abort());
+    void fixture.world.sleep(8_000).then(() => signal.abort());
     const call = { signal: signal.signal };
     const ref = await node.attached(async (api) => {
       const writer = await api.createBlob(random.below(2) === 0 ? bytes.length : -1, call);
@@ -72,7 +70,6 @@ class ClientLoad {
         this.accepted.push({ jobId: result!.jobId, ref });
       }
     });
-    void timer;
   }
 
   async injectFaults(): Promise<void> {
@@ -135,7 +132,7 @@ describe('blobs of accepted jobs under faults', () => {
       fixture.cluster.network.heal();
       await fixture.until(() => fixture.cluster.allReady(), 60_000);
       const missing = () => fixture.cluster.nodes.map((node) => fixture.statistics(node).missing);
-      // Damaged copies are repaired from the other nodes first, because one of those loses its disk next.
+      // Waits until damaged copies are repaired. The node that loses its disk next may have the only intact copy.
       await fixture.until(() => missing().every((count) => count === 0), 60_000);
       // One machine loses its disk for good while clients continue.
       const lost = fixture.cluster.nodes[seed % 3]!;

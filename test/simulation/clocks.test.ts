@@ -5,11 +5,10 @@ import { SimCluster, type SimNode } from '../simulator/cluster.js';
 import { EPOCH_WALL_MS, World } from '../simulator/world.js';
 
 /**
- * A leader whose clock is wrong hands over within seconds, and no delayed job starts early because of it
- * (docs/guarantees.md, "What all of this rests on"). The clocks of the majority differ from virtual time by at most 50
- * ms.
+ * A leader whose clock is wrong hands over leadership within seconds, and no delayed job starts early because of that clock
+ * (docs/guarantees.md, "Assumptions"). The clocks of the majority differ from virtual time by at most 50 ms.
  */
-const START_WALL_MS = EPOCH_WALL_MS;
+
 /** A job may start this much early, because the clocks of the majority are not exact either. */
 const TOLERANCE_MS = 200;
 const DELAYS_MS = [4_000, 8_000, 15_000, 30_000, 58_000, 61_000, 90_000];
@@ -39,7 +38,9 @@ function delayed(id: string, delayMs: number): JobSpec {
 class ClockRun {
   readonly world: World;
   readonly cluster: SimCluster;
+  /** Virtual time at which each job is due, by job id. */
   readonly due = new Map<string, number>();
+  /** Virtual time at which each job left the state `scheduled`. This counts as its start, because there are no workers. */
   readonly began = new Map<string, number>();
   /** Leaders in order, each with the virtual time at which it took over. */
   readonly leaders: { at: number; name: string }[] = [];
@@ -64,7 +65,7 @@ class ClockRun {
 
   async submit(through: SimNode, delays: readonly number[]): Promise<void> {
     const specs = delays.map((ms) =>
-      delayed(this.#ulids.next(START_WALL_MS + Math.floor(this.world.now)), ms),
+      delayed(this.#ulids.next(EPOCH_WALL_MS + Math.floor(this.world.now)), ms),
     );
     const { now } = this.world;
     specs.forEach((spec, i) => {
@@ -106,11 +107,11 @@ class ClockRun {
 
 describe('a leader', () => {
   it.each([
-    [1, 60_000],
-    [2, -60_000],
-    [3, 3_600_000],
-    [4, -5_000],
-  ])('(seed %i) whose clock jumps by %i ms hands over, and no job starts early', async (seed, jumpMs) => {
+    [60_000, 1],
+    [-60_000, 2],
+    [3_600_000, 3],
+    [-5_000, 4],
+  ])('whose clock jumps by %i ms hands over, and no job starts early (seed %i)', async (jumpMs, seed) => {
     const lines: string[] = [];
     const run = new ClockRun(seed, lines);
     await run.start();
@@ -133,7 +134,7 @@ describe('a leader', () => {
     expect(run.earliest).toBeGreaterThan(-TOLERANCE_MS);
     expect(run.latest).toBeLessThan(1_000);
 
-    // When that leader dies, the other node with a correct clock takes over at once.
+    // When the new leader dies, the other node with a correct clock takes over at once.
     next.kill();
     await run.pass(500);
     expect(run.leaders).toHaveLength(3);

@@ -10,7 +10,7 @@ import { type RunOptions, runPlan } from '../simulator/run.js';
  * simulation
  */
 
-/** Bytes of an entry before its wall stamp: version and elapsed time (`src/state/codec.ts`). */
+/** Offset of the wall time in a log entry. It follows the version and the elapsed time (`src/state/codec.ts`). */
 const WALL_AT = 1 + 8;
 
 /** Makes one follower apply entries with a time that is 1 ms later, as if the state machine read a clock. */
@@ -24,7 +24,7 @@ function readAClock(cluster: SimCluster): void {
   };
 }
 
-/** A shorter run than the plan of the seed. */
+/** Returns the plan of the seed with a shorter fault phase and fewer operations. */
 function shortPlan(seed: number, changes: Partial<SimPlan> = {}): SimPlan {
   return { ...planOf(seed), chaosMs: 8_000, operations: 300, ...changes };
 }
@@ -67,7 +67,7 @@ describe('a cluster under faults', () => {
     expect(seen).toContain('history lost');
   });
 
-  it('fails the comparison of replicas if one applied an entry differently, even if all are equal at the end', async () => {
+  it('fails the comparison of replicas during the run if one replica applies entries differently', async () => {
     for (let seed = 1; seed <= 2; seed++) {
       const found = await violationsIn(shortPlan(seed, { faults: ['power-loss'] }), {
         beforeFaults: readAClock,

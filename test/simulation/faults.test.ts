@@ -5,7 +5,7 @@ import { runPlan } from '../simulator/run.js';
 
 /** Each kind of fault occurs in a working cluster and has an effect. */
 
-/** Number of seeds tried until the fault had an effect. */
+/** Largest number of seeds per fault. A test stops at the first seed with which the fault has an effect. */
 const SEEDS = 8;
 
 function planFor(kind: FaultKind, seed: number): SimPlan {

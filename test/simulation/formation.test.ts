@@ -3,13 +3,14 @@ import { SimCluster, type SimNode } from '../simulator/cluster.js';
 import { World } from '../simulator/world.js';
 
 /**
- * Nodes form one cluster, or log what the operator must do, when one of them is wiped or loses power during formation.
- * Their disks lose unsynced data.
+ * One node loses power, and with it its unsynced data, while the cluster forms. In most runs its disk is wiped too. The nodes
+ * must still form one cluster, or log what the operator must do.
  */
+
 const FOUNDER_LOST = 'formation.founder_lost';
 const SEEDS = Array.from({ length: 60 }, (_, i) => i + 1);
 
-/** Starts a node. A node that is killed while it opens its directory is no failure. */
+/** Starts a node and ignores a failed start, because the test may kill the node while it opens its directory. */
 function start(node: SimNode): void {
   node.start().catch(() => {});
 }
@@ -34,8 +35,8 @@ async function formCluster(seed: number): Promise<'formed' | 'replaced' | 'empti
   await world.run(2_000, () => false);
   cluster.network.faults.lossPermille = 0;
   const ids = (): (string | null)[] => cluster.nodes.map((node) => node.node?.clusterId || null);
-  const isOne = (): boolean => cluster.allReady() && new Set(ids()).size === 1;
-  if (await world.run(world.now + 15_000, isOne)) return 'formed';
+  const isOneCluster = (): boolean => cluster.allReady() && new Set(ids()).size === 1;
+  if (await world.run(world.now + 15_000, isOneCluster)) return 'formed';
   const known = new Set(ids().filter((id) => id !== null));
   expect(known.size).toBeLessThanOrEqual(1);
   expect(wiped).toBe(true);
@@ -46,8 +47,8 @@ async function formCluster(seed: number): Promise<'formed' | 'replaced' | 'empti
       .then(() => {
         done = true;
       });
-    await world.run(world.now + 20_000, () => done && isOne());
-    expect(isOne()).toBe(true);
+    await world.run(world.now + 20_000, () => done && isOneCluster());
+    expect(isOneCluster()).toBe(true);
     return 'replaced';
   }
   expect(isLogged).toBe(true);
@@ -56,15 +57,15 @@ async function formCluster(seed: number): Promise<'formed' | 'replaced' | 'empti
     node.wipe();
   }
   for (const node of cluster.nodes) start(node);
-  await world.run(world.now + 15_000, isOne);
-  expect(isOne()).toBe(true);
+  await world.run(world.now + 15_000, isOneCluster);
+  expect(isOneCluster()).toBe(true);
   return 'emptied';
 }
 
 describe('a cluster that loses a founder during its formation', () => {
   const ends = new Map<string, number>();
 
-  it.each(SEEDS)('rule: formation - (seed %i) forms one cluster, or logs what to do', async (seed) => {
+  it.each(SEEDS)('rule: formation - forms one cluster, or logs what to do (seed %i)', async (seed) => {
     const end = await formCluster(seed);
     ends.set(end, (ends.get(end) ?? 0) + 1);
   });

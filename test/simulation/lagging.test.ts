@@ -7,11 +7,13 @@ import { RuleFixture } from './rules/fixture.js';
 const KEEP_BYTES = 8 * 1024;
 const PAYLOAD = Buffer.alloc(1_000, 7);
 
-/** A leader keeps only the newest log entries in memory. A follower that lags further behind still needs no snapshot. */
 /** Number of synchronous reads of any file. */
-const readsNow = ({ disk }: SimNode): number =>
+const synchronousReads = ({ disk }: SimNode): number =>
   Array.from(disk.synchronousReads.values()).reduce((a, b) => a + b, 0);
 
+/**
+ * A leader keeps only the newest log entries in memory. A follower that lags further behind gets entries from the leader's disk.
+ */
 describe('a node that missed more log than is kept in memory', () => {
   let fixture: RuleFixture;
   let leader: SimNode;
@@ -51,7 +53,7 @@ describe('a node that missed more log than is kept in memory', () => {
     expect(fixture.cluster.installs).toBe(0);
     expect(log(absent).firstIndex).toBeLessThanOrEqual(last);
     expect(fixture.core(absent).counts().jobs).toBe(300);
-    // The node itself holds no more log in memory than the leader does.
+    // Like the leader, the node keeps only the newest entries in memory.
     expect(log(absent).heldFrom).toBeGreaterThan(log(absent).lastIndex - 20);
   });
 
@@ -101,8 +103,8 @@ describe('a node that missed more log than is kept in memory', () => {
     expect(fixture.cluster.installs).toBe(0);
   });
 
-  it('needs no snapshot if the leader has the entries on disk, even those before a snapshot whose index is no longer in memory', async () => {
-    // The leader keeps more log than one segment.
+  it('catches up from the log on disk even if the leader has taken a snapshot at an entry that is no longer in memory', async () => {
+    // After a snapshot, the leader keeps more than one segment of its log.
     await start(360 * 1024, 96 * 1024);
     await fill(40);
     await fixture.until(() => fixture.agree());
@@ -136,7 +138,7 @@ describe('a node that missed more log than is kept in memory', () => {
     expect(fixture.core(absent).counts().jobs).toBe(310);
   });
 
-  it('gets the entries from the next leader if the first one ends because of damage to them', async () => {
+  it('gets the entries from the next leader if the first leader finds them damaged and exits', async () => {
     const last = stopAbsent();
     await fill(60);
     const segment = leader.disk.paths().find((path) => path.endsWith('.wal'))!;
@@ -168,7 +170,7 @@ describe('a cluster that restarts without a snapshot and with more log than fits
     const fixture = await filled(nodes);
     const all = fixture.cluster.nodes;
     for (const node of all) node.kill();
-    const read = all.map(readsNow);
+    const read = all.map(synchronousReads);
     for (const node of all) void node.start();
     const started = new Set<SimNode>();
     await fixture.until(() => {
@@ -184,14 +186,14 @@ describe('a cluster that restarts without a snapshot and with more log than fits
     expect(started.size).toBe(nodes);
     for (const [i, node] of all.entries()) {
       expect(fixture.core(node).counts().jobs).toBe(300);
-      expect(readsNow(node)).toBeGreaterThan(read[i]!);
+      expect(synchronousReads(node)).toBeGreaterThan(read[i]!);
     }
     expect(fixture.cluster.installs).toBe(0);
     await fixture.submit(fixture.leader, { payload: PAYLOAD });
     await fixture.until(() => all.every((node) => fixture.core(node).counts().jobs === 301));
   });
 
-  it('ends a node whose log is damaged during startup, and sets that log aside at the next start', async () => {
+  it('stops a node whose log gets damaged during startup, and sets that log aside at the next start', async () => {
     const fixture = await filled(3);
     const broken = fixture.follower;
     broken.kill();

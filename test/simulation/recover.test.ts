@@ -8,8 +8,8 @@ const recover = (fixture: SimFixture, node: SimNode, confirm: boolean) =>
   fixture.settled(node.node!.recoverNode(node.name, confirm, {}), 60_000);
 
 /**
- * After a crash during `gearmesh cluster recover` the command only has to be run again. The node is killed before each
- * operation that changes its disk, with and without a power loss.
+ * After a crash during `gearmesh cluster recover` the command only has to be run again. Each round kills the node before a
+ * different operation that changes its disk. Every second round is a power loss.
  */
 describe('an interrupted recovery', () => {
   it('can be repeated from any step: setting data aside, snapshot, log, identity', async () => {

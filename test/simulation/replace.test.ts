@@ -3,10 +3,11 @@ import { SimCluster, type SimNode } from '../simulator/cluster.js';
 import { World } from '../simulator/world.js';
 
 /**
- * `gearmesh cluster replace` can be repeated at any leader and continues from where it stopped. Each run kills the leader
- * or the replaced node at another event.
+ * `gearmesh cluster replace` can be repeated at any leader and continues from where it stopped. To test this, the leader or the
+ * replaced node is killed at different moments of a replacement.
  */
-/** Number of events of one replacement at which a node is killed. */
+
+/** Approximate number of moments, spread evenly over a replacement, at which a node is killed. */
 const POINTS = 30;
 
 interface Fixture {
@@ -137,8 +138,8 @@ describe('the replacement of a node', () => {
   });
 
   it.each(['at once', 'later'] as const)(
-    'lets a node that was down meanwhile follow the replaced node as its leader, connected %s',
-    async (met) => {
+    'lets a node that was down meanwhile follow the replaced node as its leader, if the two connect %s',
+    async (when) => {
       const fixture = await wipedNode(21, 5);
       const { world, cluster, leader, wiped } = fixture;
       const away = cluster.nodes.find((node) => node !== leader && node !== wiped)!;
@@ -146,12 +147,12 @@ describe('the replacement of a node', () => {
       await replaceUntilDone(fixture);
       leader.node!.engine!.transferTo(wiped.name);
       expect(await world.run(world.now + 5_000, () => cluster.leader === wiped)).toBe(true);
-      if (met === 'later') {
+      if (when === 'later') {
         cluster.network.cut(wiped.name, away.name);
         cluster.network.cut(away.name, wiped.name);
       }
       void away.start();
-      if (met === 'later') {
+      if (when === 'later') {
         await world.run(world.now + 10_000, () => away.node?.booted !== null);
         await world.run(world.now + 1_000, () => false);
         cluster.network.heal();

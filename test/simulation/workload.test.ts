@@ -8,7 +8,7 @@ import { World } from '../simulator/world.js';
 const BUSY_MS = 60_000;
 const REST_MS = 120_000;
 const RETENTION_MS = 60_000;
-/** The last seed has the style `backlog`. Many jobs expire there, and few or none in the others. */
+/** The last seed has the style `backlog`. Many jobs expire with that seed, and few or none with the other seeds. */
 const SEEDS = [1, 3, 5];
 
 interface Run {
@@ -37,7 +37,7 @@ async function runLoad(seed: number): Promise<Run> {
   for (let i = 0; world.now < end; i++) {
     await world.run(world.now + 1_600, () => false);
     const node = cluster.nodes[i % 3]!;
-    // A batch has just left for the leader, so the node dies with pending calls that will get no reply.
+    // Waits until the node has sent a batch to the leader, so that it dies with pending calls that will get no reply.
     let sent = 0;
     cluster.network.onSend = (frame, from) => {
       if (frame.type === 'batch' && from === node.name) sent += 1;

@@ -41,16 +41,20 @@ Exit code 0: no violations; 1: a violation, different results of two runs of a s
 export type Overrides = Partial<Omit<SimPlan, 'seed'>>;
 
 export interface Flags {
+  /** First seed. */
   readonly first: number;
   /** Number of seeds; Infinity if only time limits the runs. */
   readonly count: number;
+  /** Time after which no more runs start; Infinity: no limit. */
   readonly minutes: number;
   /** True if `--seed` was given. */
   readonly single: boolean;
   readonly trace: boolean;
   readonly frames: boolean;
+  /** Number of processes that run plans. */
   readonly jobs: number;
   readonly repeat: boolean;
+  /** Largest number of runs to reduce a failed plan; 0: plans are not reduced. */
   readonly shrinkRuns: number;
   readonly limitSeconds: number;
   readonly regressions: boolean;

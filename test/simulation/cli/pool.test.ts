@@ -28,32 +28,32 @@ afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
 describe('a process pool', () => {
   it('runs plans in parallel and reuses its processes', async () => {
-    const of = poolOf('reply({ plan, states: { pid: process.pid, runs } });', { jobs: 2 });
-    const outcomes = await Promise.all([1, 2, 3, 4, 5, 6].map((seed) => of.run(planOf(seed))));
+    const processes = poolOf('reply({ plan, states: { pid: process.pid, runs } });', { jobs: 2 });
+    const outcomes = await Promise.all([1, 2, 3, 4, 5, 6].map((seed) => processes.run(planOf(seed))));
     expect(outcomes.map(({ plan }) => plan.seed)).toEqual([1, 2, 3, 4, 5, 6]);
     expect(new Set(outcomes.map(({ states }) => states.pid)).size).toBe(2);
     expect(Math.max(...outcomes.map(({ states }) => states.runs!))).toBeGreaterThan(1);
   });
 
   it('reports a violation when a run ends its process, and continues with a new process', async () => {
-    const of = poolOf(
+    const processes = poolOf(
       "if (plan.seed !== 2) reply({ plan }); else { console.error('out of memory'); process.exit(7); }",
     );
-    const outcomes = await Promise.all([1, 2, 3].map((seed) => of.run(planOf(seed))));
+    const outcomes = await Promise.all([1, 2, 3].map((seed) => processes.run(planOf(seed))));
     expect(outcomes.map(({ violations }) => violations.length)).toEqual([0, 1, 0]);
     expect(outcomes[1]!.violations[0]).toMatchObject({ foundIn: 'nodes', rule: 'run' });
     expect(outcomes[1]!.violations[0]!.text).toMatch(/exited with 7: out of memory/);
   });
 
   it('reports a violation when the simulator throws', async () => {
-    const of = poolOf("process.send({ type: 'broken', error: 'no such node' });");
-    expect((await of.run(planOf(1))).violations).toEqual([
+    const processes = poolOf("process.send({ type: 'broken', error: 'no such node' });");
+    expect((await processes.run(planOf(1))).violations).toEqual([
       { foundIn: 'nodes', rule: 'run', text: 'no such node' },
     ]);
   });
 
   it('reports a violation when a run exceeds the time limit', async () => {
-    const of = poolOf('for (;;);', { limitSeconds: 1 });
-    expect((await of.run(planOf(1))).violations[0]!.text).toBe('not finished after 1 s');
+    const processes = poolOf('for (;;);', { limitSeconds: 1 });
+    expect((await processes.run(planOf(1))).violations[0]!.text).toBe('not finished after 1 s');
   });
 });

@@ -24,7 +24,6 @@ export class Session {
   readonly #tally = new Tally();
   readonly #failed: Outcome[] = [];
   readonly #began = performance.now();
-  /** Number of regressions that failed. */
   #failedRegressions = 0;
 
   constructor(flags: Flags) {
@@ -122,7 +121,7 @@ export class Session {
     if (shrinkRuns === 0) return;
     for (const outcome of this.#failed.slice(0, SHRINK_MAX)) {
       const rule = outcome.violations[0]!.rule;
-      // A difference between two runs cannot be found with single runs.
+      // `shrink` runs each plan only once, so it cannot reproduce a difference between two runs.
       if (rule === 'repeatable') continue;
       this.#print(`\nseed ${outcome.plan.seed}: reducing the plan while it violates "${rule}" …\n`);
       const run = (plan: SimPlan): Promise<Outcome> => this.#pool.run(plan);

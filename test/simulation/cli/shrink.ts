@@ -10,8 +10,8 @@ export interface Shrunk {
 }
 
 /**
- * Searches for the smallest plan that still violates `rule`. Runs smaller plans, `width` at a time, until none of them
- * fails or `runsMax` runs were made. The result does not depend on the duration of the runs.
+ * Searches for the smallest plan that still violates `rule`. Runs smaller plans, `width` at a time, until none of them fails or
+ * `runsMax` runs were made. The result does not depend on the order in which parallel runs finish.
  */
 export async function shrink(
   failed: Pick<Outcome, 'plan' | 'violations'>,
@@ -58,11 +58,11 @@ export function smaller(plan: SimPlan): SimPlan[] {
   return plans;
 }
 
-/** Returns the empty list, each half, and each list with one item less. */
-function fewer<T>(of: readonly T[]): (readonly T[])[] {
-  if (of.length === 0) return [];
-  const middle = of.length >> 1;
-  const halves = of.length > 3 ? [of.slice(0, middle), of.slice(middle)] : [];
-  const oneLess = of.length > 1 ? of.map((one) => of.filter((other) => other !== one)) : [];
+/** Returns shorter lists: the empty list, both halves if there are more than three items, and each list that lacks one item. */
+function fewer<T>(items: readonly T[]): (readonly T[])[] {
+  if (items.length === 0) return [];
+  const middle = items.length >> 1;
+  const halves = items.length > 3 ? [items.slice(0, middle), items.slice(middle)] : [];
+  const oneLess = items.length > 1 ? items.map((one) => items.filter((other) => other !== one)) : [];
   return [[], ...halves, ...oneLess];
 }

@@ -48,9 +48,10 @@ describe('Tally', () => {
   });
 });
 
-describe('regressions.json', () => {
-  it('contains valid plans', () => {
-    for (const { plan } of regressions()) expect(plan).toEqual({ ...planOf(plan.seed), ...plan });
+describe('the reader of regressions.json', () => {
+  it('accepts the file in the repository', () => {
+    // `regressions` throws if an entry is invalid.
+    expect(regressions().length).toBeGreaterThan(0);
   });
 
   it('combines a seed with the fields that differ from its plan', () => {

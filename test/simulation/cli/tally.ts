@@ -13,6 +13,7 @@ export class Tally {
   operations = 0;
   acknowledged = 0;
   readonly faults = new Map<FaultKind, { injected: number; effective: number }>();
+  /** Number of times that each state was reached (`STATES` in test/simulator/coverage.ts). */
   readonly states = new Map<string, number>();
   /** Number of seeds that reached each state. */
   readonly seedsWith = new Map<string, number>();
@@ -54,8 +55,8 @@ export class Tally {
     return this.virtualMs / 60_000 / (Math.max(1, this.cpuMs) / 1_000);
   }
 
-  progress(of: number, elapsedMs: number): string {
-    const all = Number.isFinite(of) ? ` of ${of}` : '';
+  progress(seedCount: number, elapsedMs: number): string {
+    const all = Number.isFinite(seedCount) ? ` of ${seedCount}` : '';
     return (
       `${this.seeds}${all} seeds, ${this.failed} failed, ` +
       `${this.hoursPerMinute(elapsedMs).toFixed(2)} virtual hours per minute, ${Math.round(elapsedMs / 1_000)} s elapsed`

@@ -13,9 +13,9 @@ describe('a log whose last entries are replaced during their sync', () => {
     const syncs = fixture.holdSyncs(old);
     fixture.isolate(old);
     const calls: string[] = [];
-    const submit = (id: string) => [jobSpec({ id })];
+    const specsOf = (id: string) => [jobSpec({ id })];
     const lost = old.node!.newJobId();
-    fixture.recordResult(calls, 'lost', old.node!.submit('default', submit(lost), { allOrNothing: false }));
+    fixture.recordResult(calls, 'lost', old.node!.submit('default', specsOf(lost), { allOrNothing: false }));
     await fixture.until(() => syncs.count === 1);
     const written = old.node!.booted!.consensus.status().lastIndex;
 
@@ -32,11 +32,11 @@ describe('a log whose last entries are replaced during their sync', () => {
     fixture.recordResult(
       calls,
       'acknowledged',
-      leader.node!.submit('default', submit(id), { allOrNothing: false }),
+      leader.node!.submit('default', specsOf(id), { allOrNothing: false }),
     );
     const { term } = leader.node!.booted!.consensus.status();
-    const place = () => old.node!.booted!.consensus.status();
-    await fixture.until(() => place().term === term && place().lastIndex > written);
+    const oldStatus = () => old.node!.booted!.consensus.status();
+    await fixture.until(() => oldStatus().term === term && oldStatus().lastIndex > written);
     await fixture.pass(30);
     // The critical state: the old entries are replaced in memory, and the only sync so far covers the old ones.
     expect(syncs.count).toBe(1);

@@ -29,7 +29,8 @@ describe('a cluster whose leader dies', () => {
       const { term } = old.node!.booted!.consensus.status();
       fixture.cut(old, behind);
       for (let i = 0; i < 5; i++) await fixture.submit(old);
-      // The critical state: a node that must not become leader has lost the leader too, and lacks the last entries.
+      // The critical state: `behind` lacks the last entries, so it must not become leader, although it lost contact with the
+      // leader first.
       const last = (node: typeof newer): number => node.node!.booted!.consensus.status().lastIndex;
       expect(last(behind)).toBeLessThan(last(newer));
       old.kill();
@@ -39,8 +40,10 @@ describe('a cluster whose leader dies', () => {
       expect(fixture.leader.node!.booted!.consensus.status().term).toBe(term + 1);
     }
   });
+});
 
-  it('rule: fast failover - starts no election if only one node loses its connection to the leader, however often', async () => {
+describe('a cluster in which only one node loses its connection to the leader', () => {
+  it('rule: fast failover - starts no election, even if that happens repeatedly', async () => {
     const fixture = await RuleFixture.started(91);
     const { leader } = fixture;
     const [node] = fixture.others(leader);
@@ -67,9 +70,9 @@ describe('a leader that is isolated and has not detected it', () => {
     fixture.isolate(old, true);
     const [one, other] = fixture.others(old);
     await fixture.until(() => [one, other].some((node) => node.node!.engine!.acceptsBatches));
-    const now = [one, other].find((node) => node.node!.engine!.acceptsBatches)!;
-    await fixture.settled(now.node!.cancelJob('default', job, '', 0, {}));
-    // The critical state: two nodes consider themselves leader, and the older one does not know of the change.
+    const newLeader = [one, other].find((node) => node.node!.engine!.acceptsBatches)!;
+    await fixture.settled(newLeader.node!.cancelJob('default', job, '', 0, {}));
+    // The critical state: two nodes consider themselves leader, and the older one does not know of the cancellation.
     expect(old.node!.engine!.acceptsBatches).toBe(true);
     expect(fixture.stateOf(old, job)).toBe('queued');
     const calls: string[] = [];
@@ -86,7 +89,7 @@ describe('a leader that is isolated and has not detected it', () => {
     expect(await fixture.settled(state)).toBe('cancelled');
   });
 
-  it('rule: fast failover - confirms no submission; one that the client repeated elsewhere is applied only once after its return', async () => {
+  it('rule: fast failover - confirms no submission while isolated, and creates no second job if the client repeated it elsewhere', async () => {
     const fixture = await RuleFixture.started(93);
     const old = fixture.leader;
     fixture.isolate(old, true);

@@ -12,7 +12,7 @@ export interface ReceivedLease {
 export interface TestWorker {
   readonly session: WorkerSession;
   readonly leases: ReceivedLease[];
-  /** Other messages on its connection. */
+  /** One line for each lost lease and for the end of the worker's connection. */
   readonly messages: string[];
 }
 

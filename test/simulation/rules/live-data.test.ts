@@ -24,22 +24,22 @@ const chunk = (i: number): Buffer => Buffer.from(`chunk ${i}`);
 describe('data chunks between two nodes that lose their connection', () => {
   it('rule: data chunks - lost chunks are reported as a gap, and the end of the job follows within a second', async () => {
     const fixture = await RuleFixture.started(101);
-    const [at, reader] = fixture.others(fixture.leader);
-    const worker = await fixture.startWorker(at, 1);
+    const [workerNode, watcherNode] = fixture.others(fixture.leader);
+    const worker = await fixture.startWorker(workerNode, 1);
     const job = await fixture.submit(fixture.leader);
     await fixture.until(() => worker.leases.length === 1);
     const lease = worker.leases[0]!;
-    const messages = await watched(fixture, reader, job);
+    const messages = await watched(fixture, watcherNode, job);
     worker.session.data(lease.token, 0, [chunk(0), chunk(1)]);
     await fixture.until(() => messages.length > 0);
     expect(messages).toEqual(['data 1 0..1']);
     // The leader still reaches both nodes, so the watcher's node learns the outcome and then waits for the missing chunks.
-    fixture.cut(at, reader);
+    fixture.cut(workerNode, watcherNode);
     worker.session.data(lease.token, 2, [chunk(2), chunk(3)]);
     await fixture.pass(50);
     const settle = worker.session.settle([{ ...completion(lease), dataCount: 4 } as never], 0);
     await fixture.settled(settle);
-    await fixture.until(() => fixture.stateOf(reader, job) === 'succeeded');
+    await fixture.until(() => fixture.stateOf(watcherNode, job) === 'succeeded');
     const ended = fixture.world.now;
     expect(messages).toEqual(['data 1 0..1']);
     await fixture.until(() => messages.length === 3);
@@ -52,18 +52,18 @@ describe('data chunks between two nodes that lose their connection', () => {
 
   it('rule: data chunks - the chunks of the next lease are numbered from 0 after the first node died with undelivered chunks', async () => {
     const fixture = await RuleFixture.started(102);
-    const [at, reader] = fixture.others(fixture.leader);
-    const worker = await fixture.startWorker(at, 1, { resumable: false });
+    const [workerNode, watcherNode] = fixture.others(fixture.leader);
+    const worker = await fixture.startWorker(workerNode, 1, { resumable: false });
     const job = await fixture.submit(fixture.leader);
     await fixture.until(() => worker.leases.length === 1);
-    const messages = await watched(fixture, reader, job);
+    const messages = await watched(fixture, watcherNode, job);
     worker.session.data(worker.leases[0]!.token, 0, [chunk(0)]);
     await fixture.until(() => messages.length > 0);
-    fixture.cut(at, reader);
+    fixture.cut(workerNode, watcherNode);
     worker.session.data(worker.leases[0]!.token, 1, [chunk(1), chunk(2)]);
     await fixture.pass(20);
-    at.kill();
-    const next = await fixture.startWorker(reader, 1, { name: 'next' });
+    workerNode.kill();
+    const next = await fixture.startWorker(watcherNode, 1, { name: 'next' });
     await fixture.until(() => next.leases.length === 1);
     next.session.data(next.leases[0]!.token, 0, [chunk(10)]);
     await fixture.settled(

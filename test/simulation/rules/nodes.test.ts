@@ -11,20 +11,20 @@ describe('a node that responds but applies no entries', () => {
     const lazy = await fixture.startWorker(stalled, 10, { name: 'lazy' });
     await fixture.until(() => fixture.agree());
     const incarnation = fixture.incarnation(stalled);
-    // Its process responds, but its disk hangs: nothing is written, so nothing is applied.
+    // The node's process responds, but its disk hangs: nothing is written, so nothing is applied.
     const syncs = fixture.holdSyncs(stalled);
     const applied = fixture.core(stalled).appliedIndex;
     const job = await fixture.submit(leader);
     // The critical state: the cluster has assigned a job to the node, the node responds, and its worker never gets the job.
     expect(fixture.core(leader).findJob('default', job)).toMatchObject({ state: 'running', attempt: 1 });
     const given = fixture.core(leader).findJob('default', job)!.token;
-    const seen = (): boolean | undefined =>
+    const isStalled = (): boolean | undefined =>
       fixture
         .core(leader)
         .nodes()
         .find(({ name }) => name === stalled.name)?.stalled;
     const began = fixture.world.now;
-    await fixture.until(() => seen() === true);
+    await fixture.until(() => isStalled() === true);
     expect(fixture.world.now - began).toBeLessThan(2_500);
 
     const second = await fixture.submit(leader);
@@ -41,7 +41,7 @@ describe('a node that responds but applies no entries', () => {
 
     expect(fixture.core(stalled).appliedIndex).toBe(applied);
     syncs.releaseAll();
-    await fixture.until(() => seen() === false);
+    await fixture.until(() => isStalled() === false);
     expect(fixture.incarnation(stalled)).toBe(incarnation);
     for (const one of busy.leases) expect((await fixture.outcome(busy, completion(one))).error).toBeNull();
     await fixture.settled(busy.session.close());

@@ -38,7 +38,7 @@ async function leaderFromSnapshot(seed: number) {
 }
 
 describe('a leader whose state came from a snapshot', () => {
-  it('rule: numbers - continues the numbering of lease tokens and jobs without a reuse', async () => {
+  it('rule: numbers - continues the numbering of lease tokens and jobs and reuses no number', async () => {
     const { fixture, away, workers, before } = await leaderFromSnapshot(111);
     const largest = Math.max(...before.map(({ token }) => token));
     const seqs = before.map(({ job }) => fixture.seqOf(away, job));

@@ -13,10 +13,10 @@ describe('a worker that moves from one node to another', () => {
     const incarnation = fixture.incarnation(from);
 
     fixture.isolate(from);
-    const now = await fixture.startWorker(to, 2, {
+    const moved = await fixture.startWorker(to, 2, {
       attach: { session: old.session, heldTokens: [lease!.token] },
     });
-    expect(now.session.lostTokens).toEqual([]);
+    expect(moved.session.lostTokens).toEqual([]);
     // The old node now has commands for the session that wait for a leader: credit for more jobs, and the detach.
     const before = fixture.core(fixture.leader).lastBatch(incarnation);
     old.session.credit(50);
@@ -29,13 +29,13 @@ describe('a worker that moves from one node to another', () => {
     await fixture.until(() => fixture.agree());
     expect(fixture.incarnation(from)).toBe(incarnation);
 
-    const view = fixture.core(fixture.leader).session(now.session.id);
+    const view = fixture.core(fixture.leader).session(moved.session.id);
     expect(view).toMatchObject({ state: 'attached', node: to.name, held: 1, credit: 2 });
-    expect(now.messages).toEqual([]);
-    expect((await fixture.outcome(now, completion(lease!))).error).toBeNull();
+    expect(moved.messages).toEqual([]);
+    expect((await fixture.outcome(moved, completion(lease!))).error).toBeNull();
     for (let i = 0; i < 5; i++) await fixture.submit(fixture.leader);
     await fixture.pass(200);
-    expect(now.leases).toHaveLength(2);
+    expect(moved.leases).toHaveLength(2);
     expect(old.leases).toHaveLength(1);
     expect(fixture.stateOf(fixture.leader, job)).toBe('succeeded');
   });
@@ -59,16 +59,16 @@ describe('a worker that moves from one node to another', () => {
     expect(unseen).toBeGreaterThan(0);
 
     const began = fixture.world.now;
-    const now = await fixture.startWorker(to, 1, { attach: { session: old.session, heldTokens: [] } });
-    await fixture.until(() => now.leases.length === 1);
-    // The job was assigned again too soon for a timeout or the declaration that the node is down to be the cause.
+    const moved = await fixture.startWorker(to, 1, { attach: { session: old.session, heldTokens: [] } });
+    await fixture.until(() => moved.leases.length === 1);
+    // The attach caused the new assignment: a timeout, or marking the node as down, would have taken longer.
     expect(fixture.world.now - began).toBeLessThan(100);
-    expect(now.leases[0]).toMatchObject({ job: id, attempt: 1 });
-    expect(now.leases[0]!.token).toBeGreaterThan(unseen);
-    expect((await fixture.outcome(now, completion({ job: id, token: unseen, attempt: 1 }))).error?.code).toBe(
-      'LEASE_LOST',
-    );
-    expect((await fixture.outcome(now, completion(now.leases[0]!))).error).toBeNull();
+    expect(moved.leases[0]).toMatchObject({ job: id, attempt: 1 });
+    expect(moved.leases[0]!.token).toBeGreaterThan(unseen);
+    expect(
+      (await fixture.outcome(moved, completion({ job: id, token: unseen, attempt: 1 }))).error?.code,
+    ).toBe('LEASE_LOST');
+    expect((await fixture.outcome(moved, completion(moved.leases[0]!))).error).toBeNull();
   });
 });
 

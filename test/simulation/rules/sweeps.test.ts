@@ -5,7 +5,7 @@ const JOBS = 200;
 const STEPS = 10;
 
 describe('the loss of a node with many jobs', () => {
-  it('rule: bounded apply - the next leader continues to release its jobs if the first leader dies meanwhile', async () => {
+  it('rule: bounded apply - the next leader continues to requeue the jobs if the first leader dies meanwhile', async () => {
     const fixture = await RuleFixture.started(61, { nodes: 5, settings: { sweepSteps: STEPS } });
     const { leader: first } = fixture;
     const [lost, ...others] = fixture.followers as [
@@ -31,7 +31,7 @@ describe('the loss of a node with many jobs', () => {
     };
     lost.kill();
     await fixture.until(() => running(first) < JOBS - 3 * STEPS);
-    // The critical state: some jobs are back in the queue, most are not, and the leader that proposed the release is dead.
+    // The critical state: some jobs are back in the queue, most are not, and the leader that began the sweep is dead.
     first.kill();
     expect(running(witness)).toBeGreaterThan(3 * STEPS);
     expect(running(witness)).toBeLessThan(JOBS);
