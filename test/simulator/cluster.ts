@@ -36,9 +36,10 @@ export interface SimClusterOptions {
   readonly plantedBug?: 'acknowledge-before-sync';
   readonly snapshotLogBytes?: number;
   readonly keepLogBytes?: number;
-  /** Default: `keepLogBytes`. */
+  /** Default: `keepLogBytes` if that is given, otherwise `LOG_MEMORY_BYTES`. */
   readonly logMemoryBytes?: number;
   readonly jobsMemoryBytes?: number;
+  /** Longest duration of a sync on a disk without a fault, in virtual milliseconds; default 2. */
   readonly maxSyncMs?: number;
   /** Longest time that an orderly stop waits for pending work, in milliseconds; default 1,000. */
   readonly drainMs?: number;
@@ -62,15 +63,14 @@ export class SimNode {
   #disconnects: Set<() => void> = new Set();
   /** Identifies the process: increases at each start and each end of a process on this machine. */
   processNumber = 0;
+  /** The last fatal error of a process on this machine; null if there was none. */
   fatal: Error | null = null;
   readonly syncTime: SyncTime;
   /** Disk operations in progress. */
   pendingDiskOperations = 0;
-  /**
-   * Number of completed syncs of log files, and number of syncs that take at least `SLOW_SYNC_MS`, counted at their
-   * start.
-   */
+  /** Number of completed syncs of log files. */
   logSyncs = 0;
+  /** Number of syncs that take at least `SLOW_SYNC_MS`, counted at their start. */
   slowSyncs = 0;
   /** Error of the machine's wall clock, in milliseconds; positive: ahead. */
   #clockErrorMs = 0;
@@ -256,7 +256,7 @@ export class SimNode {
     if (this.#clock !== null) this.#clock.wallOffsetMs += forwardMs;
   }
 
-  /** Stops the process in order. Returns the virtual milliseconds that this took. */
+  /** Stops the process gracefully. Returns the virtual milliseconds that this took. */
   async stop(): Promise<number> {
     const { world } = this.#cluster;
     const node = this.#node;
@@ -301,8 +301,8 @@ export class SimCluster {
   /** Number of snapshots that a node received from another and installed. */
   installs = 0;
   /**
-   * Reported differences between replicas. A node repairs its own state after such a report, so the report may be the only
-   * trace.
+   * Reported differences between replicas. A node repairs its own state after such a report, so the difference may be gone by the
+   * end of the run.
    */
   readonly diverged: string[] = [];
   readonly #hashes = new Map<number, { readonly node: string; readonly hash: string }>();
@@ -353,8 +353,8 @@ export class SimCluster {
   }
 
   /**
-   * Largest size of a log at rest, in bytes: the entries that trigger the next snapshot, those kept behind it, and the
-   * segments at both ends, which are only deleted as a whole.
+   * Largest size of a log at rest, in bytes: the entries that trigger the next snapshot, the entries that are kept although a
+   * snapshot covers them, and the segments at both ends, which are only deleted as a whole.
    */
   get logBytesMax(): number {
     const { snapshotLogBytes = SNAPSHOT_LOG_BYTES, keepLogBytes = KEEP_LOG_BYTES } = this.options;

@@ -25,7 +25,7 @@ const STATES: { readonly [event in LogEvent]?: State } = {
 /** Observes a cluster and records in `Coverage` which states it reaches. */
 export class CoverageRecorder {
   readonly #coverage: Coverage;
-  /** Number of the newest batch sent, by the incarnation of its node. */
+  /** Sequence number of the newest batch that each incarnation has sent. */
   readonly #lastBatches = new Map<number, number>();
   /** Index of the newest snapshot that each node took itself. */
   readonly #ownSnapshots = new Map<string, number>();

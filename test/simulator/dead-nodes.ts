@@ -4,13 +4,13 @@ import type { InvariantChecker } from './invariant-checker.js';
 
 const CHECK_MS = 250;
 /**
- * Time within which a leader must have declared a dead node down, in virtual milliseconds: the leader checks several times
- * a second, and the declaration must be committed.
+ * Time within which a leader must have declared a dead node down, in virtual milliseconds. The margin above `nodeDownMs` allows
+ * for the leader's next check and for the commit of the declaration.
  */
 const DECLARATION_MS = DEFAULT_TIMINGS.nodeDownMs + 3_000;
 /**
- * Number of checks at which the leader must have applied new entries. New entries prove that the leader has a
- * majority, without which it cannot declare a node down.
+ * Number of checks at which the leader must have applied new entries before a violation is reported. New entries prove that the
+ * leader has a majority, without which it cannot declare a node down.
  */
 const PROGRESS_CHECKS = 12;
 
@@ -39,7 +39,7 @@ export class DeadNodes {
     this.#invariants = invariants;
   }
 
-  /** Call it after each event. */
+  /** Checks all dead nodes, at most once in `CHECK_MS`. Call it after each event. */
   check(): void {
     const { nodes, world, leader } = this.#cluster;
     if (world.now < this.#nextMs) return;

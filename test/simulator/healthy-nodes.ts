@@ -29,7 +29,7 @@ export class HealthyNodes {
     };
   }
 
-  /** Call it after each event. */
+  /** Records which nodes a fault affects at the moment. Call it after each event. */
   check(): void {
     const { nodes, world } = this.#cluster;
     if (world.now < this.#nextMs) return;

@@ -15,7 +15,9 @@ const NO_STATE: HardState = { term: 0, vote: 0, commit: 0 };
 interface Write {
   readonly number: number;
   readonly hardState: HardState | null;
-  /** 0: the write has no entry. */
+  /**
+   * First index that the write replaces or adds. 1 for a snapshot, which replaces the whole log; 0 if the log does not change.
+   */
   readonly firstIndex: number;
   readonly lastIndex: number;
 }
@@ -35,7 +37,7 @@ interface NodeWatch {
   checkedIndex: number;
   limits: Limits;
   term: number;
-  /** Last values of the monotonic clock (microseconds) and the wall clock (milliseconds) of the state machine. */
+  /** Elapsed time (microseconds) and wall time (milliseconds) of the state machine at the last check. */
   elapsedUs: number;
   wall: number;
 }
@@ -101,7 +103,9 @@ export class InvariantChecker {
     if (this.violations.length < VIOLATIONS_MAX) this.violations.push({ foundIn: 'nodes', rule, text });
   }
 
-  /** Log time never runs backwards, and its monotonic clock never counts more time than has passed. */
+  /**
+   * Checks that elapsed time and wall time never run backwards, and that elapsed time never exceeds the virtual time of the run.
+   */
   #checkTime(name: string, watch: NodeWatch, { appliedIndex, elapsedUs, wall }: Core): void {
     const at = `at index ${appliedIndex} of ${name}`;
     if (elapsedUs < watch.elapsedUs)
@@ -122,7 +126,8 @@ export class InvariantChecker {
       this.#durableStates.set(status.id, durable);
     }
     this.#checkStart(node.name, durable, status);
-    // Writes that were pending when the last process ended may or may not be durable. What was found on disk counts from now on.
+    // Writes that were pending when the last process ended may or may not be durable. Later checks start from the state that the
+    // new process found on disk.
     durable.pending = [];
     durable.hardState = { term: status.term, vote: status.vote, commit: status.commit };
     durable.lastIndex = status.lastIndex;

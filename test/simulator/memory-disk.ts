@@ -48,7 +48,7 @@ export interface UnsyncedChanges {
   readonly files: readonly { readonly path: string; readonly writes: readonly UnsyncedWrite[] }[];
 }
 
-/** Selects which of `UnsyncedChanges` survive, in the same order. */
+/** Selects the changes that survive a crash. Each list has the same order as its counterpart in `UnsyncedChanges`. */
 export interface Survivors {
   readonly names: readonly boolean[];
   readonly files: readonly (readonly Ranges[])[];
@@ -168,7 +168,10 @@ export class MemoryDisk implements Disk {
     this.#locks.clear();
   }
 
-  /** Makes `sync` reject for matching files. Their unsynced data stays uncertain. Null ends the fault. */
+  /**
+   * Makes `sync` reject for matching files. A crash may lose their unsynced data even after a later successful sync. Null ends
+   * the fault.
+   */
   failSync(matches: ((path: string) => boolean) | null): void {
     this.#failsSync = matches;
   }
@@ -226,7 +229,8 @@ export class MemoryDisk implements Disk {
         perform('open', path, () => this.#handle(path, this.#openFile(path, options.create), generation)),
       exists: (path) => perform('exists', path, () => this.#names.has(path) || this.#folders.has(path)),
       list: (path) => perform('list', path, () => this.#list(path)),
-      // Durable at once: the loss of a whole directory would add nothing, because the names of its files can already be lost.
+      // A new directory is durable at once. Simulating its loss would test nothing new, because a crash can already lose all its
+      // files.
       makeDirectory: (path) => perform('makeDirectory', path, () => this.#makeFolders(path)),
       rename: (from, to) => perform('rename', from, () => this.#rename(from, to)),
       remove: (path) =>

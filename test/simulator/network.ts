@@ -19,7 +19,9 @@ export interface NetworkFaults {
   maxDelayMs: number;
 }
 
+/** Time between two attempts to connect to a peer. */
 const CONNECT_MS = 20;
+/** Time after which a connection breaks if it is blocked or one of its processes is paused. */
 const TIMEOUT_MS = 3_000;
 const CLOSE_NOTICE_MS = 0.5;
 
@@ -41,7 +43,7 @@ export class SimNetwork {
   /** Called for each frame sent, including those that get lost. */
   onSend: (frame: PeerFrame, from: string, to: string) => void = () => {};
   frames = 0;
-  /** Number of frames that the fault `message-loss` lost. */
+  /** Number of frames that were dropped because of `lossPermille`. */
   randomlyLost = 0;
   /** Number of all frames that never arrived. */
   lost = 0;

@@ -8,13 +8,13 @@ import { SeededRandom } from './random.js';
 export const FAULT_KINDS = [
   /** A process is killed at a random event, possibly during a write. Written data survives. */
   'crash',
-  /** A process is stopped in order and started again. */
+  /** A process is stopped gracefully and started again. */
   'stop',
   /** A machine loses power. Any unsynced sectors may be lost. */
   'power-loss',
   /** All machines lose power at the same moment. */
   'power-loss-all',
-  /** Like `power-loss`, but during a write, whose last sector may be written in part. */
+  /** Like `power-loss`, but the last write may also end within a sector. */
   'torn-write',
   /** One bit of synced data on one disk is flipped. */
   'bit-flip',
@@ -38,13 +38,15 @@ export const FAULT_KINDS = [
   'flap',
   /** A node is stopped and returns with an empty disk through `replaceNode`. The leader may change meanwhile. */
   'membership',
+  /** Leadership is transferred to another node. */
   'transfer',
+  /** A node takes a snapshot, sometimes while another node lags behind. */
   'snapshot',
   /** A disk is lost with all its data. Its node is replaced later. */
   'wipe',
-  /** A leader loses all its connections at once, so that another takes over while clients still call the first. */
+  /** A leader loses all its connections at once, so that another node takes over while clients still call the old leader. */
   'deposed-leader',
-  /** The leader is cut off just when a follower without its latest entries can be reached again. */
+  /** The leader is cut off while some followers lack its latest entries. These followers must not win the election. */
   'laggard',
   /** A majority has entries of an earlier term when the leader dies, and a node without those entries takes over. */
   'old-entries',

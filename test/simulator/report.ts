@@ -22,12 +22,14 @@ export interface RunReport {
   /** Empty if all guarantees held. */
   readonly violations: readonly SimViolation[];
   readonly faults: Readonly<Record<FaultKind, FaultCount>>;
-  /** Number of times that each state of `STATES` was reached. */
+  /** Number of times that each state of `STATES` (coverage.ts) was reached. */
   readonly states: Readonly<Record<string, number>>;
+  /** Number of calls by clients and workers. */
   readonly operations: number;
   /** Number of jobs whose submission was acknowledged. */
   readonly acknowledged: number;
   readonly virtualMs: number;
+  /** Number of events that the `World` ran. */
   readonly events: number;
   readonly history: History;
 }

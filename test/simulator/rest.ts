@@ -9,7 +9,9 @@ import { checkTables } from './tables.js';
 const REST_MS = 60_000;
 const CHECK_MS = 250;
 
-/** Describes what is not at rest yet. Null if all expected nodes are ready and have applied the same entries. */
+/**
+ * Returns the reason why the cluster is not at rest yet. Null if all expected nodes are ready and have applied the same entries.
+ */
 export function whyNotAtRest(cluster: SimCluster): string | null {
   const indexes = new Set<number>();
   for (const { name, node } of cluster.expected) {

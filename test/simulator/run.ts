@@ -19,8 +19,8 @@ import { World } from './world.js';
 
 const FORMATION_MS = 30_000;
 /**
- * Longest extension of the fault phase, in virtual milliseconds. It is extended until the planned number of operations
- * is reached.
+ * Longest extension of the fault phase, in virtual milliseconds. The phase is extended until the planned number of operations is
+ * reached.
  */
 const EXTENSION_MS = 30_000;
 /** Time after the last fault within which all accepted work must have ended, in virtual milliseconds. */
@@ -168,7 +168,7 @@ function guaranteesOf(changes: Partial<Settings>): Guarantees {
     retentionMs: settings.retentionMs,
     failedRetentionMs: settings.failedRetentionMs,
     dedupeWindowMs: settings.dedupeWindowMs,
-    // The workload records every token that no worker received.
+    // No time limit is needed: the workload records an interruption wherever a lease did not reach its worker.
     unseenLeaseMs: Number.POSITIVE_INFINITY,
   };
 }

@@ -5,14 +5,14 @@ import type { JobView } from '../../src/state/types.js';
 export type Report = (rule: string, text: string) => void;
 
 /**
- * Largest number of entries between two checks of the limits. With more entries, a limit may have been raised and
- * lowered in between, so the result would not be reliable.
+ * Counts are compared only if at most this many entries were applied since the last check. With more entries, a limit may have
+ * been raised and lowered again in between.
  */
 const ENTRIES_AT_ONCE = 4;
 
 /**
- * Checks that no two jobs share a lease, that each unique key has at most one unfinished job, and that the tables
- * agree.
+ * Checks that no two jobs share a lease, that each unique key has at most one unfinished job, and that the tables of jobs, leases
+ * and sessions agree.
  */
 export function checkTables(name: string, core: Core, report: Report): void {
   const at = `at index ${core.appliedIndex} of ${name}`;

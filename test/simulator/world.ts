@@ -17,8 +17,9 @@ export const EPOCH_WALL_MS = 1_767_225_593_000;
 const EVENTS_PER_YIELD = 2_048;
 
 /**
- * Virtual time and event queue of a whole cluster in one process. Events run in order of time, then of scheduling. All
- * promise callbacks of an event run before the next event, so a seed gives the same run on every machine.
+ * Virtual time and event queue of a whole cluster in one process. Events run in the order of their times, and events with equal
+ * times in the order in which they were scheduled. All promise callbacks of an event run before the next event, so a seed gives
+ * the same run on every machine.
  */
 export class World {
   readonly random: SeededRandom;
@@ -52,6 +53,7 @@ export class World {
     return this.#events;
   }
 
+  /** Adds a line to the trace of the run. */
   note(text: string): void {
     const line = `${this.#now.toFixed(3)} ${text}`;
     this.#hash = crc32(line, this.#hash);
@@ -153,10 +155,12 @@ export class World {
   }
 }
 
+/** The clock and the timers of one simulated process, which can be paused or killed. */
 export class SimClock implements Clock {
   readonly #world: World;
   wallOffsetMs: number;
   #alive = true;
+  /** Callbacks that wait because of a pause; null if callbacks run at once. */
   #deferred: (() => void)[] | null = null;
   /** Callbacks of timers that became due while the process was paused. */
   #dueTimers: (() => void)[] = [];

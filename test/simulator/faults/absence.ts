@@ -13,7 +13,7 @@ const SEARCH_MS = 3_000;
 const POLL_MS = 20;
 /** With fewer nodes the cluster has no majority while one is down. */
 const VOTERS_MIN = 3;
-/** Time after the death of a node within which no leader has declared it down yet, in virtual milliseconds. */
+/** Time after the death of a node during which no leader can have declared the node down, in virtual milliseconds. */
 export const UNDETECTED_MS = DEFAULT_TIMINGS.nodeDownMs - 400;
 
 /**

@@ -27,9 +27,9 @@ interface Condition {
 }
 
 /**
- * State shared by all faults: nodes with a damaged or lost disk, and work that must run before the fault phase ends.
- * At most one disk is lost at a time. The next one may be lost only after the node with the previous lost disk votes
- * again. Otherwise a majority could lose committed data.
+ * State shared by all faults: nodes with a damaged or lost disk, and work that must run before the fault phase ends. At most one
+ * disk is lost at a time, because a majority could otherwise lose committed data. A disk counts as lost until its node votes
+ * again.
  */
 export class FaultContext {
   readonly cluster: SimCluster;
@@ -111,7 +111,7 @@ export class FaultContext {
     this.runAfter(ms, () => node.boot());
   }
 
-  /** Draws a downtime, in virtual milliseconds: mostly short, sometimes long enough for the log to move on. */
+  /** Draws a downtime, in virtual milliseconds: mostly short, sometimes long enough for the node to fall far behind. */
   drawDownMs(): number {
     return this.random.chance(150) ? this.random.between(3_000, 10_000) : this.random.between(50, 1_500);
   }
@@ -160,7 +160,7 @@ export class FaultContext {
     return this.#conditions.length < length;
   }
 
-  /** Stops the process in order. If that fails, as it may with disk errors, the process ends with a fatal error. */
+  /** Stops the process gracefully. If that fails, as it may with disk errors, the process ends with a fatal error. */
   stop(node: SimNode): void {
     const processNumber = node.processNumber;
     node.stop().catch((error: unknown) => {
@@ -168,7 +168,9 @@ export class FaultContext {
     });
   }
 
-  /** Like `stop`. Calls `work` if this stop ended the process, and not if another fault killed it first. */
+  /**
+   * Like `stop`, but calls `work` once the process has ended, unless another process has been started on the machine meanwhile.
+   */
   stopThen(node: SimNode, work: () => void): void {
     const processNumber = node.processNumber;
     this.stop(node);
@@ -185,7 +187,7 @@ export class FaultContext {
     return this.#fatalCounts.get(node) ?? 0;
   }
 
-  /** Accepts fatal errors of this node for `ms`, because its disk fails for that time. */
+  /** Accepts fatal errors of a node whose disk fails for `ms`. They are accepted for that time plus `ERROR_DELAY_MS`. */
   allowFatal(node: SimNode, ms: number): void {
     this.#fatalAllowedUntil.set(
       node,

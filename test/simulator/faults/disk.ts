@@ -2,8 +2,8 @@ import type { SimNode } from '../cluster.js';
 import type { Fault, FaultContext } from './context.js';
 
 /**
- * Number of log syncs between a flipped bit and the restart of the node. Without them, the damage could be in the
- * newest batch, where a start may take it for a torn tail and remove it.
+ * Number of log syncs between a flipped bit and the restart of the node. Without them, the damage could be in the newest batch,
+ * where the starting node may mistake it for a torn tail and remove it.
  */
 const SYNCS_BEFORE_RESTART = 3;
 /** Ranges of the duration of a sync on a slow disk, in virtual milliseconds. One range is drawn per fault. */
@@ -70,9 +70,9 @@ export function diskFaults(context: FaultContext): Fault[] {
   };
 
   /**
-   * Flips a bit. Damage can be detected only when the disk is read. The fault therefore restarts the node soon.
-   * Until the damage is found or proves harmless, no other disk may be lost, because a majority could then need this
-   * disk.
+   * Flips a bit. Damage can be detected only when the disk is read. The fault therefore restarts the node soon. Until the damage
+   * is found or proves harmless, no other disk may be lost, because the damaged disk could then hold the only copy of committed
+   * data.
    */
   const flipBit = (): boolean => {
     const node = context.pickNode();

@@ -40,8 +40,8 @@ export function leaderFaults(context: FaultContext): Fault[] {
     partition.set([others(leader)], true);
     const ms = random.between(400, 2_000);
     context.countEffectWithin('deposed-leader', ms, () => isLeader(leader) && others(leader).some(isLeader));
-    // After the deposed leader returns, its conflicting entries are replaced. Half of the leaders die with those
-    // entries on disk or during the replacement.
+    // After the deposed leader returns, its conflicting entries are replaced. In half of the cases, the node is killed shortly
+    // after its return, so that it may die before or during the replacement.
     const diesAfterwards = random.chance(500);
     context.runAfter(ms, () => {
       partition.heal();

@@ -2,8 +2,8 @@ import type { SimNode } from '../cluster.js';
 import type { Fault, FaultContext } from './context.js';
 
 /**
- * Time within which another node must install a requested snapshot, in virtual milliseconds. Otherwise the fault counts
- * as without effect.
+ * Time within which another node must install a requested snapshot, in virtual milliseconds. Otherwise the fault does not count
+ * as effective.
  */
 const INSTALL_MS = 20_000;
 const TRANSFER_MS = 1_500;

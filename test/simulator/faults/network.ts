@@ -11,7 +11,10 @@ export function networkFaults(context: FaultContext): Fault[] {
   const { cluster, random, coverage, world } = context;
   const { network } = cluster;
 
-  /** Injects a fault that ends after `ms`. It counts as effective once a frame or a connection is lost. */
+  /**
+   * Counts a fault that the caller has just injected, and calls `undo` after `ms`. The fault counts as effective once a frame or
+   * a connection is lost.
+   */
   const injectFor = (kind: FaultKind, ms: number, undo: () => void): true => {
     coverage.injected(kind);
     const before = network.lost + network.brokenConnections;

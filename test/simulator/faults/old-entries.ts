@@ -9,7 +9,7 @@ const ELECTION_MS = 4_000;
 const WRITES_MS = 600;
 /** Shortest and longest duration of a sync that does not return during the scenario, in virtual milliseconds. */
 const HANGING_MS = [8_000, 8_000] as const;
-/** Time in which the responses of the copiers reach `first`, in virtual milliseconds. */
+/** Time that step 3 of `OldEntries` allows for the responses of the followers to reach the leader, in virtual milliseconds. */
 const ANSWERS_MS = 10;
 /** Time for which the partition of the last step remains after the election, in virtual milliseconds. */
 const REST_MS = 100;
@@ -91,7 +91,7 @@ class OldEntries {
       ELECTION_MS,
       () => leadsAfter(first, term),
       () => {
-        // Its disk must hang before the first entry of its new term is written.
+        // The disk of `first` must hang before the first entry of its new term is written.
         this.#resumeDisk = first.syncTime.slow(HANGING_MS);
         const { lastIndex } = statusOf(first)!;
         this.#step(
@@ -145,7 +145,7 @@ function statusOf(node: SimNode): ConsensusStatus | null {
   return node.node?.booted?.consensus.status() ?? null;
 }
 
-/** True if the node is leader in a term after `term`. Such a node possibly does not accept calls of clients yet. */
+/** True if the node is leader in a term after `term`. Such a node may not accept calls of clients yet. */
 function leadsAfter(node: SimNode, term: number): boolean {
   const status = statusOf(node);
   return status !== null && status.role === 'leader' && status.term > term;

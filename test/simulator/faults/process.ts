@@ -9,8 +9,8 @@ const EVENTS = 400;
 /** Longest wait for an unsynced write before a power loss, in virtual milliseconds. */
 const WRITE_MS = 100;
 /**
- * Time within which the restarted node must find the torn write, in virtual milliseconds. Otherwise the fault counts as
- * without effect.
+ * Time within which the restarted node must find the torn write, in virtual milliseconds. Otherwise the fault does not count as
+ * effective.
  */
 const TORN_MS = 8_000;
 

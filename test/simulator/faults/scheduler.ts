@@ -57,7 +57,7 @@ export class FaultScheduler {
     this.#scheduleNext(FIRST_MS);
   }
 
-  /** Undoes all faults and starts all nodes that are down. */
+  /** Undoes all faults and starts all nodes that are down, except those with a damaged disk. */
   stop(): void {
     this.#context.end();
   }

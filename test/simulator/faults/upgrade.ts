@@ -1,12 +1,12 @@
 import { FIRST_LEVEL } from '../../../src/state/index.js';
 import type { Fault, FaultContext } from './context.js';
 
-/** Probability that a node is downgraded to the first version again while that is possible, in permille. */
+/** Probability that the fault is a downgrade to the first version, in permille. It applies until the feature level is raised. */
 const DOWNGRADE_PERMILLE = 150;
 
 /**
- * Restarts nodes with another version of the program: the newest one or, until the feature level is raised, the first one
- * again.
+ * Restarts nodes with the newest version of the program. Until the feature level is raised, some restarts return to the first
+ * version instead.
  */
 export function upgradeFaults(context: FaultContext): Fault[] {
   const { cluster, coverage } = context;

@@ -7,19 +7,17 @@ import type { WorkerAction } from './profile.js';
 import { NAMESPACE } from './specs.js';
 import { textOf } from './text.js';
 
-/**
- * Probabilities for outcomes reported without a session connection, in permille: sent twice at once, and repeated after
- * success.
- */
+/** Probability that `settleOnceOrTwice` sends an outcome twice at the same time, in permille. */
 const TWICE_PERMILLE = 60;
+/** Probability that `settleOnceOrTwice` repeats an outcome after a successful reply, in permille. */
 const REPEAT_PERMILLE = 80;
 /**
- * Longest delays before an outcome is repeated, in milliseconds. Some jobs are deleted before the repetition,
- * because their retention time has ended.
+ * Longest delays before an outcome is repeated, in milliseconds. One is drawn per repetition. Some jobs are deleted before the
+ * repetition, because their retention time has ended.
  */
 const REPEAT_DELAYS_MS = [20, 500, 4_000];
 
-/** A job leased to a worker. It is copied, because the node reuses its memory. */
+/** A job leased to a worker. The fields are copied from the assignment, whose memory the node may reuse. */
 export interface LeasedJob {
   readonly token: number;
   readonly job: string;
@@ -93,7 +91,7 @@ export function outcomeOf(
   }
 }
 
-/** Records the reply to an outcome. `result` null: the call as a whole failed. */
+/** Records the reply to an outcome. `result` is null if the call as a whole failed. */
 export function recordOutcome(
   context: WorkloadContext,
   by: string,
@@ -122,7 +120,7 @@ export function recordOutcome(
   return event;
 }
 
-/** Reports an outcome by a call to any node, without a session connection. */
+/** Reports an outcome by a call to any node, without a session connection. Returns null if no node is running. */
 export async function settleByCall(
   context: WorkloadContext,
   by: string,
@@ -144,8 +142,8 @@ export async function settleByCall(
 }
 
 /**
- * Like `settleByCall`, but sometimes reports the outcome twice: at two nodes at once, or again after a successful reply,
- * like a worker that timed out or lost the reply. The repetition must be accepted too.
+ * Like `settleByCall`, but sometimes reports the outcome twice: by two calls at once, or again after a successful reply, like a
+ * worker that timed out or lost the reply. The repetition must be accepted too.
  */
 export async function settleOnceOrTwice(
   context: WorkloadContext,

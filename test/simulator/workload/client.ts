@@ -14,6 +14,7 @@ const ATOMIC_MAX = 4;
 const PIPELINE_MAX = 3;
 /** Largest number of jobs that one client follows at once. */
 const FOLLOWED_MAX = 8;
+/** Longest time for which a client follows a job if it leaves before the end. */
 const LEAVE_MAX_MS = 2_500;
 const SEPARATELY = { allOrNothing: false } as const;
 
@@ -26,6 +27,7 @@ export class SimClient {
   readonly #submitter: Submitter;
   #watches = 0;
   #followed = 0;
+  /** Start of the next page of the job list; 0: the first page. */
   #listed = 0;
 
   constructor(context: WorkloadContext, name: string) {
@@ -114,7 +116,7 @@ export class SimClient {
     return Array.from({ length: 2 + this.#random.below(max - 1) }, () => this.#specs.next());
   }
 
-  /** Submits several times on one connection without waiting for replies. Submissions with an unknown result are repeated. */
+  /** Submits several times on one connection without waiting for replies. Calls that fail as a whole are repeated. */
   async #pipeline(target: SimNode): Promise<void> {
     const random = this.#random;
     const calls = Array.from({ length: 2 + random.below(PIPELINE_MAX - 1) }, () => this.#nextSpecs(3));

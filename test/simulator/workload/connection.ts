@@ -51,7 +51,7 @@ export class WorkerConnection {
     if (this.isOpen) this.send((session) => session.credit(granted));
   }
 
-  /** Detaches the session after `delayMs`, because the node detects a lost connection late. */
+  /** Detaches the session after `delayMs`, to simulate a node that detects a lost connection late. */
   detachAfter(world: World, delayMs: number): void {
     const detach = (): void => this.send((session) => session.detach());
     if (delayMs <= 0) detach();

@@ -10,8 +10,8 @@ import type { Profile } from './profile.js';
 import { lineOf } from './text.js';
 
 /**
- * Time limit of a call, in milliseconds. The node is asked to abort then and may still reply. The caller gives up
- * `REPLY_GRACE_MS` later.
+ * Time limit of a call, in milliseconds. After this time the call is aborted at the node, which may still reply. The caller gives
+ * up `REPLY_GRACE_MS` later.
  */
 const CALL_MS = 4_000;
 const REPLY_GRACE_MS = 500;
@@ -103,8 +103,8 @@ export class WorkloadContext {
   }
 
   /**
-   * Makes one call to a node. `onReply` is called exactly once: when the result is known, or when no reply will come, at the
-   * latest at the end of the run.
+   * Makes one call to a node. `onReply` is called exactly once: when the reply arrives, the connection breaks, the caller gives
+   * up, or the run ends.
    */
   call<T>(
     target: SimNode,
@@ -117,7 +117,7 @@ export class WorkloadContext {
     this.operations += 1;
     return new Promise((resolve, reject) => {
       const aborting = new AbortController();
-      // A paused process does not notice the timeout, so the caller has its own.
+      // A paused process does not notice the timeout, so the caller has a second timer.
       const abort = () => target.attached(async () => aborting.abort()).catch(() => {});
       const deadline = world.after(ms, abort);
       const giveUp = world.after(ms + REPLY_GRACE_MS, () => end('unknown', '', null, false));

@@ -40,8 +40,9 @@ export function describeUnfinished(
 }
 
 /**
- * Records lease tokens that no worker received. Tokens are assigned in sequence, so a gap means that a worker or a node was
- * lost with an assignment. Each is recorded at the latest possible time: when a larger token was first seen.
+ * Records an interruption for each gap in the lease tokens that workers received. Tokens are assigned in sequence, so a gap means
+ * that an assignment never reached its worker. The interruption gets the latest possible time: when a larger token was first
+ * seen.
  */
 function recordUnseenTokens(context: WorkloadContext): void {
   const seen = [...context.tokens].sort(([a], [b]) => b - a);

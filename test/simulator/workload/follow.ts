@@ -7,8 +7,8 @@ import { NAMESPACE } from './specs.js';
 import { seenOf } from './text.js';
 
 /**
- * Reason for the end of a watch. `broken`: the connection or the node failed. `left`: the client left. `refused`: the watch
- * never began.
+ * Reason for the end of a watch. `broken`: the connection or the node failed. `left`: the client left. `refused`: the watch never
+ * began. `absent`: the job does not exist.
  */
 export type WatchEnd = 'ended' | 'broken' | 'left' | 'refused' | 'absent';
 
@@ -70,6 +70,7 @@ export function follow(context: WorkloadContext, target: SimNode, options: Watch
       )
       .then(() => {
         if (isEnded) return;
+        // `attached` rejects when the process dies, so work that never ends detects the loss of the connection.
         if (target.processNumber !== processNumber) end('broken');
         else target.attached(() => new Promise<never>(() => {})).catch(() => end('broken'));
       })

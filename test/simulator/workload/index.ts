@@ -15,9 +15,9 @@ export interface WorkloadOptions {
 }
 
 /**
- * All users of a simulated cluster: clients, workers of each kind, an operator, and a client that manages schedules. They
- * use all nodes through the interface that the edges use. Their actions are drawn from the randomness of the world, and the
- * recorder gets what they observe.
+ * All users of a simulated cluster: clients, workers of each kind, an operator, and a client that manages schedules. They use all
+ * nodes through the interface that the edges use. The seed determines their actions, and the recorder collects their
+ * observations.
  */
 export class Workload {
   readonly #context: WorkloadContext;
@@ -78,7 +78,7 @@ export class Workload {
     context.runInBackground('scheduler', this.#scheduler.run());
   }
 
-  /** Stops new jobs. Workers continue, and clients finish what they have begun. */
+  /** Stops the submission of new jobs. Workers continue, and clients finish their pending calls. */
   quiesce(): void {
     if (this.#context.phase === 'active') this.#context.phase = 'finishing';
   }
@@ -90,7 +90,7 @@ export class Workload {
     this.#context.abandonCalls();
   }
 
-  /** Describes the first accepted job that has not ended on every expected node. Null if all have. */
+  /** Returns the reason why the work has not ended on every node of `SimCluster.expected`; null if it has. */
   unfinished(): string | null {
     return describeUnfinished(this.#context.cluster, this.#context, this.#scheduler);
   }

@@ -6,7 +6,7 @@ export interface LedgerEntry {
   readonly spec: JobSpec;
   /** True if any client got a reply that the job was accepted. */
   isAccepted: boolean;
-  /** Revision in the reply that accepted the job. */
+  /** Revision in the reply that accepted the job; 0 before that reply. */
   revision: number;
 }
 

@@ -4,11 +4,12 @@ import type { SeededRandom } from '../random.js';
 import { ignoreReply, type Reply, type WorkloadContext } from './context.js';
 import { FUNCTIONS, NAMESPACE, PURGED_FUNCTION } from './specs.js';
 
-/** Longest time for which changed settings stay in effect, in milliseconds. */
+/** Longest wait before the operator restores changed settings, in milliseconds. */
 const CHANGE_MS = 2_000;
 const RETRY_MS = 200;
 /** Time between two checks for changes that took effect late, in milliseconds. */
 const CHECK_MS = 1_000;
+/** The function whose queue the operator limits. */
 const LIMITED = FUNCTIONS.at(-1)!;
 const ENDED: readonly JobState[] = ['succeeded', 'failed', 'cancelled', 'expired'];
 const WAITING: readonly JobState[] = ['scheduled', 'queued'];
@@ -125,7 +126,10 @@ export class Operator {
     );
   }
 
-  /** Call it at the end: a purge without a reply may have taken effect late and hit jobs submitted after the call. */
+  /**
+   * Records that purges without a reply may have hit later jobs too, because such a purge can take effect late. Call it at the
+   * end of the run.
+   */
   recordLatePurges(): void {
     const all = this.#purgeable();
     for (const { node, begin, states, recorded: purgeable } of this.#unansweredPurges) {

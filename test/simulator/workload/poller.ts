@@ -15,10 +15,7 @@ const RETRY_MS = [5, 150] as const;
 const REQUESTS_MAX = 4;
 /** Largest number of times that one outcome is reported. */
 const SETTLES_MAX = 4;
-/**
- * Probability that a worker takes up to the whole lease duration for a job, so that the outcome is sometimes late,
- * in permille.
- */
+/** Probability that a job is slow, in permille. A slow job takes up to the whole lease duration, so its outcome may be late. */
 const SLOW_PERMILLE = 60;
 
 /** A worker without a session. It leases jobs, extends leases and reports outcomes by calls, each to any node. */
@@ -56,7 +53,7 @@ export class Poller {
     this.#stopped = true;
   }
 
-  /** Requests jobs. Sends the same request to other nodes until it gets a reply or gives up. */
+  /** Requests jobs. Sends the same request to random nodes until it succeeds, at most `REQUESTS_MAX` times. */
   async #lease(): Promise<{ given: LeasedJob; durationMs: number }[]> {
     const context = this.#context;
     const random = this.#random;
@@ -108,8 +105,8 @@ export class Poller {
   }
 
   /**
-   * Records a received job. Returns null for a repeated one. `end`: minimum end of the lease, unless the job has a run
-   * timeout.
+   * Records a received job. Returns null if the worker has received this lease before. `end`: virtual time before which the lease
+   * must not expire, unless the job has a run timeout.
    */
   #receive(node: string, one: Assignment, end: number): LeasedJob | null {
     if (this.#seen.has(one.token)) return null;
@@ -129,7 +126,7 @@ export class Poller {
     }
     const action = context.phase === 'active' ? context.profile.worker.pick(random) : 'complete';
     if (action === 'hang') return;
-    // In some cases the lease ends before this time.
+    // The lease may expire during this wait.
     if (action === 'late') await context.world.sleep(random.between(0, durationMs * 2));
     const outcome = outcomeOf(action === 'large' ? 'complete' : action, this.#name, one, null);
     for (let i = 0; i < SETTLES_MAX && !this.#stopped; i++) {

@@ -39,9 +39,9 @@ export interface Profile {
   readonly worker: Weights<WorkerAction>;
   /** Longest time between two actions of a client. */
   readonly thinkMs: number;
-  /** Longest time that a worker takes for a job. */
+  /** Longest time that a worker takes for an ordinary job. A few jobs take much longer. */
   readonly workMs: number;
-  /** Largest number of jobs that a worker has at once. */
+  /** Largest credit that a worker grants when it connects. */
   readonly concurrency: number;
   /** Longest time for which a worker keeps one connection. */
   readonly connectionMs: number;

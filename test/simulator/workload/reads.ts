@@ -7,6 +7,7 @@ import { NAMESPACE } from './specs.js';
 import { seenOf } from './text.js';
 
 const PAGE_SIZE = 20;
+/** Largest number of jobs that a node examines for one page. */
 const BUDGET = 2_000;
 
 /** True if the reply was that the job does not exist. */
@@ -68,7 +69,8 @@ export async function readLocal(
     (localReply) => recordRead(context, by, id, 'local', localReply, localReply.value),
   );
   if (minRevision < entry.revision || !isNotFound(reply)) return;
-  // A deleted job does not come back. If a later read finds it, this node had not applied the requested revision.
+  // The job may have been deleted, but then no later read can find it. If a linearizable read does, the node answered the local
+  // read before it had applied the requested revision.
   const { value } = await read(context, by, target, id);
   if (value !== null) {
     context.violations.push(

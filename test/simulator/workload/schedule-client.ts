@@ -69,8 +69,9 @@ export class ScheduleClient {
   }
 
   /**
-   * Describes schedules that did not fire for the last full minute of their existence. Schedules whose creation or deletion
-   * was not confirmed are skipped. `jobs`: ids of all jobs that a client, a worker or a node knows.
+   * Returns a violation for each schedule that did not fire in the last minute that began while it existed. Skips schedules whose
+   * creation was not confirmed or whose deletion was not requested. `jobs`: ids of all jobs that a client, a worker or a node
+   * knows.
    */
   findMissed(jobs: Iterable<string>): string[] {
     const fired = new Map<string, Set<number>>();

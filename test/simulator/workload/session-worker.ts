@@ -15,7 +15,7 @@ import { ignoreReply, type WorkloadContext } from './context.js';
 import { ALL_FUNCTIONS, NAMESPACE, RESERVED_FUNCTIONS } from './specs.js';
 import { upload } from './upload.js';
 
-/** Factor for the duration of long jobs. */
+/** A few jobs take this many times as long as ordinary jobs. */
 const LONG_FACTOR = 25;
 const RETRY_MS = [10, 250] as const;
 /** Longest time after which a node notices that a worker has died, in milliseconds. */
@@ -26,7 +26,10 @@ const LATE_OUTCOME_MS = 6_000;
 const SEPARATE_CALL_PERMILLE = 15;
 
 export interface WorkerOptions {
-  /** As for Gearman workers: jobs are reserved until the worker starts them, and the session ends with its connection. */
+  /**
+   * True if the worker behaves like a Gearman worker: jobs are reserved until the worker starts them, and the session ends with
+   * its connection.
+   */
   readonly reserves: boolean;
   /** True if the worker always offers all functions. */
   readonly offersAll: boolean;
@@ -82,6 +85,7 @@ export class SessionWorker {
     const context = this.#context;
     const random = this.#random;
     const connection = new WorkerConnection(target);
+    // Jobs that arrive before the reply that opens or attaches the session.
     const early: HeldJob[] = [];
     const port = this.#port(connection, early);
     const before = this.#session;
@@ -283,7 +287,7 @@ export class SessionWorker {
     if (connection === null || session === null || !connection.isOpen) return;
     if (this.#held.has(token)) connection.granted += 1;
     const credit = connection.granted;
-    // The reply may get lost, so some workers also report the outcome through another node at the same time.
+    // The reply may get lost, so some workers also report the outcome by a separate call at the same time.
     if (!this.#options.reserves && outcome.kind !== 'release' && this.#random.chance(SEPARATE_CALL_PERMILLE))
       this.#context.runInBackground(this.#name, this.#settleByCall(outcome));
     // Some workers request the next job together with the outcome, as PHP workers do.

@@ -18,13 +18,13 @@ export const PURGED_FUNCTION = 'sweep';
 export const SCHEDULED_FUNCTION = 'report';
 export const ALL_FUNCTIONS = [...FUNCTIONS, PURGED_FUNCTION, SCHEDULED_FUNCTION];
 /**
- * Functions whose jobs are reserved. Reserved jobs can return to the front of their queue without an event in the
- * history, so the checks of the sequence in which jobs start exclude these functions.
+ * Functions of the workers that reserve jobs, as Gearman workers do. Reserved jobs can return to the front of their queue without
+ * an event in the history, so the checker's rule `order` skips these functions.
  */
 export const RESERVED_FUNCTIONS = [FUNCTIONS[2]!, PURGED_FUNCTION];
 
 const FILLER_MAX = 120;
-/** Retention periods of ended jobs, in milliseconds. Some jobs expire during the run. */
+/** Retention periods of ended jobs, in milliseconds. The short ones end during the run. */
 const RETENTIONS_MS = [200, 2_000, 10_000, 60_000, 3_600_000];
 
 /** Creates the job specifications of one client. */

@@ -10,7 +10,7 @@ import { textOf } from './text.js';
 
 /** Range of the delay before a submission is repeated, in milliseconds. */
 const RETRY_MS = [5, 250] as const;
-/** Number of refusals by a limit after which a submission is given up. */
+/** Number of refusals (LIMIT_REACHED or INVALID_FIELD) after which a submission is given up. */
 const REFUSALS_MAX = 3;
 
 export interface SubmitOptions {
@@ -62,7 +62,7 @@ export class Submitter {
           if (refusals === REFUSALS_MAX || (this.#context.phase === 'finishing' && refusals > 0)) return null;
           if (!options.allOrNothing) left = unsettled;
         } else if (error === 'INVALID_FIELD' || error === 'LIMIT_REACHED') {
-          // The same call would be refused again because of its size or its blob.
+          // The same call would probably be refused again because of its size or its blob, so it is repeated only a few times.
           refusals += 1;
           if (refusals === REFUSALS_MAX) return null;
         }
@@ -80,7 +80,7 @@ export class Submitter {
   ): Promise<Reply<SubmitResult[]>> {
     this.#calls += 1;
     const call = `${this.#client}#${this.#calls}`;
-    // The node first confirms that a majority has the blob. Meanwhile, later submissions can overtake this one.
+    // A submission with a blob waits until a majority has the blob. Later submissions can overtake it, so it gets its own stream.
     const isOrdered = specs.every((spec) => spec.payloadBlob === null);
     const stream = isOrdered ? `${this.#client}@${target.name}.${target.processNumber}` : call;
     const first = this.#position;

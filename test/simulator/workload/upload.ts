@@ -14,7 +14,7 @@ export async function upload(
 ): Promise<BlobRef | null> {
   const bytes = Buffer.alloc(1_000 + random.below(BYTES_MAX), random.bytes(16));
   const isSizeKnown = random.chance(500);
-  // Some uploads are aborted, before any of the pieces or after the last one.
+  // Number of pieces after which the upload is aborted; -1: it is not aborted.
   const abortAtPiece = random.chance(80) ? random.below(4) : -1;
   const { value } = await context.call(
     target,
