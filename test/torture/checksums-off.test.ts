@@ -6,7 +6,7 @@ import { expect, it, vi } from 'vitest';
 import { Violation } from './examine.js';
 import { tortureByFlips } from './flips.js';
 
-// Storage cannot switch off its checks, but all its checksums come from this module.
+// `src/storage` has no option to disable its checksums, so the test replaces the function that computes all of them.
 vi.mock('node:zlib', async (original) => ({
   ...(await original<typeof import('node:zlib')>()),
   crc32: () => 7,

@@ -1,7 +1,7 @@
 /**
- * Crash tests of the log, the snapshots and the identity. After a crash, acknowledged data has the same bytes, term and vote.
- * Data of a pending call is complete or missing; of a pending append to the log, the first entries may exist alone. The next
- * start finds the same state.
+ * Crash tests of the log, the snapshots and the identity. After a crash, acknowledged data has the same bytes, term and vote. The
+ * data of a pending call is either complete or missing, except that an append to the log may keep only its first entries. A
+ * second start finds the same state as the first.
  */
 import { expect, it } from 'vitest';
 import { noFigures, tortureByCrashes } from './crashes.js';

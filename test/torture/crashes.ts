@@ -1,4 +1,4 @@
-/** Workload on a disk that loses power, or whose process is killed, before each operation. */
+/** Runs a workload and, before each disk operation, simulates a power failure and a killed process on copies of the disk. */
 import type { Random } from '../../src/base/random.js';
 import type { Disk } from '../../src/storage/index.js';
 import { MemoryDisk } from '../simulator/memory-disk.js';
@@ -12,7 +12,7 @@ export interface CrashFigures {
   workloads: number;
   /** Disk operations of the workloads themselves. */
   operations: number;
-  /** Operations before which data had changed. A crash was simulated at each of them. */
+  /** Moments at which a crash was simulated: before each operation, unless nothing had changed since the last crash point. */
   crashPoints: number;
   /** Crash points of starts after a crash, and of workloads that continue after a crash. */
   crashPointsAfterCrashes: number;
@@ -38,7 +38,7 @@ export function noFigures(): CrashFigures {
 
 export interface CrashOptions {
   readonly seed: number;
-  /** By default, as many steps as the seed selects. */
+  /** Default: random steps, determined by the seed. */
   readonly steps?: readonly Step[];
   /** Wraps the disk to simulate bugs, so that the tests can be checked themselves. */
   readonly wrap?: (disk: Disk) => Disk;
@@ -47,7 +47,7 @@ export interface CrashOptions {
 
 const BOUNDS: Bounds = { everySubsetOf: 4, byChance: 3, torn: 2 };
 const BOUNDS_AFTER_CRASHES: Bounds = { everySubsetOf: 1, byChance: 1, torn: 0 };
-/** One of this many disks crashes again during the next start. Then the workload continues on it. */
+/** After a power failure, one in this many disks also crashes during the next start and during a continued workload. */
 const SECOND_CRASH_ONE_OF = 40;
 const NOTHING_KEPT = { names: [], files: [] };
 
@@ -79,7 +79,7 @@ class Crashes {
       () => workload.expected,
       async (image, expected, place) => {
         this.#figures.crashPoints += 1;
-        // An error thrown into storage would be reported as a disk error, so it is kept until the end.
+        // The storage code would treat an error from this hook as a disk error, so the violation is thrown after the step.
         await this.#crash(image, expected, place, true).catch((error) => (violation ??= error as Violation));
       },
     );
@@ -124,31 +124,31 @@ class Crashes {
     };
   }
 
-  async #crash(image: MemoryDisk, expected: Expected, place: string, outer: boolean): Promise<void> {
-    const bounds = outer ? BOUNDS : BOUNDS_AFTER_CRASHES;
+  async #crash(image: MemoryDisk, expected: Expected, place: string, isFirstCrash: boolean): Promise<void> {
+    const bounds = isFirstCrash ? BOUNDS : BOUNDS_AFTER_CRASHES;
     for (const { name, survivors } of crashVariants(image.unsynced(), this.#random, bounds)) {
       const disk = image.copy();
       disk.crashKeeping(survivors);
       this.#figures.subsets += 1;
-      const deep = outer && this.#random.below(SECOND_CRASH_ONE_OF) === 0;
-      await this.#examine(disk, expected, `${place}, power lost, ${name}`, deep);
+      const crashesAgain = isFirstCrash && this.#random.below(SECOND_CRASH_ONE_OF) === 0;
+      await this.#examine(disk, expected, `${place}, power lost, ${name}`, crashesAgain);
     }
-    if (!outer) return;
+    if (!isFirstCrash) return;
     this.#figures.kills += 1;
     await this.#examine(image.copy(), expected, `${place}, killed`, this.#random.below(6) === 0);
   }
 
-  async #examine(disk: MemoryDisk, expected: Expected, place: string, deep: boolean): Promise<void> {
+  async #examine(disk: MemoryDisk, expected: Expected, place: string, crashesAgain: boolean): Promise<void> {
     try {
       const open = (): Promise<Expected> => this.#open(disk, expected);
-      const first = deep
+      const first = crashesAgain
         ? await this.#underCrashes(disk, () => expected, 'in the start, ', open)
         : await open();
       if (this.#random.below(2) === 0) disk.crashKeeping(NOTHING_KEPT);
       const second = await this.#open(disk, first).catch((error) => {
         throw new Violation(`the second start: ${(error as Error).message}`);
       });
-      if (deep) await this.#continue(disk, second);
+      if (crashesAgain) await this.#continue(disk, second);
     } catch (error) {
       throw new Violation(`${place}: ${(error as Error).message}`, { cause: error });
     }
@@ -203,7 +203,7 @@ class Crashes {
   }
 }
 
-/** Throws a `Violation` with the seed and the command to repeat the run. */
+/** Runs one workload with crashes. If a check fails, throws a `Violation` with the seed and the command to repeat the run. */
 export async function tortureByCrashes(options: CrashOptions): Promise<void> {
   try {
     await new Crashes(options).run(options.seed, options.steps);

@@ -18,10 +18,11 @@ export interface Setting {
   readonly segmentBytes: number;
   /** Source of ids and nonces. All processes of a run share it, so that no value repeats. */
   readonly random: Random;
+  /** Counter from which workloads derive unique data. All processes of a run share it. */
   readonly draws: { count: number };
 }
 
-/** Opens all parts in the same order as a node's start. Messages of the log are appended to `messages`. */
+/** Opens all parts in the same order as a node's start. Logged messages are appended to `messages`. */
 export async function openAll(
   disk: Disk,
   { segmentBytes, random }: Setting,
@@ -45,7 +46,7 @@ export async function closeAll({ directory, store, wal }: Opened): Promise<void>
   await directory.close();
 }
 
-/** Returns the first allowed state that equals the content found. */
+/** Returns the first allowed state that equals the content found. Throws a `Violation` if there is none. */
 async function firstMatch<K extends PartName>(
   part: K,
   opened: Opened,
@@ -61,13 +62,16 @@ async function firstMatch<K extends PartName>(
   throw new Violation(`${part}: ${differences.join('; also not allowed: ')}`);
 }
 
-/** For the log: all entries of the model. One start may find entries up to the mark that another start does not find. */
+/**
+ * Returns the entries of the model if the part is the log, and nothing otherwise. They replace the entries that were found,
+ * because the next start may recover entries up to the mark that this start did not.
+ */
 function entriesOfModel<K extends PartName>(part: K, model: Models[K]): Partial<Models[K]> {
   return part === 'log' ? ({ entries: (model as Models['log']).entries } as object) : {};
 }
 
 /** Checks that a node can start from the combination of log and snapshot. */
-function checkJoint({ store, recovery }: Opened): void {
+function checkLogFitsSnapshot({ store, recovery }: Opened): void {
   const at = store.newest?.mark ?? { index: 0, term: 0 };
   if (recovery.mark.index > at.index) {
     throw new Violation(
@@ -99,6 +103,6 @@ export async function compare(opened: Opened, expected: Expected): Promise<Expec
     log: [await firstMatch('log', opened, expected.log)],
     snapshot: [await firstMatch('snapshot', opened, expected.snapshot)],
   } satisfies Expected;
-  checkJoint(opened);
+  checkLogFitsSnapshot(opened);
   return now;
 }

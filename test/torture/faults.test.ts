@@ -17,7 +17,7 @@ it(
       tried += calls * FAULTS.length;
     }
     report(`faults by call and result (${tried} in total)`, Object.fromEntries([...figures].sort()));
-    // A failure of any call that the log waits for must end the use of the log.
+    // Failed writes and syncs must reach the caller as the error FAILED.
     for (const call of ['write', 'sync']) expect(figures.get(`${call} EIO: FAILED`)).toBeGreaterThan(20);
   },
   LIMIT_MS,

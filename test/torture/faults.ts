@@ -1,4 +1,4 @@
-/** Disk on which one call fails, or all calls from there on, tested for each call of a workload. */
+/** Runs a workload on a disk on which one chosen call fails, or all calls from that call on. */
 
 import { StorageError } from '../../src/storage/index.js';
 import { MemoryDisk } from '../simulator/memory-disk.js';
@@ -60,6 +60,8 @@ class Faulted {
   readonly disk: FaultyDisk;
   readonly workload: Workload;
   #rejected: 'FULL' | 'FAILED' | null = null;
+  /** False after an error that would stop a node. */
+  #continues = true;
   readonly #logged: string[] = [];
 
   constructor(seed: number, fault: Fault | null) {
@@ -74,7 +76,7 @@ class Faulted {
     return this.disk.mount();
   }
 
-  /** Stops like a node at the first rejection, except for a snapshot on a full disk. */
+  /** Runs the steps. Like a node, it stops at the first error, unless that error is a full disk during a snapshot. */
   async run(): Promise<Verdict> {
     await this.#attempt('start', () => this.workload.start());
     for (const step of STEPS) {
@@ -88,8 +90,6 @@ class Faulted {
       : 'no difference';
   }
 
-  #continues = true;
-
   async #attempt(step: Step | 'start' | 'stop', work: () => Promise<void>): Promise<void> {
     try {
       await work();
@@ -98,16 +98,14 @@ class Faulted {
       this.#rejected = checkMessage(error, this.#fault);
       // Like `src/node/snapshots/full-disk.ts`: the snapshot is aborted and the log continues.
       this.#continues = this.#continues && this.#rejected === 'FULL' && step === 'snapshot';
-      if (!this.#continues && step !== 'start' && (step === 'append' || step === 'install'))
-        await this.#checkFinal(step);
+      if (step === 'append') await this.#checkLogRefuses();
     } finally {
       this.#logged.push(...this.workload.messages);
     }
   }
 
   /** Checks that the log accepts nothing after a failed write or sync, because it is unknown which data is on the disk. */
-  async #checkFinal(step: string): Promise<void> {
-    if (step !== 'append') return;
+  async #checkLogRefuses(): Promise<void> {
     const { wal } = this.workload.opened;
     const again = (async () => {
       wal.append({ term: 1_000, vote: 0, commit: 0 }, []);
@@ -155,7 +153,7 @@ class Faulted {
     }
   }
 
-  /** Starts again on a disk that is still full. This needs no space if there was a log before. */
+  /** Starts again on a disk that is still full. If the disk already has a log, the start must succeed without free space. */
   async #startOnFullDisk(disk: MemoryDisk, expected: Expected): Promise<void> {
     if (this.#fault?.how !== 'full') return;
     const hadLog = expected.log[0]!.hardState !== null;

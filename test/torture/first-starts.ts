@@ -1,6 +1,6 @@
 /**
- * First starts of a node in a new cluster, with `boot`, as in a real node. Each start is interrupted before every operation, and
- * so are some of the starts that follow.
+ * Runs the first start of a node in a new cluster, with the function `boot` that a real node uses. A crash is simulated before
+ * every disk operation of that start, and of some of the starts that follow a crash.
  */
 import { SILENT_LOG } from '../../src/base/log.js';
 import type { Random } from '../../src/base/random.js';
@@ -15,7 +15,7 @@ import { seeded } from '../unit/storage/support.js';
 import { DIRECTORY, NODE, Violation } from './examine.js';
 
 const BOUNDS: Bounds = { everySubsetOf: 1, byChance: 1, torn: 0 };
-/** For one of this many disks, the next start after the crash is interrupted too. */
+/** For one in this many disks, the next start after the crash is interrupted too. */
 const AGAIN_ONE_OF = 16;
 const NOTHING_KEPT = { names: [], files: [] };
 
@@ -32,7 +32,7 @@ export class FirstStarts {
     this.#figures = figures;
   }
 
-  /** Interrupts a start before each of its operations. With `depth` above 1 the following starts are interrupted too. */
+  /** Interrupts a start before each of its operations. With `depth` above 1, some of the following starts are interrupted too. */
   async interruptStart(disk: MemoryDisk, depth: number, place: string): Promise<void> {
     let changes = -1;
     let operations = 0;

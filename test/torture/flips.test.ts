@@ -7,12 +7,12 @@ import { OWNER } from './examine.js';
 import { type FlipFigures, tortureByFlips } from './flips.js';
 import { LIMIT_MS, report, seeds } from './seeds.js';
 
-/** Expected results by place. A missing place means that no bit was flipped there. */
+/** Each kind of place in a data directory, with the result of a flipped bit there. The seeds must cover all of them. */
 const PLACES = [
   'identity: damage',
   'note: damage',
   'segment header: damage',
-  'header of a segment made ahead: harmless',
+  'header of a preallocated segment: harmless',
   'rest of a segment header: harmless',
   'batch header: damage',
   'table of entries: damage',
@@ -29,7 +29,7 @@ const PLACES = [
 ];
 
 it(
-  'rule: damage - every flipped bit in synced data is detected, and flipped bits elsewhere have no effect',
+  'rule: damage - every flipped bit in data that is in use is detected, and flipped bits elsewhere have no effect',
   async () => {
     const figures: FlipFigures = new Map();
     for (const seed of seeds(60, 0.1)) await tortureByFlips(seed, 8, figures);

@@ -21,7 +21,10 @@ import { compare, NODE, openAll, type Setting, Violation } from './examine.js';
 import { type Expected, NOTHING, PARTS } from './models.js';
 import { drawSteps, type Step, Workload } from './workload.js';
 
-/** `cut`: the batch was cut off as an unconfirmed write, and this was reported. */
+/**
+ * Result of a start after a flipped bit. `damage`: damage was reported. `cut`: the newest batch was removed and reported as a
+ * torn tail. `harmless`: the data is unchanged.
+ */
 export type FlipVerdict = 'damage' | 'cut' | 'harmless';
 
 /** Number of flipped bits by place and result. */
@@ -67,7 +70,7 @@ function walRegions(path: string, bytes: Buffer, isNewest: boolean): Region[] {
     end += batchBytes(batch.bodyBytes);
   }
   const begun = batches.length > 0;
-  add(begun ? 'segment header' : 'header of a segment made ahead', begun ? 'damage' : 'harmless', 0, 40);
+  add(begun ? 'segment header' : 'header of a preallocated segment', begun ? 'damage' : 'harmless', 0, 40);
   add('rest of a segment header', 'harmless', 40, BLOCK);
   for (const batch of batches) {
     const newest = isNewest && batch === batches.at(-1);
@@ -133,7 +136,7 @@ function regionsOf(disk: MemoryDisk): Region[] {
   });
 }
 
-/** Damage message for the operator, or null, and the size of the torn tail, which a node logs. */
+/** Result of a start: the message about damage (null without damage), and the size of the torn tail that was removed. */
 interface Report {
   readonly damage: string | null;
   readonly tornBytes: number;
@@ -171,18 +174,18 @@ class Flips {
     const { bytes } = wal;
     const isStopped = random.below(2) === 0;
     if (isStopped) await workload.stop();
-    const sealed = wal.bytes > bytes;
+    const hasClosingBatch = wal.bytes > bytes;
     this.#disk.crashKeeping({ names: [], files: [] });
     this.#expected = workload.expected;
     const regions = regionsOf(this.#disk);
     await this.#findCut(regions);
     const newest = regions.find(({ kind }) => kind === 'batch header of the newest batch')!.path;
-    const room = regions.some(({ kind, path }) => kind === UNWRITTEN && path === newest);
-    if (isStopped && room && !sealed)
+    const hasRoom = regions.some(({ kind, path }) => kind === UNWRITTEN && path === newest);
+    if (isStopped && hasRoom && !hasClosingBatch)
       throw new Violation('the log was closed, but its last batch does not confirm the earlier ones');
     // A node that was stopped gracefully ends its log with an empty batch, so cutting it off loses nothing.
     const missing = PARTS.log.differs(this.#cut.log[0]!, this.#expected.log[0]!);
-    if (sealed && missing !== null)
+    if (hasClosingBatch && missing !== null)
       throw new Violation(`missing after the last batch was removed: ${missing}`);
     for (const kind of new Set(regions.map((region) => region.kind))) {
       const list = regions.filter((region) => region.kind === kind);
@@ -194,6 +197,7 @@ class Flips {
     }
   }
 
+  /** Determines `#cut` by opening a copy of the disk in which the header of the newest batch is erased. */
   async #findCut(regions: readonly Region[]): Promise<void> {
     const { path, from, to } = regions.find(({ kind }) => kind === 'batch header of the newest batch')!;
     const disk = this.#disk.copy();
@@ -235,7 +239,7 @@ class Flips {
     return 'damage';
   }
 
-  /** Opens the directory twice, which must report the same damage. Returns the result of the first start. */
+  /** Opens the directory twice. Both starts must report the same damage. Returns the result of the first start. */
   async #open(disk: MemoryDisk, expected: Expected): Promise<Report> {
     const first = await this.#openOnce(disk, expected);
     const second = await this.#openOnce(disk, expected);

@@ -7,16 +7,17 @@ export interface IdentityModel {
   readonly diskId: string | null;
   readonly clusterId: string | null;
   readonly formatVersion: number;
-  /** Folder with the data that was set aside. */
+  /** Folder with the data that was set aside; null if there is none. */
   readonly setAside: string | null;
 }
 
+/** The JSON values that `DataDirectory.writeNote` has stored, by name. */
 export type NotesModel = Readonly<Record<string, unknown>>;
 
 export interface LogModel {
   readonly hardState: HardState | null;
   readonly mark: { readonly index: number; readonly term: number };
-  /** Ascending. Entries up to the mark may be missing, but must not differ. */
+  /** Sorted by index. Entries up to the mark may be missing, but must not differ. */
   readonly entries: readonly LogEntry[];
   /** True if an incomplete batch follows the last one. The next write replaces it. */
   readonly torn: boolean;
@@ -35,7 +36,7 @@ export interface SnapshotModel {
   readonly pages: readonly PageModel[];
 }
 
-/** Model of each part of the data directory. A new part needs a property here, an entry in `PARTS`, and steps. */
+/** Model of each part of the data directory. A new part needs a property here, an entry in `PARTS`, and steps in workload.ts. */
 export interface Models {
   readonly identity: IdentityModel;
   readonly notes: NotesModel;
@@ -89,13 +90,13 @@ function logDiffers(found: LogModel, model: LogModel): string | null {
   const expected = new Map(model.entries.map((entry) => [entry.index, entry]));
   let next = first;
   for (const entry of found.entries) {
-    const is = expected.get(entry.index);
+    const written = expected.get(entry.index);
     if (entry.index !== next++) return `entry ${entry.index}, expected ${next - 1}`;
-    if (is === undefined) return `entry ${entry.index} was never written`;
-    if (entry.term !== is.term || entry.kind !== is.kind) {
-      return `entry ${entry.index} is ${entry.kind} of term ${entry.term}, expected ${is.kind} of ${is.term}`;
+    if (written === undefined) return `entry ${entry.index} was never written`;
+    if (entry.term !== written.term || entry.kind !== written.kind) {
+      return `entry ${entry.index} is ${entry.kind} of term ${entry.term}, expected ${written.kind} of ${written.term}`;
     }
-    if (!sameBytes(entry.data, is.data)) return `entry ${entry.index} has different data`;
+    if (!sameBytes(entry.data, written.data)) return `entry ${entry.index} has different data`;
   }
   return null;
 }

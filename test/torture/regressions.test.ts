@@ -1,6 +1,6 @@
 /**
- * Bugs found by the torture tests, each in its shortest form, because a seed selects other steps after a change of the
- * workloads.
+ * Minimal reproductions of bugs that the torture tests found. They do not rely on the seeds that found them, because the steps of
+ * a seed change whenever the workload changes.
  */
 
 import { mkdir, readdir, writeFile } from 'node:fs/promises';
@@ -83,7 +83,7 @@ describe('a process killed between a rename and the directory sync, followed by 
       ({ kind }) => kind === 'syncDirectory' && renamed(),
       () => write(2),
     );
-    // All deletions of the next start survive, but not the new name from before it.
+    // Power fails during the next start. The deletions of that start survive, but the rename of the killed process is lost.
     const before = disk.unsynced().names.length;
     let lost = false;
     disk.before = ({ kind }) => {
@@ -118,7 +118,7 @@ describe('a process killed between a rename and the directory sync, followed by 
 });
 
 describe('a first start', () => {
-  it('that is interrupted twice does not treat the disk as one without its log', async () => {
+  it('that is interrupted twice does not make the next start report a lost log', async () => {
     const disk = new MemoryDisk();
     const random = seeded(1);
     const begun = (): boolean => disk.paths().some((path) => path.includes('/manifest-'));
@@ -142,7 +142,7 @@ describe('a first start', () => {
     expect(await startNode(disk, random)).toBeGreaterThan(0);
   });
 
-  it('with a damaged note sets the disk aside, instead of failing in the same way at every start', async () => {
+  it('with a damaged formation note reports a damaged disk and names the command that replaces the node', async () => {
     const disk = new MemoryDisk();
     const random = seeded(1);
     await killedBefore(
@@ -157,7 +157,7 @@ describe('a first start', () => {
     });
   });
 
-  it('with a missing note fails only after all its disk operations have ended', async () => {
+  it('with a missing formation note fails only after all its disk operations have ended', async () => {
     const disk = new MemoryDisk();
     const random = seeded(1);
     await killedBefore(
@@ -178,7 +178,7 @@ describe('a first start', () => {
 });
 
 describe('a damaged directory', () => {
-  it("is set aside next to data that was set aside before and copied back, on the machine's disk", () =>
+  it('on a real disk is set aside in a second folder if the folder for its disk id already exists', () =>
     inTemporaryDirectory(async (path) => {
       const directory = await openDataDirectory(realDisk(), path, { ...OWNER, random: seeded(1) });
       const { diskId } = directory.identity;

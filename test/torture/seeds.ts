@@ -1,20 +1,20 @@
 /**
- * Seeds of the torture tests. TORTURE_SEED repeats one seed. TORTURE_MINUTES continues for that time with new seeds,
- * starting at TORTURE_FROM if it is set.
+ * Seeds of the torture tests. TORTURE_SEED=N runs only seed N. TORTURE_MINUTES=M runs further seeds for M minutes after the
+ * default ones. These start at TORTURE_FROM if it is set.
  */
-const one = process.env.TORTURE_SEED;
+const onlySeed = process.env.TORTURE_SEED;
 const minutes = Number(process.env.TORTURE_MINUTES ?? 0);
 
 /** A test's time limit in milliseconds. */
 export const LIMIT_MS = 240_000 + minutes * 60_000;
 
 /**
- * Yields the seeds 1 to `count`, unless the environment selects others. `share` is the fraction of the minutes for this
- * test.
+ * Yields the seeds 1 to `count`, unless the environment selects others. `share` is the fraction of TORTURE_MINUTES that this test
+ * uses.
  */
 export function* seeds(count: number, share = 1): Generator<number> {
-  if (one !== undefined) {
-    yield Number(one);
+  if (onlySeed !== undefined) {
+    yield Number(onlySeed);
     return;
   }
   for (let seed = 1; seed <= count; seed++) yield seed;
@@ -24,7 +24,7 @@ export function* seeds(count: number, share = 1): Generator<number> {
   while (performance.now() < until) yield seed++;
 }
 
-/** Prints the numbers of a test to the log of the run. */
+/** Prints the statistics of a test. */
 export function report(title: string, figures: Readonly<Record<string, number>>): void {
   const lines = Object.entries(figures).map(([name, count]) => `  ${String(count).padStart(9)}  ${name}`);
   console.log([title, ...lines].join('\n'));

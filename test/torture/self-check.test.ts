@@ -75,7 +75,11 @@ async function firstViolation(wrap: (disk: Disk) => Disk): Promise<string> {
 
 const PLANTED: readonly (readonly [string, (disk: Disk) => Disk, RegExp])[] = [
   ['a sync of the log that does nothing', (disk) => withoutSync(disk, /\.wal$/), /log/],
-  ['a sync of segments made ahead that does nothing', (disk) => withoutSync(disk, /spare-/), /damage|log: /],
+  [
+    'a sync of preallocated segments that does nothing',
+    (disk) => withoutSync(disk, /spare-/),
+    /damage|log: /,
+  ],
   ['a sync of packs that does nothing', (disk) => withoutSync(disk, /pack-/), /damage|page|read/],
   ['a sync of manifests that does nothing', (disk) => withoutSync(disk, /manifest-/), /manifest|snapshot/],
   ['a sync of the identity that does nothing', (disk) => withoutSync(disk, /identity/), /identity/],
@@ -103,7 +107,7 @@ describe('the torture tests', () => {
       const fault = { at: number + 1, code: 'EIO', how: 'passed over' } as const;
       await tortureByFault(1, fault, figures).catch((error) => void found.push((error as Error).message));
     }
-    // An entry that a later snapshot includes is not missed.
+    // Not every ignored error is detected: the loss of an entry does no harm if a later snapshot includes the entry.
     expect(found.length).toBeGreaterThan(2);
     for (const message of found) expect(message).toMatch(/EIO \(passed over\).*log/);
   });

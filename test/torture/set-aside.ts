@@ -16,6 +16,7 @@ const NOTES = { damage: { of: 'the old disk' } };
 
 export interface SetAsideFigures {
   crashPoints: number;
+  /** Number of disks that were checked after a crash. */
   subsets: number;
 }
 
@@ -40,7 +41,7 @@ async function createDamaged(
     'append',
   ]);
   await workload.stop();
-  // Damages the header of a batch that others follow.
+  // Damages the header of a batch that is not the last one, so that the damage does not look like a torn tail.
   disk.flipBit(disk.paths().find((path) => path.endsWith('.wal'))!, BLOCK + 40);
   const kept = disk
     .paths()
@@ -64,8 +65,8 @@ class SetAside {
   }
 
   /**
-   * Starts a node that finds its log damaged, with a crash before each operation of setting it aside. `again` also
-   * interrupts the starts that follow.
+   * Starts a node that finds its log damaged, and simulates a crash before each disk operation while the node sets its data
+   * aside. With `again`, also interrupts the starts that follow.
    */
   async interruptStart(disk: MemoryDisk, again: boolean, place: string): Promise<void> {
     let changes = -1;
@@ -107,7 +108,10 @@ class SetAside {
     }
   }
 
-  /** Starts like a node: opens the log and the snapshots, finds the damage, closes them, and sets everything aside. */
+  /**
+   * Starts like a node: opens the log and the snapshots, closes them, and sets all data aside if the disk still has its old id.
+   * Calls `ready` just before the data is set aside.
+   */
   async #start(disk: MemoryDisk, ready: () => void = () => {}): Promise<void> {
     disk.stop();
     const opened = await openAll(disk.mount(), this.#setting);

@@ -15,7 +15,7 @@ import {
   type PartName,
 } from './models.js';
 
-/** Sizes of log entries. A frequent size occurs several times. */
+/** Sizes of log entries. A size that is listed twice is picked twice as often. */
 const ENTRY_BYTES = [0, 10, 10, 500, 4_000, 9_000, 20_000];
 /** Sizes of snapshot pages. */
 const PAGE_BYTES = [0, 40, 40, 700, 3_000, 9_000];
@@ -103,7 +103,7 @@ export class Workload {
     return this.#opened;
   }
 
-  /** Messages of the log since the last start. */
+  /** Messages logged since the last start. */
   get messages(): readonly string[] {
     return this.#messages;
   }
@@ -118,16 +118,16 @@ export class Workload {
   }
 
   /**
-   * Repeats the log's reset like `src/node/engine/boot.ts`, if the node was killed between the installation of a snapshot
-   * and that reset.
+   * Resets the log if the process was killed after it installed a snapshot and before it reset the log, as
+   * `src/node/engine/boot.ts` does.
    */
   async #finishInstall(): Promise<void> {
     const { index, term } = this.acknowledged('snapshot');
     const log = this.acknowledged('log');
     const atMark = log.entries.find((entry) => entry.index === index);
-    const isVoid = atMark !== undefined && atMark.term !== term;
-    if (log.mark.index >= index || (lastIndex(log) > index && !isVoid)) return;
-    if (atMark !== undefined && !isVoid) return;
+    const conflicts = atMark !== undefined && atMark.term !== term;
+    if (log.mark.index >= index || (lastIndex(log) > index && !conflicts)) return;
+    if (atMark !== undefined && !conflicts) return;
     const before = log.hardState ?? { term: 0, vote: 0, commit: 0 };
     const hardState = before.term < term ? { ...before, term, vote: 0 } : before;
     const mark = { index, term };
@@ -164,16 +164,19 @@ export class Workload {
     return this.expected[part][0] as Models[K];
   }
 
-  /** Runs `done`. Until it succeeds, the previous state, those in `between` and `after` are allowed; then only `after`. */
+  /**
+   * Runs `work`. Until it succeeds, the part may be in its previous state, in a state of `between`, or in the state `after`. Once
+   * it has succeeded, only `after` is allowed.
+   */
   async #perform<K extends PartName>(
     part: K,
     between: Models[K][],
     after: Models[K],
-    done: () => Promise<void>,
+    work: () => Promise<void>,
   ) {
     // Results of an earlier failed attempt are still possible.
     this.#allow(part, [...(this.expected[part] as readonly Models[K][]), ...between, after]);
-    await done();
+    await work();
     this.#allow(part, [after]);
   }
 
@@ -306,8 +309,8 @@ export class Workload {
   }
 
   /**
-   * Installs a snapshot from another node, which replaces log and state. It is ahead of the log or conflicts with its last
-   * entries.
+   * Installs a snapshot from another node, which replaces log and state. The snapshot is ahead of the log or conflicts with the
+   * last entries of the log.
    */
   async install(): Promise<void> {
     const log = this.acknowledged('log');
@@ -341,7 +344,7 @@ export class Workload {
     );
   }
 
-  /** Raises the format, as before the first page of feature level 2. */
+  /** Raises the format version of the directory, as a node does before it writes the first page of feature level 2. */
   async raise(): Promise<void> {
     const identity = this.acknowledged('identity');
     if (identity.clusterId === null) return;
