@@ -1,12 +1,12 @@
 import { invariant } from './invariant.js';
 
 /**
- * Appends numbers, strings and bytes to a growing buffer. Numbers are little-endian. Strings and bytes follow a u32 with
- * their length in bytes. `take` copies the content once, and the buffer is reused.
+ * Appends numbers, strings and bytes to a growing buffer. Numbers are little-endian. Strings and bytes are prefixed with their
+ * length in bytes, as a u32. `take` copies the content once, and the buffer is reused.
  */
 export class ByteWriter {
   #buffer: Buffer;
-  /** View of the same buffer, which writes a number in one step. */
+  /** View of `#buffer` for writing numbers of several bytes. */
   #numbers: DataView;
   #at = 0;
 
@@ -24,7 +24,7 @@ export class ByteWriter {
     this.#at = 0;
   }
 
-  /** Discards everything written after the given earlier `length`. */
+  /** Keeps the first `length` bytes and discards the rest. */
   rewind(length: number): void {
     invariant(length <= this.#at, 'a writer only rewinds to an earlier length', { length, at: this.#at });
     this.#at = length;

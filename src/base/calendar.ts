@@ -176,6 +176,7 @@ function daysIn(calendar: Calendar, year: number, month: number, first: number):
   return calendar.daysOfMonth & (Math.imul(week, 0x10204081) << 1) & (2 ** (lengthOf(year, month) + 1) - 2);
 }
 
+/** Returns the first matching minute of the day from `from` on, as minutes since midnight, or -1 if there is none. */
 function minuteFrom(calendar: Calendar, from: number): number {
   let minute = from % 60;
   for (let hour = Math.floor(from / 60); hour < 24; hour++) {
@@ -187,6 +188,7 @@ function minuteFrom(calendar: Calendar, from: number): number {
   return -1;
 }
 
+/** Returns the last matching minute of the day up to `upTo`, as minutes since midnight, or -1 if there is none. */
 function minuteUpTo(calendar: Calendar, upTo: number): number {
   let minute = upTo % 60;
   for (let hour = Math.floor(upTo / 60); hour >= 0; hour--) {

@@ -17,8 +17,8 @@ export interface Clock {
   /** Calls `fn` after the I/O events of this turn of the event loop, to combine the work of the whole turn. */
   defer(fn: () => void): void;
   /**
-   * Calls `fn` at the end of the current event, after all microtasks that the event caused, to combine the work of one
-   * event without waiting for other events.
+   * Calls `fn` after the current callback and all microtasks that it caused. Unlike `defer`, it does not wait for the other I/O
+   * events of the turn, so it combines only the work of one event.
    */
   atEndOfTurn(fn: () => void): void;
 }

@@ -76,8 +76,8 @@ export class LogOutline {
   }
 
   /**
-   * Returns the position of the term run with this entry. Searches from the end, because there are few terms and the newest
-   * are requested most.
+   * Returns the position in `#terms` of the run that contains this entry. Searches from the end, because there are few terms and
+   * the newest are requested most.
    */
   #runOf(index: number): number {
     return this.#terms.findLastIndex(({ first }) => first <= index);

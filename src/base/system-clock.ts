@@ -16,7 +16,7 @@ export const systemClock: Clock = {
     setImmediate(fn);
   },
   atEndOfTurn: (fn: () => void) => {
-    // A tick requested in a microtask runs after all microtasks.
+    // A callback that a microtask passes to `process.nextTick` runs after all other microtasks.
     queueMicrotask(() => process.nextTick(fn));
   },
 };

@@ -82,8 +82,8 @@ export class UlidSource {
   }
 
   /**
-   * `wallMs`: current time in milliseconds since 1970-01-01 UTC. The ULID contains this time, or that of the previous ULID if
-   * the clock has not advanced since.
+   * Returns a new ULID. `wallMs` is the current time in milliseconds since 1970-01-01 UTC. The ULID contains this time, or that
+   * of the previous ULID if the clock has not advanced since.
    */
   next(wallMs: number): string {
     if (wallMs > this.#lastMs) {

@@ -42,6 +42,7 @@ export class Durability {
     return this.#lastCompleted;
   }
 
+  /** Records the start of a write and returns its number. See `Write` for `first` and `last`. */
   begin(first: number, last: number): number {
     this.#lastStarted++;
     this.#pending.push({ number: this.#lastStarted, first, last });

@@ -22,7 +22,7 @@ const archiveReadBytesMax = 4 * 1024 * 1024;
  */
 const evictionShare = 1 / 8;
 
-/** Log entry in the form that both the library and the callers read, so that no copy is needed between them. */
+/** Log entry that is valid both as a `LogEntry` and as an entry of the Raft library, so that it need not be converted. */
 export class LogRecord implements LogEntry {
   term: number;
   index: number;
@@ -50,12 +50,12 @@ export class LogRecord implements LogEntry {
 type Result<T> = [T, Error | null];
 
 /**
- * The log from the entry after `base` on. The library reads it through its `Storage` interface (methods with a capital
- * letter). It contains the entries that were given to the driver, not only the durable ones.
+ * The Raft log, without the entries that were compacted into a snapshot. The library reads it through its `Storage` interface
+ * (methods with a capital letter). It contains the entries that were given to the driver, not only the durable ones.
  *
- * With an archive, the old part of the log is only on disk. The entries of that part were applied, or were known as
- * committed when the node started, so they are durable and are never replaced. Memory keeps an outline of that part, because
- * Raft often asks for terms.
+ * With an archive (see `LogArchive`), the old part of the log is only on disk. The entries of that part were applied, or were
+ * known as committed when the node started, so they are durable and are never replaced. Memory keeps an outline of that part,
+ * because Raft often asks for terms.
  *
  * The data of an entry may be a view of the frame or of the piece of a file in which it arrived. The oldest entry in memory
  * can therefore keep one such buffer alive, including the data of evicted entries.
@@ -66,11 +66,9 @@ export class MemoryLog implements Storage {
   /** Index and term of the entry before the first one in the log. */
   #base: { index: number; term: number };
   #mark: SnapshotMark;
-  /**
-   * Id, in the form of the library, of the node for which the library will call `Snapshot` next. `snapshotWanted` is true if
-   * such a node was not in the membership of the snapshot.
-   */
+  /** Node for which the library will call `Snapshot` next. The id is in the library's form (see `ridOf`). */
   snapshotFor = '';
+  /** True if a node needs a snapshot, but is not in the membership of the newest one. */
   snapshotWanted = false;
   readonly #archive: LogArchive | null;
   #records: LogRecord[];
@@ -206,7 +204,7 @@ export class MemoryLog implements Storage {
     this.#archived = new LogOutline(mark.index + 1);
   }
 
-  /** Records a newer snapshot and discards the entries before `keepFrom` that the newest snapshot includes. */
+  /** Records a newer snapshot and discards the entries before `keepFrom`. Entries after the snapshot are always kept. */
   compact(mark: SnapshotMark, keepFrom: number): void {
     if (mark.index > this.#mark.index) {
       invariant(this.termAt(mark.index) === mark.term, 'a snapshot matches an entry of this log', {
@@ -255,8 +253,8 @@ export class MemoryLog implements Storage {
   }
 
   /**
-   * Returns the entries from `from` to `to` (both included): at least one, at most `most`, and no more than fit in `bytes`.
-   * A range that starts in the archived part ends there at the latest.
+   * Returns the entries from `from` to `to` (both included): at least one, at most `most`, and no more than fit in `bytes`. If
+   * `from` is in the archived part, only archived entries are returned.
    */
   range(from: number, to: number, bytes: number, most: number): LogRecord[] {
     if (from < this.heldFrom) {
@@ -289,8 +287,8 @@ export class MemoryLog implements Storage {
   Entries(low: number, high: number, maxSize: number): Result<LogRecord[]> {
     if (low < this.firstIndex) return [[], new ErrCompacted()];
     if (high > this.lastIndex + 1) return [[], new ErrUnavailable()];
-    // The library requests eight times the size that it needs. If it gets only a part of the range, it sends that part
-    // unchanged.
+    // The library passes eight times its size limit. If it gets only a part of the range, it sends that part without applying the
+    // limit, so the real limit must be applied here.
     const bytes = maxSize / 8;
     return [this.range(low, high - 1, bytes, countMax(bytes)), null];
   }
@@ -311,7 +309,7 @@ export class MemoryLog implements Storage {
 
   /**
    * Returns only the metadata, because the driver transfers the content. Returns an error for a node that is not in the
-   * membership of the snapshot: the node would reject it, and the leader would wait for the node without end. Such a node
+   * membership of the snapshot: the node would reject the snapshot, and the leader would wait for the node forever. Such a node
    * needs a newer snapshot.
    */
   Snapshot(): Result<Snapshot> {

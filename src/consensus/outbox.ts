@@ -14,7 +14,7 @@ export class Outbox {
     this.#held.push({ message, write });
   }
 
-  /** True if a held message waits only for writes up to `done`. */
+  /** True if a held message can be sent. `done`: number of the last write that is on disk. */
   due(done: number): boolean {
     return this.#held.some((held) => held.write <= done);
   }
@@ -45,11 +45,11 @@ export class Outbox {
 }
 
 /**
- * Returns the number of the write that must be on disk before the message may be sent; 0 if the message promises nothing.
+ * Returns the number of the write that must be on disk before the message may be sent; 0 if the message may be sent at once.
  *
- * `newest`: number of the newest write. Votes and responses that confirm log entries wait for this write. `termWrite`:
- * number of the write with the current term and vote. Messages of a leader wait for that write. A lone voter becomes leader
- * before its own vote is on disk, and must not use the same term twice.
+ * `newest`: number of the newest write. Votes and responses that confirm log entries wait for this write. `termWrite`: number of
+ * the write with the current term and vote. Messages of a leader wait for that write, because a lone voter becomes leader before
+ * its own vote is on disk, and could otherwise lead the same term again after a crash.
  */
 export function requiredWrite(message: Message, newest: number, termWrite: number): number {
   switch (message.type) {

@@ -65,6 +65,7 @@ class RaftConsensus implements Consensus {
   #termWrite = 0;
   /** Index of the last committed entry that `take` has returned. */
   #lastReturned: number;
+  /** True if the next `take` must send new entries or a new commit index to the followers. */
   #broadcast = false;
   /** Followers that get a new commit index at once, without waiting for the next entries. Null means all. */
   #promptFollowers: ReadonlySet<string> | null = null;
@@ -140,7 +141,7 @@ class RaftConsensus implements Consensus {
     if (rejection !== null) return rejection;
     const { raft } = this.#library;
     const membership = this.#currentMembership();
-    // Only one change at a time: the next one may be proposed after this one is applied and its joint configuration has
+    // Only one change at a time: the next one may be proposed after the previous one is applied and its joint configuration has
     // ended.
     if (raft.pendingConfIndex > raft.raftLog.applied || membership.outgoing.length > 0) return 'dropped';
     checkChanges(membership, proposal.changes);
@@ -326,10 +327,10 @@ class RaftConsensus implements Consensus {
   }
 
   /**
-   * Returns false if the ReadIndex request must not be passed to the library. A node that is not the leader drops it, and
-   * the requester repeats it. A leader that has not committed an entry in its term queues it. The library also has such a
-   * queue, but for a lone voter it would respond at once with an index that may be too old, and it would store every
-   * repetition.
+   * Returns false if the ReadIndex request must not be passed to the library. A node that is not the leader drops the request,
+   * and the sender repeats it. A leader that has not committed an entry in its term adds the request to the library's queue here,
+   * one per sender. The library's own handling has two faults: it queues every repetition, and at a lone voter it responds at
+   * once with an index that may be too old.
    */
   #acceptReadRequest(m: Message): boolean {
     const { raft } = this.#library;
@@ -378,8 +379,8 @@ class RaftConsensus implements Consensus {
     let snapshot: SnapshotMark | null = null;
     if (unstable.snapshot !== null) {
       snapshot = markOf(unstable.snapshot);
-      // A restart before the snapshot is on disk finds the old log. Only the applied part of that log is certain to match,
-      // so only this part still counts as durable.
+      // A restart before the snapshot is on disk finds the old log. Only the applied part of that log is certain to match the
+      // leader's log, so only this part still counts as durable.
       first = raftLog.applied + 1;
       last = snapshot.index;
       this.#log.resetTo(snapshot);

@@ -1,6 +1,6 @@
 /**
- * Adapter for the Raft library `@coaty/consensus.raft`, a port of etcd's. It replaces methods that the library calls
- * through `this` on one instance, and the size functions on the exports of the library's module.
+ * Adapter for the Raft library `@coaty/consensus.raft`, a port of etcd's. The adapter patches the library in two places: it
+ * overrides methods of each `Raft` instance, and it replaces the exported functions that measure entries.
  */
 import { Changer } from '@coaty/consensus.raft/ported/confchange/confchange.js';
 import type { Logger } from '@coaty/consensus.raft/ported/logger.js';
@@ -40,14 +40,14 @@ invariant((util.limitSize as unknown) === limitSize, 'the library uses the repla
 
 /**
  * Context of an AppendEntries message that only carries the commit index, to a follower whose log is known to match. Such a
- * message needs no response: it would carry no information, and under load there would be one for each entry. The value is
- * part of the protocol between nodes.
+ * message needs no response: the response would carry no information, and under load one would be sent for each entry. The value
+ * is part of the protocol between nodes.
  */
 const COMMIT_ONLY = 'news';
 
 /**
- * Maximum number of unacknowledged messages to one node with entries from disk. Their data stays in memory until they are
- * sent.
+ * Entries are read from disk for a peer only while it has fewer unacknowledged messages than this, because the data that was read
+ * stays in memory until it is sent.
  */
 const ARCHIVE_MESSAGES_MAX = 4;
 
@@ -64,7 +64,7 @@ export interface RaftHooks {
 /**
  * A `Raft` instance with these differences:
  * - It counts its own entries only once they are durable.
- * - It does not take entries as call arguments.
+ * - It appends proposed entries as an array, because the number of arguments of a call is limited.
  * - It sends entries and the commit index only in `flush`, once per turn.
  * - It draws the election timeout from the injected random source.
  */
@@ -83,8 +83,8 @@ export class RaftLibrary {
   /** True if a follower outside `promptFollowers` has not been sent the latest commit index. */
   isCommitUnsent = false;
   /**
-   * True while `flush` sends a message with only the commit index. Raft's own empty messages need a response, which reveals
-   * lost messages.
+   * True while `flush` sends a message with only the commit index. Other AppendEntries messages without entries do need a
+   * response, because Raft uses it to detect lost messages.
    */
   #commitOnly = false;
 
@@ -125,7 +125,7 @@ export class RaftLibrary {
     raft.maybeSendAppend = (to, sendIfEmpty) => {
       log.snapshotFor = to;
       if (this.#flushing || !this.#needsDisk(to)) return maybeSendAppend(to, sendIfEmpty);
-      // Only `flush` reads the disk. It reads in pieces, and a read error there ends the node, as a write error does.
+      // Only `flush` reads the disk. It reads in pieces, and a read error there stops the node, as a write error does.
       if (sendIfEmpty) this.#forced.add(to);
       hooks.broadcast();
       return false;
@@ -171,7 +171,7 @@ export class RaftLibrary {
     );
   }
 
-  /** Appends records at the leader. The leader's own match index follows its disk. */
+  /** Appends records at the leader. The leader's own match index advances later, when the records are durable. */
   append(records: LogRecord[]): void {
     const { raft } = this;
     let index = raft.raftLog.lastIndex();
@@ -257,8 +257,8 @@ export class RaftLibrary {
   }
 
   /**
-   * Returns the configuration after the changes; null leaves a joint configuration. The current configuration is not
-   * modified.
+   * Returns the configuration after the changes. With null, returns the configuration that ends the joint one. The current
+   * configuration is not modified.
    */
   computeChange(changes: readonly MembershipChange[] | null): ConfigurationChange {
     const changer = new Changer(this.raft.prs, this.raft.raftLog.lastIndex());

@@ -25,7 +25,7 @@ export class ReadRequests {
   #responses: ReadResponse[] = [];
   #requestCount = 0;
 
-  /** `nonce` identifies this start of the node, so that a late response to an earlier start is ignored. */
+  /** `nonce` identifies this start of the node, so that a late response to a request from before a restart is ignored. */
   constructor(nonce: string, retryTicks: number) {
     this.#nonce = nonce;
     this.#retryTicks = retryTicks;

@@ -16,7 +16,7 @@ export function heldCost(dataLength: number): number {
   return dataLength + 64;
 }
 
-/** Maximum number of entries returned by a request for `bytes`. The library's "no limit" returns all entries. */
+/** Maximum number of entries for a size limit of `bytes`. The number is unlimited if `bytes` is the library's `noLimit`. */
 export function countMax(bytes: number): number {
   return bytes >= Number.MAX_SAFE_INTEGER ? Number.POSITIVE_INFINITY : entriesPerMessageMax;
 }

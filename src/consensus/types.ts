@@ -31,13 +31,16 @@ export interface HardState {
 }
 
 /**
- * Configuration of the cluster. `outgoing` is not empty while a joint configuration is in force (Raft paper, section 6).
+ * Configuration of the cluster. While a joint configuration is in force (Raft paper, section 6), `voters` contains the new voters
+ * and `outgoing` the old ones. Otherwise `outgoing` is empty.
  */
 export interface Membership {
   readonly voters: readonly RaftId[];
   readonly outgoing: readonly RaftId[];
   readonly learners: readonly RaftId[];
+  /** Outgoing voters that become learners when the joint configuration ends. */
   readonly learnersNext: readonly RaftId[];
+  /** True if the leader ends the joint configuration automatically. */
   readonly autoLeave: boolean;
 }
 
@@ -49,8 +52,8 @@ export interface SnapshotMark {
 }
 
 /**
- * Message between the consensus modules of two nodes. All but the fields here is opaque; `messageToWire` and
- * `messageFromWire` encode it.
+ * Message between the consensus modules of two nodes. `body` is opaque. `messageToWire` encodes a message, and `messageFromWire`
+ * decodes it.
  */
 export interface RaftMessage {
   readonly to: RaftId;
@@ -92,7 +95,9 @@ export interface Leadership {
 
 export interface PeerProgress {
   readonly id: RaftId;
+  /** Index of the last entry that the member is known to have. */
   readonly match: number;
+  /** Index of the next entry to send to the member. */
   readonly next: number;
   readonly state: 'probe' | 'replicate' | 'snapshot';
   readonly active: boolean;
@@ -113,8 +118,8 @@ export interface ConsensusStatus extends Leadership {
   /** Empty unless this node is the leader. */
   readonly progress: readonly PeerProgress[];
   /**
-   * At the leader: a member needs a snapshot, but the newest one predates its membership and cannot be used. Create a
-   * snapshot and report it by `compact`.
+   * At the leader: a member needs a snapshot, but the newest one was taken before the member was added and cannot be used. Create
+   * a snapshot and report it with `compact`.
    */
   readonly snapshotWanted: boolean;
 }
@@ -172,7 +177,7 @@ export interface LogSource {
 
 /** Source from which applied entries are read again, so that only the newest entries stay in memory. */
 export interface LogArchive {
-  /** Must have every entry from the first one of the log on. `compact` moves that first entry. */
+  /** Must keep each entry until `compact` has discarded it. */
   readonly source: LogSource;
   /** Bytes of the newest entries that stay in memory. */
   readonly keepBytes: number;
@@ -180,7 +185,7 @@ export interface LogArchive {
 
 export interface ConsensusSettings {
   readonly id: RaftId;
-  /** Minimum election timeout in ticks. Each node adds a random number of ticks below the same value. */
+  /** Minimum election timeout in ticks. The actual timeout is random, and less than twice this value. */
   readonly electionTicks: number;
   readonly heartbeatTicks: number;
   /** Maximum size of the entries in one AppendEntries message, in bytes. */

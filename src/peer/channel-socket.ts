@@ -69,7 +69,7 @@ export class ChannelSocket {
     return this.#ws.bufferedAmount;
   }
 
-  /** Sends a frame. All frames of one turn leave in one write at the end of the turn, or earlier if `flush` is called. */
+  /** Sends a frame. Frames are collected and written together after the current callback, or earlier by `flush`. */
   send(bytes: Uint8Array): void {
     if (this.#isEnded || this.#ws.readyState !== this.#ws.OPEN) return;
     if (!this.#corked) {
@@ -80,7 +80,7 @@ export class ChannelSocket {
     this.#ws.send(bytes, SEND_OPTIONS);
   }
 
-  /** Writes the frames sent so far in this turn. */
+  /** Writes the collected frames. */
   readonly flush = (): void => {
     if (!this.#corked) return;
     this.#corked = false;

@@ -63,7 +63,7 @@ const TEXT_MAX = 1_024;
 const packr = new Packr({ useRecords: false });
 
 /**
- * Encodes a frame into its own buffer, which is never reused. A `body` may contain JSON values, `undefined` and bytes. The
+ * Encodes a frame into bytes that later calls do not overwrite. A `body` may contain JSON values, `undefined` and bytes. The
  * receiver rejects all other objects.
  */
 export function encodeFrame(frame: WireFrame): Buffer {
@@ -143,8 +143,8 @@ export interface DecodeLimits {
 }
 
 /**
- * Decodes a received frame. Throws only `MalformedFrameError`. Byte fields are views of `bytes`, so copy a small field that
- * is kept for long.
+ * Decodes a received frame. Throws only `MalformedFrameError`. Byte fields are views of `bytes`, and keep the whole frame in
+ * memory: copy a small field if it is kept for long.
  */
 export function decodeFrame(bytes: Uint8Array, limits: DecodeLimits): WireFrame {
   const wrong = checkMsgpack(bytes, limits.frameValuesMax, limits.frameDepthMax);
@@ -163,7 +163,7 @@ function fromList(f: Fields): WireFrame {
   const kind = f.integer('kind');
   switch (kind) {
     case KIND.hello: {
-      // The hello has the same form in all protocol versions up to the version field. The rest may differ.
+      // The fields up to `protocol` are the same in all protocol versions. The remaining fields may differ.
       const channel = f.channel();
       const token = f.text('token');
       const protocol = f.integer('protocol');

@@ -12,9 +12,9 @@ export type DialResult =
   | { readonly ok: false; readonly reason: LostReason; readonly text: string };
 
 /**
- * One attempt to connect to a peer. It opens the control channel and exchanges hellos, then opens the other two channels
- * with the token from the listener. A `ready` frame on any channel means that all channels are connected. Before it, both
- * nodes send only frames of the handshake.
+ * One attempt to connect to a peer. It opens the control channel and exchanges hellos, then opens the other two channels with the
+ * token from the listener. A `ready` frame on any channel means that all channels are connected. Until then, both nodes send only
+ * frames of the handshake.
  *
  * `done` is called once, not before the constructor has returned, and not after `abort`.
  */

@@ -4,7 +4,7 @@ import { encodeFrame, type WireFrame } from './codec.js';
 import type { PeerContext } from './context.js';
 import { CHANNELS, type Channel, type Hello, type LostReason, type PeerFrame } from './types.js';
 
-/** Bytes and frames of one channel. The counters continue after a reconnect. */
+/** Bytes and frames of one channel. For a configured peer, the counters continue after a reconnect. */
 export interface Tally {
   sentBytes: number;
   receivedBytes: number;

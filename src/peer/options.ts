@@ -7,13 +7,13 @@ import type { Channel, Transport } from './types.js';
 export interface TransportOptions {
   readonly clock: Clock;
   /**
-   * Source for the jitter of the backoff and for the tokens that connect a peer's channels. Default: the system's random
+   * Source for the jitter of the backoff and for the tokens that link the three channels of a peer. Default: the system's random
    * source.
    */
   readonly random?: Random;
   /** Port 0 selects a free port, see `NetworkTransport.port`. */
   readonly listen: { readonly host: string; readonly port: number };
-  /** Name of this node. It dials peers with a larger name. Peers with a smaller name dial it. */
+  /** Name of this node. Of two nodes, the one whose name sorts first dials the other. */
   readonly name: string;
   readonly log: Log;
   readonly limits?: Partial<PeerLimits>;
@@ -34,7 +34,7 @@ export interface NetworkTransport extends Transport {
   /** Port of the listener; 0 before `listen` has resolved. */
   readonly port: number;
   traffic(): readonly PeerTraffic[];
-  /** Number of connections closed because the received data was malformed, too long, too late or too much. */
+  /** Number of connections closed because they sent malformed data, or exceeded a limit on size, time or pending handshakes. */
   readonly droppedConnections: number;
   /** Number of frames that `send` rejected because the queue was full or the frame was too long. */
   readonly refusedFrames: number;

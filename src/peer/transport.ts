@@ -20,9 +20,10 @@ import {
   type PeerHandler,
 } from './types.js';
 
-/** Configured peer. Of each pair of nodes the one with the smaller name dials. */
+/** Configured peer. Of two nodes, the one whose name sorts first dials the other. */
 interface Peer {
   address: PeerAddress;
+  /** True if this node dials the peer. */
   readonly dials: boolean;
   dial: Dial | null;
   /** Timer for the next dial. */

@@ -11,14 +11,15 @@ export interface PeerAddress {
 export const PROTOCOL = 1;
 
 /**
- * First frame from each side. Nodes of another cluster or with an unexpected disk are rejected. The hello does not contain
- * the incarnation: it is assigned through the log, which needs connections first. Each batch contains it instead.
+ * First frame from each side. Nodes of another cluster or with an unexpected disk are rejected. The hello does not contain the
+ * node's incarnation, because that number is assigned through the log, after the nodes have connected. Each batch contains the
+ * incarnation instead.
  */
 export interface Hello {
   readonly protocol: number;
   /**
-   * Level of the commands and snapshots that the node writes. A node with a lower level cannot apply them and rejects the
-   * peer.
+   * Feature level of the sender's state. A receiver that does not support this level could not apply the commands and snapshots
+   * of the sender, and rejects the connection.
    */
   readonly featureLevel: number;
   readonly name: string;
@@ -47,6 +48,7 @@ export type Channel = (typeof CHANNELS)[number];
  * - `raft` carries consensus messages.
  * - `batch` carries a batch to the leader. `batch-refused` asks the origin to send its batches again from the number
  *   `resendFrom` on, because one is missing, the leader was busy, or a new leader is ready.
+ * - `events` carries data and progress of running jobs, subscriptions to them, and wake-ups for workers.
  * - `ask` is a request; `answer` or `refuse` is the response with the same `id`.
  * - `told` is an intermediate report on a request.
  * - `unask` cancels a request: the sender no longer waits for the response.
@@ -71,7 +73,10 @@ export type PeerFrame =
   | { readonly type: 'refuse'; readonly id: number; readonly reason: string; readonly body: unknown }
   | { readonly type: 'told'; readonly id: number; readonly body: unknown }
   | { readonly type: 'unask'; readonly id: number }
-  /** All pieces up to `piece` are written. With a non-empty `refusal`, the transfer was aborted instead. */
+  /**
+   * The receiver of a snapshot has written all pieces up to `piece`. With a non-empty `refusal`, the transfer was aborted
+   * instead.
+   */
   | {
       readonly type: 'piece-taken';
       readonly transfer: number;
@@ -79,9 +84,9 @@ export type PeerFrame =
       readonly refusal: string;
     }
   /**
-   * Transfer of a blob. The node that starts it assigns the number: `blob-put` sends the blob, `blob-get` requests it from
-   * chunk `from` on. `fetch` is true in all further frames of a requested transfer. Chunks and the end are sent on the bulk
-   * channel, after the `blob-put`.
+   * Transfer of a blob. The node that starts the transfer chooses the number in `transfer`. `blob-put` sends the blob, `blob-get`
+   * requests it from chunk `from` on. `fetch` is true in all further frames of a requested transfer. Chunks and the end are sent
+   * on the bulk channel, after the `blob-put`.
    */
   | {
       readonly type: 'blob-put';
@@ -171,7 +176,10 @@ export interface Transport {
    * disk id.
    */
   setHello(hello: Hello): void;
-  /** Returns false if the frame was not accepted: the peer is not connected, or its queue for this channel is full. */
+  /**
+   * Returns false if the frame was not accepted: the peer is not connected, its queue for this channel is full, or the frame is
+   * too long.
+   */
   send(to: string, channel: Channel, frame: PeerFrame): boolean;
   /**
    * Sends the frames of this turn now instead of at its end. Call it if other nodes wait for these frames and this turn has
