@@ -30,8 +30,8 @@ export interface NodeDrainParts {
 
 /**
  * Prepares a node for its stop: transfers the leadership, redirects workers to other nodes, and waits for pending calls and
- * running jobs. It does not wait for commands without a caller. It stops waiting after 2 s without a leader, because pending
- * calls need one: for example when the whole cluster is stopped.
+ * running jobs. It does not wait for commands without a caller. Pending calls need a leader, so the wait ends after 2 s without
+ * one, for example when the whole cluster is stopped.
  */
 export class NodeDrain {
   readonly #parts: NodeDrainParts;
@@ -47,7 +47,7 @@ export class NodeDrain {
     this.#redirectWorkers();
     this.#parts.endPolls();
     await this.#drain();
-    // The leadership may have returned, from another node that stops as well.
+    // Another node that is also stopping may have transferred the leadership to this one in the meantime.
     await this.#transferLeadership();
     await this.#leave();
   }
@@ -100,7 +100,7 @@ export class NodeDrain {
     );
   }
 
-  /** Reports this node as down, so that the leader need not wait for missing status messages. */
+  /** Reports this node as down, so that the leader does not have to detect the stop by a timeout. */
   async #leave(): Promise<void> {
     const { engine } = this.#parts;
     if (engine.leaderName === '' || engine.members.length === 1) return;

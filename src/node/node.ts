@@ -278,8 +278,8 @@ export class GearmeshNode extends NodeCalls {
   }
 
   /**
-   * Raises the format of the data directory with the feature level. Release 0.1.0 would take state above the first level for
-   * damaged, so it must reject the whole directory.
+   * Raises the format of the data directory with the feature level. Release 0.1.0 would mistake state of a higher level for
+   * damage. With the raised format it rejects the whole directory instead.
    */
   async #allowLevel(level: number): Promise<void> {
     if (level > FIRST_LEVEL) await this.#directory.raiseFormat();
@@ -432,7 +432,7 @@ export class GearmeshNode extends NodeCalls {
     this.running?.engine.liveData.wakeWorkers(fn);
   }
 
-  /** Returns the running node for reads and for the end of running work, also while draining. Throws if it does not serve. */
+  /** Returns the running parts for reads and for finishing work, even during a drain. Throws if the node does not serve. */
   protected requireServing(): Running {
     if (this.running === null || this.#phase === 'stopped') {
       throw this.#phase === 'stopped'
@@ -458,7 +458,7 @@ export class GearmeshNode extends NodeCalls {
     return this.#phase === 'stopped';
   }
 
-  /** Returns the running node for new work. Throws while the node drains or does not serve. */
+  /** Returns the running parts for new work. Throws while the node drains or does not serve. */
   protected requireOpen(): Running {
     if (this.#phase === 'draining') throw new GearmeshError('SHUTTING_DOWN');
     return this.requireServing();

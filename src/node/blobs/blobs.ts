@@ -28,7 +28,7 @@ import { Spread } from './spread.js';
 import { type BlobSink, type BlobSource, BlobTransfers } from './transfers.js';
 import { Upload, type UploadHost } from './upload.js';
 
-/** Time limit for a new count of the majority that stores a blob, milliseconds. */
+/** Time limit of `Blobs.recount`, milliseconds. */
 const RECOUNT_MS = 30_000;
 /** Maximum number of deleted blobs of which other nodes still have to be notified. */
 const DELETIONS_MAX = 10_000;
@@ -56,8 +56,9 @@ export interface BlobStatistics {
 }
 
 /**
- * Payloads and results that are stored outside the log, on this node. An upload goes to this disk and to the voters. Once
- * a majority has stored it, a command may refer to it. While a job refers to a blob, every node keeps or fetches a copy.
+ * Payloads and results that are stored outside the log, on this node. An upload goes to this disk and to the voters. Once a
+ * majority has stored it, the blob is *counted*, and a command may refer to it. While a job refers to a blob, every node keeps or
+ * fetches a copy.
  */
 export class Blobs {
   readonly claims: BlobClaims;
@@ -66,7 +67,7 @@ export class Blobs {
   readonly #keeper: BlobKeeper;
   readonly #uploads = new Set<Upload>();
   readonly #lingering = new Set<Lingering>();
-  /** Blobs whose majority is being counted again. */
+  /** Running calls of `recount`. */
   readonly #recounts = new Set<{ readonly spread: Spread; readonly notifier: Notifier }>();
   /** By blob id: peers that have not been notified of its deletion. */
   readonly #deletions = new Map<string, string[]>();
@@ -199,10 +200,12 @@ export class Blobs {
 
   // Events from the node.
 
+  /** A job refers to the blob from now on. */
   taken(ref: BlobRef): void {
     this.#keeper.taken(ref);
   }
 
+  /** No job refers to the blob any more. */
   released(id: string): void {
     this.#end(id, 'no job needs it any more');
     this.#transfers.stopReceiving(id, 'no job needs it any more');
@@ -338,8 +341,8 @@ export class Blobs {
   #absent(ref: BlobRef, lacking: ReadonlySet<string>): GearmeshError {
     const others = this.#parts.cluster.peerNames;
     const unanswered = others.filter((name) => !lacking.has(name));
-    // This node lacks the blob as well. If a job refers to the blob, a majority has stored it before, so an unreachable node may
-    // have it.
+    // `lacking` does not include this node, which lacks the blob as well. If a job refers to the blob, a majority has stored it
+    // before, so an unreachable node may have it.
     const isReferenced = this.#parts.core.blob(ref.id) !== null;
     const noMajority = (lacking.size + 1) * 2 >= others.length + 1;
     return unanswered.length === 0 || (noMajority && !isReferenced)
@@ -372,7 +375,7 @@ export class Blobs {
     }
   }
 
-  /** Called when the counting of a majority has ended: lets almost complete streams continue, then calls `close`. */
+  /** Called when an upload or a recount has ended: lets almost complete streams continue, then calls `close`. */
   #linger(id: string, spread: Spread, close: () => void): void {
     const one: Lingering = { id, spread, close };
     if (!this.#stopped && spread.linger()) this.#lingering.add(one);

@@ -2,10 +2,13 @@ import { COPY_COUNT_VALID_MS, sameBlob } from '../../state/index.js';
 import type { BlobCount, BlobRef } from '../../state/types.js';
 import type { BlobsParts } from './parts.js';
 
+/**
+ * This node's record of a blob that its callers use. A blob is *counted* once a majority has confirmed that it stores the blob.
+ */
 interface Claim {
   /**
-   * Id, size and digest of the blob as this node counted its majority. Null if this node has not counted it: then size and digest
-   * in the references of its callers are not verified.
+   * Id, size and digest of the blob that this node has counted. Null if it has not counted the blob: the size and digest that
+   * callers give are then unverified.
    */
   ref: BlobRef | null;
   /** The proof that a majority stores the blob; null if this node has not counted it. */
@@ -14,7 +17,7 @@ interface Claim {
   references: number;
   /** True if the outcome of a call that referred to the blob is unknown. */
   isOutcomeUnknown: boolean;
-  /** Monotonic ms since which no call refers to the blob. */
+  /** Monotonic ms at which the claim was created, or a call that referred to the blob last ended. */
   unreferencedMs: number;
 }
 
@@ -35,7 +38,8 @@ export class BlobClaims {
   }
 
   /**
-   * The proof that a command contains for the blob. Null if this node has none, or if the reference has a wrong size or digest.
+   * Returns the proof that a majority stores the blob, for use in a command. Null if this node has none, or if the reference has
+   * a wrong size or digest.
    */
   countOf(ref: BlobRef): BlobCount | null {
     const claim = this.#claims.get(ref.id);

@@ -4,7 +4,7 @@ import type { BlobRef, Settings } from '../../state/types.js';
 import { StorageError } from '../../storage/index.js';
 import { refusalError } from '../contract/answers.js';
 
-/** Reason in the metadata of an error: a majority must be counted again before a command may refer to the blob. */
+/** Reason in the metadata of an error: the command had no valid proof that a majority stores its blob. */
 const UNCOUNTED = 'BLOB_UNCOUNTED';
 
 export function isUncounted(error: GearmeshError | null): boolean {
@@ -34,12 +34,12 @@ export function diskFullError(diskReserveBytes: number): GearmeshError {
 /** Sent by a node that lacks a requested blob. Nodes compare this text, so it must not change. */
 export const NOT_HERE = 'it is not here';
 
-/** For a blob that all nodes lack, or that so many nodes lack that no majority can have it, while no job refers to it. */
+/** Error for a blob that all nodes lack. If no job refers to the blob, it is enough that half of the nodes lack it. */
 export function blobNotFound(): GearmeshError {
   return new GearmeshError('NOT_FOUND', { message: 'no node has this payload or result' });
 }
 
-/** For a blob that `unanswered` nodes may have. */
+/** Error for a blob that was not found, but may be on one of the nodes in `unanswered`. */
 export function blobUnreachable(unanswered: readonly string[]): GearmeshError {
   return new GearmeshError('NO_LEADER', {
     message: `no reachable node has this payload or result, and ${unanswered.join(', ')} did not answer`,
@@ -47,7 +47,7 @@ export function blobUnreachable(unanswered: readonly string[]): GearmeshError {
   });
 }
 
-/** For a blob that no majority stored in time. */
+/** Error for a blob that no majority stored in time. */
 export function noMajority(): GearmeshError {
   return new GearmeshError('NO_LEADER', {
     message: 'no majority of the nodes stored the payload or result in time',
@@ -59,7 +59,10 @@ export function isFull(error: unknown): boolean {
   return error instanceof StorageError && error.code === 'FULL';
 }
 
-/** True if a write or sync failed, except on a full disk. It is never repeated: the content of the disk is no longer reliable. */
+/**
+ * True if a write or sync failed, for a reason other than a full disk. The operation must not be retried, because the content of
+ * the disk is no longer reliable.
+ */
 export function isBroken(error: unknown): error is StorageError {
   return error instanceof StorageError && error.code === 'FAILED';
 }

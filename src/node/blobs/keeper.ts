@@ -6,13 +6,14 @@ import type { BlobsParts } from './parts.js';
 import type { BlobTransfers } from './transfers.js';
 
 /**
- * Minimum time for which an unreferenced blob is kept, ms, by the wall clock and by the monotonic clock. A command may refer to a
- * blob for a limited time after its majority was counted. This is a multiple of that time, so that the blob is still here.
+ * Minimum time for which an unreferenced blob is kept, ms, by the wall clock and by the monotonic clock. The proof that a
+ * majority stores a blob is valid for `COPY_COUNT_VALID_MS`. Blobs are kept three times as long, so that a command with a valid
+ * proof always finds its blob.
  */
 export const UNREFERENCED_MS = 3 * COPY_COUNT_VALID_MS;
 /** Maximum number of concurrent fetches. */
 const FETCHES_MAX = 2;
-/** Delay after a failed fetch, before the blob is requested again. It doubles from the first to the second value. */
+/** Delay after a failed fetch, before the blob is requested again. It doubles with each attempt, up to `BACKOFF_MAX_MS`. */
 const FIRST_BACKOFF_MS = 500;
 const BACKOFF_MAX_MS = 10_000;
 /** Maximum number of missing blobs checked in one round. */
@@ -34,7 +35,7 @@ interface Missing {
   retryAtMs: number;
 }
 
-/** The same time by the monotonic clock and by the wall clock, ms. */
+/** One moment, as read from the monotonic clock (`ms`) and from the wall clock (`wall`), in milliseconds. */
 interface TimeByClocks {
   readonly ms: number;
   readonly wall: number;
@@ -114,11 +115,13 @@ export class BlobKeeper {
     for (const [id, stop] of this.#fetching) if (core.blob(id) === null) stop('no job needs it any more');
   }
 
+  /** A job refers to the blob from now on. */
   taken(ref: BlobRef): void {
     this.#unreferenced.delete(ref.id);
     if (!this.#isIntact(ref.id)) this.#addMissing(ref);
   }
 
+  /** No job refers to the blob any more. */
   released(id: string): void {
     this.#missing.delete(id);
     this.#fetching.get(id)?.('no job needs it any more');
@@ -236,8 +239,8 @@ export class BlobKeeper {
   }
 
   /**
-   * Requests a blob that no job refers to yet from the connected nodes, one by one. Resolves with null when the blob is
-   * here, otherwise with the reason of each node.
+   * Requests a blob that no job refers to yet from the connected nodes, one by one. Resolves with null when the blob is here,
+   * otherwise with the reason of each failure, by node name.
    */
   async obtain(ref: BlobRef): Promise<ReadonlyMap<string, string> | null> {
     const reasons = new Map<string, string>();

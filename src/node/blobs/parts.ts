@@ -19,7 +19,7 @@ export interface BlobsParts {
   /** Membership as of the newest entry applied here. Empty while a snapshot replaces the state. */
   readonly membership: () => Membership;
   readonly cluster: Pick<KnownCluster, 'members' | 'peerNames' | 'isDiskLow'>;
-  /** True if there is a leader and all entries known to be committed are applied here. */
+  /** True if this node is the leader or is connected to it, and all entries known to be committed are applied here. */
   readonly upToDate: () => boolean;
   /** Free disk space, bytes. */
   readonly freeBytes: () => Promise<number>;

@@ -16,7 +16,7 @@ export interface ReadingParts {
   readonly absent: (lacking: ReadonlySet<string>) => GearmeshError;
 }
 
-/** Receives a stream from another node chunk by chunk. The sender is at most one window ahead of the reader. */
+/** Receives a stream from another node chunk by chunk. The sender is at most `WINDOW_CHUNKS` chunks ahead of the reader. */
 class IncomingChunks implements BlobSink {
   readonly #notifier = new Notifier();
   readonly #signal: AbortSignal | undefined;
@@ -115,7 +115,7 @@ export async function* readBlob(
       let number = Math.floor(at / BLOB_CHUNK_BYTES);
       const stop = parts.transfers.get(peer, ref, number, incoming);
       if (stop === null) {
-        // The peer's queue is full, so no message will end this stream.
+        // The request could not be sent, so waiting for the stream would never end.
         incoming.close();
         break;
       }

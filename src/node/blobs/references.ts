@@ -11,7 +11,7 @@ const RECOUNTS_MAX = 16;
 /** The parts of a node that a call with references to blobs uses. */
 export interface BlobReferences {
   readonly claims: BlobClaims;
-  /** Counts the majority again. Rejects with `GearmeshError` if there is none. */
+  /** Obtains a new proof that a majority stores the blob. Rejects with `GearmeshError` if no majority does. */
   recount(ref: BlobRef, signal: AbortSignal | undefined): Promise<void>;
   drop(id: string): void;
 }
@@ -28,8 +28,8 @@ export interface BlobCall<T extends Answer> {
   /** Name of the API field in which the caller refers to blobs, for error messages. */
   readonly field: 'payload_blob' | 'result_blob';
   /**
-   * Proposes the submissions or outcomes at these positions. The first call contains those that need no recount, and may
-   * be empty.
+   * Proposes the submissions or outcomes at these positions. May be called several times. Without `together`, the first call gets
+   * the positions that need no recount, possibly none.
    */
   readonly propose: (positions: readonly number[]) => Promise<readonly T[]>;
   /** The answer for a position that was not proposed, or whose proposal failed. */
@@ -40,10 +40,10 @@ export interface BlobCall<T extends Answer> {
 }
 
 /**
- * Proposes submissions or outcomes that refer to blobs, and returns an answer for each position. Apply rejects a blob
- * without a valid proof of its majority: the proof expires, and holds for one membership. Such a blob is counted and proposed
- * again, without an error for the caller. If no majority has a blob, its position is rejected: alone, or with all others if they
- * belong `together`.
+ * Proposes submissions or outcomes that refer to blobs, and returns an answer for each position in `refs`. The state machine
+ * rejects a blob without a valid proof that a majority stores it. A proof becomes invalid when it expires or the membership
+ * changes. The blob is then recounted and proposed again, without an error for the caller. If no majority has a blob, its
+ * position is rejected: alone, or with all others if they belong `together`.
  */
 export async function proposeWithBlobs<T extends Answer>(
   blobs: BlobReferences,
@@ -84,7 +84,7 @@ async function proposeTogether<T extends Answer>(
 ): Promise<T[]> {
   const all = [...call.refs.keys()];
   await recountStale(blobs, call, all, failed);
-  // Apply rejects all positions because of the failed ones, which are proposed without a count.
+  // Positions in `failed` are proposed too, without a proof. The state machine then rejects the whole call.
   const answers = [...(await call.propose(all))];
   explainUncounted(answers, failed);
   return answers;
@@ -127,7 +127,7 @@ async function proposeSeparately<T extends Answer>(
   });
   await ready;
   for (const { positions, error } of errors) {
-    // Some positions were proposed and others were not, so each gets its own result.
+    // If no position was proposed, the whole call fails. Otherwise only the positions of the failed proposal get the error.
     if (proposedCount === 0 || !(error instanceof GearmeshError)) throw worst(errors.map((one) => one.error));
     for (const position of positions) answers[position] = refused(position, error);
   }
@@ -135,7 +135,7 @@ async function proposeSeparately<T extends Answer>(
   return answers;
 }
 
-/** Returns an error whose outcome is unknown, if there is one. */
+/** Returns an error whose outcome is unknown if there is one, otherwise the first error. */
 function worst(errors: readonly unknown[]): unknown {
   const unknown = (error: unknown): boolean =>
     !(error instanceof GearmeshError) || error.outcome === 'UNKNOWN';
@@ -155,8 +155,8 @@ async function runLimited(
 }
 
 /**
- * Proposes the positions again that were rejected because the proof of their majority is outdated. If such a proposal fails, its
- * positions get the error, and the answers of the others stay.
+ * Retries the positions that were rejected because their proof was outdated. If the new proposal fails, its positions get the
+ * error. All other answers stay unchanged.
  */
 async function proposeUncounted<T extends Answer>(
   blobs: BlobReferences,
@@ -182,7 +182,10 @@ async function proposeUncounted<T extends Answer>(
   }
 }
 
-/** Counts outdated majorities again. If a blob has no majority, the error of its position is added to `failed`. */
+/**
+ * Recounts the blobs whose proof is missing or outdated. If a blob has no majority, the error of its position is added to
+ * `failed`.
+ */
 async function recountStale(
   blobs: BlobReferences,
   { refs, field, signal }: Pick<BlobCall<Answer>, 'refs' | 'field' | 'signal'>,

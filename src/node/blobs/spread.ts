@@ -79,8 +79,8 @@ export class Spread {
   }
 
   /**
-   * Called once a majority has the blob. Streams that are almost complete continue, the others are stopped: their nodes
-   * fetch the blob later. Returns true while streams continue.
+   * Called when no more copies are needed, normally because a majority has the blob. Streams that are almost complete continue,
+   * the others are stopped: their nodes fetch the blob later. Returns true while streams continue.
    */
   linger(): boolean {
     this.#closed = true;

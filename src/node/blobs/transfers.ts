@@ -9,8 +9,8 @@ export const WINDOW_CHUNKS = 16;
 /** Time without progress after which a stream is stopped, if there is data to send or to confirm, milliseconds. */
 const STREAM_STALL_MS = 10_000;
 /**
- * The same limit for a peer that uploads a blob to this node, milliseconds. It is longer, because the peer waits for the data of
- * its client, and because the peer reports a cancelled upload.
+ * The same limit for a peer that uploads a blob to this node, milliseconds. It is longer because the peer may be waiting for data
+ * from its client. A cancelled upload does not depend on this limit, because the peer reports the cancellation.
  */
 const PUT_STALL_MS = 300_000;
 /**
@@ -20,7 +20,7 @@ const PUT_STALL_MS = 300_000;
 const CONFIRM_MS = 1_000;
 /** Interval at which a full queue to a peer is checked again, milliseconds. */
 const RETRY_MS = 5;
-/** Maximum number of concurrent streams that a node receives, and that it serves, for all peers together. */
+/** Number of concurrent streams per direction, for all peers together, at which further requests of peers are refused. */
 const STREAMS_MAX = 256;
 
 type Frame<T extends PeerFrame['type']> = Extract<PeerFrame, { type: T }>;
@@ -449,7 +449,7 @@ export class BlobTransfers {
     invariant(!this.#incoming.has(key) || !o.fetch, 'each fetch of this node has a unique transfer number', {
       key,
     });
-    // The peer was restarted and uses its transfer numbers again.
+    // A stream with this key exists if the peer was restarted and reuses its transfer numbers.
     this.#incoming.get(key)?.stop('the sender started another stream with its number', false);
     const incoming = new Incoming(this.#parts, o, sink, () => {
       if (this.#incoming.get(key) === incoming) this.#incoming.delete(key);

@@ -18,12 +18,12 @@ const IDLE_MS = 120_000;
 export interface UploadHost {
   readonly parts: BlobsParts;
   readonly transfers: BlobTransfers;
-  /** A majority has stored the blob. The streams in `spread` may continue for a while; the draft must be closed after them. */
+  /** A majority has stored the blob. The streams in `spread` may continue for a while; close the file `draft` after them. */
   counted(ref: BlobRef, count: BlobCount, rest: { readonly spread: Spread; readonly draft: BlobDraft }): void;
   sealedHere(id: string): void;
   /** The blob is not needed: all copies must be deleted. */
   drop(id: string): void;
-  /** The caller cancels a blob that was already counted. */
+  /** The caller cancelled the upload after a majority had stored the blob. */
   abandon(id: string): void;
   ended(upload: Upload): void;
 }
@@ -111,11 +111,12 @@ export class Upload implements BlobWriter {
     this.#spread.startStreams();
     let configuration = 0;
     await this.#until(() => {
-      // Read the configuration together with the count: the membership may change before this function continues.
+      // Read the configuration at the moment when the majority is checked: the membership may change before this function
+      // continues.
       ({ configuration } = core);
       return this.#spread.isCounted;
     });
-    // The upload may have been cancelled since the count.
+    // The upload may have been cancelled since the majority was reached.
     this.#throwIfFailed();
     this.#phase = 'done';
     const ref: BlobRef = { id: this.id, ...end };
@@ -129,7 +130,7 @@ export class Upload implements BlobWriter {
     else this.fail(new GearmeshError('CANCELLED', { message: 'the upload was cancelled' }));
   }
 
-  /** Cancels the upload before it is counted. Further calls have no effect. */
+  /** Cancels the upload with this error. Has no effect if the upload has already finished or failed. */
   fail(error: GearmeshError): void {
     if (this.#phase === 'done' || this.#phase === 'failed') return;
     this.#phase = 'failed';
@@ -171,8 +172,8 @@ export class Upload implements BlobWriter {
   }
 
   /**
-   * Bytes written by this node and by a majority, which need not include this node. Bytes of an incomplete chunk count as
-   * well.
+   * Number of bytes that are written both on this node and on a majority, which need not include this node. The incomplete last
+   * chunk counts as written.
    */
   get #written(): number {
     return Math.min(this.#draft.chunks, this.#spread.majorityChunks) * BLOB_CHUNK_BYTES + this.#partialBytes;

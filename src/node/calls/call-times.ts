@@ -5,14 +5,14 @@ import type { NodeObserver } from '../contract/options.js';
 import { hasEnded } from '../serving/sessions.js';
 
 /**
- * Maximum number of leases that are remembered as counted. If a request is repeated after more than this many other leases, its
- * leases are counted twice.
+ * Maximum number of lease tokens that are remembered in order to count each start once. If a request is repeated after more than
+ * this many other leases, its leases are counted twice.
  */
 const COUNTED_MAX = 10_000;
 
 /**
- * Reports start and end times of jobs to the observer for workers without a stream. Sessions report them as events; here
- * they follow from the answers.
+ * Reports to the observer how long jobs took until their start and until their end, for workers without a stream. The times are
+ * taken when `leaseJobs` and `settle` return. `Sessions` reports them for workers with a stream.
  */
 export class CallTimes {
   readonly #observer: NodeObserver;

@@ -69,7 +69,7 @@ import { attachSession, openSession } from './session-calls.js';
 
 /** Maximum number of records that one call may scan in a list of jobs or schedules. */
 const LIST_BUDGET = 20_000;
-/** Maximum number of queues that one call may read: a few milliseconds of the event loop. */
+/** Maximum number of queues that one call may read. Reading them blocks the event loop for a few milliseconds. */
 const QUEUES_MAX = 1_000;
 
 function callParts(booted: Booted, engine: Engine): CallParts {
@@ -105,9 +105,9 @@ export abstract class NodeCalls implements NodeApi {
 
   protected wakeListener: (fn: string) => void = () => {};
 
-  /** Returns the running node for reads and for the end of running work, also while draining. Throws if it does not serve. */
+  /** Returns the running parts for reads and for finishing work, even during a drain. Throws if the node does not serve. */
   protected abstract requireServing(): Running;
-  /** Returns the running node for new work. Throws if the node does not serve or is draining. */
+  /** Returns the running parts for new work. Throws if the node does not serve or is draining. */
   protected abstract requireOpen(): Running;
 
   get name(): string {
@@ -210,7 +210,7 @@ export abstract class NodeCalls implements NodeApi {
   async watchJob(namespace: string, id: string, watcher: JobWatcher, read: ReadOptions): Promise<Watch> {
     const { booted, engine } = this.requireOpen();
     await waitForState(engine.reads, read);
-    // Read and watched in one step: an end of the job in between would not be reported.
+    // Nothing may be awaited between reading the job and adding the watcher, or the watcher could miss the end of the job.
     const job = booted.core.findJob(namespace, id);
     if (job === null) throw new GearmeshError('NOT_FOUND', { message: `job ${id} not found` });
     return engine.jobWatchers.add(job, watcher);
@@ -289,7 +289,7 @@ export abstract class NodeCalls implements NodeApi {
 
   async leaseJobs(o: LeaseRequest, call: CallOptions): Promise<readonly Assignment[]> {
     const { polls, booted } = this.requireOpen();
-    // A caller without a request id gets a unique one, so that each of its requests leases other jobs.
+    // A caller without a request id gets a unique one, so that each of its requests gets new leases.
     const request = o.requestId === '' ? { ...o, requestId: this.newJobId() } : o;
     const jobs = await polls.lease(request, call);
     this.#times.leased(booted.core, jobs);
@@ -457,7 +457,7 @@ export abstract class NodeCalls implements NodeApi {
     return this.running?.engine.diskSpace ?? 'here';
   }
 
-  /** As `requireOpen`, for calls that add to the state: throws if too many disks are nearly full. */
+  /** As `requireOpen`, for calls that add jobs, schedules or blobs: also throws if too many disks are nearly full. */
   private requireDiskSpace(): Running {
     const running = this.requireOpen();
     if (running.engine.diskSpace !== 'nowhere') return running;

@@ -195,6 +195,7 @@ function joinResults(
   return results;
 }
 
+/** Submits jobs in one proposal. In the results, the revision -1 is a placeholder until `done` gets the index of the entry. */
 function submitPart(
   parts: CallParts,
   namespace: string,
@@ -263,8 +264,7 @@ function submitPart(
             if (refused !== undefined) result.error ??= refused.error;
           }
           resolve(results);
-          // The submission was applied after its caller had given up, so the caller cannot report that it stopped
-          // waiting.
+          // A caller that gave up before the submission was applied never calls `stopWaiting`, so its waiters are removed here.
           if (!isAbandoned) return;
           for (const [i, { seq }] of results.entries()) if (specs[i]!.waits === true) waiters.remove(seq);
         },
@@ -278,7 +278,7 @@ function submitPart(
   });
 }
 
-/** The job with this seq, or what is known of it after its record was deleted; null if nothing is. */
+/** Returns the job with this seq, or its tombstone if its record was deleted; null if neither exists. */
 function existing(core: Core, seq: number): { id: string; state: JobState; revision: number } | null {
   return core.job(seq) ?? core.endedJob(seq);
 }

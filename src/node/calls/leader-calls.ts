@@ -6,9 +6,9 @@ import type { KnownStatus } from '../contract/status.js';
 import type { PeerRequests } from '../replication/peer-requests.js';
 import type { Running } from './running.js';
 
-/** Time for a transfer of the leadership or a raise of the feature level, milliseconds. */
+/** Time limit for a transfer of the leadership or a raise of the feature level, milliseconds. */
 const TRANSFER_MS = 3_000;
-/** Time for the replacement of a node, milliseconds. */
+/** Time limit for the replacement of a node, milliseconds. */
 const REPLACE_MS = 3_600_000;
 /** Interval at which a condition is checked, milliseconds. */
 const CHECK_MS = 20;
@@ -24,8 +24,8 @@ export interface LeaderCallsParts {
 }
 
 /**
- * Calls that only the leader can carry out. Another node forwards them, with the caller's deadline, and returns the
- * leader's answer.
+ * Calls that only the leader can carry out. Any other node forwards them and returns the leader's answer. If the caller gives up,
+ * the forwarded request is cancelled.
  */
 export class LeaderCalls {
   readonly #parts: LeaderCallsParts;
@@ -96,7 +96,7 @@ export class LeaderCalls {
     return { revision: booted.core.appliedIndex };
   }
 
-  /** Raises the feature level to the highest one that every member supports, without the usual waiting time. */
+  /** Raises the feature level to the highest one that every member supports, without waiting for `upgradeSettleMs`. */
   async raiseLevel(call: CallOptions): Promise<LevelResult> {
     const { options } = this.#parts;
     await this.waitForLeader(call);

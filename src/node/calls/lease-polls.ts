@@ -81,7 +81,7 @@ export class LeasePolls {
       stopped = await this.#stop(session);
       if (core.session(session) !== null) jobs.push(...this.#assignments(session));
     }
-    // A granted lease is always returned, even after the deadline. Otherwise the caller would get NOT_APPLIED.
+    // A granted lease is always returned, even after the deadline. Reporting NOT_APPLIED for it would be wrong.
     if (jobs.length > 0 || call.signal?.aborted !== true) return this.#limitBytes(session, jobs, o.bytesMax);
     throw new GearmeshError('CANCELLED', { outcome: stopped ? 'NOT_APPLIED' : 'UNKNOWN' });
   }
@@ -105,7 +105,7 @@ export class LeasePolls {
     this.#assigned.clear();
   }
 
-  /** Called after the node has skipped a part of the log: jobs may have been assigned in it. */
+  /** Called when the incarnation of the node has ended. If the node installed a snapshot, it may have missed assignments. */
   resync(): void {
     for (const session of this.#waiting.keys()) {
       const known = this.#parts.core.session(session);
@@ -135,9 +135,9 @@ export class LeasePolls {
   }
 
   /**
-   * The jobs of an answer with at most `bytesMax` bytes; the first job is always included. The state machine applies the
-   * limit from feature level 2 on. Below that level, and if a repeated request has a smaller limit, the other jobs return
-   * to their queues here. Their attempt does not count.
+   * Returns the jobs that fit into `bytesMax` bytes, at least the first one, and releases the rest without counting their
+   * attempts. Usually all jobs fit, because the state machine applies the limit too. The exceptions are feature level 1, and a
+   * repeated request with a smaller limit.
    */
   #limitBytes(
     session: number,

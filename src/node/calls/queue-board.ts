@@ -31,8 +31,8 @@ export interface QueueBoardParts {
 }
 
 /**
- * The counters of all queues, read from this node's state. All callers share the readings: at most one a second, and only
- * while a caller waits.
+ * The counters of all queues, read from this node's state. One pass over all queues is a *reading*. All callers share the
+ * readings. At most one is made per second, and only while a caller waits.
  */
 export class QueueBoard {
   readonly #parts: QueueBoardParts;

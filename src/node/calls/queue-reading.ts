@@ -3,7 +3,7 @@ import { COLUMN, COLUMNS, type QueueCounters, viewAt } from '../../state/tally.j
 import type { QueueView } from '../../state/types.js';
 import type { QueueNames, QueueReading, QueueSum } from '../contract/interface.js';
 
-/** A reading with its counters in one array. */
+/** A `QueueReading` that stores the counters of all queues in one array. */
 export class CountedQueues implements QueueReading {
   /** The reading before the first one: number 0, without queues. */
   static readonly none = new CountedQueues(
@@ -45,7 +45,8 @@ export class CountedQueues implements QueueReading {
 }
 
 /**
- * Builds a reading from a growing tally by comparing it with the previous reading. Tally and reading have the same sort order.
+ * Builds a new reading and finds the rows that changed since the previous one. `tally` holds the new counters and is filled over
+ * several turns. Its rows have the same sort order as those of a reading.
  */
 export class Comparison {
   readonly #before: CountedQueues;

@@ -87,8 +87,8 @@ export function attachSession(
           reject(refused(result));
           return;
         }
-        // The session may still hold tokens that the worker did not claim, because large numbers of leases are released
-        // in steps.
+        // The session may still hold tokens that the worker did not list in `heldTokens`, because large numbers of leases are
+        // released in steps.
         const claimed = new Set(o.heldTokens);
         const held = core.heldTokens(o.session).filter((token) => claimed.has(token));
         const kept = new Set(held);

@@ -12,7 +12,7 @@ import { type DataFolders, reasonUnusable, type Salvaged, salvage, summaryOf } f
 
 /** Interval between checks while this node waits. */
 const POLL_MS = 50;
-/** Time for other nodes to connect, and for a leader to be elected, before a node counts as alone. */
+/** Time without a working cluster before a recovery is allowed. In this time other nodes can connect and elect a leader. */
 const ALONE_MS = 5_000;
 /** Time for another node to connect, or to answer a request. */
 const REQUEST_MS = 5_000;
@@ -54,7 +54,7 @@ export class ClusterRecovery {
   #formation: ClusterFormation | null = null;
   /** The newest confirmed request. The node that forwarded it sends it again after a lost connection. */
   #request: Request | null = null;
-  /** Id of the new cluster while it is being written. For other nodes this node already belongs to it. */
+  /** Id of the new cluster during a recovery, else null. In answers to other nodes, this node already counts as its member. */
   #clusterId: string | null = null;
   /** Result of `remains`, and the directory that it describes. */
   #advice: { readonly of: string | null; readonly text: Promise<string> } | null = null;
@@ -90,7 +90,7 @@ export class ClusterRecovery {
         try {
           return (await requests().request(name, 'recover', { id, confirm }, RECOVER_MS, call)) as Recovery;
         } catch (error) {
-          // The node gets a new disk id, so it connects again. The repeated request finds the recovery that is running.
+          // The connection breaks when the node gets its new disk id. The repeated request finds the recovery that is running.
           const isLost = error instanceof GearmeshError && error.code === 'OUTCOME_UNKNOWN';
           if (!isLost) throw explained(error as Error, name);
           if (confirm) outcome = 'UNKNOWN';
@@ -149,7 +149,8 @@ export class ClusterRecovery {
     try {
       others = await this.#checkAlone();
     } catch (error) {
-      // The operator may compare a waiting node with one that still has its data. Only the recovery itself is refused.
+      // A node without a cluster still shows its data, so that the operator can compare it with that of other nodes. The reason
+      // why a recovery would be refused is listed with the losses.
       if (this.#parts.formation() === null || !(error instanceof GearmeshError)) throw error;
       refusals.push(error.message);
     }
@@ -245,7 +246,7 @@ export class ClusterRecovery {
     }
   }
 
-  /** Reads the usable data with the highest log index. */
+  /** Tries all folders with data, and returns the usable data with the highest log index. */
   async #read(): Promise<Salvaged> {
     const { options, running } = this.#parts;
     const { name } = options;
@@ -275,7 +276,10 @@ export class ClusterRecovery {
     );
   }
 
-  /** The current data of this node, and all data that was set aside: a node that is being replaced has no other data yet. */
+  /**
+   * Returns the folders with the current data of this node and with all data that was set aside. The latter may be all that a
+   * node has while it is being replaced.
+   */
   async #folders(): Promise<DataFolders[]> {
     const { directory, running, options } = this.#parts;
     const { path, blobsPath: blobs } = directory;

@@ -16,8 +16,8 @@ const ROUND_MS = 100;
 /** Time for a peer to answer a request. */
 const REQUEST_MS = 5_000;
 /**
- * Minimum time between two log lines of the same event. Also the time for connections to open before a log line reports that no
- * cluster was found.
+ * Minimum time between two log lines of the same event. A node also waits this long for connections to open before it logs that
+ * it has found no cluster.
  */
 const LOG_INTERVAL_MS = 5_000;
 const NO_ANSWER: Promise<unknown> = Promise.resolve(undefined);
@@ -29,7 +29,7 @@ export interface FormationPromise {
   readonly adopted: boolean;
 }
 
-/** What a formation reads from the data directory and writes to it. */
+/** The formation's access to the data directory. */
 export interface FormationMemory {
   readonly diskId: string;
   /** Path of the folder with the former data of this node. Null unless that data was set aside. */
@@ -56,7 +56,7 @@ export interface FormationParts {
   readonly ownPeerAddress: string;
   /** Highest feature level that this node supports. */
   readonly supports: number;
-  /** Returns a text for the log if the data of this node was set aside: what can be recovered from that data. */
+  /** Returns a text for the log that describes what can be recovered from the data that was set aside. */
   readonly remains?: () => Promise<string>;
 }
 
@@ -76,7 +76,7 @@ interface Others {
  *
  * 1. The node with the smallest name, the founder, proposes a cluster id and the members.
  * 2. All nodes store that proposal: the promise.
- * 3. The founder writes its own identity. This decides the formation.
+ * 3. The founder writes the cluster id into its own data directory. This decides the formation.
  * 4. The founder informs the others (commit). A node that misses the commit asks the members of the cluster.
  *
  * One list of peers can never form two clusters, because each cluster needs the promise of every disk, and a disk gives only one.
@@ -121,7 +121,7 @@ export class ClusterFormation {
   }
 
   /**
-   * Ends the formation through `write`, which makes this directory belong to a cluster. `check` runs before it. Rejects if the
+   * Runs `check`, then `write`, and ends the formation. `write` must make this directory belong to a cluster. Rejects if the
    * directory belongs to a cluster already.
    */
   joinBy(check: () => Promise<void>, write: () => Promise<void>): Promise<void> {
@@ -260,7 +260,7 @@ export class ClusterFormation {
     }
   }
 
-  /** Asks all peers for their cluster: their hello messages may be as old as the connections. */
+  /** Asks all peers for their cluster id. The id in a hello message may be outdated, because it is sent only on connecting. */
   async #survey(peers: readonly PeerAddress[]): Promise<Others> {
     const missing: string[] = [];
     const formed = new Map<string, string>();
@@ -385,7 +385,7 @@ export class ClusterFormation {
     return { name, diskId, raftId: raftIdFromDiskId(diskId), peer };
   }
 
-  /** True if no member of a cluster has answered for 5 s, in which connections had time to open. */
+  /** True if no member of a cluster has answered for 5 s, which is enough time for connections to open. */
   #isAlone(): boolean {
     return this.#parts.clock.monotonicMs() - this.#aloneSinceMs >= LOG_INTERVAL_MS;
   }
@@ -414,7 +414,10 @@ export class ClusterFormation {
   }
 }
 
-/** Throws if the peer does not support the level. Release 0.1.0 promises any level, and its answer contains none. */
+/**
+ * Throws if the peer does not support the level. Release 0.1.0 ignores the level of a proposal and omits it from its answer, so
+ * an answer without a level means the first level.
+ */
 function checkLevel(peer: string, { level }: Formation, answer: unknown): void {
   const promised = (answer as { readonly level?: unknown } | null)?.level ?? FIRST_LEVEL;
   if (promised !== level) throw new Error(`${peer} does not support feature level ${level}`);
@@ -438,12 +441,12 @@ function showMember(member: Member): string {
   return `disk ${member.diskId} of ${member.name}`;
 }
 
-/** What this node knows when it checks the hello message of another node. */
+/** The facts about this node against which the hello message of another node is checked. */
 export interface OwnView {
   readonly name: string;
   readonly clusterName: string;
   readonly clusterId: string | null;
-  /** Null while this node belongs to no cluster. */
+  /** Null while no engine runs, for example before this node belongs to a cluster. */
   readonly members: readonly Member[] | null;
   /** Index of the log entry that decided `members`. */
   readonly configuration: number;

@@ -34,7 +34,7 @@ export interface MembershipParts {
  * Replaces the disk of a member at the leader, in three steps:
  *
  * 1. One joint change removes the old disk and adds the new one as a learner (Raft paper, section 6).
- * 2. The new disk is assigned to the cluster. Before step 1, all nodes would refuse its connections.
+ * 2. The new disk stores the cluster id. If it did so before step 1, all nodes would refuse its connections.
  * 3. The new disk gets its vote once it has caught up.
  *
  * Each step is derived from the current state of the cluster. So a repeated call continues an interrupted replacement, also at
@@ -60,7 +60,7 @@ class Replacement {
   readonly #name: string;
   readonly #report: (line: string) => void;
   #lastLine = '';
-  /** Tenths of the log that the new disk had in the last line of progress. */
+  /** Last reported progress of the new disk, in tenths of the log; -1 before the first report. */
   #tenthsLogged = -1;
   /** True once this call has changed the membership. */
   #isStarted = false;
@@ -109,8 +109,8 @@ class Replacement {
   }
 
   /**
-   * Returns false if the node did not answer. Throws if it does not support the feature level: it would stop as soon as it
-   * received the log.
+   * Returns false if the node did not answer. Throws if the node does not support the cluster's feature level, because it would
+   * stop as soon as it received the log.
    */
   async #supportsLevel(): Promise<boolean> {
     const { requests, cluster } = this.#parts;
@@ -158,7 +158,7 @@ class Replacement {
     this.#log(`${this.#name}: the old disk is removed, the new one is a learner`);
   }
 
-  /** True if the new disk lacks at most `CAUGHT_UP_ENTRIES` log entries. Reports each tenth of the log. */
+  /** True if the new disk lacks at most `CAUGHT_UP_ENTRIES` log entries. Reports the progress in steps of 10 %. */
   #caughtUp(raftId: number): boolean {
     const { progress, commit } = this.#parts.consensus.status();
     const one = progress.find(({ id }) => id === raftId);
@@ -203,7 +203,7 @@ class Replacement {
     });
   }
 
-  /** Null while the node is not connected. Throws if it did not connect in time before the first change. */
+  /** Null while the node is not connected. Throws after `CONNECT_MS`, unless this call has already changed the membership. */
   #hello(): Hello | null {
     const { clock, transport } = this.#parts;
     const hello = transport.isConnected(this.#name) ? transport.hello(this.#name) : null;

@@ -7,9 +7,9 @@ import { NO_MEMBERS, writeState } from '../engine/boot.js';
 import type { Salvaged } from './salvage.js';
 
 /**
- * Difference between the first log index of the new cluster and the last one of the old cluster. So reads with a `min_revision`
- * of the old cluster need not wait. Log, consensus and revisions support indexes up to 2^53, enough for the 255 recoveries that
- * the format of seqs and lease tokens allows.
+ * Number of log indexes that the new cluster skips. Its indexes then exceed those of lost entries too, so reads with a
+ * `min_revision` of the old cluster need not wait. Log, consensus and revisions support indexes up to 2^53, enough for the 255
+ * recoveries that the format of seqs and lease tokens allows.
  */
 const INDEX_JUMP = 2 ** 32;
 /** Name of the note in the data directory while a recovery writes log and snapshot. */
@@ -52,7 +52,7 @@ export async function writeRecovered(
   await directory.writeNote(NOTE, null);
 }
 
-/** Deletes what an interrupted recovery wrote. Does nothing for a disk that belongs to a cluster. */
+/** Deletes what an interrupted recovery wrote. If the disk already belongs to a cluster, only the note is deleted. */
 export async function undoRecovery(disk: Disk, directory: DataDirectory): Promise<void> {
   if ((await directory.readNote(NOTE)) === null) return;
   for (const folder of directory.identity.cluster === null

@@ -132,7 +132,10 @@ export function summaryOf({ jobs, wall, index }: RecoverableData): string {
   return `${countOf(jobs, 'job', 'jobs')} as of ${isoTime(wall)} (log entry ${formatNumber(index)})`;
 }
 
-/** Describes the losses. `repeatsFrom`: wall ms from which on jobs would run again; null if none would. */
+/**
+ * Describes the losses. `repeatsFrom`: jobs that were running at this time (wall ms) or were submitted later would run again;
+ * null if none would.
+ */
 function lossesOf(
   found: Omit<RecoverableData, 'losses'>,
   more: { readonly isLogGone: boolean; readonly repeatsFrom: number | null; readonly lostBlobs: number },

@@ -7,7 +7,7 @@ import type { PeerRequests } from '../replication/peer-requests.js';
 const RETRY_MS = 1_000;
 /** Time for the answer, which comes once this node has caught up and votes. */
 const ANSWER_MS = 600_000;
-/** Name of the note in a data directory that replaces one whose state differed from the majority's. */
+/** Name of the note in the data directory which records that the former data was set aside because its state had diverged. */
 const NOTE = 'return';
 
 interface Note {
@@ -28,8 +28,8 @@ export interface SelfReplacementParts {
 
 /**
  * Replaces the disk of this node when its state differs from the majority's. Neither this state nor the log can be trusted, so
- * all data is set aside, where the cause can be examined. The node then joins again with a new disk id, first as a learner, as
- * with `gearmesh cluster replace`, but it requests that by itself.
+ * all data is set aside, that is, moved to another folder for examination. The node then joins again with a new disk id, first as
+ * a learner. The steps are those of `gearmesh cluster replace`, but the node requests them itself.
  */
 export class SelfReplacement {
   readonly #parts: SelfReplacementParts;
@@ -40,9 +40,9 @@ export class SelfReplacement {
   }
 
   /**
-   * Sets the data aside and gives the directory a new disk id. The engine must be stopped before. `index`: log index at which the
-   * state differs. Rejects if the state was already rebuilt from the other nodes once, even if the node has not voted since: then
-   * the data is not the cause, and the node must stop.
+   * Sets the data aside and gives the directory a new disk id. The engine must already be stopped. `index`: log index at which
+   * the state differs. Rejects if the state was already rebuilt from the other nodes once, whether or not the node has regained
+   * its vote. In that case the data is not the cause, and the node must stop.
    */
   async setAside(index: number): Promise<void> {
     const { directory, options } = this.#parts;

@@ -12,14 +12,14 @@ export function refusalError(refusal: Refusal, limit: string, limitValue: number
       metadata: { reason: refusal },
     });
   }
-  // The id is too old to be checked: an earlier submission with it may have been accepted.
+  // The job id is older than the dedupe window: an earlier submission with it may have been accepted.
   if (refusal === 'ID_TOO_OLD') return new GearmeshError(refusal, { outcome: 'UNKNOWN' });
   return new GearmeshError(refusal);
 }
 
 /**
- * Returns the error of a call on a queue with a message that names the function. Errors other than NOT_FOUND and WRONG_STATE stay
- * unchanged.
+ * Rewrites the error of a call on a queue so that its message names the function. Errors other than NOT_FOUND and WRONG_STATE
+ * stay unchanged.
  */
 export function queueError(error: unknown, fn: string): unknown {
   if (!(error instanceof GearmeshError)) return error;

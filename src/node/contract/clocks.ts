@@ -9,22 +9,25 @@ const READING_AGE_MAX_MS = 5_000;
 /** Resolution of the wall clock: it is read in whole milliseconds. */
 const WALL_RESOLUTION_MS = 1;
 /**
- * If a wall clock moves by more than this against the monotonic clock, it was set. Then older readings of a peer's clock are
- * dropped, and the own clock is compared again before the next time stamp.
+ * A wall clock that moves by more than this relative to the monotonic clock has jumped. After a jump of a peer's clock, its older
+ * readings are dropped. After a jump of the local clock, the clocks are compared again before the next time stamp.
  */
 const JUMP_MS = 50;
 /**
- * A reading is used only if its maximum error is at most the limit divided by this. The distance of a successor's clock from
- * the median must be at most twice that error.
+ * A reading is used only if its maximum error is at most `limitMs` / `ERROR_DIVISOR`. The clock of a successor may differ from
+ * the median by at most twice that quotient.
  */
 const ERROR_DIVISOR = 4;
 /**
- * Time for which a leader that has never verified its clock waits for the clocks of a majority, before it writes time stamps
- * of its own clock.
+ * Maximum time for which a leader whose clock was never verified waits for readings from a majority. After that it takes time
+ * stamps from its own clock.
  */
 const FIRST_READINGS_MS = 1_000;
 
-/** Time of a wall clock minus the monotonic clock of this node, ms. Constant while both clocks run at the same rate. */
+/**
+ * The *base* of a wall clock: its time minus the monotonic clock of this node, ms. Constant while both clocks run at the same
+ * rate.
+ */
 type Base = number;
 
 interface Reading {
@@ -37,13 +40,13 @@ interface Reading {
 
 /** Result of a comparison of the known clocks of the voters. */
 export interface ClockJudgement {
-  /** Own wall clock minus the median, milliseconds. */
+  /** Local wall clock minus the median, milliseconds. */
   readonly ownMs: number;
-  /** True if the own clock is further than the limit from the median. */
+  /** True if the local clock is further than `limitMs` from the median. */
   readonly isOff: boolean;
   /** Other voters whose clocks allow them to lead, nearest to the median first. */
   readonly successors: readonly string[];
-  /** Other voters whose clocks are further than the limit from the median. */
+  /** Other voters whose clocks are further than `limitMs` from the median. */
   readonly off: readonly string[];
 }
 
@@ -60,17 +63,17 @@ export interface ClocksParts {
  * Estimates the wall clocks of the other nodes. A peer reads its clock between the sending of a request and the arrival
  * of its answer, so the error is at most half of the round trip.
  *
- * Delays, deadlines and retention follow the leader's wall clock. A node whose clock is seconds away from the majority's
- * must therefore not lead, and must not stamp its own time into the log until it has handed over.
+ * Delays, deadlines and retention follow the leader's wall clock. A node whose clock is seconds away from the majority's must
+ * therefore not lead, and must not stamp its own time into the log while it still is the leader.
  */
 export class Clocks {
   readonly #parts: ClocksParts;
   readonly #readings = new Map<string, Reading[]>();
-  /** Own base at the last call of `judge`. */
+  /** Base of the local clock at the last call of `judge`. */
   #judged: Base;
-  /** Own base when the own clock was last within the limit; null if it never was. */
+  /** Base of the local clock when it was last within the limit; null if it never was. */
   #trusted: Base | null = null;
-  /** Base for time stamps instead of the own one; null: use the own wall clock. */
+  /** Base that is used for time stamps while the local clock is not trusted; null: use the local wall clock. */
   #substitute: Base | null = null;
   /** Monotonic ms at which the wait for the first readings began. */
   #waitsSinceMs = Number.NEGATIVE_INFINITY;
@@ -108,13 +111,13 @@ export class Clocks {
     this.#readings.set(name, [...before.slice(1 - READINGS_KEPT), reading]);
   }
 
-  /** Wall clock of a peer minus the own one, milliseconds; null if unknown. */
+  /** Wall clock of a peer minus the local one, milliseconds; null if unknown. */
   offsetMs(name: string): number | null {
     const best = this.#best(name);
     return best === null ? null : best.base - this.#own();
   }
 
-  /** Wall ms for a time stamp: from the own clock while it is trusted. */
+  /** Returns wall ms for a time stamp: from the local clock while it is trusted, otherwise from `#substitute`. */
   wallMs(): number {
     const { clock } = this.#parts;
     if (Math.abs(this.#own() - this.#judged) > JUMP_MS) this.judge();
@@ -122,8 +125,8 @@ export class Clocks {
   }
 
   /**
-   * Compares the clocks. Must be called a few times per second. Returns null if this node has no vote, or if the clocks of less
-   * than a majority of the voters are known, its own included.
+   * Compares the clocks. Must be called a few times per second. Returns null if this node has no vote, or if it does not know the
+   * clocks of a majority of the voters (its own clock counts).
    */
   judge(): ClockJudgement | null {
     const { limitMs } = this.#parts;
@@ -158,7 +161,7 @@ export class Clocks {
     return {
       ownMs: own - middle,
       isOff,
-      // Well within the limit: a node near the limit would soon have to hand over again.
+      // A successor must be well within the limit, because a node near the limit would soon have to hand over again.
       successors: known
         .filter((one) => distance(one) <= (limitMs * 2) / ERROR_DIVISOR)
         .map((one) => one.name),

@@ -2,15 +2,16 @@ import type { KnownCluster } from './known-cluster.js';
 import type { StatusBoard } from './status.js';
 
 /**
- * Where disk space for new jobs is left. `elsewhere`: the disk of this node is nearly full, but a majority of the voters
- * has space. `nowhere`: the voters with enough space are no majority.
+ * Where disk space for new jobs is left. `here`: this node and a majority of the voters have space. `elsewhere`: the disk of this
+ * node is nearly full, but a majority of the voters has space. `nowhere`: the disks of at least half of the voters are nearly
+ * full.
  */
 export type DiskSpace = 'here' | 'elsewhere' | 'nowhere';
 
 /**
- * Returns where disk space for new jobs is left. Every node writes every log entry, whichever node received the job. A node
- * whose disk is nearly full may therefore still accept jobs: its disk has to store them in any case. What matters is that
- * the cluster keeps its majority when the nearly full disks are full. For an unreachable node, its last status counts.
+ * Returns where disk space for new jobs is left. Every node writes every log entry, whichever node received the job. A node whose
+ * disk is nearly full may therefore still accept jobs: its disk has to store them in any case. The only condition is that a
+ * majority remains if all nearly full disks fill up. For an unreachable node, its last status counts.
  */
 export function findDiskSpace(cluster: KnownCluster, board: Pick<StatusBoard, 'of'>): DiskSpace {
   const { ownName, isDiskLow: isLow, members, membership } = cluster;

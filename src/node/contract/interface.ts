@@ -45,9 +45,10 @@ export interface NodeApi {
   wallMs(): number;
   settings(): Settings;
   newJobId(): string;
+  /** Returns a random unsigned 32-bit integer, for the `seed` of a job. */
   u32(): number;
 
-  /** Submits jobs and returns a result for each. Resolves once this node has applied them, so a majority has stored them. */
+  /** Submits jobs and returns a result for each. Resolves once a majority has stored them and this node has applied them. */
   submit(namespace: string, specs: readonly JobSpec[], options: SubmitOptions): Promise<SubmitResult[]>;
 
   /**
@@ -73,7 +74,10 @@ export interface NodeApi {
   watchJob(namespace: string, id: string, watcher: JobWatcher, read: ReadOptions): Promise<Watch>;
 
   listQueues(query: QueueQuery, read: ReadOptions): Promise<QueuePage>;
-  /** Counters of all queues as of this call or later. Can take a second, because all callers share one reading a second. */
+  /**
+   * Returns the counters of all queues as of this call or later. All callers share one reading per second, so the call may take a
+   * second.
+   */
   readQueues(read: ReadOptions): Promise<QueueReading>;
   /** Resolves with the first reading that differs from the reading with this number. There is at most one reading a second. */
   nextQueueReading(number: number, call: CallOptions): Promise<QueueReading>;
@@ -93,7 +97,7 @@ export interface NodeApi {
     jobsMax: readonly [number, number, number],
     call: CallOptions,
   ): Promise<ChangeResult>;
-  /** Creates a function before its first use, which would create it as well. */
+  /** Creates a function explicitly. Otherwise a function is created by its first use. */
   createQueue(namespace: string, fn: string, call: CallOptions): Promise<ChangeResult>;
   /**
    * Deletes the function. `value`: number of ended jobs that will be deleted. Fails with WRONG_STATE if the function has workers
@@ -140,8 +144,8 @@ export interface NodeApi {
   /** Transfers the leadership to the named node. With '' the leader chooses its successor. */
   transferLeadership(to: string, call: CallOptions): Promise<LeadershipResult>;
   /**
-   * Takes a node with an empty or damaged disk back into the cluster under its name. The node is removed, added as a learner, and
-   * promoted once it has caught up.
+   * Takes a node with an empty or damaged disk back into the cluster under its name. The old disk is removed from the membership.
+   * The new one is added as a learner, and promoted once it has caught up.
    */
   replaceNode(
     name: string,
@@ -250,7 +254,7 @@ export interface QueueReading {
 
 /** Totals of several queues. */
 export interface QueueSum {
-  /** Sum of each counter, and the earliest time since which a job waits. Namespace and function are empty. */
+  /** Sum of each counter, except `oldestWaitingWall`, which is the earliest one. Namespace and function are empty. */
   readonly counters: QueueView;
   /** Number of paused queues. */
   readonly paused: number;
@@ -296,7 +300,7 @@ export interface ReportedProgress {
 
 /** Receives the events of one job in order. The last event is either `state` with the kind `ended`, or `failed`. */
 export interface JobWatcher {
-  /** True: data and progress of an attempt may arrive before its `started` event. */
+  /** True: data and progress of an attempt may be reported before its `started` event. */
   readonly acceptsEventsBeforeStart?: boolean;
   /** The state of the job changed. `accepted` always comes first, even for a job that is already running; `ended` comes last. */
   state(kind: JobEventKindForWatchers, job: JobView): void;
@@ -337,7 +341,7 @@ export interface AttachSession {
   readonly heldTokens: readonly number[];
 }
 
-/** The connection of a session to its worker. The node calls it from its event loop, so the methods must only queue. */
+/** The connection of a session to its worker. The node calls it from its event loop, so the methods must not block. */
 export interface SessionPort {
   /** Jobs assigned in this turn. Payloads are views into buffers that are valid until the next turn. */
   assigned(jobs: readonly Assignment[]): void;
@@ -372,7 +376,7 @@ export interface WorkerSession {
   readonly epoch: number;
   readonly secret: Uint8Array;
   readonly graceMs: number;
-  /** Tokens that the worker claimed when it attached, but whose leases it has lost. */
+  /** Tokens that the worker listed in `heldTokens` when it attached, but whose leases it has lost. */
   readonly lostTokens: readonly number[];
   /**
    * Sends outcomes and returns a result for each. `credit`: new total as in the method `credit`, applied after the outcomes; 0:
@@ -383,7 +387,7 @@ export interface WorkerSession {
   credit(total: number): void;
   /** The worker has received the assignments with these tokens. */
   ack(tokens: readonly number[]): void;
-  /** Starts a job that was reserved for the worker. Call it once; an outcome starts the job as well. */
+  /** Starts a job that was reserved for the worker. Call it at most once per lease. An outcome implies the start. */
   start(token: number): void;
   progress(token: number, numerator: number, denominator: number, message: string): void;
   /** Chunks `first`, `first` + 1, … of this lease. */
@@ -410,13 +414,15 @@ export interface LeaseRequest {
   /** Maximum size of all assignments in the answer together, bytes. A single job may exceed it. */
   readonly bytesMax: number;
   readonly waitMs: number;
+  /** Duration of the leases. */
   readonly durationMs: number;
+  /** A repeated request with the same id gets the same leases. With '' the node generates an id. */
   readonly requestId: string;
 }
 
 /**
  * Condition of a member as far as the answering node knows.
- * - `empty`: a process runs under the member's name with another disk than the cluster's. The node must be replaced.
+ * - `empty`: a process runs under the member's name with a disk id other than the registered one. The node must be replaced.
  * - `starting`: the process is connected, but is not registered in the log or has not sent its status yet.
  */
 export type MemberCondition =
@@ -433,7 +439,7 @@ export interface ClusterMember {
   readonly diskId: string;
   readonly role: 'leader' | 'follower' | 'candidate' | 'learner' | 'unknown';
   readonly reachable: boolean;
-  /** Wall ms since which the member is reachable; 0 while it is unreachable. */
+  /** Wall ms at which the member connected; 0 while it is unreachable. For the answering node: the newest time in the log. */
   readonly reachableSince: number;
   readonly grpc: string;
   readonly http: string;

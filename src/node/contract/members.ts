@@ -13,7 +13,7 @@ export interface Member {
   readonly peer: string;
 }
 
-/** What a cluster decides once, before its first election: its id, its members and its initial settings. */
+/** The founding data of a cluster, decided once before its first election: its id, its members and its initial settings. */
 export interface Formation {
   readonly clusterId: string;
   readonly clusterName: string;
@@ -21,7 +21,10 @@ export interface Formation {
   readonly settings: Partial<Settings>;
   /** Feature level with which the cluster begins. */
   readonly level: number;
-  /** Number of the founder's proposal. A later proposal replaces an earlier one. */
+  /**
+   * Number of this proposal of the founder, the node that forms the cluster. A higher number replaces a lower one. 0 if an
+   * existing cluster sends the formation to a new disk.
+   */
   readonly attempt: number;
 }
 
@@ -29,7 +32,7 @@ export function encodeMembers(members: readonly Member[]): Uint8Array {
   return Buffer.from(JSON.stringify(members), 'utf8');
 }
 
-/** Reads the output of `encodeMembers`. Empty bytes mean no members. Returns null for anything else. */
+/** Reads the output of `encodeMembers`. Empty bytes mean no members. Returns null if the bytes are invalid. */
 export function decodeMembers(bytes: Uint8Array): Member[] | null {
   if (bytes.length === 0) return [];
   try {
@@ -79,8 +82,8 @@ export function nameOf(members: readonly Member[], id: RaftId): string | null {
 }
 
 /**
- * As `nameOf`, but also finds a new disk that the member list does not contain yet, by the hello of its connection. A
- * leader on a replaced disk must get answers before the list with its new id has arrived.
+ * As `nameOf`, but also finds a new disk that the member list does not contain yet, by the hello of its connection. The node with
+ * that disk may already be the leader, and this node must answer it in order to receive the new list.
  */
 export function nameOfPeer(
   members: readonly Member[],

@@ -12,18 +12,18 @@ import type { Disk } from '../../storage/disk.js';
 export interface NodeObserver {
   /** Duration of one sync of the log (fdatasync). */
   synced(milliseconds: number): void;
-  /** A batch of this node was applied here: the time since it was encoded, and the number of its answers. */
+  /** A batch of this node was applied here, `milliseconds` after it was encoded. Its commands got `answers` answers. */
   proposed(milliseconds: number, answers: number): void;
   /** This many log entries were applied. */
   applied(entries: number): void;
   /** `leader` is '' if no leader is known. */
   leaderChanged(leader: string, term: number): void;
-  /** A job started on a worker of this node: the time from its entry into the queue to its start. */
+  /** A job started on a worker of this node. The argument is the time from its entry into the queue to its start. */
   started(microseconds: number): void;
-  /** The outcome of a worker of this node ended a job, in any state: the time from submission to end. */
+  /** A worker of this node sent an outcome that ended its job. The argument is the time from submission to end. */
   ended(microseconds: number): void;
   snapshotTaken(milliseconds: number, bytes: number): void;
-  /** A snapshot was aborted because the disk is full. It was taken by this node or received from another. */
+  /** Taking or receiving a snapshot was aborted because the disk is full. */
   snapshotFailed(): void;
 }
 
@@ -34,13 +34,11 @@ export interface NodeTimings {
   readonly heartbeatMs: number;
   /** Time without contact after which the leader marks a node as down. Milliseconds. */
   readonly nodeDownMs: number;
-  /** Lag of applied entries, as time, above which a node gets no more jobs. Milliseconds. */
+  /** A node that takes longer than this to apply committed entries gets no more jobs. Milliseconds. */
   readonly stalledMs: number;
   /** Time without a leader after which workers are redirected to other nodes. Milliseconds. */
   readonly redirectMs: number;
-  /**
-   * Distance of the leader's wall clock from the median of the voters' clocks above which the leader hands over. Milliseconds.
-   */
+  /** The leader hands over if its wall clock differs from the median of the voters' clocks by more than this. Milliseconds. */
   readonly clockSkewMaxMs: number;
 }
 
@@ -71,14 +69,14 @@ export interface NodeOptions {
   readonly transport: Transport;
   /** All nodes that form the cluster, including this one. Empty, or only this node: a cluster of one. */
   readonly peers: readonly PeerAddress[];
-  /** Addresses of this node for clients and operators, `host:port`. */
+  /** Addresses of this node for clients, operators and other nodes, `host:port`. */
   readonly advertised: { readonly grpc: string; readonly http: string; readonly peer: string };
   /** Initial values of the replicated settings. Used only when the cluster forms. */
   readonly settings: Partial<Settings>;
   readonly timings: NodeTimings;
   /** Size of a file of the log. */
   readonly segmentBytes: number;
-  /** Size of the log entries after the last snapshot that makes the next snapshot due. */
+  /** Minimum growth of the log since the last snapshot before the next one is due. */
   readonly snapshotLogBytes: number;
   /** Size of the newest log entries that stay on disk although a snapshot contains them, for nodes that lag slightly. */
   readonly keepLogBytes: number;

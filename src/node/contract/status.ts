@@ -14,10 +14,10 @@ export interface NodeStatus {
   readonly logBytes: number;
   /** True if the free disk space is below the reserve: see `DiskSpace`. */
   readonly diskLow: boolean;
-  /** True while the node is being stopped: it must not become leader. */
+  /** True while the node is being stopped: other nodes are preferred as the next leader. */
   readonly draining: boolean;
   readonly snapshot: SnapshotStage;
-  /** True if clients or workers are connected to this node, so that it needs new commit indexes at once. */
+  /** True if the node has workers, watchers or calls that wait for jobs, and therefore needs new commit indexes at once. */
   readonly attached: boolean;
   /** Newest log index at which the state was hashed. `hash` is the result, '' before the first one. */
   readonly hashIndex: number;
@@ -56,14 +56,14 @@ export function readStatus(body: unknown): NodeStatus | null {
   };
 }
 
-/** Wall ms in the answer to a status, read when the request arrived; null if the answer has none. */
+/** Returns the peer's wall clock (ms) from its answer to a status message; null if the answer does not contain it. */
 export function readWall(answer: unknown): number | null {
   if (typeof answer !== 'object' || answer === null) return null;
   const { wall } = answer as Record<string, unknown>;
   return typeof wall === 'number' && Number.isFinite(wall) ? wall : null;
 }
 
-/** For each peer: its last status, its clock, and the time since which it is reachable. */
+/** For each peer: its last status, its clock, and the time at which it connected. */
 export class StatusBoard {
   readonly clocks: Clocks;
   readonly #clock: Clock;
@@ -102,7 +102,7 @@ export class StatusBoard {
     return this.#current.has(name) ? this.of(name) : null;
   }
 
-  /** Wall ms since which the peer is reachable; 0 while it is unreachable. */
+  /** Wall ms at which the peer connected; 0 while it is unreachable. */
   reachableSince(name: string): number {
     return this.#since.get(name) ?? 0;
   }

@@ -41,7 +41,7 @@ export const NO_MEMBERS: Membership = {
 const SPILL_BUFFER_MIN_BYTES = 4 * 1024;
 const SPILL_BUFFER_MAX_BYTES = 1024 * 1024;
 
-/** Name of the note in the data directory with the formation of the cluster, until a snapshot contains the members. */
+/** Name of the note (a small file in the data directory) that holds the cluster's formation until a snapshot exists. */
 export const FORMATION_NOTE = 'formation';
 
 /** Everything that an engine starts from, as restored from the disk. */
@@ -80,8 +80,8 @@ export async function boot(options: NodeOptions, directory: DataDirectory): Prom
     clusterName: options.clusterName,
     level: formation?.level,
   });
-  // Opening the log changes its files. So restore the snapshot first: it shows whether a newer version wrote the data, which must
-  // then stay unchanged.
+  // Opening the log changes its files. Data of a newer version must stay unchanged, and the snapshot shows which version wrote
+  // it, so the snapshot is restored first.
   if (store.newest !== null && store.damage === null) {
     try {
       await restoreNewest({ core, store, spill, clock: options.clock });
@@ -153,7 +153,7 @@ export async function boot(options: NodeOptions, directory: DataDirectory): Prom
   // Delete the note once the log exists: if the log is lost later, the node must not start from the note and vote a second time.
   // The note must not be deleted earlier, because a snapshot without log and note means that the log was lost.
   if (store.newest !== null && note !== null) await directory.writeNote(FORMATION_NOTE, null);
-  // The commit index in the hard state may lag behind the snapshot, never exceed the log.
+  // The commit index in the hard state may be outside the log. Clamp it to the range from the snapshot to the last entry.
   const commit = Math.min(Math.max(hardState.commit, mark.index), lastIndex);
   const initial: InitialState = { hardState: { ...hardState, commit }, mark, entries, older };
   const raftId = raftIdFromDiskId(directory.identity.diskId);

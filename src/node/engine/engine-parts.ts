@@ -29,17 +29,17 @@ export interface EngineParts {
   readonly incarnationEnded: () => void;
   /** The state of this node differs from the majority's at this index. It must not be used any more. */
   readonly stateDiverged: (index: number) => void;
-  /** A received snapshot replaced the state. Snapshot and reset log are durable. */
+  /** A received snapshot replaced the state. The snapshot and the reset of the log are durable. */
   readonly installed: () => Promise<void>;
-  /** Marks the data directory as one of this feature level. Resolves once the mark is durable. */
+  /** Raises the format of the data directory so that it may hold state of this feature level. Resolves once that is durable. */
   readonly allowLevel: (level: number) => Promise<void>;
   /** The feature level of the cluster changed. */
   readonly levelRaised: (level: number) => void;
   /** Applied entries may have changed the queues. */
   readonly queuesChanged: () => void;
-  /** A job was assigned to this session. A call of a worker without a stream may wait for the job. */
+  /** A job was assigned to this session. A `leaseJobs` call may be waiting for the job. */
   readonly jobAssigned: (session: number) => void;
-  /** True while a call of a worker without a stream waits for jobs. */
+  /** True while a `leaseJobs` call waits for jobs. */
   readonly hasWaitingPolls: () => boolean;
   /** Called after one or more entries were applied. */
   readonly entriesApplied: () => void;

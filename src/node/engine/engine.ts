@@ -88,7 +88,7 @@ export class Engine {
       random: options.random,
       log,
       raftId: parts.raftId,
-      // While a snapshot is installed, state and membership do not match, so no copy may be counted.
+      // While a snapshot is being installed, state and membership do not match, so no blob may reach a majority.
       membership: () => (this.installing ? NO_MEMBERS : cluster.membership),
       upToDate: () => cluster.reachesLeader && consensus.status().commit <= core.appliedIndex,
       freeBytes: () => options.disk.freeBytes(options.directory),
@@ -320,7 +320,7 @@ export class Engine {
   /** Schedules `#work` for the end of the current turn of the event loop. */
   readonly scheduleTurn = (): void => this.#turn.schedule();
 
-  /** Ignores frames of nodes that are not members: an empty disk can connect under any name. Throws MalformedBytesError. */
+  /** Processes a frame, or throws MalformedBytesError. Ignores non-members, which can connect before the members are known. */
   receiveFrame(from: string, frame: PeerFrame): void {
     if (!this.cluster.members.some((member) => member.name === from)) return;
     receive(this.#receivers, from, frame);
@@ -443,7 +443,7 @@ export class Engine {
     this.cluster.standing = standing;
     if (standing.role !== 'leader' || standing.term !== before.term) this.#sequencer.close();
     this.#contact.update();
-    // The answers carry the clocks of the other nodes. A leader that has just started needs them before its first timestamp.
+    // The answers to a status carry the clocks of the other nodes, which a new leader needs before its first timestamp.
     if (standing.role === 'leader' && before.role !== 'leader') this.#statusLoop.send();
     if (standing.leader === before.leader) return;
     const leader = this.leaderName;
@@ -457,7 +457,7 @@ export class Engine {
   async #install(output: Output): Promise<void> {
     const { core, options } = this.#parts;
     const mark = output.snapshot!;
-    // If the snapshot is damaged, the node ends. Its next start finds the damage again and sets the data aside.
+    // If the snapshot is damaged, the node exits. Its next start finds the damage again and sets the data aside.
     await this.#restore(output);
     this.cluster.membership = mark.membership;
     this.cluster.appliedTerm = mark.term;
@@ -482,7 +482,7 @@ export class Engine {
     await installed();
   }
 
-  /** Closes all sessions and registers this node again. `applied`: what is known of the batches in flight. */
+  /** Disconnects all workers and registers this node again. See `ProposalQueue.retire` for `applied`. */
   #restartIncarnation(applied: 'none' | 'unknown'): void {
     this.proposals.retire(applied);
     this.waiters.reportAgain();

@@ -62,7 +62,7 @@ export class LeaderDuties {
     });
   }
 
-  /** Called when this node becomes the leader. Discards what this node observed before. */
+  /** Called when this node becomes the leader. Restarts the timeouts for other nodes and the wait before a level raise. */
   reset(): void {
     this.#supervisor.reset();
     this.levels.reset();

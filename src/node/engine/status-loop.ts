@@ -14,7 +14,7 @@ import { SnapshotTurns } from '../snapshots/snapshot-turns.js';
 
 /** Interval between two runs of the periodic work. */
 export const STATUS_INTERVAL_MS = 200;
-/** One run redirects 1/25 of the connected workers, but at least 10, so that all are redirected within about 5 s. */
+/** One run redirects 1/25 of the connected workers, but at least 10, so that they do not all move at once. */
 const REDIRECT_ROUNDS = 25;
 const REDIRECT_MIN = 10;
 
@@ -30,7 +30,7 @@ export interface StatusLoopParts {
   readonly raftId: number;
   readonly cluster: KnownCluster;
   readonly leaderlessMs: () => number;
-  /** True if clients or workers are connected to this node and need commits at once. */
+  /** See `attached` in `NodeStatus`. */
   readonly attached: () => boolean;
   readonly commitBroadcast: Pick<CommitBroadcast, 'chooseFollowers'>;
   readonly levels: Pick<FeatureLevels, 'inMs'>;

@@ -5,11 +5,11 @@ import type { KnownCluster } from '../contract/known-cluster.js';
 import type { NodeTimings } from '../contract/options.js';
 import type { StatusBoard } from '../contract/status.js';
 
-/** A stalled node is marked as down after this many times the stall limit. */
+/** A node is marked as down once it has been stalled for this multiple of the stall limit, `stalledMs`. */
 const STALLED_DOWN_FACTOR = 10;
-/** Of a longer time between two checks, only this much counts: this process itself was suspended. */
+/** Maximum time that is counted between two checks. A longer gap means that this process itself was suspended. */
 const CHECK_GAP_MAX_MS = 400;
-/** A status is recent while it is younger than this part of `nodeDownMs`. */
+/** A status is recent while it is younger than this fraction of `nodeDownMs`. */
 const RECENT_PART = 0.5;
 /** A status is recent for at least this time, because nodes send one only every 200 ms. */
 const RECENT_MIN_MS = 250;
@@ -25,7 +25,7 @@ export interface SupervisorParts {
   readonly nodeStalled: (incarnation: number, stalled: boolean) => void;
 }
 
-/** What the leader observed of one incarnation of a node. Times are values of `Supervisor.#watchedMs`, except `statusMs`. */
+/** The leader's observations of one incarnation of a node. Times are values of `Supervisor.#watchedMs`, except `statusMs`. */
 interface Watch {
   /** Monotonic ms at which the newest status of the node arrived. */
   statusMs: number;
@@ -41,11 +41,11 @@ interface Watch {
 }
 
 /**
- * Marks failed nodes at the leader. A node that sends no status for `nodeDownMs` is marked as down; a closed connection alone
- * is no reason. A node that sends its status but does not apply the log is marked as stalled, and later as down.
+ * Marks failed nodes at the leader. A node that sends no status for `nodeDownMs` is marked as down; a closed connection alone is
+ * not enough. A node that sends its status but does not apply the log is marked as stalled, and later as down.
  *
- * Time counts only while this process runs and receives the statuses of a majority: otherwise the fault may be its own. A new
- * leader starts to count from zero.
+ * Time counts only while this process runs and receives the statuses of a majority: otherwise the leader itself may be the node
+ * that has failed. A new leader starts to count from zero.
  */
 export class Supervisor {
   readonly #parts: SupervisorParts;

@@ -47,7 +47,7 @@ export class BatchRouter {
     return sequencer.isOpen && sequencer.accept(ownName, incarnation, batchNumber, bytes) === null;
   }
 
-  /** Informs the other nodes that this leader accepts batches from now on. They send again the batches that it ignored before. */
+  /** Informs the other nodes that this leader now accepts batches, so that they resend those that it has ignored so far. */
   announceReady(): void {
     for (const name of this.#parts.cluster.peerNames) {
       this.#parts.transport.send(name, 'control', {
@@ -93,7 +93,7 @@ export class BatchRouter {
 
   /**
    * Sends Raft messages. Votes and heartbeats use a separate connection. If the send queue of a peer is full, its messages are
-   * dropped, and consensus is informed.
+   * dropped. Consensus is informed if that happens on the data channel.
    */
   sendRaft(messages: readonly RaftMessage[]): void {
     const { transport } = this.#parts;

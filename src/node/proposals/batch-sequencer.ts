@@ -9,7 +9,8 @@ import type { Clocks } from '../contract/clocks.js';
 const ENTRY_BYTES = 512 * 1024;
 /**
  * While at least `BUSY_BYTES` of log entries are uncommitted, batches wait until they reach `ENTRY_MIN_BYTES` together, because
- * an entry costs the nodes as much as a hundred jobs. Otherwise no batch waits.
+ * the fixed cost of an entry equals that of about a hundred jobs. Below `BUSY_BYTES`, batches are proposed regardless of their
+ * size.
  */
 const BUSY_BYTES = 16 * 1024;
 const ENTRY_MIN_BYTES = 64 * 1024;
@@ -17,7 +18,10 @@ const ENTRY_MIN_BYTES = 64 * 1024;
 const HELD_MAX = 1_024;
 /** Expired records may be deleted up to a second late, so that the deletion can share a log entry. */
 const CLEANUP_DELAY_MS = 1_000;
-/** Maximum duration of a timer. It starts again for a later event: the wall clock may jump, and system timers end at 2^31 ms. */
+/**
+ * Maximum duration of a timer. A longer wait is split into several timers, because the wall clock may jump and system timers are
+ * limited to 2^31 ms.
+ */
 const TIMER_MAX_MS = 60_000;
 
 export interface BatchSequencerParts {
@@ -65,7 +69,7 @@ export class BatchSequencer {
 
   /**
    * Starts to accept batches.
-   * @param ledUs time with a leader that passed since the timestamp of the last applied entry, microseconds
+   * @param ledUs time for which the cluster has had a leader since the timestamp of the last applied entry, microseconds
    */
   open(term: number, ledUs: number): void {
     this.#open = true;
@@ -101,8 +105,9 @@ export class BatchSequencer {
   }
 
   /**
-   * Accepts a batch of the node `from`. Returns null if it was accepted or is a duplicate, the number from which the node must
-   * send again, or 0 for an unknown incarnation. Throws MalformedBytesError if replicas could not apply the batch.
+   * Accepts a batch of the node `from`. Returns null if the batch was accepted or is a duplicate, and 0 if its incarnation is
+   * unknown. Otherwise returns the batch number from which the node must send again. Throws MalformedBytesError if replicas could
+   * not apply the batch.
    */
   accept(from: string, incarnation: number, batchNumber: number, bytes: Uint8Array): number | null {
     const name = checkBatch(bytes, incarnation, batchNumber);
@@ -153,8 +158,9 @@ export class BatchSequencer {
   }
 
   /**
-   * Proposes these entries. Consensus drops a proposal while too much is uncommitted, or during a transfer of the leadership,
-   * which may fail. Batches and Tick are then proposed in a later turn: one follows each apply and each heartbeat.
+   * Proposes these entries. Consensus drops a proposal while too much is uncommitted, or during a transfer of the leadership. The
+   * batches and the Tick are then kept for a later turn, even during a transfer, because the transfer may fail. A turn is
+   * scheduled after each apply and with each heartbeat.
    */
   #propose(entries: readonly Uint8Array[]): void {
     const proposed = this.#parts.consensus.propose(entries);

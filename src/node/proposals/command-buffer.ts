@@ -15,7 +15,7 @@ export class CommandBuffer {
   readonly #encode: (builder: BatchBuilder, items: ReadonlyMap<number, number>) => void;
   /** Sums of the changes by key, for each proposal that is neither applied nor failed. */
   readonly #pending = new Set<Map<number, number>>();
-  /** The same for the newest proposal; null once it is encoded. Only this proposal takes further changes. */
+  /** Sums of the changes in the newest proposal; null once it is encoded. Only this proposal takes further changes. */
   #newest: Map<number, number> | null = null;
 
   constructor(

@@ -140,8 +140,8 @@ export class ProposalQueue {
   }
 
   /**
-   * Adds a proposal to the next batch, or fails it at once if the queue is full or closed. Returns a function that withdraws
-   * the proposal if its caller gives up. It returns false if the proposal may still be applied, or has already failed.
+   * Adds a proposal to the next batch, or fails it at once if the queue is full or closed. Returns a function that withdraws the
+   * proposal if its caller gives up. That function returns false if the proposal may still be applied, or has already failed.
    */
   propose(proposal: Proposal): () => boolean {
     if (this.#closed !== null) {
@@ -197,8 +197,8 @@ export class ProposalQueue {
   }
 
   /**
-   * Sends the batches again from this number on: after a change of leader, a new connection to the leader, or a gap that it
-   * reported.
+   * Sends the batches again from this number on: after a change of leader, a new connection to the leader, or a gap that the
+   * leader reported.
    */
   resendFrom(batchNumber: number): void {
     let at = this.#inFlight.findIndex((batch) => batch.number >= batchNumber);
@@ -207,7 +207,7 @@ export class ProposalQueue {
     this.#parts.scheduleTurn();
   }
 
-  /** Called a few times per second: sends the batches again if the oldest one was probably lost. */
+  /** Called a few times per second: sends the batches again if the oldest one is not applied after `RESEND_MS`. */
   check(): void {
     const oldest = this.#inFlight[0];
     if (oldest === undefined || this.#firstUnsent === 0) {
@@ -256,7 +256,7 @@ export class ProposalQueue {
     this.#waiting = requeued.concat(this.#waiting);
   }
 
-  /** Fails all proposals, because the node stops. The outcome of those that were sent is unknown. */
+  /** Fails all proposals, because the node stops. Proposals that were already sent fail with OUTCOME_UNKNOWN. */
   close(): void {
     this.#unpackUnsent();
     this.#closed = new GearmeshError('SHUTTING_DOWN');
@@ -362,7 +362,7 @@ export class ProposalQueue {
     }
     this.#waiting = taken === this.#waiting.length ? [] : this.#waiting.slice(taken);
     if (builder.commands === 0) {
-      // No proposal had a command left, and a batch must not be empty.
+      // No proposal added a command, and a batch must not be empty.
       for (const { proposal } of calls) proposal.done(this.#parts.core.appliedIndex);
     } else {
       const answers = builder.positions;

@@ -3,8 +3,8 @@ import type { Log } from '../../base/log.js';
 import type { Clocks } from '../contract/clocks.js';
 
 /**
- * Time for which a leader's clock must be off before the leader hands over. The clocks of nodes on one machine are set together,
- * and the new clocks of the other nodes become known a moment later.
+ * Time for which a leader's clock must be off before the leader hands over. If all clocks jump together, as on nodes that share a
+ * machine, the leader's clock seems to be off until it has read the other clocks again.
  */
 const CONFIRM_MS = 1_000;
 /** Time for a successor to take over the leadership. After this time the leader tries the next successor. */
@@ -20,11 +20,14 @@ export interface ClockWatchParts {
   readonly transferTo: (name: string) => void;
 }
 
-/** Compares the wall clock of this node with the other voters' clocks. Logs if it is off. A leader then hands over. */
+/**
+ * Compares the wall clock of this node with the other voters' clocks. If the clock is off, the node logs a warning, and a leader
+ * also transfers its leadership.
+ */
 export class ClockWatch {
   readonly #parts: ClockWatchParts;
   #isOffLogged = false;
-  /** Monotonic ms since which this node has been the leader with a clock that is off; null if one of the two does not hold. */
+  /** Monotonic ms since which this node has been the leader with a clock that is off; null while that is not the case. */
   #offSinceMs: number | null = null;
   /** Monotonic ms before which the leadership is not transferred again. */
   #nextAttemptMs = 0;

@@ -17,8 +17,8 @@ export interface CommitBroadcastParts {
 }
 
 /**
- * Decides at the leader which followers get a new commit index at once: those with clients or workers. The others get it with
- * the next entries, or 5 ms later. That saves each of these others one message and one wake-up per entry.
+ * Decides at the leader which followers get a new commit index at once: those with clients or workers. The others get it with the
+ * next entries, or 5 ms later. The delay saves such a follower one message and one wake-up per entry.
  */
 export class CommitBroadcast {
   readonly #parts: CommitBroadcastParts;

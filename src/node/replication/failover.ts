@@ -4,17 +4,23 @@ import type { Random } from '../../base/random.js';
 import type { KnownCluster } from '../contract/known-cluster.js';
 import type { PeerRequests } from './peer-requests.js';
 
-/** Time for a connection attempt to the leader. */
+/** Timeout of a connection attempt to the leader. */
 const PROBE_MS = 40;
-/** Time for the answer of another voter. */
+/** Timeout for the answer of another voter. */
 const REQUEST_MS = 60;
 /** Random part of the delay before campaigning. */
 const JITTER_MS = 5;
 /** Delay before campaigning for each voter that is a better candidate. */
 const RANK_MS = 40;
-/** Delay after a round with a campaign, plus a random time of up to the same length. Without a majority, half of this. */
+/**
+ * Minimum delay before the next round after a node has campaigned; the maximum is twice that. If no majority has confirmed the
+ * loss of the leader, the delay is half of this value.
+ */
 const ROUND_DELAY_MS = 150;
-/** Number of rounds after one lost connection. Afterwards the election timeout of Raft applies. */
+/**
+ * Maximum number of rounds (probe the leader, ask the voters, campaign) after one lost connection. Afterwards the election
+ * timeout of Raft applies.
+ */
 const ROUNDS_MAX = 4;
 /** Minimum time between two fast failovers of this node: an unstable link must not depose one leader after the other. */
 const COOLDOWN_MS = 2_000;
@@ -25,9 +31,9 @@ export interface FailoverParts {
   readonly random: Random;
   readonly log: Log;
   readonly requests: PeerRequests;
-  /** Resolves to true if a connection to `name` can be opened. */
+  /** Resolves to true if `name` responds in time. */
   readonly probe: (name: string, timeoutMs: number) => Promise<boolean>;
-  /** Term and index of the last log entry. */
+  /** Term of the last applied entry, and index of the last log entry. */
   readonly lastLog: () => { term: number; index: number };
   /** True if the wall clock of this node is too far off for a leader. */
   readonly clockOff: () => boolean;
@@ -38,7 +44,7 @@ export interface FailoverParts {
 interface LeaderReport {
   /** True if the voter cannot reach the leader either. */
   readonly lost: boolean;
-  /** Term and index of the voter's last log entry. */
+  /** Term of the voter's last applied entry, and index of its last log entry. */
   readonly lastTerm: number;
   readonly lastIndex: number;
   readonly clockOff: boolean;
@@ -114,7 +120,7 @@ export class Failover {
       if (!this.#isWithoutSuccessor(leader, term)) return;
       const now = this.#parts.cluster.term;
       if (now > seenTerm) {
-        // Another node campaigns already. A second candidate would only split the votes.
+        // Another node is already campaigning. A second candidate would only split the votes.
         seenTerm = now;
         await this.#wait(ROUND_DELAY_MS + random.below(ROUND_DELAY_MS));
         continue;
@@ -128,8 +134,8 @@ export class Failover {
   }
 
   /**
-   * True if the voter `name` should campaign before this node. The newest log decides, because it gets the votes; then an
-   * accurate clock, then the smaller name.
+   * True if the voter `name` should campaign before this node. The node with the newer log comes first, because it gets the
+   * votes. With equal logs, a node with an accurate clock comes first, and then the name that sorts first.
    */
   #isBetterCandidate(report: LeaderReport, name: string): boolean {
     const own = this.#parts.lastLog();
@@ -139,7 +145,7 @@ export class Failover {
     return name < this.#parts.cluster.ownName;
   }
 
-  /** True while no leader has been elected after `leader` in `term`. */
+  /** True while this node knows no newer leader than `leader`, which led in `term`. */
   #isWithoutSuccessor(leader: string, term: number): boolean {
     const { leaderName, term: now } = this.#parts.cluster;
     return leaderName === '' || (leaderName === leader && now === term);

@@ -16,7 +16,7 @@ export function supportedLevel(limit: number): number {
   return limit === 0 ? SUPPORTED_LEVEL : Math.max(FIRST_LEVEL, Math.min(SUPPORTED_LEVEL, limit));
 }
 
-/** Asks a connected node, whether it belongs to a cluster or not, for the highest level that it supports. */
+/** Asks a connected node for the highest level that it supports. The node need not belong to a cluster. */
 export async function askSupported(
   requests: Pick<PeerRequests, 'request'>,
   node: string,
@@ -112,7 +112,7 @@ export class FeatureLevels {
     return Math.max(0, this.#sinceMs + settleMs - clock.monotonicMs());
   }
 
-  /** The level, the next one, and the members that delay it. */
+  /** Returns the current level, the next one, and the members that delay the raise. */
   view(): FeatureLevelView {
     const { core, board, cluster } = this.#parts;
     const leader = cluster.leaderName;
@@ -121,8 +121,8 @@ export class FeatureLevels {
   }
 
   /**
-   * `next`: highest level that all members support, except those in `waitsFor`: they must start or be updated first. Equal to the
-   * current level if no member supports a higher one.
+   * Checks which raise is possible. `waitsFor` lists the members that must be started or updated first. `next` is the highest
+   * level that all other members support, or the current level if none of them supports a higher one.
    */
   #survey(): { readonly next: number; readonly waitsFor: readonly string[] } {
     const { core, board, clock, supports, transport, cluster } = this.#parts;

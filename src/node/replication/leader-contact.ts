@@ -2,7 +2,10 @@ import type { Clock } from '../../base/clock.js';
 import type { Core } from '../../state/interface.js';
 import type { KnownCluster } from '../contract/known-cluster.js';
 
-/** A longer time between two updates does not count: this process was suspended, and may have lost the leader meanwhile. */
+/**
+ * A gap between two updates that is longer than this does not count as time with a leader: this process was suspended, and may
+ * have lost the leader meanwhile.
+ */
 const STEP_MAX_MS = 1_000;
 
 export interface LeaderContactParts {

@@ -1,11 +1,11 @@
 import type { Clock, Timer } from '../../base/clock.js';
 import { GearmeshError } from '../../state/errors.js';
 
-/** Interval between attempts while no leader is known. Once consensus has taken a request, it survives a change of leader. */
+/** Interval between attempts while no leader is known. Consensus itself repeats an accepted request if the leader changes. */
 const RETRY_MS = 250;
 
 interface Reader {
-  /** Log index that this node must apply before the read; -1 until a majority has confirmed the leader, and so the index. */
+  /** Log index that this node must apply before the read; -1 until the response to the ReadIndex request has arrived. */
   index: number;
   /** True if the caller no longer waits. */
   isAborted: boolean;
@@ -51,7 +51,7 @@ export class LinearizableReads {
     return this.#wait(index, signal);
   }
 
-  /** Sends one request for all readers that wait for one. */
+  /** Sends one ReadIndex request for all readers in `#waiting`. */
   flush(): void {
     if (this.#waiting.length === 0) return;
     if (this.#waiting.some((reader) => reader.isAborted)) {

@@ -3,7 +3,7 @@ import type { PeerFrame, Transport } from '../../peer/types.js';
 import { GearmeshError } from '../../state/errors.js';
 import { errorFromWire, errorToWire } from './wire-error.js';
 
-/** Time for an answer after the caller aborted a request, milliseconds: the answer shows whether the call was applied. */
+/** Time for which an aborted request still waits for its answer, which shows whether the call was applied. */
 const LATE_ANSWER_MS = 60;
 
 interface PendingRequest {
@@ -14,7 +14,7 @@ interface PendingRequest {
 }
 
 export interface RequestOptions {
-  /** When it aborts, the other node is asked to cancel the request, and has 60 ms left to answer. */
+  /** If this signal aborts, the other node is asked to cancel the request, and has 60 ms left to answer. */
   readonly signal?: AbortSignal | undefined;
   /** Called with each message that the other node sends before its answer. */
   readonly onMessage?: (body: unknown) => void;
@@ -150,7 +150,7 @@ export class PeerRequests {
         (error: unknown) => send({ type: 'refuse', id, ...errorToWire(error) }),
       )
       .finally(() => {
-        // If the caller was restarted meanwhile, its new requests have the same numbers.
+        // A restarted caller reuses its request numbers, so the key may belong to a newer request by now.
         if (this.#answering.get(key) === cancel) this.#answering.delete(key);
       });
   }

@@ -3,7 +3,7 @@ import type { Consensus, Leadership, LogEntry, Output, RaftMessage } from '../..
 import type { Wal } from '../../storage/types.js';
 import type { NodeObserver } from '../contract/options.js';
 
-/** Maximum time of applying without a break, so that heartbeats and connections are served. */
+/** Time after which applying yields to the event loop, so that heartbeats and connections are served. */
 const APPLY_SLICE_MS = 10;
 
 export interface ReplicaParts {
@@ -136,7 +136,7 @@ export class Replica {
       this.#applyDeferred = true;
       parts.clock.defer(() => {
         this.#applyDeferred = false;
-        // The snapshot contains the remaining entries, and a state that is being replaced must not change.
+        // The state must not change while a snapshot is being installed. That snapshot includes the remaining entries.
         if (this.#stopped || this.#installing !== null) return;
         try {
           this.#applySlice();
@@ -153,7 +153,10 @@ export class Replica {
     }
   }
 
-  /** A write that needs no sync, with only a new commit index, counts as persisted. The next sync makes it durable. */
+  /**
+   * Reports writes without `mustSync` to consensus as persisted; the next sync makes them durable. Returns true if there were
+   * any.
+   */
   #confirmUnsynced(): boolean {
     if (this.#syncing !== null || this.#mustSync || this.#written === this.#durable) return false;
     this.#durable = this.#written;
@@ -186,7 +189,7 @@ export class Replica {
 
   #install(output: Output): void {
     const parts = this.#parts;
-    // The log has one writer at a time, so a running sync must end first, even of entries that the snapshot replaces.
+    // The log has one writer at a time, so a running sync must end first, even if the snapshot replaces its entries.
     const before = this.#syncing ?? Promise.resolve();
     this.#installing = before
       .then(async () => {

@@ -3,7 +3,7 @@ import type { Clock } from '../../base/clock.js';
 import type { Core } from '../../state/interface.js';
 import { type OpenSpill, type SnapshotStore, StorageError } from '../../storage/index.js';
 
-/** Maximum time of work on a whole state without a break: a state of millions of jobs takes seconds. */
+/** Time after which reading or writing a whole state yields to the event loop. With millions of jobs that work takes seconds. */
 export const SLICE_MS = 20;
 
 /** Data that was once synced is missing or damaged. This disk must never vote again under its identity. */
@@ -39,8 +39,8 @@ export async function restoreNewest({ core, store, spill, clock, skipDamaged }: 
     if (!spill.accepts) await spill.whenAccepting();
   };
   try {
-    // The page `meta` is read first, because it contains the feature level: pages in the format of a newer version are not
-    // damaged.
+    // The page `meta` is read first, because it contains the feature level. Without the level, pages in the format of a newer
+    // version would be mistaken for damaged ones.
     const onDamagedPage =
       skipDamaged === true ? (key: string): void => restorer.skipDamagedPage(key) : undefined;
     for await (const page of store.pages('meta', onDamagedPage)) {

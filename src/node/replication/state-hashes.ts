@@ -2,7 +2,7 @@ import type { NodeStatus } from '../contract/status.js';
 
 /** The state is hashed at each log index that is a multiple of this, and once whenever the log stops growing. */
 const HASH_INTERVAL = 16_384;
-/** Number of own hashes that are kept for comparison. */
+/** Number of this node's hashes that are kept for comparison. */
 const HASHES_KEPT = 8;
 
 /** Different state hashes of several nodes at one log index. */
@@ -39,7 +39,7 @@ export class StateHashes {
     return this.#compared;
   }
 
-  /** The newest disagreement; null if the nodes have agreed since. */
+  /** The newest disagreement; null if there was none, or if a comparison at a later index found equal hashes. */
   get disagreement(): Disagreement | null {
     return this.#disagreement;
   }
@@ -54,7 +54,7 @@ export class StateHashes {
     if (index % HASH_INTERVAL === 0) this.#record(index);
   }
 
-  /** The log has not grown since the last check, so all nodes will hash the state at this index. */
+  /** Called when no entry was applied since the last check. Idle nodes reach the same index, so their hashes can be compared. */
   idle(index: number): void {
     if (index > this.#newestIndex) this.#record(index);
   }

@@ -6,7 +6,7 @@ interface WireError {
   readonly body: unknown;
 }
 
-/** Encodes an error. Of errors other than `GearmeshError`, only the message is sent. */
+/** Encodes an error. For errors other than `GearmeshError`, only the message is sent. */
 export function errorToWire(error: unknown): WireError {
   if (!(error instanceof GearmeshError)) {
     return { reason: error instanceof Error ? error.message : String(error), body: null };

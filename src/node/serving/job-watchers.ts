@@ -26,7 +26,7 @@ interface Watched {
   readonly watchers: Set<JobWatcher>;
   /** Token of the newest lease that has sent data or has started; 0: none since the watch began. */
   token: number;
-  /** Token of the newest lease whose start was reported to the watchers; 0: none, or the job returned to its queue. */
+  /** Token of the newest lease whose start was reported to the watchers; 0: none, or `resync` found the job waiting again. */
   startedToken: number;
   attempt: number;
   /** Number of the next chunk of the lease `token`. */
@@ -34,7 +34,7 @@ interface Watched {
   /** Messages of `token` that arrived before its start, for watchers that expect the start first. */
   buffered: BufferedMessage[];
   bufferedBytes: number;
-  /** Progress that was reported from the state of the job. The worker's node sends the same report again. */
+  /** Progress that `add` reported from the job's state. If the worker's node replays the same report, it is skipped. */
   reported: Progress | null;
   /** The ended job while its end is delayed for the last data; otherwise null. */
   end: JobView | null;
@@ -103,7 +103,7 @@ export class JobWatchers implements LiveSink {
       if (ended) this.#awaitData(job.seq, added, job);
       this.#parts.liveData.watch(job.seq, () => ({ token: added.token, next: added.next }));
     } else {
-      // Messages that are kept until the start of the attempt reach this watcher as well.
+      // The new watcher has missed the earlier chunks, unless they are still buffered for it until the start of the attempt.
       if (entry.next > 0 && acceptsNow(entry, watcher)) watcher.dataGap(entry.attempt, 0, entry.next - 1);
       entry.watchers.add(watcher);
     }
@@ -193,7 +193,7 @@ export class JobWatchers implements LiveSink {
       if (acceptsNow(entry, watcher)) watcher.progress(numerator, denominator, message);
   }
 
-  /** Compares each job with the state. Called after the node has skipped a part of the log. */
+  /** Reports the changes of watched jobs that this node missed because it installed a snapshot. */
   resync(): void {
     for (const [seq, entry] of [...this.#watched]) {
       const job = this.#parts.core.job(seq);
@@ -282,7 +282,7 @@ function bufferMessage(entry: Watched, one: BufferedMessage, bytes: number): voi
   entry.bufferedBytes += bytes;
 }
 
-/** Sends the kept messages to the watchers that expect the start of the attempt first. */
+/** Sends the buffered messages to the watchers that expect the start of the attempt first. */
 function sendBuffered(entry: Watched): void {
   if (isAttemptKnown(entry)) return;
   const { buffered, next, attempt } = entry;
@@ -314,7 +314,7 @@ function failures(job: JobView, ended: boolean): JobView[] {
     if (error === null) return;
     const isLast = number === job.attempt;
     if (isLast && ended) return;
-    // The record does not contain the states between earlier attempts. The job was queued in each of these intervals.
+    // The record does not contain the states between earlier attempts. They are reported as queued.
     const past = isLast ? {} : { attempt: number, state: 'queued' as const };
     views.push({ ...job, ...past, attempts: job.attempts.slice(0, i + 1), error });
   });

@@ -7,7 +7,7 @@ const CHUNK_COST_BYTES = 64;
 const REPLAY_BYTES_MAX = 256 * 1024;
 /** Time for which the data and progress of a lease are kept after its end, milliseconds. */
 export const REPLAY_AFTER_END_MS = 2_000;
-/** Age up to which progress is replayed in its order among the chunks, ms. Of older progress only the last is replayed. */
+/** Progress reports up to this age are replayed in their place among the chunks. The newest report is replayed at any age. */
 const REPLAY_PROGRESS_MS = 2_000;
 /** Limits for the progress kept for each lease: number of reports, and UTF-16 units of their messages. */
 const PROGRESS_MAX = 256;
@@ -70,7 +70,7 @@ export class LiveData {
   readonly #streams = new Map<number, Stream>();
   /** Names of the nodes that watch a job, by its seq. */
   readonly #subscribers = new Map<number, Set<string>>();
-  /** Jobs that this node watches. The function returns the position from which a reconnected peer must continue. */
+  /** Jobs that this node watches. Each value returns the position from which a reconnected peer must continue. */
   readonly #watched = new Map<number, () => { token: number; next: number }>();
   readonly #writer = new ByteWriter(1024);
   #sink: LiveSink | null = null;
@@ -195,7 +195,7 @@ export class LiveData {
     });
   }
 
-  /** Removes the data of jobs that have ended. Called after the node has skipped a part of the log. */
+  /** Removes the data of jobs that have ended. Called after the node has installed a snapshot. */
   removeEnded(isEnded: (seq: number) => boolean): void {
     for (const seq of [...this.#streams.keys(), ...this.#subscribers.keys()])
       if (isEnded(seq)) this.jobEnded(seq);
@@ -263,7 +263,7 @@ export class LiveData {
   ): void {
     const seen = token === stream.token ? next : 0;
     const recentAfterMs = this.#parts.clock.monotonicMs() - REPLAY_PROGRESS_MS;
-    // Copies, because a replayed message may change the stream.
+    // Iterate over copies, because the receiver of a replayed message may change the stream.
     const { first, next: end } = stream;
     const chunks = stream.chunks.slice();
     const progress = stream.progress.slice();
@@ -311,6 +311,7 @@ export class LiveData {
     return this.#writer.take();
   }
 
+  /** Returns the stream of this lease, and creates it if necessary. Null if a newer lease of the job has a stream. */
   #stream(seq: number, token: number): Stream | null {
     let stream = this.#streams.get(seq);
     if (stream === undefined || stream.token < token) {

@@ -19,13 +19,13 @@ export interface LocalEffectsParts {
   readonly jobWatchers: JobWatchers;
   readonly liveData: LiveData;
   readonly blobs: Pick<Blobs, 'taken' | 'released'>;
-  /** Called for each assigned job with the session that got it: a call of a worker without a stream may wait for the job. */
+  /** Called for each assigned job with the session that got it: a `leaseJobs` call may be waiting for the job. */
   readonly jobAssigned: (session: number) => void;
   readonly nodeUp: (name: string, nonce: number, incarnation: number) => void;
   readonly nodeRetired: (incarnation: number) => void;
 }
 
-/** Passes the effects of an apply to the parts of this node that they concern. Effects for other nodes are ignored. */
+/** Passes the effects of applied entries to the parts of this node that they concern. Effects for other nodes are ignored. */
 export class LocalEffects implements Effects {
   /** Index of the log entry that is being applied. */
   index = 0;

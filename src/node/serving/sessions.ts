@@ -17,7 +17,7 @@ import type { ProposalQueue } from '../proposals/proposal-queue.js';
 import type { LiveData } from './live-data.js';
 import { StartReports } from './start-reports.js';
 
-/** Leases older than this are acknowledged in the log. Most leases end earlier and need no entry. */
+/** Age of a lease at which the worker's acknowledgement is written to the log. Most leases end earlier and need no entry. */
 const ACK_AFTER_MS = 1_000;
 /** Minimum interval between two log entries for the progress of one job. Watchers get every report directly. */
 const CHECKPOINT_MS = 1_000;
@@ -38,7 +38,7 @@ interface Unacknowledged {
   readonly sinceMs: number;
 }
 
-/** True if this outcome, which the state machine accepted, ended the job. After a failed attempt the job may be retried. */
+/** True if this accepted outcome ended its job as succeeded, failed or cancelled, or if the job no longer exists. */
 export function hasEnded(core: Core, outcome: Outcome): boolean {
   if (outcome.kind === 'complete') return true;
   const state = core.stateOf(outcome.seq);
@@ -235,7 +235,7 @@ class LocalSession implements WorkerSession {
   detach(): void {
     if (!this.#open) return;
     this.#end();
-    // Report pending starts now: the worker is lost together with the jobs that it has just started, and those attempts
+    // Report pending starts before the detach: the jobs that the worker has just started are lost with it, and their attempts
     // must count.
     this.#starts?.reportNow(this.#parts.core.heldTokens(this.id));
     this.#acknowledgeUntil(Number.POSITIVE_INFINITY);
@@ -329,7 +329,7 @@ class LocalSession implements WorkerSession {
     this.#onEnd(this);
   }
 
-  /** Proposes a command without waiting for its answer. If this node fails before, its NodeDown detaches the session. */
+  /** Proposes a command without waiting for its answer. If this node fails first, its NodeDown detaches the session. */
   #propose(
     bytes: number,
     encode: (builder: Parameters<Parameters<ProposalQueue['propose']>[0]['encode']>[0]) => void,
@@ -480,7 +480,7 @@ export class Sessions {
     for (const session of this.#local.values()) session.isRedirected = false;
   }
 
-  /** Ends all sessions on this node and sends the reason to their workers: the node was marked as down, or stops. */
+  /** Disconnects all workers of this node with this error. Called when the incarnation ends or the node stops. */
   endAll(error: GearmeshError): void {
     this.#starts.clear();
     for (const session of [...this.#local.values()]) session.ended(error);

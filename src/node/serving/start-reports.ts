@@ -12,9 +12,9 @@ const INTERVAL_MS = 4;
 export class StartReports {
   readonly #clock: Clock;
   readonly #reports: CommandBuffer;
-  /** Starts since the last interval began. They are proposed at the end of the next interval. */
+  /** Starts in the current interval. They are proposed at the end of the next interval. */
   #recent = new Set<number>();
-  /** Starts of the interval before. They are proposed at the end of the current one. */
+  /** Starts in the previous interval. They are proposed at the end of the current one. */
   #older = new Set<number>();
   #timer: Timer | null = null;
 

@@ -4,8 +4,8 @@ import type { ProposalQueue } from '../proposals/proposal-queue.js';
 
 /**
  * Clients of this node that wait for foreground jobs. A job that loses its last waiting client before it runs is dropped. A
- * submission adds its client to the count in the replicated state, under the current incarnation of the node. This class
- * reports clients that stop waiting, and reports the others again when a new incarnation starts.
+ * submission adds its client to the count in the replicated state, under the current incarnation of the node. This class reports
+ * clients that stop waiting, and reports those that still wait again when a new incarnation starts.
  */
 export class WaitingClients {
   readonly #core: Core;
@@ -18,7 +18,7 @@ export class WaitingClients {
     this.#reports = new CommandBuffer(proposals, (builder, changes) => builder.waiters(changes));
   }
 
-  /** Adds a client. Called while the submission that counts it in the state is applied. */
+  /** Adds a client. Called while its submission is applied, which also counts the client in the replicated state. */
   add(seq: number): void {
     this.#clients.set(seq, (this.#clients.get(seq) ?? 0) + 1);
   }

@@ -3,7 +3,7 @@ import type { Log } from '../../base/log.js';
 import { StorageError } from '../../storage/index.js';
 import type { NodeObserver } from '../contract/options.js';
 
-/** Delay before the next snapshot. It doubles with each failure, from the first value up to the second. */
+/** Delay before the next snapshot after the first failure. It doubles with each further failure, up to `DELAY_MAX_MS`. */
 const FIRST_DELAY_MS = 1_000;
 const DELAY_MAX_MS = 60_000;
 

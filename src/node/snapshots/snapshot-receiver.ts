@@ -9,7 +9,7 @@ import type { SnapshotStore, SnapshotWriter } from '../../storage/types.js';
 import type { FullDisk } from './full-disk.js';
 import { pieceBytes, TRANSFER_STALL_MS, UNWRITTEN_BYTES_MAX } from './snapshot-sender.js';
 
-/** Progress is reported to the sender after at most this many written bytes. */
+/** Progress is reported to the sender once this many bytes are written, or earlier if no piece waits to be written. */
 const REPORT_BYTES = UNWRITTEN_BYTES_MAX / 8;
 
 export interface ReceiverParts {
@@ -33,7 +33,7 @@ interface Incoming {
   readonly transfer: number;
   readonly message: RaftMessage;
   readonly writer: Promise<SnapshotWriter>;
-  /** Ends when all pieces received so far are written, in order. */
+  /** Resolves when all pieces received so far are written, in order. */
   work: Promise<void>;
   /** Number of the next expected piece. */
   next: number;
@@ -59,7 +59,7 @@ export class SnapshotReceiver {
     this.#parts = parts;
   }
 
-  /** True during a transfer. Abandons a transfer without progress for 20 s. */
+  /** True during a transfer. As a side effect, abandons a transfer that has made no progress for 20 s. */
   get receiving(): boolean {
     if (this.#incoming === null) return false;
     const silentMs = this.#parts.clock.monotonicMs() - this.#incoming.progressMs;
@@ -171,7 +171,7 @@ export class SnapshotReceiver {
   }
 
   #failed(incoming: Incoming, error: unknown): void {
-    // All pieces after the failed one fail as well.
+    // All pieces after the failed one fail as well. Only the first failure is handled.
     if (this.#incoming !== incoming) return;
     const { from, message } = incoming;
     const fields = { from, index: message.snapshot!.index };

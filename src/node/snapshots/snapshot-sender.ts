@@ -9,7 +9,7 @@ import type { SnapshotPage, SnapshotStore } from '../../storage/types.js';
 export const UNWRITTEN_BYTES_MAX = 8 * 1024 * 1024;
 /** A transfer without progress for this time is abandoned. */
 export const TRANSFER_STALL_MS = 10_000;
-/** Size of a piece without its page. */
+/** Size of a piece without its page. A piece is one frame of a transfer and carries at most one page. */
 const PIECE_BYTES = 64;
 /** Interval between attempts while the send queue is full or the receiver has too many unwritten bytes. */
 const POLL_MS = 5;
@@ -18,7 +18,8 @@ const INSTALL_MS = 30_000;
 /** Interval between two checks whether the receiver has installed the snapshot. */
 const INSTALL_POLL_MS = 20;
 /**
- * Delay after a failed transfer, before a snapshot is sent to the same node again. It doubles from the first to the second value.
+ * Delay after a failed transfer, before a snapshot is sent to the same node again. It doubles with each further failure, up to
+ * `DELAY_MAX_MS`.
  */
 const FIRST_DELAY_MS = 1_000;
 const DELAY_MAX_MS = 10_000;

@@ -2,11 +2,12 @@ import type { KnownCluster } from '../contract/known-cluster.js';
 import type { SnapshotStage, StatusBoard } from '../contract/status.js';
 
 /**
- * Difference between the thresholds of two nodes, as a share of the log bytes that make a snapshot due. A node reaches its
- * threshold later than the previous node by name, and learns by then whether that node takes its snapshot.
+ * Staggers the nodes in the order of their names. The first node may take its snapshot at a `share` of 1 (see `mayTake`), and the
+ * threshold of each further node is higher by this step. That gives a node time to learn whether the node before it has begun a
+ * snapshot.
  */
 const THRESHOLD_STEP = 0.04;
-/** At this share of the log bytes that make a snapshot due, a node no longer waits for the others. */
+/** From this `share` on, a node no longer waits for the snapshots of other nodes. */
 export const FORCED_SHARE = 1.5;
 
 export interface SnapshotTurnsParts {
@@ -34,11 +35,12 @@ export class SnapshotTurns {
   }
 
   /**
-   * True if this node may take a snapshot now. `share`: log bytes since its last snapshot, divided by those that make one due.
+   * True if this node may take a snapshot now. `share`: growth of the log since the last snapshot, divided by the growth at which
+   * the next one is due.
    */
   mayTake(share: number): boolean {
     if (share < 1) {
-      // A snapshot of another node was installed meanwhile.
+      // A snapshot may no longer be due, for example because one from another node was installed.
       if (this.#stage === 'due') this.#enter('none');
       return false;
     }
@@ -58,7 +60,7 @@ export class SnapshotTurns {
     this.#enter('none');
   }
 
-  /** True if the node `name` takes a snapshot, or has one due and comes first by name. */
+  /** True if the node `name` is taking a snapshot, or if its snapshot is due and its name sorts before this node's. */
   #precedes(name: string): boolean {
     const { board, cluster } = this.#parts;
     if (board.reachableSince(name) === 0) return false;

@@ -31,7 +31,7 @@ export interface SnapshotsParts {
   readonly log: Log;
   readonly observer: NodeObserver;
   readonly turns: Pick<SnapshotTurns, 'mayTake' | 'begin' | 'end'>;
-  /** Log bytes on disk since the last snapshot that make the next one due. */
+  /** Minimum growth of the log on disk since the last snapshot before the next one is due. */
   readonly everyLogBytes: number;
   /** Bytes on disk of the newest log entries that are kept after a snapshot. */
   readonly keepLogBytes: number;
@@ -47,7 +47,7 @@ export interface SnapshotsParts {
 
 /**
  * Takes snapshots of the state of this node, a part per turn of the event loop while entries are applied. Sends snapshots to
- * followers whose missing log entries are no longer stored, and receives them.
+ * followers whose missing log entries are no longer stored, and receives snapshots from the leader.
  */
 export class Snapshots {
   readonly #parts: SnapshotsParts;
@@ -92,11 +92,12 @@ export class Snapshots {
   check(): void {
     if (this.#taking !== null || this.#stopped) return;
     const { core, wal, store, turns, everyLogBytes, cluster } = this.#parts;
-    // Only applied entries count: after a start, a snapshot would not cover the rest of the log.
+    // Only applied entries count, because a snapshot covers only those. After a start, much of the log may be unapplied.
     const { newest } = store;
     const grown = wal.bytesBetween((newest?.mark.index ?? 0) + 1, core.appliedIndex);
-    // A snapshot writes each changed page: all pages of a large state if its jobs do not end in the order of their seq. So a
-    // large snapshot delays the next one, except on a disk that is nearly full, where only a snapshot releases log space.
+    // A snapshot writes every changed page. If jobs do not end in the order of their seq, that can be the whole state. To limit
+    // this cost, a large snapshot delays the next one. A nearly full disk gets no delay, because only a snapshot releases log
+    // space.
     const written = cluster.isDiskLow ? 0 : (newest?.written ?? 0);
     const due = Math.min(Math.max(everyLogBytes, written), everyLogBytes * INTERVAL_FACTOR_MAX);
     if (turns.mayTake(grown / due)) void this.take();
@@ -133,7 +134,7 @@ export class Snapshots {
     await this.#receiver.stop();
   }
 
-  /** Sends the newest snapshot to the receiver of `message`, in which consensus requests one. */
+  /** Sends the newest snapshot to the recipient of `message`, an InstallSnapshot message of consensus. */
   send(message: RaftMessage): void {
     const peer = this.#parts.cluster.nameOf(message.to);
     if (peer === null || this.#sender.sendsTo(peer)) return;
@@ -172,7 +173,8 @@ export class Snapshots {
     const { core, clock, store, consensus, wal, keepLogBytes } = this.#parts;
     const began = clock.monotonicMs();
     await this.#receiver.idle;
-    // At the first level nothing is awaited here, so no entry can raise the level before `beginSnapshot`.
+    // The directory format must allow the snapshot's feature level. At the first level, nothing is awaited between this check and
+    // `beginSnapshot`, so no entry can raise the level in between.
     if (core.level > FIRST_LEVEL) await this.#parts.allowLevel(core.level);
     const cursor = core.beginSnapshot();
     const mark: SnapshotMark = {
