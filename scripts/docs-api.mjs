@@ -33,11 +33,12 @@ function readProtos() {
   return FILES.map((name) => set.file.find((file) => file.name === `gearmesh/v1/${name}.proto`));
 }
 
-/** Returns a function that finds the comment at a path such as `4.0.2.1`, with one line per paragraph. */
+/** Returns a function that finds the comment at a path such as `4.0.2.1`. The path `file` gives the head of the file. */
 function comments(file) {
   const found = new Map();
   for (const location of file.sourceCodeInfo?.location ?? []) {
     found.set(location.path.join('.'), clean(location.leadingComments));
+    // Field 12 is the `syntax` line, which follows the comment about the whole file.
     if (location.path.join('.') === '12')
       found.set(
         'file',
@@ -176,12 +177,13 @@ trailer \`grpc-status-details-bin\`. The trailer can also contain a \`BadRequest
 delay before a retry. If a limit was reached, the metadata contain the name and the value of this limit (\`limit\`, \`value\`).
 
 The metadata always contain \`outcome\`. \`NOT_APPLIED\`: the call changed nothing. \`UNKNOWN\`: the change may have been applied, or may
-still be applied. \`UNAVAILABLE\` from a server always means \`NOT_APPLIED\`; an unknown outcome is \`ABORTED\` with \`OUTCOME_UNKNOWN\`.
+still be applied. \`UNAVAILABLE\` from a server always means \`NOT_APPLIED\`; if the outcome is unknown, the server returns
+\`ABORTED\` with the reason \`OUTCOME_UNKNOWN\` instead.
 Client libraries also return \`UNAVAILABLE\` themselves if the connection is lost after a request was sent. There is then no
 \`ErrorInfo\`, and the outcome is unknown. If the server does not have the service or method, its gRPC library returns \`UNIMPLEMENTED\`
 without an \`ErrorInfo\`, and nothing was changed.
 
-After a deadline, the reason is \`CANCELLED\` and the gRPC status is \`DEADLINE_EXCEEDED\`.
+If the deadline of a call passes, the reason is \`CANCELLED\` and the gRPC status is \`DEADLINE_EXCEEDED\`.
 
 The column "retry" shows whether the same call, unchanged, may succeed later. \`OUTCOME_UNKNOWN\` has "no" because the first call may already
 have been applied: repeat it only as the last column describes.

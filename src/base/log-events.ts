@@ -55,7 +55,7 @@ export const LOG_EVENTS = {
   'clock.near': "the clock of this node is close to the median of the voters' clocks again",
   'clock.handover':
     "the leader's clock differs from the median of the voters' clocks: handing over leadership",
-  'clock.no_successor': 'no voter has a clock close to the median: the leader does not change',
+  'clock.no_successor': 'no voter with a clock close to the median can take over: the leader does not change',
 
   'disk.low': 'the disk is nearly full: free some space',
   'disk.enough': 'the disk has enough free space again',

@@ -1,6 +1,6 @@
 /**
  * All errors that Gearmesh returns to its callers. A code is mapped in one place for each interface: to a gRPC status
- * (`src/edges/grpc`), an HTTP status (`src/edges/http`) and an exit code (`src/cli`). `docs/errors.md` is generated from this
+ * (`src/edges/grpc`), a Gearman error (`src/edges/gearman`) and an exit code (`src/cli`). `docs/errors.md` is generated from this
  * table.
  */
 export interface ErrorInfo {
@@ -51,7 +51,7 @@ export const ERRORS = {
     remedy: 'correct the clock of the client',
   },
   LEASE_LOST: {
-    message: 'the lease has ended: the job was assigned to another worker, was cancelled or has ended',
+    message: 'the lease has ended: the job was returned to its queue, was assigned again, or has ended',
     retryable: false,
     remedy: 'stop working on the job and discard its result',
   },

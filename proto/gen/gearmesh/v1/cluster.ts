@@ -55,7 +55,7 @@ export enum NodeCondition {
   UNSPECIFIED = 0,
   /** SERVING - The node participates in the cluster and serves clients. */
   SERVING = 1,
-  /** STALLED - The node is reachable but applies no log entries. */
+  /** STALLED - The node is reachable but is late in applying the log (see the setting `node-stalled-ms`). */
   STALLED = 2,
   /** DRAINING - The node is shutting down. */
   DRAINING = 3,
@@ -100,7 +100,7 @@ export interface Cluster {
   featureLevel: number;
   /** Feature level after the next raise. Equal to `feature_level` if no member supports a higher one. */
   nextFeatureLevel: number;
-  /** Time until the leader raises the feature level automatically. Absent if no raise is due. */
+  /** Time until the leader raises the feature level automatically. Absent if no raise is planned. */
   featureLevelRaiseIn:
     | Duration
     | undefined;
@@ -142,7 +142,10 @@ export interface Node {
   stateHashIndex: number;
   /** True if the replicated state lists the node as running. */
   up: boolean;
-  /** True if the node is reachable but applies no log entries. Its workers get no jobs. */
+  /**
+   * True if the node is reachable but is late in applying the log (see the setting `node-stalled-ms`). Its workers get no
+   * jobs.
+   */
   stalled: boolean;
   /** Condition of the node. */
   condition: NodeCondition;
@@ -196,7 +199,10 @@ export interface ReplaceNodeProgress {
 export interface RecoverNodeRequest {
   /** Name of the node whose data is used. Required. */
   node: string;
-  /** If true, recovers the cluster. If false, changes nothing and only returns the effects. Default false. */
+  /**
+   * If true, recovers the cluster. If false, changes nothing and only returns what would be recovered and lost. Default
+   * false.
+   */
   confirm: boolean;
 }
 
@@ -224,7 +230,7 @@ export interface RecoverNodeResponse {
   losses: string[];
   /** Id of the new cluster. Empty if nothing was changed. */
   clusterId: string;
-  /** Log position from which on the node serves the recovered state. Opaque. Empty if nothing was changed. */
+  /** First log position at which the node serves the recovered state. Opaque. Empty if nothing was changed. */
   revision: string;
   /** Address of the node for clients, `host:port`. */
   grpcAddress: string;
@@ -271,7 +277,7 @@ export interface Settings {
     | Duration
     | undefined;
   /**
-   * Lower limit of the dedupe window, which becomes shorter while very many jobs are submitted. 1 s to `dedupe_window`.
+   * Lower limit of the dedupe window, which becomes shorter when `dedupe_entries_max` is reached. 1 s to `dedupe_window`.
    * Default 60 s.
    */
   dedupeWindowMin:
@@ -313,8 +319,9 @@ export interface Settings {
     | number
     | undefined;
   /**
-   * Maximum number of finished jobs that are kept. Above it, jobs are deleted: always the oldest one of the function
-   * and terminal state with the most finished jobs. 0 to 1,000,000,000. Default 200,000.
+   * Maximum number of finished jobs that are kept. Above it, jobs are deleted: the finished jobs are grouped by function
+   * and state, and one of the largest groups loses its oldest job. At feature level 1, the job that ended first is deleted.
+   * 0 to 1,000,000,000. Default 200,000.
    */
   retainedJobsMax?:
     | number
@@ -369,10 +376,10 @@ export interface Settings {
     | number
     | undefined;
   /**
-   * Maximum total size in bytes of the payloads and results of finished jobs. Above it, jobs are deleted: always the
-   * oldest one of the function and terminal state with the most of these bytes. Jobs that ended within the last minute
-   * are kept. 0: no limit. Up to 1 TiB. Default 512 MiB, or 0 in clusters that were created by release 0.1.0. Requires
-   * feature level 2.
+   * Maximum total size in bytes of the payloads and results of finished jobs. Above it, jobs are deleted: the finished jobs
+   * are grouped by function and state, and one of the groups with the most bytes loses its oldest job. Jobs that ended
+   * within the last minute are kept. 0: no limit. Up to 1 TiB. Default 512 MiB, or 0 in clusters that were created by
+   * release 0.1.0. Requires feature level 2.
    */
   retainedBytesMax?: number | undefined;
 }

@@ -23,8 +23,8 @@ export const protobufFileName = "gearmesh/v1/common.proto";
  *     the response then includes at least the changes up to that position.
  *   * A duration that is absent or zero means the default that its comment names, unless the comment says otherwise.
  *   * Errors are `google.rpc.Status` messages, with details in the trailer `grpc-status-details-bin`: always an
- *     `ErrorInfo` with the domain `gearmesh`, a `BadRequest` if fields are invalid, and a `RetryInfo` if a later retry
- *     can succeed. docs/errors.md explains each reason.
+ *     `ErrorInfo` with the domain `gearmesh`, a `BadRequest` if fields are invalid, and a `RetryInfo` if the server
+ *     suggests a delay before a retry. docs/errors.md explains each reason.
  */
 
 /**
@@ -99,8 +99,8 @@ export interface Blob {
 }
 
 /**
- * Number of attempts of a job, and the backoff between them. A field that is zero means the default of the cluster,
- * except `jitter`.
+ * Number of attempts of a job, and the backoff between them. An absent field means the default of the cluster. So does a
+ * field that is zero, except `jitter`.
  */
 export interface RetryPolicy {
   /** Maximum number of attempts, including the first: 1 disables retries. 1 to 10,000. Default 5. */
@@ -243,7 +243,10 @@ export interface Job {
   resultSize: number;
   /** Media type of the result, as reported by the worker. */
   resultContentType: string;
-  /** Error of a job that failed, expired or was cancelled. `details` only in JOB_VIEW_FULL. */
+  /**
+   * Error of a job that failed, expired or was cancelled. For an unfinished job: error of its latest failed attempt, if
+   * any. `details` is set only in JOB_VIEW_FULL.
+   */
   error:
     | JobError
     | undefined;

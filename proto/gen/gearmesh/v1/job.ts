@@ -66,7 +66,7 @@ export enum JobEventKind {
   DATA_GAP = 6,
   /**
    * ATTEMPT_FAILED - An attempt failed, and another one will follow. Attempts that failed before the call are reported after ACCEPTED,
-   * as far as they are stored.
+   * if the job still lists them in `attempts`.
    */
   ATTEMPT_FAILED = 7,
   /** CANCELLING - The cancellation of the running job was requested. The cluster notifies the worker. */
@@ -88,11 +88,12 @@ export enum JobOrder {
 /** Job to submit. */
 export interface JobSpec {
   /**
-   * Id of the job: a ULID, 26 characters, chosen by the caller and containing its current time. Makes repeated submissions
-   * safe: a submission with the id and the content of an earlier job returns that job. With different content, it is rejected
-   * with ID_REUSED. This holds for the dedupe window of the cluster (default 5 min) after the time in the id. Later, an id
-   * that the cluster no longer knows is rejected with ID_TOO_OLD. An id whose time is more than 60 s ahead of the cluster is
-   * rejected with ID_IN_FUTURE. Empty: the node chooses an id, and a repeated submission creates another job.
+   * Id of the job: a ULID, 26 characters, chosen by the caller. The timestamp in the id must be the current time. The id
+   * makes repeated submissions safe: a submission with the id and the content of an earlier job returns that job. With
+   * different content, it is rejected with ID_REUSED. This holds for the dedupe window of the cluster (default 5 min) after
+   * the time in the id. Later, an id that the cluster no longer knows is rejected with ID_TOO_OLD. An id whose time is more
+   * than 60 s ahead of the cluster is rejected with ID_IN_FUTURE. Empty: the node chooses an id, and a repeated submission
+   * creates another job.
    */
   id: string;
   /** Name of the function to call. Required, 1 to 255 bytes. */
@@ -143,8 +144,8 @@ export interface JobSpec {
     | Timestamp
     | undefined;
   /**
-   * Time for which the job and its result are kept after its end. Up to 365 days. 0: not kept. Absent: the cluster settings
-   * `retention` and, for failed jobs, `failed_retention`.
+   * Time for which the job and its result are kept after the job has ended. Up to 365 days. 0: not kept. Absent: the
+   * cluster settings `retention` and, for failed jobs, `failed_retention`.
    */
   resultRetention:
     | Duration
@@ -179,11 +180,11 @@ export interface SubmitResult {
   disposition: Disposition;
   /** State of the job at `revision`. */
   state: JobState;
-  /** Log position of the latest change of the job: of its creation, unless the job existed before. Opaque. */
+  /** Log position of the latest change of the job. For a new job, this is the position of its creation. Opaque. */
   revision: string;
   /**
-   * Current time of the server, for callers with an inaccurate clock. Only in the response of SubmitJob. The other calls
-   * return the time next to their results.
+   * Current time of the server, for callers with an inaccurate clock. Only in the response of SubmitJob. SubmitJobsResponse
+   * and SubmitFrameResult have their own `server_time`.
    */
   serverTime:
     | Timestamp
@@ -2523,8 +2524,8 @@ export const JobServiceService = {
   },
   /**
    * Submits one job and streams its events until it ends. After a lost connection, call WatchJob with the id of the
-   * job. So that the job still exists then, a `result_retention` below 10 s is raised to 10 s. Errors: as for SubmitJob
-   * and WatchJob.
+   * job. A `result_retention` below 10 s is raised to 10 s, so that WatchJob still finds a job that ended in the meantime.
+   * Errors: as for SubmitJob and WatchJob.
    */
   runJob: {
     path: "/gearmesh.v1.JobService/RunJob" as const,
@@ -2571,9 +2572,9 @@ export const JobServiceService = {
   },
   /**
    * Cancels a job. A job that is not running ends at once. For a running job, the worker is notified, and its lease
-   * ends after the grace period. A job that succeeded, failed or expired is rejected with WRONG_STATE. For a job that
-   * is already cancelled, the call has no effect. Errors: INVALID_FIELD, NOT_FOUND, WRONG_STATE, NO_LEADER,
-   * OUTCOME_UNKNOWN.
+   * ends after the grace period; if the worker completes the job before that, the job succeeds. For a job that has already
+   * succeeded, failed or expired, the call fails with WRONG_STATE. For a job that is already cancelled, the call has no
+   * effect. Errors: INVALID_FIELD, NOT_FOUND, WRONG_STATE, NO_LEADER, OUTCOME_UNKNOWN.
    */
   cancelJob: {
     path: "/gearmesh.v1.JobService/CancelJob" as const,
@@ -2586,8 +2587,8 @@ export const JobServiceService = {
   },
   /**
    * Queues a failed, cancelled or expired job again, with its full number of attempts and without its start deadline.
-   * Other jobs are rejected with WRONG_STATE, and so is a job whose unique key another unfinished job has. Errors: as
-   * for CancelJob, and LIMIT_REACHED.
+   * The call fails with WRONG_STATE if the job is in another state, or if an unfinished job of the function has the same
+   * unique key. Errors: as for CancelJob, and LIMIT_REACHED.
    */
   retryJob: {
     path: "/gearmesh.v1.JobService/RetryJob" as const,
@@ -2629,8 +2630,8 @@ export interface JobServiceServer extends UntypedServiceImplementation {
   submitStream: handleBidiStreamingCall<SubmitFrame, SubmitFrameResult>;
   /**
    * Submits one job and streams its events until it ends. After a lost connection, call WatchJob with the id of the
-   * job. So that the job still exists then, a `result_retention` below 10 s is raised to 10 s. Errors: as for SubmitJob
-   * and WatchJob.
+   * job. A `result_retention` below 10 s is raised to 10 s, so that WatchJob still finds a job that ended in the meantime.
+   * Errors: as for SubmitJob and WatchJob.
    */
   runJob: handleServerStreamingCall<RunJobRequest, JobEvent>;
   /**
@@ -2645,15 +2646,15 @@ export interface JobServiceServer extends UntypedServiceImplementation {
   listJobs: handleUnaryCall<ListJobsRequest, ListJobsResponse>;
   /**
    * Cancels a job. A job that is not running ends at once. For a running job, the worker is notified, and its lease
-   * ends after the grace period. A job that succeeded, failed or expired is rejected with WRONG_STATE. For a job that
-   * is already cancelled, the call has no effect. Errors: INVALID_FIELD, NOT_FOUND, WRONG_STATE, NO_LEADER,
-   * OUTCOME_UNKNOWN.
+   * ends after the grace period; if the worker completes the job before that, the job succeeds. For a job that has already
+   * succeeded, failed or expired, the call fails with WRONG_STATE. For a job that is already cancelled, the call has no
+   * effect. Errors: INVALID_FIELD, NOT_FOUND, WRONG_STATE, NO_LEADER, OUTCOME_UNKNOWN.
    */
   cancelJob: handleUnaryCall<CancelJobRequest, CancelJobResponse>;
   /**
    * Queues a failed, cancelled or expired job again, with its full number of attempts and without its start deadline.
-   * Other jobs are rejected with WRONG_STATE, and so is a job whose unique key another unfinished job has. Errors: as
-   * for CancelJob, and LIMIT_REACHED.
+   * The call fails with WRONG_STATE if the job is in another state, or if an unfinished job of the function has the same
+   * unique key. Errors: as for CancelJob, and LIMIT_REACHED.
    */
   retryJob: handleUnaryCall<RetryJobRequest, RetryJobResponse>;
   /** Deletes a job that has ended, and its result. Errors: as for CancelJob. */
@@ -2709,8 +2710,8 @@ export interface JobServiceClient extends Client {
   submitStream(metadata: Metadata, options?: Partial<CallOptions>): ClientDuplexStream<SubmitFrame, SubmitFrameResult>;
   /**
    * Submits one job and streams its events until it ends. After a lost connection, call WatchJob with the id of the
-   * job. So that the job still exists then, a `result_retention` below 10 s is raised to 10 s. Errors: as for SubmitJob
-   * and WatchJob.
+   * job. A `result_retention` below 10 s is raised to 10 s, so that WatchJob still finds a job that ended in the meantime.
+   * Errors: as for SubmitJob and WatchJob.
    */
   runJob(request: RunJobRequest, options?: Partial<CallOptions>): ClientReadableStream<JobEvent>;
   runJob(request: RunJobRequest, metadata?: Metadata, options?: Partial<CallOptions>): ClientReadableStream<JobEvent>;
@@ -2756,9 +2757,9 @@ export interface JobServiceClient extends Client {
   ): ClientUnaryCall;
   /**
    * Cancels a job. A job that is not running ends at once. For a running job, the worker is notified, and its lease
-   * ends after the grace period. A job that succeeded, failed or expired is rejected with WRONG_STATE. For a job that
-   * is already cancelled, the call has no effect. Errors: INVALID_FIELD, NOT_FOUND, WRONG_STATE, NO_LEADER,
-   * OUTCOME_UNKNOWN.
+   * ends after the grace period; if the worker completes the job before that, the job succeeds. For a job that has already
+   * succeeded, failed or expired, the call fails with WRONG_STATE. For a job that is already cancelled, the call has no
+   * effect. Errors: INVALID_FIELD, NOT_FOUND, WRONG_STATE, NO_LEADER, OUTCOME_UNKNOWN.
    */
   cancelJob(
     request: CancelJobRequest,
@@ -2777,8 +2778,8 @@ export interface JobServiceClient extends Client {
   ): ClientUnaryCall;
   /**
    * Queues a failed, cancelled or expired job again, with its full number of attempts and without its start deadline.
-   * Other jobs are rejected with WRONG_STATE, and so is a job whose unique key another unfinished job has. Errors: as
-   * for CancelJob, and LIMIT_REACHED.
+   * The call fails with WRONG_STATE if the job is in another state, or if an unfinished job of the function has the same
+   * unique key. Errors: as for CancelJob, and LIMIT_REACHED.
    */
   retryJob(
     request: RetryJobRequest,

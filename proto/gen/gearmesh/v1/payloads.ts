@@ -74,7 +74,7 @@ export interface DownloadPayloadRequest {
 
 /** Part of a download. */
 export interface DownloadPayloadResponse {
-  /** In the first message: total size in bytes, counted from byte 0. */
+  /** In the first message: size of the whole content in bytes, regardless of `offset`. */
   size: number;
   /** In the first message: SHA-256 of the whole content. Empty for content that is small enough for messages. */
   sha256: Uint8Array;

@@ -98,7 +98,7 @@ export interface QueueTotals {
   cancelled: number;
   /** Jobs that expired. */
   expired: number;
-  /** Leases that were lost. */
+  /** Leases that ended without an outcome. */
   leasesLost: number;
 }
 
@@ -1964,7 +1964,8 @@ export const QueueName: MessageFns<QueueName> = {
 
 /**
  * Reads, pauses, limits, purges and drops queues. A queue is created by the first use of its function, for example by a job
- * or a worker. It exists until it is dropped.
+ * or a worker. The queue exists until it is dropped. From feature level 2 on, the cluster drops unused queues itself while
+ * it has more than 80 % of `functions_max` queues.
  */
 export type QueueServiceService = typeof QueueServiceService;
 export const QueueServiceService = {

@@ -46,9 +46,9 @@ export interface Calendar {
   /** Month of the year, 1 to 12. */
   month: string;
   /**
-   * Day of the week: `mon`, `tue`, `wed`, `thu`, `fri`, `sat`, `sun`, or a number from 0 (Monday) to 6 (Sunday). In cron, 0
-   * is Sunday instead. Responses contain the number. If `day_of_month` is also set, both must match. Nodes of release 0.1.0
-   * accept only numbers.
+   * Day of the week: `mon`, `tue`, `wed`, `thu`, `fri`, `sat`, `sun`, or a number from 0 (Monday) to 6 (Sunday). The
+   * numbers differ from those of cron, where 0 is Sunday. Responses contain the number. If `day_of_month` is also set, both
+   * must match. Nodes of release 0.1.0 accept only numbers.
    */
   dayOfWeek: string;
 }
@@ -91,7 +91,7 @@ export interface Schedule {
   /** Number of submissions that the cluster rejected. They are not retried. */
   skipped: number;
   /**
-   * Reason of the latest rejected submission: the name of a limit, for example `limits.jobs-max`, or an error reason (see
+   * Reason for the latest rejection: the name of a limit, for example `limits.jobs-max`, or an error reason (see
    * docs/errors.md). Empty if none was rejected.
    */
   skippedBy: string;
@@ -1132,8 +1132,8 @@ export const DeleteScheduleResponse: MessageFns<DeleteScheduleResponse> = {
 
 /**
  * Creates, reads and deletes schedules. A schedule submits one job in each minute that matches its calendar, while a
- * majority of the nodes is running. If several matching minutes pass while the cluster has no leader, only the last of
- * them gets its job.
+ * majority of the nodes is running. If several matching minutes pass while the cluster has no leader, a job is submitted
+ * only for the last of these minutes.
  */
 export type ScheduleServiceService = typeof ScheduleServiceService;
 export const ScheduleServiceService = {

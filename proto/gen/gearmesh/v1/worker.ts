@@ -46,7 +46,7 @@ export enum OutcomeKind {
   RELEASE = 3,
 }
 
-/** Reason of a lost lease. */
+/** Reason why a lease was lost. */
 export enum LeaseLostReason {
   /** UNSPECIFIED - Never sent. */
   UNSPECIFIED = 0,
@@ -60,7 +60,7 @@ export enum LeaseLostReason {
   RELEASED = 4,
   /** UNACKNOWLEDGED - The worker did not acknowledge the assignment in time. */
   UNACKNOWLEDGED = 5,
-  /** DELETED - The job was deleted. */
+  /** DELETED - The job was deleted. Not sent by this version, in which a running job cannot be deleted. */
   DELETED = 6,
 }
 
@@ -81,8 +81,8 @@ export interface WorkFrame {
   credit: number;
   /**
    * Lease tokens of received assignments. Acknowledge each assignment before its job begins and within the cluster
-   * setting `ack_timeout` (default 5 s). Otherwise the lease ends, and the job returns to its queue. The attempt does
-   * not count.
+   * setting `ack_timeout` (default 5 s). Otherwise the lease ends, the job returns to its queue, and the attempt does not
+   * count. A token also acknowledges all earlier assignments of the stream.
    */
   acks: number[];
   /** Progress of running jobs. */
@@ -110,7 +110,10 @@ export interface WorkerHello {
    * `resume`: a session keeps its functions until `functions_changed`.
    */
   functions: WorkerFunction[];
-  /** Name of the client library, for operators and metrics, for example `gearmesh-node`. Up to 255 bytes. */
+  /**
+   * Name of the client library, for example `gearmesh-node`. Up to 255 bytes. The node validates the name and the version,
+   * but does not store them.
+   */
   sdkName: string;
   /** Version of the client library. Up to 255 bytes. */
   sdkVersion: string;
@@ -121,12 +124,16 @@ export interface WorkerHello {
   /**
    * Longest time between two frames of this worker. A worker that has nothing else to send sends an empty frame. 1 s to
    * 10 min; zero is rejected. Absent: the interval in `welcome`. After three intervals without a frame, the node ends
-   * the stream. If jobs can block the event loop of the worker, set more than a third of the longest blocking time.
+   * the stream. If jobs can block the event loop of the worker, choose an interval of more than a third of the longest
+   * blocking time.
    */
   heartbeatInterval:
     | Duration
     | undefined;
-  /** If true, the session ends with its stream, and its jobs return to their queues at once. Default false. */
+  /**
+   * If true, the session ends with its stream, without a grace period. If the stream ends without `goodbye`, the running
+   * attempts fail with WORKER_LOST. Default false.
+   */
   ephemeral: boolean;
 }
 
@@ -134,7 +141,7 @@ export interface WorkerHello {
 export interface WorkerFunction {
   /** Name of the function, 1 to 255 bytes. */
   name: string;
-  /** Maximum number of concurrent jobs of this function on this worker. 0: limited only by `credit`. */
+  /** Maximum number of concurrent jobs of this function on this worker. Up to 1,000,000. 0: limited only by `credit`. */
   concurrency: number;
   /**
    * Maximum duration of an attempt of this function on this worker. Replaces the `run_timeout` of the job. Up to 365 days.
@@ -151,7 +158,8 @@ export interface ResumeSession {
   secret: Uint8Array;
   /**
    * Lease tokens of the jobs that are still running on this worker, and of outcomes that the cluster has not answered
-   * yet. All other jobs of the session return to their queues.
+   * yet. All other leases of the session end. If the cluster has recorded the acknowledgement of such a lease, its attempt
+   * fails with WORKER_LOST; otherwise the job returns to its queue, and the attempt does not count.
    */
   heldTokens: number[];
 }
@@ -174,7 +182,7 @@ export interface LeaseData {
   chunks: Uint8Array[];
 }
 
-/** Outcome of an attempt. Fields that do not belong to the kind of the outcome must have their default value. */
+/** Outcome of an attempt. Fields that do not belong to the kind of the outcome are ignored. */
 export interface JobOutcome {
   /** Lease token of the job. Required. */
   leaseToken: number;
@@ -233,10 +241,7 @@ export interface ServeFrame {
     | undefined;
   /** Jobs to run. */
   assignments: Assignment[];
-  /**
-   * Answers to outcomes, identified by their lease tokens. They can arrive in another order than the outcomes were
-   * sent.
-   */
+  /** Answers to outcomes, identified by their lease tokens. They can arrive in a different order than the outcomes. */
   outcomeResults: OutcomeResult[];
   /** Leases that the worker has lost. Stop their jobs and discard the results. */
   leasesLost: LeaseLost[];
@@ -261,8 +266,8 @@ export interface Welcome {
   /** Name of the cluster. */
   cluster: string;
   /**
-   * Longest time between two frames of the node. Also the interval for a worker that did not set its own. After three
-   * intervals without a frame, the connection is considered lost.
+   * Longest time between two frames of the node. The interval also applies to the frames of a worker that set no
+   * `heartbeat_interval` in `hello`. After three intervals without a frame, the connection is considered lost.
    */
   heartbeatInterval:
     | Duration
@@ -356,7 +361,7 @@ export interface OutcomeResult {
 export interface LeaseLost {
   /** Token of the lease. */
   leaseToken: number;
-  /** Reason of the loss. */
+  /** Reason why the lease was lost. */
   reason: LeaseLostReason;
 }
 
@@ -3807,7 +3812,7 @@ export const SendDataResponse: MessageFns<SendDataResponse> = {
  *
  * A worker holds a lease for each of its jobs. All messages about a running job contain the `lease_token`: a number from
  * one counter for the whole cluster, below 2^53, that increases with every lease. Workers can send it to other systems as a
- * fencing token, so that these reject requests with an older token.
+ * fencing token, so that those systems can reject requests with an older token.
  *
  * Messages with a token whose lease has ended are rejected with LEASE_LOST. Repeated outcomes are an exception: an outcome
  * that was accepted before, sent again with the same token, returns the same revision. A worker that missed the response
@@ -3817,9 +3822,9 @@ export type WorkerServiceService = typeof WorkerServiceService;
 export const WorkerServiceService = {
   /**
    * Connects a worker. The first frame contains `hello`; the first response contains `welcome`. After a lost connection, the
-   * session keeps its jobs for the grace period in `welcome`, unless it is ephemeral. The worker continues it through any
-   * node with `resume`. Errors that end the stream: INVALID_FIELD, LIMIT_REACHED, SESSION_UNKNOWN, NO_LEADER,
-   * SHUTTING_DOWN, and CANCELLED if the heartbeats of the worker are missing.
+   * session keeps its jobs for the grace period in `welcome`, unless it is ephemeral. The worker can continue the session
+   * through any node with `resume`. Errors that end the stream: INVALID_FIELD, PAYLOAD_TOO_LARGE, LIMIT_REACHED,
+   * SESSION_UNKNOWN, NO_LEADER, SHUTTING_DOWN, and CANCELLED if the heartbeats of the worker are missing.
    */
   work: {
     path: "/gearmesh.v1.WorkerService/Work" as const,
@@ -3832,7 +3837,8 @@ export const WorkerServiceService = {
   },
   /**
    * Leases jobs without a stream. Waits for jobs if `wait` is set. Each lease ends at the `deadline` of its assignment;
-   * ExtendLeases extends it. Errors: INVALID_FIELD, LIMIT_REACHED, NO_LEADER, OUTCOME_UNKNOWN.
+   * ExtendLeases extends the lease, but not the run timeout of the job. Errors: INVALID_FIELD, LIMIT_REACHED, NO_LEADER,
+   * OUTCOME_UNKNOWN.
    */
   leaseJobs: {
     path: "/gearmesh.v1.WorkerService/LeaseJobs" as const,
@@ -3844,8 +3850,8 @@ export const WorkerServiceService = {
     responseDeserialize: (value: Buffer): LeaseJobsResponse => fromBuffer(LeaseJobsResponse, value),
   },
   /**
-   * Prolongs leases of LeaseJobs. Each lease has its own result, which can be an error. Errors of the whole call:
-   * INVALID_FIELD, NO_LEADER.
+   * Extends leases that LeaseJobs returned. Each lease has its own result, which can be an error. Errors of the whole call:
+   * INVALID_FIELD, NO_LEADER, OUTCOME_UNKNOWN.
    */
   extendLeases: {
     path: "/gearmesh.v1.WorkerService/ExtendLeases" as const,
@@ -3859,7 +3865,7 @@ export const WorkerServiceService = {
   },
   /**
    * Completes a job with its result. Can be repeated safely. Errors: INVALID_FIELD, PAYLOAD_TOO_LARGE, LEASE_LOST,
-   * NO_LEADER, OUTCOME_UNKNOWN.
+   * NO_LEADER, OUTCOME_UNKNOWN. With `result_blob` also NOT_FOUND and LIMIT_REACHED.
    */
   completeJob: {
     path: "/gearmesh.v1.WorkerService/CompleteJob" as const,
@@ -3917,24 +3923,25 @@ export const WorkerServiceService = {
 export interface WorkerServiceServer extends UntypedServiceImplementation {
   /**
    * Connects a worker. The first frame contains `hello`; the first response contains `welcome`. After a lost connection, the
-   * session keeps its jobs for the grace period in `welcome`, unless it is ephemeral. The worker continues it through any
-   * node with `resume`. Errors that end the stream: INVALID_FIELD, LIMIT_REACHED, SESSION_UNKNOWN, NO_LEADER,
-   * SHUTTING_DOWN, and CANCELLED if the heartbeats of the worker are missing.
+   * session keeps its jobs for the grace period in `welcome`, unless it is ephemeral. The worker can continue the session
+   * through any node with `resume`. Errors that end the stream: INVALID_FIELD, PAYLOAD_TOO_LARGE, LIMIT_REACHED,
+   * SESSION_UNKNOWN, NO_LEADER, SHUTTING_DOWN, and CANCELLED if the heartbeats of the worker are missing.
    */
   work: handleBidiStreamingCall<WorkFrame, ServeFrame>;
   /**
    * Leases jobs without a stream. Waits for jobs if `wait` is set. Each lease ends at the `deadline` of its assignment;
-   * ExtendLeases extends it. Errors: INVALID_FIELD, LIMIT_REACHED, NO_LEADER, OUTCOME_UNKNOWN.
+   * ExtendLeases extends the lease, but not the run timeout of the job. Errors: INVALID_FIELD, LIMIT_REACHED, NO_LEADER,
+   * OUTCOME_UNKNOWN.
    */
   leaseJobs: handleUnaryCall<LeaseJobsRequest, LeaseJobsResponse>;
   /**
-   * Prolongs leases of LeaseJobs. Each lease has its own result, which can be an error. Errors of the whole call:
-   * INVALID_FIELD, NO_LEADER.
+   * Extends leases that LeaseJobs returned. Each lease has its own result, which can be an error. Errors of the whole call:
+   * INVALID_FIELD, NO_LEADER, OUTCOME_UNKNOWN.
    */
   extendLeases: handleUnaryCall<ExtendLeasesRequest, ExtendLeasesResponse>;
   /**
    * Completes a job with its result. Can be repeated safely. Errors: INVALID_FIELD, PAYLOAD_TOO_LARGE, LEASE_LOST,
-   * NO_LEADER, OUTCOME_UNKNOWN.
+   * NO_LEADER, OUTCOME_UNKNOWN. With `result_blob` also NOT_FOUND and LIMIT_REACHED.
    */
   completeJob: handleUnaryCall<CompleteJobRequest, CompleteJobResponse>;
   /** Ends an attempt with an error. Can be repeated safely. Errors: as for CompleteJob. */
@@ -3950,16 +3957,17 @@ export interface WorkerServiceServer extends UntypedServiceImplementation {
 export interface WorkerServiceClient extends Client {
   /**
    * Connects a worker. The first frame contains `hello`; the first response contains `welcome`. After a lost connection, the
-   * session keeps its jobs for the grace period in `welcome`, unless it is ephemeral. The worker continues it through any
-   * node with `resume`. Errors that end the stream: INVALID_FIELD, LIMIT_REACHED, SESSION_UNKNOWN, NO_LEADER,
-   * SHUTTING_DOWN, and CANCELLED if the heartbeats of the worker are missing.
+   * session keeps its jobs for the grace period in `welcome`, unless it is ephemeral. The worker can continue the session
+   * through any node with `resume`. Errors that end the stream: INVALID_FIELD, PAYLOAD_TOO_LARGE, LIMIT_REACHED,
+   * SESSION_UNKNOWN, NO_LEADER, SHUTTING_DOWN, and CANCELLED if the heartbeats of the worker are missing.
    */
   work(): ClientDuplexStream<WorkFrame, ServeFrame>;
   work(options: Partial<CallOptions>): ClientDuplexStream<WorkFrame, ServeFrame>;
   work(metadata: Metadata, options?: Partial<CallOptions>): ClientDuplexStream<WorkFrame, ServeFrame>;
   /**
    * Leases jobs without a stream. Waits for jobs if `wait` is set. Each lease ends at the `deadline` of its assignment;
-   * ExtendLeases extends it. Errors: INVALID_FIELD, LIMIT_REACHED, NO_LEADER, OUTCOME_UNKNOWN.
+   * ExtendLeases extends the lease, but not the run timeout of the job. Errors: INVALID_FIELD, LIMIT_REACHED, NO_LEADER,
+   * OUTCOME_UNKNOWN.
    */
   leaseJobs(
     request: LeaseJobsRequest,
@@ -3977,8 +3985,8 @@ export interface WorkerServiceClient extends Client {
     callback: (error: ServiceError | null, response: LeaseJobsResponse) => void,
   ): ClientUnaryCall;
   /**
-   * Prolongs leases of LeaseJobs. Each lease has its own result, which can be an error. Errors of the whole call:
-   * INVALID_FIELD, NO_LEADER.
+   * Extends leases that LeaseJobs returned. Each lease has its own result, which can be an error. Errors of the whole call:
+   * INVALID_FIELD, NO_LEADER, OUTCOME_UNKNOWN.
    */
   extendLeases(
     request: ExtendLeasesRequest,
@@ -3997,7 +4005,7 @@ export interface WorkerServiceClient extends Client {
   ): ClientUnaryCall;
   /**
    * Completes a job with its result. Can be repeated safely. Errors: INVALID_FIELD, PAYLOAD_TOO_LARGE, LEASE_LOST,
-   * NO_LEADER, OUTCOME_UNKNOWN.
+   * NO_LEADER, OUTCOME_UNKNOWN. With `result_blob` also NOT_FOUND and LIMIT_REACHED.
    */
   completeJob(
     request: CompleteJobRequest,
