@@ -7,7 +7,7 @@ const SECTIONS = [
   ['Jobs and queues', /^gearmesh_(jobs?|queue|functions|leases|attempts|dedupe|payload|schedules?)(_|$)/],
   ['Workers', /^gearmesh_(node_)?(sessions|credits)$/],
   ['Replication', /^gearmesh_(raft|state_hash|proposal|batch|entries)_/],
-  ['Disk', /^gearmesh_(wal|snapshot|disk)_/],
+  ['Disk', /^gearmesh_(wal|snapshots?|disk|spill|spilled|blobs?)(_|$)/],
   ['Peers', /^gearmesh_peer_/],
   ['The node', /./],
 ];
@@ -31,7 +31,7 @@ garbage collection, open files).
 
 const { createMetrics } = await loadTs('src/obs/index.ts');
 const metrics = createMetrics();
-// The other metrics differ between operating systems.
+// The metrics of prom-client are left out, because they differ between operating systems.
 const rows = metrics.table().filter((metric) => metric.name.startsWith('gearmesh_'));
 metrics.close();
 

@@ -39,7 +39,7 @@ address in brackets. [glossary.md](glossary.md) explains terms such as lease, se
 
 Settings marked *replicated* belong to the whole cluster and have the same value on every node. Flags, environment variables and
 the file set them only when the cluster forms. After that, change them with \`gearmesh cluster settings set\`. A node whose
-configuration has another value than the cluster logs a warning.
+configuration differs from the value in the cluster logs a warning.
 
 In Kubernetes, every pod of a StatefulSet can have the same arguments:
 \`--id-from-hostname --peers-template 'gearmesh-{i}.gearmesh-peers:7731' --replicas 3\`.

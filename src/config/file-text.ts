@@ -4,8 +4,8 @@
 const UNREADABLE = '\ufffd';
 
 /**
- * Decodes UTF-8 and UTF-16, with or without a byte-order mark. Every file with settings begins with an ASCII character, so a
- * zero as first or second byte means UTF-16. Line ends become `\n`.
+ * Decodes UTF-8 and UTF-16, with or without a byte-order mark. Every file with settings begins with an ASCII character, so a file
+ * without a mark is UTF-16 if its first or second byte is zero. Line ends become `\n`.
  */
 export function decodeText(bytes: Uint8Array): string {
   return new TextDecoder(encodingOf(bytes)).decode(bytes).replaceAll(/\r\n?/g, '\n');

@@ -51,7 +51,7 @@ const OTHER_ENVIRONMENT = new Set([
   'GEARMESH_LEASE_TOKEN',
   'GEARMESH_STOP_WITH_PARENT',
 ]);
-/** Variables that Kubernetes sets in every pod of a namespace with a service whose name begins with gearmesh. */
+/** Variables that Kubernetes sets in pods for each service. For a service named gearmesh, they begin with GEARMESH_. */
 const SERVICE_LINK = /_SERVICE_(HOST|PORT)(_[A-Z0-9_]+)?$|_PORT(_\d+_(TCP|UDP)(_(PROTO|PORT|ADDR))?)?$/;
 
 /**

@@ -10,10 +10,10 @@ const MINUTE = 60 * SECOND;
 const DAY = 24 * 60 * MINUTE;
 
 /**
- * Default settings of a new cluster. `DEFAULT_SETTINGS` are the values for settings that an existing cluster has never stored,
- * because it formed with an older version.
+ * Default settings of a new cluster. Two of them differ from `DEFAULT_SETTINGS`, which keep the behaviour of a cluster that was
+ * formed by an older version.
  */
-const seed: Settings = { ...DEFAULT_SETTINGS, retentionMs: DAY, retainedBytesMax: 512 * MiB };
+const initial: Settings = { ...DEFAULT_SETTINGS, retentionMs: DAY, retainedBytesMax: 512 * MiB };
 
 /**
  * Table of all settings of a server. The key is the name in YAML, where a dot is one level of nesting. The names of the flag
@@ -61,15 +61,15 @@ export const OPTIONS = {
   ),
   'advertise-grpc': optionalAddress({
     section: 'Addresses',
-    help: 'Address at which clients and workers on other machines reach this node. If empty: the address in --listen-grpc. If that is 0.0.0.0:PORT: the host of --advertise-peer with this port.',
+    help: 'Address at which clients and workers on other machines reach this node. If empty, the address in --listen-grpc is used; a wildcard host such as 0.0.0.0 in that address is replaced by the host of --advertise-peer.',
   }),
   'advertise-peer': optionalAddress({
     section: 'Addresses',
-    help: 'Address at which other nodes reach this node. If empty: the address of this node in --peers, or without --peers the address in --listen-peer.',
+    help: 'Address at which other nodes reach this node. If empty, the address of this node in --peers is used. Without a list of peers, the address in --listen-peer is used.',
   }),
   'advertise-http': optionalAddress({
     section: 'Addresses',
-    help: 'Address at which monitoring reaches this node. If empty: the address in --listen-http. If that is 0.0.0.0:PORT: the host of --advertise-peer with this port.',
+    help: 'Address at which monitoring reaches this node. If empty, the address in --listen-http is used; a wildcard host such as 0.0.0.0 in that address is replaced by the host of --advertise-peer.',
   }),
   insecure: onOff(false, {
     section: 'Addresses',
@@ -121,7 +121,7 @@ export const OPTIONS = {
     section: 'Cluster',
     min: 100,
     max: 10 * MINUTE,
-    help: 'Time after which a node that knows no leader redirects its workers to a node that knows one.',
+    help: 'Time after which a node that knows no leader redirects its workers to a node that knows the leader.',
   }),
   'clock-skew-max-ms': ms(2 * SECOND, {
     section: 'Cluster',
@@ -158,7 +158,7 @@ export const OPTIONS = {
     section: 'Storage',
     min: MiB,
     max: 64 * GiB,
-    help: 'Number of bytes by which the log on disk grows before the node takes the next snapshot. If the last snapshot wrote more bytes than this value, the log first grows by as many bytes as the snapshot wrote, but at most by four times this value.',
+    help: 'Number of bytes by which the log on disk grows before the node takes the next snapshot. Large snapshots are taken less often: if the last snapshot wrote more bytes than this setting, that number is used instead, up to four times this setting.',
   }),
   'keep-log-bytes': bytes(32 * MiB, {
     section: 'Storage',
@@ -188,7 +188,7 @@ export const OPTIONS = {
     section: 'Storage',
     min: 0,
     max: 1024 * GiB,
-    help: 'Free disk space below which the node hands over leadership and rejects uploads. If at least half of the nodes have less free space than this, all nodes reject new jobs.',
+    help: 'Free disk space below which the node hands over leadership and rejects uploads. If at least half of the voters have less free space than this, all nodes reject new jobs.',
   }),
 
   'peer-control-queue-bytes': bytes(4 * MiB, {
@@ -226,72 +226,72 @@ export const OPTIONS = {
     help: 'Longest time for which a stopping node waits for running jobs and calls before it closes their connections.',
   }),
 
-  'jobs.retention-ms': ms(seed.retentionMs, {
+  'jobs.retention-ms': ms(initial.retentionMs, {
     section: 'Jobs',
     ...SETTING_BOUNDS.retentionMs,
     help: 'Time for which a job that succeeded, was cancelled or expired is kept with its result, unless the job sets its own retention.',
   }),
-  'jobs.failed-retention-ms': ms(seed.failedRetentionMs, {
+  'jobs.failed-retention-ms': ms(initial.failedRetentionMs, {
     section: 'Jobs',
     ...SETTING_BOUNDS.failedRetentionMs,
     help: 'Time for which a failed job is kept after its last attempt, unless the job sets its own retention.',
   }),
-  'jobs.cancel-grace-ms': ms(seed.cancelGraceMs, {
+  'jobs.cancel-grace-ms': ms(initial.cancelGraceMs, {
     section: 'Jobs',
     ...SETTING_BOUNDS.cancelGraceMs,
     help: 'Time that a worker has to stop a cancelled job before its lease is revoked.',
   }),
-  'jobs.dedupe-window-ms': ms(seed.dedupeWindowMs, {
+  'jobs.dedupe-window-ms': ms(initial.dedupeWindowMs, {
     section: 'Jobs',
     ...SETTING_BOUNDS.dedupeWindowMs,
-    help: 'Time after a submission within which another submission with the same job id returns the same job.',
+    help: 'Time within which a repeated submission with the same job id returns the same job, counted from the timestamp in the id.',
   }),
-  'jobs.dedupe-window-min-ms': ms(seed.dedupeWindowMinMs, {
+  'jobs.dedupe-window-min-ms': ms(initial.dedupeWindowMinMs, {
     section: 'Jobs',
     ...SETTING_BOUNDS.dedupeWindowMinMs,
     help: 'Minimum length of the dedupe window (jobs.dedupe-window-ms), which becomes shorter when limits.dedupe-entries-max is reached.',
   }),
 
-  'retry.max-attempts': count(seed.maxAttempts, {
+  'retry.max-attempts': count(initial.maxAttempts, {
     section: 'Retries',
     ...SETTING_BOUNDS.maxAttempts,
     help: 'Maximum number of attempts of a job, including the first one, unless the job sets its own maximum.',
   }),
-  'retry.initial-backoff-ms': ms(seed.initialBackoffMs, {
+  'retry.initial-backoff-ms': ms(initial.initialBackoffMs, {
     section: 'Retries',
     ...SETTING_BOUNDS.initialBackoffMs,
-    help: 'Delay between the first and the second attempt of a job.',
+    help: 'Delay between the first and the second attempt of a job, unless the job sets its own delay.',
   }),
-  'retry.max-backoff-ms': ms(seed.maxBackoffMs, {
+  'retry.max-backoff-ms': ms(initial.maxBackoffMs, {
     section: 'Retries',
     ...SETTING_BOUNDS.maxBackoffMs,
-    help: 'Longest delay between two attempts.',
+    help: 'Longest delay between two attempts, before the random variation (retry.jitter-permille) is applied.',
   }),
-  'retry.multiplier-permille': count(seed.multiplierPermille, {
+  'retry.multiplier-permille': count(initial.multiplierPermille, {
     section: 'Retries',
     unit: 'permille',
     ...SETTING_BOUNDS.multiplierPermille,
     help: 'Factor by which the delay between attempts grows after each attempt, in permille: 2000 doubles the delay.',
   }),
-  'retry.jitter-permille': count(seed.jitterPermille, {
+  'retry.jitter-permille': count(initial.jitterPermille, {
     section: 'Retries',
     unit: 'permille',
     ...SETTING_BOUNDS.jitterPermille,
     help: 'Random variation of the delay between attempts, in permille: with 200, the delay is up to 20 % shorter or longer.',
   }),
 
-  'retry.attempts-kept': count(seed.attemptsKept, {
+  'retry.attempts-kept': count(initial.attemptsKept, {
     section: 'Retries',
     ...SETTING_BOUNDS.attemptsKept,
     help: 'Number of ended attempts that each job keeps, including their errors. Needs feature level 2.',
   }),
 
-  'workers.session-grace-ms': ms(seed.sessionGraceMs, {
+  'workers.session-grace-ms': ms(initial.sessionGraceMs, {
     section: 'Workers',
     ...SETTING_BOUNDS.sessionGraceMs,
     help: 'Time for which a worker that lost its connection keeps its jobs. Within this time it can reconnect to any node.',
   }),
-  'workers.ack-timeout-ms': ms(seed.ackTimeoutMs, {
+  'workers.ack-timeout-ms': ms(initial.ackTimeoutMs, {
     section: 'Workers',
     ...SETTING_BOUNDS.ackTimeoutMs,
     help: 'Time within which a worker must acknowledge that it received a job. Otherwise the job returns to its queue.',
@@ -312,52 +312,52 @@ export const OPTIONS = {
     help: 'Allow every client that can connect to the Gearman port to stop this node with the text command `shutdown`.',
   }),
 
-  'limits.payload-bytes-max': bytes(seed.payloadBytesMax, {
+  'limits.payload-bytes-max': bytes(initial.payloadBytesMax, {
     section: 'Limits',
     ...SETTING_BOUNDS.payloadBytesMax,
     help: 'Size up to which a payload or result is stored in the log. A larger one is stored as a blob, a file outside the log, up to limits.blob-bytes-max. The payload of a schedule, a data chunk and the details of an error cannot be larger than limits.payload-bytes-max.',
   }),
-  'limits.jobs-max': count(seed.jobsMax, {
+  'limits.jobs-max': count(initial.jobsMax, {
     section: 'Limits',
     ...SETTING_BOUNDS.jobsMax,
     help: 'Maximum number of jobs in the whole cluster that have not ended.',
   }),
-  'limits.jobs-per-function-max': count(seed.jobsPerFunctionMax, {
+  'limits.jobs-per-function-max': count(initial.jobsPerFunctionMax, {
     section: 'Limits',
     ...SETTING_BOUNDS.jobsPerFunctionMax,
     help: 'Maximum number of jobs of one function that have not ended.',
   }),
-  'limits.retained-jobs-max': count(seed.retainedJobsMax, {
+  'limits.retained-jobs-max': count(initial.retainedJobsMax, {
     section: 'Limits',
     ...SETTING_BOUNDS.retainedJobsMax,
-    help: 'Maximum number of ended jobs that are kept with their results. At the limit, each further ended job replaces the oldest ended job of the function that has the most ended jobs.',
+    help: 'Maximum number of ended jobs that are kept with their results. Above the limit, jobs are deleted: the ended jobs are grouped by function and state, and one of the largest groups loses its oldest job. At feature level 1, the job that ended first is deleted.',
   }),
-  'limits.retained-bytes-max': bytes(seed.retainedBytesMax, {
+  'limits.retained-bytes-max': bytes(initial.retainedBytesMax, {
     section: 'Limits',
     ...SETTING_BOUNDS.retainedBytesMax,
-    help: 'Largest total size of the payloads and results of ended jobs. 0: no limit. Above the limit, the oldest ended jobs of the function whose ended jobs use the most space are deleted, except jobs that ended within the last minute. Needs feature level 2.',
+    help: 'Largest total size of the payloads and results of ended jobs. 0: no limit. Above the limit, jobs are deleted: the ended jobs are grouped by function and state, and one of the groups with the most bytes loses its oldest job. Jobs that ended within the last minute are kept. Needs feature level 2.',
   }),
-  'limits.dedupe-entries-max': count(seed.dedupeEntriesMax, {
+  'limits.dedupe-entries-max': count(initial.dedupeEntriesMax, {
     section: 'Limits',
     ...SETTING_BOUNDS.dedupeEntriesMax,
     help: 'Maximum number of job ids that are remembered to recognise repeated submissions.',
   }),
-  'limits.functions-max': count(seed.functionsMax, {
+  'limits.functions-max': count(initial.functionsMax, {
     section: 'Limits',
     ...SETTING_BOUNDS.functionsMax,
-    help: 'Maximum number of functions (queues) in the cluster. Above 80 % of this number, unused functions are deleted: those that have no jobs, no workers and no limits, and are not paused.',
+    help: 'Maximum number of functions (queues) in the cluster. Above 80 % of this number, unused functions are deleted: those that have no jobs, no workers and no limits, and are not paused. The deletion needs feature level 2.',
   }),
-  'limits.sessions-max': count(seed.sessionsMax, {
+  'limits.sessions-max': count(initial.sessionsMax, {
     section: 'Limits',
     ...SETTING_BOUNDS.sessionsMax,
     help: 'Maximum number of worker sessions in the cluster.',
   }),
-  'limits.functions-per-session-max': count(seed.functionsPerSessionMax, {
+  'limits.functions-per-session-max': count(initial.functionsPerSessionMax, {
     section: 'Limits',
     ...SETTING_BOUNDS.functionsPerSessionMax,
     help: 'Maximum number of functions that one worker may offer.',
   }),
-  'limits.credits-per-session-max': count(seed.creditsPerSessionMax, {
+  'limits.credits-per-session-max': count(initial.creditsPerSessionMax, {
     section: 'Limits',
     ...SETTING_BOUNDS.creditsPerSessionMax,
     help: 'Maximum free credit of one worker: the number of further jobs that it can agree to take, in addition to the jobs that it already has.',
@@ -368,22 +368,22 @@ export const OPTIONS = {
     max: 1_000,
     help: 'Maximum number of blobs that clients and workers may upload to this node at the same time.',
   }),
-  'limits.blob-bytes-max': bytes(seed.blobBytesMax, {
+  'limits.blob-bytes-max': bytes(initial.blobBytesMax, {
     section: 'Limits',
     ...SETTING_BOUNDS.blobBytesMax,
     help: 'Maximum size of a payload or result. Above limits.payload-bytes-max, a payload or result is stored as a blob: a file outside the log.',
   }),
-  'limits.blobs-total-bytes-max': bytes(seed.blobsTotalBytesMax, {
+  'limits.blobs-total-bytes-max': bytes(initial.blobsTotalBytesMax, {
     section: 'Limits',
     ...SETTING_BOUNDS.blobsTotalBytesMax,
     help: 'Largest total size of the blobs of all jobs in the cluster. Every node stores all of them.',
   }),
-  'limits.sweep-steps': count(seed.sweepSteps, {
+  'limits.sweep-steps': count(initial.sweepSteps, {
     section: 'Limits',
     ...SETTING_BOUNDS.sweepSteps,
-    help: 'Number of steps that one log entry carries out of a large operation, such as a purge or the loss of a node. Later log entries carry out the rest.',
+    help: 'Maximum number of steps per log entry for a large operation, such as a purge or the cleanup after the loss of a node. The operation continues in later log entries.',
   }),
-  'limits.schedules-max': count(seed.schedulesMax, {
+  'limits.schedules-max': count(initial.schedulesMax, {
     section: 'Limits',
     ...SETTING_BOUNDS.schedulesMax,
     help: 'Maximum number of schedules in the cluster.',

@@ -44,7 +44,7 @@ const about: readonly ScrapedMetric[] = [
   {
     name: 'gearmesh_limit_used',
     type: 'gauge',
-    help: 'Present use of each limit whose use is counted.',
+    help: 'Current usage of each limit, in the unit of gearmesh_limit. Absent for limits whose usage is not counted.',
     labels: ['limit'],
     read: ({ source }) =>
       source
@@ -62,7 +62,11 @@ const jobs: readonly ScrapedMetric[] = [
   ),
   total('gearmesh_jobs_started_total', 'Attempts that started.', 'started'),
   total('gearmesh_jobs_succeeded_total', 'Jobs that succeeded.', 'succeeded'),
-  total('gearmesh_jobs_failed_total', 'Jobs that failed after their last attempt.', 'failed'),
+  total(
+    'gearmesh_jobs_failed_total',
+    'Jobs that ended as failed, after their last attempt or an error that is not retryable.',
+    'failed',
+  ),
   total('gearmesh_jobs_cancelled_total', 'Cancelled jobs.', 'cancelled'),
   total(
     'gearmesh_jobs_expired_total',
@@ -103,7 +107,7 @@ const jobs: readonly ScrapedMetric[] = [
   perFunction(
     'gauge',
     'gearmesh_queue_workers',
-    'Worker sessions that offer the function.',
+    'Connected workers that offer the function.',
     (q) => q.workers,
   ),
   perFunction(
@@ -112,10 +116,15 @@ const jobs: readonly ScrapedMetric[] = [
     'Free credits: the number of jobs that can be assigned to the worker sessions of the function now. A session with several functions counts for each of them.',
     (q) => q.credits,
   ),
-  perFunction('gauge', 'gearmesh_queue_paused', '1 while the queue is paused.', (q) => q.paused),
+  perFunction(
+    'gauge',
+    'gearmesh_queue_paused',
+    '1 while the queue is paused. For "(other)": the number of paused queues.',
+    (q) => q.paused,
+  ),
   gauge(
     'gearmesh_functions_folded',
-    'Functions that have no series of their own on this node. They are summed under "(other)".',
+    'Functions that have no series of their own on this node. Their values are summed under "(other)".',
     ({ folded }) => folded,
   ),
   ofState('gearmesh_jobs', 'Jobs in the cluster, including ended jobs that are kept.', (s) => s.counts.jobs),

@@ -5,21 +5,25 @@ import { OTHER } from './instruments.js';
 /** Values of the series of a function, or of all functions that are summed under `(other)`. */
 export interface FunctionReading {
   readonly labels: { readonly namespace: string; readonly function: string };
+  /** Queued jobs of high, normal and low priority. */
   readonly waiting: readonly [number, number, number];
   readonly scheduled: number;
   readonly running: number;
+  /** Time at which the oldest queued job was queued, milliseconds since 1970-01-01 UTC; 0 if no job is queued. */
   readonly oldestWaitingWall: number;
   readonly workers: number;
   readonly credits: number;
+  /** Number of paused queues: 0 or 1 for a single function. */
   readonly paused: number;
+  /** Limits of unfinished jobs for submissions of high, normal and low priority; 0: no limit. */
   readonly jobsMax: readonly [number, number, number];
   readonly totals: QueueTotals;
 }
 
 /**
- * Limits the number of series. The first `functionsMax` functions get their own series; all others are summed. The series of a
- * deleted function are not given to another function: the counts of that function would leave the sum of the others, which would
- * fall, and counters must not fall.
+ * Limits the number of series. The first `functionsMax` functions get their own series; all others are summed. A deleted function
+ * still counts towards `functionsMax`. If a summed function took its place, the sum would lose the counts of that function, but
+ * counters must never fall.
  */
 export class FunctionFold {
   readonly #functionsMax: number;
@@ -27,8 +31,8 @@ export class FunctionFold {
   readonly #own = new Map<string, Set<string>>();
   #ownCount = 0;
   /**
-   * For each counter of the summed functions: `last` is the sum at the last scrape, `deleted` the counts of functions that were
-   * deleted since the start.
+   * For each counter of the summed functions: `last` is the sum at the last scrape, and `deleted` is the total by which the sum
+   * has fallen between scrapes because functions were deleted.
    */
   readonly #others = new Map<keyof QueueTotals, { readonly last: number; readonly deleted: number }>();
 

@@ -35,7 +35,7 @@ export class Histogram {
     this.#sum += value;
   }
 
-  /** Divides the values by `perUnit`, e.g. by 1,000 if the values are in milliseconds and the histogram is in seconds. */
+  /** Observes each value divided by `perUnit`, e.g. 1,000 if the values are in milliseconds and the histogram is in seconds. */
   observeMany(values: ArrayLike<number>, perUnit: number): void {
     for (let i = 0; i < values.length; i++) this.observe(values[i]! / perUnit);
   }
@@ -95,7 +95,7 @@ export class LabelledCounter {
     }));
   }
 
-  /** Returns the series `(other)`, which is not part of the limit. */
+  /** Returns the series `(other)`, which does not count towards `seriesMax`. */
   #other(): { count: number } {
     let other = this.#series.get(OTHER);
     if (other === undefined) {

@@ -21,8 +21,8 @@ const NO_FUNCTIONS = { readings: [], folded: 0 };
 const EVENT_LOOP_RESOLUTION_MS = 20;
 
 /**
- * Metrics of a node. The node calls the methods from `synced` on for frequent events, with times in milliseconds or microseconds;
- * the metrics are in seconds. All other values are read from `MetricsSource` at each scrape.
+ * Metrics of a node. The node and its listeners record events with the second group of methods, which convert times to seconds.
+ * All other values are read from `MetricsSource` at each scrape.
  */
 export interface NodeMetrics {
   readonly contentType: string;
@@ -127,7 +127,7 @@ class Metrics implements NodeMetrics {
       const { readings, folded } = queues === null ? NO_FUNCTIONS : this.#fold.fold(queues);
       this.#scrape = { source, state: source.state(), functions: readings, folded };
     }
-    // This call reads all samples synchronously, so they belong to the same moment. The counters of the functions are older.
+    // This call reads all samples synchronously, so they belong to the same moment. Only the queues were read earlier.
     const text = this.#registry.metrics();
     this.#scrape = null;
     return text;

@@ -19,12 +19,12 @@ export const HISTOGRAMS = {
   },
   end: {
     name: 'gearmesh_job_total_seconds',
-    help: 'Time from the submission of a job until it succeeded or finally failed on a worker of this node.',
+    help: 'Time from the submission of a job until a worker of this node reports the outcome that ends the job.',
     bounds: LONG_SECONDS,
   },
   proposal: {
     name: 'gearmesh_proposal_seconds',
-    help: 'Time from the first sending of a batch of this node until this node has applied the batch.',
+    help: 'Time from when this node first sends a batch of commands until it has applied that batch.',
     bounds: SHORT_SECONDS,
   },
   batch: {
@@ -78,7 +78,7 @@ export const COUNTERS = {
   },
   errors: {
     name: 'gearmesh_errors_total',
-    help: 'Requests that were rejected or failed, by reason (see docs/errors.md).',
+    help: 'Errors returned over gRPC, for whole calls or for single items such as one job of a call, by reason (see docs/errors.md).',
     labels: ['reason'],
   },
   gearmanPackets: {

@@ -32,6 +32,7 @@ export const plain = (value: number): readonly Sample[] => [{ labels: {}, value 
 export const oneOf = (label: string, values: readonly string[], present: string): readonly Sample[] =>
   values.map((value) => ({ labels: { [label]: value }, value: value === present ? 1 : 0 }));
 
+/** A gauge without labels. It has no sample while `read` returns null. */
 export function gauge(name: string, help: string, read: (scrape: Scrape) => number | null): ScrapedMetric {
   const readPlain = (scrape: Scrape) => {
     const value = read(scrape);
@@ -40,6 +41,7 @@ export function gauge(name: string, help: string, read: (scrape: Scrape) => numb
   return { name, type: 'gauge', help, labels: [], read: readPlain };
 }
 
+/** A gauge that is read from the state of the node. It has no sample until the node belongs to a cluster. */
 export const ofState = (
   name: string,
   help: string,
@@ -88,7 +90,7 @@ export const total = (name: string, help: string, key: keyof QueueTotals): Scrap
   perFunction(
     'counter',
     name,
-    `${help} Cluster-wide total since the cluster formed, the same on every node.`,
+    `${help} Cluster-wide total since the queue was created, the same on every node.`,
     (one) => {
       return one.totals[key];
     },

@@ -17,6 +17,7 @@ export interface MetricsSource {
   state(): StateReading | null;
   peers(): readonly PeerReading[];
   traffic(): readonly TrafficReading[];
+  /** Number of connections at the peer port that this node closed because of invalid or missing data. */
   droppedConnections(): number;
   /** Number of outgoing frames that were not sent. */
   refusedFrames(): number;
@@ -60,7 +61,7 @@ export interface StateReading {
     readonly walBytes: number;
     readonly walSegments: number;
     readonly spillBytes: number;
-    /** Null while there is no snapshot. */
+    /** Newest snapshot; null if there is none. `takenWall`: milliseconds since 1970-01-01 UTC. */
     readonly snapshot: { readonly bytes: number; readonly takenWall: number; readonly index: number } | null;
     /** True if the free space on the disk of this node is below the reserve. */
     readonly diskLow: boolean;

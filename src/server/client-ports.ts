@@ -3,6 +3,7 @@ import { createServer } from 'node:net';
 import type { Stage } from '../node/index.js';
 
 interface Listener {
+  /** The port opens as soon as the node reaches one of these stages. */
   readonly from: readonly Stage[];
   readonly listen: () => Promise<void>;
 }
@@ -22,7 +23,7 @@ export class ClientPorts {
     this.#failed = failed;
   }
 
-  /** `listen` is called once, when the node has reached one of the stages. */
+  /** Calls `listener.listen` once, when the node has reached one of the stages in `listener.from`. */
   add(listener: Listener): void {
     this.#closed.push(listener);
     this.#open();
@@ -48,7 +49,7 @@ export class ClientPorts {
   }
 }
 
-/** Rejects if this process cannot listen on the address. A node with an invalid address then fails when it starts, not later. */
+/** Rejects if this process cannot listen on the address. Lets a node fail at its start, although the port opens only later. */
 export async function checkFree({ host, port }: { host: string; port: number }): Promise<void> {
   if (port === 0) return;
   const probe = createServer((socket) => socket.destroy());

@@ -6,18 +6,19 @@ import {
 } from 'node:perf_hooks';
 import { getHeapStatistics, setFlagsFromString } from 'node:v8';
 
-/** Garbage that may accumulate between two major collections without a memory limit, bytes. */
+/** Slack of a node without a memory limit: the garbage that may accumulate between two major collections, bytes. */
 const SLACK_BYTES = 128 * 1024 * 1024;
 /** Upper limit of the growth, percent. It applies to heaps that are smaller than a tenth of the slack. */
 const PERCENT_MAX = 1_000;
-/** Growth below which the decision is left to V8, percent: V8 itself allows large heaps to grow by more than the fixed slack. */
+/** If the slack is less than this percentage of the heap, V8 decides: by itself it lets such a large heap grow by more. */
 const PERCENT_MIN = 30;
 
 /**
  * Returns how much a heap with `live` bytes may grow before the next major collection, percent; 0 leaves the decision to V8.
  *
- * The state of a node consists of typed arrays, which V8 counts as growth but not as heap. V8 therefore sees a small heap that
- * grows by several times its size per second, and would mark the whole heap five times per second on all cores.
+ * The state of a node consists of typed arrays, whose memory is outside the heap. V8 counts their allocation as growth, but does
+ * not include them in the size of the heap. V8 therefore sees a small heap that grows by several times its size per second, and
+ * would mark the whole heap five times per second on all cores.
  */
 export function growingPercent(live: number, slackBytes = SLACK_BYTES): number {
   const percent = Math.floor((slackBytes / Math.max(live, 1)) * 100);

@@ -4,11 +4,11 @@ import type { Clock } from '../base/clock.js';
 import type { Log } from '../base/log.js';
 
 /**
- * Number of file descriptors that are reserved for the node itself if a quarter of the limit is less than that. The reserve is at
- * most half of the limit.
+ * Smallest number of file descriptors that are reserved for the node itself. The reserve is normally a quarter of the limit of
+ * open files, and never more than half of it.
  */
 const RESERVE_MIN = 128;
-/** Each listener may always have 1/8 of all connections, regardless of the other listeners. */
+/** Each listener may use 1/8 of the total limit of connections, however many the other listeners have. */
 const GUARANTEED_DIVISOR = 8;
 /** Shortest interval between two log lines about refused connections of a listener, milliseconds. */
 const LOG_MS = 10_000;
@@ -17,7 +17,7 @@ const REMEDY =
 
 /**
  * Returns the soft limit of open files of this process (RLIMIT_NOFILE), which includes sockets. Node.js raises it to the hard
- * limit when it starts. Returns null if the system has no file with the limit.
+ * limit when it starts. Returns null if the limit cannot be read from /proc.
  */
 export function openFilesMax(): number | null {
   try {

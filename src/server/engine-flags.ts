@@ -2,8 +2,8 @@ import type { MemoryPlan } from './memory/memory-plan.js';
 
 /**
  * Flags of Node.js for a server without a memory limit. The objects of a job live for some milliseconds in the young generation
- * of the heap. With the default of 16 MiB, they are copied repeatedly and many move to the old generation. With 64 MiB, a server
- * uses about a tenth less CPU per job.
+ * of the heap. With the default semi-space of 16 MiB, these objects are copied repeatedly and many move to the old generation.
+ * With 64 MiB, a server uses about a tenth less CPU per job.
  */
 export const ENGINE_FLAGS: readonly string[] = ['--max-semi-space-size=64'];
 
@@ -17,7 +17,7 @@ export function engineFlags(plan: MemoryPlan | null): readonly string[] {
   return [`--max-old-space-size=${plan.oldSpaceMiB}`, `--max-semi-space-size=${plan.semiSpaceMiB}`];
 }
 
-/** Returns the wanted flags that the user has not set, neither in the arguments of Node.js nor in NODE_OPTIONS. */
+/** Returns the wanted flags that the user has not set in the arguments of Node.js or in NODE_OPTIONS. */
 export function missingFlags(
   wanted: readonly string[],
   execArgv: readonly string[],

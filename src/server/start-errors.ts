@@ -7,12 +7,13 @@ type SystemError = Error & { readonly code: string; readonly port?: number; read
 
 const LISTENERS = ['listen-grpc', 'listen-peer', 'listen-http', 'listen-gearman'] as const;
 
-/** User and group of this process; null on systems without them. */
+/** User and group of a process. */
 export interface User {
   readonly uid: number;
   readonly gid: number;
 }
 
+/** Returns null on systems without user ids. */
 function currentUser(): User | null {
   const { getuid, getgid } = process;
   return getuid === undefined || getgid === undefined ? null : { uid: getuid(), gid: getgid() };

@@ -24,7 +24,7 @@ export interface ServerDependencies {
   readonly openFilesMax: number | null;
   /** Called after an unrecoverable error: the process must end. */
   readonly onFatal: (error: Error) => void;
-  /** Called when a client with permission requests the shutdown of this node. */
+  /** Called when a Gearman client sends the text command `shutdown`, if the setting `gearman-shutdown` allows it. */
   readonly onShutdown: () => void;
 }
 
@@ -93,8 +93,8 @@ export async function startServer(config: ServerConfig, deps: ServerDependencies
       metrics,
       clock,
     });
-    // The gRPC port opens while the cluster forms, because operators read the status there. Gearman clients could not be served
-    // yet.
+    // The gRPC port opens while the cluster forms, because operators read the status there. The Gearman port opens later, when
+    // the node can serve jobs.
     ports.add({ from: ['forming', 'serving'], listen: () => grpc.start() });
     if (gearman !== null) ports.add({ from: ['serving'], listen: () => gearman.listen() });
     return {

@@ -9,7 +9,7 @@ export interface ContainerLimit {
 }
 
 const MOUNT = '/sys/fs/cgroup';
-/** Unit of the sizes in /proc/meminfo, which are labelled "kB", bytes. */
+/** Number of bytes in a "kB" of /proc/meminfo. */
 const MEMINFO_UNIT_BYTES = 1024;
 
 /**
@@ -41,7 +41,7 @@ function limitFiles(membership: string): string[] {
     if (!isV1 && (hierarchy !== '0' || controllers !== '')) continue;
     const mount = isV1 ? join(MOUNT, 'memory') : MOUNT;
     const name = isV1 ? 'memory.limit_in_bytes' : 'memory.max';
-    // A cgroup outside of the namespace has a path with "..", which `join` keeps below "/".
+    // The path of a cgroup outside the cgroup namespace contains "..". Joining it to "/" keeps the result inside the mount.
     for (let at = join('/', path); ; at = dirname(at)) {
       files.push(join(mount, at, name));
       if (at === '/') break;

@@ -29,12 +29,14 @@ const ALLOCATOR = { MALLOC_ARENA_MAX: '2', MALLOC_MMAP_THRESHOLD_: String(128 * 
 /** Smallest memory limit for which unused memory in the allocator does not matter, bytes. */
 const PLENTY_BYTES = 2048 * MIB;
 /**
- * Memory for code, stacks, connection buffers, the log in memory, and copies made by snapshots. A sixteenth of the limit is added.
+ * Memory for code, stacks, connection buffers, the log in memory, and copies made by snapshots. `planMemory` adds a sixteenth of
+ * the limit to this amount.
  */
 const OTHERS_MIB = 112;
 
 /**
- * Divides a limit of at least `MEMORY_MIN_BYTES`. The sum of the parts, including other needs of the node, is below the limit.
+ * Divides a limit of at least `MEMORY_MIN_BYTES`. The old generation gets the memory that remains after the jobs, the young
+ * generation and the other needs of the node (`OTHERS_MIB`).
  */
 export function planMemory(limitBytes: number): MemoryPlan {
   const limitMiB = Math.floor(limitBytes / MIB);

@@ -11,6 +11,7 @@ export interface ServerMemory {
   readonly config: ServerConfig;
   /** Null without a limit: the node then uses the defaults of its settings. */
   readonly plan: MemoryPlan | null;
+  /** 0 without a limit. */
   readonly limitBytes: number;
   /** Name of the setting or path of the file with the limit; '' without a limit. */
   readonly limitFrom: string;
