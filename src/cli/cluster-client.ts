@@ -68,7 +68,7 @@ export function namespaceOf(context: CliContext, flags: ClusterFlags): string {
 
 /**
  * Runs `use` with a client for the nodes in the flags. Converts errors of the SDK to CliError, which has the exit code.
- * `isRepair`: the command is made for a cluster without a leader, so it does not report a missing leader.
+ * `isRepair`: the command is intended for a cluster without a leader, so it does not report a missing leader.
  */
 export async function withClient<T>(
   context: CliContext,
@@ -115,7 +115,7 @@ async function explainFailure(
   return new CliError(exit === 'TIMEOUT' && isCertain ? 'UNAVAILABLE' : exit, `${trouble}; ${message}`, hint);
 }
 
-/** The known members of the SDK's `Reason`, which also allows any string that a later server may send. */
+/** Extracts the string literals from the SDK's `Reason`. That type also allows any string, for reasons of later servers. */
 type Named<R> = R extends string ? (string extends R ? never : R) : never;
 
 /** Exit code of each error reason. A reason that is missing here is a compile error. */

@@ -1,7 +1,7 @@
 import type { CliContext } from './context.js';
 import { printNotice } from './context.js';
 
-/** Running time of a command after which it checks the cluster and prints a problem. */
+/** Running time of a command after which it checks the cluster and reports a problem, if there is one. */
 const REPORT_AFTER_MS = 1_000;
 const STATUS_TIMEOUT_MS = 1_000;
 
@@ -28,8 +28,8 @@ export async function clusterTrouble(endpoints: readonly string[]): Promise<stri
 }
 
 /**
- * Checks the cluster once, a second after this call, and prints on standard error if the cluster is unreachable or has no leader.
- * Returns a function that cancels the check and the message.
+ * Checks the cluster once, a second after this call, and prints a message on standard error if the cluster is unreachable or has
+ * no leader. Returns a function that cancels the check and the message.
  */
 export function reportTrouble(context: CliContext, endpoints: readonly string[]): () => void {
   let isStopped = false;

@@ -237,13 +237,13 @@ function isAlive(child: ChildProcess): boolean {
   return child.exitCode === null && child.signalCode === null && child.pid !== undefined;
 }
 
-/** Returns the environment of a node, without the variables of settings that this class sets by flags for each node. */
+/** Returns the environment of a node, without the variables for the configuration file, names, directories and addresses. */
 function nodeEnvironment(environment: DevClusterOptions['environment']): NodeJS.ProcessEnv {
   const result: NodeJS.ProcessEnv = { ...environment, GEARMESH_STOP_WITH_PARENT: 'true' };
   delete result.GEARMESH_CONFIG;
   for (const [key, option] of Object.entries(OPTIONS)) {
-    const single = option.section === 'Node' || option.section === 'Addresses' || key === 'peers';
-    if (single || key === 'peers-template' || key === 'replicas') delete result[environmentNameOf(key)];
+    const isPerNode = option.section === 'Node' || option.section === 'Addresses' || key === 'peers';
+    if (isPerNode || key === 'peers-template' || key === 'replicas') delete result[environmentNameOf(key)];
   }
   return result;
 }

@@ -23,7 +23,7 @@ export function waitLimitOf(context: CliContext, flags: ClusterFlags): WaitLimit
 
 /**
  * Prints the data and the result of a job as they arrive, and its progress on standard error. Calls `onEvent` with each event.
- * Throws CliError if --timeout passes before the job ends, but the error of the run if --timeout passes before the first event.
+ * Throws CliError if --timeout passes after the first event. Before the first event, the error of `run` is thrown unchanged.
  */
 export async function followJob(
   context: CliContext,

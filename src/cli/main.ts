@@ -23,6 +23,7 @@ export async function run(args: readonly string[], context: CliContext): Promise
   }
 }
 
+/** Removes the paths of Node.js and the script, and the flags between them, from the `args` of a node of `dev --json`. */
 function withoutSelf(args: readonly string[], entry: string): string[] {
   const list = args[0] === 'server' ? args.slice(1) : args;
   const at = list.indexOf(entry);

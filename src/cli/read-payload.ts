@@ -45,7 +45,7 @@ export function waitForInput({ stdin, signal }: Pick<CliContext, 'stdin' | 'sign
   });
 }
 
-/** Returns a function that opens the file, again for each retry at another node. Throws CliError if it cannot be read. */
+/** Returns a function that opens the file; the SDK calls it again for each retry. Throws CliError if the file is unreadable. */
 function readFile(path: string): PayloadStream {
   try {
     const opened = openSync(path, 'r');

@@ -86,7 +86,7 @@ export function runCommand(run: CommandRun): RunningCommand {
 
 /**
  * Closes a pipe of a command that has exited, after reading everything that the command wrote. Processes that it left behind may
- * keep the other end open forever. `sink`: destination of the data, if it is not a listener.
+ * keep the other end open forever. `sink`: stream to which the data is piped, if any.
  */
 async function closeWhenRead(pipe: Readable, sink?: Writable): Promise<void> {
   const socket = pipe as Socket;

@@ -83,7 +83,7 @@ async function measure(
       if (signal.aborted) throw new CliError('INTERRUPTED', 'stopped');
       const begin = performance.now();
       try {
-        // Without retention, a job is deleted when it ends.
+        // With a retention of 0, a job is deleted when it ends.
         ids.push((await client.submit(flags.function, payload, { resultRetentionMs: 0 })).jobId);
       } catch (error) {
         next = flags.jobs;

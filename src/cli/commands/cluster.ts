@@ -116,7 +116,7 @@ function transferCommand(context: CliContext): CliCommand {
 }
 
 const REPLACE_NOTES = `After the loss of a disk, first start the node under its old name with an empty data directory. A node that found its
-data damaged has set the data aside by itself: let it run as it is.
+data damaged has already set the data aside and needs no restart.
 
 The command removes the old member from the cluster, adds the node as a learner, and makes the node a voter when it has caught
 up. The command prints each step on standard error.`;
@@ -145,7 +145,7 @@ function replaceCommand(context: CliContext): CliCommand {
 }
 
 const RECOVER_NOTES = `Use the command if the disks of a majority are lost or damaged. Without --yes the command changes nothing: it prints
-what the data of the node would restore and what would be lost. Run it like this for each node, and choose the node with the
+what the data of the node would restore and what would be lost. Run it without --yes for each node, and choose the node with the
 highest log entry. docs/operations.md describes all steps.
 
 Before you use --yes, switch off every machine that you cannot reach and whose node may still run, and keep it off. With its old

@@ -23,7 +23,7 @@ interface DevFlags {
 
 const NOTES = `The nodes are called n1, n2, n3, … With the default --base-port, n1 listens on the ports 7730 (gRPC), 7731 (peers),
 7732 (HTTP) and 7733 (Gearman). The ports of each further node are 10 higher: n2 listens on 7740 to 7743. Each node is a separate
-process that can be killed for tests. The log of n1 is n1.log in the data directory. Ctrl-C stops the nodes one after the other.
+process that can be killed for tests. The log of n1 is the file n1.log in --data-dir. Ctrl-C stops the nodes one after the other.
 If this command is killed, its nodes stop too.
 
 With --json the command prints one line when the cluster is ready:

@@ -23,14 +23,16 @@ a majority of the nodes of the cluster, so no job is lost if gearmand, the clust
 continue: the id of a job derives from its gearmand handle, so a job that an earlier run imported is recognised and not submitted
 twice.
 
-Kept: function, payload, unique id, reducer, and the sequence in which gearmand assigns its jobs (high before normal before low
-priority). Not kept: the priority itself, which gearmand does not send to workers, and the handles. Jobs with a start time
-stay in gearmand until that time. If a client of the gearmand waits for a job, the job runs in the cluster and its result is sent
-to that client; this needs workers that are connected to the cluster. Jobs that the cluster rejects, for example because the
-payload or a name is too long, stay in gearmand, and the command reports them and ends with exit code 1.
+Imported jobs keep their function, payload, unique id and reducer, and get new handles. All of them get normal priority, because
+gearmand does not send the priority to workers. They are queued in the order in which gearmand assigns them: high before normal
+before low priority. Jobs with a start time stay in gearmand until that time.
 
-If the command ends early, gearmand handles the jobs in transit like jobs of a lost worker: with --job-retries, each of them loses one
-of its attempts.`;
+If a client of the gearmand waits for a job, the job runs in the cluster and its result is sent to that client; this needs
+workers that are connected to the cluster. Jobs that the cluster rejects, for example because the payload or a name is too long,
+stay in gearmand. The command reports them and ends with exit code 1.
+
+If the command ends early, gearmand handles the jobs in transit like jobs of a lost worker: if gearmand runs with
+--job-retries, each of these jobs loses one attempt.`;
 
 export function importCommand(context: CliContext): CliCommand {
   const root = command('import', 'Import jobs from another job server.').example(
@@ -49,7 +51,7 @@ function gearmandCommand(context: CliContext): CliCommand {
       'Import only jobs of this function. Repeat the flag for several functions. Default: all functions in the status of the gearmand.',
       (name: string, before: readonly string[] = []) => [...before, name],
     )
-    .option('--follow', 'Continue when the queues of the gearmand are empty, until Ctrl-C.')
+    .option('--follow', 'Wait for further jobs when the queues of the gearmand are empty, until Ctrl-C.')
     .option('--dry-run', 'Only show the number of jobs of each function; import nothing.');
   return addClusterFlags(gearmand, {
     timeout: 'Longest time to wait until the cluster accepts a job, e.g. 30s.',
@@ -102,7 +104,7 @@ async function importGearmand(context: CliContext, flags: GearmandFlags): Promis
   const { findImportedJobs } = await import('../gearmand/imported-jobs.js');
   const instance = await sendTextCommand(flags.from, 'getpid', 'line');
   await withClient(context, flags, async (client) => {
-    // Fails before a job is fetched if the cluster is unreachable.
+    // If the cluster is unreachable, this call fails before any job is taken from the gearmand.
     const importedJobs = await findImportedJobs(client, wanted, jobList.lost, context.signal);
     const total = rows.reduce((sum, one) => sum + one.total, 0);
     let reported = 0;

@@ -5,10 +5,16 @@ import { command } from '../command.js';
 import type { CliContext } from '../context.js';
 import { print, printJson } from '../context.js';
 import { explainJob, type Reason } from '../explain.js';
-import { timeText } from '../terminal.js';
+import { isTerminal, timeText } from '../terminal.js';
 
 const NOTES = `With --json: {"job_id","function","state","reasons":[{"code","text"},…]}. The codes are NO_LEADER, NOT_DUE, BACKOFF,
 QUEUE_PAUSED, NO_WORKER, WORKERS_BUSY, IN_TURN, QUEUE_FULL, START_DEADLINE, RUNNING, CANCEL_REQUESTED, ENDED and UNIQUE_KEY.`;
+
+/** Formats a time so that it can follow "at", "by" or "since". On a terminal, the relative time is added in parentheses. */
+function sentenceTime(context: CliContext, moment: Date | undefined): string {
+  const text = timeText(context, moment);
+  return moment !== undefined && isTerminal(context) ? `${moment.toISOString()} (${text})` : text;
+}
 
 export function explainCommand(context: CliContext): CliCommand {
   const explain = command('explain', 'Show why a job is waiting, or how it ended.');
@@ -31,7 +37,7 @@ export function explainCommand(context: CliContext): CliCommand {
             if (error.reason === 'NOT_FOUND') return null;
             throw error;
           });
-        const reasons: Reason[] = explainJob(job, queue, (moment) => timeText(context, moment));
+        const reasons: Reason[] = explainJob(job, queue, (moment) => sentenceTime(context, moment));
         if (leader === '') {
           const reachable = nodes.filter((node) => node.reachable || node.name === answeredBy).length;
           const text = `the cluster has no leader (${reachable} of ${nodes.length} nodes are reachable): no jobs start`;

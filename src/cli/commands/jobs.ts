@@ -43,10 +43,10 @@ function listCommand(context: CliContext): CliCommand {
       `Show only jobs in this state. Separate several states by commas. The states are ${JOB_STATES.join(', ')}.`,
       someOf(...JOB_STATES),
     )
-    .option('--unique <KEY>', 'Show only jobs with this unique key. Requires --function.')
+    .option('--unique <KEY>', 'Show only jobs with this unique key.')
     .option(
       '--order <ORDER>',
-      'Which jobs are listed first: newest or oldest. Default: newest; with --json oldest.',
+      'Which jobs are listed first: newest or oldest. Default: newest, or oldest with --json.',
       oneOf('newest', 'oldest'),
     )
     .option('--limit <N>', 'Maximum number of jobs.', wholeNumber(1, 1_000_000), 50);
@@ -62,7 +62,7 @@ function listCommand(context: CliContext): CliCommand {
       withClient(context, flags, async (client) => {
         const jobs: JobInfo[] = [];
         let more = false;
-        // Scripts written for release 0.1.0 rely on this order.
+        // Scripts written for release 0.1.0 expect the oldest job first in JSON.
         const order = flags.order ?? (flags.json ? 'oldest' : 'newest');
         const query = {
           function: flags.function,

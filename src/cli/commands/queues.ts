@@ -10,9 +10,9 @@ import { timeText } from '../terminal.js';
 import { someOf } from '../values.js';
 
 export function queuesCommand(context: CliContext): CliCommand {
-  const queues = command('queues', 'Show, pause and empty queues. Each function has one queue.')
+  const queues = command('queues', 'Show, pause, empty and delete queues. Each function has one queue.')
     .example('gearmesh queues list', 'List all queues of a namespace')
-    .example('gearmesh queues pause reverse', 'Stop starting jobs of a function');
+    .example('gearmesh queues pause reverse', 'Pause the queue of a function');
   queues.addCommand(listCommand(context));
   queues.addCommand(
     pauseCommand(
@@ -96,7 +96,7 @@ function purgeCommand(context: CliContext): CliCommand {
   const states = JOB_STATES.filter((state) => state !== 'running');
   const purge = command(
     'purge',
-    'Delete the waiting jobs of a function, or its jobs in the states of --state. Running jobs cannot be deleted.',
+    'Delete the waiting jobs of a function, or the jobs that --state selects. Running jobs cannot be deleted.',
   )
     .argument('<function>', 'Function of the queue.')
     .option(
@@ -116,8 +116,8 @@ function purgeCommand(context: CliContext): CliCommand {
     );
 }
 
-const DROP_NOTES = `This program cannot set the limits of a queue. Use "client.queues.limit" of the SDK, or the call SetQueueLimits of the
-API (docs/api.md).`;
+const DROP_NOTES = `If the function is used again, it gets a new queue without limits. To set limits, use "client.queues.limit" of the
+SDK or the gRPC call SetQueueLimits (docs/api.md); there is no command for that.`;
 
 function dropCommand(context: CliContext): CliCommand {
   const summary =

@@ -7,13 +7,13 @@ import { fieldsText, print, printJson, printNotice, table } from '../context.js'
 import { scheduleJson } from '../json-shapes.js';
 import { wholeNumber } from '../values.js';
 
-const LIST_NOTES = `Programs create schedules: with "client.schedules.create" of the SDK, with the gRPC call CreateSchedule
-(docs/api.md), or with the Gearman packet SUBMIT_JOB_SCHED (docs/gearman.md).`;
+const LIST_NOTES = `There is no command that creates a schedule. Use "client.schedules.create" of the SDK, the gRPC call
+CreateSchedule (docs/api.md), or the Gearman packet SUBMIT_JOB_SCHED (docs/gearman.md).`;
 
 export function schedulesCommand(context: CliContext): CliCommand {
   const schedules = command(
     'schedules',
-    'Show and delete schedules. A schedule submits a job at each time of its calendar.',
+    'Show and delete schedules. A schedule submits a job in each minute that matches its calendar.',
   )
     .example('gearmesh schedules list', 'List the schedules with their next times')
     .example('gearmesh schedules delete 01JZ0000000000000000000000', 'Delete a schedule');
@@ -60,8 +60,8 @@ function listCommand(context: CliContext): CliCommand {
 const DAYS = ['mon', 'tue', 'wed', 'thu', 'fri', 'sat', 'sun'];
 
 /**
- * Formats the calendar as in a crontab. Days of the week have names, because their numbers have another meaning in a crontab: 0 is
- * Sunday there and Monday here.
+ * Formats the calendar as in a crontab. Days of the week are shown as names, because their numbers have a different meaning in a
+ * crontab: 0 is Sunday there and Monday here.
  */
 function calendarText({ calendar }: ScheduleInfo): string {
   const { minute, hour, dayOfMonth, month, dayOfWeek } = calendar;

@@ -49,7 +49,7 @@ export function serverCommand(context: CliContext): CliCommand {
       print(context, 'the settings are valid');
       return;
     }
-    // Replacing the program would lose a signal that has just arrived: process it first.
+    // A restart by `restartIfNeeded` would lose a signal that has just arrived. Wait a turn, so that its handler runs first.
     await nextTurn(systemClock);
     if (!context.signal.aborted && canReadAgain(file ?? context.environment.GEARMESH_CONFIG)) {
       restartIfNeeded(context, memory.plan);
@@ -60,7 +60,7 @@ export function serverCommand(context: CliContext): CliCommand {
   });
 }
 
-/** Returns false for a pipe, whose content can be read only once. */
+/** Returns false if the restarted program could not read the configuration file again, because it is a pipe, for example. */
 function canReadAgain(file: string | undefined): boolean {
   return file === undefined || file === '' || statSync(file).isFile();
 }

@@ -29,8 +29,8 @@ interface SubmitFlags extends ClusterFlags {
 
 const NOTES = `The payload is the argument, the content of --file, or standard input. Standard input is used if the argument is "-",
 or if there is neither an argument nor --file and standard input is not a terminal. The command waits for the first data of
-standard input without a time limit. After that, it fails if no data arrives for 30 s. With --timeout, its value is the limit in both
-cases. The maximum size of a payload is the cluster setting limits.blob-bytes-max.
+standard input without a time limit. After that, it fails if no data arrives for 30 s. If --timeout is given, it limits both
+waits. The maximum size of a payload is the cluster setting limits.blob-bytes-max.
 
 Without --wait, the command prints the id of the job as soon as the job is on disk on a majority of the nodes. With --wait, it
 prints the data that the worker sends while the job runs, and then the result, both without changes. Ctrl-C and --timeout end the

@@ -32,7 +32,7 @@ export function canRestartCommand(context: CliContext): CliCommand {
       withClient(context, flags, async (client) => {
         const deadline = performance.now() + (flags.timeout ?? 0);
         for (;;) {
-          // An eventual read works without a leader, which is itself a reason not to restart a node.
+          // An eventual read also works without a leader, so the command can report the missing leader as its reason.
           const cluster = await client.cluster.get({ consistency: 'eventual', signal: context.signal });
           if (!cluster.nodes.some(({ name }) => name === node)) {
             const names = cluster.nodes.map(({ name }) => name).join(', ');
@@ -58,7 +58,7 @@ export function canRestartCommand(context: CliContext): CliCommand {
 
 const UPGRADE_NOTES = `The leader raises the feature level automatically when all nodes have run a version that supports the next level for
 an hour (--upgrade-settle-ms). This command does not wait for that. The change cannot be undone: older versions then refuse to start
-with the data. Exit code 7: a node still runs an older version.`;
+with the data. Exit code 7: a node does not support the next level, or is not running.`;
 
 export function upgradeCommand(context: CliContext): CliCommand {
   const upgrade = command(

@@ -22,7 +22,7 @@ interface WorkFlags extends ClusterFlags {
   readonly quiet?: boolean;
 }
 
-/** Largest payload that the worker loads into memory, bytes: all payloads are streamed, unless the assignment contains them. */
+/** Largest blob that the worker downloads before the job starts, bytes. With 1, blobs are streamed to the command instead. */
 const PAYLOAD_BYTES_MAX = 1;
 /** sysexits.h: the input is invalid, so a retry cannot succeed. */
 const EX_DATAERR = 65;
@@ -40,9 +40,10 @@ The command has these environment variables: GEARMESH_JOB_ID, GEARMESH_FUNCTION,
 GEARMESH_LEASE_TOKEN. The lease token is a number that increases with each lease in the cluster: other systems can use it to reject
 writes of an older attempt.
 
-If the job is cancelled, exceeds its run time or loses its lease, the command and its children get SIGTERM, and SIGKILL after
+If the job is cancelled, exceeds its run timeout or loses its lease, the command and its children get SIGTERM, and SIGKILL after
 --kill-grace. Processes that the command leaves running when it exits are stopped in the same way; the job does not wait for them.
-On Ctrl-C or SIGTERM the worker finishes its running jobs and accepts no new ones. A second signal stops it immediately.`;
+On Ctrl-C or SIGTERM the worker accepts no new jobs and waits up to 30 s for the running ones. It then stops the remaining
+commands, and their jobs return to their queues. A second signal stops the worker immediately.`;
 
 export function workCommand(context: CliContext): CliCommand {
   const work = command('work', 'Run a worker that executes a command for each job of a function.')
@@ -123,7 +124,7 @@ async function runWorker(
   }
 }
 
-/** Rejects with a CliError after `timeoutMs`; never without a timeout. */
+/** Rejects with a CliError after `timeoutMs`. Stays pending if `timeoutMs` is undefined. */
 async function startTimeout(timeoutMs: number | undefined): Promise<void> {
   await aborted(
     timeoutMs === undefined ? new AbortController().signal : AbortSignal.timeout(timerMs(timeoutMs)),

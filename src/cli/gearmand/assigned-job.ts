@@ -39,7 +39,7 @@ export interface Submission {
 
 /**
  * Converts a job to a submission by the rules of the Gearman port of a node, so that an imported job equals a job that a Gearman
- * client submits here.
+ * client submits to the cluster.
  * Returns an error message if the job cannot be submitted.
  */
 export function toSubmission(job: AssignedJob): Submission | string {
@@ -62,7 +62,8 @@ const RANDOM_BYTES = 10;
 const TIME_CHARACTERS = 10;
 
 /**
- * Derives an id from the job. Importing the job again within the same minute gives the same id, so the cluster has it only once.
+ * Derives an id from the job. Two imports whose times round to the same minute give the same id, so the cluster creates the job
+ * only once.
  *
  * `instance` identifies the process of the gearmand, because the numbers of handles start again after a restart. `wallMs`:
  * milliseconds since 1970-01-01 UTC.

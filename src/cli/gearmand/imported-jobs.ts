@@ -2,9 +2,9 @@ import type { Client } from '../../client/index.js';
 import { jobPartOfId } from './assigned-job.js';
 
 /**
- * Finds jobs that an earlier import may have submitted here without completing them in the gearmand. Returns their ids by
- * `jobPartOfId`. Only jobs that lost a worker in the gearmand can be among them: if `lost` is empty, no jobs are read, and the
- * call only checks that the cluster answers.
+ * Finds jobs that an earlier import may have submitted to the cluster without completing them in the gearmand. Returns their ids
+ * by `jobPartOfId`. For the gearmand, an interrupted import is a lost worker, so the handles of such jobs are in `lost`. If
+ * `lost` is empty, no jobs are read, and the call only checks that the cluster answers.
  */
 export async function findImportedJobs(
   client: Client,

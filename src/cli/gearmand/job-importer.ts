@@ -13,25 +13,25 @@ import { GearmandConnection, unexpectedPacket } from './connection.js';
 import { relayForeground } from './foreground.js';
 import { handleNumber, type JobList, readJobs } from './status.js';
 
-/** Largest number of jobs in transit at the start, when the size of their payloads is unknown. */
+/** Initial limit of jobs in transit (taken from the gearmand, not yet completed there), while payload sizes are unknown. */
 const WINDOW_JOBS_FIRST = 4;
-/** Largest number of jobs in transit later. */
+/** The limit of jobs in transit grows by one with each imported job, up to this number. */
 const WINDOW_JOBS = 512;
 /** Approximate limit of the payloads in transit, bytes. */
 const WINDOW_BYTES = 32 << 20;
-/** Number of jobs after which the size of a large payload no longer affects the expected size. */
-const SIZES_REMEMBERED = 64;
-/** Largest number of foreground jobs that wait for workers here. At the limit, no more jobs are fetched. */
+/** Each smaller payload lowers the expected payload size by the difference divided by this number. */
+const SIZE_DECAY_DIVISOR = 64;
+/** Largest number of foreground jobs that have not ended in the cluster. At the limit, no more jobs are fetched. */
 const FOREGROUND_MAX = 1_000;
 /** Number of rejected jobs after which the import fails, because the cause is probably not the jobs. */
 const REFUSED_MAX = 10_000;
-/** Payloads above this size are uploaded separately, and could be accepted after jobs that the gearmand assigned later, bytes. */
+/** A payload above this size is uploaded before its job is submitted, so later jobs could overtake that job. */
 const LARGE_BYTES = 256 << 10;
 /** Error of the gearmand for a job that was cancelled while it was in transit. */
 const JOB_NOT_FOUND = Buffer.from('JOB_NOT_FOUND');
 /** Errors that concern only a single job. Any other error ends the import. */
 const SINGLE_JOB_REASONS: ReadonlySet<string> = new Set(['PAYLOAD_TOO_LARGE', 'INVALID_FIELD', 'ID_REUSED']);
-/** Retry policy of imported jobs. The Gearman port also has no limit of attempts by default. */
+/** Retry policy of imported jobs: as many attempts as the API allows, because Gearman jobs have no limit by default. */
 const RETRY = {
   maxAttempts: 10_000,
   initialBackoffMs: 1,
@@ -66,7 +66,7 @@ export interface JobImporterOptions {
 }
 
 export interface ImportCounts {
-  /** Jobs submitted here and completed in the gearmand. Includes `coalesced`, `repeated` and `foreground`. */
+  /** Jobs submitted to the cluster and completed in the gearmand. Includes `coalesced`, `repeated` and `foreground`. */
   imported: number;
   /** Jobs that joined an existing job with the same unique key. */
   coalesced: number;
@@ -74,7 +74,7 @@ export interface ImportCounts {
   repeated: number;
   /** Jobs whose result was sent to a waiting client of the gearmand. */
   foreground: number;
-  /** Foreground jobs that have not ended here yet. */
+  /** Foreground jobs that have not ended in the cluster yet. */
   waiting: number;
   /** Jobs that the cluster rejected. They stay in the gearmand. */
   refused: number;
@@ -88,7 +88,7 @@ export interface ImportCounts {
  *                          └──▶ foreground: run here ──ended──▶ WORK_COMPLETE or WORK_FAIL
  *
  * A single connection keeps the order in which the gearmand assigns jobs: high before normal before low priority, oldest first.
- * For the same reason, no other job of the function is submitted at the same time as a large one.
+ * To keep this order in the cluster, a job with a large payload is never submitted concurrently with other jobs of its function.
  */
 export class JobImporter {
   readonly counts: ImportCounts = {
@@ -106,13 +106,15 @@ export class JobImporter {
   /** Assigned jobs that are newer than the job list: they may be foreground jobs. */
   #unknown: AssignedJob[] = [];
   readonly #pending = new Map<string, PendingSubmissions>();
+  /** Number of GRAB_JOB_ALL requests without a response. */
   #grabs = 0;
+  /** Number of jobs in transit, without the foreground jobs in `counts.waiting`. */
   #jobs = 0;
-  /** Expected size of the next payload: the size of the largest recent one, bytes. */
+  /** Expected size of the next payload, bytes. Rises at once with a larger payload, and falls slowly with smaller ones. */
   #payloadBytes = 0;
   /** True after the gearmand reported that it has no jobs. */
   #isEmpty = false;
-  /** True while the gearmand has to wake this worker when jobs arrive. */
+  /** True from PRE_SLEEP until the gearmand announces new jobs with NOOP. */
   #isAsleep = false;
   #stopping = false;
   #failure: Error | null = null;
@@ -196,7 +198,10 @@ export class JobImporter {
   #assigned(job: AssignedJob): void {
     this.#jobs++;
     const size = job.payload.length;
-    this.#payloadBytes = Math.max(size, this.#payloadBytes - (this.#payloadBytes - size) / SIZES_REMEMBERED);
+    this.#payloadBytes = Math.max(
+      size,
+      this.#payloadBytes - (this.#payloadBytes - size) / SIZE_DECAY_DIVISOR,
+    );
     if (handleNumber(job.handle) <= this.#jobList.lastNumber) {
       this.#take(job);
       return;
@@ -252,7 +257,7 @@ export class JobImporter {
 
   async #submit(job: AssignedJob, spec: Submission, id: string): Promise<void> {
     if (this.#failure !== null) {
-      // An earlier job of the function may be missing here: submitting this one would change the order.
+      // An earlier job of the function may be missing in the cluster: submitting this one would change the order.
       this.#done();
       this.#fill();
       return;
@@ -278,7 +283,7 @@ export class JobImporter {
     }
   }
 
-  /** Runs a foreground job here and sends its events and result to the gearmand. */
+  /** Runs a foreground job in the cluster and relays its events and result. `before`: its id from an earlier import, if any. */
   async #relay(job: AssignedJob, spec: Submission, id: string, before: string | undefined): Promise<void> {
     const { client } = this.#options;
     const signal = this.#stopRuns.signal;
@@ -335,7 +340,7 @@ export class JobImporter {
     }
   }
 
-  /** Keeps a rejected job assigned until the end, so that the gearmand does not assign it again. It returns to its queue then. */
+  /** Reports a rejected job. The job stays assigned until the connection closes, so that the gearmand does not send it again. */
   #refuse(job: AssignedJob, why: string): void {
     this.counts.refused++;
     this.#options.refused(job.handle, why);
@@ -360,7 +365,7 @@ export class JobImporter {
     this.#fill();
   }
 
-  /** Stops the import. `run` rejects with the first error. Jobs in transit are still completed in the gearmand. */
+  /** Stops the import. `run` rejects with the first error. Jobs that the cluster still accepts are completed in the gearmand. */
   #fail(error: Error): void {
     this.#failure ??= error;
     this.#stop();

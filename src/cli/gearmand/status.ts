@@ -15,9 +15,9 @@ export interface JobList {
   readonly count: number;
   /** Jobs with a waiting client. They are not in the persistent queue of the gearmand. */
   readonly foreground: ReadonlySet<string>;
-  /** Jobs whose worker was lost. An earlier import may have submitted them here. */
+  /** Jobs whose worker was lost. An earlier import may have submitted them to the cluster. */
   readonly lost: ReadonlySet<string>;
-  /** Highest handle number. Jobs with higher numbers were submitted later. */
+  /** Highest handle number; jobs with higher numbers were submitted later. Infinity if the gearmand cannot list its jobs. */
   readonly lastNumber: number;
 }
 
@@ -33,8 +33,8 @@ export function parseStatus(text: string): FunctionStatus[] {
     if (name === undefined || numbers.some((n) => !Number.isSafeInteger(n))) {
       throw new CliError('FAILED', `invalid line in the status of gearmand: ${line.slice(0, 100)}`);
     }
-    const [all, now, able] = numbers as [number, number, number];
-    return { name, total: all, running: now, workers: able };
+    const [totalCount, runningCount, workerCount] = numbers as [number, number, number];
+    return { name, total: totalCount, running: runningCount, workers: workerCount };
   });
 }
 
