@@ -5,6 +5,7 @@ import { type Places, placed } from './places.js';
 
 export const FUNCTION = 'bench';
 export const payload = Buffer.alloc(100, 'x');
+/** Number of clients, each with its own connection. */
 export const CONNECTIONS = 8;
 /** Number of pending submissions of each client. */
 export const IN_FLIGHT = 64;
@@ -35,7 +36,7 @@ export async function withClients<T>(
   }
 }
 
-/** Returns `count` function names. For a count of 1, this is the function that the other workloads use. */
+/** Returns `count` function names. For a count of 1, the name is `FUNCTION`. */
 export function functionNames(count: number): string[] {
   return count === 1 ? [FUNCTION] : Array.from({ length: count }, (_, i) => `${FUNCTION}-${i}`);
 }
@@ -161,11 +162,12 @@ export async function untilSucceeded(
   functions: readonly string[],
   count: number,
 ): Promise<void> {
-  // Each check costs the servers as much as several jobs.
+  // The checks are spaced out, because each costs the servers as much CPU time as several jobs.
   while ((await succeeded(one, functions)) < count)
     await new Promise((resolve) => setTimeout(resolve, ENDED_CHECK_MS));
 }
 
+/** Returns the gRPC addresses of the followers. */
 export async function followersOf(cluster: RealCluster): Promise<string[]> {
   const leader = await cluster.leader();
   return cluster.nodes.filter((node) => node !== leader).map((node) => node.grpc);

@@ -3,10 +3,11 @@ import { RealCluster, type RealClusterOptions } from '../support/real-cluster.js
 
 const started = new Set<RealCluster>();
 /**
- * Retention of ended jobs, in milliseconds. It is short, so that each load includes the removal of its own jobs. With the default
- * of one day, no job would be removed during the benchmark.
+ * Retention of ended jobs, in milliseconds. It is short, so that each measurement includes the cost of removing its ended jobs.
+ * With the default of one day, no job would reach the end of its retention during the benchmark.
  */
 const RETENTION_MS = 500;
+/** Exit code for each signal: 128 plus the number of the signal. */
 const SIGNALS = { SIGHUP: 129, SIGINT: 130, SIGTERM: 143 } as const;
 
 /** Starts a cluster that ends with this process, unless the process is killed by SIGKILL. */
@@ -24,7 +25,7 @@ function removeAtExit(): void {
   process.on('exit', () => {
     for (const cluster of started) {
       for (const node of cluster.nodes) node.signal('SIGKILL');
-      // A node that is being killed may still create a file.
+      // The removal is retried, because a node that is being killed may still create a file.
       rmSync(cluster.directory, { recursive: true, force: true, maxRetries: 5, retryDelay: 20 });
     }
   });

@@ -1,6 +1,6 @@
 import { sorted } from './gauge.js';
 
-/** Submissions at the same positions of both lists: times at which they were sent, and latencies, in milliseconds. */
+/** Submission `i` was sent at the time `at[i]` and acknowledged `waits[i]` later. Both are in milliseconds. */
 export interface Submissions {
   readonly at: readonly number[];
   readonly waits: readonly number[];

@@ -23,12 +23,14 @@ export function spin(): number {
   const began = performance.now();
   let x = 1;
   for (let i = 0; i < 40_000_000; i++) x = (Math.imul(x, 1_103_515_245) + 12_345) | 0;
+  // The result depends on `x`, so that the compiler cannot remove the loop.
   return performance.now() - began + (x === 0 ? 1e-9 : 0);
 }
 
 /**
- * Measures fdatasync of 4 KiB, in milliseconds, on a preallocated file on the same disk as the nodes' data. Makes `count`
- * calls with `paceMs` between them, like the measured jobs, because an idle disk has other latencies.
+ * Measures fdatasync of 4 KiB, in milliseconds, on a preallocated file on the same disk as the nodes' data. Makes `count` calls
+ * with a pause of `paceMs` between them. Callers pass the pause between their jobs, because the latency of a disk depends on how
+ * busy it is.
  */
 export async function fdatasync(count: number, paceMs: number): Promise<{ p50: number; p99: number }> {
   const directory = mkdtempSync(join(tmpdir(), 'gearmesh-gauge-'));
@@ -66,7 +68,9 @@ export function cpuOf(pids: readonly number[]): number {
   return pids.reduce((sum, pid) => sum + cpuUs(pid), 0);
 }
 
-/** Processes are quiet if they used at most this share of a core in each of `QUIET_WINDOWS` periods of `QUIET_MS`. */
+/**
+ * Processes are quiet if they used less than this share of a core in each of `QUIET_WINDOWS` consecutive periods of `QUIET_MS`.
+ */
 const QUIET_SHARE = 0.15;
 const QUIET_WINDOWS = 3;
 const QUIET_MS = 250;

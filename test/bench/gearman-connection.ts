@@ -9,6 +9,7 @@ export class GearmanConnection {
   readonly #onPacket: (type: number, bytes: Buffer, from: number, to: number) => void;
   /** Called after all packets of a read were handled. */
   readonly #afterRead: () => void;
+  /** Beginning of a packet that is not complete yet; null if there is none. */
   #rest: Buffer | null = null;
 
   private constructor(

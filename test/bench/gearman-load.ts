@@ -3,11 +3,12 @@ import { complete, GearmanConnection, throwUnexpected } from './gearman-connecti
 
 /**
  * A load generator in its own process: `gearman-load.js CONFIG`, with a `LoadConfig` as JSON. It sends raw packets from buffers
- * that are created once, so that it needs little CPU next to the servers. It sends a `LoadResult` to its parent process.
+ * that are created once, so that it takes little CPU time away from the servers. It sends a `LoadResult` to its parent process.
  */
 
 /** Parameters of a load. */
 export interface LoadConfig {
+  /** `submit`: background jobs without workers. `cycle`: the same with workers. `round-trip`: one foreground job at a time. */
   readonly kind: 'submit' | 'cycle' | 'round-trip';
   readonly addresses: readonly string[];
   readonly fn: string;
@@ -17,9 +18,9 @@ export interface LoadConfig {
   readonly clients: number;
   /** Largest number of submissions of one connection without a reply (JOB_CREATED). */
   readonly window: number;
-  /** Number of connections that work, with one job at a time each. */
+  /** Number of worker connections. Each runs one job at a time. */
   readonly workers: number;
-  /** Largest number of submitted jobs that are not completed yet, to keep the queue short. */
+  /** Largest number of submitted jobs that are not completed yet. It keeps the queue short, and applies only to `cycle`. */
   readonly backlog: number;
   /** Number of round trips for warm-up. */
   readonly warm: number;
@@ -55,7 +56,7 @@ let created = 0;
 let sent = 0;
 let worked = 0;
 let wake: () => void = () => {};
-/** True once the measurement has begun. Before that, workers that find no job must not start submissions. */
+/** True once the measurement has begun. Packets for workers trigger `submitMore` even earlier, when it must send nothing. */
 let begun = false;
 let isEnded = false;
 const clients: { readonly connection: GearmanConnection; open: number }[] = [];

@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { argsOf, RawGearman, type ReceivedPacket } from '../support/gearman.js';
 
+/** Number of calls of `startTimes` so far. */
 let pools = 0;
 
 /**
@@ -22,10 +23,10 @@ export interface PoolConfig {
   readonly busy: number;
 }
 
-/** Returns the time from submission to start of each job in milliseconds, sorted by start. */
+/** Returns the time from submission to start of each job in milliseconds, in the order in which the jobs started. */
 export async function startTimes(config: PoolConfig): Promise<number[]> {
   const { addresses, jobs, perSecond } = config;
-  // Jobs of an earlier pool may still exist.
+  // Each call uses a new function, because jobs of an earlier call may still exist.
   const fn = `turns-${++pools}`;
   const submitted = new Map<string, number>();
   const waits: number[] = [];
@@ -94,7 +95,7 @@ interface Job {
   readonly payload: string;
 }
 
-/** Requests a job from each server in turn. Returns the first one; null if there is none. */
+/** Requests a job from each server in turn. Returns the first job that is assigned; null if no server has one. */
 async function grabbed(connections: readonly RawGearman[]): Promise<Job | null> {
   for (const connection of connections) {
     connection.send('GRAB_JOB');

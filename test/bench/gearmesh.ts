@@ -21,13 +21,13 @@ import type { Places } from './places.js';
 
 const SESSIONS = 8;
 const CREDITS = 64;
-const LOOK_MS = 2;
+const POLL_MS = 2;
 /** Function of the jobs in the background load. */
 const BACKGROUND = 'background';
 
 /**
- * Result of a load on Gearmesh. `serversUs`: CPU time of the servers per job, in microseconds, without the reads of counters
- * before and after the load.
+ * Result of a load on Gearmesh. `serversUs`: CPU time of the servers per job, in microseconds. It does not include the queries
+ * with which the benchmark checks the job counts before and after the load.
  */
 export interface OwnLoad extends Load {
   readonly serversUs: number;
@@ -62,14 +62,14 @@ export class Gearmesh implements RunningPeer {
     return this.#submitted([FUNCTION], (clients) => submitManyFor(clients, seconds));
   }
 
-  /** Runs whole cycles with its own workers, or with `workers`, which must offer these functions. */
+  /** Submits jobs and has them completed ("whole cycles"). `workers` must offer `functions`; null starts new workers. */
   async cyclesFor(
     seconds: number,
     workers: Workers | null = null,
     functions: readonly string[] = [FUNCTION],
   ): Promise<OwnLoad> {
     if (workers !== null) return await this.#cycles(seconds, workers, functions);
-    // Workers are opened for each load in a process that is already warm, like that of the clients.
+    // The workers are new for each load, but their process is reused, so that its code is already compiled.
     this.#workers ??= Workers.of(this.cluster);
     await this.#workers.open({ sessions: SESSIONS, credits: CREDITS, functions, places: this.#places });
     const load = await this.#cycles(seconds, this.#workers, functions);
@@ -110,8 +110,8 @@ export class Gearmesh implements RunningPeer {
   }
 
   /**
-   * Provides a client and a worker with one job at a time: both at the leader, or each at a different follower, which is the
-   * longest path.
+   * Starts a worker that runs `handler` for one job at a time, and calls `work` with a client. With the placement `leader`, both
+   * use the leader. With `spread`, they use two different followers, which is the longest path for a job.
    */
   async withPair<T>(handler: () => void, work: (client: Client) => Promise<T>): Promise<T> {
     await this.purge();
@@ -205,8 +205,9 @@ export class Gearmesh implements RunningPeer {
         let waits: readonly number[] = [];
         const load = await this.#timed(async () => {
           waits = await submitFor(clients, seconds, functions);
-          while ((await workers.worked()) - worked < waits.length) await pause(LOOK_MS);
-          // Reading thousands of queues would cost more than the last jobs.
+          while ((await workers.worked()) - worked < waits.length) await pause(POLL_MS);
+          // With many functions, the wait for the last outcomes is not timed: polling thousands of queues would distort the
+          // measurement more than omitting this wait.
           if (functions.length === 1) await untilSucceeded(clients[0]!, functions, before + waits.length);
           return waits.length;
         });
@@ -226,7 +227,7 @@ export class Gearmesh implements RunningPeer {
   }
 }
 
-/** Checks that each accepted job was worked at least once (it may be repeated) and has succeeded exactly once. */
+/** Checks that each accepted job ran at least once (it may be repeated) and has succeeded exactly once. */
 function expectCounts(accepted: number, worked: number, completed: number): void {
   if (worked < accepted || completed !== accepted) {
     throw new Error(`${accepted} jobs were accepted, but ${worked} were worked and ${completed} completed`);

@@ -1,6 +1,6 @@
 import type { Figures } from './report.js';
 
-/** A limit for a figure of a workload. `most` may be a function of other figures of the run, if the limit depends on the disk. */
+/** A limit for a figure of a workload. `most` may be a function of other figures of the run, such as the disk's latency. */
 export interface Limit {
   readonly figure: string;
   readonly unit: string;
@@ -15,15 +15,15 @@ const syncsAnd =
     syncs * (figures.fdatasyncP50 ?? Number.NaN) + ms;
 
 /**
- * Limits for the time from submission to start. The median may take one and a half syncs, because the syncs of followers and
- * leader overlap. The 99th percentile may be five times the median.
+ * Limits for the time from submission to start. The median may take 0.7 ms plus one and a half syncs: a job needs a sync at the
+ * leader and one at a follower, and the two overlap. The 99th percentile may be five times the median.
  */
 const STARTS: readonly Limit[] = [
   { figure: 'p50', unit: ' ms', most: syncsAnd(1.5, 0.7) },
   { figure: 'p99', unit: ' ms', most: (figures) => 5 * (figures.p50 ?? Number.NaN) },
 ];
 
-/** Limits for the worst value of each figure in relation to the best. */
+/** Limits of W5, which repeats its loads at several sizes. Each figure is the ratio of the worst size to the best. */
 const GROWTH: readonly Limit[] = ['submitCpu', 'submitRate', 'cycleCpu', 'cycleRate'].map((figure) => ({
   figure,
   unit: ' × the best',

@@ -39,7 +39,9 @@ export class Child {
 }
 
 export interface WorkersOptions {
+  /** Number of workers. */
   readonly sessions: number;
+  /** Number of jobs that each worker runs at the same time. */
   readonly credits: number;
   readonly functions?: readonly string[];
   /** Nodes that the workers use. Ignored by `startBare`, whose sessions are always spread over the nodes. */
@@ -47,8 +49,8 @@ export interface WorkersOptions {
 }
 
 /**
- * Workers whose handlers do nothing, in their own process. The process continues after the workers are closed, so that its code
- * stays compiled.
+ * Workers whose handlers do nothing, in their own process. The process keeps running after the workers are closed, so that its
+ * code stays compiled.
  */
 export class Workers {
   readonly #cluster: RealCluster;

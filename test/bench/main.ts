@@ -19,7 +19,7 @@ import { payloads } from './workloads/payloads.js';
 import { startup } from './workloads/startup.js';
 import { watched } from './workloads/watched.js';
 
-/** Workloads that run once with their own cluster, if any of their names is selected. */
+/** Workloads that run once and start their own servers. Each function runs if one of the names before it is selected. */
 const ONCE: readonly (readonly [readonly string[], (context: Context) => Promise<void>])[] = [
   [['floor'], floor],
   [['W4'], payloads],
@@ -34,13 +34,14 @@ const ONCE: readonly (readonly [readonly string[], (context: Context) => Promise
   [['W12'], watched],
   [['W13'], startsByTurns],
 ];
+/** Workloads that the function `turns` runs on one shared cluster. */
 const IN_TURNS: readonly string[] = [...TURN, 'W3f', 'W10a', 'W10b', 'W10c', 'syncs'];
 
-const options = wanted();
+const options = optionsOrExit();
 if (options === null) process.stdout.write(HELP);
 else process.exitCode = await bench(options);
 
-function wanted(): Options | null {
+function optionsOrExit(): Options | null {
   try {
     return readOptions(process.argv.slice(2));
   } catch (error) {

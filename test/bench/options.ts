@@ -6,15 +6,15 @@ const DEFAULT_SCALE = 1_000_000;
 
 export const HELP = `Measures a three-node cluster of real processes on this machine, with real fdatasync and 100-byte jobs. Other installed
 systems run the same workloads in turn.
-    npm run bench                       all workloads, in less than fifteen minutes
+    npm run bench                       all workloads except W7d, in less than fifteen minutes
     npm run bench -- --only W1,W3       only these workloads
-    npm run bench -- --peers none       without other systems; or names (rabbitmq,gearmand), or all (default)
+    npm run bench -- --peers none       other systems to measure: none, a list of names (rabbitmq,gearmand), or all (default)
     npm run bench -- --runs 5           number of runs of each repeated workload (3)
     npm run bench -- --spread           spread clients and workers over the nodes instead of using the leader
     npm run bench -- --seconds 20       duration of each load (3)
-    npm run bench -- --minutes 60       time limit to aim for (15): other systems get no more turns after half of it
+    npm run bench -- --minutes 60       intended total time (15); after half of it, other systems are not measured again
     npm run bench -- --fill 310         run whole cycles for 310 s first, so that the dedupe window is full
-    npm run bench -- --kills 50         number of leaders that W6, W6t and W6s each stop (20)
+    npm run bench -- --kills 50         number of leader failures in each of W6, W6t and W6s (20)
     npm run bench -- --scale 5000000    largest number of waiting jobs in W5, W7 and W8 (1000000). W5 uses a hundredth of it
                                         for functions and workers, at most 10,000. Below a million, W4 uses fewer payloads
     npm run bench -- --profile DIR      write a CPU profile of each node
@@ -24,15 +24,15 @@ systems run the same workloads in turn.
   Repeated, for Gearmesh and each other system in turn:
   W1   acknowledged submissions, one job per call
   W1b  acknowledged submissions in batches of 100
-  W2   whole cycles: submitted, worked, completed
+  W2   whole cycles: jobs are submitted, run by workers, and completed
   W3   time from submission to start, one job at a time
   W3h  like W3, with whole cycles at half the rate of W2 in the background
-  Repeated, for Gearmesh only:
+  Repeated, for Gearmesh (W10 also for gearmand):
   W3f  foreground round trip by gRPC, one job at a time
   W10  Gearman protocol, in turn with a gearmand that keeps its jobs in memory, if installed:
        W10a background submissions, W10b whole cycles, W10c round trip of a foreground job, one at a time
   Once:
-  W4   payloads of 1 MiB and 64 MiB, submitted and through a worker, relative to a sequential write on the same disk
+  W4   payloads of 1 MiB and 64 MiB, only submitted or also returned by a worker, relative to the speed of the disk
   W5   growth: W1 and W2 with many waiting jobs (W5j), functions (W5f) and workers (W5w)
   W6   leader killed: time to the reply of a submission sent afterwards; also for other clusters, if installed
   W6t  leader stopped gracefully (SIGTERM): longest gap between acknowledged submissions
@@ -73,7 +73,7 @@ const WORKLOADS = [
 ] as const;
 /** Workloads that run only if selected by name, because they take minutes. */
 const LONG: readonly string[] = ['W7d'];
-/** Further workloads that a name selects. */
+/** Names that stand for a group of workloads. */
 const FAMILIES: Readonly<Record<string, readonly string[]>> = {
   W5: ['W5j', 'W5f', 'W5w'],
   W10: ['W10a', 'W10b', 'W10c'],

@@ -11,7 +11,7 @@ export type Figures = Readonly<Record<string, number>>;
 
 export interface Row {
   readonly workload: string;
-  /** Number of the run, from 1; 0 for workloads without runs. */
+  /** Number of the run, from 1; 0 for workloads that run only once. */
   readonly run: number;
   /** Name of the other system; '' for Gearmesh. */
   readonly side: string;
@@ -26,7 +26,10 @@ export interface RowOptions {
   readonly speed?: MachineSpeed;
 }
 
-/** A run counts as calm if `spin` took at most this factor of its best time, before and after the run. */
+/**
+ * A run is "calm" (the machine had its full speed) if `spin`, both before and after the run, took at most this many times its
+ * shortest time.
+ */
 const CALM_FACTOR = 1.2;
 const NAME_WIDTH = 6;
 
@@ -65,7 +68,7 @@ export class Report {
     );
   }
 
-  /** Prints one line per limit: the values of all runs, how many were within the limit, and how many of the calm runs. */
+  /** Prints one line per limit: the values of all runs, how many runs met the limit, and how many calm runs met it. */
   checkLimits(): void {
     const best = this.#best();
     if (Number.isFinite(best)) {
@@ -111,6 +114,7 @@ export class Report {
   }
 }
 
+/** Formats a number: without decimals from 100 on, otherwise with two. */
 export function digits(value: number): string {
   return Math.abs(value) >= 100 ? value.toFixed(0) : value.toFixed(2);
 }

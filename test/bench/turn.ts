@@ -11,7 +11,7 @@ export const PACE_MS = 2;
 /** Number of measured fdatasync calls. */
 const GAUGE_SYNCS = 300;
 
-/** The turn of one system in one run. */
+/** In each run of the benchmark, the systems take turns. In its turn, one system executes the selected workloads of `TURN`. */
 export interface Turn {
   readonly report: Report;
   /** Name of the other system; '' for Gearmesh. */
@@ -39,7 +39,7 @@ const WORKLOADS: Readonly<Record<TurnWorkload, (turn: Turn) => Promise<void>>> =
     await turn.running.starts({ count: WARM_STARTS, paceMs: 0 });
     await starts(turn, 'W3', 0);
   },
-  /** Whole cycles: jobs are submitted, worked by 8 workers with 64 credits each, and completed until none is left. */
+  /** Whole cycles: jobs are submitted, run by 8 workers with 64 credits each, and completed until none is left. */
   W2: async (turn) => {
     await turn.running.purge();
     await load(turn, 'W2', 'whole cycles/s', (seconds) => turn.running.cyclesFor(seconds));
@@ -103,7 +103,7 @@ async function load(
   const speed: MachineSpeed = { spinBefore, spinAfter: spin() };
   const perSecond = done.jobs / done.seconds;
   const { clientUs, busiestClient } = done;
-  // A client that needs nearly a whole core would be the bottleneck instead of the servers.
+  // The busiest client is reported because it, and not the servers, is the bottleneck if it needs nearly a whole core.
   let text =
     `${Math.round(perSecond)} ${unit}, CPU per job: servers ${serversUs.toFixed(1)} µs, ` +
     `clients ${clientUs.toFixed(1)} µs (the busiest ${(busiestClient * 100).toFixed(0)} % of a core)`;

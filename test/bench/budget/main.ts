@@ -3,11 +3,12 @@ import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { leaderTimeUs, type Profile, rooms } from './rooms.js';
 
-const HELP = `Shows which rooms use the CPU time of a job, on the main threads of all nodes, of the leader, and of a follower (mean).
+const HELP = `Shows how the CPU time of a job is divided among the rooms (the folders of src). Only main threads are measured.
+The columns show the sum of all nodes, the leader, and the mean of the followers.
 
     npm run bench -- --only W2 --peers none --profile DIR
     npm run bench:budget -- DIR             shares in percent
-    npm run bench:budget -- DIR --us 40     shares of 40 microseconds per job
+    npm run bench:budget -- DIR --us 40     shares in microseconds, if a job costs 40 microseconds in total
 
 Times are wall clock times while a main thread was busy. So a call that wakes another thread (a write, a sync) includes the
 time for which the other thread uses the core of the main thread. The start of the nodes and the emptying of queues between
@@ -34,8 +35,8 @@ else if (folder === undefined || !(Number(values.us ?? 1) > 0)) {
   const spent = (from: typeof profiles, room: string): number =>
     from.reduce((sum, { sums }) => sum + (sums.get(room) ?? 0), 0) * unit;
   const lines = [...new Set(profiles.flatMap(({ sums }) => [...sums.keys()]))].map((room) => {
-    const others = spent(profiles.slice(1), room) / Math.max(1, profiles.length - 1);
-    return { room, figures: [spent(profiles, room), spent(profiles.slice(0, 1), room), others] };
+    const perFollower = spent(profiles.slice(1), room) / Math.max(1, profiles.length - 1);
+    return { room, figures: [spent(profiles, room), spent(profiles.slice(0, 1), room), perFollower] };
   });
   const total = (at: number): number => lines.reduce((sum, { figures }) => sum + figures[at]!, 0);
   lines.sort((a, b) => b.figures[0]! - a.figures[0]!);

@@ -16,7 +16,7 @@ const ENGINE_NAMES = new Map([
   ['(garbage collector)', 'garbage collector'],
   ['(program)', 'engine and system'],
 ]);
-/** Source file that is only active on the leader, apart from a check whether the node is leader. */
+/** Source file in which only the leader spends noticeable time. Followers only run its check for leadership. */
 const LEADER_FILE = '/src/node/proposals/batch-sequencer.js';
 const EVENT_LOOP = 'event loop of Node';
 /** Frames whose time is left out: process startup, and the emptying of queues between loads. */
@@ -27,9 +27,10 @@ const EXCLUDED = [
 ];
 
 /**
- * Returns the time of the main thread by room, in microseconds. A room is a folder of `src`, the generated code in `proto`, or a
- * package. Time inside Node.js and the operating system counts for the room that made the call, or for the event loop if no room
- * made it, as for reads from sockets. The garbage collector and the rest of the JavaScript engine have entries of their own.
+ * Returns the time of the main thread by room, in microseconds. Here a room is a top-level folder of `src`, the generated code in
+ * `proto`, or a package. Time inside Node.js and the operating system counts for the room that made the call. If no room made it
+ * (for example a read from a socket), the time counts for the event loop. The garbage collector and the rest of the JavaScript
+ * engine have entries of their own.
  */
 export function rooms(profile: Profile): Map<string, number> {
   const byId = new Map(profile.nodes.map((node) => [node.id, node]));
@@ -57,8 +58,8 @@ export function rooms(profile: Profile): Map<string, number> {
 }
 
 /**
- * Returns the time spent in code that only the leader runs, in microseconds. The leader's profile has the largest value of
- * a cluster.
+ * Returns the time spent in code that only the leader runs, in microseconds. Among the profiles of a cluster, that of the leader
+ * has the largest value.
  */
 export function leaderTimeUs(profile: Profile): number {
   const leaderFrameIds = new Set<number>();
@@ -70,7 +71,7 @@ export function leaderTimeUs(profile: Profile): number {
   );
 }
 
-/** Returns the room of a source file; null for code of Node.js and of the operating system. */
+/** Returns the room of a source file; null for other code, such as that of Node.js. */
 function roomOf(url: string): string | null {
   const own = /\/dist\/src\/([^/]+)\//.exec(url);
   if (own !== null) return `src/${own[1]}`;

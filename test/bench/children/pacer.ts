@@ -20,8 +20,9 @@ export interface PaceConfig {
 export interface PaceResult {
   /** Number of acknowledged submissions. */
   readonly accepted: number;
-  /** Number of submissions that the rate required. */
+  /** Number of submissions that should have been sent at the configured rate. */
   readonly due: number;
+  /** Time from the start of the submissions to the message that stopped them. */
   readonly seconds: number;
   /** Time at which each submission was sent, in milliseconds since 1970. */
   readonly at: readonly number[];
@@ -31,8 +32,8 @@ export interface PaceResult {
 
 const TICK_MS = 1;
 /**
- * Limit for pending submissions, as a multiple of the jobs per second. Above it, submissions are delayed, so that the configured
- * rate is not reached.
+ * At most `perSecond * PENDING_SECONDS_MAX` submissions are pending. Further submissions are delayed, and the actual rate then
+ * falls below the configured one.
  */
 const PENDING_SECONDS_MAX = 1;
 
@@ -51,12 +52,12 @@ async function pace(config: PaceConfig): Promise<void> {
   const at: number[] = [];
   const waits: number[] = [];
   let sent = 0;
-  let open = 0;
+  let pending = 0;
   const began = performance.now();
   const submit = async (client: Client, fn: string): Promise<void> => {
     const from = performance.now();
     await client.submit(fn, payload);
-    open--;
+    pending--;
     at.push(performance.timeOrigin + from);
     waits.push(performance.now() - from);
   };
@@ -65,11 +66,11 @@ async function pace(config: PaceConfig): Promise<void> {
   };
   const timer = setInterval(() => {
     const due = Math.floor(((performance.now() - began) / 1_000) * perSecond);
-    // All submissions of one tick use the same connection, as those of one caller would, so they form batches.
+    // All submissions of one tick use the same client, so that the SDK sends them as a batch, as it would for a real caller.
     const client = clients[sent % clients.length]!;
-    while (sent < due && open < perSecond * PENDING_SECONDS_MAX) {
+    while (sent < due && pending < perSecond * PENDING_SECONDS_MAX) {
       sent++;
-      open++;
+      pending++;
       submit(client, functions[sent % functions.length]!).catch(failed);
     }
   }, TICK_MS);
@@ -78,7 +79,7 @@ async function pace(config: PaceConfig): Promise<void> {
     clearInterval(timer);
     const seconds = (performance.now() - began) / 1_000;
     void Promise.all(clients.map((client) => client.close())).then(() => {
-      if (open !== 0) throw new Error(`${open} of ${sent} submissions got no reply`);
+      if (pending !== 0) throw new Error(`${pending} of ${sent} submissions got no reply`);
       const result: PaceResult = {
         accepted: waits.length,
         due: Math.floor(seconds * perSecond),

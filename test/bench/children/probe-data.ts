@@ -2,8 +2,9 @@
 export interface Probed {
   /** Current memory usage, in bytes. */
   readonly memory: NodeJS.MemoryUsage;
-  /** Longest garbage collection pause and the sum of all pauses, in milliseconds. */
+  /** Longest garbage collection pause, in milliseconds. */
   readonly gcLongest: number;
+  /** Sum of all garbage collection pauses, in milliseconds. */
   readonly gcTotal: number;
   readonly gcCount: number;
 }

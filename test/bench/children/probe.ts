@@ -1,6 +1,6 @@
 // Loaded into a node before its own code (`node --import`). On SIGUSR2 it writes its measurements (`Probed`) to the file named by
-// BENCH_PROBE and resets them. On SIGURG it collects all garbage and returns free memory to the operating system. The product
-// contains no code for this.
+// BENCH_PROBE and resets them. On SIGURG it collects all garbage and returns free memory to the operating system. The server
+// itself therefore needs no code for these measurements.
 import { renameSync, writeFileSync } from 'node:fs';
 import { PerformanceObserver } from 'node:perf_hooks';
 import { setFlagsFromString } from 'node:v8';
@@ -30,7 +30,7 @@ process.on('SIGURG', () => collect({ type: 'major', execution: 'sync', flavor: '
 process.on('SIGUSR2', () => {
   take(observer.takeRecords());
   const probed: Probed = { memory: process.memoryUsage(), gcLongest, gcTotal, gcCount };
-  // The file appears with its complete content.
+  // The rename is atomic, so the benchmark never reads a partly written file.
   writeFileSync(`${file}.new`, JSON.stringify(probed));
   renameSync(`${file}.new`, file);
   gcLongest = gcTotal = gcCount = 0;

@@ -9,16 +9,16 @@ import {
 import type { WorkConfig, WorkRequest } from './worker.js';
 
 /**
- * This process handles the same messages as `worker.ts`, but for thousands of sessions. They are plain gRPC streams without the
- * error handling of a real worker, and share connections. So most of the cost of a session arises in the servers, and one process
- * can hold all sessions.
+ * This process runs thousands of worker sessions. It accepts the same requests as `worker.ts`, except that `close` ends the
+ * process. The sessions are plain gRPC streams that share connections and lack the error handling of a real worker. They cost so
+ * little on this side that one process can hold all of them.
  */
 
 /** Largest number of sessions on one connection. */
 const PER_CONNECTION = 500;
 /** Number of sessions that are opened at the same time. */
 const OPENED_AT_ONCE = 64;
-/** Interval between heartbeats of a session, in seconds. The nodes wait three times as long. */
+/** Interval between heartbeats of a session, in seconds. A node closes the stream after three intervals without a frame. */
 const HEARTBEAT_SECONDS = 60;
 const RETRY_MS = 100;
 
@@ -57,7 +57,7 @@ async function openAll(config: WorkConfig): Promise<void> {
   await Promise.all(Array.from({ length: OPENED_AT_ONCE }, opener));
 }
 
-/** Opens a session and resolves once it is accepted. If its node becomes unavailable, opens a new one. */
+/** Opens a session and resolves once it is accepted. If its node becomes unavailable, opens a new session at the same address. */
 function open(client: Client, config: WorkConfig, i: number): Promise<void> {
   const { path, requestSerialize, responseDeserialize } = WorkerServiceService.work;
   const stream = client.makeBidiStreamRequest(path, requestSerialize, responseDeserialize);

@@ -2,8 +2,9 @@ import { Worker } from '../../../src/worker/index.js';
 import { type Places, placed } from '../places.js';
 
 /**
- * This process runs workers whose handlers do nothing. Its parent sends a `WorkRequest` and gets a reply: `ready` once the
- * workers are started, `closed` once they are stopped, and the number of jobs handled so far for `count`.
+ * This process runs workers whose handlers do nothing. Its parent sends a `WorkRequest` and gets a reply. `open` is answered with
+ * `ready` once the workers are started, `close` with `closed` once they are stopped, and `count` with the number of jobs handled
+ * so far.
  */
 
 /** The workers to start. */

@@ -3,7 +3,10 @@ import { PEERS } from '../peers/index.js';
 import type { Peer } from '../peers/peer.js';
 import type { Report } from '../report.js';
 
-/** Returns the selected systems that are installed, and reports why others are skipped. Throws if a name is unknown. */
+/**
+ * Returns the selected systems that are installed, and reports why the other selected ones are skipped. Throws if a name is
+ * unknown.
+ */
 export async function chosenPeers(wanted: Options['peers'], report: Report): Promise<Peer[]> {
   if (wanted === 'none') return [];
   const names = PEERS.map((peer) => peer.name);

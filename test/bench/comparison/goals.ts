@@ -1,7 +1,7 @@
 /** Required ratio of Gearmesh's median to the median of another system. */
 export interface Goal {
   readonly workload: string;
-  /** Jobs per second, or the median in milliseconds. */
+  /** Jobs per second, or the median latency in milliseconds. */
   readonly figure: 'perSecond' | 'p50';
   /** Name of the other system. */
   readonly side: string;

@@ -50,7 +50,7 @@ function comparisonTables(lines: readonly Compared[], durability: ReadonlyMap<st
   const workloads = [...new Set(lines.filter(({ side }) => side !== '').map(({ workload }) => workload))];
   return workloads.map((workload) => {
     const of = lines.filter((line) => line.workload === workload);
-    // CPU time is not measured for latencies.
+    // Workloads that measure latency have no figures for CPU time.
     const hasCpu = of.some((line) => !Number.isNaN(line.serversUs));
     const rows = of.map((line) => [
       named(line.side, durability),

@@ -2,7 +2,7 @@ import { median, sorted } from '../gauge.js';
 import { digits, type Report } from '../report.js';
 import { goalOf, reached, shownGoal } from './goals.js';
 
-/** The compared figures. `tail`: figure for the slowest calls. */
+/** For each workload, the figure by which the systems are compared. `tail` names the figure for its tail latency. */
 const COMPARED = [
   { workload: 'W1', figure: 'perSecond', unit: '/s', tail: 'p99' },
   { workload: 'W1b', figure: 'perSecond', unit: '/s', tail: 'p99' },

@@ -12,7 +12,10 @@ import { roundTrip } from '../workloads/round-trip.js';
 import { countSyncs, whyNotCounted } from './syncs.js';
 
 const MIB = 1024 * 1024;
-/** Share of the time limit after which other systems get no second turn. The rest is for workloads that run once. */
+/**
+ * Share of the time limit (`--minutes`) after which the other systems are no longer measured again. The remaining time is
+ * reserved for the workloads that run once.
+ */
 const OTHERS_SHARE = 0.5;
 const SYNC_SECONDS = 2;
 /**
@@ -20,7 +23,7 @@ const SYNC_SECONDS = 2;
  * seconds must not count.
  */
 const WARM_LOADS = 4;
-/** Largest number of failovers of another system, which needs seconds to recover from each. */
+/** Largest number of failovers of another system. It is small, because these systems need seconds to recover from each. */
 const FAILOVERS_MAX = 3;
 
 /** Runs the repeated workloads for Gearmesh and each other system in turn. Returns the names of the systems that failed. */
@@ -33,7 +36,7 @@ export async function turns(context: Context, peers: readonly Peer[]): Promise<s
   const system = new Gearmesh(cluster, options.places);
   try {
     if (options.fill > 0) await fill(system, report, options.fill);
-    // Other systems are warm once they have started.
+    // Warm-up of Gearmesh. The other systems run theirs in `Peer.start`.
     await system.cyclesFor(options.seconds * WARM_LOADS);
     await system.submitFor(options.seconds * 2);
     await system.submitManyFor(options.seconds * 2);
@@ -68,17 +71,17 @@ export async function turns(context: Context, peers: readonly Peer[]): Promise<s
   return [...failed];
 }
 
-/** Runs the turn of another system. Returns false if it failed and must not run again. */
+/** Starts another system, runs the selected workloads on it, and stops it. Returns false if it failed and must not run again. */
 async function peerTurn(context: Context, peer: Peer, run: number): Promise<boolean> {
   const { options, report } = context;
   const side = peer.name;
-  // Some workloads do not involve other systems.
-  const isUninvolved = !TURN.some((one) => options.only.has(one));
-  if (run > 1 && (isUninvolved || performance.now() > options.minutes * 60_000 * OTHERS_SHARE)) {
-    if (!isUninvolved) report.add('peers', 'no time for another turn', {}, { run, side });
+  // True if none of the workloads of `TURN` is selected. Only W6 and `syncs` may then remain, and both run only once.
+  const hasNoTurn = !TURN.some((one) => options.only.has(one));
+  if (run > 1 && (hasNoTurn || performance.now() > options.minutes * 60_000 * OTHERS_SHARE)) {
+    if (!hasNoTurn) report.add('peers', 'no time for another turn', {}, { run, side });
     return true;
   }
-  if (isUninvolved && !options.only.has('W6') && !options.only.has('syncs')) return true;
+  if (hasNoTurn && !options.only.has('W6') && !options.only.has('syncs')) return true;
   try {
     const running = await peer.start(options.places);
     try {

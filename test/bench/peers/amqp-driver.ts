@@ -45,8 +45,8 @@ export const amqpDriver: Driver = {
       listener.done();
     });
     return {
-      // Acknowledgements need no flush here. But if a channel is closed too early, RabbitMQ loses those that its node has not
-      // forwarded yet.
+      // amqplib needs no flush. RabbitMQ can still lose the last acknowledgements if the channel closes before they reach the
+      // leader of the queue. `Loads` therefore closes a consumer only after the servers report that no job is left.
       settle: async () => {},
       close: () => connection.close(),
     };

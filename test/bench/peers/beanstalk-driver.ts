@@ -5,9 +5,9 @@ import { RawProducer } from './raw-producer.js';
 
 /** Time for which a worker may reserve a job, in seconds. */
 const RUN_SECONDS_MAX = 600;
-/** Returns a job, or `TIMED_OUT` at once. */
+/** Command to which the server replies at once, with a job or `TIMED_OUT`. */
 const RESERVE_NOW = 'reserve-with-timeout 0\r\n';
-/** Waits until there is a job. */
+/** Command to which the server replies only once it has a job. */
 const RESERVE_WAITING = 'reserve\r\n';
 const LINE_END = Buffer.from('\r\n');
 
@@ -53,19 +53,21 @@ function throwUnexpected(line: string): never {
 
 /**
  * Reserves up to `credits` jobs in advance. beanstalkd executes the commands of a connection one after the other, so a waiting
- * `reserve` blocks the commands behind it. Therefore a `reserve` that waits is sent only if no other one is pending. After its
- * reply, the consumer sends commands that do not wait, and doubles their number as long as each of them returns a job.
+ * `reserve` blocks the commands behind it. Therefore a `reserve` that waits is sent only if no other `reserve` is pending. After
+ * its reply, a consumer with several credits sends `reserve` commands that do not wait, and doubles their number as long as they
+ * return jobs.
  */
 class BeanstalkConsumer implements Consumer {
   readonly #credits: number;
   readonly #listener: JobListener;
   #socket: Socket | null = null;
+  /** Commands that are not sent yet. */
   #out = '';
   /** Number of pending `reserve` commands. */
   #reserving = 0;
   /** Number of pending `delete` commands. */
   #deleting = 0;
-  /** Largest number of pending `reserve` commands. */
+  /** Current limit for pending `reserve` commands, from 1 to `#credits`. */
   #window = 1;
   /** True if the last `reserve` returned no job. */
   #idle = false;
@@ -131,10 +133,10 @@ class BeanstalkConsumer implements Consumer {
         this.#reserving = 1;
       }
     } else if (this.#taking) {
-      const alone = this.#credits === 1;
+      const hasOneCredit = this.#credits === 1;
       if (this.#reserving === 0) this.#window = Math.min(this.#window * 2, this.#credits);
       for (; this.#reserving < this.#window; this.#reserving++)
-        this.#out += alone ? RESERVE_WAITING : RESERVE_NOW;
+        this.#out += hasOneCredit ? RESERVE_WAITING : RESERVE_NOW;
     } else if (this.#deleting === 0 && this.#reserving <= 1) {
       this.#settled();
     }

@@ -6,7 +6,7 @@ import type { Peer, RunningPeer } from './peer.js';
 import { dataFolder, missing, program, versionOf } from './programs.js';
 import { ask, Server } from './server.js';
 
-/** The last line that is needed. When it has arrived, so have all lines with numbers of jobs. */
+/** Line of the reply to `stats` that follows all job counts. The rest of the reply is not needed. */
 const LAST_LINE = /^current-waiting: \d+$/m;
 
 async function start(onDisk: boolean): Promise<RunningPeer> {

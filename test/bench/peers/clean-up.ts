@@ -1,7 +1,8 @@
-/** Functions that remove what must not outlive this process: servers, load processes and folders. */
+/** Functions that run when this process exits. They kill servers and load processes, and remove folders. */
 const cleanUps = new Set<() => void>();
 let isRegistered = false;
 
+/** Exit code for each signal: 128 plus the number of the signal. */
 const SIGNALS = { SIGHUP: 129, SIGINT: 130, SIGTERM: 143 } as const;
 
 function register(): void {
@@ -19,7 +20,7 @@ function register(): void {
   for (const [signal, code] of Object.entries(SIGNALS)) process.once(signal, () => process.exit(code));
 }
 
-/** Calls `cleanUp` when this process exits, also after SIGHUP, SIGINT and SIGTERM. Returns a function that cancels this. */
+/** Calls `cleanUp` when this process exits, also after SIGHUP, SIGINT and SIGTERM. Returns a function that unregisters it. */
 export function cleanUpAtExit(cleanUp: () => void): () => void {
   if (!isRegistered) register();
   cleanUps.add(cleanUp);

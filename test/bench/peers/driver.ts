@@ -1,6 +1,6 @@
 /**
- * A connection that submits jobs to another system. An error, such as a rejected job, is thrown outside of these calls. It ends
- * the process and with it the run.
+ * A connection that submits jobs to another system. An error, such as a rejected job, is not passed to the caller. It becomes an
+ * uncaught exception, which ends the load process and fails the measurement.
  */
 export interface Producer {
   /** Submits one job with the call for single jobs. `accepted` is called once the server has acknowledged the job. */
@@ -12,7 +12,10 @@ export interface Producer {
 
 /** A connection that receives and completes jobs. */
 export interface Consumer {
-  /** Takes no more jobs. Resolves once the server has received all completions. */
+  /**
+   * Called after the last job. Resolves once the server has received all completions, or at once if the driver cannot find that
+   * out.
+   */
   settle(): Promise<void>;
   close(): Promise<void>;
 }

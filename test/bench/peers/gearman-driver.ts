@@ -7,7 +7,7 @@ const GRAB = packet(REQUEST_MAGIC, PACKET_TYPE.GRAB_JOB);
 const SLEEP = packet(REQUEST_MAGIC, PACKET_TYPE.PRE_SLEEP);
 
 /**
- * Opens a worker with one job at a time, which is the limit of the protocol. It sends the completion of a job and the request for
+ * Opens a worker that runs one job at a time, as Gearman workers usually do. It sends the completion of a job and the request for
  * the next one together, and PRE_SLEEP if there is no job.
  */
 async function work(address: string, queue: Queue, listener: JobListener): Promise<GearmanConnection> {

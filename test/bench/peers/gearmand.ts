@@ -11,8 +11,8 @@ import { ask, Server } from './server.js';
  */
 const BUCKETS = '--hashtable-buckets=1000003';
 /**
- * Length of the queue for new connections. 512 connections arrive at the same time; with the default of 32 the others would be
- * delayed by a second.
+ * Length of the queue for new connections. The workers open 512 connections in quick succession. With the default of 32, those
+ * that do not fit into the queue would be delayed by a second.
  */
 const BACKLOG = '--backlog=1024';
 

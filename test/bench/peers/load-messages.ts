@@ -30,7 +30,7 @@ export interface WorkConfig {
   readonly connections: number;
   /** Number of jobs that each connection may hold at the same time. */
   readonly credits: number;
-  /** Also submits single jobs and measures the time until each starts. Null: only runs jobs. */
+  /** If not null, the process also submits single jobs and measures the time until each starts. */
   readonly probe: {
     /** Number of unmeasured jobs at the beginning. They follow each other without delay. */
     readonly warm: number;
@@ -47,7 +47,7 @@ export type LoadConfig = SubmitConfig | WorkConfig;
 export type LoadCommand =
   | { readonly type: 'open'; readonly config: LoadConfig }
   | { readonly type: 'go' }
-  /** Number of jobs that all workers have completed since the start of this load. */
+  /** For a process that submits: the number of jobs completed so far in this load, divided by the number of such processes. */
   | { readonly type: 'worked'; readonly jobs: number }
   /** Ends the load. The process still waits for pending calls. */
   | { readonly type: 'stop' }
@@ -76,11 +76,11 @@ export interface LoadResult {
   readonly seconds: number;
   /** CPU time of the process in this time, in microseconds. */
   readonly cpuUs: number;
-  /** Latency of each call, in milliseconds. */
+  /** Latency of each call, in milliseconds. Empty for workers. */
   readonly waits: Float64Array;
 }
 
-/** A load process that gets no reply for this time fails, which ends the run. */
+/** Longest wait of a load process for a reply. After this time the process exits with an error, and the measurement fails. */
 export const STUCK_MS = 60_000;
 
 /** One load inside a load process. The methods are called for the commands with the same names. */

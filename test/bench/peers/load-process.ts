@@ -10,13 +10,14 @@ type ReportOf<T extends LoadReport['type']> = Extract<LoadReport, { type: T }>;
 
 /** A child process that submits or runs jobs. It executes `load.ts`. */
 export class LoadProcess {
-  /** Number of jobs that the process has completed since `open`, by its last report. */
+  /** Number of jobs that the process has completed since `open`, according to its last report. */
   worked = 0;
   readonly #child: ChildProcess;
   readonly #cancelCleanUp: () => void;
   readonly #reports: LoadReport[] = [];
   #waiting: (() => void)[] = [];
   #onWorked: () => void = () => {};
+  /** Error message that describes how the process ended; null while it runs. */
   #ended: string | null = null;
 
   constructor() {

@@ -10,7 +10,7 @@ import { WorkTask } from './work-task.js';
 
 // This process submits or runs jobs for the benchmark, so that this work shares no thread with the servers or the benchmark
 // itself. For each load, the parent sends `open` with a configuration. The process opens connections, replies `ready`, and starts
-// the load at `go`. It is used for several loads, so that its code is compiled after the first.
+// the load at `go`. The process is reused, so that all loads after the first run code that is already compiled.
 
 const DRIVERS: Readonly<Record<DriverName, Driver>> = {
   amqp: amqpDriver,

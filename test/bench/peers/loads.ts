@@ -16,33 +16,35 @@ const WORKERS = 8;
 const CREDITS = 64;
 /** Largest number of submitted jobs that are not completed yet. */
 const BACKLOG = 4_096;
-/** Number of unmeasured starts at the beginning, for which the connections are new. */
+/** Number of jobs at the beginning of `starts` that are not measured, because they warm up the new connections. */
 const WARM_STARTS = 50;
 const WARM_SECONDS = 1;
-/** Time within which the counts of a server must include all calls that it has answered. */
+/** Longest wait at the end of a load for the next completed job, and for the servers to report the expected number of jobs. */
 const SETTLED_MS = 30_000;
 const CHECK_MS = 1;
 
 /** The servers of one system, and the operations that depend on the system. */
 export interface PeerServers {
   readonly version: string;
+  /** See `RunningPeer.batches`. */
   readonly batches: string;
   readonly driver: DriverName;
   /**
-   * Number of processes that submit, and that work. Some client libraries need more than one, because the load would use a whole
-   * core.
+   * Number of client processes and of worker processes. With some client libraries, a single process would use a whole core and
+   * become the bottleneck.
    */
   readonly clients: { readonly submit: number; readonly work: number };
   pids(): readonly number[];
   /** `host:port` of each server that is used, the leader first. */
   addresses(): Promise<readonly string[]>;
-  /** Number of jobs on the servers, waiting or assigned. Called only while no worker runs. */
+  /** Number of jobs on the servers, waiting or assigned. Called only while no load runs. */
   left(): Promise<number>;
   purge(): Promise<void>;
   failover?(times: number): Promise<readonly number[]>;
   stop(): Promise<void>;
 }
 
+/** The fields of `SubmitConfig` that differ between loads. `backlog` and `perSecond` are totals for all processes. */
 interface Submit {
   readonly seconds: number | null;
   readonly inFlight: number;
@@ -55,6 +57,7 @@ interface Cycles {
   readonly submitted: readonly LoadResult[];
   readonly worked: readonly LoadResult[];
   readonly seconds: number;
+  /** Time from submission to start of each measured single job, in milliseconds. */
   readonly times: readonly number[];
 }
 

@@ -21,7 +21,7 @@ const PENDING_MAX = 10_000;
 const SYNC_ALWAYS_SINCE = [2, 10] as const;
 /** Time without a reply after which a publication is sent again, while there is no leader. */
 const RETRY_MS = 100;
-/** Time between a rejection, because there is no leader, and the next attempt. */
+/** Pause before the next attempt if the reply to a publication reports an error. */
 const AFTER_REJECTION_MS = 5;
 
 interface Node {
@@ -42,6 +42,7 @@ class NatsCluster {
     this.#remove = remove;
   }
 
+  /** `sync` is the value of `sync_interval`; null keeps the default of NATS. */
   static async start(sync: string | null): Promise<NatsCluster> {
     const folder = dataFolder('nats');
     const ports = await freePorts(2 * NODES);

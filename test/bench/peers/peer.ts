@@ -45,9 +45,11 @@ export interface RunningPeer {
 
 export interface StartsOptions {
   readonly count: number;
-  /** Time between the end of one job and the next submission. */
+  /** Pause before the next submission, after a job was acknowledged and has reached its handler. */
   readonly paceMs: number;
-  /** Rate of whole cycles per second in another queue of the same servers during the measurement. Absent or 0: none. */
+  /**
+   * Background load: jobs per second that are submitted and completed in another queue of the same servers. Absent or 0: none.
+   */
   readonly background?: number;
 }
 
@@ -59,6 +61,6 @@ export interface Load {
   readonly clientUs: number;
   /** Share of a core that the busiest client process used. Near 1, the client was the bottleneck. */
   readonly busiestClient: number;
-  /** Latency of each call, in milliseconds. */
+  /** Latency of each call, in milliseconds. Absent if it was not measured. */
   readonly waits?: readonly number[];
 }

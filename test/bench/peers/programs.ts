@@ -11,7 +11,8 @@ const UNPACKED = join(PEERS_FOLDER, 'root/usr');
 const LIBRARIES = [join(UNPACKED, 'lib'), join(UNPACKED, `lib/${multiarch()}`)];
 const FOLDERS = [
   join(PEERS_FOLDER, 'bin'),
-  // Before sbin, whose wrapper scripts change the user and work only with the folders of the system service.
+  // This folder must precede sbin. RabbitMQ's scripts in sbin change the user and work only with the folders of the system
+  // service.
   join(UNPACKED, 'lib/rabbitmq/bin'),
   join(UNPACKED, 'bin'),
   join(UNPACKED, 'sbin'),
@@ -34,7 +35,7 @@ function find(name: string): string | null {
       accessSync(join(folder, name), constants.X_OK);
       return join(folder, name);
     } catch {
-      // The next folder.
+      // The program is not in this folder.
     }
   }
   return null;
@@ -47,7 +48,7 @@ export function program(name: string): string {
   return found;
 }
 
-/** Returns the reason why a program is not installed or does not run with these flags; null if it runs. */
+/** Returns a message if the program is not installed, or if flags are given and it fails with them. Otherwise returns null. */
 export function missing(name: string, ...flags: readonly string[]): string | null {
   if (find(name) === null) return `${name} is not installed (npm run bench:peers unpacks it)`;
   if (flags.length === 0) return null;
@@ -74,8 +75,8 @@ export function versionOf(name: string, ...flags: readonly string[]): string {
 }
 
 /**
- * Creates a folder on a real disk (not tmpfs), and returns a function that removes it. The folder is also removed when this
- * process exits or, if this process is killed by SIGKILL, by the next call in another process.
+ * Creates a folder on a real disk (not tmpfs). Returns its path and a function that removes it. The folder is also removed when
+ * this process exits. Each call first removes the folders that killed processes have left behind.
  */
 export function dataFolder(name: string): { readonly path: string; readonly remove: () => void } {
   const parent = statfsSync(tmpdir()).type === TMPFS ? PEERS_FOLDER : tmpdir();
@@ -86,7 +87,7 @@ export function dataFolder(name: string): { readonly path: string; readonly remo
     }
   }
   const path = mkdtempSync(join(parent, `gearmesh-peer-${process.pid}-${name}-`));
-  // A server that is just being killed may still create a file.
+  // The removal is retried, because a server that is being killed may still create a file.
   const removeFolder = (): void =>
     rmSync(path, { recursive: true, force: true, maxRetries: 5, retryDelay: 20 });
   const cancelCleanUp = cleanUpAtExit(removeFolder);

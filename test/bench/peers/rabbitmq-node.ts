@@ -15,7 +15,10 @@ export interface NodePlace {
   readonly distributionPort: number;
 }
 
-/** A node of RabbitMQ. It writes all its files into the cluster's folder, and uses a separate epmd, not that of the system. */
+/**
+ * A node of RabbitMQ. It writes all its files into the cluster's folder. It uses the cluster's own epmd (Erlang's port mapper),
+ * not that of the system.
+ */
 export class RabbitNode {
   readonly name: string;
   readonly port: number;
@@ -55,7 +58,7 @@ export class RabbitNode {
       RABBITMQ_CONF_ENV_FILE: file('environment'),
       RABBITMQ_ENABLED_PLUGINS_FILE: file('plugins'),
       RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS: '-kernel inet_dist_use_interface {127,0,0,1} -start_epmd false',
-      // With this variable the start script is replaced by the server, which keeps the process id.
+      // With this variable the start script calls `exec`, so the server has the process id of the spawned script.
       RUNNING_UNDER_SYSTEMD: 'true',
     };
     this.server = new Server({

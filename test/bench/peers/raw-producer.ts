@@ -11,8 +11,9 @@ const COMMANDS_PER_WRITE = 128;
 export class RawProducer implements Producer {
   readonly #socket: Socket;
   readonly #encode: (payload: Buffer) => Buffer;
+  /** For each payload: `COMMANDS_PER_WRITE` copies of its command, and the size of one copy. */
   readonly #encoded = new Map<Buffer, { readonly many: Buffer; readonly bytes: number }>();
-  /** Callbacks of submissions without a reply, the oldest first. The first `#answered` of them were already called. */
+  /** Callbacks of the submissions, the oldest first. The first `#answered` were already called; the rest wait for a reply. */
   #waiting: (() => void)[] = [];
   #answered = 0;
   /** Payload and number of the jobs that are sent at the end of this turn. */

@@ -20,11 +20,12 @@ export interface ServerOptions {
   readonly log: string;
 }
 
+/** Cached result of `killedWithParent`. */
 let wrapper: readonly string[] | null = null;
 
 /**
- * Returns a command that makes Linux kill the server when this process ends, even if this process is killed and cannot clean up.
- * Empty if `setpriv` is not available.
+ * Returns a command prefix that makes Linux kill the server when this process ends, even if this process is killed and cannot
+ * clean up. Empty if `setpriv` is not available.
  */
 function killedWithParent(): readonly string[] {
   if (wrapper === null) {
@@ -106,15 +107,15 @@ export class Server {
 /** Sends a line to a local port. Returns all text received as soon as it matches `complete`. */
 export function ask(port: number, line: string, complete: RegExp): Promise<string> {
   return new Promise((resolve, reject) => {
-    let came = '';
+    let received = '';
     const socket = connect(port, '127.0.0.1', () => socket.write(line));
     socket.setEncoding('latin1').on('data', (text: string) => {
-      came += text;
-      if (!complete.test(came)) return;
+      received += text;
+      if (!complete.test(received)) return;
       socket.destroy();
-      resolve(came);
+      resolve(received);
     });
     socket.on('error', reject);
-    socket.on('close', () => reject(new Error(`the connection ended after ${JSON.stringify(came)}`)));
+    socket.on('close', () => reject(new Error(`the connection ended after ${JSON.stringify(received)}`)));
   });
 }

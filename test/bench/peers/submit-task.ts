@@ -4,7 +4,7 @@ import { type LoadReport, STUCK_MS, type SubmitConfig, type Task } from './load-
 /** Interval at which jobs of a load with a constant rate are sent. */
 const TICK_MS = 1;
 
-/** Makes one call after the other on a connection. Slots are reused, so that a call allocates no memory. */
+/** Holds one pending call of a connection. Slots are reused, so that a call needs no new callback. */
 interface Slot {
   readonly producer: Producer;
   /** Time at which the current call was sent. */
@@ -42,7 +42,7 @@ export class SubmitTask implements Task {
     for (let i = 0; i < connections; i++) {
       this.#producers.push(await this.#driver.producer(addresses[i % addresses.length]!, queue));
     }
-    // Slots of different connections alternate, so that a low rate uses all connections.
+    // Slots of different connections alternate, so that a few pending calls are spread over the connections too.
     for (let i = 0; i < inFlight; i++) {
       for (const producer of this.#producers) this.#idle.unshift(this.#slot(producer));
     }

@@ -17,7 +17,7 @@ export class WorkTask implements Task {
   #finished: () => void = () => {};
   #completed = 0;
   #reported = 0;
-  /** Time at which the current probe was submitted; null if there is none. */
+  /** Time at which the current job of `#probe` was submitted; null if there is none. */
   #probeSubmittedAt: number | null = null;
   #began = 0;
   #cpu = process.cpuUsage();

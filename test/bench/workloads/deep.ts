@@ -9,11 +9,12 @@ import { shareOf } from '../options.js';
 import { probe, probedCluster } from '../probe.js';
 import type { Figures } from '../report.js';
 
+/** Function of the waiting jobs. */
 const DEEP = 'deep';
 const MIB = 1024 * 1024;
 /**
- * Size of the log after which a snapshot is taken, in bytes per waiting job. So the number of new jobs between two snapshots
- * grows with the number of waiting jobs.
+ * `--snapshot-log-bytes` is this value times the number of waiting jobs, but at least 1 MiB. So larger snapshots are taken less
+ * often.
  */
 const SNAPSHOT_BYTES_PER_JOB = 64;
 /** Memory counts as settled if it changed by at most this share on all nodes for `STILL_MS`, or after `SETTLE_TIMEOUT_MS`. */
@@ -26,7 +27,7 @@ const AFTER_COLLECTION_MS = 4_000;
 const READY_MS = 300_000;
 /** Number of jobs of W7d as a multiple of `--scale`. */
 const DEEPEST_FACTOR = 10;
-/** Time within which each node must take a snapshot during the measurement, in milliseconds. */
+/** Longest wait until each node has taken a snapshot. The measurement then ends with the snapshots taken so far. */
 const SNAPSHOT_MS = 90_000;
 /** Time at the start of the submissions that is not measured. */
 const WARM_MS = 1_000;
@@ -41,9 +42,9 @@ export async function deep(context: Context): Promise<void> {
   try {
     const isMeasured = options.only.has('W7');
     const unused = isMeasured ? await settled(cluster) : [];
-    // A load runs first: memory that any load needs once, mostly the young generation of the heap, must not count for waiting
-    // jobs.
-    if (isMeasured) await worked(cluster, Math.min(2, options.seconds));
+    // The baseline is measured after a short load. The first load makes a node allocate memory, mostly the young generation of
+    // the heap, and that memory must not be attributed to the waiting jobs.
+    if (isMeasured) await warmUp(cluster, Math.min(2, options.seconds));
     const idle = isMeasured ? await collected(cluster, options.scale) : [];
     await fillQueue(cluster, DEEP, options.scale);
     if (isMeasured) await memory(context, cluster, unused, idle);
@@ -92,6 +93,7 @@ export async function deepest({ options, report }: Context): Promise<void> {
   }
 }
 
+/** Reports W7. `unused` and `idle` are the resident bytes of each node before and after the warm-up load. */
 async function memory(
   { report, options }: Context,
   cluster: RealCluster,
@@ -124,9 +126,9 @@ async function memory(
 }
 
 /**
- * Returns the resident memory without garbage. The times of V8's collections, and the free memory that it keeps in the
- * young generation, differ between runs by more than a quarter of the memory of the jobs. V8 returns that memory only after
- * a quiet time.
+ * Returns the resident memory of each node in bytes, after forced garbage collections. Without them, garbage and the free memory
+ * of V8's young generation would make the result vary by more than a quarter of the jobs' memory. A pause follows each
+ * collection, because V8 returns free memory to the system only after some idle time.
  */
 async function collected(cluster: RealCluster, scale: number): Promise<number[]> {
   // A shorter wait is enough for runs with few jobs, whose memory figures do not matter.
@@ -155,7 +157,7 @@ async function settled(cluster: RealCluster): Promise<number[]> {
   return read();
 }
 
-async function worked(cluster: RealCluster, seconds: number): Promise<void> {
+async function warmUp(cluster: RealCluster, seconds: number): Promise<void> {
   const system = new Gearmesh(cluster);
   await system.cyclesFor(seconds);
   system.endWorkers();
@@ -193,8 +195,8 @@ async function untilReady(cluster: RealCluster, start: () => void): Promise<numb
 }
 
 /**
- * Submits at half the highest rate until each node has taken a snapshot. Compares submissions during snapshots with the
- * others.
+ * Submits at half the highest rate until each node has taken a snapshot. Compares the latency of submissions during snapshots
+ * with the latency between snapshots.
  */
 async function snapshots({ options }: Context, cluster: RealCluster): Promise<Part> {
   const system = new Gearmesh(cluster);
@@ -218,8 +220,8 @@ async function snapshots({ options }: Context, cluster: RealCluster): Promise<Pa
     const [during, without] = [[] as number[], [] as number[]];
     for (const [i, sent] of at.entries()) {
       if (sent < from + WARM_MS) continue;
-      const met = spans.some((span) => sent <= span.to && sent + waits[i]! >= span.from);
-      (met ? during : without).push(waits[i]!);
+      const overlaps = spans.some((span) => sent <= span.to && sent + waits[i]! >= span.from);
+      (overlaps ? during : without).push(waits[i]!);
     }
     return compared(during, without, spans, perSecond);
   } finally {

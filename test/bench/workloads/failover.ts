@@ -81,8 +81,9 @@ async function failovers(
  */
 export async function stopped({ report, options }: Context): Promise<void> {
   const gaps: number[] = [];
+  // `gaps` are those of the client at a follower, `ownGaps` those of the client at the stopped leader.
   const ownGaps: number[] = [];
-  const ends: number[] = [];
+  const exitTimes: number[] = [];
   let accepted = 0;
   const paceOptions = { perSecond: RATE, places: 'spread', connections: 1 } as const;
   const cluster = await startCluster();
@@ -100,7 +101,7 @@ export async function stopped({ report, options }: Context): Promise<void> {
         await pause(AROUND_MS);
         const from = now();
         await leader.end('SIGTERM');
-        ends.push(now() - from);
+        exitTimes.push(now() - from);
         await pause(AROUND_MS);
         const to = now();
         const [othersResult, leaderResult] = await Promise.all([otherClients.stop(), leaderClients.stop()]);
@@ -125,7 +126,7 @@ export async function stopped({ report, options }: Context): Promise<void> {
     'W6t',
     `leader stopped gracefully, ${options.kills} times: longest gap between acknowledged submissions p50 ${p50.toFixed(0)} ms, ` +
       `max ${max.toFixed(0)} ms (${listed(ascending)}); of clients that were connected to it p50 ${ownP50.toFixed(0)}, max ${ownMax.toFixed(0)} ms; ` +
-      `exited after ${percentile(sorted(ends), 50).toFixed(0)} ms; all ${accepted} accepted jobs exist`,
+      `exited after ${percentile(sorted(exitTimes), 50).toFixed(0)} ms; all ${accepted} accepted jobs exist`,
     { p50, max, ownP50, ownMax },
     { speed: { spinBefore, spinAfter: spin() } },
   );
@@ -142,7 +143,7 @@ async function expectWaiting(cluster: RealCluster, accepted: number): Promise<vo
   await cluster.agreedHash();
 }
 
-/** Current time of the clock that the processes of the load share, in milliseconds since 1970. */
+/** Returns the time in milliseconds since 1970, computed as in `PaceResult.at`. */
 function now(): number {
   return performance.timeOrigin + performance.now();
 }

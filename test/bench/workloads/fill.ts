@@ -4,8 +4,8 @@ import type { Report } from '../report.js';
 const SLICE_SECONDS = 30;
 
 /**
- * Runs whole cycles for `seconds` seconds. If this is longer than the time for which the ids of finished jobs are remembered
- * (setting `jobs.dedupe-window-ms`), later measurements include the full cost of these ids.
+ * Submits and completes jobs for `seconds` seconds. If this is longer than the time for which the ids of finished jobs are
+ * remembered (setting `jobs.dedupe-window-ms`), later measurements include the cost of a full table of remembered ids.
  */
 export async function fill(system: Gearmesh, report: Report, seconds: number): Promise<void> {
   const began = performance.now();

@@ -46,7 +46,8 @@ export async function floor({ report, options }: Context): Promise<void> {
   const ws = await measured('ws', seconds, ANSWER_BYTES, (port, forSeconds) => echoWs(port, forSeconds));
   const sync = await syncs();
   const grpcJob = { server: grpc.serverUs / IN_FLIGHT, client: grpc.clientUs / IN_FLIGHT };
-  // Both ends are nodes. Two followers receive each job, and two of three jobs reach the leader through a follower.
+  // Sender and receiver of a ws frame are nodes, so the CPU time of both counts. Each job is sent to two followers. With clients
+  // at all nodes, two of three jobs are also forwarded from a follower to the leader.
   const wsJob = ((ws.serverUs + ws.clientUs) / ENTRY_JOBS) * (NODES - 1 + (NODES - 1) / NODES);
   const syncJob = (sync.cpuUs / ENTRY_JOBS) * NODES;
   const floorUs = grpcJob.server + wsJob + syncJob;
@@ -144,7 +145,7 @@ function echoWs(port: number, seconds: number): Promise<number> {
   return new Promise((resolve, reject) => {
     const socket = new WebSocket(`ws://127.0.0.1:${port}`, {
       perMessageDeflate: false,
-      // The nodes use an empty mask too.
+      // The nodes also mask their frames with zeros.
       generateMask: (mask) => mask.fill(0),
     });
     const send = (): void => {

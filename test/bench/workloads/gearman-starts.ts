@@ -6,7 +6,10 @@ import { startTimes } from '../gearman-pool.js';
 import { programEnvironment } from '../peers/programs.js';
 
 const POOL = { workers: 10, jobMs: 300, perSecond: 12 } as const;
-/** Number of busy workers. Each has a connection to every node, and can seem to sleep at nodes where it has no job. */
+/**
+ * Number of busy workers. Each is connected to every node and runs a job from one of them. The other nodes may still regard the
+ * worker as sleeping and try to wake it.
+ */
 const BUSY = 333;
 /** Duration of the measurement as a multiple of `--seconds`. It is long because the rate is low. */
 const SECONDS_FACTOR = 7;

@@ -12,9 +12,11 @@ import { digits, type Report } from '../report.js';
 
 /** Number of connections that submit, in total: the same for three nodes and for the single gearmand. */
 const CLIENTS = 6;
+/** Number of pending submissions on each connection. */
 const WINDOW = 256;
 /** Number of workers with one job at a time: about as many parallel jobs as in W2 (512). */
 const WORKERS = 510;
+/** Largest number of submitted jobs that are not completed yet. */
 const BACKLOG = 4_096;
 const ROUND_TRIPS = { warm: 1_000, counted: 600, paceMs: 2 } as const;
 const SETTLED_MS = 30_000;
@@ -135,7 +137,10 @@ async function measured(side: Side, part: Part, seconds: number): Promise<Figure
   };
 }
 
-/** Runs the load generator and compares its counts with those of the servers. */
+/**
+ * Runs the load generator and compares its counts with those of the servers. `settledSeconds` is the time from the end of the
+ * load until the counts matched.
+ */
 async function load(
   side: Side,
   kind: LoadConfig['kind'],

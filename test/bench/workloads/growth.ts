@@ -20,8 +20,8 @@ const CREDITS = 64;
 const CREDITS_TOTAL = SESSIONS * CREDITS;
 /** Function of the jobs that wait during the measurement. */
 const DEEP = 'deep';
-/** Function of workers that are connected while submissions of another function are measured. */
-const ELSEWHERE = ['elsewhere'];
+/** Function of the workers of W5w. The submission load uses another function, so these workers stay idle during it. */
+const WORKER_FUNCTIONS = ['elsewhere'];
 
 /** The cost of each load at one size. */
 interface Step {
@@ -75,8 +75,8 @@ function upTo(sizes: readonly number[], most: number): number[] {
 }
 
 /**
- * Grows the number of waiting jobs of another function. The last step has no such jobs again; its difference to the first shows
- * changes of the machine's speed.
+ * Grows the number of waiting jobs of another function. The last step repeats the first, without waiting jobs. A difference
+ * between the two shows that the speed of the machine has changed.
  */
 async function waitingJobs(system: Gearmesh, seconds: number, sizes: readonly number[]): Promise<Step[]> {
   const steps: Step[] = [];
@@ -105,7 +105,7 @@ async function functions(system: Gearmesh, seconds: number, sizes: readonly numb
     const options = { sessions: SESSIONS, credits: CREDITS, functions: names };
     const all = await Workers.start(system.cluster, options);
     try {
-      // Jobs of the submission test are worked first.
+      // The workers first complete the jobs that the submission load has left in the queues.
       await withClients(system.cluster, ([one]) => untilSucceeded(one!, names, before + submitted.jobs));
       await quiet(system.pids);
       const cycled = costOf(await system.cyclesFor(seconds, all, names));
@@ -121,14 +121,14 @@ async function workers(system: Gearmesh, seconds: number, sizes: readonly number
   const steps: Step[] = [];
   for (const size of [...sizes, sizes[0]!]) {
     const credits = Math.max(1, Math.floor(CREDITS_TOTAL / size));
-    const options = { sessions: size, credits, functions: ELSEWHERE };
+    const options = { sessions: size, credits, functions: WORKER_FUNCTIONS };
     const all = await Workers.startBare(system.cluster, options);
     try {
       await quiet(system.pids);
       const submitted = costOf(await system.submitFor(seconds));
       await system.purge();
       await quiet(system.pids);
-      const cycled = costOf(await system.cyclesFor(seconds, all, ELSEWHERE));
+      const cycled = costOf(await system.cyclesFor(seconds, all, WORKER_FUNCTIONS));
       steps.push({ size, submitted, cycled });
     } finally {
       all.kill();

@@ -16,7 +16,7 @@ export async function pauses({ report, options }: Context): Promise<void> {
     const half = Math.max(1, Math.floor(jobs / seconds / 2));
     const spinBefore = spin();
     const held = await system.withBackgroundLoad(half, async () => {
-      // Both measurements restart with each call.
+      // Reading a measurement resets it, so these calls discard the values from before the load.
       for (const node of cluster.nodes) {
         await loopDelay(node);
         await probe(cluster, node);

@@ -26,10 +26,10 @@ const SIZES = [
 ] as const;
 
 /**
- * Measures large payloads relative to the speed of the disk. `in`: submission until the acknowledgement; three nodes write the
- * payload. `through`: the payload is also sent to a worker, returned as the result and read by the client; it is written six
- * times. 100 % is the time in which one process writes and syncs the same number of bytes sequentially on the same disk, right
- * before and after.
+ * Measures large payloads relative to the speed of the disk. The figure `in` covers the submission up to its acknowledgement, for
+ * which three nodes write the payload. For `through`, a worker also returns the payload as the result and the client reads it, so
+ * the bytes are written six times. 100 % is the speed at which one process writes and syncs the same number of bytes sequentially
+ * on the same disk, measured right before and after the load.
  */
 export async function payloads({ report, options }: Context): Promise<void> {
   const cluster = await startCluster();
@@ -43,19 +43,19 @@ export async function payloads({ report, options }: Context): Promise<void> {
       const count = Math.max(1, Math.round(most * shareOf(options.scale)));
       const bytes = mib * MIB;
       let cpuMs = 0;
-      const [inside, inPercent] = await besideDisk(NODES * bytes * count, async () => {
+      const [inSeconds, inPercent] = await comparedWithDisk(NODES * bytes * count, async () => {
         const before = serversCpuUs(cluster);
         await into(cluster, bytes, count);
         cpuMs = (serversCpuUs(cluster) - before) / 1_000 / (mib * count);
       });
-      const [out, outPercent] = await besideDisk(2 * NODES * bytes * count, () =>
+      const [throughSeconds, throughPercent] = await comparedWithDisk(2 * NODES * bytes * count, () =>
         through(cluster, bytes, count),
       );
       figures[`in${mib}`] = inPercent;
-      figures[`through${mib}`] = outPercent;
+      figures[`through${mib}`] = throughPercent;
       texts.push(
-        `${count} × ${mib} MiB: in ${((mib * count) / inside).toFixed(0)} MiB/s (${inPercent.toFixed(0)} % of the disk's speed for 3 copies, ${cpuMs.toFixed(1)} ms of the nodes' CPU a MiB), ` +
-          `through ${((mib * count) / out).toFixed(0)} MiB/s (${outPercent.toFixed(0)} % of the disk's speed for 6 copies)`,
+        `${count} × ${mib} MiB: in ${((mib * count) / inSeconds).toFixed(0)} MiB/s (${inPercent.toFixed(0)} % of the disk's speed for 3 copies, ${cpuMs.toFixed(1)} ms of the nodes' CPU a MiB), ` +
+          `through ${((mib * count) / throughSeconds).toFixed(0)} MiB/s (${throughPercent.toFixed(0)} % of the disk's speed for 6 copies)`,
       );
     }
     await cluster.agreedHash();
@@ -68,7 +68,7 @@ export async function payloads({ report, options }: Context): Promise<void> {
 /**
  * Returns the duration of `work` in seconds, and the time that the disk alone needs for `bytes` as a percentage of this duration.
  */
-async function besideDisk(bytes: number, work: () => Promise<void>): Promise<[number, number]> {
+async function comparedWithDisk(bytes: number, work: () => Promise<void>): Promise<[number, number]> {
   const before = sequential(bytes / 2);
   const began = performance.now();
   await work();
@@ -92,11 +92,11 @@ function sequential(bytes: number): number {
   }
 }
 
-/** Runs `one` `count` times, `IN_FLIGHT` at a time. */
-async function inTurns(count: number, one: (i: number) => Promise<void>): Promise<void> {
+/** Calls `task` `count` times, with up to `IN_FLIGHT` calls at a time. */
+async function inParallel(count: number, task: (i: number) => Promise<void>): Promise<void> {
   let next = 0;
   const loop = async (): Promise<void> => {
-    while (next < count) await one(next++);
+    while (next < count) await task(next++);
   };
   await Promise.all(Array.from({ length: IN_FLIGHT }, loop));
 }
@@ -106,7 +106,7 @@ async function into(cluster: RealCluster, bytes: number, count: number): Promise
   const client = new Client({ endpoints: cluster.endpoints, timeoutMs: TIMEOUT_MS });
   try {
     const before = await waiting(cluster);
-    await inTurns(count, async () => {
+    await inParallel(count, async () => {
       await client.submit(FUNCTION, payload);
     });
     const found = (await waiting(cluster)) - before;
@@ -124,7 +124,7 @@ async function through(cluster: RealCluster, bytes: number, count: number): Prom
   worker.handle(ECHO, (job) => job.payload);
   await worker.start();
   try {
-    await inTurns(count, async () => {
+    await inParallel(count, async () => {
       const run = client.run(ECHO, payload, { resultRetentionMs: TIMEOUT_MS });
       const back = await (await run.result).bytes();
       if (!payload.equals(back))

@@ -11,7 +11,7 @@ import { spin } from '../gauge.js';
 
 const NODES = 3;
 const BASE_PORT = 20_000;
-/** Folders that are not part of a checkout. */
+/** Folders that are not copied: git's own data, and everything that is installed or built. */
 const NOT_COPIED = new Set(['.git', 'node_modules', 'dist', 'build']);
 
 /** Measures `npm ci`, and `npm start` until its nodes are ready, in a copy of this repository with the existing npm cache. */

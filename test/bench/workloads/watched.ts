@@ -16,8 +16,9 @@ const SECONDS_MIN = 5;
 /** Number of functions: `--scale` divided by this factor, at most `FUNCTIONS_MAX`. */
 const SCALE_DIVISOR = 100;
 const FUNCTIONS_MAX = 10_000;
-/** Lists are measured with this many times more functions. */
+/** Factor by which the number of functions is raised before the lists are measured. */
 const LISTED_FACTOR = 4;
+/** Number of measurements of each kind of list. */
 const LISTS = 3;
 const CREATED_AT_ONCE = 1_000;
 
@@ -39,7 +40,7 @@ export async function watched({ report, options }: Context): Promise<void> {
       parts.push(
         `${watchers} watchers p50 ${p50.toFixed(1)}, p99 ${p99.toFixed(1)} ms, ${(core * 100).toFixed(0)} % of a core`,
       );
-      // The figures of the first step without watchers are kept.
+      // Two steps have no watchers. The figures are those of the first.
       figures[`p50With${watchers}`] ??= p50;
       figures[`p99With${watchers}`] ??= p99;
       figures[`coreWith${watchers}`] ??= core;
