@@ -130,9 +130,9 @@ async function worker(client: GearmanClient, servers: string, fn: string): Promi
   return child;
 }
 
-it.runIf(REQUIRED)('the required clients are installed where CI can install them', () => {
-  const must = [TOOLS, php, perl].filter(({ missing }) => missing !== '');
-  expect(must.map(title)).toEqual([]);
+it.runIf(REQUIRED)('the required clients are installed in CI', () => {
+  const absent = [TOOLS, php, perl].filter(({ missing }) => missing !== '');
+  expect(absent.map(title)).toEqual([]);
   const npm = CLIENTS.filter(({ name, missing }) => name.startsWith('npm') && missing === '');
   expect(npm.length, CLIENTS.map(title).join('\n')).toBeGreaterThanOrEqual(2);
 });
@@ -204,8 +204,9 @@ describe(title(TOOLS), () => {
     for (const node of [1, 2, 3] as const) {
       expect((await tool(node, ['-f', fn], 'Hello World!')).stdout.trim()).toBe('!dlroW olleH');
       expect((await tool(node, ['-f', fn, 'abc', 'def'])).stdout.replaceAll('\n', '')).toBe('cbafed');
-      expect(await tool(node, ['-H', '-b', '-f', fn], 'x')).toMatchObject({ code: 0 });
+      expect(await tool(node, ['-I', '-b', '-f', fn], 'x')).toMatchObject({ code: 0 });
     }
+    await statusIs(1, fn, 0, 0, 1);
   });
 
   it.runIf(isInstalled)('gearadmin shows and cancels jobs', async () => {
@@ -228,7 +229,7 @@ describe(title(TOOLS), () => {
 describe(`${title(php)}, in detail`, () => {
   const isInstalled = php.missing === '';
 
-  it.runIf(isInstalled)('progress, data and warnings reach a client at another node', async () => {
+  it.runIf(isInstalled)('progress and data reach a client at another node', async () => {
     const fn = newFunction();
     await worker(php, at(3), fn);
     const { stdout, stderr } = await run(php, ['call', at(1), fn, 'Hello World!']);

@@ -61,17 +61,17 @@ const newFunction = (): string => `large-${randomUUID()}`;
 const digest = (bytes: Uint8Array): string => createHash('sha256').update(bytes).digest('hex');
 
 /** Returns the digest of the data after the first `args` arguments. Large packets are not converted to text. */
-function dataOf({ body }: ReceivedPacket, args: number): string {
+function dataDigest({ body }: ReceivedPacket, args: number): string {
   let from = 0;
   for (let i = 0; i < args; i++) from = body.indexOf(0, from) + 1;
   return digest(body.subarray(from));
 }
 
 /** Grabs a job, checks the digest of its payload, and completes it. Returns its handle. */
-async function work(worker: RawGearman, payload: string, result: Uint8Array): Promise<string> {
-  const came = await worker.grab();
-  const handle = argsOf({ name: came.name, body: came.body.subarray(0, 500) }, 2)[0]!;
-  expect(dataOf(came, 2)).toBe(payload);
+async function work(worker: RawGearman, payloadDigest: string, result: Uint8Array): Promise<string> {
+  const assigned = await worker.grab();
+  const handle = argsOf({ name: assigned.name, body: assigned.body.subarray(0, 500) }, 2)[0]!;
+  expect(dataDigest(assigned, 2)).toBe(payloadDigest);
   worker.send('WORK_COMPLETE', handle, result);
   return handle;
 }
@@ -126,8 +126,8 @@ describe('payloads and results of any size', () => {
   it('gearman point 22: 64 MiB payloads and results pass at three nodes, in bounded memory', async () => {
     const payload = randomBytes(64 * MIB);
     const result = randomBytes(64 * MIB);
-    const [asked, given] = [digest(payload), digest(result)];
-    // The first large transfer allocates buffers that a node keeps, whatever the sizes. They must not count.
+    const [payloadDigest, resultDigest] = [digest(payload), digest(result)];
+    // Warm-up: the first large transfer of any size allocates buffers that the node keeps. They must not count as growth.
     const warm = newFunction();
     const first = await at(1);
     const warming = await workerAt(2, warm);
@@ -140,9 +140,9 @@ describe('payloads and results of any size', () => {
         const client = await at(node);
         const worker = await workerAt(((node % 3) + 1) as 1 | 2 | 3, fn);
         const handle = await client.submit('SUBMIT_JOB', fn, '', payload);
-        expect(await work(worker, asked, result)).toBe(handle);
+        expect(await work(worker, payloadDigest, result)).toBe(handle);
         const done = await client.next();
-        expect([done.name, dataOf(done, 1)]).toEqual(['WORK_COMPLETE', given]);
+        expect([done.name, dataDigest(done, 1)]).toEqual(['WORK_COMPLETE', resultDigest]);
         client.end();
         worker.end();
       }
@@ -170,7 +170,7 @@ describe('payloads and results of any size', () => {
     },
   );
 
-  // The payload is only 4 MiB, because the time in which this program reads its input grows with the square of the size.
+  // The payload is only 4 MiB, because the time that `gearman` needs to read its input grows with the square of the size.
   it.skipIf(tools !== '')(
     named('gearman point 22: gearman sends 4 MiB and receives 64 MiB', tools),
     async () => {
@@ -191,13 +191,13 @@ describe('payloads and results of any size', () => {
       const fn = newFunction();
       const client = await at(1);
       const handle = await client.submit('SUBMIT_JOB', fn, '', payload);
-      // `gearman` writes all input to its command before it reads any output, which it reads slowly as well. It
-      // disconnects as soon as it has sent the result.
+      // `gearman` writes the whole payload to its command before it reads any output, so a plain `cat` would block. The payload
+      // is small, because `gearman` reads that output slowly. It disconnects as soon as it has sent the result.
       const script = join(folder, 'command');
       writeFileSync(script, `#!/bin/sh\ncat > ${folder}/input && cat ${folder}/input\n`, { mode: 0o755 });
       await run(gearman(3, '-w', '-c', '1', '-f', fn, script), new Uint8Array());
       const done = await client.next();
-      expect([done.name, dataOf(done, 1)]).toEqual(['WORK_COMPLETE', digest(payload)]);
+      expect([done.name, dataDigest(done, 1)]).toEqual(['WORK_COMPLETE', digest(payload)]);
       expect(done.body.indexOf(0)).toBe(handle.length);
     },
   );
@@ -217,7 +217,7 @@ describe('payloads and results of any size', () => {
     const client = await at(1);
     await client.submit('SUBMIT_JOB', fn, '-', payload);
     const done = await client.next();
-    expect([done.name, dataOf(done, 1)]).toEqual(['WORK_COMPLETE', digest(result)]);
+    expect([done.name, dataDigest(done, 1)]).toEqual(['WORK_COMPLETE', digest(result)]);
     expect(seen).toEqual([digest(payload)]);
 
     const other = newFunction();
@@ -249,7 +249,7 @@ describe('large payloads during the loss of a node', () => {
     const worker = await workerAt(away!, fn);
     expect(await work(worker, digest(payload), payload)).toBe(handle);
     const done = await client.next();
-    expect([done.name, dataOf(done, 1)]).toEqual(['WORK_COMPLETE', digest(payload)]);
+    expect([done.name, dataDigest(done, 1)]).toEqual(['WORK_COMPLETE', digest(payload)]);
     await cluster.ready();
   });
 

@@ -120,8 +120,15 @@ describe('gearman', () => {
     const client = await at(1);
     const worker = await workerAt(3, fn);
     const handle = await client.submit('SUBMIT_REDUCE_JOB_BACKGROUND', fn, 'u5', 'sum', '', 'a\0b');
-    const came = await worker.grab('GRAB_JOB_ALL');
-    expect([came.name, ...argsOf(came, 5)]).toEqual(['JOB_ASSIGN_ALL', handle, fn, 'u5', 'sum', 'a\0b']);
+    const received = await worker.grab('GRAB_JOB_ALL');
+    expect([received.name, ...argsOf(received, 5)]).toEqual([
+      'JOB_ASSIGN_ALL',
+      handle,
+      fn,
+      'u5',
+      'sum',
+      'a\0b',
+    ]);
     client.send('SUBMIT_REDUCE_JOB', fn, 'u5', 'sum', 'not empty', 'x');
     expect(await client.expect('ERROR')).toMatch(/^INVALID_ARGUMENT\0/);
     client.send('SUBMIT_REDUCE_JOB', fn, 'u5');
@@ -296,18 +303,18 @@ describe('gearman', () => {
     let worked = 0;
     const watched = sleepers.map(async (one) => {
       for (;;) {
-        const came = await one.next();
-        if (came.name === 'NOOP') {
+        const received = await one.next();
+        if (received.name === 'NOOP') {
           woken++;
           one.send('GRAB_JOB');
-        } else if (came.name === 'JOB_ASSIGN') {
+        } else if (received.name === 'JOB_ASSIGN') {
           worked++;
-          expect(argsOf(came, 3)[0]).toBe(handle);
+          expect(argsOf(received, 3)[0]).toBe(handle);
           one.send('WORK_COMPLETE', handle, 'r').send('PRE_SLEEP');
-        } else if (came.name === 'NO_JOB') {
+        } else if (received.name === 'NO_JOB') {
           one.send('PRE_SLEEP');
         } else {
-          expect(came.name).toBe('ECHO_RES');
+          expect(received.name).toBe('ECHO_RES');
           return;
         }
       }
@@ -375,13 +382,13 @@ describe('gearman', () => {
     const handle = await client.submit('SUBMIT_JOB', fn, '', 'x');
     expect((await slow.work()).handle).toBe(handle);
     const begun = Date.now();
-    // A negative timeout means none, like 0. This worker holds its job during the whole test.
+    // A negative timeout means none, like 0. The worker `patient` keeps its job until the end of the test.
     const patient = (await at(1)).send('CAN_DO_TIMEOUT', `${fn}-patient`, '-1');
     const held = await client.submit('SUBMIT_JOB_BG', `${fn}-patient`, '', 'x');
     expect((await patient.work()).handle).toBe(held);
     const worker = (await at(3)).send('CAN_DO_TIMEOUT', fn, '0');
     expect((await worker.work()).handle).toBe(handle);
-    // Values from 1 to 999 count as one second.
+    // The timeout is in milliseconds, but values from 1 to 999 count as one second.
     expect(Date.now() - begun).toBeGreaterThan(700);
     slow.send('WORK_COMPLETE', handle, 'late');
     expect(await slow.expect('ERROR')).toMatch(/^JOB_NOT_FOUND\0/);
@@ -476,7 +483,7 @@ describe('gearman', () => {
     expect(await two.submit('SUBMIT_JOB_BG', `${fn}-dash`, '-', 'other')).not.toBe(dash);
     const worker = await workerAt(3, fn);
     expect(await worker.work()).toMatchObject({ handle, payload: 'first' });
-    // A running job is joined as well.
+    // A submission also joins a job that is already running.
     expect(await one.submit('SUBMIT_JOB_BG', fn, 'u', 'third')).toBe(handle);
     worker.send('WORK_COMPLETE', handle, 'r');
     expect(await two.expect('WORK_COMPLETE')).toBe(`${handle}\0r`);
@@ -497,7 +504,7 @@ describe('gearman', () => {
     expect(await one.expect('ERROR')).toMatch(/^ARGUMENT_TOO_LARGE\0/);
   });
 
-  it('gearman point 16: a foreground job without clients is dropped unless it is running', async () => {
+  it('gearman point 16: a foreground job whose clients have left is dropped unless it is running', async () => {
     const fn = newFunction();
     const [one, two, asking] = [await at(1), await at(2), await at(3)];
     const dropped = await one.submit('SUBMIT_JOB', fn, 'u16', 'dropped');
@@ -627,7 +634,7 @@ describe('gearman', () => {
     expect(await client.submit('SUBMIT_JOB_LOW_BG', fn, 'u19', 'joins')).toBe(first);
     await client.submit('SUBMIT_JOB_HIGH_BG', fn, '', 'x');
     await refused('SUBMIT_JOB_HIGH_BG');
-    // One number applies to every priority. No number, 0 or a negative number removes the limit.
+    // One number applies to every priority. The limit is removed if the number is missing, 0 or negative.
     const elsewhere = await at(3);
     expect(await elsewhere.text(`MAXQUEUE ${fn} 4\r`)).toBe('OK\r\n');
     await client.submit('SUBMIT_JOB_LOW_BG', fn, '', 'x');

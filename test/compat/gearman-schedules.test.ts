@@ -6,8 +6,8 @@ import { RawGearman } from '../support/gearman.js';
 import { RealCluster, type RealNode } from '../support/real-cluster.js';
 
 /**
- * Goal: SUBMIT_JOB_SCHED works at three nodes with the real clock. All nodes know the schedule. It submits one job in its
- * minute even if the leader was killed before, and none after `cancel job`.
+ * Goal: SUBMIT_JOB_SCHED works at three nodes with the real clock. All nodes know the schedule. The schedule submits one job in
+ * the scheduled minute, even if the leader was killed shortly before. After `cancel job` it submits none.
  */
 const MINUTE_MS = 60_000;
 /** Shortest time until the scheduled minute. The leader must be killed before that minute begins. */
@@ -64,7 +64,7 @@ describe('SUBMIT_JOB_SCHED', () => {
     const fn = newFunction();
     const [n1, n2, n3] = cluster.nodes as [RealNode, RealNode, RealNode];
     const raw = await at(n1);
-    // The schedule is submitted between two jobs. The answers must have the same order.
+    // The schedule is submitted between two jobs. The answers must arrive in the order of the requests.
     raw.send('SUBMIT_JOB_BG', fn, '', 'before');
     raw.send('SUBMIT_JOB_SCHED', fn, 'daily', '30', '06', '', '*', '0', 'the\0report');
     raw.send('SUBMIT_JOB_BG', fn, '', 'behind');
@@ -143,9 +143,9 @@ describe('SUBMIT_JOB_SCHED', () => {
     await leader.end('SIGKILL');
     const killed = Date.now();
     const job = await worker.work();
-    const came = Date.now();
+    const receivedAt = Date.now();
     expect(killed).toBeLessThan(minute);
-    expect(came).toBeGreaterThanOrEqual(minute - 100);
+    expect(receivedAt).toBeGreaterThanOrEqual(minute - 100);
     expect(job).toMatchObject({ fn, payload: 'tick' });
     expect(job.handle).not.toBe(handle);
     worker.send('WORK_COMPLETE', job.handle, 'done');

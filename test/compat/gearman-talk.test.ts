@@ -86,26 +86,29 @@ describe(`the PHP examples${missing === '' ? '' : ` (skipped: ${missing})`}`, ()
     asking.end();
   });
 
-  it.runIf(missing === '')('tasks run in parallel, report their progress, and complete', async () => {
-    start('progress-worker.php');
-    start('progress-worker.php');
-    const lines = (await run('tasks.php')).trim().split('\n');
-    expect(lines.filter((line) => /^CREATED H:test:\d+$/.test(line))).toHaveLength(3);
-    const ends = lines.filter((line) => line.startsWith('COMPLETE')).sort();
-    expect(ends).toEqual(['COMPLETE 1 !dlroW olleH', 'COMPLETE 2 Hello World!', 'COMPLETE 3 cba']);
-    for (const [unique, size] of [
-      ['1', 12],
-      ['2', 12],
-      ['3', 3],
-    ] as const) {
-      const statuses = lines.filter((line) => line.startsWith(`STATUS ${unique} `));
-      // Only the last status is guaranteed. Earlier progress may have been sent before the client watched the job.
-      expect(statuses.at(-1)).toBe(`STATUS ${unique} ${size}/${size}`);
-      const end = lines.findIndex((line) => line.startsWith(`COMPLETE ${unique} `));
-      expect(lines.lastIndexOf(statuses.at(-1)!)).toBeLessThan(end);
-    }
-    expect(lines.filter((line) => line.startsWith('FAILED'))).toEqual([]);
-  });
+  it.runIf(missing === '')(
+    'tasks that are submitted together report their progress and complete',
+    async () => {
+      start('progress-worker.php');
+      start('progress-worker.php');
+      const lines = (await run('tasks.php')).trim().split('\n');
+      expect(lines.filter((line) => /^CREATED H:test:\d+$/.test(line))).toHaveLength(3);
+      const ends = lines.filter((line) => line.startsWith('COMPLETE')).sort();
+      expect(ends).toEqual(['COMPLETE 1 !dlroW olleH', 'COMPLETE 2 Hello World!', 'COMPLETE 3 cba']);
+      for (const [unique, size] of [
+        ['1', 12],
+        ['2', 12],
+        ['3', 3],
+      ] as const) {
+        const statuses = lines.filter((line) => line.startsWith(`STATUS ${unique} `));
+        // Only the last status is guaranteed. Earlier progress may have been sent before the client watched the job.
+        expect(statuses.at(-1)).toBe(`STATUS ${unique} ${size}/${size}`);
+        const end = lines.findIndex((line) => line.startsWith(`COMPLETE ${unique} `));
+        expect(lines.lastIndexOf(statuses.at(-1)!)).toBeLessThan(end);
+      }
+      expect(lines.filter((line) => line.startsWith('FAILED'))).toEqual([]);
+    },
+  );
 
   it.runIf(missing === '')('a worker loop with three servers continues when a node is killed', async () => {
     const fn = `reverse-${randomUUID()}`;

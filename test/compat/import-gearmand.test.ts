@@ -49,8 +49,8 @@ interface Job {
 }
 
 /**
- * Returns jobs of three functions. Their payloads have every length from 0 to 999 and every byte value. A third of them
- * has a unique id.
+ * Returns jobs of three functions. Their payloads have up to 999 bytes and together contain every byte value. A third of the jobs
+ * have a unique id.
  */
 function someJobs(count: number): Job[] {
   const functions = [0, 1, 2].map((i) => `import-${i}-${randomUUID()}`);
@@ -115,7 +115,7 @@ const importing = (...more: string[]): string[] => [
   ...more,
 ];
 
-it.runIf(REQUIRED)('gearmand is installed where CI can install it', () => {
+it.runIf(REQUIRED)('gearmand is installed in CI', () => {
   expect(missing).toBe('');
 });
 
@@ -144,8 +144,8 @@ describe(`gearmesh import gearmand${missing === '' ? '' : ` (skipped: ${missing}
       .sort((a, b) => (rank[a.form] ?? 1) - (rank[b.form] ?? 1));
     const worker = (await RawGearman.open(cluster.node('n2').gearman)).send('CAN_DO', fn);
     for (const { payload } of order.slice(0, 50)) {
-      const { handle, payload: came } = await worker.work();
-      expect(came.split('\0')[0]).toBe(payload.toString('latin1').split('\0')[0]);
+      const { handle, payload: received } = await worker.work();
+      expect(received.split('\0')[0]).toBe(payload.toString('latin1').split('\0')[0]);
       worker.send('WORK_COMPLETE', handle, '');
     }
     worker.end();

@@ -18,9 +18,9 @@ import { REQUIRED } from '../support/required.js';
 import { ROOT } from '../support/root.js';
 
 /**
- * Goal: the proto files are enough to write a client in another language. A Python client with grpcio and generated stubs
- * submits and watches jobs, processes them through the unary calls and through the stream, resumes a session at another
- * node, reads a queue, and understands errors. These include LEASE_LOST for an old token and the outcome of a failed call
+ * Goal: the proto files are enough to write a client in another language. A Python client with grpcio and generated stubs submits
+ * and watches jobs, processes them through the unary calls and through the stream, resumes a session at another node, reads a
+ * queue, and understands errors. The errors include LEASE_LOST for an old token, and show whether the failed call was applied
  * (docs/guarantees.md, promises 2 and 5).
  */
 const FOLDER = join(ROOT, 'test/compat/python');
@@ -64,12 +64,13 @@ function protos(folder: string): string[] {
 const found = python();
 const missing = 'missing' in found ? found.missing : null;
 
+/** One line of the output of python/client.py. */
 interface Step {
   readonly step: string;
   readonly [key: string]: unknown;
 }
 
-it.runIf(REQUIRED)('Python and its packages are installed where CI can install them', () => {
+it.runIf(REQUIRED)('Python and its packages are installed in CI', () => {
   expect(missing).toBeNull();
 });
 

@@ -17,9 +17,9 @@ import { ShellLine, type ShellResult } from '../support/shell.js';
 import { codeBlocks, commandExamples, shellCommands } from '../support/shell-examples.js';
 
 /**
- * Goal: every published example works as printed. This test runs the examples of `--help` and docs/cli.md, all commands
- * and programs of README.md, and everything in examples/ against a cluster of real nodes. It only replaces addresses
- * and ids by those of that cluster, and the commands in `REPLACEMENTS`.
+ * Goal: every published example works as printed. This test runs the examples of `--help` and docs/cli.md, all commands and
+ * programs of README.md, and everything in examples/ against a cluster of real nodes. The addresses and ids in the examples are
+ * replaced by those of that cluster. The commands in `REPLACEMENTS` are changed or skipped.
  */
 const SHOWN_ID = '01JZ0000000000000000000000';
 const SHOWN_ADDRESSES = ['127.0.0.1:7730', '127.0.0.1:7740', '127.0.0.1:7750'];
@@ -63,8 +63,8 @@ const REPLACEMENTS: readonly (readonly [line: RegExp, instead: (line: string) =>
 interface Expected {
   readonly stdout?: RegExp;
   /**
-   * For a command that runs until it is stopped: output on either stream after which `meanwhile` runs and the command
-   * is stopped.
+   * For a command that runs until it is stopped. Once its standard output or standard error matches, the test calls `meanwhile`
+   * and then stops the command.
    */
   readonly until?: RegExp;
   /** Runs while the command is running. */
@@ -84,6 +84,7 @@ let basePort: number;
 const result = async (fn: string, payload: string): Promise<string> => {
   return await (await client.run(fn, payload, { resultRetentionMs: 600_000 }).result).text();
 };
+/** Expectation for a command that starts a worker: a job with this payload gets a result that matches `gives`. */
 const working = (fn: string, payload: string, gives: RegExp): Expected => ({
   until: /session opened/,
   meanwhile: async () => expect(await result(fn, payload)).toMatch(gives),
@@ -256,7 +257,7 @@ async function environment(): Promise<Record<string, string>> {
     PATH: `${join(directory, 'bin')}:${process.env.PATH}`,
     HOME: directory,
     GEARMESH_ENDPOINT: cluster.endpoints.join(','),
-    // Addresses for a `gearmesh server` without flags for them.
+    // Free ports for the examples of `gearmesh server` that have no `--listen-…` flags.
     GEARMESH_LISTEN_GRPC: `127.0.0.1:${ports[0]}`,
     GEARMESH_LISTEN_PEER: `127.0.0.1:${ports[1]}`,
     GEARMESH_LISTEN_HTTP: `127.0.0.1:${ports[2]}`,
@@ -280,7 +281,7 @@ async function run(line: string, cwd: string, expected: Expected): Promise<void>
       done = await shell.stop();
     }
   }
-  // npm passes the signal on. Once its child process has ended in order, npm ends by the same signal.
+  // npm passes the signal on. Once its child process has exited cleanly, npm ends by the same signal.
   const byNpm = expected.until !== undefined && /^npm|^npx/.test(line) && done.signal === 'SIGINT';
   expect(byNpm ? 0 : done.code, `${done.stdout}\n${done.stderr}`).toBe(0);
   if (expected.stdout !== undefined) expect(done.stdout.trim()).toMatch(expected.stdout);

@@ -7,20 +7,22 @@ import { parseMetrics } from '../support/prometheus.js';
 import { RealCluster, until } from '../support/real-cluster.js';
 
 /**
- * Goal: invalid input uses no lasting resources and does not affect accepted jobs (docs/guarantees.md, promise 8). Each
- * of the three ports of the leader gets 10,000 connections with invalid input: random bytes, huge lengths, incomplete
- * frames, and clients that do not read. The gRPC port also gets huge and incomplete messages in valid calls, and valid
- * calls whose caller closes its flow-control window. Some connections stay open until the node closes them.
- * Meanwhile, a normal client submits jobs through the same node without errors. Afterwards the memory use returns to its
- * earlier level.
+ * Goal: invalid input uses no lasting resources and does not affect accepted jobs (docs/guarantees.md, promise 8). The gRPC, peer
+ * and HTTP ports of the leader each get 10,000 connections with invalid input: random bytes, huge lengths, incomplete frames, and
+ * clients that do not read. The gRPC port also gets huge and incomplete messages in valid calls, and valid calls whose caller
+ * closes its flow-control window. Some connections stay open until the node closes them. Meanwhile, a normal client submits jobs
+ * through the same node without errors. Afterwards the memory use returns to its earlier level.
  */
 const CONNECTIONS_PER_PORT = 10_000;
-/** The first connections warm the node up. What they allocate once is not a leak. */
+/** Number of connections before memory is first measured, so that one-time allocations do not count as a leak. */
 const WARM_UP = 1_500;
 const CONCURRENT_CONNECTIONS = 150;
 const PORTS: readonly Port[] = ['grpc', 'peer', 'http'];
 const CONNECTIONS = WARM_UP + CONNECTIONS_PER_PORT * PORTS.length;
-/** Additional connections that outlast the time that the node allows a new connection. They run in several rounds. */
+/**
+ * Number of additional "patient" connections. They stay open longer than the node waits for the handshake or the request of a new
+ * connection. They are opened in `PATIENT_ROUNDS` groups.
+ */
 const PATIENT_CONNECTIONS = 120;
 const PATIENT_ROUNDS = 4;
 const PATIENT_KINDS: readonly (readonly [Port, Kind])[] = [
@@ -42,11 +44,11 @@ const INVALID_FROM_START: ReadonlySet<string> = new Set([
   'http huge',
 ]);
 /**
- * Smallest number of submissions that must be acknowledged while the invalid input arrives. The rate depends on the
- * machine, which also generates the invalid input.
+ * Smallest number of submissions that must be acknowledged while the invalid input arrives. The test requires no particular rate,
+ * because the same machine also generates the invalid input.
  */
 const SUBMISSIONS_MIN = 2_000;
-/** Number of jobs listed by callers that do not read. */
+/** Number of jobs that exist only to enlarge the answers to ListJobs, whose callers do not read them. */
 const LISTED_JOBS = 400;
 const LISTED_JOB_BYTES = 2_048;
 const MIB = 2 ** 20;
@@ -54,10 +56,11 @@ const MIB = 2 ** 20;
 const LIVE_SLACK = 16 * MIB;
 /** Allowed growth of resident memory. The process's allocator keeps some of it after a peak. */
 const RESIDENT_SLACK = 128 * MIB;
+/** Longest wait for the number of open files to return to its earlier level. */
 const RETURN_MS = 30_000;
-/** Time without an acknowledgement that is not allowed, and the election timeout of the nodes. */
-const QUIET_MS = 2_000;
-/** Allowed change of open files: log segments, snapshots and probes. */
+/** Limit for the time between two acknowledgements. The nodes also use it as their election timeout. */
+const GAP_MAX_MS = 2_000;
+/** Allowed increase in the number of open files, for new log segments, snapshots and HTTP probes. */
 const OPEN_FILES_SLACK = 16;
 
 /** Number of connections of a kind, and how many of them the node closed. */
@@ -120,7 +123,7 @@ describe('bad frames at the gRPC, peer and HTTP ports', () => {
 
   it('do not affect other clients or leak memory', async () => {
     // The machine also generates the invalid input, so a short delay of the leader must not cause an election.
-    const flags = ['--election-timeout-ms', String(QUIET_MS)];
+    const flags = ['--election-timeout-ms', String(GAP_MAX_MS)];
     cluster = await RealCluster.start({ environment: INSPECTABLE, flags });
     const target = await cluster.leader();
     const client = cluster.client({ only: target.name });
@@ -163,11 +166,11 @@ describe('bad frames at the gRPC, peer and HTTP ports', () => {
       const { all, byNode } = ends.get(name)!;
       expect(byNode, name).toBe(all);
     }
-    expect(gap).toBeLessThan(QUIET_MS);
+    expect(gap).toBeLessThan(GAP_MAX_MS);
     // The term is the same, so there was no election.
     expect(await cluster.info(target.name)).toMatchObject({ leader: target.name, term });
     expect(await target.probe('/readyz')).toBe(200);
-    // The invalid messages reached the calls that they belong to.
+    // The metrics show that the node treated these inputs as gRPC calls, and did not reject them at a lower layer.
     const metrics = parseMetrics(await target.text('/metrics'));
     const calls = (method: string, codes: readonly string[]): number => {
       const name = `gearmesh.v1.${method}`;

@@ -23,8 +23,8 @@ const HOUR_MS = 3_600_000;
 /** Number of delayed jobs that become due during the test. */
 const DUE_SOON_JOBS = 20;
 /**
- * Delay of these jobs, and run timeout of the jobs `timed`. It must be so long that both end only after the returned node
- * has become leader.
+ * Delay of the jobs of the function `soon`, and run timeout of those of `timed`. Neither may expire before the restarted node has
+ * become leader.
  */
 const SOON_MS = 45_000;
 const HELD_JOBS = 10;
@@ -92,22 +92,22 @@ describe('a node that was away', () => {
     await lagging.logged(['snapshot.installed'], logLength);
     await cluster.agreedHash();
 
-    const there = cluster.client({ only: lagging.name });
+    const atLagging = cluster.client({ only: lagging.name });
     const eventual = { consistency: 'eventual' } as const;
-    const queues = new Map((await there.queues.list(eventual)).map((one) => [one.function, one]));
+    const queues = new Map((await atLagging.queues.list(eventual)).map((one) => [one.function, one]));
     expect(queues.get('waiting')!.waiting.normal).toBe(WAITING_JOBS);
     expect(queues.get('delayed')!.scheduled).toBe(DELAYED_JOBS);
     expect(queues.get('ended')!.workers).toBe(SESSIONS);
     for (let i = 0; i < SESSIONS; i++) expect(queues.get(`idle-${i}`)!.workers).toBe(1);
     for (const id of [waiting[0]!, waiting.at(-1)!, delayed[0]!, delayed.at(-1)!]) {
-      expect((await there.get(id, eventual)).id).toBe(id);
+      expect((await atLagging.get(id, eventual)).id).toBe(id);
     }
     // The snapshot contains the deduplication table: with this node as leader, a repeated submission finds its job.
-    await there.cluster.transferLeadership(lagging.name);
+    await atLagging.cluster.transferLeadership(lagging.name);
     await until(SOON_MS, async () => (await cluster.leader()) === lagging);
     // The snapshot also contains leases and timers. None of them had ended when this node became leader.
     const states = async (jobs: readonly SubmitResult[]): Promise<string[]> =>
-      Promise.all(jobs.map(async ({ jobId }) => (await there.get(jobId)).state));
+      Promise.all(jobs.map(async ({ jobId }) => (await atLagging.get(jobId)).state));
     expect(new Set(await states(soon))).toEqual(new Set(['scheduled']));
     expect(new Set(await states([...held, ...timed]))).toEqual(new Set(['running']));
     gate.open();
@@ -119,18 +119,21 @@ describe('a node that was away', () => {
     await worker.stop();
     expect(new Set(await states([...held, ...soon]))).toEqual(new Set(['succeeded']));
     for (const { jobId } of timed) {
-      expect(await there.get(jobId)).toMatchObject({ state: 'failed', error: { code: 'TIMEOUT' } });
+      expect(await atLagging.get(jobId)).toMatchObject({ state: 'failed', error: { code: 'TIMEOUT' } });
     }
     release.open();
     for (const { jobId } of ended) {
-      const again = await there.submit('ended', '', { id: jobId, resultRetentionMs: 0 });
+      const again = await atLagging.submit('ended', '', { id: jobId, resultRetentionMs: 0 });
       expect(again).toMatchObject({ jobId, disposition: 'same-id', state: 'succeeded' });
     }
     const last = delayed.length - 1;
-    const again = await there.submit('delayed', `payload ${last}`, { id: delayed[last]!, delayMs: HOUR_MS });
+    const again = await atLagging.submit('delayed', `payload ${last}`, {
+      id: delayed[last]!,
+      delayMs: HOUR_MS,
+    });
     expect(again).toMatchObject({ disposition: 'same-id', state: 'scheduled' });
     for (const one of [...workers, holder]) await one.stop();
-    await there.close();
+    await atLagging.close();
     await client.close();
     await cluster.agreedHash();
   });

@@ -22,6 +22,7 @@ const LONG_TEXT = 'x'.repeat(2_000);
 
 const payloadOf = (i: number): string => `payload ${i}${i % LONG_EVERY === 0 ? LONG_TEXT : ''}`;
 
+/** Returns the number of jobs that the node has moved from memory to its disk. */
 async function spilled(node: RealNode): Promise<number> {
   return parseMetrics(await node.text('/metrics')).value('gearmesh_spilled_jobs') ?? 0;
 }

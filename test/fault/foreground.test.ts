@@ -5,9 +5,9 @@ import { Gate } from '../support/gate.js';
 import { RealCluster, type RealNode } from '../support/real-cluster.js';
 
 /**
- * Goal: background and foreground jobs survive the loss of a leader, and a foreground client that reconnects to any node
- * gets the result of its job (docs/guarantees.md, promise 6). The test kills the node of a foreground client while its
- * job is running. The client gets the result through another node, and each data chunk once or a gap that names it.
+ * Goal: background and foreground jobs survive the loss of a leader, and a foreground client that reconnects to any node gets the
+ * result of its job (docs/guarantees.md, promise 6). The test kills the node of a foreground client while its job is running. The
+ * client gets the result through another node. Each data chunk either arrives exactly once or is reported as part of a gap.
  */
 const CHUNKS = 40;
 const CHUNKS_BEFORE_WAIT = 20;

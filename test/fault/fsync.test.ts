@@ -20,8 +20,8 @@ interface Submission {
 }
 
 /**
- * Returns the time at which the payload with this marker was durable at a node: the end of the first sync that began
- * after its write.
+ * Returns the time at which the payload with this marker was durable at a node: the end of the first sync that began after its
+ * write. Infinity if there was no such sync.
  */
 function durableMs(trace: readonly Traced[], marker: string): number {
   const write = trace.find((one) => one.kind === 'write' && one.shown.includes(marker));
@@ -32,8 +32,8 @@ function durableMs(trace: readonly Traced[], marker: string): number {
   return sync?.doneMs ?? Number.POSITIVE_INFINITY;
 }
 
-it.runIf(REQUIRED)('strace is installed where CI can install it', () => {
-  // If the system forbids tracing, the title of the skipped test gives the reason.
+it.runIf(REQUIRED)('strace is installed in CI', () => {
+  // Only a missing strace is a failure. If the system forbids tracing, the test below is skipped, with the reason in its title.
   expect(reason).not.toBe(NO_STRACE);
 });
 

@@ -5,20 +5,21 @@ import { INSPECTABLE, type Memory, memoryAfterCollection } from '../support/insp
 import { RealCluster, type RealNode, until } from '../support/real-cluster.js';
 
 /**
- * Goal: the Gearman port behaves as documented (docs/gearman.md) when nodes fail. A stopping node hands its work over
- * before it closes connections. A killed node loses no job. Without a leader, clients get an error after a while. Invalid
- * input uses no lasting resources.
+ * Goal: the Gearman port behaves as documented (docs/gearman.md) when nodes fail. A stopping node lets its workers finish their
+ * jobs before it closes their connections. A killed node loses no job. Without a leader, clients get an error after a while.
+ * Invalid input uses no lasting resources.
  */
 const MIB = 2 ** 20;
 /** Allowed growth of live and resident memory. The process's allocator keeps some memory after a peak. */
 const LIVE_SLACK = 16 * MIB;
 const RESIDENT_SLACK = 128 * MIB;
 const PACKETS = 100_000;
-/** A small number, because the first invalid packet ends the connection. */
+/** A small number, because an invalid header ends the connection, and the packets after it are not read. */
 const PACKETS_PER_CONNECTION = 5;
 const CONCURRENT_CONNECTIONS = 50;
+/** Longest wait for jobs, open files and memory to return to their earlier level. */
 const RETURN_MS = 30_000;
-/** Allowed change of open files: log segments and snapshots. */
+/** Allowed increase in the number of open files, for new log segments and snapshots. */
 const OPEN_FILES_SLACK = 16;
 /** Perl workers wait only this long for the answer to GRAB_JOB. */
 const GRAB_MS = 500;
@@ -80,7 +81,7 @@ describe('the Gearman port', () => {
     expect(await client.expect('WORK_COMPLETE')).toBe(`${handle}\0again`);
   });
 
-  it('answers GRAB_JOB in time without a leader, and submissions with an error', async () => {
+  it('of a node without a leader answers GRAB_JOB in time, and returns an error for submissions', async () => {
     cluster = await RealCluster.start();
     const [left, ...frozen] = cluster.nodes;
     const worker = (await open(left!.name)).send('CAN_DO', 'f');

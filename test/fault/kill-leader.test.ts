@@ -4,10 +4,10 @@ import { expectExplainedFailures, Load } from '../support/load.js';
 import { RealCluster } from '../support/real-cluster.js';
 
 /**
- * Goal: killing the leader loses no accepted job (docs/guarantees.md, promises 1 and 3). Jobs are submitted through
- * all three nodes, and a worker processes some of them. Each node becomes leader and is killed, twice. Afterwards
- * every acknowledged job is completed, every node knows it, no job exists whose submission was reported as not
- * applied, and the replicas have the same state.
+ * Goal: killing the leader loses no accepted job (docs/guarantees.md, promises 1 and 3). Jobs are submitted through all three
+ * nodes, and a worker processes them. Each node becomes leader and is killed, twice. Afterwards every acknowledged job is
+ * completed, every node knows it, no job exists whose submission was reported as not applied, and the replicas have the same
+ * state.
  */
 const KILLS_PER_NODE = 2;
 
@@ -25,16 +25,16 @@ describe('a cluster whose nodes are killed under load', () => {
     await load.reached(500);
     const worker = await startWorker(cluster, 'reverse');
     const gaps: number[] = [];
-    const led = new Map(cluster.nodes.map((node) => [node.name, 0]));
-    const fewest = (): number => Math.min(...led.values());
+    const kills = new Map(cluster.nodes.map((node) => [node.name, 0]));
+    const fewest = (): number => Math.min(...kills.values());
     for (let round = 0; fewest() < KILLS_PER_NODE && round < 12 * KILLS_PER_NODE; round++) {
-      const wanted = cluster.nodes.find((node) => led.get(node.name) === fewest())!;
+      const wanted = cluster.nodes.find((node) => kills.get(node.name) === fewest())!;
       const one = cluster.client();
       if ((await cluster.leader()) !== wanted)
         await one.cluster.transferLeadership(wanted.name).catch(() => {});
       await one.close();
       const leader = await cluster.leader();
-      led.set(leader.name, led.get(leader.name)! + 1);
+      kills.set(leader.name, kills.get(leader.name)! + 1);
       const gone = leader.end('SIGKILL');
       const killed = performance.now();
       gaps.push((await load.next(killed)) - killed);

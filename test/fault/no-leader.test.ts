@@ -18,9 +18,9 @@ import { rawCall, refusal } from '../support/raw.js';
 import { RealCluster, until } from '../support/real-cluster.js';
 
 /**
- * Goal: clients always learn whether a call was done, not done, or has an unknown outcome (docs/guarantees.md, promise
- * 5). Without a majority, no call can be done, so callers get UNAVAILABLE with the outcome NOT_APPLIED. A call with a
- * long deadline is done once there is a leader again.
+ * Goal: clients always learn whether a call was applied, not applied, or has an unknown outcome (docs/guarantees.md, promise 5).
+ * Without a majority, no call can be applied, so callers get UNAVAILABLE with the outcome NOT_APPLIED. A call with a long
+ * deadline is applied once there is a leader again.
  */
 const DEADLINE_MS = 1_500;
 const WAIT_MS = 20_000;
@@ -31,7 +31,7 @@ describe('after the loss of two of three nodes,', () => {
     await cluster.remove();
   });
 
-  it.each(['leader', 'follower'])('a remaining %s reports each call as not done', async (role) => {
+  it.each(['leader', 'follower'])('a remaining %s reports each call as not applied', async (role) => {
     cluster = await RealCluster.start();
     const leader = await cluster.leader();
     const left = role === 'leader' ? leader : cluster.nodes.find((node) => node !== leader)!;
@@ -91,7 +91,7 @@ describe('after the loss of two of three nodes,', () => {
     gone[0]!.start();
     const [submitted] = await patient;
     expect((await transfer)[0]).toMatchObject({ leader: left.name });
-    // The calls reported as not done had no effect.
+    // The calls reported as not applied had no effect.
     const queue = await client.queues.get('other');
     expect(queue.totals).toMatchObject({ submitted: 1, started: 0 });
     expect((await client.get(submitted!.jobId)).state).toBe('queued');

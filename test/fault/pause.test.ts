@@ -6,12 +6,13 @@ import { Load } from '../support/load.js';
 import { RealCluster, until } from '../support/real-cluster.js';
 
 /**
- * Goal: a frozen node does not disturb the cluster and returns no outdated state: one final outcome for each job, the
- * same at every node, and linearizable reads (docs/guarantees.md, promises 3 and 4). A frozen process keeps its sockets.
- * When it continues, it does not know at first that time has passed.
+ * Goal: a frozen node does not disturb the cluster and returns no outdated state. Each job has the same final outcome at every
+ * node, and reads are linearizable (docs/guarantees.md, promises 3 and 4). A frozen process keeps its sockets. When it continues,
+ * it does not know at first that time has passed.
  */
 const FREEZE_MS = 5_000;
-const QUIET_MS = 1_500;
+/** Limit for the time between two acknowledgements. */
+const GAP_MAX_MS = 1_500;
 const WAIT_MS = 20_000;
 
 describe('a cluster with a frozen node', () => {
@@ -44,13 +45,13 @@ describe('a cluster with a frozen node', () => {
     const end = performance.now();
     frozen.signal('SIGCONT');
     await load.more(500);
-    expect(load.longestGap(begin, end)).toBeLessThan(QUIET_MS);
+    expect(load.longestGap(begin, end)).toBeLessThan(GAP_MAX_MS);
     expect(load.failures).toEqual([]);
     await until(WAIT_MS, async () => {
       const [mine, theirs] = [await own(frozen.name), await own(others[0]!.name)];
       return mine.appliedIndex > 0 && theirs.appliedIndex - mine.appliedIndex < 100;
     });
-    // Because of PreVote, a node that was frozen cannot depose a leader that the other nodes still reach.
+    // Because of Raft's PreVote, a node that was frozen cannot depose a leader that the other nodes still reach.
     expect((await cluster.info(others[0]!.name)).term).toBe(term);
     await load.stop();
     for (const client of [...clients, affected]) await client.close();
@@ -116,7 +117,8 @@ describe('a cluster with a frozen node', () => {
       expect((await worker.work()).handle).toBe(handle);
       held.push(handle);
     }
-    // All nodes have reported their status to the leader, which measures the time since then.
+    // The leader is frozen only after it has seen all nodes as up. When it continues, it must not mistake its own pause for their
+    // silence and mark them as down.
     await until(WAIT_MS, async () => (await cluster.info(old.name)).nodes.every((node) => node.up));
     const lengths = others.map((node) => node.log().length);
     const { term } = await cluster.info(others[0]!.name);

@@ -39,7 +39,7 @@ function renamed(node: RealNode, cluster: RealCluster): RealNode {
   return new RealNode({ ...place, program: ENTRY, command, environment: {} });
 }
 
-/** Returns the commands of docs/operations.md for this data directory. */
+/** Returns the shell commands of docs/operations.md that put back data that was set aside, adapted to this directory. */
 function stepsToPutBack(directory: string): string {
   const page = readFileSync(join(ROOT, 'docs/operations.md'), 'utf8');
   const section = page.slice(page.indexOf('### Use data that was set aside'));

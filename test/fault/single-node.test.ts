@@ -7,7 +7,7 @@ import { RealCluster } from '../support/real-cluster.js';
  * Goal: a single node also keeps every acknowledged submission on disk (docs/guarantees.md, promise 1). It is its own
  * majority, and still has all acknowledged jobs after SIGKILL.
  */
-const TIMES = 3;
+const KILLS = 3;
 
 describe('a cluster of one node', () => {
   let cluster: RealCluster;
@@ -16,12 +16,12 @@ describe('a cluster of one node', () => {
   });
 
   it('keeps every acknowledged job when it is killed under load', async () => {
-    // A small value, so that the node restores both snapshots and log.
+    // Snapshots are taken often, so that a restart has to read both a snapshot and the log after it.
     cluster = await RealCluster.start({ nodes: 1, flags: ['--snapshot-log-bytes', String(2 ** 20)] });
     const [node] = cluster.nodes;
     const clients = [cluster.client(), cluster.client()];
     const load = new Load(clients, 'reverse', 32);
-    for (let time = 0; time < TIMES; time++) {
+    for (let time = 0; time < KILLS; time++) {
       await load.more(2_000);
       const term = (await cluster.info()).term;
       expect(await node!.end('SIGKILL')).toBeNull();

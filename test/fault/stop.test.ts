@@ -14,11 +14,14 @@ import { RealCluster, until } from '../support/real-cluster.js';
  * workers continue their jobs through another node.
  */
 const STOP_MS = 20_000;
-/** Much longer than a transfer of leadership takes on a slow machine, and shorter than several election timeouts. */
-const QUIET_MS = 2_000;
-const SHIPPED = readFileSync('proto/service_config.json', 'utf8');
+/**
+ * Limit for the time between two acknowledgements. It is much longer than a transfer of leadership takes on a slow machine, and
+ * shorter than several election timeouts.
+ */
+const GAP_MAX_MS = 2_000;
+const SHIPPED_CONFIG = readFileSync('proto/service_config.json', 'utf8');
 
-function submitWithoutRetry(client: JobServiceClient): Promise<unknown> {
+function submitOnce(client: JobServiceClient): Promise<unknown> {
   return new Promise((resolve, reject) => {
     const request = { namespace: '', job: JobSpec.create({ function: 'reverse' }) };
     client.submitJob(request, (error, answer) => (error === null ? resolve(answer) : reject(error)));
@@ -66,7 +69,7 @@ describe('stopping with SIGTERM', () => {
       console.log(
         `${node.name} stopped in ${(end - begin).toFixed(0)} ms; longest wait for an acknowledgement ${gap.toFixed(0)} ms`,
       );
-      expect(gap).toBeLessThan(QUIET_MS);
+      expect(gap).toBeLessThan(GAP_MAX_MS);
       const after = await cluster.leader();
       expect(after.name).not.toBe(node.name);
       expect(node.log()).toContain('node.draining');
@@ -90,10 +93,10 @@ describe('stopping with SIGTERM', () => {
     await cluster.agreedHash();
   });
 
-  it('fails no call of gRPC clients that do not retry', async () => {
+  it('fails no call of plain gRPC clients that have no retry loop of their own', async () => {
     cluster = await RealCluster.start();
     const target = `ipv4:${cluster.endpoints.join()}`;
-    const configs = ['{}', '{"loadBalancingConfig":[{"round_robin":{}}]}', SHIPPED];
+    const configs = ['{}', '{"loadBalancingConfig":[{"round_robin":{}}]}', SHIPPED_CONFIG];
     const clients = configs.map(
       (config) =>
         new JobServiceClient(target, credentials.createInsecure(), { 'grpc.service_config': config }),
@@ -103,7 +106,7 @@ describe('stopping with SIGTERM', () => {
     const callers = Promise.all(
       clients.map(async (client) => {
         while (on) {
-          await submitWithoutRetry(client);
+          await submitOnce(client);
           answered++;
         }
       }),
@@ -113,7 +116,7 @@ describe('stopping with SIGTERM', () => {
       await Promise.race([until(STOP_MS, () => answered >= wanted), callers]);
     };
     await more(100);
-    // The policy pick_first uses the first node.
+    // The first node is stopped, because gRPC's default policy, pick_first, sends all calls to it.
     expect(await cluster.nodes[0]!.end('SIGTERM')).toBe(0);
     await more(100);
     on = false;

@@ -8,9 +8,9 @@ import { completeJob, rawCall, refusal } from '../support/raw.js';
 import { RealCluster, until } from '../support/real-cluster.js';
 
 /**
- * Goal: each feature works through the SDK, with client and worker at different nodes of a real cluster, and is checked
- * at a third node (docs/guarantees.md): one final outcome for each job, the same at every node; jobs in the order of
- * priority and acceptance; named limits.
+ * Goal: each feature works through the SDK, with client and worker at different nodes of a real cluster, and is checked at a
+ * third node. This includes three promises of docs/guarantees.md: a job has the same final outcome at every node, jobs start in
+ * the order of priority and acceptance, and errors name the limit that was reached.
  */
 const KEPT = { resultRetentionMs: 60_000 } as const;
 const JOBS_PER_FUNCTION = 100;
@@ -138,7 +138,7 @@ describe('submitting a job', () => {
     expect(seen).toEqual(['high 2', 'high 4', 'normal 1', 'normal 5', 'low 0', 'low 3']);
   });
 
-  it('delays the start by a delay or until a time', async () => {
+  it('postpones the start by a duration or until a given time', async () => {
     const begun = new Map<string, number>();
     await work('timed', (job) => {
       begun.set(job.text(), Date.now());
@@ -155,7 +155,7 @@ describe('submitting a job', () => {
     expect(begun.get('run at')! - begin).toBeLessThan(WAIT_MS);
   });
 
-  it('accepts all jobs of a request or none', async () => {
+  it('accepts all jobs of a request or none, if allOrNothing is set', async () => {
     const { jobId } = await n1.submit('atomic', 'there', KEPT);
     const bad = [
       { function: 'atomic', payload: 'a' },
@@ -346,7 +346,7 @@ describe('running a job', () => {
     end.open();
   });
 
-  it('revokes the lease at once without a grace period', async () => {
+  it('revokes the lease of a cancelled job at once if the grace period is 0', async () => {
     const begun = new Gate();
     const aborted = new Gate<unknown>();
     await work('doomed', async (_job, ctx) => {
@@ -442,8 +442,8 @@ describe('managing jobs', () => {
   });
 });
 
-describe('reading state', () => {
-  it('returns every acknowledged job, at any node, by default', async () => {
+describe('the cluster', () => {
+  it('returns every acknowledged job at any node, with the default consistency', async () => {
     for (let i = 0; i < 50; i++) {
       const [writer, reader] = [[n1, n2, n3][i % 3]!, [n1, n2, n3][(i + 1) % 3]!];
       const { jobId } = await writer.submit('read', `${i}`, KEPT);

@@ -7,8 +7,8 @@ import { CliProcess, gearmesh } from '../support/cli.js';
 import { freePorts, until } from '../support/real-cluster.js';
 
 /**
- * Goal: the command line works as documented in docs/cli.md: the output of `dev --json`, the format of `--json`, and exit
- * codes that distinguish done, not done and unknown (docs/guarantees.md, promise 5).
+ * Goal: the command line works as documented in docs/cli.md: the output of `dev --json`, the format of `--json`, and exit codes
+ * that distinguish the kinds of failure.
  */
 const HOST = /^127\.0\.0\.1:\d+$/;
 const WAIT_MS = 30_000;
@@ -33,6 +33,7 @@ let directory: string;
 let basePort: number;
 let dev: CliProcess;
 let line: DevLine;
+/** Flags that direct a command to the cluster of this test. */
 let at: string[];
 
 beforeAll(async () => {
@@ -247,8 +248,8 @@ describe('the commands jobs, queues, schedules and cluster', () => {
     const { scheduleId: id } = await client.schedules.create(calendar, 'report', 'the report', {
       uniqueKey: 'weekly',
     });
-    // A program creates its schedules at every start. The call is repeated without a change, and then with another
-    // calendar.
+    // Programs typically create their schedules at every start. Repeating the same call finds the existing schedule. The same
+    // unique key with another calendar is refused.
     const again = client.schedules.create(calendar, 'report', 'the report', { uniqueKey: 'weekly' });
     expect(await again).toMatchObject({ scheduleId: id, disposition: 'coalesced' });
     const changed = { ...calendar, hour: 7 };

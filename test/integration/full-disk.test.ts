@@ -4,7 +4,7 @@ import { RealCluster, until } from '../support/real-cluster.js';
 
 const WAIT_MS = 100_000;
 const JOBS = 30;
-/** More than any test machine has free. */
+/** Disk reserve of n1. No test machine has that much free space, so n1 regards its disk as nearly full. */
 const RESERVE = '1024GiB';
 
 /** Goal: one nearly full disk does not affect clients, and traffic goes to the nodes with free space. */
@@ -29,7 +29,7 @@ describe('a cluster with one disk that is nearly full', () => {
     for (const { name } of cluster.nodes) {
       const client = cluster.client({ only: name });
       const jobs = Array.from({ length: JOBS }, () => client.submit('small', name));
-      expect(await Promise.all(jobs)).toHaveLength(JOBS);
+      for (const { disposition } of await Promise.all(jobs)) expect(disposition).toBe('created');
       await client.close();
     }
     const client = cluster.client({ first: 'n1' });
@@ -37,7 +37,7 @@ describe('a cluster with one disk that is nearly full', () => {
     await client.close();
   });
 
-  it('directs traffic to nodes with free space, while the node with the full disk still serves workers', async () => {
+  it('reports only the nodes with free space as ready, while the node with the full disk still serves workers', async () => {
     expect(await Promise.all(cluster.nodes.map((node) => node.probe('/readyz')))).toEqual([503, 200, 200]);
     expect(await cluster.node('n1').probe('/livez')).toBe(200);
     const worker = new Worker({ endpoints: cluster.node('n1').grpc });

@@ -12,7 +12,7 @@ beforeAll(async () => {
 afterAll(() => cluster.remove());
 
 /** Returns the first connection that the node accepts. */
-async function firstOf(node: RealNode): Promise<RawGearman> {
+async function firstConnection(node: RealNode): Promise<RawGearman> {
   let raw: RawGearman | undefined;
   await until(30_000, async () => {
     raw = await RawGearman.open(node.gearman);
@@ -29,7 +29,7 @@ it('a node refuses Gearman connections until its cluster has formed, and returns
   await expect(asked).rejects.toThrow('does not belong to a cluster yet');
   await expect(RawGearman.open(first.gearman)).rejects.toMatchObject({ code: 'ECONNREFUSED' });
   for (const node of others) node.start();
-  const raw = await firstOf(first);
+  const raw = await firstConnection(first);
   await raw.submit('SUBMIT_JOB_BG', 'f', '', 'x');
   raw.end();
   await cluster.ready();
@@ -39,7 +39,7 @@ it('a restarted node accepts the first job that a client submits', async () => {
   for (const node of cluster.nodes) {
     await node.end('SIGTERM');
     node.start();
-    const raw = await firstOf(node);
+    const raw = await firstConnection(node);
     await raw.submit('SUBMIT_JOB_BG', 'f', '', 'x');
     raw.end();
     await cluster.ready();

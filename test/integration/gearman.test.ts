@@ -31,7 +31,7 @@ async function at(node: 1 | 2 | 3): Promise<RawGearman> {
 /** Returns a new function name, so that each test has its own queue. */
 const newFunction = (): string => `f-${randomUUID()}`;
 
-/** Starts a sleeping worker. The next job is reserved for it. */
+/** Starts a sleeping worker. The cluster can then reserve a job for it. */
 async function asleep(node: 1 | 2 | 3, fn: string): Promise<RawGearman> {
   const worker = await at(node);
   await worker.send('CAN_DO', fn).send('GRAB_JOB').expect('NO_JOB');
@@ -74,7 +74,7 @@ describe('names and ids that are not text', () => {
 describe('a job', () => {
   it('reaches an idle worker in time although many other sleeping workers do not respond', async () => {
     const fn = newFunction();
-    // These workers are woken and never respond. Waiting for one after the other would exceed the timeout of the test.
+    // These workers are woken and never respond. If the cluster waited for each of them in turn, the test would time out.
     for (let i = 0; i < 150; i++) await asleep(((i % 3) + 1) as 1 | 2 | 3, fn);
     const idle = await asleep(2, fn);
     const client = await at(1);
@@ -137,7 +137,7 @@ describe('text commands', () => {
 
 describe('data from a worker', () => {
   it.each([1, 2] as const)(
-    'reaches a client at n1 from n%i in the order in which it was sent',
+    'at n%i reaches a client at n1 in the order in which it was sent',
     async (node) => {
       const fn = newFunction();
       const client = await at(1);

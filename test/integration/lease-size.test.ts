@@ -44,7 +44,7 @@ describe.each([1, 0])('jobs of 6 MB in all, at a node with feature-level-max %i'
     expect(got.every(({ attempt, payload }) => attempt === 1 && PAYLOAD.equals(payload))).toBe(true);
   });
 
-  it('fit in the limit of the caller, or are returned one at a time if each exceeds it', async () => {
+  it('are leased only up to the maxBytes of the request, but at least one at a time', async () => {
     await submitted('bounded');
     expect(await lease({ functions: ['bounded'], maxBytes: 1_000_000 })).toHaveLength(4);
     expect(await lease({ functions: ['bounded'], maxBytes: 1 })).toHaveLength(1);

@@ -1,4 +1,4 @@
-import { mkdtempSync, rmSync } from 'node:fs';
+import { existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -6,7 +6,8 @@ import { CliProcess, gearmesh } from '../support/cli.js';
 import { freePorts } from '../support/real-cluster.js';
 
 /**
- * Goal: a server stays within its memory limit, or refuses to start and names the minimum (docs/operations.md, "Sizes").
+ * Goal: a server derives the sizes of its heap and its job memory from its memory limit. If the limit is too low, the server
+ * refuses to start and names the minimum (docs/operations.md, "Sizes").
  */
 const MIB = 2 ** 20;
 const MESSAGE = '"event":"process.memory"';
@@ -19,7 +20,7 @@ beforeAll(() => {
 afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
 describe('gearmesh server --memory-limit-bytes', () => {
-  it('divides the memory, and applies it without starting another process', async () => {
+  it('determines the memory for jobs and the size of the heap', async () => {
     const flags = ['--data-dir', directory, '--memory-limit-bytes', '512MiB'];
     const ports = await freePorts(4);
     for (const [i, listen] of ['grpc', 'peer', 'http', 'gearman'].entries()) {
@@ -33,7 +34,7 @@ describe('gearmesh server --memory-limit-bytes', () => {
       limitBytes: 512 * MIB,
       limitFrom: 'memory-limit-bytes',
       jobsMemoryBytes: 128 * MIB,
-      // Node.js 20 cannot replace a process, so the heap size is not changed there.
+      // The server sets the heap size by restarting itself with `process.execve`, which Node.js 20 does not have.
       heapFlags: 'execve' in process ? '--max-old-space-size=192 --max-semi-space-size=16' : '',
     });
     expect(code).toBe(0);
@@ -49,5 +50,6 @@ describe('gearmesh server --memory-limit-bytes', () => {
         'gearmesh: the memory limit is 383 MiB (memory-limit-bytes), and a node needs at least 384 MiB: set ' +
         'memory-limit-bytes to 384MiB or more\n',
     });
+    expect(existsSync(data)).toBe(false);
   });
 });

@@ -7,9 +7,9 @@ import { parseMetrics, type Scrape } from '../support/prometheus.js';
 import { RealCluster, until } from '../support/real-cluster.js';
 
 /**
- * Goal: operators get complete and correct metrics from every node. /metrics is valid in Prometheus' text format and has
- * every family of docs/metrics.md, and the values follow the events. The probes distinguish a working node from one that
- * is not ready.
+ * Goal: operators get complete and correct metrics from every node. /metrics is valid in Prometheus' text format and has every
+ * family of docs/metrics.md, and the values reflect what happens in the cluster. The probes distinguish a working node from one
+ * that is not ready.
  */
 const JOBS = 20;
 const WAIT_MS = 20_000;
@@ -33,8 +33,8 @@ afterAll(async () => {
 describe('/metrics of a live node', () => {
   it('counts the events of jobs, with the same totals at every node', async () => {
     const worker = new Worker({ endpoints: cluster.node('n2').grpc, concurrency: 4 });
-    worker.handle('count', (_job, ctx) => {
-      if (ctx.attempt === 1 && _job.text() === '0') throw new Error('once more');
+    worker.handle('count', (job, ctx) => {
+      if (ctx.attempt === 1 && job.text() === '0') throw new Error('once more');
       return 'counted';
     });
     await worker.start();
@@ -129,7 +129,7 @@ describe('/metrics of a live node', () => {
 });
 
 describe('the probes', () => {
-  it('return 200 with a reason at a working node', async () => {
+  it('return 200 and the name of the node if the node is working', async () => {
     for (const path of ['/livez', '/readyz', '/startupz']) {
       expect(await cluster.node('n1').probe(path), path).toBe(200);
       expect(await cluster.node('n1').text(path)).toContain('node: n1');

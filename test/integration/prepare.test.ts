@@ -5,7 +5,8 @@ import { expect, it } from 'vitest';
 import { ROOT } from '../support/root.js';
 
 /**
- * npm prepares the package at the first `npx gearmesh` in a checkout. At that time a cluster may be running from dist/.
+ * Goal: the script `prepare` does not disturb a cluster that is running from dist/. npm runs this script at the first `npx
+ * gearmesh` in a checkout.
  */
 it('preparing the package does not rewrite compiled programs that are up to date', () => {
   const programs = ['dist/cmd/gearmesh.js', 'dist/gearmesh.mjs'].map((path) => join(ROOT, path));

@@ -15,7 +15,7 @@ import { ROOT } from '../support/root.js';
  * Goal: the rules and the dashboard work in a real Prometheus that scrapes real nodes. Prometheus reports mistakes that the
  * text of a query does not show, such as labels that do not match between two metrics.
  */
-// Debian's package contains both programs.
+// Debian's package contains both promtool and prometheus, so it is enough to check for promtool.
 const missing = whyNoPromtool();
 const WAIT_MS = 60_000;
 

@@ -7,8 +7,8 @@ import { RealCluster } from '../support/real-cluster.js';
 import { ROOT } from '../support/root.js';
 
 /**
- * Goal: a handler that blocks the event loop for longer than the acknowledgement timeout is started only once. An attempt
- * that kills its worker's process counts, so that the attempt limit ends such a job.
+ * Goal: a handler that blocks the event loop for longer than the acknowledgement timeout is started only once. If a job kills the
+ * process of its worker, the attempt is counted, so that such a job fails at its attempt limit.
  */
 const ACK_TIMEOUT_MS = 4_000;
 const BLOCKED_MS = 5_000;

@@ -43,7 +43,7 @@ it('an additional function over the limit causes an error event, and the other f
   handle('a', 'b');
   await worker.start();
   handle('c');
-  expect(await client.run('c').result).toMatchObject({});
+  expect(await (await client.run('c').result).text()).toBe('c');
   const reported = once(worker, 'error');
   handle('d');
   const [error] = (await reported) as [Error];
@@ -51,7 +51,7 @@ it('an additional function over the limit causes an error event, and the other f
     'the cluster refused the functions d: 4 functions, the limit of one worker is 3',
   );
   const results = await Promise.all(['a', 'b', 'c'].map((fn) => client.run(fn).result));
-  expect(results).toHaveLength(3);
+  expect(await Promise.all(results.map((result) => result.text()))).toEqual(['a', 'b', 'c']);
 });
 
 it('a function over the limit of the whole cluster is refused in the same way', async () => {

@@ -1,4 +1,5 @@
-// The npm package "abraxas": work SERVERS FUNCTION | call SERVERS FUNCTION PAYLOAD [UNIQUE] | background SERVERS FUNCTION PAYLOAD
+// Client and worker with the npm package "abraxas", for gearman-clients.test.ts. Arguments:
+//   work SERVERS FUNCTION | call SERVERS FUNCTION PAYLOAD [UNIQUE] | background SERVERS FUNCTION PAYLOAD
 const Gearman = require('abraxas');
 
 const [verb, servers, fn, payload, uniqueid] = process.argv.slice(2);

@@ -1,5 +1,7 @@
 <?php
-// work SERVERS FUNCTION | call SERVERS FUNCTION PAYLOAD [UNIQUE] | background SERVERS FUNCTION PAYLOAD | status SERVERS HANDLE
+// Client and worker with php-gearman, for gearman-clients.test.ts. Arguments:
+//   work SERVERS FUNCTION | call SERVERS FUNCTION PAYLOAD [UNIQUE] | background SERVERS FUNCTION PAYLOAD
+//   | plain SERVERS FUNCTION PAYLOAD (a call without callbacks) | status SERVERS HANDLE
 [, $verb, $servers, $function] = $argv;
 
 function my_reverse_function($job)
@@ -26,7 +28,7 @@ if ($verb === 'work') {
     $worker = new GearmanWorker();
     $worker->addServers($servers);
     $worker->addFunction($function, 'my_reverse_function');
-    // A lost connection ends work() once; the next call goes on at the servers that are left.
+    // work() returns false when a connection is lost. The next call continues with the remaining servers.
     while (true) {
         while ($worker->work());
         fwrite(STDERR, 'work: ' . $worker->error() . "\n");

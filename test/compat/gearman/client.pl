@@ -1,4 +1,5 @@
-# work SERVERS FUNCTION | call SERVERS FUNCTION PAYLOAD [UNIQUE] | background SERVERS FUNCTION PAYLOAD
+# Client and worker with Perl's Gearman modules, for gearman-clients.test.ts. Arguments:
+#   work SERVERS FUNCTION | call SERVERS FUNCTION PAYLOAD [UNIQUE] | background SERVERS FUNCTION PAYLOAD
 use strict;
 use warnings;
 use Gearman::Client;

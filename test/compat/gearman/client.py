@@ -1,4 +1,7 @@
-"""work SERVERS FUNCTION | call SERVERS FUNCTION PAYLOAD [UNIQUE] | background SERVERS FUNCTION PAYLOAD | admin SERVERS"""
+"""Client and worker with pygearman, for gearman-clients.test.ts. Arguments:
+
+work SERVERS FUNCTION | call SERVERS FUNCTION PAYLOAD [UNIQUE] | background SERVERS FUNCTION PAYLOAD | admin SERVERS
+"""
 
 import json
 import sys
@@ -22,7 +25,7 @@ def main(verb, servers, function="", payload="", unique=None):
             worker.send_job_status(job, 1, 2)
             return data[::-1]
 
-        # The library compares what it registered with the bytes of the wire.
+        # The name must be bytes: the library compares it with the undecoded function name of each assigned job.
         worker.register_task(function.encode(), reverse)
         worker.work()
     elif verb == "call":

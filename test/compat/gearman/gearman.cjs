@@ -1,4 +1,5 @@
-// The npm package "gearman": work SERVER FUNCTION | call SERVER FUNCTION PAYLOAD [UNIQUE] | background SERVER FUNCTION PAYLOAD
+// Client and worker with the npm package "gearman", for gearman-clients.test.ts. Arguments:
+//   work SERVER FUNCTION | call SERVER FUNCTION PAYLOAD | background SERVER FUNCTION PAYLOAD
 const gearman = require('gearman');
 
 const [verb, server, fn, payload] = process.argv.slice(2);

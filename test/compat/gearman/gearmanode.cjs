@@ -1,4 +1,5 @@
-// The npm package "gearmanode": work SERVERS FUNCTION | call SERVERS FUNCTION PAYLOAD [UNIQUE] | background SERVERS FUNCTION PAYLOAD
+// Client and worker with the npm package "gearmanode", for gearman-clients.test.ts. Arguments:
+//   work SERVERS FUNCTION | call SERVERS FUNCTION PAYLOAD [UNIQUE] | background SERVERS FUNCTION PAYLOAD
 const gearmanode = require('gearmanode');
 
 gearmanode.Client.logger.transports.forEach((transport) => {

@@ -1,8 +1,8 @@
-"""A client and worker that nobody wrote for Gearmesh: plain grpcio and the stubs that protoc makes.
+"""A client and worker without a Gearmesh SDK. They use only grpcio and the stubs that protoc generates.
 
     python3 client.py STUBS ENDPOINT ENDPOINT ENDPOINT
 
-Prints one JSON object per step: {"step": NAME, ...}. What they must say is judged by python.test.ts.
+Prints one JSON object per step: {"step": NAME, ...}. python.test.ts checks these objects.
 """
 
 import json
@@ -25,7 +25,7 @@ WORKERS = [worker_pb2_grpc.WorkerServiceStub(channel) for channel in CHANNELS]
 QUEUES = [queue_pb2_grpc.QueueServiceStub(channel) for channel in CHANNELS]
 
 
-def tell(step, **values):
+def report(step, **values):
     print(json.dumps({"step": step, **values}), flush=True)
 
 
@@ -50,27 +50,28 @@ def state(job):
 
 
 def refusal(call):
-    """Code, reason, metadata and fields of the error that the call ends with."""
+    """Makes the call. Returns code, reason, metadata and invalid fields of its error, or only the code OK."""
     try:
         call()
     except grpc.RpcError as error:
-        told = {"code": error.code().name, "reason": "", "metadata": {}, "fields": []}
+        details = {"code": error.code().name, "reason": "", "metadata": {}, "fields": []}
         trailer = dict(error.trailing_metadata()).get("grpc-status-details-bin")
         for detail in status_pb2.Status.FromString(trailer).details:
             if detail.Is(error_details_pb2.ErrorInfo.DESCRIPTOR):
                 info = error_details_pb2.ErrorInfo.FromString(detail.value)
-                told["reason"] = info.reason
-                told["metadata"] = dict(info.metadata)
+                details["reason"] = info.reason
+                details["metadata"] = dict(info.metadata)
             elif detail.Is(error_details_pb2.BadRequest.DESCRIPTOR):
                 bad = error_details_pb2.BadRequest.FromString(detail.value)
-                told["fields"] = [violation.field for violation in bad.field_violations]
-        return told
+                details["fields"] = [violation.field for violation in bad.field_violations]
+        return details
     return {"code": "OK"}
 
 
-def lease(node, function, most=1):
+def lease(node, function, max_jobs=1):
+    """Sends the same LeaseJobs request twice. Returns the assignments, and whether both answers had the same leases."""
     request = worker_pb2.LeaseJobsRequest(
-        worker_name="python-unary", functions=[function], max_jobs=most, request_id=str(uuid.uuid4())
+        worker_name="python-unary", functions=[function], max_jobs=max_jobs, request_id=str(uuid.uuid4())
     )
     request.wait.seconds = 10
     request.lease_duration.seconds = 30
@@ -80,20 +81,20 @@ def lease(node, function, most=1):
     return answer.assignments, same
 
 
-def unary_twins():
+def unary_calls():
     submitted = submit(0, "py.unary", b"Hello World!", metadata={"from": "python"})
-    tell("submit", disposition=job_pb2.Disposition.Name(submitted.disposition), id=submitted.job_id)
+    report("submit", disposition=job_pb2.Disposition.Name(submitted.disposition), id=submitted.job_id)
     again = job_pb2.SubmitJobRequest(job=spec("py.unary", b"Hello World!", metadata={"from": "python"}))
     again.job.id = submitted.job_id
     repeated = JOBS[2].SubmitJob(again, timeout=TIMEOUT)
-    tell("submit again", disposition=job_pb2.Disposition.Name(repeated.disposition), id=repeated.job_id)
+    report("submit again", disposition=job_pb2.Disposition.Name(repeated.disposition), id=repeated.job_id)
 
     [job], same = lease(1, "py.unary")
-    tell("lease", id=job.job_id, payload=job.payload.decode(), metadata=dict(job.metadata), same=same)
+    report("lease", id=job.job_id, payload=job.payload.decode(), metadata=dict(job.metadata), same=same)
     extend = worker_pb2.ExtendLeasesRequest(lease_tokens=[job.lease_token])
     extend.lease_duration.seconds = 60
     extended = WORKERS[1].ExtendLeases(extend, timeout=TIMEOUT).extensions[0]
-    tell("extend", later=extended.deadline.ToMilliseconds() > job.deadline.ToMilliseconds())
+    report("extend", later=extended.deadline.ToMilliseconds() > job.deadline.ToMilliseconds())
 
     followed = JOBS[2].WatchJob(job_pb2.WatchJobRequest(job_id=job.job_id), timeout=TIMEOUT)
     events = [next(followed)]
@@ -111,17 +112,17 @@ def unary_twins():
     )
     revision = WORKERS[1].CompleteJob(done, timeout=TIMEOUT).revision
     events.extend(followed)
-    tell(
+    report(
         "watch",
         kinds=[job_pb2.JobEventKind.Name(event.kind) for event in events],
         data=[chunk.decode() for event in events for chunk in event.data],
         result=events[-1].result.decode(),
     )
-    tell("complete again", same=WORKERS[2].CompleteJob(done, timeout=TIMEOUT).revision == revision)
+    report("complete again", same=WORKERS[2].CompleteJob(done, timeout=TIMEOUT).revision == revision)
     late = worker_pb2.CompleteJobRequest(result=b"other", **about)
-    tell("complete otherwise", **refusal(lambda: WORKERS[2].CompleteJob(late, timeout=TIMEOUT)))
+    report("complete otherwise", **refusal(lambda: WORKERS[2].CompleteJob(late, timeout=TIMEOUT)))
     job = get(2, job.job_id)
-    tell("get", state=state(job), result=job.result.decode(), worker=job.attempts[0].worker)
+    report("get", state=state(job), result=job.result.decode(), worker=job.attempts[0].worker)
 
 
 def failing_and_releasing():
@@ -131,18 +132,18 @@ def failing_and_releasing():
     failed.error.code, failed.error.message = "NO_FILE", "no such file"
     WORKERS[1].FailJob(failed, timeout=TIMEOUT)
     job = get(2, failing)
-    tell("fail", state=state(job), code=job.error.code, message=job.error.message)
+    report("fail", state=state(job), code=job.error.code, message=job.error.message)
 
     released = submit(0, "py.released", b"x").job_id
     [job], _ = lease(1, "py.released")
     WORKERS[1].ReleaseJob(
         worker_pb2.ReleaseJobRequest(job_id=job.job_id, lease_token=job.lease_token), timeout=TIMEOUT
     )
-    tell("release", state=state(get(2, released)), attempt=get(2, released).attempt)
+    report("release", state=state(get(2, released)), attempt=get(2, released).attempt)
 
 
 class Stream:
-    """One Work stream: frames go out through a queue, as grpcio wants them."""
+    """One Work stream. Outgoing frames pass through a queue, because grpcio reads them from an iterator."""
 
     def __init__(self, node, hello, credit=0):
         self.outgoing = queue.Queue()
@@ -153,7 +154,7 @@ class Stream:
         self.outgoing.put(frame)
 
     def until(self, wanted):
-        """The first frame for which `wanted` is true; heartbeats and others are passed over."""
+        """Returns the next frame for which `wanted` is true. Skips all frames before it, such as heartbeats."""
         for frame in self.call:
             if wanted(frame):
                 return frame
@@ -172,7 +173,7 @@ def outcome(job, kind, result=b""):
 def bidi_stream():
     frames = [job_pb2.SubmitFrame(frame_id=1, jobs=[spec("py.stream", b"abc"), spec("py.stream", b"def")])]
     [answer] = list(JOBS[0].SubmitStream(iter(frames), timeout=TIMEOUT))
-    tell("submit stream", frame=answer.frame_id, jobs=len(answer.results))
+    report("submit stream", frame=answer.frame_id, jobs=len(answer.results))
 
     hello = worker_pb2.WorkerHello(
         worker_name="python-stream",
@@ -185,14 +186,14 @@ def bidi_stream():
     jobs = list(frame.assignments)
     while len(jobs) < 2:
         jobs.extend(stream.until(lambda one: len(one.assignments) > 0).assignments)
-    tell("work", node=welcome.node, payloads=[job.payload.decode() for job in jobs])
+    report("work", node=welcome.node, payloads=[job.payload.decode() for job in jobs])
     stream.send(worker_pb2.WorkFrame(acks=[job.lease_token for job in jobs]))
     complete = worker_pb2.OUTCOME_KIND_COMPLETE
     stream.send(worker_pb2.WorkFrame(outcomes=[outcome(jobs[0], complete, b"cba")]))
     settled = stream.until(lambda one: len(one.outcome_results) > 0).outcome_results[0]
-    tell("outcome", accepted=settled.revision != "" and not settled.HasField("error"))
+    report("outcome", accepted=settled.revision != "" and not settled.HasField("error"))
     seen = QUEUES[2].GetQueue(queue_pb2.GetQueueRequest(function="py.stream"), timeout=TIMEOUT)
-    tell(
+    report(
         "queue",
         workers=seen.workers,
         running=seen.running,
@@ -200,7 +201,7 @@ def bidi_stream():
         submitted=seen.totals.submitted,
     )
 
-    # The stream breaks in mid-job; the session goes on at another node, with the same lease.
+    # The stream is cancelled while a job is running. The session resumes at another node and keeps the lease.
     stream.call.cancel()
     resume = worker_pb2.ResumeSession(
         session_id=welcome.session_id, secret=welcome.secret, held_tokens=[jobs[1].lease_token]
@@ -210,7 +211,7 @@ def bidi_stream():
     stream.send(worker_pb2.WorkFrame(outcomes=[outcome(jobs[1], complete, b"fed")], credit=1))
     settled = stream.until(lambda one: len(one.outcome_results) > 0).outcome_results[0]
     job = get(0, jobs[1].job_id)
-    tell(
+    report(
         "resume",
         same=again.session_id == welcome.session_id,
         node=again.node,
@@ -220,7 +221,7 @@ def bidi_stream():
         attempt=job.attempt,
     )
 
-    # A foreground job, done by the same stream.
+    # The resumed session also runs a foreground job.
     results = []
 
     def foreground():
@@ -233,7 +234,7 @@ def bidi_stream():
     job = stream.until(lambda one: len(one.assignments) > 0).assignments[0]
     stream.send(worker_pb2.WorkFrame(acks=[job.lease_token], outcomes=[outcome(job, complete, b"pong")]))
     thread.join(TIMEOUT)
-    tell(
+    report(
         "run",
         kinds=[job_pb2.JobEventKind.Name(event.kind) for event in results],
         result=results[-1].result.decode(),
@@ -241,19 +242,19 @@ def bidi_stream():
     stream.send(worker_pb2.WorkFrame(goodbye=worker_pb2.Goodbye(reason="done")))
     rest = [frame for frame in stream.call if len(frame.assignments) > 0]
     stream.end()
-    tell("goodbye", assignments=len(rest), code=stream.call.code().name)
+    report("goodbye", assignments=len(rest), code=stream.call.code().name)
 
 
 def refusals():
     empty = job_pb2.SubmitJobRequest(job=job_pb2.JobSpec())
-    tell("bad field", **refusal(lambda: JOBS[0].SubmitJob(empty, timeout=TIMEOUT)))
+    report("bad field", **refusal(lambda: JOBS[0].SubmitJob(empty, timeout=TIMEOUT)))
     unknown = job_pb2.GetJobRequest(job_id="01JZ0000000000000000000000")
-    tell("no job", **refusal(lambda: JOBS[1].GetJob(unknown, timeout=TIMEOUT)))
+    report("no job", **refusal(lambda: JOBS[1].GetJob(unknown, timeout=TIMEOUT)))
     large = job_pb2.SubmitJobRequest(job=spec("py.large", bytes(256 * 1024 + 1)))
-    tell("too large", **refusal(lambda: JOBS[2].SubmitJob(large, timeout=TIMEOUT)))
+    report("too large", **refusal(lambda: JOBS[2].SubmitJob(large, timeout=TIMEOUT)))
 
 
-unary_twins()
+unary_calls()
 failing_and_releasing()
 bidi_stream()
 refusals()

@@ -55,7 +55,7 @@ describe.each(releasedPrograms())('release %s', (version) => {
   });
 });
 
-/** Changes the format number of an `identity` file and its checksum. */
+/** Changes the format number in an `identity` file, and updates the checksum. */
 function setFormat(path: string, formatVersion: number): void {
   const line = readFileSync(path, 'utf8').split('\n')[1]!;
   const changed = JSON.stringify({ ...JSON.parse(line), formatVersion });

@@ -59,7 +59,7 @@ describe.each(releasedPrograms())('a cluster of release %s', (version) => {
     load.start().catch((error: unknown) => {
       failed = error;
     });
-    /** Waits until the cluster has accepted `JOBS_BETWEEN` more jobs. Checks that the replicas are equal. */
+    /** Waits until the cluster has accepted `JOBS_BETWEEN` more jobs. Checks that no node has reported a diverged state. */
     const acceptsMoreJobs = async (): Promise<void> => {
       const enough = notes.acknowledgements.length + JOBS_BETWEEN;
       await until(OUTAGE_MS, () => failed !== null || notes.acknowledgements.length >= enough).catch(() => {
@@ -77,7 +77,7 @@ describe.each(releasedPrograms())('a cluster of release %s', (version) => {
       node.start();
       step(`wait until ${name} is ready`);
       await node.ready();
-      // Workers may have lost jobs that the node had assigned to them.
+      // The checker must know of the restart, because workers may have lost jobs that the node had assigned to them.
       notes.recorder.note({ type: 'interrupted', at, until: notes.now(), worker: 'of any node', node: '' });
       step('wait for more accepted jobs');
       await acceptsMoreJobs();
@@ -93,7 +93,7 @@ describe.each(releasedPrograms())('a cluster of release %s', (version) => {
         await restart(victim, 'SIGKILL', victim.program);
       }
     }
-    // After this change, the restarted nodes read a log that contains it.
+    // All nodes are restarted after the feature level was raised, so that they must restore this change from their disks.
     step('raise the feature level');
     const client = cluster.client();
     const { featureLevel } = await client.cluster.get();

@@ -24,15 +24,18 @@ import { ShellLine } from '../../support/shell.js';
 
 const TSC = join(ROOT, 'node_modules/typescript/bin/tsc');
 const BASE_PORT = 22_730;
-/** Largest number of packages that `npm install` may add: the SDK's two dependencies and their own dependencies. */
+/** `npm install` must add fewer packages than this: Gearmesh, the SDK's two dependencies, and their own dependencies. */
 const PACKAGES_MAX = 40;
 /** Installing from git takes longer, because npm installs the build tools and compiles the whole project. */
 const GIT_MS = 400_000;
-/** Top-level folders of the checkout that a clone does not have. */
+/** Top-level folders that are not copied into the git repository of the test. */
 const NOT_CLONED = new Set(['.git', 'node_modules', 'dist', 'build']);
 
-/** npm's cache has the packages that `npm ci` fetched, but not the lists of available versions. Those need a registry. */
-const REGISTRY =
+/**
+ * True in CI, or if an npm registry answers. The tests need one: npm's cache has the packages that `npm ci` fetched, but not the
+ * lists of their available versions.
+ */
+const HAS_REGISTRY =
   process.env.CI === 'true' ||
   spawnSync('npm', ['view', '@grpc/grpc-js', 'version', '--fetch-retries=0', '--fetch-timeout=10000'])
     .status === 0;
@@ -53,7 +56,10 @@ function run(
   return done.stdout + done.stderr;
 }
 
-/** Returns a folder, which is created at its first use. With a type, it is a project that has the package installed. */
+/**
+ * Returns a folder, which is created at its first use. If `type` is given, the folder becomes an npm project of that module type,
+ * with the package installed from `from`.
+ */
 function project(name: string, type?: 'module' | 'commonjs', from = tarball): string {
   const folder = join(directory, name);
   if (existsSync(folder)) return folder;
@@ -82,7 +88,10 @@ async function withServer(
   }
 }
 
-/** Compiles the user program in both TypeScript modes for Node.js, and runs it against the package's own server. */
+/**
+ * Compiles the user program with each of the module settings `node16` and `nodenext`, and runs it against the package's own
+ * server.
+ */
 async function works(folder: string): Promise<void> {
   cpSync(join(ROOT, 'test/integration/install/program.ts'), join(folder, 'program.ts'));
   await withServer('npx gearmesh', folder, (endpoint) => {
@@ -94,7 +103,7 @@ async function works(folder: string): Promise<void> {
       const output = run(process.execPath, [join(module, 'program.js')], folder, {
         GEARMESH_ENDPOINT: endpoint,
       });
-      // The output must not contain warnings of Node.js either.
+      // `output` includes standard error, so this also checks that Node.js prints no warning.
       expect(output).toBe('!dlroW olleH string\ntrue,true,true,true\n');
     }
   });
@@ -107,7 +116,7 @@ function filesOf(folder: string): string[] {
     .sort();
 }
 
-describe.skipIf(!REGISTRY)('the package (where a registry has its dependencies)', () => {
+describe.skipIf(!HAS_REGISTRY)('the package (tested only if an npm registry is reachable)', () => {
   beforeAll(() => {
     directory = realpathSync(mkdtempSync(join(tmpdir(), 'gearmesh-install-')));
     run('npm', ['pack', '--pack-destination', directory], ROOT);
@@ -125,7 +134,7 @@ describe.skipIf(!REGISTRY)('the package (where a registry has its dependencies)'
 
   it('runs with npx in an empty folder', async () => {
     const folder = project('empty');
-    // Only the fetched packages are shared with npm's cache. What npx installs goes to a separate folder.
+    // npx installs into npm's cache folder. The test gives it a new one that shares only the downloads with the real cache.
     const cache = join(directory, 'cache');
     mkdirSync(cache);
     symlinkSync(
