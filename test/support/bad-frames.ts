@@ -15,8 +15,8 @@ const FRAMES: readonly Kind[] = ['random', 'huge', 'half', 'slow'];
 /**
  * Kinds of input at each port. All ports get random bytes, frames that are too large or incomplete, and valid pings or requests
  * from a client that does not read the answers (`slow`). The gRPC port also gets invalid messages in valid frames, and valid
- * calls whose answers cannot be sent because the flow-control window of the caller is closed. The other protocols have no such
- * window.
+ * calls whose answers cannot be sent because the flow-control window of the caller is closed. The protocols of the other two
+ * ports have no such window.
  */
 export const KINDS: { readonly [port in Port]: readonly Kind[] } = {
   grpc: [...FRAMES, 'huge-message', 'half-message', 'closed-list', 'closed-watch'],
@@ -29,11 +29,11 @@ const RANDOM_BYTES = 4_096;
 /** Time after which the test closes a connection that the server left open. */
 const PATIENCE_MS = 400;
 /**
- * The same time for a patient client. Every port closes a new connection earlier if the client has not completed the handshake or
- * the request headers, so the server must close the connection first.
+ * Replaces `PATIENCE_MS` for a patient client (`isPatient`). It is longer than any port waits for the handshake or the request
+ * headers of a new connection, so the server must be the first to close.
  */
 const LONG_PATIENCE_MS = 10_000;
-/** A client that does not read cannot see the end of the connection, so a patient client starts to read at this time. */
+/** A client that does not read cannot see the end of the connection, so a patient client starts to read after this time. */
 const READ_AFTER_MS = 8_000;
 
 /** Builds an HTTP/2 frame: 24-bit length, type, flags, stream. */

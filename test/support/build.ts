@@ -8,7 +8,7 @@ import { ROOT } from './root.js';
  */
 const BUILT = 'TEST_DIST_BUILT_BY';
 
-/** Builds the program. Tests with real processes run the compiled program, as users do. */
+/** Global setup for Vitest: builds the program. Tests with real processes run the compiled program, as users do. */
 export default function build(): void {
   if (process.env[BUILT] === String(process.pid)) return;
   const done = spawnSync(process.execPath, [join(ROOT, 'scripts/build.mjs')], { stdio: 'inherit' });

@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import { ENTRY, ROOT } from './root.js';
 
 export interface CliResult {
+  /** Exit code; null if a signal ended the process. */
   readonly code: number | null;
   readonly stdout: string;
   readonly stderr: string;
@@ -14,12 +15,13 @@ const BY_NPX = ['npx', '--no-install', 'gearmesh'];
 const BY_NODE = [process.execPath, ENTRY];
 
 export interface CliOptions {
-  /** Standard input of the command. It is empty if absent. */
+  /** Standard input of the command. Default: empty. */
   readonly input?: string;
+  /** True to start the command through npx. */
   readonly npx?: boolean;
 }
 
-/** A `gearmesh` command that runs until it is stopped. Its output is collected. */
+/** A running `gearmesh` command. Its output is collected. */
 export class CliProcess {
   readonly child: ChildProcess;
   readonly ended: Promise<CliResult>;

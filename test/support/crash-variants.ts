@@ -1,6 +1,6 @@
 /**
- * Lists the possible results of a power loss for changes that were not synced: every subset of a few changes, or a random
- * selection of many.
+ * Lists the possible results of a power loss for changes that were not synced. Each variant is a subset of the changes that
+ * survives. With few changes, all subsets are listed; with many, only a selection.
  */
 import type { Random } from '../../src/base/random.js';
 import type { Survivors, UnsyncedChanges } from '../simulator/memory-disk.js';
@@ -8,7 +8,10 @@ import type { Survivors, UnsyncedChanges } from '../simulator/memory-disk.js';
 export interface Bounds {
   /** Up to this number of unsynced changes, every subset is tried. */
   readonly everySubsetOf: number;
-  /** Number of random subsets if there are more changes. None, all, each one alone and all but one are tried as well. */
+  /**
+   * Number of random subsets if there are more changes. These subsets are then tried in addition: no change, all changes, each
+   * single change, and all changes except one.
+   */
   readonly byChance: number;
   /** Number of latest writes that are also tried as torn writes. */
   readonly torn: number;
@@ -19,6 +22,7 @@ interface Variant {
   readonly survivors: Survivors;
 }
 
+/** A range of bytes within a write. `to` is exclusive. */
 type Piece = readonly [from: number, to: number];
 
 const SECTOR_BYTES = 512;
@@ -62,6 +66,7 @@ export function* crashVariants(
   const names = unsynced.names.length;
   const count = names + writes.length;
   const labels = [...unsynced.names, ...writes.map((w) => `${w.path}@${w.position}+${w.bytes}`)];
+  /** `keep` marks the changes that survive. Of the write with the index `torn` (-1: none), only `pieces` survive. */
   const variant = (keep: readonly boolean[], torn = -1, pieces: readonly Piece[] = [], how = ''): Variant => {
     const files = unsynced.files.map((file) => file.writes.map((): readonly Piece[] => []));
     writes.forEach(({ file, at, bytes }, number) => {

@@ -33,7 +33,10 @@ export function readDashboard(): Dashboard {
   return JSON.parse(readFileSync(join(ROOT, 'deploy/grafana/dashboards/gearmesh.json'), 'utf8')) as Dashboard;
 }
 
-/** Returns every query of the dashboard: those of panels and annotations, and the metrics that its variables list. */
+/**
+ * Returns every query of the dashboard: those of panels and annotations, and the selectors from which its variables get their
+ * values.
+ */
 export function dashboardQueries(dashboard: Dashboard): string[] {
   const panels = dashboard.panels.flatMap((panel) => (panel.targets ?? []).map((target) => target.expr));
   const annotations = dashboard.annotations.list.flatMap(({ expr }) => (expr === undefined ? [] : [expr]));

@@ -1,8 +1,7 @@
-/** Kind of a disk operation. */
-
 import type { Disk, DiskFile } from '../../src/storage/index.js';
 import type { DiskOperation, MemoryDisk } from '../simulator/memory-disk.js';
 
+/** Kind of a disk operation. */
 export type Call = DiskOperation['kind'];
 
 /**
@@ -12,7 +11,7 @@ export type Call = DiskOperation['kind'];
  * `half`: half of the bytes of a write are written.
  * `lasting`: this call and all later ones fail without effect.
  * `full`: no file can grow any more; everything else works.
- * `passed over`: the call fails without an error, which a real disk must never do.
+ * `passed over`: the call reports success although it has failed, which a real disk must never do.
  */
 export type FailureMode = 'before' | 'after' | 'half' | 'lasting' | 'full' | 'passed over';
 
@@ -23,21 +22,19 @@ export interface Fault {
   readonly how: FailureMode;
 }
 
+/** A recorded call. */
 export interface Counted {
   readonly kind: Call;
   readonly path: string;
 }
 
-/**
- * A disk in front of a `MemoryDisk`. It records all calls except synchronous reads, and makes one of them fail, or all from
- * that one on.
- */
+/** Wraps a `MemoryDisk`. Records all calls except synchronous reads, and injects the given fault, if it is not null. */
 export class FaultyDisk {
   readonly #memory: MemoryDisk;
   readonly #fault: Fault | null;
   /** All calls, in order. */
   readonly calls: Counted[] = [];
-  /** The first call that failed. */
+  /** The call at which the fault was first injected; null until then. */
   failedCall: Counted | null = null;
 
   constructor(memory: MemoryDisk, fault: Fault | null) {
@@ -115,7 +112,7 @@ export class FaultyDisk {
       return effect();
     }
     if (fault.how === 'after') await effect();
-    // After a failed sync, the state of its pages is unknown in every case.
+    // In the remaining modes, a failed sync always leaves it unknown which writes are durable.
     else if (fault.how === 'half' || kind === 'sync') await half?.();
     if (fault.how === 'passed over') return undefined as T;
     throw Object.assign(new Error(`${fault.code}: ${path}`), { code: fault.code });

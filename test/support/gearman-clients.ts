@@ -15,7 +15,7 @@ export interface GearmanClient {
   readonly name: string;
   readonly command: readonly string[];
   readonly environment: Readonly<Record<string, string>>;
-  /** Empty if the client is available. */
+  /** Reason why the client is not available; '' if it is available. */
   readonly missing: string;
 }
 
@@ -33,8 +33,8 @@ function installed(
 }
 
 /**
- * Creates a folder once and keeps it in the temporary directory. Returns its path, or the reason why it could not be
- * created.
+ * Creates a folder in the temporary directory and lets `make` fill it, unless an earlier run has done so for the same `what`.
+ * `make` returns an error message, or '' on success. Returns the folder or that message.
  */
 function once(what: string, make: (folder: string) => string): { folder: string } | { missing: string } {
   const key = createHash('sha256').update(`${what}${process.version}`).digest('hex').slice(0, 16);
@@ -49,6 +49,7 @@ function once(what: string, make: (folder: string) => string): { folder: string 
   return { folder };
 }
 
+/** Runs a program. Returns an error message, or '' on success. */
 function run(folder: string, program: string, ...args: string[]): string {
   const done = spawnSync(program, args, { cwd: folder, encoding: 'utf8', timeout: INSTALL_MS });
   if (done.status === 0) return '';
@@ -90,11 +91,11 @@ function npm(): GearmanClient[] {
   });
 }
 
-/** Languages whose package registry has no Gearman client. */
-const NOWHERE = [
-  ['Go', 'the Go module proxy serves no Gearman client'],
-  ['Java', 'Maven Central serves no Gearman client'],
-  ['Ruby', 'RubyGems serves no Gearman client'],
+/** Languages for which the tests have no Gearman client, with the reason that the titles of the skipped tests show. */
+const UNTESTED = [
+  ['Go', 'the tests have no Gearman client in Go'],
+  ['Java', 'the tests have no Gearman client in Java'],
+  ['Ruby', 'the tests have no Gearman client in Ruby'],
 ] as const;
 
 /** Returns all clients, including those that are not available. */
@@ -114,7 +115,7 @@ export function gearmanClients(): GearmanClient[] {
     ),
     python(),
     ...npm(),
-    ...NOWHERE.map(([name, why]) => installed(name, [name], false, why)),
+    ...UNTESTED.map(([name, why]) => installed(name, [name], false, why)),
   ];
 }
 

@@ -6,10 +6,10 @@ import {
   REQUEST_MAGIC,
 } from '../../src/edges/gearman/packets.js';
 
-/** Time of the delayed job: 24 hours from now, in Unix seconds, as text. */
+/** Start time for SUBMIT_JOB_EPOCH: 24 hours from now, in Unix seconds, as text. */
 const tomorrow = String(Math.floor(Date.now() / 1_000) + 86_400);
 
-/** A valid packet of every type, including those that only a server sends, and text commands. */
+/** A well-formed packet of every type, including those that only a server sends, and text commands. */
 const VALID_PACKETS: readonly Buffer[] = [
   ...(
     [
@@ -62,7 +62,7 @@ const VALID_PACKETS: readonly Buffer[] = [
   ),
 ];
 
-/** Generates mutated packets. Equal seeds give equal packets. */
+/** Generates mutated packets. Equal seeds give equal packets, apart from the time `tomorrow`. */
 export class Mutations {
   #state: number;
 
@@ -70,6 +70,7 @@ export class Mutations {
     this.#state = seed >>> 0;
   }
 
+  /** Returns a random integer from 0 to `limit - 1`. */
   below(limit: number): number {
     // xorshift32. A state of zero would never change.
     let x = this.#state || 1;
@@ -80,7 +81,7 @@ export class Mutations {
     return Math.floor((this.#state / 2 ** 32) * limit);
   }
 
-  /** Returns a valid packet with one to three mutations. */
+  /** Returns a copy of one of `VALID_PACKETS`, changed by one to three mutations. */
   next(): Buffer {
     let bytes: Buffer = Buffer.from(this.#validPacket());
     for (let n = this.below(3); n >= 0; n--) bytes = this.#mutated(bytes);
@@ -121,7 +122,7 @@ export class Mutations {
           const at = this.below(body.length + 1);
           return Buffer.concat([body.subarray(0, at), Buffer.of(0), body.subarray(at)]);
         });
-      case 8: // More bytes than names and ids may have.
+      case 8: // Up to 599 additional bytes, which can make a name or an id too long.
         return this.#withBody(bytes, (body) => {
           const at = this.below(body.length + 1);
           const more = Buffer.alloc(this.below(600), this.below(256));

@@ -13,8 +13,8 @@ const WAIT_MS = 15_000;
 
 type Name = keyof typeof PACKET_TYPE;
 
-/** A received packet. */
 export interface ReceivedPacket {
+  /** Name of the packet type, such as `JOB_CREATED`. */
   readonly name: string;
   readonly body: Buffer;
 }
@@ -174,7 +174,7 @@ export class RawGearman {
     return this.send(name, fn, unique, ...rest).expect('JOB_CREATED');
   }
 
-  /** Sends GRAB_JOB and sleeps until a job is assigned. */
+  /** Requests a job. After each NO_JOB, sends PRE_SLEEP, waits for NOOP and asks again. Resolves with the assignment. */
   async grab(kind: 'GRAB_JOB' | 'GRAB_JOB_UNIQ' | 'GRAB_JOB_ALL' = 'GRAB_JOB'): Promise<ReceivedPacket> {
     for (;;) {
       this.send(kind);

@@ -12,10 +12,10 @@ const READY_MS = 10_000;
  * would hold a list of thousands.
  */
 const BUCKETS = '1000003';
-/** Number of connections that may arrive at once. By default, all but 32 of them are delayed by a second. */
+/** Length of gearmand's queue for new connections (default: 32). A connection that does not fit is delayed by a second. */
 const BACKLOG = '1024';
 
-/** Returns the reason why gearmand cannot be started, '' if it can. `env` must have a PATH that contains it. */
+/** Returns the reason why gearmand cannot be started, '' if it can. `env` provides the PATH in which gearmand is looked up. */
 export function gearmandMissing(env: NodeJS.ProcessEnv = process.env): string {
   const asked = spawnSync('gearmand', ['--help'], { encoding: 'utf8', env });
   if (asked.error !== undefined) return 'gearman-job-server is not installed';

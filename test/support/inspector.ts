@@ -4,7 +4,7 @@ import { type RealNode, until } from './real-cluster.js';
 
 const WAIT_MS = 10_000;
 
-/** Environment for nodes whose garbage collector a test runs. The debugger uses any free port. */
+/** Environment for nodes that a test passes to `memoryAfterCollection`. The debugger uses any free port. */
 export const INSPECTABLE = { NODE_OPTIONS: '--inspect-port=127.0.0.1:0' };
 
 export interface Memory {

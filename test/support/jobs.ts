@@ -36,7 +36,7 @@ export async function startWorker(cluster: RealCluster, fn: string): Promise<Wor
   return worker;
 }
 
-/** Checks that every running node knows all of these jobs as succeeded. */
+/** Waits for the queues to drain. Then checks that every running node reports all of these jobs as succeeded. */
 export async function expectAllDone(cluster: RealCluster, ids: readonly string[]): Promise<void> {
   for (const node of cluster.nodes.filter((one) => one.running)) {
     const client = new Client({ endpoints: node.grpc });

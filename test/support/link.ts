@@ -8,13 +8,13 @@ export interface Link {
   readonly sent: number;
   /** Resolves once the clients have sent this number of bytes. */
   carried(bytes: number): Promise<void>;
-  /** Stops forwarding until `release`. The connections stay open. */
+  /** Stops forwarding on the existing connections until `release`. They stay open. */
   hold(): void;
   release(): void;
   close(): void;
 }
 
-/** @param opened connections are accepted at once, but forwarded only after this promise has resolved */
+/** Starts a proxy for `target` (`host:port`). It accepts connections at once, but forwards them only after `opened` resolves. */
 export async function startLink(target: string, opened: Promise<void> = Promise.resolve()): Promise<Link> {
   const [host, port] = target.split(':') as [string, string];
   const sockets = new Set<Socket>();

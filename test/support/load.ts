@@ -6,11 +6,13 @@ const RETENTION_MS = 3_600_000;
 
 /** Submits jobs continuously until it is stopped, and records the acknowledgements. */
 export class Load {
+  /** Ids of the acknowledged jobs. */
   readonly acknowledged: string[] = [];
   /** Time of each acknowledgement, monotonic milliseconds. */
   readonly times: number[] = [];
   /** Time from each submission to its acknowledgement, milliseconds. */
   readonly waits: number[] = [];
+  /** Errors of the submissions that failed before `stop` was called. */
   readonly failures: Error[] = [];
   /** Error of each job that was not acknowledged, by job id. Includes submissions that ended after the stop. */
   readonly refused = new Map<string, Error>();
@@ -73,7 +75,7 @@ export class Load {
     return this.reached(this.acknowledged.length + count);
   }
 
-  /** Returns the longest time without an acknowledgement between two times, in monotonic milliseconds. */
+  /** Returns the longest time without an acknowledgement between two values of `performance.now()`, in milliseconds. */
   longestGap(from: number, to: number): number {
     let last = from;
     let longest = 0;

@@ -17,8 +17,8 @@ const GROUPING = new Set(['by', 'without', 'on', 'ignoring', 'group_left', 'grou
 const OPERATORS = new Set(['and', 'or', 'unless', 'bool', 'offset', 'inf', 'nan']);
 
 /**
- * Returns the metrics and labels of a query. Throws for text that is not valid in the subset of PromQL that this parser
- * supports.
+ * Returns the metrics and labels of a query. This is not a full parser of PromQL. It throws only for some mistakes, such as
+ * unknown characters, unbalanced brackets and selectors without a metric name.
  */
 export function readQuery(text: string): Query {
   const tokens = tokensOf(text);
@@ -36,8 +36,9 @@ export function readQuery(text: string): Query {
         at = end;
       }
     } else if (OPERATORS.has(token.toLowerCase()) || next === '(') {
-      // A function or an aggregation. An aggregation may also start with its labels: `sum by (le) (…)`.
+      // An operator, a function or an aggregation: none of them is a metric.
     } else if (next !== undefined && GROUPING.has(next)) {
+      // An aggregation that starts with its labels: `sum by (le) (…)`.
       if (tokens[tokens.indexOf(')', at) + 1] !== '(')
         throw new Error(`expected "(" after the labels of "${token} ${next}": ${text}`);
     } else {

@@ -14,8 +14,8 @@ const table = new Map(metrics.table().map((info) => [info.name, info]));
 metrics.close();
 
 /**
- * Returns the labels and help text of a sample of `/metrics`. The samples of a histogram have a suffix and an additional
- * label.
+ * Returns the labels and help text of a sample of `/metrics`. The name of a histogram's sample must end with `_bucket`, `_sum` or
+ * `_count`, and the label `le` is added. Returns undefined for an unknown name.
  */
 export function infoOf(sample: string): Info | undefined {
   const plain = table.get(sample);

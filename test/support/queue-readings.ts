@@ -2,7 +2,10 @@ import { Comparison, CountedQueues } from '../../src/node/calls/queue-reading.js
 import { COLUMNS, QueueCounters } from '../../src/state/tally.js';
 import type { QueueView } from '../../src/state/types.js';
 
-/** Returns a reading with these queues. Queues that have not changed since `before` share its values. */
+/**
+ * Builds a `QueueReading` (the counters of all queues at one time) from these queues. `before` is the previous reading, against
+ * which the changes are determined.
+ */
 export function readingOf(views: readonly QueueView[], before = CountedQueues.none): CountedQueues {
   const tally = new QueueCounters(views.length);
   const keyOf = (view: QueueView): string => `${view.namespace}\u0000${view.function}`;

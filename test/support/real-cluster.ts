@@ -24,6 +24,7 @@ export interface NodeAddresses {
 }
 
 export interface RealClusterOptions {
+  /** Number of nodes. Default: 3. */
   readonly nodes?: number;
   /** Default: free ports on loopback. */
   readonly addresses?: readonly NodeAddresses[];
@@ -35,10 +36,10 @@ export interface RealClusterOptions {
    * Entry file of the program that the nodes run at first, for example that of a release. Default: the compiled sources.
    */
   readonly program?: string;
-  /** Program and arguments put before the interpreter, for example a tracer. `directory` belongs to the whole cluster. */
+  /** Returns a prefix for the command line of a node, for example a tracer. `directory` is the folder of the whole cluster. */
   readonly wrap?: (name: string, directory: string) => readonly string[];
   readonly environment?: Readonly<Record<string, string>>;
-  /** Additional environment of one node. `directory` belongs to the whole cluster. */
+  /** Additional environment of one node. `directory` is the folder of the whole cluster. */
   readonly environmentOf?: (name: string, directory: string) => Readonly<Record<string, string>>;
   /** Flags of Node.js. */
   readonly nodeFlags?: readonly string[];
@@ -83,6 +84,7 @@ export class RealNode {
     this.#environment = o.environment;
   }
 
+  /** Id of the process that was started last; 0 before the first start. */
   get pid(): number {
     return this.#process?.pid ?? 0;
   }
@@ -292,7 +294,7 @@ export class RealCluster {
     });
   }
 
-  /** Returns one node's view of the cluster. */
+  /** Returns one node's view of the cluster. Default: that of the first running node. */
   async info(name?: string): Promise<ClusterInfo> {
     const asked = name === undefined ? this.nodes.find((node) => node.running)! : this.node(name);
     const client = new Client({ endpoints: asked.grpc });
@@ -317,9 +319,10 @@ export class RealCluster {
   }
 
   /**
-   * Resolves with the state hash once all running nodes report the same hash at the same index. Rejects if a node
-   * ever had another state than the others or set its data aside. A node sets its data aside to repair itself, so
-   * this is allowed only for the `damaged` nodes, whose disk the test damaged.
+   * Resolves with `<index> <state hash>` once all running nodes report the same hash at the same index. Rejects if a node has
+   * ever logged that its state diverged, or has set its data aside (moved it to a folder `damaged-…`). Such a node may have
+   * repaired itself, so equal hashes would hide the defect. Only the nodes in `damaged`, whose disks the test damaged on purpose,
+   * may have set data aside.
    */
   async agreedHash(options: { damaged?: RealNode | readonly RealNode[] } = {}): Promise<string> {
     const damaged = [options.damaged ?? []].flat();
@@ -360,8 +363,8 @@ export class RealCluster {
 }
 
 /**
- * Describes how the state or the disk of a node was wrong at some time: its state differed, or it set its data aside.
- * Null if neither happened.
+ * Returns a message if the node has ever logged that its state diverged, or has set its data aside although the test did not
+ * damage it (`isDamaged`). Otherwise returns null.
  */
 export function findDivergence(
   node: Pick<RealNode, 'name' | 'directory' | 'log'>,
@@ -372,7 +375,7 @@ export function findDivergence(
   return aside === undefined || isDamaged ? null : `${node.name} set its data aside: ${aside}`;
 }
 
-/** Repeats the check every few milliseconds until it returns true. Rejects after `ms`. */
+/** Repeats the check every few milliseconds until it returns true. An exception counts as false. Rejects after `ms`. */
 export async function until(ms: number, condition: () => Promise<boolean> | boolean): Promise<void> {
   const end = Date.now() + ms;
   let last: unknown = null;
@@ -389,7 +392,7 @@ export async function until(ms: number, condition: () => Promise<boolean> | bool
   }
 }
 
-/** The only port in the range that `fetch` refuses (Fetch Standard, section 2.9, "Port blocking"). */
+/** The only port in the range of `freePorts` that `fetch` refuses (Fetch Standard, section 2.9, "Port blocking"). */
 const BLOCKED_PORT = 10_080;
 
 async function freePlaces(count: number, gearmanPort: number | undefined): Promise<NodeAddresses[]> {

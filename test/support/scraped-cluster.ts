@@ -15,8 +15,8 @@ export interface ScrapedCluster {
   readonly job: string;
   readonly nodes: Readonly<Record<string, Life>>;
   /**
-   * Values that differ from those of a healthy cluster, by series as in `PROCESS_SERIES` and `STATE_SERIES`. If the function
-   * returns `undefined`, the node does not export the series.
+   * Values that differ from those of a healthy cluster. The keys are series names in the notation of `PROCESS_SERIES`. If the
+   * function returns `undefined`, the node does not export the series.
    */
   readonly values?: Readonly<Record<string, (node: string, scrape: number) => number | undefined>>;
 }
@@ -57,7 +57,8 @@ const answers = (state: NodeState): boolean => state !== 'down' && state !== 'go
 const hasState = (state: NodeState): boolean => answers(state) && state !== 'starting';
 
 /**
- * Converts samples to promtool's notation. Prometheus ends a series with a stale marker at the first scrape without it.
+ * Converts samples to promtool's notation. A missing sample is `_`, or `stale` directly after an existing one, because Prometheus
+ * writes a stale marker when a series disappears.
  */
 function notation(samples: readonly (number | undefined)[]): string {
   return samples

@@ -40,7 +40,8 @@ export function codeBlocks(markdown: string, language: string): string[] {
 }
 
 /**
- * Returns the commands of a page's shell blocks, without comments. A command that continues over several lines stays one.
+ * Returns the commands of a page's shell blocks, without comment lines and duplicates. A line that ends with a backslash forms
+ * one command with the next line.
  */
 export function shellCommands(markdown: string): string[] {
   const commands: string[] = [];

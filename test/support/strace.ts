@@ -22,6 +22,7 @@ export interface Traced {
   readonly kind: 'write' | 'sync';
   readonly file: string;
   readonly begunMs: number;
+  /** Time of the return if strace printed it on a separate line ("resumed"); otherwise equal to `begunMs`. */
   readonly doneMs: number;
   /** Content of a write, as printed by strace. */
   readonly shown: string;

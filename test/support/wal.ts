@@ -69,7 +69,7 @@ export function flipBit(dataDirectory: string): string {
   return segment.path;
 }
 
-/** Flips one bit of the newest snapshot's pages. Returns the path of the file. */
+/** Flips one bit in the newest pack file, which holds pages of the newest snapshot. Returns the path of the file. */
 export function flipSnapshotBit(dataDirectory: string): string {
   const snapshots = join(dataDirectory, 'snapshots');
   const pack = readdirSync(snapshots)

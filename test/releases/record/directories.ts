@@ -80,12 +80,13 @@ async function stateOf(cluster: RealCluster): Promise<StateHash> {
   return { index: Number(index), hash: hash! };
 }
 
-/** Packs the data directories of stopped nodes. */
+/** Deletes the files with the log output of stopped nodes, and packs their data directories. */
 function packNodes(directory: string): Buffer {
   for (const name of readdirSync(directory)) if (name.endsWith('.log')) rmSync(join(directory, name));
   return packTree(directory);
 }
 
+/** Returns the names of a node's snapshot files as one string, which changes with each new snapshot. */
 export function snapshotsOf(node: { readonly directory: string }): string {
   return readdirSync(join(node.directory, 'snapshots')).sort().join();
 }
@@ -139,7 +140,7 @@ function copyFiles(from: string, to: string): void {
 }
 
 /**
- * Simulates an incomplete write: copies the first half of the changed bytes from `after` to `before`. Throws if more than one
+ * Simulates an incomplete write: copies the first half of the changed bytes from `after` to `before`. Throws unless exactly one
  * file differs.
  */
 function tear(before: string, after: string): void {

@@ -40,8 +40,8 @@ async function leaseJobs(endpoint: string, fn: string, maxJobs: number): Promise
 
 /**
  * Brings a new cluster into a state that uses every part of the data format. No timer is due within the next hour, so the state
- * stays the same while it is read. Returns the worker that still holds a job: its session belongs to the state, so the worker
- * must be stopped after the nodes.
+ * stays the same while it is read. Returns the worker that still holds jobs: its session belongs to the state, so the worker must
+ * be stopped after the nodes.
  */
 export async function fill(cluster: RealCluster): Promise<Worker> {
   const client = cluster.client();
@@ -121,7 +121,10 @@ async function schedules(client: Client): Promise<void> {
   });
 }
 
-/** Creates jobs in the four final states, a job that waits for its next attempt, and a job that was retried by a call. */
+/**
+ * Creates jobs in the four final states, a job that waits for its next attempt, and a cancelled job that `retry` has queued
+ * again.
+ */
 async function ended(cluster: RealCluster, client: Client): Promise<void> {
   const worker = new Worker({ endpoints: cluster.endpoints, name: 'recorded worker' });
   worker.handle('work', async (job, ctx) => {
@@ -164,7 +167,9 @@ async function viaGearman(cluster: RealCluster): Promise<void> {
   gearman.end();
 }
 
-/** Starts four jobs: two in a session of the SDK, one of which is being cancelled, and two by `LeaseJobs`. */
+/**
+ * Starts four jobs. A worker of the SDK runs two, and one of these is being cancelled. The other two are leased by `LeaseJobs`.
+ */
 async function running(cluster: RealCluster, client: Client): Promise<Worker> {
   const worker = new Worker({ endpoints: cluster.endpoints, name: 'busy worker', concurrency: 2 });
   worker.handle('run', async (_job, ctx) => {

@@ -14,7 +14,7 @@ export class HashLog {
   constructor(cluster: RealCluster) {
     this.#cluster = cluster;
     this.#watching = this.#watch();
-    this.#watching.catch(() => {}); // `stop` reports it
+    this.#watching.catch(() => {}); // `stop` passes the error on to its caller.
   }
 
   /** Highest log index with a hash; 0 without hashes. */
@@ -28,8 +28,8 @@ export class HashLog {
   }
 
   /**
-   * Resolves once a node has reported a hash at a higher index, or after `ms` milliseconds. Nodes compute a hash when their log
-   * is idle.
+   * Resolves once a node has reported a hash at an index above `newest`, or after `ms` milliseconds. Nodes compute a hash when
+   * their log is idle.
    */
   async nextHash(ms: number): Promise<void> {
     const { newest } = this;
@@ -37,7 +37,7 @@ export class HashLog {
     while (this.newest === newest && performance.now() < end) await sleep(CHECK_MS);
   }
 
-  /** Rejects if two nodes computed different hashes at one index. */
+  /** Stops collecting. Rejects if two nodes computed different hashes at one index. */
   stop(): Promise<void> {
     this.#stopped = true;
     return this.#watching;

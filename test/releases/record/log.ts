@@ -17,7 +17,10 @@ const PARALLEL = 3;
 const HASH_WAIT_MS = 1_500;
 const REPLACE_MS = 30_000;
 const SMALL_PAYLOAD_BYTES = 2_000;
-/** Short times and small limits, so that all of them are reached. The log is never shortened. */
+/**
+ * Timeouts are short and limits are small, so that the recorded work reaches them. The threshold for snapshots is so high that
+ * the log is never shortened.
+ */
 const FLAGS = [
   ['--segment-bytes', '4MiB'],
   ['--snapshot-log-bytes', '64GiB'],
@@ -36,9 +39,9 @@ const FLAGS = [
 ].flatMap((pair) => pair.map(String));
 
 /**
- * Records the log of random work on three nodes, and the state hashes that the nodes computed meanwhile. The data
- * directory of the first node is kept: it is never replaced and never leads during a replacement, so its log reaches
- * back to the state with which the cluster began.
+ * Records the log of random work on three nodes, and the state hashes that the nodes computed meanwhile. The data directory of
+ * the first node is recorded, and its log must reach back to the start of the cluster. That node is therefore never replaced. Nor
+ * is it leader while another node is replaced, because it might have to take a snapshot for that node.
  */
 export async function recordLog(
   program: string,
@@ -121,7 +124,7 @@ async function restart(node: RealNode, signal: 'SIGKILL' | 'SIGTERM', downMs: nu
   await node.ready();
 }
 
-/** Replaces a node that lost its disk: changes the membership twice. */
+/** Deletes the data of a node and replaces the node, which adds changes of membership to the log. */
 async function replace(cluster: RealCluster, node: RealNode): Promise<void> {
   const client = cluster.client({ only: 'n2' });
   try {

@@ -17,8 +17,8 @@ const HELP = `Records a release, so that later versions can be tested against it
   --seed N        seed of the random work in the recorded log (1)
   --only PARTS    records only these parts: program, one, three, torn, log
 
-The program of the release runs as separate processes on loopback. Its packages are taken from this checkout, or are
-installed if the revision locks other versions.
+The nodes of the release run as separate processes on loopback. The release is built with the npm packages of this checkout.
+If its package-lock.json differs, its own packages are installed.
 `;
 const PARTS = ['program', 'one', 'three', 'torn', 'log'] as const;
 

@@ -27,7 +27,7 @@ export function bundleProgram(revision: string, directory: string): string {
   return join(directory, 'gearmesh.mjs');
 }
 
-/** Uses the packages of this checkout if the revision locks the same ones. Otherwise installs from npm's cache. */
+/** Links to `node_modules` of this checkout if the revision has the same package-lock.json. Otherwise runs `npm ci`. */
 function installPackages(): void {
   const lockOf = (folder: string): string => readFileSync(join(folder, 'package-lock.json'), 'utf8');
   if (lockOf(CHECKOUT) === lockOf(ROOT)) {
@@ -36,7 +36,7 @@ function installPackages(): void {
 }
 
 function removeCheckout(): void {
-  // The link is removed first, so that no tool follows it.
+  // `node_modules` may be a symbolic link to that of this checkout. It is removed first, so that git cannot follow it.
   rmSync(join(CHECKOUT, 'node_modules'), { recursive: true, force: true });
   if (existsSync(CHECKOUT)) run('git', ['worktree', 'remove', '--force', CHECKOUT], ROOT);
   rmSync(BUNDLE, { recursive: true, force: true });

@@ -15,9 +15,9 @@ import type { RealCluster } from '../../support/real-cluster.js';
 import { sleep } from './hash-log.js';
 
 export const FUNCTIONS = ['alpha', 'beta', 'gamma'];
-/** Time limit of a call. A call can reach it if a node is killed meanwhile, which is a valid result. */
+/** Time limit of a call. Timeouts are expected, because nodes are killed during the calls. */
 const CALL_MS = 4_000;
-/** Calls for existing jobs pick one of this many newest jobs. */
+/** Number of newest jobs from which cancel, retry and delete pick their job. */
 const RECENT_JOBS = 60;
 const KEYS = ['red', 'green', 'blue'];
 const DAYS = ['mon', 'tue', 'wed', 'thu', 'fri', 'sat', 'sun'];
@@ -27,10 +27,11 @@ const ms = (value: number) => ({ seconds: Math.floor(value / 1_000), nanos: (val
 
 type Operation = readonly [weight: number, run: () => Promise<unknown>];
 
-/** Makes random calls of all kinds. The seed determines their order. Their results also depend on time. */
+/** Makes random calls of all kinds. A run depends on timing as well as on the seed, so it cannot be repeated exactly. */
 export class RandomWork {
   readonly #cluster: RealCluster;
   readonly #client: Client;
+  /** Client for a second namespace. */
   readonly #other: Client;
   readonly #random: SeededRandom;
   readonly #jobs: string[] = [];
@@ -240,7 +241,7 @@ export class RandomWork {
     await rawCall(this.#endpoint(), ClusterServiceService.changeSettings, request, CALL_MS);
   }
 
-  /** Submits a job by Gearman's protocol, and in half of the calls also requests one. */
+  /** Submits a job by Gearman's protocol, and in half of the calls also grabs a job as a worker. */
   async #gearman(): Promise<void> {
     const node = this.#cluster.nodes.find((one) => one.running)!;
     try {

@@ -11,7 +11,7 @@ import { FUNCTIONS } from './random-work.js';
  */
 const DISCONNECTED_MS = 1_000;
 
-/** A worker with random outcomes whose connections can be cut. */
+/** A worker that reports random outcomes. It connects through proxies, so that its connections can be cut. */
 export class RandomWorker {
   readonly #random: SeededRandom;
   readonly #proxies: readonly ResettableProxy[];
@@ -32,7 +32,8 @@ export class RandomWorker {
   }
 
   async #work(ctx: { progress(numerator: number, denominator: number): void }): Promise<string> {
-    // Percent: 5 slow jobs, 30 with progress, 10 failures, 10 failures with a delay, 10 final failures.
+    // Of 100 attempts, 30 report progress, and 5 of those are slow. Another 30 fail: 10 with the normal backoff, 10 with their
+    // own retry delay, and 10 without a retry.
     const dice = this.#random.below(100);
     await sleep(this.#random.below(dice < 5 ? 3_000 : 30));
     if (dice < 30) ctx.progress(dice, 100);

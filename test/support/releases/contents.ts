@@ -157,7 +157,7 @@ export function differences(recorded: unknown, found: unknown, path = ''): strin
   return [`${path}: ${JSON.stringify(found)} instead of ${JSON.stringify(recorded)}`];
 }
 
-/** Returns the fields that are equal in two readings. The others depend on the time of the reading. */
+/** Returns the fields that are equal in two readings. Fields that differ depend on the time of the reading. */
 export function inCommon(one: Plain, other: Plain): Plain {
   if (Array.isArray(one) && Array.isArray(other) && one.length === other.length) {
     return one.map((inner, i) => inCommon(inner, other[i]));

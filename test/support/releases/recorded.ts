@@ -12,7 +12,9 @@ export const RELEASES = join(ROOT, 'test/compat/releases');
 export const PROGRAM = 'program';
 /** File with the packed data directories of a cluster. Each directory has the name of its node. */
 export const DATA = 'data';
+/** File with a `Recorded` as JSON. */
 export const CONTENTS = 'contents.json';
+/** File with the state hashes of a recorded log. */
 export const HASHES = 'hashes.json';
 
 const CLOCK = pathToFileURL(join(ROOT, 'test/support/releases/clock.mjs')).href;
@@ -35,9 +37,9 @@ export interface StateHash {
 /** The contents that a release returned for its own data directories. */
 export interface Recorded {
   readonly nodes: number;
-  /** Time at which the nodes were killed, ISO 8601. */
+  /** Time at which the data directories were recorded, ISO 8601. */
   readonly recordedAt: string;
-  /** State hash shortly before the nodes were killed. */
+  /** State hash shortly before that time. */
   readonly state: StateHash;
   readonly contents: Contents;
 }

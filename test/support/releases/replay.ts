@@ -11,9 +11,8 @@ import type { StateHash } from './recorded.js';
 const READ_BYTES = 1_048_576;
 
 /**
- * Restores the newest snapshot of a data directory and applies the log entries after it, as a node does at its start.
- * Returns the state hash at each index of `indexes`, which must ascend. Throws an error if the directory is damaged or
- * lacks an entry.
+ * Restores the newest snapshot of a data directory and applies the log entries after it, as a node does at its start. Returns the
+ * state hash at each index of `indexes`, which must ascend. Throws if the directory is damaged or lacks an entry.
  */
 export async function replay(
   path: string,
