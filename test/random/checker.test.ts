@@ -33,7 +33,7 @@ describe('histories of a correct cluster', () => {
         expect(found.violations.map((one) => `${one.rule}: ${one.text}`)).toEqual([]);
         expect(found.undecided).toEqual([]);
       }),
-      // The same histories in each run: a rare one exceeds the steps of the search.
+      // The seed is fixed, because a few random histories exceed the step limit of the checker and would stay undecided.
       { numRuns: 100, seed: 1 },
     );
   });

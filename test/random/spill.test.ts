@@ -59,7 +59,8 @@ class Pair {
   readonly ids: string[] = [];
   /** Pages of the last snapshot with their versions. */
   stored = new Map<string, Page>();
-  most = 0;
+  /** Highest number of jobs that were on disk at once. */
+  spilledMax = 0;
   #credit = 0;
 
   constructor(seed: number, memoryBytes: number) {
@@ -77,7 +78,7 @@ class Pair {
       this.disk.apply(fixture.core.appliedIndex, entry, there);
       expect(there.lines).toEqual(effects.lines);
       while (this.disk.spillPages());
-      this.most = Math.max(this.most, this.disk.counts().spilledJobs);
+      this.spilledMax = Math.max(this.spilledMax, this.disk.counts().spilledJobs);
       return effects;
     };
     this.session = fixture.open(0, ['f', 'g']);
@@ -139,7 +140,7 @@ class Pair {
       );
   }
 
-  /** Takes a snapshot of both, while one of them keeps moving jobs to disk. */
+  /** Takes a snapshot of both replicas and compares them. The replica `disk` keeps moving jobs to disk meanwhile. */
   store(): void {
     const has = new Map(Array.from(this.stored.values(), ({ key, version }) => [key, version]));
     const memory = snapshot(this.fixture.core, has);
@@ -169,7 +170,7 @@ class Pair {
     expect(this.disk.queues(null)).toEqual(this.fixture.core.queues(null));
   }
 
-  /** Runs all jobs to their end, and checks that nothing is left. */
+  /** Purges all jobs, and checks that nothing is left. */
   finish(): void {
     const { fixture } = this;
     this.spill.accepts = true;
@@ -205,7 +206,7 @@ describe('a replica with most jobs on disk', () => {
         if (round % 2 === 0) pair.store();
         else pair.restore();
       }
-      expect(pair.most).toBeGreaterThan(1_000);
+      expect(pair.spilledMax).toBeGreaterThan(1_000);
       pair.finish();
     });
   }
@@ -224,7 +225,7 @@ describe('a replica with most jobs on disk', () => {
     pair.work(500);
     expect(pair.disk.counts().spillLoads).toBeLessThanOrEqual(spillLoads + 2);
     while (pair.fixture.core.counts().waiting > 0) pair.work(500);
-    // Once to run the jobs, and once to delete the last of them after their retention.
+    // Each of the 40 pages is loaded to run its jobs, and again to delete the last of them. The limit allows one more load.
     expect(pair.disk.counts().spillLoads).toBeLessThanOrEqual(40 * 3);
     pair.finish();
   });

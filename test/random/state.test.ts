@@ -105,8 +105,9 @@ class History {
   readonly incarnations: number[] = [];
   nonce = 100;
   readonly waiting = new WaitingModel(this.fixture.core, SETTINGS.sessionGraceMs);
-  /** Expected changes of waiters in the next entry: for each submission whether its client waits, and all other changes. */
+  /** For each submission of the next entry: whether its client waits. */
   waits: boolean[] = [];
+  /** Changes in the number of waiters that the next entry contains, by seq. */
   changes = new Map<number, number>();
   blobs = 0;
 
@@ -123,7 +124,7 @@ class History {
     );
     expect(this.follower.stateHash()).toBe(core.stateHash());
     this.incarnations.push(this.fixture.incarnation);
-    // Some references come too late, or were counted with another membership.
+    // For some blobs, the copies were counted too long ago or under another membership.
     this.fixture.proofOf = (id) => ({
       configuration: core.configuration + (id.endsWith('7') ? 1 : 0),
       wall: id.endsWith('8') ? this.fixture.wall - COPY_COUNT_VALID_MS - 1 : this.fixture.wall,
@@ -515,7 +516,7 @@ class History {
     expect(this.follower.counts().blobBytes).toBe(this.fixture.core.counts().blobBytes);
   }
 
-  /** Ends all jobs that can be ended. */
+  /** Completes the running snapshot, and compares both cores before and after two more minutes. */
   finish(): void {
     while (this.cursor !== null) this.#snapshot({ kind: 0, a: 5, b: 0, c: 0 });
     this.compare();
@@ -557,7 +558,7 @@ describe('random histories', () => {
     expect(firings).toBeGreaterThan(RUNS / 5);
     expect(dropped).toBeGreaterThan(RUNS / 5);
     expect(spills).toBeGreaterThan(RUNS);
-    // The shared zeros of pages without second parts were never written.
+    // Pages of jobs share the array `NO_MORE` in place of fields that are all 0, so no command may have written to it.
     for (let at = 0; at < JOBS_PER_PAGE * M_FIELDS; at++) expect(Object.is(NO_MORE[at], 0)).toBe(true);
   }, 600_000);
 });

@@ -11,11 +11,11 @@ function withResult(seq: number, token: number, n: number): Outcome {
 describe('a payload outside the log', () => {
   it('is added with its job and released with the record of the job', () => {
     const fixture = new CoreFixture();
-    const notes = fixture.do((b) =>
+    const effects = fixture.do((b) =>
       b.submit('default', fixture.spec({ payload: NOTHING, payloadBlob: blob(1) })),
     );
-    expect(notes.of('blob')).toEqual([`blob taken ${blob(1).id} 1000000`]);
-    const { seq } = notes.submissions.get(0)!;
+    expect(effects.of('blob')).toEqual([`blob taken ${blob(1).id} 1000000`]);
+    const { seq } = effects.submissions.get(0)!;
     expect(fixture.core.job(seq)!.payloadBlob).toEqual(blob(1));
     expect(fixture.core.job(seq)!.resultBlob).toBeNull();
     expect(Array.from(fixture.core.blobs())).toEqual([blob(1)]);
@@ -41,7 +41,7 @@ describe('a payload outside the log', () => {
     expect(fixture.core.blob(blob(1).id)).toBeNull();
   });
 
-  it('is released with a job without retention, and kept during attempts and a retry', () => {
+  it('is kept when a failed job is retried, and released at once when a job without retention ends', () => {
     const fixture = new CoreFixture({ maxAttempts: 1 });
     const session = fixture.open(1);
     const seq = fixture.submit({ payload: NOTHING, payloadBlob: blob(1) });
@@ -51,10 +51,10 @@ describe('a payload outside the log', () => {
     fixture.do((b) => b.retry('default', id));
     expect(fixture.core.job(seq)).toMatchObject({ state: 'queued', payloadBlob: blob(1) });
 
-    const notes = fixture.do((b) =>
+    const effects = fixture.do((b) =>
       b.submit('default', fixture.spec({ retentionMs: 0, startDeadlineWall: 1, payloadBlob: blob(2) })),
     );
-    expect(notes.of('blob')).toEqual([`blob taken ${blob(2).id} 1000000`, `blob released ${blob(2).id}`]);
+    expect(effects.of('blob')).toEqual([`blob taken ${blob(2).id} 1000000`, `blob released ${blob(2).id}`]);
   });
 
   it('is recognised in a repeated submission by its content only', () => {
@@ -67,33 +67,33 @@ describe('a payload outside the log', () => {
     expect(again.submissions.get(0)).toMatchObject({ disposition: 'same-id', seq, refusal: null });
     expect(again.of('blob')).toEqual([]);
     for (const other of [{ ...anew, size: 5 }, { ...anew, digest: Buffer.alloc(32, 9) }, null]) {
-      const notes = fixture.do((b) => b.submit('default', { ...spec, payloadBlob: other }));
-      expect(notes.submissions.get(0)).toMatchObject({ refusal: 'ID_REUSED', seq: 0 });
+      const effects = fixture.do((b) => b.submit('default', { ...spec, payloadBlob: other }));
+      expect(effects.submissions.get(0)).toMatchObject({ refusal: 'ID_REUSED', seq: 0 });
     }
   });
 
   it('is not added by a submission that joins another job', () => {
     const fixture = new CoreFixture();
     fixture.submit({ uniqueKey: 'k' });
-    const notes = fixture.do((b) =>
+    const effects = fixture.do((b) =>
       b.submit('default', fixture.spec({ uniqueKey: 'k', payloadBlob: blob(1) })),
     );
-    expect(notes.submissions.get(0)).toMatchObject({ disposition: 'coalesced', refusal: null });
-    expect(notes.of('blob')).toEqual([]);
+    expect(effects.submissions.get(0)).toMatchObject({ disposition: 'coalesced', refusal: null });
+    expect(effects.of('blob')).toEqual([]);
   });
 
   it('belongs to one job: no other job can refer to it', () => {
     const fixture = new CoreFixture();
     fixture.submit({ payloadBlob: blob(1) });
     expect(fixture.trySubmit({ payloadBlob: blob(1) })).toMatchObject({ refusal: 'INVALID_FIELD', seq: 0 });
-    const notes = fixture.do((b) =>
+    const effects = fixture.do((b) =>
       b.submitAll('default', [
         fixture.spec({ payloadBlob: blob(2) }),
         fixture.spec({ payloadBlob: blob(2) }),
       ]),
     );
-    expect(notes.submissions.get(1)).toMatchObject({ refusal: 'INVALID_FIELD' });
-    expect(notes.of('blob')).toEqual([]);
+    expect(effects.submissions.get(1)).toMatchObject({ refusal: 'INVALID_FIELD' });
+    expect(effects.of('blob')).toEqual([]);
   });
 
   it('rule: blobs - only one job of an all-or-nothing submission can refer to a blob, even if the first job ends at once', () => {
@@ -114,6 +114,7 @@ describe('a payload outside the log', () => {
     expect(Array.from(fixture.core.blobs(), ({ id }) => id)).toEqual([blob(1).id, blob(3).id]);
     fixture.advance(2_000);
     expect(Array.from(fixture.core.blobs(), ({ id }) => id)).toEqual([blob(3).id]);
+    // Throws if the state cannot be restored from a snapshot.
     fixture.replica();
   });
 
@@ -126,9 +127,12 @@ describe('a payload outside the log', () => {
     expect(refused(3, 501)).toMatchObject({ refusal: 'LIMIT_REACHED', limit: 'blobsTotalBytesMax' });
     // Each of the two blobs fits below the limit, but not both.
     const specs = [3, 4].map((n) => fixture.spec({ payloadBlob: blob(n, 300) }));
-    const notes = fixture.do((b) => b.submitAll('default', specs));
-    expect(notes.submissions.get(1)).toMatchObject({ refusal: 'LIMIT_REACHED', limit: 'blobsTotalBytesMax' });
-    expect(notes.of('blob')).toEqual([]);
+    const effects = fixture.do((b) => b.submitAll('default', specs));
+    expect(effects.submissions.get(1)).toMatchObject({
+      refusal: 'LIMIT_REACHED',
+      limit: 'blobsTotalBytesMax',
+    });
+    expect(effects.of('blob')).toEqual([]);
     expect(refused(3, 500)).toMatchObject({ refusal: null });
     expect(fixture.core.counts().blobBytes).toBe(2_500);
   });
@@ -172,7 +176,7 @@ describe('a result outside the log', () => {
 });
 
 describe('references to blobs', () => {
-  it('rule: blobs - apply refuses a majority that was counted with another membership, or too long ago', () => {
+  it('rule: blobs - a blob is refused if its copies were counted under another membership, too long ago, or not at all', () => {
     const fixture = new CoreFixture();
     const count = { configuration: fixture.core.configuration, wall: fixture.wall };
     fixture.proofOf = () => count;
@@ -204,13 +208,13 @@ describe('references to blobs', () => {
       const restorer = core.beginRestore();
       for (const { key, bytes } of pages.slice(0, count)) restorer.page(key, bytes);
       const torn = pages[count]!;
-      // Payloads of schedules can have any length.
-      const half = torn.bytes.subarray(
+      // A page with the payload of a schedule is still well-formed without its last byte, so it is cut within its header.
+      const truncated = torn.bytes.subarray(
         0,
         torn.key.startsWith('schedule-payload') ? 4 : torn.bytes.length - 1,
       );
       expect(() => {
-        restorer.page(torn.key, half);
+        restorer.page(torn.key, truncated);
         restorer.finish();
       }).toThrow();
       kept = Math.max(kept, payloads.count);

@@ -34,13 +34,13 @@ function result(contentType: string): Buffer {
 
 describe('the body of a job', () => {
   it.each(TYPES)('keeps the content type %o', (contentType) => {
-    const blob = submission(contentType);
-    expect(readSubmission(blob)).toEqual({ contentType, traceparent: '', metadata: [], payload: body });
-    expect(bodyLength(blob)).toBe(body.length);
+    const encoded = submission(contentType);
+    expect(readSubmission(encoded)).toEqual({ contentType, traceparent: '', metadata: [], payload: body });
+    expect(bodyLength(encoded)).toBe(body.length);
     expect(readResult(result(contentType))).toEqual({ contentType, result: body });
     expect(bodyLength(result(contentType))).toBe(body.length);
     const isShort = contentType === '' || COMMON_TYPES.includes(contentType);
-    expect(blob.length === body.length + 4).toBe(isShort);
+    expect(encoded.length === body.length + 4).toBe(isShort);
     expect(result(contentType).length === body.length + 4).toBe(isShort);
   });
 
@@ -50,9 +50,9 @@ describe('the body of a job', () => {
       ['', [['key', 'value']]],
       ['00-trace', [['key', '']]],
     ] as [string, [string, string][]][]) {
-      const blob = submission(contentType, traceparent, metadata);
-      expect(readSubmission(blob)).toEqual({ contentType, traceparent, metadata, payload: body });
-      expect(bodyLength(blob)).toBe(body.length);
+      const encoded = submission(contentType, traceparent, metadata);
+      expect(readSubmission(encoded)).toEqual({ contentType, traceparent, metadata, payload: body });
+      expect(bodyLength(encoded)).toBe(body.length);
     }
   });
 
@@ -70,10 +70,10 @@ describe('the body of a job', () => {
     expect(heads).toEqual([0x80000000, 0x80000001, 0x80000002, 0x80000003]);
   });
 
-  it('is refused with an unknown number', () => {
-    const blob = Buffer.from([9, 0, 0, 0x80, 1, 2]);
+  it('is refused if the number of its content type is unknown', () => {
+    const encoded = Buffer.from([9, 0, 0, 0x80, 1, 2]);
     for (const read of [readSubmission, readResult, bodyLength]) {
-      expect(() => read(blob)).toThrow(MalformedBytesError);
+      expect(() => read(encoded)).toThrow(MalformedBytesError);
     }
   });
 });

@@ -67,7 +67,7 @@ function minutesOf(calendar: Calendar, day: number): number[] {
   return found;
 }
 
-/** The matching days around a time, checked one by one. */
+/** Reference for `nextFiring` that checks the days one by one. Returns 0 if no minute matches. */
 function slowNext(calendar: Calendar, wall: number): number {
   const first = Math.floor(wall / DAY);
   for (let day = first; day < first + DAYS_MAX; day++) {
@@ -78,7 +78,7 @@ function slowNext(calendar: Calendar, wall: number): number {
   return 0;
 }
 
-function slowLast(calendar: Calendar, wall: number): number {
+function slowPrevious(calendar: Calendar, wall: number): number {
   const first = Math.floor(wall / DAY);
   for (let day = first; day >= 0 && day > first - DAYS_MAX; day--) {
     if (!matchesDay(calendar, day)) continue;
@@ -101,12 +101,12 @@ const parse = (fields: Partial<CalendarFields>): Calendar => {
 };
 const utc = (text: string): number => Date.parse(`${text}Z`);
 
-describe('the next and the last minute', () => {
-  it('are those that Date.UTC finds', () => {
+describe('the next and the previous firing', () => {
+  it('are those that a search with Date finds', () => {
     fc.assert(
       fc.property(calendars, walls, (calendar, wall) => {
         expect(nextFiring(calendar, wall)).toBe(slowNext(calendar, wall));
-        expect(previousFiring(calendar, wall)).toBe(slowLast(calendar, wall));
+        expect(previousFiring(calendar, wall)).toBe(slowPrevious(calendar, wall));
       }),
       { numRuns: 300 },
     );
@@ -173,7 +173,7 @@ describe('calendar fields as text', () => {
     [{ dayOfMonth: '31', month: '2' }, 'dayOfMonth does not exist in the given month'],
     [{ dayOfMonth: '30', month: '02', dayOfWeek: '1' }, 'dayOfMonth does not exist in the given month'],
     [{ dayOfMonth: '31', month: '11' }, 'dayOfMonth does not exist in the given month'],
-  ])('%o is refused by the name of the field', (fields, expected) => {
+  ])('%o is refused with the name of the field', (fields, expected) => {
     const reported: string[] = [];
     expect(parseCalendar(of(fields), (field, why) => reported.push(`${field} ${why}`))).toBeNull();
     expect(reported).toEqual([expected]);

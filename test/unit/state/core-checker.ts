@@ -8,6 +8,7 @@ export class CoreChecker {
   readonly #core: Core;
   /** Jobs that were accepted and have not ended. */
   readonly #open = new Set<number>();
+  /** Summary of each ended job by its seq, to detect a later change. */
   readonly #ends = new Map<number, string>();
   readonly #ids = new Set<string>();
   #lastToken = 0;
@@ -31,10 +32,10 @@ export class CoreChecker {
     for (const line of lines) this.#note(line);
     const jobs = this.#jobs();
     this.#checkStates(jobs);
-    this.#leases(jobs);
-    this.#assigned(jobs);
-    this.#uniqueKeys(jobs);
-    this.#queues(jobs);
+    this.#checkLeases(jobs);
+    this.#checkAssigned(jobs);
+    this.#checkUniqueKeys(jobs);
+    this.#checkQueues(jobs);
     this.#checkBlobs(jobs);
     const { settings } = this.#core;
     const live = jobs.filter(({ state }) => !ENDED.has(state)).length;
@@ -81,7 +82,7 @@ export class CoreChecker {
   }
 
   /**
-   * Checks the limit of the queue for the submitted priority against all live jobs of the function, in the order of the effects.
+   * Checks that the function had fewer unfinished jobs than its limit for this priority when the job was accepted.
    */
   #checkQueueLimit(seq: number): void {
     const job = this.#core.job(seq);
@@ -139,7 +140,7 @@ export class CoreChecker {
   }
 
   /** Checks that the worker of a job receives the same values as the view of the job. */
-  #assigned(jobs: readonly JobView[]): void {
+  #checkAssigned(jobs: readonly JobView[]): void {
     for (const job of jobs) {
       if (job.token === 0) continue;
       const { maxAttempts, ...assigned } = this.#core.assignedJob(job.seq)!;
@@ -148,7 +149,7 @@ export class CoreChecker {
     }
   }
 
-  #leases(jobs: readonly JobView[]): void {
+  #checkLeases(jobs: readonly JobView[]): void {
     const running = jobs.filter(({ state }) => state === 'running');
     const reserved = jobs.filter(({ state, token }) => state === 'queued' && token !== 0);
     expect(jobs.filter(({ token }) => token !== 0)).toHaveLength(running.length + reserved.length);
@@ -158,13 +159,10 @@ export class CoreChecker {
       const tokens = this.#core.heldTokens(id);
       expect(tokens.length).toBe(session.held);
       expect([...tokens].sort((a, b) => a - b)).toEqual(tokens);
-      const perFunction = new Map<string, number>();
       for (const token of tokens) {
         expect(held.has(token), 'one session holds a lease').toBe(false);
         const seq = this.#core.seqOfToken(token);
         held.set(token, seq);
-        const fn = this.#core.job(seq)!.function;
-        perFunction.set(fn, (perFunction.get(fn) ?? 0) + 1);
       }
       expect(session.credit).toBeGreaterThanOrEqual(0);
     }
@@ -184,7 +182,7 @@ export class CoreChecker {
     expect(bytes).toBeLessThanOrEqual(this.#core.settings.blobsTotalBytesMax);
   }
 
-  #uniqueKeys(jobs: readonly JobView[]): void {
+  #checkUniqueKeys(jobs: readonly JobView[]): void {
     const seen = new Set<string>();
     for (const job of jobs) {
       if (job.uniqueKey === '' || ENDED.has(job.state)) continue;
@@ -194,7 +192,7 @@ export class CoreChecker {
     }
   }
 
-  #queues(jobs: readonly JobView[]): void {
+  #checkQueues(jobs: readonly JobView[]): void {
     const { hasWork } = this.#core.nextDue();
     for (const queue of this.#core.queues(null)) {
       const mine = jobs.filter((job) => job.namespace === queue.namespace && job.function === queue.function);

@@ -33,7 +33,7 @@ describe('entries and batches', () => {
     expect(mixed - same).toBe(2 * (1 + 4 + 'default'.length + 4 + 'long-function-name'.length + 4));
   });
 
-  it('contain nothing after a rewind, even in the middle of a group or of a command', () => {
+  it('contain nothing that was written between mark() and rewind(), not even part of a command', () => {
     const fixture = new CoreFixture();
     const [first, second, other] = [
       fixture.spec(),
@@ -115,7 +115,7 @@ describe('entries and batches', () => {
     expect([fixture.core.elapsedUs, fixture.core.wall]).toEqual([elapsedUs, wall]);
   });
 
-  it('keep no reference to their bytes', () => {
+  it('can be overwritten after they were applied, without changing the state', () => {
     const fixture = new CoreFixture();
     const builder = createBatchBuilder();
     const spec = fixture.spec({ payload: Buffer.from('precious'), uniqueKey: 'key' });

@@ -23,26 +23,26 @@ import {
   type SpillStore,
 } from '../../../src/state/index.js';
 
-/** Payload store in a Map. Throws for unknown handles. */
+/** Body store in a Map. Throws for unknown handles. */
 export class MapPayloads implements BodyStore {
-  readonly #blobs = new Map<number, Uint8Array>();
+  readonly #bodies = new Map<number, Uint8Array>();
   #last = 0;
   bytes = 0;
 
   get count(): number {
-    return this.#blobs.size;
+    return this.#bodies.size;
   }
 
   put(bytes: Uint8Array): number {
-    this.#blobs.set(++this.#last, Uint8Array.from(bytes));
+    this.#bodies.set(++this.#last, Uint8Array.from(bytes));
     this.bytes += bytes.length;
     return this.#last;
   }
 
   get(handle: number): Uint8Array {
-    const blob = this.#blobs.get(handle);
-    if (blob === undefined) throw new Error(`no blob ${handle}`);
-    return blob;
+    const body = this.#bodies.get(handle);
+    if (body === undefined) throw new Error(`no body ${handle}`);
+    return body;
   }
 
   length(handle: number): number {
@@ -51,11 +51,11 @@ export class MapPayloads implements BodyStore {
 
   release(handle: number): void {
     this.bytes -= this.get(handle).length;
-    this.#blobs.delete(handle);
+    this.#bodies.delete(handle);
   }
 }
 
-/** Spill store in a Map. Handles are never reused. */
+/** Spill store in a Map. It keeps images: encoded pages of jobs that were moved out of memory. Handles are never reused. */
 export class MapSpill implements SpillStore {
   readonly #images = new Map<number, Uint8Array>();
   #last = 0;
@@ -186,7 +186,10 @@ export const START_WALL = 1_700_000_000_000;
 export class CoreFixture {
   readonly payloads = new MapPayloads();
   readonly core: Core;
-  /** Returns the proof that a majority has a blob, which the builder adds. Default: a count of the present moment. */
+  /**
+   * Returns when and under which membership the copies of a blob were counted on a majority; null: never. The builder writes this
+   * into each command that refers to the blob. Default: now, under the current membership.
+   */
   proofOf: (id: string) => BlobCount | null = () => ({
     configuration: this.core.configuration,
     wall: this.wall,
@@ -205,12 +208,12 @@ export class CoreFixture {
 
   /** Starts an incarnation of a node. Later commands come from it. */
   startNode(name: string, nonce: number): RecordedEffects {
-    const notes = this.apply([
+    const effects = this.apply([
       encodeNodeUp({ name, nonce, grpc: `${name}:1`, http: `${name}:2`, version: '1' }),
     ]);
-    this.incarnation = Number(notes.of('up ')[0]!.split(' ')[3]);
+    this.incarnation = Number(effects.of('up ')[0]!.split(' ')[3]);
     this.#batchNumber = Math.max(0, this.core.lastBatch(this.incarnation));
-    return notes;
+    return effects;
   }
 
   /** Creates another replica from a snapshot of this one. */
@@ -236,9 +239,9 @@ export class CoreFixture {
   }
 
   apply(batches: readonly Uint8Array[]): RecordedEffects {
-    const notes = new RecordedEffects();
-    this.core.apply(this.core.appliedIndex + 1, encodeEntry(this.elapsedUs, this.wall, batches), notes);
-    return notes;
+    const effects = new RecordedEffects();
+    this.core.apply(this.core.appliedIndex + 1, encodeEntry(this.elapsedUs, this.wall, batches), effects);
+    return effects;
   }
 
   /** Applies an entry with one batch, which `fill` fills. */
@@ -259,6 +262,7 @@ export class CoreFixture {
     return this.ticks();
   }
 
+  /** Applies Ticks (entries without batches) until no work is left. */
   ticks(): RecordedEffects {
     const all = new RecordedEffects();
     for (let i = 0; i < 10_000; i++) {
@@ -268,6 +272,7 @@ export class CoreFixture {
     throw new Error('sweeps do not end');
   }
 
+  /** Returns a new job id with this timestamp. */
   id(wall = this.wall): string {
     const bytes = new Uint8Array(16);
     let time = wall;
@@ -303,7 +308,7 @@ export class CoreFixture {
     };
   }
 
-  /** Submits one job and returns its seq. */
+  /** Submits one job and returns its seq; 0 if it is refused. */
   submit(changes: Partial<JobSpec> = {}): number {
     return this.trySubmit(changes).seq;
   }
@@ -328,13 +333,14 @@ export class CoreFixture {
     return this.trySchedule(calendar, changes).seq;
   }
 
+  /** Opens a session and returns its id. */
   open(
     credit: number,
     functions: readonly (string | FunctionSpec)[] = ['f'],
     resumable = true,
     namespace = 'default',
   ): number {
-    const notes = this.do((b) =>
+    const effects = this.do((b) =>
       b.sessionOpen({
         namespace,
         name: 'worker',
@@ -344,11 +350,12 @@ export class CoreFixture {
         credit,
       }),
     );
-    return notes.results.get(0)!.value;
+    return effects.results.get(0)!.value;
   }
 
+  /** Starts a long poll for up to `max` jobs of `f`, and returns the id of its session. `bytesMax` 0: no limit. */
   lease(requestId: string, max: number, durationMs = 10_000, bytesMax = 0): number {
-    const notes = this.do((b) =>
+    const effects = this.do((b) =>
       b.leaseRequest({
         namespace: 'default',
         name: 'poller',
@@ -359,7 +366,7 @@ export class CoreFixture {
         bytesMax,
       }),
     );
-    return notes.results.get(0)!.value;
+    return effects.results.get(0)!.value;
   }
 
   outcome(session: number, outcome: Outcome, credit = 0): RecordedEffects {

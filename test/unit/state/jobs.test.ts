@@ -10,8 +10,8 @@ describe('cancel', () => {
     const fixture = new CoreFixture();
     const spec = fixture.spec();
     const seq = fixture.do((b) => b.submit('default', spec)).submissions.get(0)!.seq;
-    const notes = fixture.do((b) => b.cancel('default', spec.id, 'changed my mind', 0));
-    expect(notes.results.get(0)).toMatchObject({ refusal: null, seq });
+    const effects = fixture.do((b) => b.cancel('default', spec.id, 'changed my mind', 0));
+    expect(effects.results.get(0)).toMatchObject({ refusal: null, seq });
     expect(fixture.core.job(seq)).toMatchObject({ state: 'cancelled', cancelReason: 'changed my mind' });
     expect(fixture.do((b) => b.cancel('default', spec.id, '', 0)).results.get(0)!.refusal).toBeNull();
     fixture.open(1);
@@ -43,9 +43,9 @@ describe('cancel', () => {
     const tokens = seqs.map((seq) => fixture.token(seq));
     fixture.do((b) => b.cancel('default', specs[1]!.id, 'first', 10_000));
     for (const [i, spec] of specs.entries()) {
-      const notes = fixture.do((b) => b.cancel('default', spec.id, 'now', 0));
-      expect(notes.results.get(0)).toMatchObject({ refusal: null, seq: seqs[i] });
-      expect(notes.of('lease lost')).toEqual([
+      const effects = fixture.do((b) => b.cancel('default', spec.id, 'now', 0));
+      expect(effects.results.get(0)).toMatchObject({ refusal: null, seq: seqs[i] });
+      expect(effects.of('lease lost')).toEqual([
         `lease lost ${session}/1 job ${seqs[i]} token ${tokens[i]} cancelled`,
       ]);
       expect(fixture.state(seqs[i]!)).toBe('cancelled');
@@ -124,7 +124,7 @@ describe('delete', () => {
 });
 
 describe('retention', () => {
-  it('applies to results, to failed jobs, and to jobs with their own retention', () => {
+  it('differs for succeeded jobs, failed jobs, and jobs that set their own', () => {
     const fixture = new CoreFixture({ retentionMs: 100, failedRetentionMs: 300, maxAttempts: 1 });
     const session = fixture.open(10);
     const [done, broken, own, none] = [
@@ -177,8 +177,8 @@ describe('pause', () => {
     const seqs = [fixture.submit(), fixture.submit(), fixture.submit()];
     expect(seqs.map((seq) => fixture.state(seq))).toEqual(['queued', 'queued', 'queued']);
     expect(fixture.core.queue('default', 'f')!.paused).toBe(true);
-    const notes = fixture.do((b) => b.pause('default', 'f', false));
-    expect(notes.of('assigned').length).toBe(2);
+    const effects = fixture.do((b) => b.pause('default', 'f', false));
+    expect(effects.of('assigned').length).toBe(2);
     expect(fixture.core.session(session)!.held).toBe(2);
     // A function can be paused before its first use.
     fixture.do((b) => b.pause('default', 'later', true));
@@ -187,7 +187,7 @@ describe('pause', () => {
 });
 
 describe('purge', () => {
-  it('removes the jobs in the given states, but not later ones', () => {
+  it('removes the jobs in the given states, but not jobs that are submitted after it', () => {
     const fixture = new CoreFixture({ maxAttempts: 1 });
     const session = fixture.open(1);
     const broken = fixture.submit();
@@ -195,11 +195,11 @@ describe('purge', () => {
     const queued = [fixture.submit(), fixture.submit({ priority: 0 })];
     const scheduled = fixture.submit({ delayMs: 1_000 });
     const other = fixture.submit({ function: 'g' });
-    const notes = fixture.do((b) => {
+    const effects = fixture.do((b) => {
       b.purge('default', 'f', ['queued', 'failed']);
       b.submit('default', fixture.spec());
     });
-    expect(notes.results.get(0)!.value).toBe(3);
+    expect(effects.results.get(0)!.value).toBe(3);
     expect([broken, ...queued, scheduled, other].map((seq) => fixture.state(seq))).toEqual([
       'gone',
       'gone',

@@ -8,7 +8,7 @@ const TWO_JOBS_BYTES = 3_000;
 
 /** Goal: the jobs of a long poll fit into one answer, so that no job is leased and then lost with an answer that is too large. */
 describe('a long poll with a limit in bytes', () => {
-  const raised = (): CoreFixture => {
+  const atLevel2 = (): CoreFixture => {
     const fixture = new CoreFixture();
     fixture.do((b) => b.level(2));
     return fixture;
@@ -17,7 +17,7 @@ describe('a long poll with a limit in bytes', () => {
     jobs.filter((seq) => fixture.state(seq) === 'running').length;
 
   it('takes the jobs that fit and leaves the others queued, in their order', () => {
-    const fixture = raised();
+    const fixture = atLevel2();
     const jobs = [1, 2, 3, 4, 5].map(() => fixture.submit({ payload: PAYLOAD }));
     for (const [i, held] of [2, 2, 1].entries()) {
       const session = fixture.lease(`r${i}`, 50, 10_000, TWO_JOBS_BYTES);
@@ -28,7 +28,7 @@ describe('a long poll with a limit in bytes', () => {
   });
 
   it('takes a single job even if it exceeds the limit', () => {
-    const fixture = raised();
+    const fixture = atLevel2();
     const jobs = [5_000, 10, 5_000].map((size) => fixture.submit({ payload: Buffer.alloc(size) }));
     for (const taken of [1, 2, 3]) {
       fixture.lease(`r${taken}`, 50, 10_000, 300);
@@ -36,8 +36,8 @@ describe('a long poll with a limit in bytes', () => {
     }
   });
 
-  it('is not matched again when its jobs end', () => {
-    const fixture = raised();
+  it('does not read the sizes of all its jobs again with each outcome', () => {
+    const fixture = atLevel2();
     for (let i = 0; i < 100; i++) fixture.submit({ payload: PAYLOAD });
     const session = fixture.lease('r', 50, 10_000, 1_000_000);
     const tokens = fixture.core.heldTokens(session);
@@ -48,7 +48,7 @@ describe('a long poll with a limit in bytes', () => {
   });
 
   it('respects the limit for jobs from a queue that was paused', () => {
-    const fixture = raised();
+    const fixture = atLevel2();
     fixture.do((b) => b.pause('default', 'f', true));
     const jobs = [1, 2, 3, 4].map(() => fixture.submit({ payload: PAYLOAD }));
     const session = fixture.lease('r', 50, 10_000, TWO_JOBS_BYTES);

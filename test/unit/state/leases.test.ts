@@ -7,7 +7,7 @@ describe('outcomes', () => {
     const fixture = new CoreFixture();
     const session = fixture.open(1);
     const seq = fixture.submit();
-    const notes = fixture.outcome(session, {
+    const effects = fixture.outcome(session, {
       kind: 'complete',
       seq,
       token: fixture.token(seq),
@@ -16,8 +16,8 @@ describe('outcomes', () => {
       resultContentType: 'text/plain',
       dataCount: 3,
     });
-    expect(notes.outcomes.get(0)).toEqual({ refusal: null, revision: fixture.core.appliedIndex });
-    expect(notes.of('job')).toEqual([`job ${seq} ended`]);
+    expect(effects.outcomes.get(0)).toEqual({ refusal: null, revision: fixture.core.appliedIndex });
+    expect(effects.of('job')).toEqual([`job ${seq} ended`]);
     const job = fixture.core.job(seq)!;
     expect(Buffer.from(job.result).toString()).toBe('out');
     expect(job).toMatchObject({
@@ -35,8 +35,8 @@ describe('outcomes', () => {
     const session = fixture.open(1);
     const [first, second] = [fixture.submit(), fixture.submit()];
     expect([fixture.state(first), fixture.state(second)]).toEqual(['running', 'queued']);
-    const notes = fixture.outcome(session, complete(first, fixture.token(first)), 2);
-    expect(notes.of('assigned')).toEqual([`assigned ${session}/1 job ${second} token 2`]);
+    const effects = fixture.outcome(session, complete(first, fixture.token(first)), 2);
+    expect(effects.of('assigned')).toEqual([`assigned ${session}/1 job ${second} token 2`]);
   });
 
   it('expire a job that is released after its start deadline, even if a worker is free', () => {
@@ -61,8 +61,8 @@ describe('outcomes', () => {
     const session = fixture.open(10);
     const seq = fixture.submit();
     for (const backoffMs of [100, 300]) {
-      const notes = fixture.outcome(session, fail(seq, fixture.token(seq)));
-      expect(notes.of('job')).toEqual([`job ${seq} attempt-failed`]);
+      const effects = fixture.outcome(session, fail(seq, fixture.token(seq)));
+      expect(effects.of('job')).toEqual([`job ${seq} attempt-failed`]);
       expect(fixture.state(seq)).toBe('scheduled');
       expect(fixture.core.job(seq)!.dueWall).toBe(fixture.wall + backoffMs);
       fixture.advanceElapsed(backoffMs - 1);
@@ -133,22 +133,22 @@ describe('outcomes', () => {
     const fixture = new CoreFixture({ payloadBytesMax: 8 });
     const session = fixture.open(1);
     const seq = fixture.submit();
-    const notes = fixture.outcome(session, complete(seq, fixture.token(seq), '123456789'));
-    expect(notes.outcomes.get(0)!.refusal).toBe('LIMIT_REACHED');
+    const effects = fixture.outcome(session, complete(seq, fixture.token(seq), '123456789'));
+    expect(effects.outcomes.get(0)!.refusal).toBe('LIMIT_REACHED');
     expect(fixture.state(seq)).toBe('running');
   });
 });
 
 describe('running jobs', () => {
-  it('time out after their own run timeout or that of the worker', () => {
+  it('time out after their own run timeout or that of the worker, whichever is shorter', () => {
     const fixture = new CoreFixture({ initialBackoffMs: 0, maxAttempts: 2 });
     const session = fixture.open(1, [{ name: 'f', concurrency: 0, runTimeoutMs: 50 }]);
     const seq = fixture.submit({ runTimeoutMs: 500 });
     const token = fixture.token(seq);
     fixture.do((b) => b.acks(session, 1, [token]));
     expect(fixture.core.job(seq)!.dueWall).toBe(fixture.wall + 50);
-    const notes = fixture.advanceElapsed(50);
-    expect(notes.of('lease lost')).toEqual([`lease lost ${session}/1 job ${seq} token ${token} timeout`]);
+    const effects = fixture.advanceElapsed(50);
+    expect(effects.of('lease lost')).toEqual([`lease lost ${session}/1 job ${seq} token ${token} timeout`]);
     expect(fixture.core.job(seq)).toMatchObject({ state: 'queued', attempt: 1, error: { code: 'TIMEOUT' } });
     const other = fixture.open(1);
     expect(fixture.core.job(seq)!.session).toBe(other);
@@ -162,15 +162,15 @@ describe('running jobs', () => {
     const fixture = new CoreFixture();
     const session = fixture.open(1);
     const seq = fixture.submit();
-    const notes = fixture.do((b) => b.progress(session, 1, fixture.token(seq), 1, 3, 'a third'));
-    expect(notes.of('job')).toEqual([`job ${seq} progress`]);
+    const effects = fixture.do((b) => b.progress(session, 1, fixture.token(seq), 1, 3, 'a third'));
+    expect(effects.of('job')).toEqual([`job ${seq} progress`]);
     expect(fixture.core.job(seq)!.progress).toEqual({ numerator: 1, denominator: 3, message: 'a third' });
     expect(fixture.do((b) => b.progress(session, 1, 999, 1, 3, '')).of('job')).toEqual([]);
   });
 });
 
 describe('long polls', () => {
-  it('lease the available jobs, up to the requested number, only once if the request is repeated', () => {
+  it('lease the available jobs, up to the requested number, and no more if the request is repeated', () => {
     const fixture = new CoreFixture();
     const [a, b, c] = [fixture.submit(), fixture.submit(), fixture.submit()];
     const session = fixture.lease('r1', 2);
@@ -200,8 +200,8 @@ describe('long polls', () => {
     expect(extended.results.get(0)!.value).toBe(fixture.elapsedUs + 1_000_000);
     expect(extended.results.get(1)!.refusal).toBe('LEASE_LOST');
     expect(fixture.core.leaseEndWall(second!)).toBe(fixture.wall + 1_000);
-    const notes = fixture.advance(100);
-    expect(notes.of('lease lost')).toEqual([`lease lost ${session}/1 job ${a} token ${first} timeout`]);
+    const effects = fixture.advance(100);
+    expect(effects.of('lease lost')).toEqual([`lease lost ${session}/1 job ${a} token ${first} timeout`]);
     expect(fixture.core.job(a)).toMatchObject({ state: 'queued', error: { code: 'LEASE_LOST' } });
     expect(fixture.core.session(session)!.held).toBe(1);
     const settled = fixture.do((builder) => builder.outcomes(0, 0, 0, [complete(b, second!)]));
@@ -225,11 +225,11 @@ describe('long polls', () => {
     expect(fixture.core.session(holds)!.node).toBe('n2');
   });
 
-  it('are not extended with the leases of a session', () => {
+  it('are the only sessions whose leases can be extended', () => {
     const fixture = new CoreFixture();
     fixture.open(1);
     const seq = fixture.submit();
-    const notes = fixture.do((b) => b.leaseExtend([fixture.token(seq)], 1_000));
-    expect(notes.results.get(0)!.refusal).toBe('WRONG_STATE');
+    const effects = fixture.do((b) => b.leaseExtend([fixture.token(seq)], 1_000));
+    expect(effects.results.get(0)!.refusal).toBe('WRONG_STATE');
   });
 });

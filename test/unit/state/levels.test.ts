@@ -61,7 +61,7 @@ describe('the feature level', () => {
     expect(changed(raised(), { initialBackoffMs: 600_000, maxBackoffMs: 600_000 })).toBeNull();
   });
 
-  it('limits the number of remembered attempts to the setting', () => {
+  it('enables the setting attemptsKept at level 2, which limits the remembered attempts', () => {
     const fixture = raised(2, { maxAttempts: 100, initialBackoffMs: 1, maxBackoffMs: 1 });
     expect(changed(fixture, { attemptsKept: 3 })).toBeNull();
     const seq = fixture.submit();

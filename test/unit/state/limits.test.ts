@@ -3,14 +3,14 @@ import { OPTION_OF_SETTING } from '../../../src/config/options.js';
 import { limitName, limitReached, tooLarge } from '../../../src/state/limits.js';
 import type { Settings } from '../../../src/state/types.js';
 
-/** Goal: a limit has the same name in errors, metrics and settings ("nothing grows without a named limit"). */
-test('a limit of the cluster is named as its setting', () => {
+/** Goal: a limit has the same name in errors, metrics and settings. */
+test('a limit of the cluster has the name of its setting', () => {
   const limits = Object.entries(OPTION_OF_SETTING).filter(([, key]) => key.startsWith('limits.'));
   expect(limits.length).toBeGreaterThan(8);
   for (const [limit, key] of limits) expect(limitName(limit as keyof Settings)).toBe(key);
 });
 
-test('a limit of a node is named as its setting or in the same manner', () => {
+test('a limit of a node has a name in kebab case, without the prefix "limits."', () => {
   const own = ['diskReserveBytes', 'pendingBytesMax', 'slowReaderMs'] as const;
   expect(own.map(limitName)).toEqual(['disk-reserve-bytes', 'pending-bytes-max', 'slow-reader-ms']);
 });

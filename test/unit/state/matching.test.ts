@@ -1,116 +1,77 @@
-import { afterEach, describe, expect, it, vi } from 'vitest';
-import { applyEntry } from '../../../src/state/apply.js';
-import { FunctionState } from '../../../src/state/functions.js';
-import { createBatchBuilder, encodeEntry, encodeNodeUp } from '../../../src/state/index.js';
-import type { BatchBuilder } from '../../../src/state/interface.js';
-import { SessionClass } from '../../../src/state/matching/class.js';
-import { withDefaults } from '../../../src/state/settings.js';
-import { State } from '../../../src/state/state.js';
-import { asFunction, CoreFixture, MapPayloads, RecordedEffects, SECRET, START_WALL } from './fixture.js';
+import { describe, expect, it } from 'vitest';
+import { CoreFixture } from './fixture.js';
+import { CALLS, SLOWDOWN_MAX, slowdown } from './slowdown.js';
 
-/**
- * Goal: the cost of a match does not depend on the number of jobs or sessions (rule "matching" in
- * docs/architecture.md).
- */
-describe('matching', () => {
-  /** A core with access to its internal state. */
-  class OpenCore {
-    readonly state = new State(new MapPayloads(), withDefaults({ functionsMax: 10_000 }, 1), 'test');
-    readonly #builder = createBatchBuilder();
-    readonly #ids = new CoreFixture();
-    #index = 0;
-    #batchNumber = 0;
+const MANY = 20_000;
 
-    constructor() {
-      this.state.start();
-      this.#apply([encodeNodeUp({ name: 'n1', nonce: 1, grpc: '', http: '', version: '' })]);
-    }
-
-    do(fill: (builder: BatchBuilder) => void): RecordedEffects {
-      fill(this.#builder);
-      return this.#apply([this.#builder.finish(1, ++this.#batchNumber)]);
-    }
-
-    submit(fn: string): string[] {
-      const spec = this.#ids.spec({ function: fn });
-      return this.do((b) => b.submit('default', spec)).of('assigned');
-    }
-
-    open(functions: readonly string[], credit: number): number {
-      const notes = this.do((b) =>
-        b.sessionOpen({
-          namespace: 'default',
-          name: 'w',
-          secretDigest: SECRET,
-          functions: functions.map(asFunction),
-          resumable: true,
-          credit,
-        }),
-      );
-      return notes.results.get(0)!.value;
-    }
-
-    #apply(batches: readonly Uint8Array[]): RecordedEffects {
-      const notes = new RecordedEffects();
-      applyEntry(this.state, ++this.#index, encodeEntry(1_000_000, START_WALL, batches), notes);
-      return notes;
-    }
+/** Returns the same eight functions in a different order for each `number` below 40,320. */
+function permutation(number: number): string[] {
+  const names: string[] = [];
+  let rest = number;
+  for (const name of 'abcdefgh') {
+    const places = names.length + 1;
+    names.splice(rest % places, 0, name);
+    rest = Math.floor(rest / places);
   }
+  return names;
+}
 
-  const names = Array.from({ length: 300 }, (_, i) => `f${i}`);
-
-  afterEach(() => {
-    vi.restoreAllMocks();
+/** Goal: a match searches neither jobs nor functions nor sessions (rule "matching" in docs/architecture.md). */
+describe('matching', () => {
+  it('rule: matching - a job finds a session about as fast among 20,000 as among 10, in whatever order they list their functions', () => {
+    const withSessions = (count: number): CoreFixture => {
+      const fixture = new CoreFixture({ sessionsMax: count });
+      for (let i = 0; i < count; i++) fixture.open(CALLS / 10, permutation(i));
+      return fixture;
+    };
+    const [few, many] = [withSessions(10), withSessions(MANY)];
+    expect(many.core.queue('default', 'f')).toMatchObject({ workers: MANY, credits: (MANY * CALLS) / 10 });
+    expect(
+      slowdown(
+        () => few.submit(),
+        () => many.submit(),
+      ),
+    ).toBeLessThan(SLOWDOWN_MAX);
+    for (const { core } of [few, many]) expect(core.counts().running).toBe(CALLS);
   });
 
-  it('rule: matching - equal function sets share one class, whatever their order is', () => {
-    const fixture = new OpenCore();
-    for (let i = 0; i < 200; i++) fixture.open(i % 2 === 0 ? ['f', 'g', 'h'] : ['h', 'f', 'g'], 1);
-    expect(fixture.state.classes.size).toBe(1);
-    const [only] = [...fixture.state.classes.values()];
-    expect(only).toMatchObject({ references: 200, workers: 200, credits: 200 });
-    fixture.open(['f', 'g'], 1);
-    expect(fixture.state.classes.size).toBe(2);
-  });
-
-  it('rule: matching - a class without sessions is removed', () => {
-    const fixture = new OpenCore();
-    const session = fixture.open(['f', 'g'], 1);
-    fixture.do((b) => b.sessionClose(session, 1));
-    expect(fixture.state.classes.size).toBe(0);
-    expect(fixture.state.functions.find('default', 'f')!.classes).toEqual([]);
-  });
-
-  it('rule: matching - a session finds its job by a heap of ready functions, without a scan of functions or backlog', () => {
-    const fixture = new OpenCore();
-    for (let i = 0; i < 9_000; i++) fixture.submit(names[i % 300]!);
-    const session = fixture.open(names, 0);
-    const best = vi.spyOn(FunctionState.prototype, 'best');
-    const order = vi.spyOn(FunctionState.prototype, 'headOrder');
-    for (let credit = 1; credit <= 50; credit++) {
-      best.mockClear();
-      order.mockClear();
-      const [assigned] = fixture.do((b) => b.credit(session, 1, credit)).of('assigned');
-      expect(assigned).toContain(` job ${credit} `);
-      expect(best.mock.calls.length + order.mock.calls.length).toBeLessThan(20);
+  it('rule: matching - a session finds the oldest job about as fast among 20,000 functions as among 10', () => {
+    const withBacklog = (functions: number, jobs: number) => {
+      const fixture = new CoreFixture({ functionsMax: functions, functionsPerSessionMax: functions });
+      const names = Array.from({ length: functions }, (_, i) => `f${i}`);
+      const seqs = Array.from({ length: jobs }, (_, i) =>
+        fixture.submit({ function: names[i % functions]! }),
+      );
+      const session = fixture.open(0, names);
+      let credit = 0;
+      return {
+        core: fixture.core,
+        session,
+        seqs,
+        takeJob: () => fixture.do((b) => b.credit(session, 1, ++credit)),
+      };
+    };
+    const [few, many] = [withBacklog(10, CALLS), withBacklog(MANY, MANY)];
+    expect(slowdown(few.takeJob, many.takeJob)).toBeLessThan(SLOWDOWN_MAX);
+    for (const { core, session, seqs } of [few, many]) {
+      expect(core.heldTokens(session).map((token) => core.seqOfToken(token))).toEqual(seqs.slice(0, CALLS));
     }
   });
 
-  it('rule: matching - a job finds its session at the head of a queue, without a scan of sessions', () => {
-    const fixture = new OpenCore();
-    const sessions = Array.from({ length: 1_000 }, () => fixture.open(['f', 'g'], 1));
-    const isAtLimit = vi.spyOn(SessionClass.prototype, 'isAtLimit');
-    for (let i = 0; i < 20; i++) {
-      isAtLimit.mockClear();
-      expect(fixture.submit('f')[0]).toContain(`assigned ${sessions[i]}/1 `);
-      expect(isAtLimit.mock.calls.length).toBeLessThan(10);
-    }
+  it('rule: matching - functions are unused after their last session has closed, and a new session gets their jobs', () => {
+    const fixture = new CoreFixture();
+    const first = fixture.open(1, ['f', 'g']);
+    expect(fixture.core.unusedFunctions(10)).toBe(0);
+    fixture.do((b) => b.sessionClose(first, 1));
+    expect(fixture.core.unusedFunctions(10)).toBe(2);
+    const second = fixture.open(1, ['f', 'g']);
+    expect(fixture.core.job(fixture.submit())!.session).toBe(second);
   });
 
   it('rule: matching - sessions with credit take turns', () => {
-    const fixture = new OpenCore();
-    const sessions = [fixture.open(['f'], 10), fixture.open(['f'], 10), fixture.open(['f'], 10)];
-    const got = Array.from({ length: 6 }, () => Number(/assigned (\d+)/.exec(fixture.submit('f')[0]!)![1]));
-    expect(got).toEqual([...sessions, ...sessions]);
+    const fixture = new CoreFixture();
+    const sessions = [fixture.open(10), fixture.open(10), fixture.open(10)];
+    const chosen = Array.from({ length: 6 }, () => fixture.core.job(fixture.submit())!.session);
+    expect(chosen).toEqual([...sessions, ...sessions]);
   });
 });

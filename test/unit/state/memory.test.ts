@@ -9,7 +9,7 @@ const JOBS = 120_000;
 const JOBS_PER_ENTRY = 500;
 
 /** Size of the arrays and buffers that are still referenced. */
-function held(): number {
+function bufferBytes(): number {
   setFlagsFromString('--expose-gc');
   const collect = runInNewContext('gc') as () => void;
   collect();
@@ -19,16 +19,19 @@ function held(): number {
 
 describe('memory', () => {
   /*
-   * Nearly all of this memory is in arrays, whose sizes are known, in bytes for each job: 88 for the first part of its row and 2
-   * to find it, 2.5 for its share of the page's other data (256 jobs), 104 for a payload of 100 with its meta, 4 for its length,
-   * and a slot of 8 in the index of ids, which is at least half full. The sum is at most 218. Up to 1 MiB of the newest chunk of
-   * payloads is empty, which is 9 for each of these jobs. One more column of numbers in the first part takes 8.
+   * Nearly all of this memory is in arrays of known size. Bytes for each job:
+   * - 88 for the first part of its row (see src/state/jobs/fields.ts); each further column would add 8
+   * - 2 for the number of its row
+   * - 2.5 for its share of the other data of its page, which has 256 jobs
+   * - 104 for the payload with its header, and 4 for its length
+   * - up to 16 in the index of ids, which has slots of 8 bytes and is at least half full
+   * The sum is below 218. Up to 1 MiB of the newest chunk of payloads is unused, which adds 9 for each job of this test.
    */
   it('a waiting job takes at most 230 bytes outside the heap, including a payload of 100 bytes', () => {
     const payloads = createBodyStore();
     const core = createCore({ payloads, clusterName: 'test' });
     const fixture = new CoreFixture();
-    const before = held();
+    const before = bufferBytes();
     const apply = (batch: Uint8Array): void => {
       fixture.elapsedUs += 1000;
       core.apply(
@@ -44,7 +47,7 @@ describe('memory', () => {
       apply(fixture.builder.finish(1, entry));
     }
     expect(core.counts().waiting).toBe(JOBS);
-    expect((held() - before) / JOBS).toBeLessThan(230);
+    expect((bufferBytes() - before) / JOBS).toBeLessThan(230);
     expect(payloads.bytes).toBe(JOBS * 104);
   });
 });

@@ -1,4 +1,7 @@
-/** Lists jobs from the newest to the oldest: the same jobs as in the other direction, without loading the backlog. */
+/**
+ * Goal: a list that begins with the newest job has the same jobs as one that begins with the oldest, and its first page does not
+ * load the backlog from disk.
+ */
 import { expect, test } from 'vitest';
 import { createCore, encodeEntry, encodeNodeUp, type JobQuery } from '../../../src/state/index.js';
 import { CoreFixture, MapPayloads, MapSpill, RecordedEffects } from './fixture.js';

@@ -12,14 +12,14 @@ import {
   U_FIELDS,
   U_SEED,
 } from '../../../src/state/jobs/fields.js';
-import { JobPage, NO_MORE, readJobPage } from '../../../src/state/jobs/page.js';
+import { JobPage, type MemoryUse, readJobPage } from '../../../src/state/jobs/page.js';
 import type { FrozenPage } from '../../../src/state/snapshot/page.js';
 import { Hash64 } from '../../../src/state/tables/hash.js';
 import { MapPayloads } from './fixture.js';
 
 /** A page with this number of waiting jobs. */
-function waiting(count: number): JobPage {
-  const page = new JobPage(3, new MapPayloads());
+function waiting(count: number, memory?: MemoryUse): JobPage {
+  const page = new JobPage(3, new MapPayloads(), count, memory);
   for (let place = 0; place < count; place++) {
     const row = page.add(page.first + place);
     page.u[row * U_FIELDS + U_SEED] = place * 3 + 1;
@@ -40,8 +40,19 @@ function encoded(frozen: FrozenPage): Buffer {
   return writer.take();
 }
 
-function restored(bytes: Buffer): JobPage {
-  return readJobPage(3, bytes, new MapPayloads(), () => undefined).page;
+function restored(bytes: Buffer, memory?: MemoryUse): JobPage {
+  return readJobPage(3, bytes, new MapPayloads(), () => undefined, memory).page;
+}
+
+/** Memory that the page uses after a restore, in bytes. */
+function restoredBytes(page: JobPage): number {
+  const memory = { bytes: 0 };
+  restored(encoded(page.freezeInPlace()), memory);
+  return memory.bytes;
+}
+
+function attemptAt(page: JobPage, place: number): number {
+  return page.more[page.row(page.first + place) * M_FIELDS + M_ATTEMPT]!;
 }
 
 /**
@@ -49,24 +60,25 @@ function restored(bytes: Buffer): JobPage {
  * parts only when one of these fields is set.
  */
 describe('a page of jobs', () => {
-  it('allocates second parts when a field in them is first set to a number other than 0', () => {
-    const page = waiting(5);
+  it('needs memory for second parts only once a field in them is not 0, and does not affect other pages', () => {
+    const memory = { bytes: 0 };
+    const [page, other] = [waiting(5, memory), waiting(5)];
+    const before = memory.bytes;
     const row = page.row(page.first + 4);
     page.setMore(row, M_ATTEMPT, 0);
-    expect(page.more).toBe(NO_MORE);
+    expect(memory.bytes).toBe(before);
     page.setMore(row, M_ATTEMPT, 2);
-    expect(page.more).not.toBe(NO_MORE);
-    expect(page.more).toBe(page.ownMore());
-    expect(page.more[row * M_FIELDS + M_ATTEMPT]).toBe(2);
-    expect(NO_MORE[row * M_FIELDS + M_ATTEMPT]).toBe(0);
+    expect(memory.bytes).toBeGreaterThan(before);
+    expect([attemptAt(page, 4), attemptAt(other, 4)]).toEqual([2, 0]);
     page.setMore(row, M_ATTEMPT, 0);
-    expect(page.more[row * M_FIELDS + M_ATTEMPT]).toBe(0);
+    expect(attemptAt(page, 4)).toBe(0);
   });
 
   it('has the same hash and encoding whether its second parts contain only zeros or are not allocated', () => {
     const without = waiting(40);
     const zeros = waiting(40);
     zeros.ownMore();
+    // The handle of a timer is local to a node, so it is neither hashed nor encoded.
     const local = waiting(40);
     local.setMore(local.row(local.first), M_TIMER, 77);
     const set = waiting(40);
@@ -76,8 +88,8 @@ describe('a page of jobs', () => {
       expect(encoded(page.freezeInPlace()).equals(encoded(without.freezeInPlace()))).toBe(true);
     }
     expect(hashOf(set)).not.toBe(hashOf(without));
-    expect(restored(encoded(without.freezeInPlace())).more).toBe(NO_MORE);
-    expect(restored(encoded(local.freezeInPlace())).more).toBe(NO_MORE);
+    expect(restoredBytes(without)).toBeLessThan(restoredBytes(set));
+    expect(restoredBytes(local)).toBeLessThan(restoredBytes(set));
     // The same number in another column and in another row.
     const column = waiting(40);
     column.setMore(column.row(column.first), M_FINISHED_WALL, 1);
@@ -95,7 +107,7 @@ describe('a page of jobs', () => {
     const copy = restored(encoded(page.freezeInPlace()));
     expect(hashOf(copy)).toBe(hashOf(page));
     expect(encoded(copy.freezeInPlace()).equals(encoded(page.freezeInPlace()))).toBe(true);
-    expect(Object.is(copy.more[copy.row(copy.first + 1) * M_FIELDS + M_ATTEMPT], -0)).toBe(true);
+    expect(Object.is(attemptAt(copy, 1), -0)).toBe(true);
   });
 
   it('is frozen with its current content, which later writes do not change', () => {
@@ -116,28 +128,33 @@ describe('a page of jobs', () => {
     const page = waiting(32);
     page.setMore(page.row(page.first + 31), M_ATTEMPT, 5);
     for (let place = 32; place < JOBS_PER_PAGE; place++) page.add(page.first + place);
-    expect(page.more[page.row(page.first + 31) * M_FIELDS + M_ATTEMPT]).toBe(5);
+    expect(attemptAt(page, 31)).toBe(5);
     for (let place = 0; place < JOBS_PER_PAGE; place++) {
       if (place !== 20 && place !== 31) page.remove(page.first + place);
     }
     const left = page.row(page.first + 31);
-    expect([page.count, page.more[left * M_FIELDS + M_ATTEMPT]]).toEqual([2, 5]);
+    expect([page.count, attemptAt(page, 31)]).toEqual([2, 5]);
     expect(page.u[page.row(page.first + 20) * U_FIELDS + U_SEED]).toBe(61);
     expect(page.f[left * F_FIELDS + F_CREATED_WALL]).toBe(218);
 
-    const idle = waiting(JOBS_PER_PAGE);
-    idle.setMore(idle.row(idle.first), M_ATTEMPT, 5);
-    idle.setMore(idle.row(idle.first), M_ATTEMPT, 0);
-    for (let place = 16; place < JOBS_PER_PAGE; place++) idle.remove(idle.first + place);
-    expect(idle.more).toBe(NO_MORE);
+    const bytesAfterShrinking = (earlierAttempt: number): number => {
+      const memory = { bytes: 0 };
+      const idle = waiting(JOBS_PER_PAGE, memory);
+      idle.setMore(idle.row(idle.first), M_ATTEMPT, earlierAttempt);
+      idle.setMore(idle.row(idle.first), M_ATTEMPT, 0);
+      for (let place = 16; place < JOBS_PER_PAGE; place++) idle.remove(idle.first + place);
+      return memory.bytes;
+    };
+    expect(bytesAfterShrinking(5)).toBe(bytesAfterShrinking(0));
   });
 
-  it('refuses unknown numbers in a second part', () => {
+  it('is not restored if its encoding has an unknown field in a second part', () => {
     const page = waiting(1);
     page.setMore(0, M_ATTEMPT, 1);
     const bytes = encoded(page.freezeInPlace());
     const reader = new ByteReader(bytes);
-    // Version, count, versions of the bodies, place, words, numbers and flags, then the bit mask.
+    // The bit mask of the second part follows the header of the page (version, count, versions of the bodies) and the place,
+    // first part and flags of the job.
     const at = 8 + 4 + 16 * 8 + 1 + 8 * 4 + 4 * 8 + 1;
     reader.raw(at);
     expect(reader.u32()).toBe(1 << M_ATTEMPT);

@@ -1,10 +1,11 @@
 import fc from 'fast-check';
-import { afterEach, describe, expect, it, vi } from 'vitest';
-import { FunctionState } from '../../../src/state/functions.js';
+import { describe, expect, it } from 'vitest';
+import type { FunctionState } from '../../../src/state/functions.js';
 import type { QueueName } from '../../../src/state/index.js';
 import { FunctionOrder } from '../../../src/state/tables/function-order.js';
 import { COLUMNS, QueueCounters, viewAt } from '../../../src/state/tally.js';
 import { CoreFixture } from './fixture.js';
+import { SLOWDOWN_MAX, slowdown } from './slowdown.js';
 
 /**
  * Goal: the cost of a page of queues depends on its size only, and all pages together show each queue once, even if functions are
@@ -69,21 +70,29 @@ describe('the order of functions', () => {
 });
 
 describe('a page of queues', () => {
-  afterEach(() => {
-    vi.restoreAllMocks();
+  it('takes about as long with 10,000 queues as with 50', () => {
+    const lastPageOf = (count: number) => {
+      const fixture = new CoreFixture({ functionsMax: count });
+      const functions = Array.from({ length: count }, (_, i) => `f${i}`).sort();
+      for (const fn of functions) fixture.submit({ function: fn });
+      const query = {
+        namespace: 'default',
+        after: { namespace: 'default', function: functions.at(-21)! },
+        pageSize: 20,
+      };
+      expect(fixture.core.listQueues(query).queues).toHaveLength(20);
+      return () => fixture.core.listQueues(query);
+    };
+    expect(slowdown(lastPageOf(50), lastPageOf(10_000))).toBeLessThan(SLOWDOWN_MAX);
   });
 
-  it('reads only its own queues', () => {
+  it('continues after the previous page, so that all queues are listed in order', () => {
     const fixture = new CoreFixture();
     for (let i = 0; i < 600; i++) fixture.submit({ function: `f${i}` });
-    const head = vi.spyOn(FunctionState.prototype, 'head');
     const seen: string[] = [];
     let after: QueueName | null = null;
     do {
-      head.mockClear();
       const page = fixture.core.listQueues({ namespace: 'default', after, pageSize: 20 });
-      // Each function has jobs of one priority.
-      expect(new Set(head.mock.contexts).size).toBe(page.queues.length);
       seen.push(...page.queues.map((queue) => queue.function));
       after = page.next;
     } while (after !== null);
@@ -108,14 +117,13 @@ describe('a page of queues', () => {
 });
 
 describe('the counters of all queues', () => {
-  it('are complete, in whatever number of steps they are read', () => {
+  it('are complete, even if they are read in several steps', () => {
     const fixture = new CoreFixture();
-    const session = fixture.open(3);
+    fixture.open(3);
     for (let i = 0; i < 40; i++) fixture.submit({ function: `f${i % 7}`, priority: (i % 3) as 0 | 1 | 2 });
     fixture.submit({ function: 'f', delayMs: 1_000 });
     fixture.do((b) => b.pause('default', 'f3', true));
     fixture.do((b) => b.queueLimits('default', 'f4', [7, 8, 9]));
-    expect(fixture.core.session(session)).not.toBeNull();
     const tally = new QueueCounters(1);
     while (fixture.core.readQueueCounters(tally, 3));
     const views = tally.functions.map((fn, row) =>

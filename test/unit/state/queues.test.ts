@@ -42,11 +42,11 @@ describe('the limit of a queue', () => {
     const fixture = new CoreFixture();
     const held = fixture.submit({ uniqueKey: 'u' });
     limit(fixture, 'f', [1, 1, 1]);
-    const notes = fixture.do((b) => {
+    const effects = fixture.do((b) => {
       b.submit('default', fixture.spec({ uniqueKey: 'u' }));
       b.submit('default', fixture.spec());
     });
-    expect(notes.of('submitted')).toEqual([
+    expect(effects.of('submitted')).toEqual([
       `submitted 0 coalesced ${held} null  0`,
       'submitted 1 created 0 LIMIT_REACHED queueJobsMax 1',
     ]);
@@ -131,7 +131,7 @@ describe('a function', () => {
     expect(fixture.replica().core.stateHash()).toBe(fixture.core.stateHash());
   });
 
-  it('is dropped with its ended jobs by a sweep: they are hidden, cannot be retried, and occupy the id of the function until the sweep ends', () => {
+  it('hides its ended jobs at once when it is dropped, and counts against functionsMax until a sweep has removed them', () => {
     const fixture = new CoreFixture({ sweepSteps: 10, functionsMax: 2, retentionMs: 1_000_000 });
     const ids = Array.from({ length: 150 }, () => fixture.id());
     for (const id of ids) fixture.submit({ id });
@@ -141,7 +141,7 @@ describe('a function', () => {
     expect(fixture.core.findJob('default', ids[0]!)).toBeNull();
     expect(fixture.do((b) => b.retry('default', ids[149]!)).results.get(0)!.refusal).toBe('NOT_FOUND');
     expect(fixture.core.queue('default', 'f')).toBeNull();
-    // The same id is the same job, which counts as accepted.
+    // A submission with the id of a hidden job still counts as a repetition.
     expect(fixture.trySubmit({ id: ids[149]! })).toMatchObject({ disposition: 'same-id' });
     expect(fixture.trySubmit()).toMatchObject({ limit: 'functionsMax' });
     expect(fixture.core.counts().functions).toBe(2);
@@ -157,7 +157,7 @@ describe('a function', () => {
     expect(replica.core.stateHash()).toBe(fixture.core.stateHash());
   });
 
-  it('gets the smallest free id, also on a restored replica', () => {
+  it('that is created after others were dropped leads to the same state on a restored replica', () => {
     const fixture = new CoreFixture();
     const create = (one: CoreFixture, fn: string) => one.do((b) => b.queueCreate('default', fn));
     const names = Array.from({ length: 130 }, (_, i) => `f${i}`);
@@ -172,7 +172,7 @@ describe('a function', () => {
     expect(fixture.replica().core.stateHash()).toBe(fixture.core.stateHash());
   });
 
-  it('can be dropped during a purge and while its jobs are being assigned again', () => {
+  it('can be dropped during a purge', () => {
     const fixture = new CoreFixture({ sweepSteps: 1 });
     const ids = [fixture.id(), fixture.id(), fixture.id()];
     for (const id of ids) fixture.submit({ id });

@@ -27,7 +27,7 @@ function restored(pages: Pages, damaged: readonly string[] = []): { core: Core; 
   return { core, payloads };
 }
 
-/** A core with jobs of all states and sizes, some running or reserved, and with all kinds of pages. */
+/** A core with jobs of all states and sizes, some of them leased, and with all kinds of pages. */
 function busy(): { fixture: CoreFixture; seqs: number[]; ended: number[] } {
   const fixture = new CoreFixture({ sessionGraceMs: 3_600_000 });
   const seqs: number[] = [];
@@ -155,7 +155,7 @@ describe('the log after a damaged page', () => {
     expect(ids.filter((id) => core.findJob('default', id) === null)).toEqual([]);
   });
 
-  it('rule: recovery - gives no job the outcome of another one, even if their seqs differ from the original ones', () => {
+  it('rule: recovery - gives no job the outcome of another job, even if the replay assigns different seqs', () => {
     const fixture = new CoreFixture();
     fixture.submit({ uniqueKey: 'u', delayMs: 1_000_000 });
     const pages = pagesOf(fixture.core);
@@ -181,7 +181,7 @@ describe('the log after a damaged page', () => {
   });
 });
 
-describe('a state that becomes that of a new cluster', () => {
+describe('a state from which a new cluster is started', () => {
   it('queues running jobs again without counting the attempt, and gives higher numbers to new jobs and leases', () => {
     const { fixture } = busy();
     const before = fixture.core.counts();

@@ -4,13 +4,14 @@ import { asFunction, CoreFixture, complete, fail, release, SECRET } from './fixt
 
 /** Jobs that a session holds but has not started (rule "reserved jobs" in docs/architecture.md). */
 
+/** Opens a session whose jobs are reserved, and returns its id. */
 function reserving(
   fixture: CoreFixture,
   credit: number,
   functions: readonly string[] = ['f'],
   resumable = false,
 ): number {
-  const notes = fixture.do((b) =>
+  const effects = fixture.do((b) =>
     b.sessionOpen({
       namespace: 'default',
       name: 'worker',
@@ -21,14 +22,15 @@ function reserving(
       credit,
     }),
   );
-  return notes.results.get(0)!.value;
+  return effects.results.get(0)!.value;
 }
 
 function start(fixture: CoreFixture, ...tokens: number[]) {
   return fixture.do((b) => b.start(tokens));
 }
 
-const shown = (fixture: CoreFixture): number[] => {
+/** Numbers of the jobs of `f`: waiting with high, normal and low priority, and running. */
+const queueCounts = (fixture: CoreFixture): number[] => {
   const { waiting, running } = fixture.core.queue('default', 'f')!;
   return [...waiting, running];
 };
@@ -38,7 +40,7 @@ const shown = (fixture: CoreFixture): number[] => {
  * assignment.
  */
 function assignedSeqs(fixture: CoreFixture, count: number): number[] {
-  const notes = fixture.do((b) =>
+  const effects = fixture.do((b) =>
     b.sessionOpen({
       namespace: 'default',
       name: 'all',
@@ -48,21 +50,21 @@ function assignedSeqs(fixture: CoreFixture, count: number): number[] {
       credit: count,
     }),
   );
-  return notes.of('assigned').map((line) => Number(line.split(' ')[3]));
+  return effects.of('assigned').map((line) => Number(line.split(' ')[3]));
 }
 
 describe('a reserved job', () => {
   it('rule: reserved jobs - is shown as queued, without attempt or run timeout, until it is started', () => {
     const fixture = new CoreFixture();
     const session = reserving(fixture, 1);
-    const notes = fixture.do((b) => b.submit('default', fixture.spec({ runTimeoutMs: 100, priority: 2 })));
-    const { seq } = notes.submissions.get(0)!;
+    const effects = fixture.do((b) => b.submit('default', fixture.spec({ runTimeoutMs: 100, priority: 2 })));
+    const { seq } = effects.submissions.get(0)!;
     const token = fixture.token(seq);
-    expect(notes.of('assigned')).toEqual([`assigned ${session}/1 job ${seq} token ${token}`]);
-    expect(notes.of('job')).toEqual([`job ${seq} accepted`]);
+    expect(effects.of('assigned')).toEqual([`assigned ${session}/1 job ${seq} token ${token}`]);
+    expect(effects.of('job')).toEqual([`job ${seq} accepted`]);
     expect(fixture.core.job(seq)).toMatchObject({ state: 'queued', attempt: 0, attempts: [], session });
     expect(fixture.core.session(session)).toMatchObject({ held: 1, credit: 0 });
-    expect(shown(fixture)).toEqual([0, 0, 1, 0]);
+    expect(queueCounts(fixture)).toEqual([0, 0, 1, 0]);
     expect(fixture.core.queue('default', 'f')!.oldestWaitingWall).toBe(fixture.wall);
     expect(fixture.core.counts()).toMatchObject({ waiting: 1, running: 0 });
     expect(fixture.core.queue('default', 'f')!.totals.started).toBe(0);
@@ -74,7 +76,7 @@ describe('a reserved job', () => {
       token,
       startedWall: fixture.wall,
     });
-    expect(shown(fixture)).toEqual([0, 0, 0, 1]);
+    expect(queueCounts(fixture)).toEqual([0, 0, 0, 1]);
     expect(fixture.core.queue('default', 'f')!.totals.started).toBe(1);
     // A repeated start changes nothing. The run timeout counts from the start, which also acknowledges the job.
     start(fixture, token, 4711);
@@ -86,20 +88,22 @@ describe('a reserved job', () => {
     ]);
   });
 
-  it('rule: reserved jobs - an idle worker starts the jobs that its command assigns at once; later ones are reserved', () => {
+  it('rule: reserved jobs - jobs start at once if a command that marks the worker as idle assigns them; later jobs are reserved', () => {
     const fixture = new CoreFixture();
     const session = reserving(fixture, 1);
     const first = fixture.submit();
     const [second, third] = [fixture.submit(), fixture.submit()] as [number, number];
-    const notes = fixture.do((b) => b.outcomes(session, 1, 2, [complete(first, fixture.token(first))], true));
-    expect(notes.of('job').at(-1)).toBe(`job ${second} started`);
+    const effects = fixture.do((b) =>
+      b.outcomes(session, 1, 2, [complete(first, fixture.token(first))], true),
+    );
+    expect(effects.of('job').at(-1)).toBe(`job ${second} started`);
     expect(fixture.core.job(second)).toMatchObject({ state: 'running', attempt: 1, session });
     // A command without outcomes has the same effect, for the jobs that are available now.
     fixture.do((b) => b.outcomes(session, 1, 4, [], true));
     expect(fixture.core.job(third)).toMatchObject({ state: 'running', attempt: 1, session });
     const fourth = fixture.submit();
     expect(fixture.core.job(fourth)).toMatchObject({ state: 'queued', attempt: 0, session });
-    // Without the last argument, the assigned jobs are reserved.
+    // If the command does not mark the worker as idle, the assigned jobs are reserved.
     fixture.do((b) => b.outcomes(session, 1, 5, [complete(second, fixture.token(second))]));
     expect(fixture.core.job(fixture.submit())).toMatchObject({ state: 'queued', attempt: 0, session });
   });
@@ -108,8 +112,8 @@ describe('a reserved job', () => {
     const fixture = new CoreFixture({ initialBackoffMs: 0 });
     const session = reserving(fixture, 2);
     const [done, failed] = [fixture.submit(), fixture.submit()] as [number, number];
-    const notes = fixture.outcome(session, complete(done, fixture.token(done)));
-    expect(notes.of('job')).toEqual([`job ${done} started`, `job ${done} ended`]);
+    const effects = fixture.outcome(session, complete(done, fixture.token(done)));
+    expect(effects.of('job')).toEqual([`job ${done} started`, `job ${done} ended`]);
     expect(fixture.core.job(done)).toMatchObject({
       state: 'succeeded',
       attempt: 1,
@@ -150,7 +154,7 @@ describe('a reserved job', () => {
         for (const seq of seqs)
           expect(one.core.job(seq), name).toMatchObject({ state: 'queued', attempt: 0, token: 0 });
         expect(one.core.queue('default', 'f')!.totals.leasesLost).toBe(0);
-        expect(shown(one)).toEqual([0, 5, 0, 0]);
+        expect(queueCounts(one)).toEqual([0, 5, 0, 0]);
         expect(assignedSeqs(one, 5), name).toEqual([...seqs, ...later]);
       }
       expect(replica.core.stateHash()).toBe(fixture.core.stateHash());
@@ -180,8 +184,8 @@ describe('a reserved job', () => {
     const seq = fixture.submit();
     const second = reserving(fixture, 1);
     const plain = fixture.open(1);
-    const notes = fixture.outcome(first, release(seq, fixture.token(seq)));
-    expect(notes.of('assigned')).toEqual([`assigned ${second}/1 job ${seq} token ${fixture.token(seq)}`]);
+    const effects = fixture.outcome(first, release(seq, fixture.token(seq)));
+    expect(effects.of('assigned')).toEqual([`assigned ${second}/1 job ${seq} token ${fixture.token(seq)}`]);
     expect(fixture.state(seq)).toBe('queued');
     fixture.outcome(second, release(seq, fixture.token(seq)));
     expect(fixture.core.job(seq)).toMatchObject({ state: 'running', session: plain, attempt: 1 });
@@ -209,7 +213,7 @@ describe('a reserved job', () => {
     ]);
   });
 
-  it('rule: reserved jobs - a return does not search the backlog or the other returned jobs', () => {
+  it('rule: reserved jobs - 1,000 jobs return in their order, and each takes one step of a sweep', () => {
     const fixture = new CoreFixture({ sweepSteps: 100, ackTimeoutMs: 50 });
     const session = reserving(fixture, 1_000);
     const seqs = Array.from({ length: 1_000 }, () => fixture.submit());
@@ -245,8 +249,8 @@ describe('operations on queued jobs apply to reserved ones', () => {
 
   it('rule: reserved jobs - a cancel ends the job at once, and a later outcome is refused', () => {
     const { fixture, session, seq, token, id, lost } = setUp();
-    const notes = fixture.do((b) => b.cancel('default', id, 'because', 30_000));
-    expect(notes.of('lease lost')).toEqual(lost('cancelled'));
+    const effects = fixture.do((b) => b.cancel('default', id, 'because', 30_000));
+    expect(effects.of('lease lost')).toEqual(lost('cancelled'));
     expect(fixture.core.job(seq)).toMatchObject({ state: 'cancelled', attempt: 0, cancelReason: 'because' });
     expect(start(fixture, token).of('job')).toEqual([]);
     expect(fixture.outcome(session, complete(seq, token)).outcomes.get(0)!.refusal).toBe('LEASE_LOST');
@@ -300,8 +304,8 @@ describe('operations on queued jobs apply to reserved ones', () => {
 
   it('rule: reserved jobs - a job without waiting clients is dropped', () => {
     const { fixture, seq, lost } = setUp({ waits: true });
-    const notes = fixture.do((b) => b.waiters(new Map([[seq, -1]])));
-    expect(notes.of('lease lost')).toEqual(lost('cancelled'));
+    const effects = fixture.do((b) => b.waiters(new Map([[seq, -1]])));
+    expect(effects.of('lease lost')).toEqual(lost('cancelled'));
     expect(fixture.state(seq)).toBe('cancelled');
   });
 
@@ -359,7 +363,7 @@ describe('a session that reserves its jobs', () => {
 
   it('rule: reserved jobs - its limits include the jobs reserved for it', () => {
     const fixture = new CoreFixture();
-    const notes = fixture.do((b) =>
+    const effects = fixture.do((b) =>
       b.sessionOpen({
         namespace: 'default',
         name: 'worker',
@@ -370,7 +374,7 @@ describe('a session that reserves its jobs', () => {
         credit: 5,
       }),
     );
-    const session = notes.results.get(0)!.value;
+    const session = effects.results.get(0)!.value;
     const [first, second] = [fixture.submit(), fixture.submit()] as [number, number];
     expect(fixture.core.heldTokens(session)).toEqual([fixture.token(first)]);
     start(fixture, fixture.token(first));

@@ -5,6 +5,7 @@ import { blob, CoreFixture, complete, fail } from './fixture.js';
 const DAY = 86_400_000;
 const MINUTE = 60_000;
 
+/** A core at feature level 2. `bytes`: the setting `retainedBytesMax`; 0: its default. */
 const cluster = (settings: Partial<Settings>, bytes = 0): CoreFixture => {
   const fixture = new CoreFixture({ retentionMs: DAY, maxAttempts: 1, ...settings });
   fixture.do((b) => b.level(2));
@@ -12,7 +13,7 @@ const cluster = (settings: Partial<Settings>, bytes = 0): CoreFixture => {
   return fixture;
 };
 
-/** Runs jobs of a function that end one after the other. `result` null: they fail. */
+/** Runs jobs of a function one after the other and returns their seqs. The jobs fail if `result` is null. */
 const run = (fixture: CoreFixture, name: string, count = 1, result: string | null = ''): number[] => {
   const session = fixture.open(1_000, [name]);
   const seqs = Array.from({ length: count }, () => {
@@ -36,7 +37,7 @@ describe('ended jobs', () => {
     const busy = run(fixture, 'busy', 100);
     expect([kept(fixture, nightly), kept(fixture, broken), kept(fixture, busy)]).toEqual([2, 3, 15]);
     expect(busy.slice(-15).every((seq) => fixture.core.job(seq) !== null)).toBe(true);
-    // Later jobs do not evict them either while the busy function has more.
+    // Jobs of further functions also evict those of the busy function, as long as it has the most.
     const others = Array.from({ length: 8 }, (_, i) => run(fixture, `other-${i}`)).flat();
     expect([kept(fixture, nightly), kept(fixture, others), kept(fixture, busy)]).toEqual([2, 8, 7]);
     expect(fixture.core.counts().jobs).toBe(20);
@@ -49,7 +50,7 @@ describe('ended jobs', () => {
     expect([kept(fixture, nightly), kept(fixture, busy)]).toEqual([0, 20]);
   });
 
-  it('are evicted by size from the function with the most bytes, except those of the last minute', () => {
+  it('are evicted by size from the function with the most bytes, but not within a minute after their end', () => {
     const fixture = cluster({}, 10_000);
     const nightly = run(fixture, 'nightly', 1, 'n'.repeat(4_000));
     const large = run(fixture, 'large', 10, 'l'.repeat(1_000));

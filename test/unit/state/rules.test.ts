@@ -10,9 +10,9 @@ describe('a node that returns has missed effects', () => {
     const first = fixture.incarnation;
     expect(fixture.startNode('n1', 1).lines).toEqual([`up n1 1 ${first}`]);
     expect(fixture.core.session(session)!.state).toBe('attached');
-    const notes = fixture.startNode('n1', 2);
+    const effects = fixture.startNode('n1', 2);
     expect(fixture.incarnation).toBe(first + 1);
-    expect(notes.of('retired')).toEqual([`retired ${first}`]);
+    expect(effects.of('retired')).toEqual([`retired ${first}`]);
     expect(fixture.core.session(session)!.state).toBe('detached');
     expect(fixture.core.lastBatch(first)).toBe(-1);
     expect(fixture.core.nodes()).toMatchObject([{ name: 'n1', incarnation: first + 1, up: true }]);
@@ -91,9 +91,9 @@ describe('attach and detach race', () => {
     fixture.do((b) => b.acks(session, 1, tokens.slice(0, 2)));
     fixture.do((b) => b.sessionDetach(session, 1));
     fixture.startNode('n2', 2);
-    const notes = fixture.do((b) => b.sessionAttach(session, SECRET, [tokens[0]!, 4711]));
-    expect(notes.results.get(0)).toMatchObject({ refusal: null, epoch: 2 });
-    expect(notes.of('lease lost').map((line) => line.split(' ')[4])).toEqual([`${lost}`, `${unseen}`]);
+    const effects = fixture.do((b) => b.sessionAttach(session, SECRET, [tokens[0]!, 4711]));
+    expect(effects.results.get(0)).toMatchObject({ refusal: null, epoch: 2 });
+    expect(effects.of('lease lost').map((line) => line.split(' ')[4])).toEqual([`${lost}`, `${unseen}`]);
     expect(fixture.core.heldTokens(session)).toEqual([tokens[0]]);
     // The attempt that the worker had received counts; the other one does not.
     expect([lost, unseen].map((seq) => fixture.core.job(seq)!.attempt)).toEqual([1, 0]);
@@ -142,12 +142,15 @@ describe('an outcome is repeated', () => {
 
 describe('an apply is bounded', () => {
   const STEPS = 20;
-  /** Applies entries until no work is left. None may have many more effects than its steps allow. */
+  /**
+   * Applies entries until no work is left. Checks that the number of effects of each entry is bounded, and returns the number of
+   * entries.
+   */
   const drain = (fixture: CoreFixture): number => {
     let entries = 0;
     do {
-      const notes = fixture.apply([]);
-      expect(notes.of('job').length).toBeLessThanOrEqual(STEPS * 5 + 5);
+      const effects = fixture.apply([]);
+      expect(effects.of('job').length).toBeLessThanOrEqual(STEPS * 5 + 5);
       entries++;
     } while (fixture.core.nextDue().hasWork);
     return entries;
@@ -192,7 +195,7 @@ describe('an apply is bounded', () => {
     const held = fixture.core.heldTokens(session);
     expect(held).toHaveLength(100);
     const claimed = held.filter((token) => token % 3 === 0);
-    // The claims are unsorted and repeated, and one belongs to another session.
+    // The claims are unsorted and repeated, and one is an unknown token.
     const claims = [...claimed].reverse().concat(claimed[0]!, 4_711);
     fixture.do((b) => b.sessionAttach(session, SECRET, claims));
     const left = fixture.core.heldTokens(session).length;
@@ -315,8 +318,8 @@ describe('a stalled node', () => {
     const seq = fixture.submit();
     expect(fixture.state(seq)).toBe('queued');
     expect(fixture.core.nodes()).toMatchObject([{ stalled: true }, { stalled: false }]);
-    const notes = fixture.do((b) => b.nodeStalled(node, false));
-    expect(notes.of('assigned').length).toBe(1);
+    const effects = fixture.do((b) => b.nodeStalled(node, false));
+    expect(effects.of('assigned').length).toBe(1);
     expect(fixture.core.session(session)!.held).toBe(1);
   });
 });
@@ -330,9 +333,9 @@ describe('NodeDown', () => {
     const [a, b] = [fixture.submit(), fixture.submit()];
     fixture.do((builder) => builder.acks(resumable, 1, [fixture.token(a)]));
     fixture.startNode('n2', 2);
-    const notes = fixture.do((builder) => builder.nodeDown(node));
-    expect(notes.of('retired')).toEqual([`retired ${node}`]);
-    expect(notes.of('detached')).toEqual([
+    const effects = fixture.do((builder) => builder.nodeDown(node));
+    expect(effects.of('retired')).toEqual([`retired ${node}`]);
+    expect(effects.of('detached')).toEqual([
       `detached ${resumable}/1 at ${node}`,
       `detached ${other}/1 at ${node}`,
     ]);
@@ -346,8 +349,8 @@ describe('NodeDown', () => {
   });
 });
 
-describe('matching does not scan', () => {
-  it('rule: matching - the next job of hundreds of functions has the highest priority, then the greatest age', () => {
+describe('the order of matching', () => {
+  it('rule: matching - a session with hundreds of functions gets its jobs by priority, then by age', () => {
     const fixture = new CoreFixture({ functionsMax: 10_000 });
     const functions = Array.from({ length: 300 }, (_, i) => `f${i}`);
     for (const fn of functions) fixture.submit({ function: fn, priority: 1 });
@@ -379,6 +382,7 @@ describe('numbers', () => {
     for (let i = 0; i < 20; i++) {
       const seq = fixture.submit();
       const token = fixture.token(seq);
+      expect(seq).toBe(i + 1);
       expect(token).toBeGreaterThan(last);
       last = token;
       fixture.outcome(session, complete(seq, token), 200);
@@ -395,10 +399,11 @@ describe('numbers', () => {
   });
 
   it('rule: numbers - seqs and tokens contain restore epoch and partition, and stay below 2^53', () => {
+    // A seq or token consists of 5 bits for the restore epoch, 8 bits for the partition, and a counter of 40 bits.
     const BASE = (31 * 256 + 255) * 2 ** 40;
     const first = new CoreFixture();
     first.submit();
-    // The start of the last restore epoch in the last partition.
+    // Edits the page `meta`: the highest restore epoch (31), the highest partition (255), and the counters of seqs and tokens.
     const restorer = first.core.beginRestore();
     for (const { key, bytes } of pagesOf(new CoreFixture())) {
       if (key === 'meta') {

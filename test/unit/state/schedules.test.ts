@@ -3,9 +3,12 @@ import { MalformedBytesError } from '../../../src/base/bytes.js';
 import { type Core, createCore, type JobView, type ScheduleView } from '../../../src/state/index.js';
 import { blob, CoreFixture, complete, MapPayloads, START_WALL } from './fixture.js';
 
-/** Goal: a schedule creates one job for each of its minutes, within limits and unique keys, the same on every replica. */
+/**
+ * Goal: a schedule creates one job for each of its minutes, unless a limit or a unique key prevents it. All replicas create the
+ * same jobs.
+ */
 const MINUTE = 60_000;
-/** The first full minute of a test. */
+/** Start of the first full minute of a test, wall ms. */
 const FIRST = Math.ceil(START_WALL / MINUTE) * MINUTE;
 
 function jobs(core: Core, namespace = 'default'): readonly JobView[] {
@@ -102,10 +105,10 @@ describe('a schedule', () => {
     const { id } = fixture.core.schedule(seq)!;
     fixture.advance(FIRST - START_WALL - 1);
     expect(jobs(fixture.core)).toHaveLength(0);
-    const notes = fixture.advance(1);
+    const effects = fixture.advance(1);
     const [job] = jobs(fixture.core);
-    expect(notes.of(`assigned ${worker}`)).toHaveLength(1);
-    expect(notes.of('submitted')).toEqual([]);
+    expect(effects.of(`assigned ${worker}`)).toHaveLength(1);
+    expect(effects.of('submitted')).toEqual([]);
     expect(job).toMatchObject({
       function: 'f',
       state: 'running',
@@ -162,7 +165,7 @@ describe('a schedule', () => {
     expect(jobs(fixture.core)).toHaveLength(0);
   });
 
-  it('joins the job of the previous minute if that has its unique key and has not ended', () => {
+  it('joins the job of the previous minute if the schedule has a unique key and that job has not ended', () => {
     const fixture = new CoreFixture();
     const seq = fixture.schedule({}, { uniqueKey: 'one' });
     fixture.advance(MINUTE);
@@ -229,8 +232,9 @@ describe('a schedule', () => {
   });
 });
 
+/** `value` in the answer: 0 if the schedule was created, 1 if its id was known, 2 if it was coalesced by its unique key. */
 describe('creating a schedule', () => {
-  it('with the id of an existing one returns that one', () => {
+  it('with a known id returns the existing schedule, or ID_REUSED if the content differs', () => {
     const fixture = new CoreFixture();
     const id = fixture.id();
     const first = fixture.trySchedule({ minute: '1' }, { id });
@@ -249,7 +253,7 @@ describe('creating a schedule', () => {
     expect(schedules(fixture.core)).toHaveLength(1);
   });
 
-  it('with the unique key of another one of the function returns that one unchanged', () => {
+  it('with a unique key that a schedule of the function has returns that schedule unchanged', () => {
     const fixture = new CoreFixture();
     const first = fixture.schedule({ minute: '1' }, { uniqueKey: 'k' });
     const id = fixture.id();
@@ -432,7 +436,7 @@ describe('snapshots of schedules', () => {
     const id = fixture.id(fixture.wall + 10 * MINUTE);
     for (const one of [fixture, other]) {
       for (let i = 0; i < 30; i++) one.advance(20_000);
-      // Keys and ids are found.
+      // Both cores find schedules by unique key and by id.
       expect(one.trySchedule({}, { id, uniqueKey: 'k0' }).value).toBe(2);
       one.do((b) => b.scheduleDelete('default', schedules(one.core)[7]!.id));
     }
@@ -528,7 +532,7 @@ describe('snapshots of schedules', () => {
     const replica = new CoreFixture();
     replica.trySchedule({}, { id }, 'other');
     note('namespace', replica);
-    // A difference in a field that changes with firings: one bit in the page of one replica.
+    // Fields that only firings change (`lastWall`, `nextWall`, `fired`) are edited in the page of a snapshot.
     const fixture = of();
     fixture.advance(MINUTE);
     const { lastWall, nextWall } = schedules(fixture.core)[0]!;

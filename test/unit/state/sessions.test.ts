@@ -64,8 +64,8 @@ describe('sessions', () => {
     const session = fixture.open(10, ['f']);
     const f = fixture.submit();
     const g = fixture.submit({ function: 'g' });
-    const notes = fixture.do((b) => b.sessionFunctions(session, 1, [asFunction('g')]));
-    expect(notes.results.get(0)!.refusal).toBeNull();
+    const effects = fixture.do((b) => b.sessionFunctions(session, 1, [asFunction('g')]));
+    expect(effects.results.get(0)!.refusal).toBeNull();
     expect([fixture.state(f), fixture.state(g)]).toEqual(['running', 'running']);
     expect(fixture.state(fixture.submit())).toBe('queued');
     expect(fixture.do((b) => b.sessionFunctions(99, 1, [])).results.get(0)!.refusal).toBe('SESSION_UNKNOWN');
@@ -75,8 +75,8 @@ describe('sessions', () => {
     const fixture = new CoreFixture();
     const session = fixture.open(2);
     const seq = fixture.submit();
-    const notes = fixture.do((b) => b.sessionClose(session, 1));
-    expect(notes.of('closed')).toEqual([`closed ${session} at 1`]);
+    const effects = fixture.do((b) => b.sessionClose(session, 1));
+    expect(effects.of('closed')).toEqual([`closed ${session} at 1`]);
     expect(fixture.core.job(seq)).toMatchObject({ state: 'queued', attempt: 0 });
     expect(fixture.core.session(session)).toBeNull();
   });
@@ -85,8 +85,8 @@ describe('sessions', () => {
     const fixture = new CoreFixture();
     const session = fixture.open(2, ['f'], false);
     const seq = fixture.submit();
-    const notes = fixture.do((b) => b.sessionDetach(session, 1));
-    expect(notes.of('closed')).toEqual([`closed ${session} at 1`]);
+    const effects = fixture.do((b) => b.sessionDetach(session, 1));
+    expect(effects.of('closed')).toEqual([`closed ${session} at 1`]);
     expect(fixture.core.job(seq)).toMatchObject({
       state: 'queued',
       attempt: 1,

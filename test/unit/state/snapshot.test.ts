@@ -105,9 +105,9 @@ describe('snapshots', () => {
     expect(core.stateHash()).toBe(hash);
   });
 
-  it('release their copies when they end, early or not', () => {
-    const fixture = busy();
+  it('release the payloads of removed jobs when they are cancelled or read to the end', () => {
     for (const early of [true, false]) {
+      const fixture = busy();
       const cursor = fixture.core.beginSnapshot();
       fixture.do((b) => b.purge('default', 'h', ['queued', 'scheduled']));
       fixture.ticks();
@@ -115,10 +115,10 @@ describe('snapshots', () => {
       const kept = fixture.payloads.count;
       if (early) cursor.cancel();
       else readPages(cursor);
-      if (early) expect(fixture.payloads.count).toBeLessThan(kept);
+      expect(fixture.payloads.count).toBeLessThan(kept);
       expect(cursor.next(() => false)).toBeNull();
+      expect(() => fixture.core.beginSnapshot().cancel()).not.toThrow();
     }
-    expect(() => fixture.core.beginSnapshot().cancel()).not.toThrow();
   });
 
   it('rule: snapshots - unchanged pages keep their version, changed ones get another', () => {
@@ -155,7 +155,7 @@ describe('snapshots', () => {
     expect(restored(pages).core.stateHash()).toBe(fixture.core.stateHash());
   });
 
-  it('keep every page small enough to be written in one slice', () => {
+  it('have pages of at most 300 KiB, so that writing a page blocks the event loop only briefly', () => {
     for (const { key, bytes } of readPages(busy().core.beginSnapshot())) {
       expect(bytes!.length, key).toBeLessThanOrEqual(300 * 1024);
     }
@@ -213,7 +213,7 @@ describe('the state hash', () => {
     expect(differ.map(([key]) => key)).toEqual(['jobs/1']);
   });
 
-  it('has the same value when it is computed in another way', () => {
+  it('is the same whether it is updated entry by entry or computed after a restore', () => {
     const fixture = busy();
     const incremental: string[] = [];
     for (let i = 0; i < 20; i++) {

@@ -1,4 +1,7 @@
-/** Jobs stay within their memory limit in all operations, and their images on disk are released with them. */
+/**
+ * Jobs stay within their memory limit in all operations, and the copies of their pages on disk (images) are released when the
+ * jobs are removed.
+ */
 import { describe, expect, it } from 'vitest';
 import type { Core, JobSpec } from '../../../src/state/index.js';
 import { createCore } from '../../../src/state/index.js';
@@ -17,19 +20,20 @@ class CompactSpill extends MapSpill {
   }
 }
 
-function deep(memoryBytes = LIMIT_BYTES): { readonly fixture: CoreFixture; readonly spill: MapSpill } {
+/** A core that moves jobs to disk after each entry, until it is within this memory limit. */
+function spilling(memoryBytes = LIMIT_BYTES): { readonly fixture: CoreFixture; readonly spill: MapSpill } {
   const spill = new CompactSpill();
   const fixture = new CoreFixture(SETTINGS, { store: spill, memoryBytes });
   const apply = fixture.apply.bind(fixture);
   fixture.apply = (batches) => {
     const effects = apply(batches);
-    relieve(fixture.core);
+    spillToLimit(fixture.core);
     return effects;
   };
   return { fixture, spill };
 }
 
-function relieve(core: Core): void {
+function spillToLimit(core: Core): void {
   while (core.spillPages());
 }
 
@@ -49,7 +53,7 @@ function fill(
 
 describe('the memory of jobs', () => {
   it('stays within its limit while all jobs are read, page by page', () => {
-    const { fixture } = deep();
+    const { fixture } = spilling();
     fill(fixture, PAGES);
     let after = 0;
     let seen = 0;
@@ -60,14 +64,14 @@ describe('the memory of jobs', () => {
       });
       seen += listed.jobs.length;
       after = listed.next;
-      relieve(fixture.core);
+      spillToLimit(fixture.core);
       expect(fixture.payloads.bytes).toBeLessThan(LIMIT_BYTES);
     } while (after !== 0);
     expect(seen).toBe(PAGES * JOBS_PER_PAGE);
   });
 
-  it('stays within its limit when waiting clients are removed, which loads only pages with such clients', () => {
-    const { fixture } = deep();
+  it('grows by only a few pages when the waiters of a node are removed, because pages without waiters stay on disk', () => {
+    const { fixture } = spilling();
     fill(fixture, PAGES, (page, job) => ({ uniqueKey: `${page}/${job}`, waits: page === 3 && job === 7 }));
     const { spillLoads } = fixture.core.counts();
     fixture.do((b) => b.nodeDown(fixture.incarnation));
@@ -80,7 +84,7 @@ describe('the memory of jobs', () => {
     ['delayed', { delayMs: 1e9 }],
     ['plain', {}],
   ])('stays within its limit in each step of a restore with %s jobs', (_name, change) => {
-    const { fixture } = deep();
+    const { fixture } = spilling();
     fill(fixture, PAGES, (page) => (page < PAGES - 10 ? change : {}));
     const cursor = fixture.core.beginSnapshot();
     const payloads = new MapPayloads();
@@ -88,16 +92,16 @@ describe('the memory of jobs', () => {
     const core = createCore({ payloads, spill, settings: SETTINGS, clusterName: 'test' });
     const restorer = core.beginRestore();
     let peak = 0;
-    const look = (): void => {
+    const recordPeak = (): void => {
       peak = Math.max(peak, payloads.bytes);
     };
     for (let page = cursor.next(() => false); page !== null; page = cursor.next(() => false)) {
       restorer.page(page.key, page.bytes!);
-      look();
+      recordPeak();
     }
     let steps = 0;
     for (const _ of restorer.steps()) {
-      look();
+      recordPeak();
       steps++;
     }
     expect(peak).toBeLessThan(LIMIT_BYTES + 2 * JOBS_PER_PAGE * PAYLOAD.length);
@@ -107,7 +111,7 @@ describe('the memory of jobs', () => {
   });
 
   it('is released, as is the disk space, if jobs are removed while a snapshot has loaded them', () => {
-    const { fixture, spill } = deep(0);
+    const { fixture, spill } = spilling(0);
     fill(fixture, 5);
     expect(spill.count).toBeGreaterThan(3);
     const cursor = fixture.core.beginSnapshot();

@@ -35,7 +35,7 @@ describe('the state hash', () => {
     expect(copy.stateHash()).toBe(fixture.core.stateHash());
   });
 
-  it('rule: replicated inputs - the hash differs if one field of one job differs, and of the pages only that of the job has another hash', () => {
+  it('rule: replicated inputs - a change in one field of one job changes the state hash and the hash of exactly one page', () => {
     const changed = copyOf(fixture.core, (_, bytes) => replaced(bytes, RUN_TIMEOUT_MS, RUN_TIMEOUT_MS + 1));
     expect(changed.job(1)?.runTimeoutMs).toBe(RUN_TIMEOUT_MS + 1);
     expect(changed.stateHash()).not.toBe(fixture.core.stateHash());
@@ -88,13 +88,13 @@ describe('payloads and results', () => {
     ['metadata-value', 'metadata-valuf'],
     ['type/first', 'type/firsu'],
     ['trace-parent', 'trace-parenu'],
-  ])('rule: replicated inputs - a restore detects one changed bit in %s', (from, to) => {
+  ])('rule: replicated inputs - a restore detects one changed byte in %s', (from, to) => {
     expect(() => copyOf(fixture.core, swapped(from, to))).toThrow(
       /job \d+ has another payload than was submitted/,
     );
   });
 
-  it('rule: replicated inputs - a restore detects a result with one changed bit', () => {
+  it('rule: replicated inputs - a restore detects a result with one changed byte', () => {
     expect(() => copyOf(fixture.core, swapped('result-of-it', 'result-of-iu'))).toThrow(
       `job ${done} has another result than its worker reported`,
     );

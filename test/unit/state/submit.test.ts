@@ -26,8 +26,8 @@ describe('submit', () => {
       retentionMs: 55,
       foreground: true,
     });
-    const notes = fixture.do((b) => b.submit('ns', spec));
-    const seq = notes.submissions.get(0)!.seq;
+    const effects = fixture.do((b) => b.submit('ns', spec));
+    const seq = effects.submissions.get(0)!.seq;
     const job = fixture.core.findJob('ns', spec.id)!;
     expect(job.seq).toBe(seq);
     expect({ ...job, payload: Buffer.from(job.payload).toString() }).toMatchObject({
@@ -56,9 +56,9 @@ describe('submit', () => {
   it('assigns the job to a waiting worker in the same log entry', () => {
     const fixture = new CoreFixture();
     const session = fixture.open(1);
-    const notes = fixture.do((b) => b.submit('default', fixture.spec()));
-    expect(notes.of('assigned')).toEqual([`assigned ${session}/1 job 1 token 1`]);
-    expect(notes.of('job')).toEqual(['job 1 accepted', 'job 1 started']);
+    const effects = fixture.do((b) => b.submit('default', fixture.spec()));
+    expect(effects.of('assigned')).toEqual([`assigned ${session}/1 job 1 token 1`]);
+    expect(effects.of('job')).toEqual(['job 1 accepted', 'job 1 started']);
   });
 
   it('returns the same job for a repeated id, even after the record of the job was deleted', () => {
@@ -84,7 +84,7 @@ describe('submit', () => {
     expect(fixture.do((b) => b.submit('elsewhere', spec)).submissions.get(0)!.refusal).toBe('ID_REUSED');
   });
 
-  it('refuses ids that are older than the horizon or far ahead of the clock', () => {
+  it('refuses ids that are older than the dedupe window or far ahead of the clock', () => {
     const fixture = new CoreFixture();
     expect(fixture.trySubmit({ id: fixture.id(fixture.wall - 300_001) }).refusal).toBe('ID_TOO_OLD');
     expect(fixture.trySubmit({ id: fixture.id(fixture.wall - 300_000) }).refusal).toBeNull();
@@ -115,7 +115,7 @@ describe('submit', () => {
     expect(fixture.core.counts().dedupeEntries).toBe(0);
   });
 
-  it('shortens the horizon when the table is full, but not below its minimum', () => {
+  it('shortens the dedupe window when dedupeEntriesMax is reached, but not below its minimum', () => {
     const fixture = new CoreFixture({ retentionMs: 0, dedupeEntriesMax: 16, dedupeWindowMinMs: 1_000 });
     const session = fixture.open(1000);
     const first = fixture.spec();
@@ -136,7 +136,7 @@ describe('submit', () => {
     expect(fixture.core.counts().dedupeEntries).toBeLessThanOrEqual(16);
   });
 
-  it('joins a live job with the same unique key, which is then found by both ids', () => {
+  it('joins a live job with the same unique key, and returns that job for a repetition even after it has ended', () => {
     const fixture = new CoreFixture({ retentionMs: 0 });
     const seq = fixture.submit({ uniqueKey: 'k' });
     const second = fixture.spec({ uniqueKey: 'k', payload: Buffer.from('ignored') });
@@ -228,8 +228,8 @@ describe('submitAll', () => {
     const fixture = new CoreFixture();
     const spec = fixture.spec();
     const keyed = [fixture.spec({ uniqueKey: 'k' }), fixture.spec({ uniqueKey: 'k' })];
-    const notes = fixture.do((b) => b.submitAll('default', [spec, spec, ...keyed]));
-    expect(Array.from(notes.submissions.values(), ({ disposition, seq }) => [disposition, seq])).toEqual([
+    const effects = fixture.do((b) => b.submitAll('default', [spec, spec, ...keyed]));
+    expect(Array.from(effects.submissions.values(), ({ disposition, seq }) => [disposition, seq])).toEqual([
       ['created', 1],
       ['same-id', 1],
       ['created', 2],
@@ -256,6 +256,7 @@ describe('submitAll', () => {
       ['created', 2],
       ['coalesced', 2],
     ]);
+    // Throws if the state cannot be restored from a snapshot.
     fixture.replica();
   });
 });

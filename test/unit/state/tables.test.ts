@@ -37,7 +37,7 @@ describe('HashIndex', () => {
     );
   });
 
-  it('finds every value while shards grow and shrink, even if values differ by more than 2^31', () => {
+  it('finds every value while it grows and shrinks, even if values differ by more than 2^31', () => {
     const index = new HashIndex(1);
     const COUNT = 60_000;
     const hash = (key: number) => mix32(key);
@@ -56,7 +56,7 @@ describe('HashIndex', () => {
     for (let key = 0; key < COUNT; key++) expect(index.find(hash(key), key, same)).toBe(0);
   });
 
-  it('stores values at the limits of the ranges of 2^31 into which it divides them', () => {
+  it('stores values next to multiples of 2^31, and the largest safe integer', () => {
     const index = new HashIndex(2);
     const values = [1, 2 ** 31 - 1, 2 ** 31, 2 ** 31 + 1, 2 ** 32 - 1, 2 ** 32, 2 ** 53 - 1];
     for (const value of values) index.add(7, value);
@@ -76,6 +76,7 @@ describe('HashIndex', () => {
   });
 });
 
+/** Jobs that are created together should be close to each other in an index, which saves cache misses. */
 describe('hashes of ids and seqs', () => {
   const words = new Uint32Array(4);
   const idAt = (ms: number, random: number): number => {
@@ -84,14 +85,14 @@ describe('hashes of ids and seqs', () => {
     for (let at = 6; at < 16; at += 2) bytes.writeUInt16LE(mix32(random + at) & 0xffff, at);
     return mixId(words[0]!, words[1]!, words[2]!, words[3]!);
   };
-  /** Size of the largest of `count` groups, to which the bits from `shift` on assign the hashes. */
+  /** Sorts the hashes into `count` buckets by their bits from `shift` upward, and returns the size of the fullest bucket. */
   const fullest = (hashes: readonly number[], shift: number, count: number): number => {
     const parts = new Uint32Array(count);
     for (const hash of hashes) parts[(hash >>> shift) & (count - 1)]! += 1;
     return Math.max(...parts);
   };
 
-  it('start with the time, so that ids of the same time are together, and are distributed evenly below it', () => {
+  it('have the same high bits for ids of the same 256 ms, and evenly distributed low bits', () => {
     const now = 1_770_000_000_000 - (1_770_000_000_000 % 256);
     const moment = Array.from({ length: 4_096 }, (_, i) => idAt(now + (i % 256), i));
     expect(new Set(moment.map((hash) => hash >>> 25)).size).toBe(1);
@@ -166,7 +167,7 @@ describe('TimerHeap', () => {
 });
 
 describe('TokenTable', () => {
-  it('removes pages without leases', () => {
+  it('finds a token after all its neighbours were removed, and returns 0 for unknown tokens', () => {
     const table = new TokenTable();
     for (let token = 1; token <= 1000; token++) table.add(token, token * 2);
     for (let token = 1; token <= 1000; token++) {

@@ -8,13 +8,14 @@ import { CoreFixture, complete, fail, release } from './fixture.js';
  * docs/architecture.md).
  */
 
-const KEPT = { uniqueKey: 'u' };
+const SAME_KEY = { uniqueKey: 'u' };
 
+/** Submits a job with a waiting client and returns its seq. Repeated calls join that job through its unique key. */
 function wait(fixture: CoreFixture, changes: Partial<JobSpec> = {}): number {
-  return fixture.submit({ ...KEPT, waits: true, ...changes });
+  return fixture.submit({ ...SAME_KEY, waits: true, ...changes });
 }
 
-function change(fixture: CoreFixture, seq: number, by: number) {
+function changeWaiters(fixture: CoreFixture, seq: number, by: number) {
   return fixture.do((b) => b.waiters(new Map([[seq, by]])));
 }
 
@@ -25,12 +26,12 @@ describe('the last waiting client that leaves', () => {
       const seq = wait(fixture, { delayMs });
       expect(wait(fixture)).toBe(seq);
       expect(fixture.core.job(seq)!.waiters).toBe(2);
-      expect(change(fixture, seq, -1).of('job')).toEqual([]);
+      expect(changeWaiters(fixture, seq, -1).of('job')).toEqual([]);
       expect(fixture.core.job(seq)).toMatchObject({
         waiters: 1,
         state: delayMs === 0 ? 'queued' : 'scheduled',
       });
-      expect(change(fixture, seq, -1).of('job')).toEqual([`job ${seq} ended`]);
+      expect(changeWaiters(fixture, seq, -1).of('job')).toEqual([`job ${seq} ended`]);
       expect(fixture.core.job(seq)).toMatchObject({
         state: 'cancelled',
         cancelReason: NO_WAITERS_LEFT,
@@ -39,7 +40,7 @@ describe('the last waiting client that leaves', () => {
       });
       expect(fixture.core.queue('default', 'f')!.totals.cancelled).toBe(1);
       // The unique key is free, and late changes of its waiters are ignored.
-      change(fixture, seq, -1);
+      changeWaiters(fixture, seq, -1);
       expect(wait(fixture)).not.toBe(seq);
     }
   });
@@ -54,7 +55,7 @@ describe('the last waiting client that leaves', () => {
       const fixture = new CoreFixture({ initialBackoffMs: 0 });
       const session = fixture.open(1);
       const seq = wait(fixture);
-      change(fixture, seq, -1);
+      changeWaiters(fixture, seq, -1);
       expect(fixture.state(seq)).toBe('running');
       fixture.outcome(session, outcome(seq, fixture.token(seq)), 5);
       expect(fixture.state(seq)).toBe(state);
@@ -62,13 +63,13 @@ describe('the last waiting client that leaves', () => {
     const fixture = new CoreFixture({ initialBackoffMs: 0 });
     const session = fixture.open(1, ['f'], false);
     const seq = wait(fixture);
-    change(fixture, seq, -1);
+    changeWaiters(fixture, seq, -1);
     fixture.do((b) => b.sessionDetach(session, 1));
     expect(fixture.state(seq)).toBe('failed');
     // With a client that joined in time the job is retried.
     const other = fixture.open(1, ['f'], false);
     const again = wait(fixture);
-    change(fixture, again, -1);
+    changeWaiters(fixture, again, -1);
     wait(fixture);
     fixture.do((b) => b.sessionDetach(other, 1));
     expect(fixture.core.job(again)).toMatchObject({ state: 'queued', waiters: 1 });
@@ -76,38 +77,38 @@ describe('the last waiting client that leaves', () => {
 
   it('rule: waiters - does not drop a job that another client has submitted without waiting for it', () => {
     const ways: ((fixture: CoreFixture, seq: number, id: string) => void)[] = [
-      (fixture) => fixture.submit(KEPT),
-      (fixture, _seq, id) => fixture.submit({ ...KEPT, id }),
-      (fixture, _seq, id) => fixture.do((b) => b.submitAll('default', [fixture.spec({ ...KEPT, id })])),
-      (fixture) => fixture.do((b) => b.submitAll('default', [fixture.spec(KEPT)])),
+      (fixture) => fixture.submit(SAME_KEY),
+      (fixture, _seq, id) => fixture.submit({ ...SAME_KEY, id }),
+      (fixture, _seq, id) => fixture.do((b) => b.submitAll('default', [fixture.spec({ ...SAME_KEY, id })])),
+      (fixture) => fixture.do((b) => b.submitAll('default', [fixture.spec(SAME_KEY)])),
     ];
     for (const way of ways) {
       const fixture = new CoreFixture();
       const id = fixture.id();
       const seq = wait(fixture, { id });
       way(fixture, seq, id);
-      change(fixture, seq, -1);
+      changeWaiters(fixture, seq, -1);
       wait(fixture);
-      change(fixture, seq, -1);
+      changeWaiters(fixture, seq, -1);
       expect(fixture.core.job(seq)).toMatchObject({ state: 'queued', waiters: 0 });
     }
   });
 
-  it('rule: waiters - never drops a job that another client submitted through RunJob or in the background, and that it joined', () => {
+  it('rule: waiters - does not drop a job that it only joined, if that job was submitted through RunJob or in the background', () => {
     const fixture = new CoreFixture();
     for (const foreground of [true, false]) {
       const seq = fixture.submit({ foreground, uniqueKey: `u${foreground}` });
       expect(wait(fixture, { uniqueKey: `u${foreground}` })).toBe(seq);
       expect(fixture.core.job(seq)!.waiters).toBe(1);
-      change(fixture, seq, -1);
-      change(fixture, seq, -1);
+      changeWaiters(fixture, seq, -1);
+      changeWaiters(fixture, seq, -1);
       expect(fixture.core.job(seq)).toMatchObject({ state: 'queued', waiters: 0 });
     }
   });
 });
 
 describe('a repeated submission', () => {
-  it('rule: waiters - counts for the incarnation that answers it, even if it was coalesced', () => {
+  it('rule: waiters - adds a waiter for the incarnation that repeats it, even if it was coalesced', () => {
     const fixture = new CoreFixture({ sessionGraceMs: 500 });
     const [first, joining] = [fixture.id(), fixture.id()];
     const seq = wait(fixture, { id: first });
@@ -118,7 +119,7 @@ describe('a repeated submission', () => {
     expect(fixture.core.job(seq)!.waiters).toBe(4);
     fixture.advanceElapsed(500);
     expect(fixture.core.job(seq)).toMatchObject({ state: 'queued', waiters: 2 });
-    change(fixture, seq, -2);
+    changeWaiters(fixture, seq, -2);
     expect(fixture.state(seq)).toBe('cancelled');
   });
 });
@@ -126,7 +127,7 @@ describe('a repeated submission', () => {
 describe('a node that went down', () => {
   it('rule: waiters - its clients count until the end of a grace period, within which its next incarnation can take them over', () => {
     const fixture = new CoreFixture({ sessionGraceMs: 500 });
-    const [dropped, kept, runs] = ['a', 'b', 'c'].map((uniqueKey) => wait(fixture, { uniqueKey })) as [
+    const [dropped, kept, shared] = ['a', 'b', 'c'].map((uniqueKey) => wait(fixture, { uniqueKey })) as [
       number,
       number,
       number,
@@ -138,11 +139,11 @@ describe('a node that went down', () => {
     fixture.do((b) => b.nodeDown(node));
     expect(fixture.core.nextDue().elapsedUs).toBe(fixture.elapsedUs + 500_000);
     fixture.startNode('n1', 2);
-    change(fixture, kept, 1);
+    changeWaiters(fixture, kept, 1);
     expect(fixture.advanceElapsed(499).of('job')).toEqual([]);
     expect(fixture.advanceElapsed(1).of('job')).toEqual([`job ${dropped} ended`]);
-    expect([kept, runs, other].map((seq) => fixture.core.job(seq)!.waiters)).toEqual([1, 1, 0]);
-    expect([kept, runs, other].map((seq) => fixture.state(seq))).toEqual(['queued', 'queued', 'queued']);
+    expect([kept, shared, other].map((seq) => fixture.core.job(seq)!.waiters)).toEqual([1, 1, 0]);
+    expect([kept, shared, other].map((seq) => fixture.state(seq))).toEqual(['queued', 'queued', 'queued']);
     expect(fixture.core.nextDue().elapsedUs).toBe(Number.POSITIVE_INFINITY);
   });
 
@@ -161,11 +162,11 @@ describe('a node that went down', () => {
     let replica: CoreFixture | null = null;
     for (let entries = 0; entries === 0 || fixture.core.nextDue().hasWork; entries++) {
       if (entries === 7) replica = fixture.replica();
-      const notes = fixture.apply([]);
-      expect(notes.of('job').filter((line) => line.endsWith('ended')).length).toBeLessThanOrEqual(10);
-      ended.push(...notes.of('job').filter((line) => line.endsWith('ended')));
-      expect(early.apply([]).lines).toEqual(notes.lines);
-      if (entries >= 7) expect(replica!.apply([]).lines).toEqual(notes.lines);
+      const effects = fixture.apply([]);
+      expect(effects.of('job').filter((line) => line.endsWith('ended')).length).toBeLessThanOrEqual(10);
+      ended.push(...effects.of('job').filter((line) => line.endsWith('ended')));
+      expect(early.apply([]).lines).toEqual(effects.lines);
+      if (entries >= 7) expect(replica!.apply([]).lines).toEqual(effects.lines);
     }
     expect(ended).toEqual(seqs.map((seq) => `job ${seq} ended`));
     for (const one of [early, replica!]) expect(one.core.stateHash()).toBe(fixture.core.stateHash());
@@ -175,12 +176,12 @@ describe('a node that went down', () => {
   it('rule: waiters - the batch that ends its incarnation can still add waiters', () => {
     for (const first of [true, false]) {
       const fixture = new CoreFixture({ sessionGraceMs: 500 });
-      const notes = fixture.do((b) => {
+      const effects = fixture.do((b) => {
         if (first) b.submit('default', fixture.spec({ waits: true }));
         b.nodeDown(fixture.incarnation);
         if (!first) b.submit('default', fixture.spec({ waits: true }));
       });
-      const { seq } = notes.submissions.get(0)!;
+      const { seq } = effects.submissions.get(0)!;
       fixture.advanceElapsed(499);
       expect(fixture.core.job(seq)).toMatchObject({ state: 'queued', waiters: 1 });
       fixture.advanceElapsed(1);

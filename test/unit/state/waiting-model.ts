@@ -3,7 +3,9 @@ import type { Core } from '../../../src/state/index.js';
 import { NO_WAITERS_LEFT } from '../../../src/state/jobs/waiters.js';
 
 interface Waited {
+  /** Number of waiting clients by the incarnation of their node. */
   readonly counts: Map<number, number>;
+  /** True while all submissions of the job came from waiting clients. */
   droppable: boolean;
 }
 
@@ -14,6 +16,7 @@ export class WaitingModel {
   readonly #core: Core;
   readonly #graceUs: number;
   readonly #live = new Map<number, Waited>();
+  /** For each ended incarnation: elapsed time at which its clients no longer count, microseconds. */
   readonly #departed = new Map<number, number>();
   /** Number of firings of each schedule that joined an existing job. */
   readonly #joined = new Map<number, number>();
@@ -31,8 +34,9 @@ export class WaitingModel {
   }
 
   /**
-   * Applies the effects of one entry: its lines, the submissions that wait by position, the origin, and the changes of waiters by
-   * seq (in an entry without submissions).
+   * Updates the model with the effects (`lines`) of one entry, and checks the core against it.
+   * `waits`: for each submission of the batch, whether its client waits. `incarnation`: the sender of the batch.
+   * `changes`: seq -> change in the number of waiters; only in entries without submissions.
    */
   entry(
     lines: readonly string[],
@@ -61,7 +65,7 @@ export class WaitingModel {
     for (const [seq, change] of changes) {
       const waited = before.get(seq);
       if (waited === undefined) continue;
-      // A job that a sweep ended before the batch gains no clients. One that the batch ended has lost them.
+      // For a job that ended in this entry, only a decrease counts: it may have caused the end, while an increase came too late.
       if (change < 0 || this.#live.has(seq)) count(waited, incarnation, change);
     }
     for (const [gone, dueUs] of this.#departed) {
@@ -72,7 +76,8 @@ export class WaitingModel {
   }
 
   /**
-   * The jobs of schedules have no waiting clients, so a job that a firing joined stays. Firings precede the batches of an entry.
+   * A firing is a submission without a waiting client, so a job that it joined is never dropped. Firings precede the batches of
+   * an entry.
    */
   #joinedBySchedules(): void {
     const query = { namespace: null, pageSize: 1_000, after: 0, budget: 1_000 };
