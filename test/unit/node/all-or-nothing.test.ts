@@ -9,7 +9,7 @@ const BYTES_MAX = 768 * 1024;
 const JOB_HEAD_BYTES = 160;
 
 /** Jobs whose encoded size is `bytes` in total, as documented. */
-function filling(fixture: SimFixture, jobs: number, bytes: number): JobSpec[] {
+function jobsOfSize(fixture: SimFixture, jobs: number, bytes: number): JobSpec[] {
   const texts = Buffer.byteLength('default') + Buffer.byteLength('ü');
   const each = Math.floor(bytes / jobs);
   return Array.from({ length: jobs }, (_, i) => {
@@ -25,7 +25,7 @@ it.each([2, 3, 4_000])(
     const fixture = await SimFixture.started(3, { settings: { payloadBytesMax: 512 * 1024 } });
     const submit = (bytes: number) =>
       fixture.settled(
-        fixture.leader.node!.submit('default', filling(fixture, jobs, bytes), { allOrNothing: true }),
+        fixture.leader.node!.submit('default', jobsOfSize(fixture, jobs, bytes), { allOrNothing: true }),
       );
     const results = await submit(BYTES_MAX);
     expect(results.map((one) => one.error).filter((error) => error !== null)).toEqual([]);

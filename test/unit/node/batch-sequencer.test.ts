@@ -7,6 +7,10 @@ import { encodeNodeUp } from '../../../src/state/index.js';
 import type { World } from '../../simulator/world.js';
 import { Machine, newWorld, pass } from './parts.js';
 
+/**
+ * `accept` returns null for an accepted or repeated batch, 0 for an unknown incarnation, and otherwise the number from which the
+ * sender must resend.
+ */
 describe('the batch sequencer', () => {
   let world: World;
   let machine: Machine;
@@ -15,13 +19,13 @@ describe('the batch sequencer', () => {
   let answer: ProposalResult;
   let incarnation: number;
   let mayStamp: boolean;
-  let turns: number;
+  let wantsTurn: boolean;
   let uncommitted: number;
 
   beforeEach(() => {
     world = newWorld();
     mayStamp = true;
-    turns = 0;
+    wantsTurn = false;
     uncommitted = 0;
     machine = new Machine();
     proposed = [];
@@ -46,7 +50,7 @@ describe('the batch sequencer', () => {
         wallMs: () => world.clock(0).wallMs(),
       },
       scheduleTurn: () => {
-        turns += 1;
+        wantsTurn = true;
       },
     });
     incarnation = machine.nodeUp('n2');
@@ -73,20 +77,21 @@ describe('the batch sequencer', () => {
     expect(machine.core.lastBatch(incarnation)).toBe(2);
   });
 
-  it('keeps batches while the time is unknown', () => {
+  it('keeps batches until the clock of its node may be used for timestamps', () => {
     mayStamp = false;
     expect(sequencer.accept('n2', incarnation, 1, batch(1))).toBeNull();
     sequencer.flush();
     expect(proposed).toHaveLength(0);
     mayStamp = true;
-    const before = turns;
+    wantsTurn = false;
     sequencer.clockRead();
-    expect(turns).toBe(before + 1);
+    expect(wantsTurn).toBe(true);
     sequencer.flush();
     expect(proposed).toHaveLength(1);
     // No batch is waiting any more.
+    wantsTurn = false;
     sequencer.clockRead();
-    expect(turns).toBe(before + 1);
+    expect(wantsTurn).toBe(false);
   });
 
   it('refuses batches of an unknown incarnation', () => {
@@ -181,9 +186,9 @@ describe('the batch sequencer', () => {
     expect(proposed).toHaveLength(2);
     // Once the earlier entries are applied, all waiting batches go into one entry.
     uncommitted = 0;
-    const before = turns;
+    wantsTurn = false;
     sequencer.afterApply();
-    expect(turns).toBe(before + 1);
+    expect(wantsTurn).toBe(true);
     sequencer.flush();
     expect(proposed).toHaveLength(3);
     sequencer.flush();
@@ -197,7 +202,7 @@ describe('the batch sequencer', () => {
     expect(sequencer.isOpen).toBe(false);
   });
 
-  it('refuses batches above its limit', () => {
+  it('refuses a batch while 1,024 others wait, but still accepts a NodeUp', () => {
     let number = 1;
     while (sequencer.accept('n2', incarnation, number, batch(number)) === null) number += 1;
     expect(number).toBe(1_025);
@@ -214,7 +219,7 @@ describe('the batch sequencer', () => {
     for (const entry of proposed) expect(entry.length).toBeLessThanOrEqual(1024 * 1024);
   });
 
-  it('does not advance elapsed time between two leaders', async () => {
+  it('does not advance the elapsed time while there is no leader', async () => {
     const before = machine.core.elapsedUs;
     sequencer.close();
     await pass(world, 60_000);

@@ -16,7 +16,7 @@ function reads(node: SimNode): { count: number } {
 }
 
 describe('a payload outside the log', () => {
-  it('is fetched as soon as another node is reachable, however long no node was reachable', async () => {
+  it('is fetched as soon as another node is reachable, even after a long isolation', async () => {
     const fixture = await BlobFixture.started(41);
     const { network } = fixture.cluster;
     const id = await fixture.submitBlob(fixture.leader, content(300_000));
@@ -38,7 +38,7 @@ describe('a payload outside the log', () => {
     expect(fixture.statistics(isolated)).toMatchObject({ held: 1, fetched: 1, failedFetches: 0 });
   });
 
-  it('is sent from memory to nodes that keep up, and from disk to late ones', async () => {
+  it('is sent from memory to nodes that keep up, and from disk to a node that restarts during the upload', async () => {
     const fixture = await BlobFixture.started(42);
     const { leader } = fixture;
     const [, late] = fixture.others(leader);

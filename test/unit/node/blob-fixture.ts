@@ -37,10 +37,12 @@ export class BlobFixture extends SimFixture {
     return node.node!.engine!.blobs.statistics;
   }
 
+  /** Starts an upload. `size`: the announced size in bytes; -1: unknown. */
   begin(node: SimNode, size = -1, signal?: AbortSignal): Promise<BlobWriter> {
     return this.settled(node.node!.createBlob(size, signal === undefined ? {} : { signal }));
   }
 
+  /** Writes the bytes to an upload, in pieces of `step` bytes. */
   async give(writer: BlobWriter, bytes: Buffer, step = 100_000): Promise<void> {
     for (let at = 0; at < bytes.length; at += step) {
       await writer.write(Buffer.from(bytes.subarray(at, at + step)));

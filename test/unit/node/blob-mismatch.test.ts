@@ -11,7 +11,11 @@ const wrongRefs = (ref: BlobRef): BlobRef[] => [
   { ...ref, size: ref.size - 1 },
 ];
 
-const named = (payloadBlob: BlobRef, fields: object = {}) => ({ payload: NOTHING, payloadBlob, ...fields });
+const withBlob = (payloadBlob: BlobRef, fields: object = {}) => ({
+  payload: NOTHING,
+  payloadBlob,
+  ...fields,
+});
 
 async function untilEverywhere(fixture: BlobFixture): Promise<void> {
   await fixture.until(
@@ -26,7 +30,7 @@ async function intactEverywhere(fixture: BlobFixture, ref: BlobRef): Promise<voi
   }
 }
 
-async function reason(work: Promise<unknown>): Promise<string> {
+async function errorCodeOf(work: Promise<unknown>): Promise<string> {
   return work.then(
     () => '',
     (error: GearmeshError) => error.code,
@@ -47,14 +51,14 @@ describe('a blob that is referenced with a wrong size or SHA-256', () => {
       await untilEverywhere(fixture);
       for (const wrong of wrongRefs(ref)) {
         for (const fields of [{}, { uniqueKey: 'k' }]) {
-          const error = await fixture.error(caller, named(wrong, fields));
+          const error = await fixture.error(caller, withBlob(wrong, fields));
           expect(error).toMatchObject({ code: 'INVALID_FIELD' });
           expect(error!.violations).toMatchObject([{ field: 'payload_blob' }]);
         }
-        expect(await reason(fixture.read(caller, wrong))).toBe('INVALID_FIELD');
+        expect(await errorCodeOf(fixture.read(caller, wrong))).toBe('INVALID_FIELD');
       }
       await fixture.pass(5_000);
-      const id = await fixture.submit(owner, named(ref));
+      const id = await fixture.submit(owner, withBlob(ref));
       await untilEverywhere(fixture);
       expect(fixture.job(caller, id).payloadBlob).toEqual(ref);
       expect(fixture.job(caller, job).payloadBlob).toBeNull();
@@ -62,14 +66,14 @@ describe('a blob that is referenced with a wrong size or SHA-256', () => {
     });
   }
 
-  it('rule: blobs - is rejected by a node that is behind, and by one that lacks the blob', async () => {
+  it('rule: blobs - is rejected when its copies are counted again, whether the counting node has the blob or not', async () => {
     const fixture = await BlobFixture.started(42);
     const ref = await fixture.upload(fixture.leader, BYTES);
-    await fixture.submit(fixture.leader, named(ref));
+    await fixture.submit(fixture.leader, withBlob(ref));
     await untilEverywhere(fixture);
     for (const wrong of wrongRefs(ref)) {
       const recount = fixture.follower.node!.engine!.blobs.recount(wrong, undefined);
-      expect(await reason(fixture.settled(recount, 60_000))).toBe('INVALID_FIELD');
+      expect(await errorCodeOf(fixture.settled(recount, 60_000))).toBe('INVALID_FIELD');
     }
     await intactEverywhere(fixture, ref);
     const one = fixture.follower;
@@ -79,7 +83,7 @@ describe('a blob that is referenced with a wrong size or SHA-256', () => {
     await fixture.until(() => fixture.cluster.allReady(), 30_000);
     for (const wrong of wrongRefs(ref)) {
       const recount = one.node!.engine!.blobs.recount(wrong, undefined);
-      expect(await reason(fixture.settled(recount, 60_000))).toBe('INVALID_FIELD');
+      expect(await errorCodeOf(fixture.settled(recount, 60_000))).toBe('INVALID_FIELD');
     }
     await untilEverywhere(fixture);
     expect(sha256(await fixture.read(one, ref))).toEqual(sha256(BYTES));
@@ -97,7 +101,7 @@ describe('a damaged blob', () => {
     for (const node of rest) node.kill();
     await fixture.pass(5_000);
     one.disk.flipBit(fixture.files(one)[0]!, 290_000);
-    expect(await reason(fixture.read(one, ref))).toBe('NO_LEADER');
+    expect(await errorCodeOf(fixture.read(one, ref))).toBe('NO_LEADER');
     expect(fixture.statistics(one)).toMatchObject({ held: 1, missing: 1 });
     expect(fixture.files(one)).toHaveLength(1);
     for (const node of rest) void node.start();

@@ -39,7 +39,7 @@ describe('reading a blob', () => {
       const ref = fixture.job(one, id).payloadBlob!;
       one.kill();
       one.disk.lose(fixture.files(one)[0]!);
-      // The full disk prevents a fetch, so each chunk is requested by the reader.
+      // The node cannot store a new copy on its full disk, so it must read each chunk from another node.
       one.disk.fullAfter(0);
       void one.start();
       await fixture.until(() => fixture.cluster.allReady(), 30_000);
@@ -56,7 +56,7 @@ describe('reading a blob', () => {
 });
 
 describe('an upload', () => {
-  it('that is cancelled while its majority is counted stays cancelled', async () => {
+  it('fails and leaves no files if it is cancelled just as a majority has stored it', async () => {
     const fixture = await BlobFixture.started(52);
     const giveUp = new AbortController();
     const { leader } = fixture;
@@ -65,7 +65,7 @@ describe('an upload', () => {
     const core = fixture.core(leader);
     const { configuration } = core;
     vi.spyOn(core, 'configuration', 'get').mockImplementation(() => {
-      // Abort when two nodes have the blob, which is when the majority is found.
+      // The upload reads the configuration whenever it counts its copies. Abort right after the count that finds a majority.
       if (fixture.cluster.nodes.filter((node) => fixture.statistics(node).held === 1).length > 1) {
         queueMicrotask(() => giveUp.abort());
       }

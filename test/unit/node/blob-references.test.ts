@@ -13,7 +13,10 @@ function blob(n: number): BlobRef {
   return { id: `${n}`.padStart(32, '0'), size: n, digest: Buffer.alloc(32, n) };
 }
 
-/** A node whose references and majorities are set by the test. */
+/**
+ * Stands in for a node. A command may refer to a blob only after the node has counted its copies on a majority. If no valid count
+ * exists, the node counts again (a recount). The test decides when and how each recount ends.
+ */
 class Fixture {
   readonly core = { blob: (_: string): BlobRef | null => null, configuration: 1, wall: 1_000 };
   readonly claims = new BlobClaims({ clock: new World(1, () => {}).clock(0), core: this.core as never });
@@ -21,6 +24,7 @@ class Fixture {
   readonly dropped: string[] = [];
   /** Recounts in progress, by blob id. */
   readonly counts = new Map<string, (error?: GearmeshError) => void>();
+  /** Error with which the next proposal fails; null: it succeeds. */
   fails: GearmeshError | null = null;
   readonly #references = {
     claims: this.claims,
@@ -59,18 +63,18 @@ class Fixture {
   }
 }
 
-const rest = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
+const nextTurn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 const summary = (answers: readonly Answer[]) => answers.map((one) => [one.summary, one.error?.code ?? '']);
 
 describe('a call that refers to blobs', () => {
-  it('proposes at once what needs no recount, and each other position after its recount', async () => {
+  it('proposes items without a blob or with a counted blob at once, and each other item after its recount', async () => {
     const fixture = new Fixture();
     fixture.counted(blob(1));
     const answers = fixture.propose([blob(2), null, blob(1), blob(3)]);
-    await rest();
+    await nextTurn();
     expect(fixture.proposed).toEqual([[1, 2]]);
     fixture.counts.get(blob(3).id)!();
-    await rest();
+    await nextTurn();
     expect(fixture.proposed).toEqual([[1, 2], [3]]);
     fixture.counts.get(blob(2).id)!();
     expect(summary(await answers)).toEqual([
@@ -82,21 +86,21 @@ describe('a call that refers to blobs', () => {
     expect(fixture.proposed).toEqual([[1, 2], [3], [0]]);
   });
 
-  it('waits for all recounts if its positions belong together', async () => {
+  it('waits for all recounts if its items must be proposed together', async () => {
     const fixture = new Fixture();
     const answers = fixture.propose([blob(1), null], true);
-    await rest();
+    await nextTurn();
     expect(fixture.proposed).toEqual([]);
     fixture.counts.get(blob(1).id)!();
     await answers;
     expect(fixture.proposed).toEqual([[0, 1]]);
   });
 
-  it('returns the result of each position if only some were proposed, and fails if none was', async () => {
+  it('returns a result for each item if only some proposals fail, and rejects if all fail', async () => {
     const fixture = new Fixture();
     fixture.fails = new GearmeshError('NO_LEADER');
     const answers = fixture.propose([null, blob(1)]);
-    await rest();
+    await nextTurn();
     fixture.counts.get(blob(1).id)!();
     expect(summary(await answers)).toEqual([
       ['refused 0', 'NO_LEADER'],
@@ -122,7 +126,7 @@ describe('a call that refers to blobs', () => {
     expect(fixture.proposed).toEqual([[1], [1]]);
     // The owner's upload is counted while another caller refers to the blob with a wrong size.
     const wrong = fixture.propose([{ ...blob(2), size: 9 }]);
-    await rest();
+    await nextTurn();
     fixture.counted(blob(2));
     fixture.counts.get(blob(2).id)!(new GearmeshError('NOT_FOUND'));
     await wrong;

@@ -76,6 +76,7 @@ class Fixture {
     throw new Error(`nothing was sent to ${name}`);
   }
 
+  /** Lets a node confirm that it has written `count` chunks. */
   taken(name: string, count: number, sealed = false): void {
     const transfer = this.transferOf(name);
     this.transfers.frame(name, { type: 'blob-taken', transfer, fetch: false, count, sealed });
@@ -91,7 +92,7 @@ class Fixture {
 }
 
 describe('a blob that is sent to the voters', () => {
-  it('is counted once a majority has it, and this node counts only after sealing it', async () => {
+  it('counts as stored once a majority of the current voters has sealed it', async () => {
     const fixture = new Fixture([1, 2, 3, 4, 5]);
     fixture.spread.startStreams();
     expect(fixture.puts).toEqual(['n2', 'n3', 'n4', 'n5']);
@@ -107,7 +108,7 @@ describe('a blob that is sent to the voters', () => {
     expect(fixture.spread.isCounted).toBe(true);
   });
 
-  it('is counted only with both majorities of a joint membership', () => {
+  it('counts as stored in a joint membership only with a majority of both the old and the new voters', () => {
     const fixture = new Fixture([1, 2, 4], [1, 2, 3]);
     fixture.spread.sealedHere = true;
     fixture.spread.startStreams();
@@ -118,7 +119,7 @@ describe('a blob that is sent to the voters', () => {
     expect(fixture.spread.isCounted).toBe(true);
   });
 
-  it('is not counted at a node without a vote', () => {
+  it('does not count the local copy towards the majority if this node has no vote', () => {
     const fixture = new Fixture([2, 3]);
     fixture.spread.sealedHere = true;
     fixture.spread.startStreams();
@@ -128,7 +129,7 @@ describe('a blob that is sent to the voters', () => {
     expect(fixture.spread.isCounted).toBe(true);
   });
 
-  it('is sent at most one window ahead of each node, and its progress is that of the majority', async () => {
+  it('is sent at most 16 chunks ahead of the confirmations of each node, and its progress is that of the majority', async () => {
     const fixture = new Fixture([1, 2, 3]);
     fixture.spread.startStreams();
     await fixture.rest();
@@ -138,12 +139,12 @@ describe('a blob that is sent to the voters', () => {
     await fixture.rest();
     expect([fixture.pieces('n2'), fixture.pieces('n3')]).toEqual([26, 16]);
     expect(fixture.spread.majorityChunks).toBe(10);
-    // A confirmation of chunks that were never sent is limited to those that were.
+    // If a node confirms more chunks than were sent, only the sent ones count.
     fixture.taken('n2', 1_000);
     expect(fixture.spread.majorityChunks).toBe(26);
   });
 
-  it('is sent again some time after a stream has ended, and to a node that connects', async () => {
+  it('is sent to a node that connects later, and sent again a second after a node has stopped its stream', async () => {
     const fixture = new Fixture([1, 2, 3]);
     fixture.away.add('n3');
     fixture.spread.startStreams();

@@ -32,6 +32,7 @@ class Fixture {
   readonly world = new World(1, () => {});
   readonly sent: PeerFrame[] = [];
   readonly sink = new Sink();
+  /** Sink for the next incoming blob; null: the node already has the blob. */
   accepted: BlobSink | null = this.sink;
   refuses: Error | null = null;
   readonly transfers = new BlobTransfers({
@@ -126,20 +127,20 @@ describe('a stream from a peer', () => {
     ['an empty chunk', (fixture) => fixture.piece(0, Buffer.alloc(0))],
     ['a chunk that is too long', (fixture) => fixture.piece(0, Buffer.alloc(131_073))],
     [
-      'a chunk behind the end',
+      'a chunk after the end',
       (fixture) => {
         fixture.receive({ type: 'blob-end', transfer: 1, fetch: false, size: 0, digest: DIGEST });
         fixture.piece(0);
       },
     ],
     [
-      'more than its window',
+      'more than 16 unconfirmed chunks',
       (fixture) => {
         fixture.sink.hold = new Promise(() => {});
         for (let i = 0; i < 17; i++) fixture.piece(i);
       },
     ],
-  ])('is stopped after %s, and frees its place', async (_, act) => {
+  ])('is stopped after %s, and no longer counts as being received', async (_, act) => {
     const fixture = new Fixture();
     fixture.put();
     act(fixture);

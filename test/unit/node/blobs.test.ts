@@ -60,7 +60,7 @@ describe('a payload outside the log', () => {
       resultContentType: 'x/y',
     });
     expect(sha256(await fixture.read(fixture.leader, job.resultBlob!))).toEqual(sha256(bytes));
-    // A retry after a lost answer: this node no longer knows the blob.
+    // After a lost answer, the worker uploads the result again and repeats the outcome. The second upload is deleted.
     const [again] = await fixture.settled(
       session.settle([{ ...outcome, resultBlob: await fixture.upload(fixture.follower, bytes) }], 2),
     );
@@ -186,7 +186,7 @@ describe('a payload outside the log', () => {
     await expect(fixture.read(two, none)).rejects.toMatchObject({ code: 'NOT_FOUND' });
   });
 
-  it('is rejected without effect on other jobs if no node has it', async () => {
+  it('is rejected if no node has it; other jobs of the call fail only in an all-or-nothing submission', async () => {
     const fixture = await BlobFixture.started(6);
     const node = fixture.leader.node!;
     const none = { id: 'ab'.repeat(16), size: 5, digest: Buffer.alloc(32) };
@@ -378,7 +378,7 @@ describe('an upload', () => {
 });
 
 describe('the guarantee for blobs', () => {
-  it('rule: blobs - a blob that was counted by another membership is counted again, without an error for the caller', async () => {
+  it('rule: blobs - the copies of a blob are counted again after a membership change, without an error for the caller', async () => {
     const fixture = await BlobFixture.started(21);
     const [one, wiped] = fixture.others(fixture.leader);
     const ref = await fixture.upload(one, content(MIB));
@@ -396,7 +396,7 @@ describe('the guarantee for blobs', () => {
     expect(fixture.job(one, id).payloadBlob).toMatchObject({ id: ref.id });
   });
 
-  it('rule: blobs - a blob that was counted too long ago is counted again, however long the call waited', async () => {
+  it('rule: blobs - the copies of a blob are counted again if their count expires while the call waits', async () => {
     const fixture = await BlobFixture.started(22);
     const { leader } = fixture;
     const ref = await fixture.upload(leader, content(400_000));
@@ -487,7 +487,7 @@ describe('the guarantee for blobs', () => {
     const { follower } = fixture;
     await fixture.upload(follower, content(400_000));
     await fixture.until(() => fixture.cluster.nodes.every((node) => fixture.files(node).length === 1));
-    // The node of the upload is lost for good, and with it the knowledge whether a call will refer to the blob.
+    // The node of the upload never returns, so the other nodes cannot know whether a call will still refer to the blob.
     follower.kill(true);
     const others = fixture.cluster.nodes.filter((node) => node !== follower);
     await fixture.pass(UNREFERENCED_MS - 60_000);

@@ -43,6 +43,7 @@ describe('the start from a disk', () => {
   }
 
   interface Previous {
+    /** Index of the snapshot. */
     readonly index?: number;
     readonly commit?: number;
     readonly logMemoryBytes?: number;
@@ -50,7 +51,10 @@ describe('the start from a disk', () => {
     readonly reset?: number;
   }
 
-  /** Starts a node that wrote entries 2 to 5 of term 1, then a snapshot at `index` of `term`, and was killed. */
+  /**
+   * Starts a node that wrote four entries of term 1 (2 to 5, or those after `reset`), then a snapshot at `index` of `term`, and
+   * was killed.
+   */
   async function bootAfterCrash(
     term: number,
     { index = 3, commit = 1, logMemoryBytes, reset }: Previous = {},
@@ -168,7 +172,7 @@ describe('the start from a disk', () => {
     ['with the page what/1', (pages) => new Map([...pages, ['what/1', Buffer.alloc(9)]])],
     [`with ${settingKeys(1).length + 1} settings`, withSetting],
   ])(
-    'rule: newer data - a snapshot %s is no damage, and nothing on the disk changes',
+    'rule: newer data - a snapshot %s is not reported as damage, and nothing on the disk changes',
     async (what, change) => {
       const { options, directory, disk } = await formed();
       const first = await boot(options, directory);

@@ -75,26 +75,28 @@ describe("the voters' clocks", () => {
     expect(clocks.mayStamp).toBe(false);
     await pass(world, 1);
     expect(clocks.mayStamp).toBe(true);
-    // A later attempt waits again.
+    // The wait starts again if no timestamp was needed for more than a second.
     await pass(world, 5_000);
     expect(clocks.mayStamp).toBe(false);
-    // If only two clocks are known and they differ, the earlier one is used. Of three clocks, two agree.
+    // If only two clocks are known and they differ, the earlier one is used. With three clocks, the two that agree decide.
+    // Columns, in ms: error of the own clock, error of the timestamp with two known clocks, and with three.
     for (const [off, two, three] of [
       [10_000, 0, 0],
       [-10_000, -10_000, 0],
     ] as const) {
       clock.wallOffsetMs = off;
       clocks = fresh();
-      const late = (): number => Math.round((clocks.wallMs() - world.clock(0).wallMs()) / 10) * 10;
+      const stampErrorMs = (): number => Math.round((clocks.wallMs() - world.clock(0).wallMs()) / 10) * 10;
       await ask('n2', 1, 1);
       expect(clocks.judge()).toMatchObject({ isOff: true });
       expect(clocks.mayStamp).toBe(true);
-      expect(late()).toBe(two);
+      expect(stampErrorMs()).toBe(two);
       await ask('n3', 1, 1);
       expect(clocks.mayStamp).toBe(true);
-      expect(late()).toBe(three);
+      expect(stampErrorMs()).toBe(three);
     }
-    // A clock that is behind the time of the log is not used, unless both are.
+    // The later of two clocks is used if the earlier one is more than `LIMIT_MS` behind the wall time of the log.
+    // Columns, in ms from the correct time: own clock, wall time of the log, expected timestamp.
     for (const [off, log, two] of [
       [-10_000, 0, 0],
       [-10_000, -9_000, -10_000],
@@ -133,7 +135,7 @@ describe("the voters' clocks", () => {
     expect(Math.abs(clocks.offsetMs('n2')! - 1_000)).toBeLessThanOrEqual(5);
   });
 
-  it('are measured again after one was set', async () => {
+  it('show the new offset after a clock was set', async () => {
     await ask('n2', 1, 1);
     peers.set('n2', -60_000);
     await ask('n2', 5, 5);
@@ -150,7 +152,7 @@ describe("the voters' clocks", () => {
   });
 
   it.each([60_000, -60_000])(
-    'make a leader hand over whose clock is off by %i ms, and replace its time in timestamps',
+    'make the leader transfer its leadership if its clock is off by %i ms, and supply the timestamps meanwhile',
     async (ms) => {
       await exchange(3);
       clock.wallOffsetMs = ms;
@@ -165,7 +167,7 @@ describe("the voters' clocks", () => {
     },
   );
 
-  it('that are all set by the same time do not depose the leader, and timestamps follow them', async () => {
+  it('that all jump by the same amount do not depose the leader, and timestamps follow them', async () => {
     await exchange(3);
     clock.wallOffsetMs = 3_600_000;
     await exchange(1);
@@ -175,7 +177,7 @@ describe("the voters' clocks", () => {
     expect(clocks.wallMs()).toBe(clock.wallMs());
   });
 
-  it('are ignored within the limit', async () => {
+  it('have no effect while they differ by less than the limit', async () => {
     peers.set('n2', 1_900);
     peers.set('n3', 1_900);
     await exchange(30);
@@ -233,7 +235,7 @@ describe("the voters' clocks", () => {
     expect(clocks.wallMs()).toBe(clock.wallMs());
   });
 
-  it('are ignored if their error is too large', async () => {
+  it('are ignored if the round trip is too long for an accurate reading', async () => {
     peers.set('n2', 60_000);
     peers.set('n3', 60_000);
     for (let i = 0; i < 10; i++) {

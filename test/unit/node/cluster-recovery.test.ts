@@ -6,12 +6,14 @@ import { BlobFixture, content } from './blob-fixture.js';
 import { jobSpec } from './parts.js';
 import { SimFixture } from './sim-fixture.js';
 
-/** Size of a block of the log, bytes. The first block has the header of the segment, the others have whole batches. */
+/**
+ * Size of a block of the log, bytes. The first block has the header of the segment, and each write batch begins in a new block.
+ */
 const BLOCK = 4096;
 
 const logOf = (disk: MemoryDisk): string => disk.paths().find((path) => path.startsWith('/data/wal/'))!;
 
-/** Offset of the end of the last batch in the log. */
+/** Offset of the end of the last write batch in the log. */
 function endOf(disk: MemoryDisk): number {
   const bytes = disk.contentOf(logOf(disk));
   let end = bytes.length;
@@ -82,7 +84,7 @@ describe('a cluster in which the data of every node is damaged', () => {
     for (const { disk } of fixture.cluster.nodes) disk.flipBit(logOf(disk), 15 * BLOCK + 60);
     await startDamaged(fixture);
     await fixture.pass(10_000);
-    // No node starts a recovery by itself, but the log says what can be done.
+    // No node starts a recovery by itself, but a log line names the command for it.
     expect(fixture.cluster.nodes.map((node) => node.node!.phase)).toEqual(['forming', 'forming', 'forming']);
     const [n1, n2] = fixture.cluster.nodes as [SimNode, SimNode];
     const shown = await recover(fixture, n2, 'n1', false);
@@ -101,7 +103,7 @@ describe('a cluster in which the data of every node is damaged', () => {
     expect(await workAll(fixture, n1)).toEqual(payloads(0, shown.jobs));
   });
 
-  it('continues without a damaged page of jobs, with all others exactly once', async () => {
+  it('continues without a damaged page of jobs, and keeps each job of the other pages exactly once', async () => {
     const fixture = await SimFixture.started(32);
     await submitMany(fixture, 0, 700);
     await fixture.until(() => fixture.agree());
@@ -131,16 +133,7 @@ describe('a cluster in which the data of every node is damaged', () => {
     const revision = fixture.core(fixture.leader).appliedIndex;
     await killAll(fixture);
     for (const { disk } of fixture.cluster.nodes) {
-      const log = logOf(disk);
-      let end = disk.contentOf(log).length;
-      while (
-        disk
-          .contentOf(log)
-          .subarray(end - BLOCK, end)
-          .every((byte) => byte === 0)
-      )
-        end -= BLOCK;
-      disk.flipBit(log, end - 3 * BLOCK + 60);
+      disk.flipBit(logOf(disk), endOf(disk) - 3 * BLOCK + 60);
     }
     await startDamaged(fixture);
     const [n1] = fixture.cluster.nodes as [SimNode];
@@ -270,7 +263,7 @@ describe('a recovery is refused', () => {
     });
   });
 
-  it('while another node has its data', async () => {
+  it('for a damaged node while another node has intact data', async () => {
     const fixture = await SimFixture.started(36);
     await submitMany(fixture, 0, 20);
     const [n1, n2, n3] = fixture.cluster.nodes as [SimNode, SimNode, SimNode];

@@ -93,7 +93,7 @@ describe('a log that was damaged on disk', () => {
     for (const id of ids) expect(fixture.core(broken).findJob('default', id)).not.toBeNull();
   });
 
-  it('rule: damage - the node is replaced through a learner', async () => {
+  it('rule: damage - the node joins again as a learner with a new Raft id, and then gets a vote', async () => {
     const { fixture, broken, ids, old, log } = await stopped();
     broken.disk.flipBit(log, 3 * BLOCK + 60);
     void broken.start();

@@ -2,9 +2,10 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import type { Core } from '../../../src/state/interface.js';
 import { SimFixture } from './sim-fixture.js';
 
-const MARK_MS = 123_457;
+/** An unusual value, so that its bytes can be found in a page of the state. */
+const RUN_TIMEOUT_MS = 123_457;
 
-/** Changes the run timeout `MARK_MS` of one job, as a memory fault could. */
+/** Changes the run timeout `RUN_TIMEOUT_MS` of one job, as a memory fault could. */
 function corruptState(core: Core): void {
   const pages: { key: string; bytes: Uint8Array }[] = [];
   const cursor = core.beginSnapshot();
@@ -12,13 +13,13 @@ function corruptState(core: Core): void {
     pages.push({ key: page.key, bytes: Buffer.from(page.bytes!) });
   }
   const mark = Buffer.alloc(8);
-  mark.writeDoubleLE(MARK_MS);
+  mark.writeDoubleLE(RUN_TIMEOUT_MS);
   const found = pages.filter(
     ({ key, bytes }) => key.startsWith('jobs/') && Buffer.from(bytes).includes(mark),
   );
   expect(found).toHaveLength(1);
   const bytes = found[0]!.bytes as Buffer;
-  bytes.writeDoubleLE(MARK_MS + 1, bytes.indexOf(mark));
+  bytes.writeDoubleLE(RUN_TIMEOUT_MS + 1, bytes.indexOf(mark));
   const restorer = core.beginRestore();
   for (const page of pages) restorer.page(page.key, page.bytes);
   restorer.finish();
@@ -36,16 +37,16 @@ describe('a replica whose state differs from the others', () => {
   });
 
   it.each(['follower', 'leader'] as const)(
-    'rule: replicated inputs - hashes are compared; a node in the minority stops and reinstalls (the %s)',
+    'rule: replicated inputs - hashes are compared; a node in the minority stops serving and rebuilds its state (the %s)',
     async (role) => {
       const broken = fixture[role];
       const [first, second] = fixture.others(broken);
-      const marked = await fixture.submit(fixture.leader, { runTimeoutMs: MARK_MS });
+      const marked = await fixture.submit(fixture.leader, { runTimeoutMs: RUN_TIMEOUT_MS });
       const { messages } = await fixture.worker(broken, 0);
       await fixture.until(() => fixture.agree());
       const old = fixture.raftId(broken);
       corruptState(fixture.core(broken));
-      expect(fixture.core(broken).findJob('default', marked)!.runTimeoutMs).toBe(MARK_MS + 1);
+      expect(fixture.core(broken).findJob('default', marked)!.runTimeoutMs).toBe(RUN_TIMEOUT_MS + 1);
 
       const ids = [await fixture.submit(first)];
       await fixture.until(() => broken.node!.phase !== 'ready', 2_000);
@@ -60,7 +61,7 @@ describe('a replica whose state differs from the others', () => {
       await fixture.until(() => fixture.cluster.allReady(), 60_000);
       ids.push(await fixture.submit(broken));
       await fixture.until(() => fixture.agree());
-      expect(fixture.core(broken).findJob('default', marked)!.runTimeoutMs).toBe(MARK_MS);
+      expect(fixture.core(broken).findJob('default', marked)!.runTimeoutMs).toBe(RUN_TIMEOUT_MS);
       for (const id of ids) expect(fixture.core(broken).findJob('default', id)).not.toBeNull();
 
       // The node got a snapshot and votes with a new disk id. The old disk is not a member, and its data is set aside.
@@ -76,7 +77,7 @@ describe('a replica whose state differs from the others', () => {
   it('rule: replicated inputs - a node in the minority stops for good if its rebuilt state differs again', async () => {
     const broken = fixture.follower;
     for (let time = 1; time <= 2; time++) {
-      const id = await fixture.submit(broken, { runTimeoutMs: MARK_MS });
+      const id = await fixture.submit(broken, { runTimeoutMs: RUN_TIMEOUT_MS });
       await fixture.until(() => fixture.agree());
       corruptState(fixture.core(broken));
       await fixture.submit(fixture.leader);
@@ -94,7 +95,7 @@ describe('a replica whose state differs from the others', () => {
 
   it('rule: replicated inputs - a node in the minority stops when its state differs again before it votes', async () => {
     const broken = fixture.follower;
-    const marked = await fixture.submit(broken, { runTimeoutMs: MARK_MS });
+    const marked = await fixture.submit(broken, { runTimeoutMs: RUN_TIMEOUT_MS });
     await fixture.until(() => fixture.agree());
     const old = fixture.raftId(broken);
     corruptState(fixture.core(broken));
@@ -113,16 +114,16 @@ describe('a replica whose state differs from the others', () => {
     );
     const aside = broken.disk.paths().flatMap((path) => /damaged-[^/]*/.exec(path) ?? []);
     expect(new Set(aside).size).toBe(1);
-    // The next start sends no request and ends in the same way.
+    // After a restart the node does not set its data aside a second time.
     void broken.start();
     await fixture.pass(5_000);
     await fixture.submit(fixture.leader);
     expect(new Set(broken.disk.paths().flatMap((path) => /damaged-[^/]*/.exec(path) ?? [])).size).toBe(1);
   });
 
-  it('rule: replicated inputs - a node in the minority continues to reinstall after it was killed meanwhile', async () => {
+  it('rule: replicated inputs - a node in the minority continues to rebuild its state if it is killed meanwhile', async () => {
     const broken = fixture.follower;
-    await fixture.submit(broken, { runTimeoutMs: MARK_MS });
+    await fixture.submit(broken, { runTimeoutMs: RUN_TIMEOUT_MS });
     await fixture.until(() => fixture.agree());
     corruptState(fixture.core(broken));
     await fixture.submit(fixture.leader);

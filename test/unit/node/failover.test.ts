@@ -8,6 +8,7 @@ describe('fast failover', () => {
   let world: World;
   let standing: { leader: string; term: number };
   let reachable: boolean;
+  /** The other voters; null: this node has no vote. */
   let voters: readonly string[] | null;
   /** Answer of the other follower; null: it does not answer. */
   let report: { lost: boolean; lastTerm: number; lastIndex: number; clockOff?: boolean } | null;
@@ -78,6 +79,7 @@ describe('fast failover', () => {
 
   it('does not start for a lost follower, or at a node without a vote', async () => {
     failover.peerLost('n3');
+    await pass(world, 2_000);
     voters = null;
     failover.peerLost('n1');
     await pass(world, 2_000);
@@ -102,7 +104,7 @@ describe('fast failover', () => {
     expect(campaigns).toHaveLength(1);
   });
 
-  it('lets the node with the first name campaign first if both clocks are off', async () => {
+  it('lets the node whose name sorts first campaign first if both clocks are off', async () => {
     clockOff = true;
     report = { lost: true, lastTerm: 3, lastIndex: 10, clockOff: true };
     failover.peerLost('n1');

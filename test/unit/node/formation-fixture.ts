@@ -8,7 +8,10 @@ import { logTo } from '../../support/log.js';
 
 const NO_ANSWER_MS = 500;
 
-/** The disk of a founder. It outlives the processes that use it. */
+/**
+ * The disk of a founder, that is, of a node that takes part in forming a new cluster. The disk outlives the processes that use
+ * it.
+ */
 export class FounderDisk {
   readonly name: string;
   readonly id: string;
@@ -120,7 +123,7 @@ export class FormationFixture {
     return disk;
   }
 
-  /** Clusters that a majority of their disks has joined: each could have accepted jobs. */
+  /** Ids of the clusters that a majority of their members has joined. Each of them could have accepted jobs. */
   quorums(): string[] {
     const joined = new Map<string, { formation: Formation; disks: Set<string> }>();
     for (const disk of this.disks) {

@@ -1,6 +1,6 @@
 /**
- * Goal: if founders are wiped during a formation, it ends in one cluster or in a log line that tells the operator what to do,
- * but never in two clusters.
+ * Goal: if founders (the nodes that form a new cluster) lose their disks during the formation, the result is one cluster, or a
+ * log line with instructions for the operator, but never two clusters.
  */
 import { describe, expect, it } from 'vitest';
 import { World } from '../../simulator/world.js';
@@ -8,6 +8,7 @@ import { FormationFixture } from './formation-fixture.js';
 import { pass } from './parts.js';
 
 const NAMES = ['n1', 'n2', 'n3'];
+/** Names under which several processes may run at once. */
 const TWINS = ['n1', 'n2'];
 
 /** Number of steps of a formation without faults. */
@@ -40,6 +41,7 @@ function outcomeOf(fixture: FormationFixture): 'formed' | 'replace' | 'empty' {
   return 'empty';
 }
 
+/** Runs a formation. `at`: number of a step -> name of the founder that is wiped before that step. */
 async function formWithFaults(names: readonly string[], at: ReadonlyMap<number, string>) {
   const world = new World(1);
   const fixture = new FormationFixture(world, names);
@@ -81,7 +83,7 @@ describe('a founder that is wiped', () => {
     },
   );
 
-  it('after another founder was wiped at an earlier step also leaves one cluster or such a log line', async () => {
+  it('after another founder leaves one cluster or a log line with the remedy', async () => {
     const steps = await stepsOf(NAMES);
     for (const [one, other] of [
       ['n1', 'n2'],

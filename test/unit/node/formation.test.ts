@@ -137,7 +137,7 @@ describe('an empty disk', () => {
     expect(clusters()[0]).toBeDefined();
   });
 
-  it('learns a commit that it missed from the members', async () => {
+  it('asks the members for the result if it missed the commit of the formation', async () => {
     lost.add('form.commit>n3');
     for (const name of NAMES) void start(name);
     await pass(world, 2_000);
@@ -226,7 +226,7 @@ describe('an empty disk', () => {
     expect(disks.get('n2')!.promised!.adopted).toBe(false);
   });
 
-  it('is still added to a cluster after a crash', async () => {
+  it('still joins the cluster that was adding it when its node crashed', async () => {
     const members = NAMES.map((name) => ({ name, diskId: diskOf(name, 9), raftId: 5, peer: name }));
     const formation: Formation = {
       clusterId: 'x',
@@ -254,7 +254,7 @@ describe('an empty disk', () => {
     expect(disks.get('n2')!.promised!.adopted).toBe(true);
   });
 
-  it('ends the node if a write fails', async () => {
+  it('stops its node if a write fails', async () => {
     const run = start('n2');
     const ended = expect(run).rejects.toThrow('no space');
     const members = NAMES.map((name) => ({ name, diskId: diskOf(name), raftId: 5, peer: name }));
@@ -299,7 +299,7 @@ describe('a hello message', () => {
     expect(checkHello(own, { ...hello('n2', 'id'), featureLevel: 0 })).toBeNull();
   });
 
-  it('is accepted from a new disk that a later list of members contains', () => {
+  it('is accepted from an unknown disk if the sender knows a newer membership', () => {
     const theirs = { ...hello('n2', 'id', diskOf('n2', 1)), configuration: 8 };
     expect(checkHello(own, theirs)).toBeNull();
     expect(checkHello(own, { ...theirs, clusterId: 'other' })).toContain('cluster id');

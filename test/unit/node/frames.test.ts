@@ -5,8 +5,8 @@ import type { SimNode } from '../../simulator/cluster.js';
 import { SimFixture } from './sim-fixture.js';
 
 /**
- * Goal: no frame from another process can stop a node. A malformed frame closes the connection of its sender, and only
- * members can send work.
+ * Goal: a malformed frame closes the connection of its sender and does not stop the node. Batches and events are accepted only
+ * from members.
  */
 describe('a frame from another node', () => {
   let fixture: SimFixture;
@@ -40,13 +40,13 @@ describe('a frame from another node', () => {
     for (const node of fixture.cluster.nodes) expect(node.fatal).toBeNull();
   });
 
-  it('is ignored if it carries work and its sender is no member', async () => {
-    const before = fixture.place(receiver);
+  it('is ignored if it contains a batch or events and its sender is not a member', async () => {
+    const before = fixture.fingerprint(receiver);
     const stranger: PeerFrame = { type: 'batch', incarnation: 0, number: 0, bytes: up };
     receiver.node!.engine!.receiveFrame('n9', stranger);
     receiver.node!.engine!.receiveFrame('n9', { type: 'events', bytes: Buffer.of(3, 1, 2) });
     await fixture.pass(1_000);
-    expect(fixture.place(receiver)).toBe(before);
+    expect(fixture.fingerprint(receiver)).toBe(before);
     expect(fixture.core(receiver).nodes()).toHaveLength(3);
   });
 });

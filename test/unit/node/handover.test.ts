@@ -1,7 +1,10 @@
 import { describe, expect, it } from 'vitest';
 import { SimFixture } from './sim-fixture.js';
 
-/** Goal: time also advances in an idle cluster after a failed transfer: delays, grace periods and timeouts depend on it. */
+/**
+ * Goal: the time in the log advances after a failed transfer of leadership, even in an idle cluster. Delays, grace periods and
+ * timeouts depend on that time.
+ */
 describe('a leader whose transfer of the leadership fails', () => {
   it('queues a delayed job that became due meanwhile, without any other activity', async () => {
     const fixture = await SimFixture.started(8);

@@ -118,7 +118,7 @@ describe('the replacement of a node', () => {
     expect(through.slice(1)).toEqual(atLeader);
   });
 
-  it('also ends at the leader when its caller aborts the call at a follower', async () => {
+  it('has an unknown outcome if its caller aborts the call at a follower after it has begun', async () => {
     const fixture = await SimFixture.started(3);
     const [wiped, other] = fixture.others(fixture.leader);
     await wipe(fixture, wiped);

@@ -40,7 +40,7 @@ function complete(node: SimNode, jobId: string, token: number) {
 }
 
 describe('a lease without a request id', () => {
-  it('is granted, and returns other jobs each time', async () => {
+  it('is granted, and returns different jobs each time', async () => {
     const fixture = await SimFixture.started(3);
     const ids = [await fixture.submit(fixture.leader), await fixture.submit(fixture.leader)];
     const first = await fixture.settled(lease(fixture.leader));
@@ -70,6 +70,7 @@ describe('a lease without a request id', () => {
 describe('an answer with too little space for all jobs', () => {
   const PAYLOAD = Buffer.alloc(200_000);
 
+  /** A cluster with twelve large jobs. `featureLevelMax`: highest level that its nodes support; 0: the newest. */
   async function filled(
     seed: number,
     featureLevelMax: number,
@@ -178,7 +179,7 @@ describe('a node that is behind', () => {
     expect(other.error).toMatchObject({ code: 'LEASE_LOST' });
   });
 
-  it('returns LEASE_LOST for a lease that has ended', async () => {
+  it('returns LEASE_LOST for a token that belongs to no lease', async () => {
     const { fixture, late, token } = await behind();
     const progress = late.node!.reportProgress(token + 1, 1, 2, '', {});
     await expect(fixture.settled(progress)).rejects.toMatchObject({ code: 'LEASE_LOST' });

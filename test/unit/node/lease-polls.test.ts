@@ -111,7 +111,7 @@ describe('a call that leases jobs without a stream', () => {
     expect(answers.sort()).toEqual(['again 7', 'first 7']);
   });
 
-  it('does not disturb the same request of another call when it is aborted', async () => {
+  it('can be aborted without affecting another call with the same request id', async () => {
     const call = new AbortController();
     lease('first', 1_000, call.signal);
     lease('again', 1_000);
@@ -125,7 +125,7 @@ describe('a call that leases jobs without a stream', () => {
     expect(answers).toEqual(['first CANCELLED NOT_APPLIED', 'again 7']);
   });
 
-  it('returns a job that was assigned while it was aborted', async () => {
+  it('returns a job that was assigned just before the abort', async () => {
     const call = new AbortController();
     lease('a', 1_000, call.signal);
     await pass(world, 1);

@@ -5,7 +5,7 @@ import { SimFixture } from './sim-fixture.js';
 const SETTLE_MS = 5_000;
 const FIRST_LEVEL = 1;
 
-/** Goal: nodes are upgraded one after the other, starting with nodes that support only the first level. */
+/** Goal: when nodes are upgraded one after the other, the level rises only after all of them support the next one. */
 describe('the feature level of a cluster', () => {
   const levels = (fixture: SimFixture): (number | undefined)[] =>
     fixture.cluster.nodes.map((node) => node.node?.booted?.core.level);
@@ -20,6 +20,7 @@ describe('the feature level of a cluster', () => {
     return fixture;
   }
 
+  /** Restarts a node as a version that supports levels up to `featureLevelMax`; 0: the newest version. */
   async function restart(fixture: SimFixture, node: SimNode, featureLevelMax = 0): Promise<void> {
     await fixture.settled(node.stop(), 30_000);
     node.featureLevelMax = featureLevelMax;
@@ -70,7 +71,7 @@ describe('the feature level of a cluster', () => {
     expect(levels(fixture)).toEqual([1, 1, 1]);
   });
 
-  it('rule: feature levels - a new leader begins `upgradeSettleMs` again', async () => {
+  it('rule: feature levels - a new leader waits the full `upgradeSettleMs` again', async () => {
     const fixture = await started(6);
     for (const node of fixture.cluster.nodes) await restart(fixture, node);
     await fixture.until(() => fixture.leader.node!.engine!.duties.levels.inMs !== null);

@@ -84,7 +84,7 @@ describe('a node', () => {
     cluster.network.onSend = (frame, from) => {
       if (frame.type !== 'raft') return;
       frames += 1;
-      // The sender of a Raft message has stored them, and all other nodes have promised them.
+      // The sender of a Raft message has joined the cluster, and every node has the cluster id on its disk.
       const sender = cluster.nodes.find((node) => node.name === from)!;
       const { clusterId } = sender.node!;
       expect(clusterId).not.toBe('');
@@ -105,7 +105,7 @@ describe('a node', () => {
     expect(formed[2]).toEqual(formed[0]);
   });
 
-  it('rule: formation - two wiped nodes wait to be added to an existing cluster, and are no quorum', async () => {
+  it('rule: formation - two wiped nodes wait to be added to an existing cluster, and do not count for its quorum', async () => {
     await ready();
     const leader = cluster.leader!;
     for (const node of cluster.nodes) {

@@ -35,6 +35,7 @@ class Side {
     this.jobWatchers = new JobWatchers({ core: core as never, clock, liveData: this.liveData });
   }
 
+  /** Stores the new view of a job and reports the event, as applying a log entry does. */
   become(view: JobView, kind: JobEventKind): void {
     this.jobs.set(view.seq, view);
     if (kind === 'ended') this.liveData.jobEnded(view.seq);
@@ -160,7 +161,7 @@ describe('data of a running job', () => {
     expect(events).toEqual(['accepted', 'started', 'data 1 0 a', 'progress 1', 'data 1 1 b', 'ended']);
   });
 
-  it('of a reserved job arrives once and at once if the watcher accepts events before the start', () => {
+  it('of a reserved job arrives immediately, and is not repeated, if the watcher accepts events before the start', () => {
     client.jobWatchers.add(reserved(1), { ...watcher, acceptsEventsBeforeStart: true });
     send(1, 0, 'a');
     worker.liveData.progress(SEQ, 1, 1, 2, '');
@@ -183,7 +184,7 @@ describe('data of a running job', () => {
     },
   );
 
-  it('contains only the last of old progress reports', async () => {
+  it('includes only the latest progress report for a watcher that starts seconds later', async () => {
     both(running(1), 'started');
     for (let i = 1; i <= 3; i++) worker.liveData.progress(SEQ, 1, i, 9, '');
     await pass(world, 3_000);

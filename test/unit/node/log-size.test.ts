@@ -12,12 +12,15 @@ const SEGMENT_BYTES = 256 * KIB;
 const JOBS_PER_PAGE = 256;
 
 /** Size of all log files, including those that are prepared or kept for reuse. */
-function logFiles({ disk }: SimNode): number {
+function logBytes({ disk }: SimNode): number {
   const paths = disk.paths().filter((path) => path.includes('/wal/'));
   return paths.reduce((sum, path) => sum + disk.contentOf(path).length, 0);
 }
 
-/** Goal: single jobs, each in its own block of the log, use no more disk space than docs/operations.md states. */
+/**
+ * Goal: the log uses no more disk space than docs/operations.md states, even if jobs arrive one by one, so that each fills a
+ * block of 4 KiB.
+ */
 describe('the log under a light load', () => {
   it.each([1, 3])(
     'uses the documented disk space on %i nodes, with no more snapshots than necessary',
@@ -35,7 +38,7 @@ describe('the log under a light load', () => {
       let most = 0;
       for (let i = 0; i < 500; i++) {
         await fixture.submit(fixture.leader);
-        if (i % 25 === 0) most = Math.max(most, ...fixture.cluster.nodes.map(logFiles));
+        if (i % 25 === 0) most = Math.max(most, ...fixture.cluster.nodes.map(logBytes));
       }
       const written = (node!.node!.booted!.core.appliedIndex - first) * 4 * KIB;
       expect(written).toBeGreaterThan(3 * SNAPSHOT_BYTES);
@@ -45,7 +48,7 @@ describe('the log under a light load', () => {
     },
   );
 
-  it('causes the next snapshot only after about as many bytes as the last one wrote', async () => {
+  it('causes snapshots that write at most twice as many bytes as the log, even if each entry changes another page', async () => {
     const fixture = await SimFixture.started(8, {
       nodes: 1,
       snapshotLogBytes: SNAPSHOT_BYTES,

@@ -2,7 +2,7 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import type { Outcome } from '../../../src/state/types.js';
 import { SimFixture } from './sim-fixture.js';
 
-/** Goal: metrics of leaders, waiting times and ends are correct for all kinds of calls. */
+/** Goal: a node reports leader changes and the starts and ends of jobs correctly to its observer, which feeds the metrics. */
 describe('the observer of a node', () => {
   let fixture: SimFixture;
   let leaders: Map<string, string[]>;
@@ -77,7 +77,7 @@ describe('the observer of a node', () => {
     expect(started).toHaveLength(2);
   });
 
-  it('gets jobs of workers without a stream once, even if a request or an outcome is repeated', async () => {
+  it('gets the start and the end of a job from a long poll once, even if a request or an outcome is repeated', async () => {
     const node = fixture.leader.node!;
     const id = await fixture.submit(fixture.leader);
     await fixture.pass(1_000);

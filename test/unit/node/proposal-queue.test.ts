@@ -59,7 +59,7 @@ describe('the proposal queue', () => {
     });
   }
 
-  /** Applies batches as often as they were sent. */
+  /** Applies these batches; by default all sent ones, including repetitions. */
   function apply(batches = sent.splice(0)): void {
     for (const { bytes } of batches) machine.entry([bytes]);
   }
@@ -296,6 +296,8 @@ describe('the proposal queue', () => {
   it('ignores the batches of other nodes', () => {
     const effects = new LocalEffects({ proposals } as never);
     proposals.begin(machine.nodeUp('n1'));
+    call('own');
+    proposals.flush();
     expect(effects.batchStart(proposals.incarnation + 1, 1)).toBe(false);
     effects.batchEnd();
     expect(results).toEqual([]);

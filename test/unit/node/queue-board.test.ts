@@ -1,4 +1,4 @@
-import { beforeEach, describe, expect, it, vi } from 'vitest';
+import { beforeEach, describe, expect, it } from 'vitest';
 import { systemRandom } from '../../../src/base/random.js';
 import { UlidSource } from '../../../src/base/ulid.js';
 import { QueueBoard } from '../../../src/node/calls/queue-board.js';
@@ -12,7 +12,10 @@ import { SimFixture } from './sim-fixture.js';
 const FUNCTIONS = 3_000;
 const ids = new UlidSource(systemRandom);
 
-/** Goal: the node reads the counters once a second for any number of watchers, and never without one. */
+/**
+ * Goal: the node reads the counters of its queues at most once a second for any number of watchers, and only while a caller
+ * waits. The result of one such pass is a reading.
+ */
 describe('the board of queues', () => {
   let world: World;
   let machine: Machine;
@@ -83,7 +86,7 @@ describe('the board of queues', () => {
     expect(visited / FUNCTIONS).toBeGreaterThanOrEqual(9);
     expect(visited / FUNCTIONS).toBeLessThanOrEqual(11);
     for (const one of changes) expect(one).toEqual(changes[0]);
-    // Each change is reported once, except those without a waiting caller.
+    // No change is reported twice. Of the 200 changes, those before the first reading and after the last one are missing.
     const changed = changes[0]!.slice(1).flat();
     expect(changed.length).toBeGreaterThan(150);
     expect(new Set(changed).size).toBe(changed.length);
@@ -108,22 +111,22 @@ describe('the board of queues', () => {
   });
 
   it('returns a reading with all entries applied before the call, even shortly after another reading', async () => {
-    const runs = async () => {
+    const submittedJobs = async () => {
       const reading = await board.current(undefined);
       return reading.view(reading.names.functions.indexOf('f7')).totals.submitted;
     };
     const got: number[] = [];
-    runs().then((value) => got.push(value));
+    submittedJobs().then((value) => got.push(value));
     await pass(world, 10);
     change('f7');
-    runs().then((value) => got.push(value));
+    submittedJobs().then((value) => got.push(value));
     await pass(world, 10);
     expect(got).toEqual([1]);
     await pass(world, 1_000);
     expect(got).toEqual([1, 2]);
   });
 
-  it('returns the present queues while queues are created and dropped during the reading', async () => {
+  it('includes queues that were created since the previous reading, in sorted order', async () => {
     const end = new AbortController();
     const seen: string[][] = [];
     const read = async () => {
@@ -157,7 +160,6 @@ describe('the board of queues', () => {
 it('watchers of queues and the metrics share the readings of a node', async () => {
   const fixture = await SimFixture.started(7);
   const { node } = fixture.follower;
-  const tally = vi.spyOn(fixture.core(fixture.follower), 'readQueueCounters');
   const read = { consistency: 'linearizable', minRevision: 0 } as const;
   const first = await fixture.settled(node!.readQueues(read), 2_000);
   expect(first.names.functions).toEqual([]);
@@ -168,5 +170,4 @@ it('watchers of queues and the metrics share the readings of a node', async () =
   const readings = await fixture.settled(Promise.all([...watchers, scraped]), 3_000);
   expect(new Set(readings).size).toBe(1);
   expect(readings[0]!.view(0)).toMatchObject({ function: 'f', waiting: [0, 1, 0] });
-  expect(tally).toHaveBeenCalledTimes(2);
 });

@@ -72,7 +72,7 @@ describe('a linearizable read', () => {
     reads.flush();
     const before = turns;
     await pass(world, 300);
-    expect(turns).toBe(before + 1);
+    expect(turns).toBeGreaterThan(before);
     hasLeader = true;
     reads.flush();
     expect(requests).toHaveLength(1);

@@ -43,7 +43,7 @@ describe('a replica', () => {
           done.push('synced');
         },
       } as never,
-      // Each entry takes 4 ms to apply, so a slice ends after a few entries.
+      // Each entry takes 4 ms to apply, so the replica yields to the event loop after a few entries.
       clock: { ...clock, defer: (fn: () => void) => clock.defer(fn), monotonicMs: () => now } as never,
       observer: { synced: () => {}, applied: () => {} } as never,
       send: () => done.push('sent'),

@@ -3,7 +3,7 @@ import type { ReadOptions } from '../../../src/node/index.js';
 import { encodeEntry } from '../../../src/state/index.js';
 import { SimFixture } from './sim-fixture.js';
 
-/** Goal: all replicas compute the same state, with whatever settings each node was started. */
+/** Goal: all replicas compute the same state, regardless of the settings with which each node was started. */
 describe('a replica', () => {
   it('rule: replicated inputs - the settings of a node are used when the cluster forms, and have no effect afterwards', async () => {
     const fixture = await SimFixture.started(3, { settings: { maxAttempts: 7 } });
@@ -27,7 +27,7 @@ describe('a replica', () => {
     expect(purged.revision).toBeGreaterThan(0);
   });
 
-  it('returns a change at every node', async () => {
+  it('at a follower shows a change to a linearizable read, and to a read with the revision of the change', async () => {
     const fixture = await SimFixture.started(3);
     const { leader, follower } = fixture;
     for (let i = 1; i <= 20; i++) {

@@ -34,8 +34,8 @@ function minutes(fixture: SimFixture, node: SimNode): number[] {
   });
 }
 
-/** Runs until `ms` before the minute, or after it if negative, by the correct clock. */
-async function comesTo(fixture: SimFixture, minute: number, ms: number): Promise<void> {
+/** Runs until `ms` of virtual time before this minute begins. A negative `ms` means a time after its beginning. */
+async function runUntilMinute(fixture: SimFixture, minute: number, ms: number): Promise<void> {
   await fixture.world.run(EPOCH - EPOCH_WALL_MS + minute * MINUTE - ms, () => false);
 }
 
@@ -90,7 +90,7 @@ describe('a schedule', () => {
     );
   });
 
-  it('was certainly not created if no leader was found in time', async () => {
+  it('is not created, and the outcome is NOT_APPLIED, if no leader is found in time', async () => {
     const fixture = await SimFixture.started(3);
     const [lonely, ...others] = fixture.cluster.nodes;
     for (const node of others) node.kill();
@@ -104,24 +104,25 @@ describe('a schedule', () => {
     expect(fixture.core(lonely!).counts().schedules).toBe(0);
   });
 
-  it('creates one job for each minute, even if leaders crash before, in and after it', async () => {
+  it('creates one job for each minute, even if leaders crash just before or after the minute begins', async () => {
     const fixture = await SimFixture.started(4, { snapshotLogBytes: 16 * 1024, keepLogBytes: 2 * 1024 });
     const node = fixture.follower;
     await fixture.settled(node.node!.createSchedule('default', spec(node), {}));
     const last = 14;
     for (let minute = 1; minute <= last; minute++) {
-      // The crash comes at a time from 3 s before the minute to 10 ms after it, when the Tick has been sent.
-      await comesTo(fixture, minute, [3_000, 300, 40, 5, 1, 0, -1, -3, -10][minute % 9]!);
+      // The crash comes at a time from 3 s before the minute begins to 10 ms after. By the latest of these times, the leader has
+      // sent the entry that fires the schedule.
+      await runUntilMinute(fixture, minute, [3_000, 300, 40, 5, 1, 0, -1, -3, -10][minute % 9]!);
       const { leader } = fixture.cluster;
       if (minute % 4 === 0) {
         for (const one of fixture.cluster.running) one.kill(true);
       } else {
         leader?.kill(minute % 2 === 0);
       }
-      await comesTo(fixture, minute, -8_000);
+      await runUntilMinute(fixture, minute, -8_000);
       for (const one of fixture.cluster.nodes) if (!one.up) void one.start();
     }
-    await comesTo(fixture, last, -40_000);
+    await runUntilMinute(fixture, last, -40_000);
     await agreed(fixture);
     const expected = Array.from({ length: last }, (_, i) => i + 1);
     for (const one of fixture.cluster.nodes) expect(minutes(fixture, one)).toEqual(expected);
@@ -136,23 +137,23 @@ describe('a schedule', () => {
     const fixture = await SimFixture.started(5);
     const node = fixture.follower;
     await fixture.settled(node.node!.createSchedule('default', spec(node), {}));
-    await comesTo(fixture, 1, -5_000);
+    await runUntilMinute(fixture, 1, -5_000);
     for (const one of fixture.cluster.nodes) one.kill();
-    await comesTo(fixture, 6, -20_000);
+    await runUntilMinute(fixture, 6, -20_000);
     for (const one of fixture.cluster.nodes) void one.start();
-    await comesTo(fixture, 7, -5_000);
+    await runUntilMinute(fixture, 7, -5_000);
     await agreed(fixture);
     for (const one of fixture.cluster.nodes) expect(minutes(fixture, one)).toEqual([1, 6, 7]);
   });
 
-  it('submits its job within the minute', async () => {
+  it('submits its job within 200 ms after the minute begins', async () => {
     const fixture = await SimFixture.started(6);
     const { got } = await fixture.worker(fixture.follower, 5);
     const wanted = spec(fixture.leader, {}, { payload: Buffer.from('tick') });
     await fixture.settled(fixture.leader.node!.createSchedule('default', wanted, {}));
-    await comesTo(fixture, 1, 100);
+    await runUntilMinute(fixture, 1, 100);
     expect(got).toEqual([]);
-    await comesTo(fixture, 1, -200);
+    await runUntilMinute(fixture, 1, -200);
     expect(got.map(({ job }) => String(job.payload))).toEqual(['tick']);
     expect(got[0]!.job.id.slice(10)).toBe(wanted.job.id.slice(10));
   });

@@ -62,6 +62,7 @@ export class SimFixture {
     return answer!.jobId;
   }
 
+  /** Opens a session for the function `f`. `got` collects its assignments, `messages` its lost leases, redirects and its end. */
   async worker(
     node: SimNode,
     credit: number,
@@ -85,14 +86,15 @@ export class SimFixture {
     return node.node!.booted!.core;
   }
 
-  /** Applied index and state hash: equal replicas have the same. */
-  place(node: SimNode): string {
+  /** The applied index and the state hash of a node, as a text for comparisons. */
+  fingerprint(node: SimNode): string {
     const core = node.node?.booted?.core;
     return core === undefined ? `${node.name} has no state` : `${core.appliedIndex} ${core.stateHash()}`;
   }
 
+  /** True if all nodes have applied the same entries and have the same state hash. */
   agree(): boolean {
-    return new Set(this.cluster.nodes.map((node) => this.place(node))).size === 1;
+    return new Set(this.cluster.nodes.map((node) => this.fingerprint(node))).size === 1;
   }
 
   voters(): readonly number[] {

@@ -15,7 +15,7 @@ const NO_PORT: SessionPort = {
 };
 
 /**
- * Goal: a node that skipped log entries, or was marked as down, has missed their effects on its calls and connections. So it
+ * Goal: a node that skipped log entries, or was marked as down, has missed effects on its calls and connections, and therefore
  * behaves as if it had been restarted.
  */
 describe('a node that skipped log entries', () => {
@@ -51,7 +51,7 @@ describe('a node that skipped log entries', () => {
 
   const back = (): boolean => fixture.incarnation(away) > before && away.node!.phase === 'ready';
 
-  it('rule: skipped log - a snapshot installed: calls are repeated by job id or have an unknown outcome', async () => {
+  it('rule: skipped log - after the installation of a snapshot, a submission is repeated, and opening a session has an unknown outcome', async () => {
     cutOff();
     const id = away.node!.newJobId();
     call('submit', away.node!.submit('default', [jobSpec({ id })], { allOrNothing: false }));
@@ -92,7 +92,7 @@ describe('a node that skipped log entries', () => {
     expect(calls).toEqual(['cancel OUTCOME_UNKNOWN UNKNOWN']);
   });
 
-  it('rule: skipped log - marked as down: calls continue under the next incarnation', async () => {
+  it('rule: skipped log - after the node was marked as down, its calls continue under the next incarnation', async () => {
     cutOff();
     const id = away.node!.newJobId();
     call('submit', away.node!.submit('default', [jobSpec({ id })], { allOrNothing: false }));

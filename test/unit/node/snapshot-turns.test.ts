@@ -6,7 +6,7 @@ import { status } from './parts.js';
 const NAMES = ['n1', 'n2', 'n3'];
 
 /** Goal: snapshots slow only one node at a time, so that a majority always answers at its usual speed. */
-describe('snapshot turns', () => {
+describe('nodes with a due snapshot', () => {
   let turns: SnapshotTurns[];
   let stages: SnapshotStage[];
   let unreachable: string[];
@@ -30,9 +30,10 @@ describe('snapshot turns', () => {
     );
   });
 
+  /** Asks every node. `share`: log bytes since the last snapshot, divided by the bytes at which a snapshot is due. */
   const mayTake = (share: number): boolean[] => turns.map((one) => one.mayTake(share));
 
-  it('follow one after the other, by name', () => {
+  it('take it one after the other, in the order of their names', () => {
     expect(mayTake(0.99)).toEqual([false, false, false]);
     expect(mayTake(1)).toEqual([true, false, false]);
     turns[0]!.begin();
@@ -50,10 +51,11 @@ describe('snapshot turns', () => {
   });
 
   it('do not wait for a node that waits itself and comes later by name', () => {
-    expect(turns[2]!.mayTake(1.1)).toBe(true);
-    turns[2]!.begin();
+    turns[1]!.begin();
     expect(turns[0]!.mayTake(1.1)).toBe(false);
-    turns[2]!.end();
+    expect(turns[2]!.mayTake(1.1)).toBe(false);
+    turns[1]!.end();
+    expect(stages).toEqual(['due', 'none', 'due']);
     expect(turns[0]!.mayTake(1.1)).toBe(true);
   });
 
@@ -63,7 +65,7 @@ describe('snapshot turns', () => {
     expect(turns[1]!.mayTake(1.1)).toBe(true);
   });
 
-  it('end if the state was replaced by a snapshot of another node', () => {
+  it('stop waiting if their state was replaced by a snapshot of another node', () => {
     turns[0]!.begin();
     turns[1]!.mayTake(1.2);
     expect(stages[1]).toBe('due');
@@ -73,7 +75,7 @@ describe('snapshot turns', () => {
     expect(turns[2]!.mayTake(1.2)).toBe(true);
   });
 
-  it('wait only up to 1.5 times the due log size', () => {
+  it('stop waiting when the log has 1.5 times the size at which the snapshot was due', () => {
     turns[0]!.begin();
     expect(turns[1]!.mayTake(1.49)).toBe(false);
     expect(turns[1]!.mayTake(1.5)).toBe(true);

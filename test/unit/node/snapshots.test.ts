@@ -16,7 +16,7 @@ import { newWorld, pass } from './parts.js';
 const PAGE_BYTES = 1024 * 1024;
 const PAGES = 40;
 
-/** Goal: a full or slow disk can abort a snapshot, but neither stop a node nor exhaust its memory. */
+/** Goal: a full or slow disk can abort a snapshot, but it must neither stop a node nor exhaust its memory. */
 describe('the transfer of a snapshot', () => {
   type Taken = Extract<PeerFrame, { type: 'piece-taken' }>;
   let world: World;
@@ -162,7 +162,7 @@ describe('the transfer of a snapshot', () => {
     ]);
     expect(disk.bytes).toBe(0);
     expect(sender.isDelayed('n2')).toBe(true);
-    // The receiver still waits, and refuses the transfer before any page is sent.
+    // The backoff of the receiver has not ended yet, so it refuses the first piece of the next transfer.
     answers = [];
     sent = 0;
     sender.start('n2', message, message.snapshot!);

@@ -60,7 +60,7 @@ describe('the supervisor', () => {
     expect(commands).toContain('down 4');
   });
 
-  it('rule: node down - a closed connection alone is no reason', async () => {
+  it('rule: node down - a closed connection alone does not mark a node as down', async () => {
     await watch(400, 100, 100);
     for (let time = 0; time < 5; time++) {
       board.lost('n2');
@@ -118,7 +118,7 @@ describe('the supervisor', () => {
     await watch(1_000, 100, 100);
     await watch(30_000, 100, null, false);
     expect(commands).toEqual([]);
-    // n3 is back, and n2 gets its full time.
+    // With n3 the leader has a majority again, and the timeout of n2 starts from zero.
     await watch(800, 100, null);
     expect(commands).toEqual([]);
     await watch(2_000, 100, null);

@@ -15,12 +15,13 @@ describe('clients that wait for jobs', () => {
     node = fixture.follower;
   });
 
-  async function waits(at: SimNode, uniqueKey = 'u'): Promise<number> {
+  async function submitAndWait(at: SimNode, uniqueKey = 'u'): Promise<number> {
     const spec = jobSpec({ id: at.node!.newJobId(), uniqueKey, waits: true });
     const [result] = await fixture.settled(at.node!.submit('default', [spec], { allOrNothing: false }));
     return result!.seq;
   }
 
+  /** State of the job and number of its waiters. */
   const seen = (seq: number, at = fixture.leader): string =>
     `${fixture.core(at).job(seq)?.state} ${fixture.core(at).job(seq)?.waiters}`;
 
@@ -32,8 +33,8 @@ describe('clients that wait for jobs', () => {
   }
 
   it('rule: waiters - they are counted for the whole cluster: the last one to leave drops the job, at whichever node', async () => {
-    const seq = await waits(node);
-    expect(await waits(fixture.leader)).toBe(seq);
+    const seq = await submitAndWait(node);
+    expect(await submitAndWait(fixture.leader)).toBe(seq);
     await fixture.until(() => seen(seq, node) === 'queued 2');
     node.node!.stopWaiting(seq);
     await fixture.until(() => seen(seq) === 'queued 1');
@@ -43,15 +44,15 @@ describe('clients that wait for jobs', () => {
     await fixture.until(() => fixture.agree());
   });
 
-  it('rule: waiters - many that leave in one turn need one command, and none if the job has ended', async () => {
+  it('rule: waiters - many that leave in one turn need one batch, and none if the job has ended', async () => {
     const seqs: number[] = [];
-    for (let i = 0; i < 40; i++) seqs.push(await waits(node, `u${i}`));
+    for (let i = 0; i < 40; i++) seqs.push(await submitAndWait(node, `u${i}`));
     const before = fixture.core(fixture.leader).lastBatch(fixture.incarnation(node));
     for (const seq of seqs) node.node!.stopWaiting(seq);
     await fixture.until(() => seqs.every((seq) => seen(seq) === 'cancelled 0'));
     expect(fixture.core(fixture.leader).lastBatch(fixture.incarnation(node))).toBe(before + 1);
     const { session, got } = await fixture.worker(node, 1);
-    const seq = await waits(node);
+    const seq = await submitAndWait(node);
     await fixture.until(() => got.length === 1);
     const { token, job } = got[0]!;
     const complete = { kind: 'complete', token, jobId: job.id, result: Buffer.alloc(0) } as const;
@@ -80,8 +81,8 @@ describe('clients that wait for jobs', () => {
   });
 
   it('rule: waiters - a node that was marked as down by mistake reports its waiting clients again', async () => {
-    const seq = await waits(node);
-    const left = await waits(node, 'left');
+    const seq = await submitAndWait(node);
+    const left = await submitAndWait(node, 'left');
     const before = fixture.incarnation(node);
     cutOff(node);
     const down = (): boolean =>
@@ -103,9 +104,9 @@ describe('clients that wait for jobs', () => {
   });
 
   it('rule: waiters - if a node does not return within the grace period, the jobs of its clients are dropped', async () => {
-    const seq = await waits(node);
-    const shared = await waits(node, 'shared');
-    expect(await waits(fixture.leader, 'shared')).toBe(shared);
+    const seq = await submitAndWait(node);
+    const shared = await submitAndWait(node, 'shared');
+    expect(await submitAndWait(fixture.leader, 'shared')).toBe(shared);
     node.kill();
     await fixture.pass(3_000);
     expect(seen(seq)).toBe('queued 1');
