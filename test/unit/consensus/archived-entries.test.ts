@@ -5,7 +5,7 @@ import { Cluster, type Node } from './cluster.js';
 const codec = { toWire: messageToWire, fromWire: messageFromWire };
 const ENTRY_TEXT = 'x'.repeat(500);
 
-/** Leader whose third node missed 200 entries. Two entries fit into a message, and none is in memory. */
+/** A cluster in which node 3 missed 200 entries. The leader has them only on disk. Two entries fit into a message. */
 function fixture() {
   const options = { maxMessageBytes: 1_100, maxInflight: 64 };
   const cluster = new Cluster({ factory: createConsensus, codec, voters: [1, 2, 3], options, keepBytes: 0 });
@@ -37,7 +37,7 @@ describe('entries read from disk for a lagging follower', () => {
     expect(lagging.snapshots).toEqual([]);
   });
 
-  test('are read in a few pieces at a time, the next ones after those have arrived', () => {
+  test('are read for only a few messages at a time', () => {
     const { cluster, leader, lagging } = fixture();
     let pieces = 0;
     for (let round = 0; round < 1_000 && lagging.appliedIndex < leader.appliedIndex; round++) {
@@ -45,7 +45,7 @@ describe('entries read from disk for a lagging follower', () => {
       const before = cluster.readBack;
       cluster.drain(leader);
       const read = cluster.readBack - before;
-      // Two entries fit into a message. For each piece the disk returns one more.
+      // Two entries fit into a message. The disk returns three for each message, because it stops only after the size limit.
       expect(read).toBeLessThanOrEqual(5 * 3);
       if (read > 0) pieces++;
       if (cluster.network.length > 0) cluster.deliver(0);
@@ -55,7 +55,7 @@ describe('entries read from disk for a lagging follower', () => {
     expect(pieces).toBeGreaterThan(20);
   });
 
-  test('are sent again after all pending messages were lost, and are not read without a request', () => {
+  test('are sent again after all pending messages were lost, and are not read while the follower does not respond', () => {
     const { cluster, leader, lagging } = fixture();
     exchangeHeartbeat(cluster, leader, lagging);
     let lost = 0;
@@ -109,7 +109,7 @@ describe('entries read from disk for a lagging follower', () => {
 describe('committed entries that are only on disk at a start', () => {
   const LARGE = 'x'.repeat(100_000);
 
-  /** All members write 200 entries of 100 KB, are killed and start again. No entry is applied. */
+  /** All members write 200 entries of 100 KB, are killed and start again. They have applied no entry since that start. */
   function restarted(voters: readonly number[], keepBytes: number) {
     const cluster = new Cluster({ factory: createConsensus, codec, voters, keepBytes });
     const leader = cluster.elect(1);
@@ -157,7 +157,7 @@ describe('committed entries that are only on disk at a start', () => {
     expect(consensus.status().applied).toBeGreaterThan(200);
   });
 
-  test('prevent an election while they contain an unapplied membership change, without a read', () => {
+  test('prevent a campaign while they contain an unapplied membership change, and are not read to find that out', () => {
     const cluster = new Cluster({ factory: createConsensus, codec, voters: [1, 2, 3], keepBytes: 0 });
     const leader = cluster.elect(1);
     for (let i = 0; i < 150; i++) cluster.propose(leader, LARGE);

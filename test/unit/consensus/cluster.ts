@@ -76,12 +76,13 @@ export class Node {
   consensus: Consensus;
   disk: Disk;
   up = true;
-  /** If false, the test calls `persisted` through `sync`. */
+  /** True: writes complete at once. False: they stay in `unsynced` until the test calls `Cluster.sync`. */
   syncs = true;
   unsynced: Write[] = [];
-  /** Index of the last applied command, also across restarts and snapshots. */
+  /** Index of the last applied entry. A restart or an installed snapshot sets it to the index of the snapshot. */
   appliedIndex: number;
   membership: Membership;
+  /** Contexts of the applied membership changes. */
   contexts: string[] = [];
   reads: { context: string; index: number }[] = [];
   snapshots: SnapshotMark[] = [];
@@ -124,7 +125,10 @@ export class Cluster {
     for (const id of [...options.voters, ...(options.learners ?? [])]) this.add(id, membership);
   }
 
-  /** Adds a node with an empty log after the cluster's first mark. A node that joins later knows no members. */
+  /**
+   * Adds a node with an empty log. A founding member starts with a snapshot at index 1 that contains `membership`. For a node
+   * that joins later, `membership` is null.
+   */
   add(id: RaftId, membership: Membership | null): Node {
     const first = membership !== null;
     const place = first ? 1 : 0;
@@ -376,7 +380,10 @@ export function onDisk(node: Node, entry: LogEntry): boolean {
   return entries[entry.index - mark.index - 1]?.term === entry.term;
 }
 
-/** Returns the state that a node finds at a start. Only the newest committed entries are in memory. */
+/**
+ * Returns the state that a node finds at a start. All uncommitted entries are in memory, and the newest committed ones as far as
+ * `keepBytes` allows.
+ */
 function initialStateOf({ hardState, mark, entries }: Disk, keepBytes: number): InitialState {
   let from = entries.length;
   let bytes = 0;

@@ -43,7 +43,7 @@ export function logConformance(factory: Factory, codec: Codec): void {
     for (const node of cluster.all) expect(cluster.commands(node)).toEqual(['a', 'b']);
   });
 
-  test('followers that are not prompt get the commit index with the next entry or after sendCommit()', () => {
+  test('followers outside setPromptFollowers() get the commit index with the next entry or after sendCommit()', () => {
     const cluster = three();
     const leader = cluster.elect(1);
     const passed: string[] = [];
@@ -145,7 +145,7 @@ export function logConformance(factory: Factory, codec: Codec): void {
     const { lastIndex } = second.consensus.status();
     second.consensus.campaign();
     cluster.settle();
-    // The vote request of node 2 waits for the same disk.
+    // Node 2 requests votes only after its own vote is synced, and that sync includes the earlier entry.
     expect(second.leads).toBe(false);
     expect(second.consensus.status().durableIndex).toBe(lastIndex - 1);
     cluster.sync(second);
@@ -171,7 +171,7 @@ export function logConformance(factory: Factory, codec: Codec): void {
     expect(cluster.commands(cluster.node(3))).toEqual(['a', 'b']);
   });
 
-  test('rule: durable index - a truncation lowers it, and the completion of the older write does not raise it', () => {
+  test('rule: durable index - the index does not rise when a write completes whose entries were replaced meanwhile', () => {
     const cluster = three();
     cluster.elect(1);
     cluster.isolate(1);
@@ -195,7 +195,7 @@ export function logConformance(factory: Factory, codec: Codec): void {
     expect(cluster.commands(old)).toEqual(['kept']);
   });
 
-  test('rule: durable index - one sync causes one append response per term', () => {
+  test('rule: durable index - one sync of several appends causes one response', () => {
     const cluster = three();
     const leader = cluster.elect(1);
     const follower = cluster.node(2);
@@ -250,7 +250,7 @@ export function logConformance(factory: Factory, codec: Codec): void {
     for (const node of cluster.all) expect(cluster.commands(node)).toEqual(commands);
   });
 
-  test('a proposal with more entries than a call can have arguments is applied', () => {
+  test('a proposal with 150,000 entries is written, and sent in messages of at most 10,000 entries', () => {
     const cluster = three({ maxMessageBytes: 8 * 1024 * 1024 });
     const leader = cluster.elect(1);
     cluster.cut.add('1>3').add('1>2');
@@ -274,7 +274,7 @@ export function logConformance(factory: Factory, codec: Codec): void {
       if (data.length > 0) sizes.push(data.reduce((sum, one) => sum + one.length, 0));
       return true;
     };
-    // Reads from the unstable part of the log, and later, for the node that returns, from the stable part.
+    // Node 2 gets the entries before the leader has written them, node 3 afterwards. The limit must apply in both cases.
     cluster.isolate(3);
     leader.consensus.propose(Array.from({ length: 50 }, () => new Uint8Array(1_000)));
     leader.consensus.propose([new Uint8Array(30_000)]);
@@ -412,7 +412,7 @@ export function logConformance(factory: Factory, codec: Codec): void {
     });
   });
 
-  test('rule: durable index - a snapshot that replaces conflicting entries lowers it until it is on disk', () => {
+  test('rule: durable index - a snapshot that replaces conflicting entries lowers the index until the snapshot is on disk', () => {
     const cluster = three();
     const old = cluster.elect(1);
     cluster.isolate(1);

@@ -53,17 +53,21 @@ export function readConformance(factory: Factory, codec: Codec): void {
     cluster.elect(1);
     const follower = cluster.node(2);
     const arrived: (typeof cluster.network)[number][] = [];
+    cluster.filter = (message) => {
+      arrived.push({ from: message.from, to: message.to, wire: codec.toWire(message) });
+      return true;
+    };
     for (let i = 0; i < 40; i++) {
       follower.consensus.readIndex(`r${i}`);
-      cluster.drain(follower);
-      cluster.deliver(0);
-      cluster.drain(cluster.node(1));
-      arrived.push(...cluster.network);
       cluster.settle();
     }
+    cluster.filter = () => true;
     expect(follower.reads).toHaveLength(40);
     follower.consensus.readIndex('last');
-    for (const frame of [...arrived, ...arrived, ...arrived]) cluster.arrive(frame);
+    cluster.drain(follower);
+    for (const frame of [...arrived, ...arrived, ...arrived]) if (frame.from === 1) cluster.arrive(frame);
+    cluster.drain(follower);
+    expect(follower.reads).toHaveLength(40);
     cluster.settle();
     expect(follower.reads).toHaveLength(41);
     expect(arrived.length).toBeGreaterThan(40);

@@ -19,6 +19,7 @@ export interface FuzzOptions {
 export interface FuzzReport {
   committed: number;
   crashes: number;
+  /** Number of terms that had a leader. */
   leaders: number;
   snapshots: number;
   memberships: number;
@@ -56,7 +57,6 @@ class Run {
   /** For each read context: highest index committed on any node when the read was requested. */
   readonly #floor = new Map<string, number>();
   readonly #terms = new Set<number>();
-  #highest = 1;
 
   constructor(options: FuzzOptions) {
     this.#options = options;
@@ -262,7 +262,6 @@ class Run {
 
   /** With fixed members, an entry may be committed only if a majority of disks has it. */
   #checkCommit(entry: LogEntry): void {
-    if (entry.index > this.#highest) this.#highest = entry.index;
     if (entry.kind === 'membership') this.report.memberships++;
     if (this.#options.membership) return;
     const holders = this.#cluster.all.filter((node) => onDisk(node, entry)).length;

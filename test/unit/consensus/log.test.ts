@@ -10,7 +10,10 @@ const DATA_BYTES = 36;
 const ENTRY_BYTES = DATA_BYTES + 64;
 const KEEP_BYTES = 10 * ENTRY_BYTES;
 
-/** Log after a mark at index 10 that keeps ten entries in memory, with an archive of all appended entries. */
+/**
+ * A log that begins after a snapshot at index 10. By default it keeps ten entries in memory. Its archive (`disk`) has all
+ * appended entries.
+ */
 function fixture(keepBytes = KEEP_BYTES) {
   const disk = new Map<number, LogRecord>();
   const reads: { from: number; to: number; bytes: number }[] = [];
@@ -60,7 +63,7 @@ describe('the log in memory', () => {
     expect([log.firstIndex, log.lastIndex]).toEqual([11, 110]);
   });
 
-  test('evicts many entries at once and never exceeds its limit by more than an eighth', () => {
+  test('evicts many entries at once and never exceeds its limit by more than a seventh plus one entry', () => {
     const { log, append } = fixture(100 * ENTRY_BYTES);
     const cuts = new Set<number>();
     for (let index = 11; index <= 2_010; index++) {
@@ -128,7 +131,7 @@ describe('the log in memory', () => {
       return { log: new MemoryLog(initial, archive), initial, archive };
     }
 
-    test('has the same first entry, and knows all terms and membership changes', () => {
+    test('begins with the first entry on disk, and knows all terms and membership changes', () => {
       const { log } = started();
       expect([log.firstIndex, log.heldFrom, log.lastIndex]).toEqual([11, 31, 40]);
       expect([10, 11, 19, 20, 30, 31, 40, 41].map((index) => log.termAt(index))).toEqual([
@@ -201,7 +204,7 @@ describe('the log in memory', () => {
     });
   });
 
-  test('reads evicted entries with the same limits, and not beyond the archived part', () => {
+  test('reads evicted entries from the archive within the limits of size and number, up to the first entry in memory', () => {
     const { log, append, range, reads } = fixture();
     append(11, 110, 1);
     log.evictApplied(110);
@@ -222,7 +225,7 @@ describe('the log in memory', () => {
     expect(log.Entries(20, 112, 1e6)[1]).toBeInstanceOf(ErrUnavailable);
   });
 
-  test('knows all terms down to its base without a read', () => {
+  test('knows the terms of all its entries and of the entry before them, without reading the archive', () => {
     const { log, append, reads } = fixture(2 * ENTRY_BYTES);
     const terms = new Map<number, number>([[10, 1]]);
     let last = 10;
@@ -267,7 +270,7 @@ describe('the log in memory', () => {
     expect(log.heldFrom).toBe(49);
     expect(log.heldBytes).toBe(KEEP_BYTES);
     expect(range(43, 48)).toBe('43/1 44/1 45/2 46/2 47/2 48/2');
-    // Entries that can be evicted at any moment are never replaced.
+    // An evicted entry cannot be replaced.
     expect(() => append(48, 48, 3)).toThrow('continue the log');
   });
 

@@ -50,7 +50,7 @@ const types = [...new Set(messages.map((message) => (messageToWire(message) as u
 describe('encoded messages', () => {
   // Numbers of the message types: append 3, vote 5, snapshot 7, heartbeat 8, timeout now 14, read index 15, pre-vote 17. The
   // responses have 4, 6, 9, 16 and 18.
-  test('cover every type in this test', () => {
+  test('of every type are among the samples of these tests', () => {
     expect(types.sort((a, b) => a - b)).toEqual([3, 4, 5, 6, 7, 8, 9, 14, 15, 16, 17, 18]);
   });
 
@@ -102,7 +102,7 @@ describe('encoded messages', () => {
       log: SILENT_LOG,
     });
 
-  test('are rejected as malformed if they have any other form', () => {
+  test('are rejected as malformed if they are arbitrary values', () => {
     fc.assert(
       fc.property(fc.anything({ withTypedArray: true, withBigInt: true, withSparseArray: true }), (wire) => {
         expect(() => messageFromWire(wire)).toThrow(MalformedBytesError);
@@ -167,7 +167,7 @@ describe('encoded messages', () => {
     expect(() => messageFromWire(wire)).toThrow(MalformedBytesError);
   });
 
-  test('are rejected if they have more entries than a call can have arguments', () => {
+  test('are rejected if they have more than 10,000 entries', () => {
     const entries = Array.from({ length: 10_001 }, () => [2, 0, bytes('')]).flat();
     expect(() => messageFromWire([3, 1, 2, 2, 1, 1, 1, 0, 0, '', entries])).toThrow(MalformedBytesError);
   });

@@ -110,7 +110,7 @@ export class TestNode {
   }
 }
 
-/** Dialer's side of the handshake on three plain WebSockets. */
+/** A peer that the test controls. It opens three plain WebSockets and performs the handshake of the dialing side. */
 export class ScriptedPeer {
   readonly frames = new EventList<WireFrame>();
   readonly sockets: Record<'control' | 'data' | 'bulk', WebSocket>;

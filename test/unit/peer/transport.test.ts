@@ -19,7 +19,7 @@ describe('connecting', () => {
     expect(b.transport.hello('a')).toEqual(helloOf('a'));
   });
 
-  it('leaves the decision on a dialer outside the list of peers to hello()', async () => {
+  it('succeeds for a dialer that is not in the peer list of the listener, if hello() accepts it', async () => {
     const [a, b] = [await fixture.node('a'), await fixture.node('b')];
     a.transport.setPeers([b.address]);
     await Promise.all([a.connected('b'), b.connected('a')]);
@@ -214,7 +214,7 @@ describe('refusal', () => {
 });
 
 describe('a peer connection', () => {
-  it('is lost at once if the peer is killed, is refused while the peer is away, and returns with the peer', async () => {
+  it('is lost when the peer stops, is refused while the peer is down, and is established again after its restart', async () => {
     const [a, b] = await fixture.pair({ backoffMaxMs: 50 });
     const { port } = b.transport;
     await b.transport.close();

@@ -147,7 +147,7 @@ describe('blobs on disk', () => {
     }
     const store = await openBlobs(disk.mount(), PATH);
     expect((await read(store, ID, bytes))!.equals(bytes)).toBe(true);
-    // The stored blob is intact, but another one was requested.
+    // The stored blob is intact, but the request has another digest or size.
     await expect(store.open({ ...headerOf(ID, bytes), digest: Buffer.alloc(32) })).rejects.toMatchObject({
       code: 'MISMATCH',
     });
@@ -161,9 +161,9 @@ describe('blobs on disk', () => {
     await write(store, ID, bytes);
     const path = disk.paths()[0]!;
     disk.flipBit(path, 200);
-    const given = await store.begin(ID, true);
-    await given.append(bytes.subarray(0, BLOB_CHUNK_BYTES));
-    await given.discard();
+    const abandoned = await store.begin(ID, true);
+    await abandoned.append(bytes.subarray(0, BLOB_CHUNK_BYTES));
+    await abandoned.discard();
     expect([store.count, store.bytes, disk.paths()]).toEqual([1, bytes.length, [path]]);
     await expect(read(store, ID, bytes)).rejects.toMatchObject({ code: 'DAMAGED' });
     const draft = await store.begin(ID, true);
@@ -244,7 +244,7 @@ describe('blobs on disk', () => {
     expect(disk.paths()).toEqual([]);
     expect(Buffer.from(await draft.read(1)).equals(bytes.subarray(BLOB_CHUNK_BYTES))).toBe(true);
     expect((await contentOf(open))!.equals(bytes)).toBe(true);
-    // A discarded blob that was sealed is removed at once, so another blob can use its id.
+    // After the sealed draft was discarded, another blob can use its id.
     await draft.discard();
     await write(store, ID, bytes);
     expect(store.has(ID)).toBe(true);

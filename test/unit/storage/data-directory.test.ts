@@ -11,7 +11,8 @@ function open(disk: Disk, nodeName = 'n1', seed = 1) {
   return openDataDirectory(disk, '/data', { nodeName, clusterName: CLUSTER.name, random: seeded(seed) });
 }
 
-async function rewritten(disk: MemoryDisk, change: (identity: string) => string): Promise<void> {
+/** Changes the JSON line of the identity file and gives it a valid checksum. */
+async function rewriteIdentity(disk: MemoryDisk, change: (identity: string) => string): Promise<void> {
   const { crc32 } = await import('node:zlib');
   const line = Buffer.from(change(disk.contentOf('/data/identity').toString().split('\n')[1]!));
   const file = await disk.open('/data/identity', { create: false });
@@ -57,7 +58,7 @@ describe('the data directory', () => {
     expect((await open(disk)).identity.cluster).toEqual(CLUSTER);
   });
 
-  it('rejects another node with an instruction, and releases its lock', async () => {
+  it('rejects a node with another name, names the option to correct, and releases its lock', async () => {
     const disk = new MemoryDisk();
     await (await open(disk)).close();
     for (let attempt = 0; attempt < 2; attempt++) {
@@ -71,7 +72,7 @@ describe('the data directory', () => {
   it('rule: newer data - a directory in a newer format is rejected and not modified', async () => {
     const disk = new MemoryDisk();
     await (await open(disk)).close();
-    await rewritten(disk, (line) => line.replace('"formatVersion":1', '"formatVersion":3'));
+    await rewriteIdentity(disk, (line) => line.replace('"formatVersion":1', '"formatVersion":3'));
     const before = contents(disk);
     await expect(open(disk)).rejects.toMatchObject({
       code: 'FORMAT',

@@ -129,7 +129,7 @@ describe('faults of the in-memory disk', () => {
     return disk.open('/d/f', { create: true });
   };
 
-  it('a crash keeps synced data and some of the other sectors, each with data that was written', async () => {
+  it('a crash keeps synced data, and leaves each unsynced sector with its old or its new content', async () => {
     const seen = new Set<string>();
     for (let seed = 1; seed <= 60; seed++) {
       const disk = new MemoryDisk();
@@ -148,7 +148,7 @@ describe('faults of the in-memory disk', () => {
     expect([...seen].sort()).toEqual(['aaaa', 'aaba', 'abaa', 'abba']);
   });
 
-  it('a crash tears a sector only if requested', async () => {
+  it('a crash with the option `tear` can keep only the beginning of a sector', async () => {
     let torn = 0;
     for (let seed = 1; seed <= 60; seed++) {
       const disk = new MemoryDisk();
@@ -293,7 +293,7 @@ describe('faults of the in-memory disk', () => {
     expect(disk.contentOf('/d/f').length).toBe(0);
   });
 
-  it('syncs fail, the disk fills up, bits flip, and operations are counted', async () => {
+  it('syncs fail, the disk fills up, and bits flip on request', async () => {
     const disk = new MemoryDisk();
     const file = await open(disk);
     disk.failSync((path) => path === '/d/f');
@@ -305,7 +305,7 @@ describe('faults of the in-memory disk', () => {
     expect(await disk.freeBytes('/d')).toBe(2);
     await expect(file.write([Buffer.from('90ab')], 8)).rejects.toMatchObject({ code: 'ENOSPC' });
     await file.write([Buffer.from('X')], 0);
-    expect(disk.contentOf('/d/f').toString()).toBe('X23456789\0'.replace('\0', '0'));
+    expect(disk.contentOf('/d/f').toString()).toBe('X234567890');
     disk.flipBit('/d/f', 1, 0);
     expect(disk.contentOf('/d/f').toString()).toBe('X334567890');
     expect(disk.bytes).toBe(10);

@@ -1,4 +1,4 @@
-/** Test of the lock between processes: it is held while its process exists, even if stopped, and no longer. */
+/** Tests the lock of a data directory with a second process. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdir } from 'node:fs/promises';

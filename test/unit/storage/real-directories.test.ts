@@ -1,4 +1,7 @@
-/** Directories that the machine's disk syncs when it creates one. The calls are recorded and executed. */
+/**
+ * Tests which directories `makeDirectory` syncs on the real disk. A directory is opened to sync it, so the tests record the calls
+ * of `open`.
+ */
 import * as fs from 'node:fs/promises';
 import { expect, it, vi } from 'vitest';
 import { realDisk } from '../../../src/storage/index.js';
@@ -48,7 +51,7 @@ it('makeDirectory() fails if a file has the same name', () =>
     await expect(realDisk().makeDirectory(`${path}/a/b`)).rejects.toMatchObject({ code: 'ENOTDIR' });
   }));
 
-it('makeDirectory() accepts an existing directory whose parent cannot be synced by this user, and no other', () =>
+it('makeDirectory() tolerates a parent that it may not sync only if the directory already exists', () =>
   inTemporaryDirectory(async (path) => {
     await fs.mkdir(`${path}/a`);
     for (const code of ['EACCES', 'EPERM', 'EROFS', 'EINVAL']) {

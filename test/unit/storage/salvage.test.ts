@@ -68,7 +68,7 @@ describe('salvage reads data without changing it', () => {
     });
   });
 
-  it('up to a flipped bit of the log, and reports the newest index after it', async () => {
+  it('up to a flipped bit of the log, and reports the last index found beyond the damage', async () => {
     const disk = await written();
     const [, second] = segments(disk);
     disk.flipBit(second!, 3 * BLOCK + 150);

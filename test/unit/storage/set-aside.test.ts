@@ -50,7 +50,7 @@ async function putBack(disk: MemoryDisk, folder: string): Promise<void> {
 }
 
 describe('a disk whose data was set aside', () => {
-  it('rule: set aside - the new disk is marked and rejected by version 0.1.0 until it has joined a cluster', async () => {
+  it('rule: set aside - until it joins a cluster, its new identity names the folder and has format 2, which version 0.1.0 rejects', async () => {
     const { disk, diskId, before } = await used();
     const directory = await open(disk, 2);
     const folder = `damaged-${diskId.slice(0, 12)}`;
@@ -95,7 +95,7 @@ describe('a disk whose data was set aside', () => {
     expect((await open(disk, 3)).identity).toEqual(directory.identity);
   });
 
-  it('can be used again by this version and 0.1.0 after the four names were moved back', async () => {
+  it('can be used again by this version and 0.1.0 after identity, notes, log and snapshots were moved back', async () => {
     const { disk, diskId, before } = await used();
     const directory = await open(disk, 2);
     const aside = await directory.setAside(NOTES);
@@ -130,7 +130,7 @@ describe('a disk whose data was set aside', () => {
   });
 });
 
-/** Sets damaged data aside as a node does, and again if an interruption left the old disk. */
+/** Opens the directory and, as a node does, sets its data aside if the directory still has its old identity. */
 async function setAside(disk: MemoryDisk): Promise<DataDirectory> {
   const directory = await open(disk, 5);
   if (directory.identity.cluster !== null) await directory.setAside(NOTES);

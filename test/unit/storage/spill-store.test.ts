@@ -35,7 +35,7 @@ async function settled(): Promise<void> {
 const filled = (length: number, value: number): Buffer => Buffer.alloc(length, value);
 
 describe('spilled bytes', () => {
-  it('are found until they are released, written or not, for any size', async () => {
+  it('of any size can be read until they are released, even before they are written to disk', async () => {
     await inTemporaryDirectory(async (path) => {
       const clock = new ManualClock();
       const spill = await openSpill(realDisk(), `${path}/spill`, {

@@ -26,7 +26,7 @@ for (const { name, use } of disks) {
         expect(wal.newest(0, 600)).toBe(601);
         expect(wal.newest(written * 2, 600)).toBe(1);
         await wal.close();
-        // The size is the same after a restart, including released segments.
+        // The size is the same after a restart.
         const again = await openLog(disk, { path, segmentBytes, seed: 2 });
         expect(Math.abs(again.wal.bytesBetween(1, 600) - written)).toBeLessThanOrEqual(step + 2 * BLOCK);
         await again.wal.release({ index: 600, term: 1 }, 500);

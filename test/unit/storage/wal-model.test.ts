@@ -22,6 +22,7 @@ interface Model {
 type Step =
   | {
       readonly kind: 'write';
+      /** Maximum number of existing entries that the write replaces. */
       readonly back: number;
       readonly uncommitted: number;
       readonly count: number;
@@ -70,8 +71,8 @@ function written(model: Model, hardState: HardState | null, list: readonly LogEn
 }
 
 /**
- * Returns the recovered state for comparison. Checks that the recovered entries are the end of the readable ones and
- * include all that may be replaced.
+ * Returns the recovered state for comparison. Checks that the entries returned by the start are the newest entries of the log and
+ * include all uncommitted ones.
  */
 function found({ hardState, mark, outline, entries }: WalRecovery, wal: Wal, keepBytes?: number): string {
   const { first, last } = outline;
@@ -101,7 +102,7 @@ class Run {
   /** Readable entries, including some before the mark. */
   #readable: LogEntry[] = [];
   #term = 0;
-  /** Number of entries that were not returned at a start. */
+  /** Total number of entries that `openWal` left on disk instead of returning them. */
   left = 0;
 
   async take(wal: Wal, one: Exclude<Step, { kind: 'reopen' }>): Promise<void> {

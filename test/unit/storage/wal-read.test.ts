@@ -1,4 +1,4 @@
-/** Tests of reading from an open log, which allows memory to contain only the newest entries. */
+/** Tests of reading entries back from an open log. A node needs this because it keeps only the newest entries in memory. */
 import { describe, expect, it } from 'vitest';
 import type { LogEntry } from '../../../src/consensus/types.js';
 import type { Wal } from '../../../src/storage/index.js';

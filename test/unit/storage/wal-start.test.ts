@@ -1,6 +1,6 @@
 /**
- * Tests of the start of a log. It returns only some entries and leaves the others on disk, so that the memory it needs
- * does not grow with the log.
+ * Tests of opening a log at a start. `openWal` returns only the newest entries and leaves the others on disk, so that the memory
+ * needed does not grow with the log.
  */
 import { describe, expect, it } from 'vitest';
 import type { LogEntry } from '../../../src/consensus/types.js';
@@ -14,8 +14,8 @@ const KEEP_BYTES = 200_000;
 const ENTRIES = 200;
 
 /**
- * Creates a log of entries 1 to `ENTRIES` over many segments, one per write batch. The commit index is `behind` entries before
- * each write batch.
+ * Creates a log of entries 1 to `ENTRIES` over many segments, one per write batch. The commit index in each write batch is the
+ * index of its entry minus `behind`.
  */
 async function filled(disk: Disk, path: string, behind = 1): Promise<{ wal: Wal; list: LogEntry[] }> {
   const { wal } = await openLog(disk, { path });
@@ -27,6 +27,7 @@ async function filled(disk: Disk, path: string, behind = 1): Promise<{ wal: Wal;
   return { wal, list };
 }
 
+/** Index of the first entry that the start returned; one past the end of the log if it returned none. */
 const held = ({ entries, outline }: WalRecovery): number => entries[0]?.index ?? outline.last + 1;
 
 describe.each(disks)('a start on $name', ({ use }) => {
@@ -48,7 +49,7 @@ describe.each(disks)('a start on $name', ({ use }) => {
     });
   });
 
-  it('returns all entries that may be replaced, whatever their size, and none if all are committed', async () => {
+  it('with keepBytes 0 returns all uncommitted entries and no others', async () => {
     await use(async (disk, path) => {
       const { wal, list } = await filled(disk, path, 150);
       await wal.close();
@@ -65,7 +66,7 @@ describe.each(disks)('a start on $name', ({ use }) => {
     });
   });
 
-  it('returns the terms of replaced entries and the positions of membership changes', async () => {
+  it('returns the current terms and membership changes after entries were replaced', async () => {
     await use(async (disk, path) => {
       const { wal } = await openLog(disk, { path });
       const log = [...entries(1, 30, 1, 3_000), ...entries(31, 44, 2, 3_000), ...entries(45, 80, 4, 3_000)];

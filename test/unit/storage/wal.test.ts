@@ -1,5 +1,5 @@
 /**
- * Tests of the log on an in-memory disk: the recovered state after each way of ending (rules "durable index" and
+ * Tests of the log on an in-memory disk: the recovered state after a close, a crash or a failure (rules "durable index" and
  * "damage" in docs/architecture.md).
  */
 import { describe, expect, it } from 'vitest';
@@ -155,7 +155,7 @@ describe('the log', () => {
 });
 
 describe('release() and reset()', () => {
-  it('delete covered segments, keep a limited number of files, and restore the original state', async () => {
+  it('delete the segments up to the mark, keep a limited number of files, and leave an intact log', async () => {
     const disk = new MemoryDisk();
     const { wal } = await openLog(disk);
     wal.append(state(1), entries(1, 1));
@@ -176,7 +176,7 @@ describe('release() and reset()', () => {
     );
   });
 
-  it('keep released segments, so that no new one is filled with zeroes', async () => {
+  it('reuse released segments, so that no new file has to be filled with zeroes', async () => {
     const disk = new MemoryDisk();
     const { wal } = await openLog(disk);
     let index = 0;
@@ -294,7 +294,8 @@ describe('damage', () => {
     const random = seeded(42);
     for (let round = 0; round < 120; round++) {
       const { disk } = await written(6);
-      const offset = random.below(7 * BLOCK);
+      // Most of a block is padding, so every second round aims at the beginning of a block.
+      const offset = random.below(7) * BLOCK + random.below(round % 2 === 0 ? 160 : BLOCK);
       // The padding and the unused rest of the segment header contain no data.
       const within = offset % BLOCK;
       const used = offset < BLOCK ? 40 : 128 + 24 + 7;
@@ -385,7 +386,7 @@ describe('damage', () => {
     expect(recovery.entries).toEqual([]);
   });
 
-  it('rule: damage - a missing segment is reported as damage, even the last one with data if the next one already exists', async () => {
+  it('rule: damage - a missing segment is reported as damage if a later segment exists, even an empty one', async () => {
     for (const gone of [1, 2, 3, 4]) {
       const disk = new MemoryDisk();
       const { wal } = await openLog(disk);
@@ -419,7 +420,8 @@ describe('damage', () => {
   it('is not reported for a payload that imitates a write batch', async () => {
     for (const knowsNonce of [false, true]) {
       const { disk, wal } = await written(2);
-      // The payload matches in everything, or in everything except the segment's random nonce.
+      // The payload contains the header of a write batch. That header counts as real only with the random nonce of the segment,
+      // which a client cannot know.
       const header = decodeSegmentHeader(disk.contentOf(FIRST), 1)!;
       const batch = Buffer.alloc(BLOCK);
       encodeBatchHeader(batch, knowsNonce ? header : { ...header, nonce: Buffer.alloc(8, 1) }, {
