@@ -14,7 +14,7 @@ import type {
   ScheduleQuery,
   SnapshotCursor,
 } from './interface.js';
-import { functionOf } from './jobs/record.js';
+import { findRecord, recordOf } from './jobs/record.js';
 import { FIRST_LEVEL } from './levels.js';
 import { assignmentBytes } from './matching/assignment-bytes.js';
 import { startNewCluster } from './new-cluster.js';
@@ -177,10 +177,8 @@ class StateMachine implements Core {
   }
 
   assignmentBytes(seq: number): number {
-    const page = this.#state.jobs.page(seq);
-    const row = page === null ? -1 : page.row(seq);
-    if (page === null || row < 0) return 0;
-    return assignmentBytes(this.#state, functionOf(this.#state, page, row), page, row);
+    const job = findRecord(this.#state, seq);
+    return job === null ? 0 : assignmentBytes(this.#state, job);
   }
 
   endedJob(seq: number): { readonly id: string; readonly state: JobState; readonly revision: number } | null {
@@ -283,8 +281,7 @@ class StateMachine implements Core {
     const { jobs } = this.#state;
     const tokens: number[] = [];
     for (let seq = session.held.head; seq !== 0; seq = jobs.next(session.held, seq)) {
-      const page = jobs.pageOf(seq);
-      tokens.push(jobs.token(page, page.row(seq)));
+      tokens.push(recordOf(this.#state, seq).token);
     }
     return tokens;
   }

@@ -1,10 +1,9 @@
 import type { JobPage as JobListing, JobQuery } from './interface.js';
 import { JOBS_PER_PAGE } from './jobs/fields.js';
-import type { JobPage } from './jobs/page.js';
-import { functionOf, stateOf } from './jobs/record.js';
+import { recordIn } from './jobs/record.js';
 import type { State } from './state.js';
 import { JOB_STATES, type JobView } from './types.js';
-import { jobView } from './views.js';
+import { jobView, matches } from './views.js';
 
 /**
  * Lists jobs from the newest to the oldest. `query.after`: `next` of the previous page; 0: from the newest. Loads only
@@ -31,19 +30,11 @@ export function newestJobs(state: State, query: JobQuery): JobListing {
     table.ensureLoaded(page);
     for (let seq = Math.min(before, page.first + JOBS_PER_PAGE) - 1; seq >= page.first; seq--) {
       before = seq;
-      const row = page.row(seq);
-      if (row < 0) continue;
-      if (matches(state, query, mask, page, row)) jobs.push(jobView(state, seq)!);
+      const job = recordIn(state, page, seq);
+      if (job === null) continue;
+      if (matches(query, mask, job)) jobs.push(jobView(state, seq)!);
       if (--budget <= 0 || jobs.length >= query.pageSize) return { jobs, next: before };
     }
   }
   return { jobs, next: 0 };
-}
-
-function matches(state: State, query: JobQuery, mask: number, page: JobPage, row: number): boolean {
-  if (mask !== 0 && (mask & (1 << stateOf(page, row))) === 0) return false;
-  const fn = functionOf(state, page, row);
-  if (fn.namespace !== query.namespace || fn.dropped) return false;
-  if (query.function !== '' && fn.name !== query.function) return false;
-  return query.uniqueKey === '' || page.extrasOf(row)?.uniqueKey === query.uniqueKey;
 }

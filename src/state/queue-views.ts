@@ -1,7 +1,7 @@
 import type { FunctionState } from './functions.js';
 import type { QueueName, QueuePage, QueueQuery } from './interface.js';
 import { JOBS_PER_PAGE, RUNNING, SCHEDULED, SUCCEEDED } from './jobs/fields.js';
-import { queuedWall } from './jobs/record.js';
+import { recordOf } from './jobs/record.js';
 import type { State } from './state.js';
 import { COLUMN, COLUMNS, type QueueCounters, viewAt } from './tally.js';
 import type { PriorityRank, QueueView } from './types.js';
@@ -96,8 +96,7 @@ function waitingSince(state: State, fn: FunctionState, at: number, seq: number):
   const { firstWaiting } = fn;
   const isOnDisk = state.jobs.peek(Math.floor(seq / JOBS_PER_PAGE))?.spilledTo !== null;
   if (isOnDisk && firstWaiting[at] === seq) return firstWaiting[at + 1]!;
-  const page = state.jobs.pageOf(seq);
   firstWaiting[at] = seq;
-  firstWaiting[at + 1] = queuedWall(page, page.row(seq));
+  firstWaiting[at + 1] = recordOf(state, seq).queuedWall;
   return firstWaiting[at + 1]!;
 }

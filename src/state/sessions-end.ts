@@ -1,7 +1,7 @@
 import { firstAtLeast } from '../base/search.js';
 import { loseLease, WORKER_LOST } from './jobs/attempts.js';
-import { FLAG_ACKED, U_FIELDS, U_FLAGS } from './jobs/fields.js';
 import { holderOf } from './jobs/leases.js';
+import { recordOf } from './jobs/record.js';
 import { stopPoll, updateAvailability } from './matching/availability.js';
 import type { Session } from './matching/class.js';
 import { clearGrace, removeIfDone } from './matching/classes.js';
@@ -50,17 +50,15 @@ export function releaseUnclaimed(state: State, sweep: Sweep): boolean {
   const canContinue = seen !== 0 && holderOf(state, seen) === session.id;
   let seq = canContinue ? state.jobs.next(session.held, seen) : session.held.head;
   while (seq !== 0) {
-    const page = state.jobs.pageOf(seq);
-    const row = page.row(seq);
-    const token = state.jobs.token(page, row);
+    const job = recordOf(state, seq);
+    const { token } = job;
     if (token > newest) return true;
     if (state.stepsLeft-- <= 0) return false;
     const next = state.jobs.next(session.held, seq);
     if (isClaimed(sweep.tokens, token)) {
       sweep.cursor = token;
     } else {
-      const acked = (page.u[row * U_FIELDS + U_FLAGS]! & FLAG_ACKED) !== 0;
-      loseLease(state, seq, 'released', acked ? WORKER_LOST : null);
+      loseLease(state, seq, 'released', job.isAcknowledged ? WORKER_LOST : null);
     }
     seq = next;
   }

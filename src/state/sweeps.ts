@@ -1,8 +1,8 @@
 import type { FunctionState } from './functions.js';
 import { deleteEnded } from './jobs/ended.js';
-import { CANCELLED, EXPIRED, F_FIELDS, F_ORDER, JOBS_PER_PAGE, QUEUED, SCHEDULED } from './jobs/fields.js';
+import { CANCELLED, EXPIRED, JOBS_PER_PAGE, QUEUED, SCHEDULED } from './jobs/fields.js';
 import { endWaiting } from './jobs/queueing.js';
-import { stateOf } from './jobs/record.js';
+import { recordIn, recordOf } from './jobs/record.js';
 import { removeWaiters } from './jobs/waiters.js';
 import { matchLater, updateAvailability } from './matching/availability.js';
 import type { Session } from './matching/class.js';
@@ -100,10 +100,9 @@ function visitWaiters(state: State, sweep: Sweep): boolean {
     const behind = page.first + JOBS_PER_PAGE;
     if (page.mayHaveWaiters) jobs.ensureLoaded(page);
     for (let seq = Math.max(sweep.cursor + 1, page.first); page.extras !== null && seq < behind; seq++) {
-      const row = page.row(seq);
-      if (row < 0 || page.extrasOf(row)?.waiters.some((one) => one.incarnation === subject) !== true)
-        continue;
-      removeWaiters(state, seq, page, row, subject);
+      const job = recordIn(state, page, seq);
+      if (job === null || job.extras?.waiters.some((one) => one.incarnation === subject) !== true) continue;
+      removeWaiters(state, job, subject);
       sweep.cursor = seq;
       if (--state.stepsLeft <= 0) return false;
     }
@@ -204,11 +203,10 @@ function purgeReserved(state: State, fn: FunctionState, sweep: Sweep, priority: 
 /** Removes the job that `first` returns until none is left to purge. Returns false if this entry's steps did not suffice. */
 function purgeFirst(state: State, sweep: Sweep, first: () => number): boolean {
   for (let seq = first(); seq !== 0; seq = first()) {
-    const page = state.jobs.pageOf(seq);
-    const row = page.row(seq);
-    if (page.f[row * F_FIELDS + F_ORDER]! > sweep.cursor) break;
+    const job = recordOf(state, seq);
+    if (job.order > sweep.cursor) break;
     if (state.stepsLeft-- <= 0) return false;
-    if (stateOf(page, row) <= QUEUED) removeWaiting(state, seq);
+    if (job.state <= QUEUED) removeWaiting(state, seq);
     else deleteEnded(state, seq);
   }
   return true;

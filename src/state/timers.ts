@@ -1,24 +1,10 @@
 import type { NextDue } from './interface.js';
 import { LEASE_ENDED, loseLease, TIMED_OUT } from './jobs/attempts.js';
 import { deleteEnded, deleteOldest, endedCount, firstEndedWall } from './jobs/ended.js';
-import {
-  EXPIRED,
-  F_FIELDS,
-  F_ORDER,
-  FLAG_ACKED,
-  M_DUE_US,
-  M_DUE2,
-  M_FIELDS,
-  QUEUED,
-  RUNNING,
-  SCHEDULED,
-  U_FIELDS,
-  U_FLAGS,
-} from './jobs/fields.js';
+import { EXPIRED, QUEUED, RUNNING, SCHEDULED } from './jobs/fields.js';
 import { unqueue } from './jobs/lifecycle.js';
-import type { JobPage } from './jobs/page.js';
 import { endWaiting, queue } from './jobs/queueing.js';
-import { functionOf, isOverdue, stateOf } from './jobs/record.js';
+import { type JobRecord, recordOf } from './jobs/record.js';
 import type { JobList } from './jobs/table.js';
 import type { Session } from './matching/class.js';
 import { matchAll } from './matching/match.js';
@@ -116,47 +102,42 @@ function endGrace(state: State, session: Session): void {
 function unacknowledged(state: State, token: number): number {
   const seq = state.tokens.get(token);
   if (seq === 0) return 0;
-  const page = state.jobs.pageOf(seq);
-  return (page.u[page.row(seq) * U_FIELDS + U_FLAGS]! & FLAG_ACKED) === 0 ? seq : 0;
+  return recordOf(state, seq).isAcknowledged ? 0 : seq;
 }
 
 function fireElapsed(state: State, seq: number): void {
-  const page = state.jobs.pageOf(seq);
-  const row = page.row(seq);
+  const job = recordOf(state, seq);
   const now = state.elapsedUs;
-  if (stateOf(page, row) !== RUNNING) {
-    queueScheduled(state, seq, page, row);
+  if (job.state !== RUNNING) {
+    queueScheduled(state, job);
     return;
   }
-  const cancelDueUs = page.extrasOf(row)?.cancelDueUs ?? 0;
-  const runDueUs = page.more[row * M_FIELDS + M_DUE_US]!;
+  const cancelDueUs = job.extras?.cancelDueUs ?? 0;
+  const runDueUs = job.dueUs;
   if (cancelDueUs !== 0 && cancelDueUs <= now) loseLease(state, seq, 'cancelled', null);
   else if (runDueUs !== 0 && runDueUs <= now) loseLease(state, seq, 'timeout', TIMED_OUT);
   else loseLease(state, seq, 'timeout', LEASE_ENDED);
 }
 
 function fireWall(state: State, seq: number): void {
-  const page = state.jobs.pageOf(seq);
-  const row = page.row(seq);
-  const at = stateOf(page, row);
-  if (at > RUNNING) {
+  const job = recordOf(state, seq);
+  if (job.state > RUNNING) {
     deleteEnded(state, seq);
     return;
   }
-  if (at === QUEUED || isOverdue(state, page, row)) endWaiting(state, seq, EXPIRED, '');
-  else if (at === SCHEDULED) queueScheduled(state, seq, page, row);
+  if (job.state === QUEUED || job.isOverdue(state.wall)) endWaiting(state, seq, EXPIRED, '');
+  else if (job.state === SCHEDULED) queueScheduled(state, job);
 }
 
 /** Queues a scheduled job whose time has come. */
-function queueScheduled(state: State, seq: number, page: JobPage, row: number): void {
-  const fn = functionOf(state, page, row);
-  if (purgeDue(state, fn, seq, page.f[row * F_FIELDS + F_ORDER]!)) return;
-  state.pages.touch(page);
-  unqueue(state, fn, page, row);
-  page.ownMore()[row * M_FIELDS + M_DUE_US] = 0;
-  page.ownMore()[row * M_FIELDS + M_DUE2] = 0;
-  queue(state, fn, seq, page, row);
-  if (stateOf(page, row) === QUEUED) state.effects.job(seq, 'queued');
+function queueScheduled(state: State, job: JobRecord): void {
+  if (purgeDue(state, job.fn, job.seq, job.order)) return;
+  state.pages.touch(job.page);
+  unqueue(state, job);
+  job.dueUs = 0;
+  job.runAtWall = 0;
+  queue(state, job);
+  if (job.state === QUEUED) state.effects.job(job.seq, 'queued');
 }
 
 function expiryOf(state: State, list: JobList, retentionMs: number): number {

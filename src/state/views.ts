@@ -4,40 +4,15 @@ import { ALIAS } from './dedupe.js';
 import type { JobPage as JobListing, JobQuery } from './interface.js';
 import { dueOf } from './jobs/due.js';
 import {
-  F_CREATED_US,
-  F_CREATED_WALL,
-  F_FIELDS,
-  F_REVISION,
   FLAG_FOREGROUND,
   JOBS_PER_PAGE,
-  M_ATTEMPT,
-  M_DATA_COUNT,
-  M_DUE_US,
-  M_DUE2,
-  M_FIELDS,
-  M_FINISHED_WALL,
-  M_RUN_TIMEOUT,
-  M_RUNNER,
-  M_SESSION,
-  M_STARTED_US,
-  M_STARTED_WALL,
-  M_TOKEN,
+  PAYLOAD,
+  RESULT,
   RUNNING,
   SCHEDULED,
   SUCCEEDED,
-  U_FIELDS,
-  U_FLAGS,
-  U_ID,
 } from './jobs/fields.js';
-import type { JobPage } from './jobs/page.js';
-import {
-  functionOf,
-  isCancelRequested,
-  ownRetention,
-  priorityOf,
-  queuedWall,
-  stateOf,
-} from './jobs/record.js';
+import { findRecord, type JobRecord, recordIn, recordOf } from './jobs/record.js';
 import { ownRetry } from './jobs/retry-policy.js';
 import { waiterCount } from './jobs/waiters.js';
 import type { Session } from './matching/class.js';
@@ -59,12 +34,9 @@ const NO_PROGRESS: JobView['progress'] = { numerator: 0, denominator: 0, message
 export function jobView(state: State, seq: number): JobView | null {
   const assigned = assignedJob(state, seq);
   if (assigned === null) return null;
-  const page = state.jobs.pageOf(seq);
-  const row = page.row(seq);
-  const { more } = page;
-  const m = row * M_FIELDS;
-  const extras = page.extrasOf(row);
-  const result = page.body(row, 1);
+  const job = recordOf(state, seq);
+  const { extras } = job;
+  const result = job.body(RESULT);
   const outcome = readResult(result === 0 ? NO_BYTES : state.payloads.get(result));
   // Each field by name: a spread with this many fields would give every view its own hidden class, which is 1,000 times slower.
   return {
@@ -88,64 +60,58 @@ export function jobView(state: State, seq: number): JobView | null {
     createdUs: assigned.createdUs,
     startedWall: assigned.startedWall,
     revision: assigned.revision,
-    foreground: (page.u[row * U_FIELDS + U_FLAGS]! & FLAG_FOREGROUND) !== 0,
+    foreground: (job.flags & FLAG_FOREGROUND) !== 0,
     waiters: waiterCount(extras),
-    retry: retryOf(state, ownRetry(page, row)),
+    retry: retryOf(state, ownRetry(job)),
     startDeadlineWall: extras?.startDeadlineWall ?? 0,
-    retentionMs: ownRetention(page, row),
-    attempts: attemptsOf(state, page, row),
-    session: more[m + M_SESSION]!,
-    dueWall: dueWall(state, page, row),
-    startedUs: more[m + M_STARTED_US]!,
-    finishedWall: more[m + M_FINISHED_WALL]!,
+    retentionMs: job.ownRetentionMs,
+    attempts: attemptsOf(state, job),
+    session: job.session,
+    dueWall: dueWall(state, job),
+    startedUs: job.startedUs,
+    finishedWall: job.finishedWall,
     progress:
       extras === null
         ? NO_PROGRESS
         : { numerator: extras.numerator, denominator: extras.denominator, message: extras.message },
-    cancelRequested: isCancelRequested(page, row),
+    cancelRequested: job.isCancelRequested,
     cancelReason: extras?.cancelReason ?? '',
     result: outcome.result,
     resultBlob: extras?.resultBlob ?? null,
     resultContentType: outcome.contentType,
     error: extras?.error ?? null,
-    dataCount: more[m + M_DATA_COUNT]!,
+    dataCount: job.dataCount,
   };
 }
 
 /** The part of `jobView` that the worker of a job receives. Called once for each attempt. */
 export function assignedJob(state: State, seq: number): AssignedJob | null {
-  const page = state.jobs.page(seq);
-  const row = page === null ? -1 : page.row(seq);
-  if (page === null || row < 0) return null;
-  const wordOffset = row * U_FIELDS;
-  const f = row * F_FIELDS;
-  const m = row * M_FIELDS;
-  const { more } = page;
-  const fn = functionOf(state, page, row);
-  const extras = page.extrasOf(row);
-  const payload = page.body(row, 0);
+  const job = findRecord(state, seq);
+  if (job === null) return null;
+  const { fn, extras } = job;
+  const payload = job.body(PAYLOAD);
   const submission = readSubmission(payload === 0 ? NO_BYTES : state.payloads.get(payload));
   return {
     seq,
-    id: ulidOf((word) => page.u[wordOffset + U_ID + word]!),
+    id: ulidOf((word) => job.idWord(word)),
     namespace: fn.namespace,
     function: fn.name,
-    state: JOB_STATES[stateOf(page, row)]!,
-    priority: priorityOf(page, row),
+    state: JOB_STATES[job.state]!,
+    priority: job.priority,
     payload: submission.payload,
     payloadBlob: extras?.payloadBlob ?? null,
     contentType: submission.contentType,
     metadata: submission.metadata,
     traceparent: submission.traceparent,
     uniqueKey: extras?.uniqueKey ?? '',
-    maxAttempts: ownRetry(page, row)?.maxAttempts || state.settings.maxAttempts,
-    runTimeoutMs: more[m + M_RUN_TIMEOUT]!,
-    attempt: more[m + M_ATTEMPT]!,
-    token: more[m + M_TOKEN]!,
-    createdWall: page.f[f + F_CREATED_WALL]!,
-    createdUs: page.f[f + F_CREATED_US]!,
-    startedWall: more[m + M_STARTED_WALL]!,
-    revision: page.f[f + F_REVISION]!,
+    maxAttempts: ownRetry(job)?.maxAttempts || state.settings.maxAttempts,
+    runTimeoutMs: job.runTimeoutMs,
+    attempt: job.attempt,
+    token: job.token,
+    createdWall: job.createdWall,
+    createdUs: job.createdUs,
+    startedWall: job.startedWall,
+    revision: job.revision,
   };
 }
 
@@ -167,36 +133,32 @@ function retryOf(state: State, own: RetryPolicy | null): RetryPolicy {
   };
 }
 
-function attemptsOf(state: State, page: JobPage, row: number): readonly Attempt[] {
-  const history = page.extrasOf(row)?.history ?? [];
-  const at = stateOf(page, row);
-  if (at !== RUNNING && at !== SUCCEEDED) return history.slice();
-  const runner = state.runners.get(page.more[row * M_FIELDS + M_RUNNER]!);
+function attemptsOf(state: State, job: JobRecord): readonly Attempt[] {
+  const history = job.extras?.history ?? [];
+  if (job.state !== RUNNING && job.state !== SUCCEEDED) return history.slice();
+  const runner = state.runners.get(job.runner);
   const last = {
-    number: page.more[row * M_FIELDS + M_ATTEMPT]!,
+    number: job.attempt,
     worker: runner?.worker ?? '',
     node: runner?.node ?? '',
-    startedWall: page.more[row * M_FIELDS + M_STARTED_WALL]!,
-    endedWall: at === RUNNING ? 0 : page.more[row * M_FIELDS + M_FINISHED_WALL]!,
+    startedWall: job.startedWall,
+    endedWall: job.state === RUNNING ? 0 : job.finishedWall,
     error: null,
   };
   return [...history, last];
 }
 
 /** Scheduled: when the job is queued. Running: when its run timeout or its lease ends; 0: never. Wall ms. */
-function dueWall(state: State, page: JobPage, row: number): number {
-  const at = stateOf(page, row);
-  if (at !== RUNNING && at !== SCHEDULED) return 0;
-  if (at === SCHEDULED && page.more[row * M_FIELDS + M_DUE_US] === 0)
-    return page.more[row * M_FIELDS + M_DUE2]!;
-  const due = dueOf(page, row);
+function dueWall(state: State, job: JobRecord): number {
+  if (job.state !== RUNNING && job.state !== SCHEDULED) return 0;
+  if (job.state === SCHEDULED && job.dueUs === 0) return job.runAtWall;
+  const due = dueOf(job);
   return due === 0 ? 0 : Math.floor(state.wall + (due - state.elapsedUs) / 1000);
 }
 
 export function jobState(state: State, seq: number): JobState | null {
-  const page = state.jobs.page(seq);
-  const row = page === null ? -1 : page.row(seq);
-  return page === null || row < 0 ? null : JOB_STATES[stateOf(page, row)]!;
+  const job = findRecord(state, seq);
+  return job === null ? null : JOB_STATES[job.state]!;
 }
 
 /**
@@ -204,23 +166,19 @@ export function jobState(state: State, seq: number): JobState | null {
  * the job was queued at its submission, else the wall clock, which also advances while there is no leader.
  */
 export function waitedUs(state: State, seq: number): number {
-  const page = state.jobs.pageOf(seq);
-  const row = page.row(seq);
-  const f = row * F_FIELDS;
-  const m = row * M_FIELDS;
-  const queued = queuedWall(page, row);
-  const isRunning = stateOf(page, row) === RUNNING;
+  const job = recordOf(state, seq);
+  const queued = job.queuedWall;
+  const isRunning = job.state === RUNNING;
   const us =
-    queued === page.f[f + F_CREATED_WALL]!
-      ? (isRunning ? page.more[m + M_STARTED_US]! : state.elapsedUs) - page.f[f + F_CREATED_US]!
-      : ((isRunning ? page.more[m + M_STARTED_WALL]! : state.wall) - queued) * 1000;
+    queued === job.createdWall
+      ? (isRunning ? job.startedUs : state.elapsedUs) - job.createdUs
+      : ((isRunning ? job.startedWall : state.wall) - queued) * 1000;
   return Math.max(0, us);
 }
 
 /** Wall ms at which a running job's lease of fixed duration ends; 0 if the lease lasts as long as its session. */
 export function leaseEndWall(state: State, seq: number): number {
-  const page = state.jobs.pageOf(seq);
-  const due = page.more[page.row(seq) * M_FIELDS + M_DUE2]!;
+  const due = recordOf(state, seq).leaseEndUs;
   return due === 0 ? 0 : Math.floor(state.wall + (due - state.elapsedUs) / 1000);
 }
 
@@ -252,20 +210,21 @@ export function listJobs(state: State, query: JobQuery): JobListing {
     state.jobs.ensureLoaded(page);
     for (let seq = Math.max(after + 1, page.first); seq < page.first + JOBS_PER_PAGE; seq++) {
       after = seq;
-      const row = page.row(seq);
-      if (row < 0) continue;
-      if (matches(state, query, mask, page, row)) jobs.push(jobView(state, seq)!);
+      const job = recordIn(state, page, seq);
+      if (job === null) continue;
+      if (matches(query, mask, job)) jobs.push(jobView(state, seq)!);
       if (--budget <= 0 || jobs.length >= query.pageSize) return { jobs, next: after };
     }
   }
 }
 
-function matches(state: State, query: JobQuery, mask: number, page: JobPage, row: number): boolean {
-  if (mask !== 0 && (mask & (1 << stateOf(page, row))) === 0) return false;
-  const fn = functionOf(state, page, row);
+/** True if the query selects the job. `mask`: one bit for each requested state; 0: all states. */
+export function matches(query: JobQuery, mask: number, job: JobRecord): boolean {
+  if (mask !== 0 && (mask & (1 << job.state)) === 0) return false;
+  const { fn } = job;
   if (fn.namespace !== query.namespace || fn.dropped) return false;
   if (query.function !== '' && fn.name !== query.function) return false;
-  return query.uniqueKey === '' || page.extrasOf(row)?.uniqueKey === query.uniqueKey;
+  return query.uniqueKey === '' || job.extras?.uniqueKey === query.uniqueKey;
 }
 
 export function sessionView(session: Session): SessionView {

@@ -1,6 +1,7 @@
 import type { ByteReader } from '../../base/bytes.js';
 import { readCount } from '../codec.js';
-import { FLAG_ACKED, M_FIELDS, M_SESSION, U_FIELDS, U_FLAGS } from '../jobs/fields.js';
+import { FLAG_ACKED } from '../jobs/fields.js';
+import { recordOf } from '../jobs/record.js';
 import type { State } from '../state.js';
 
 /** Marks assignments as received by the worker. Ignored for an old epoch. */
@@ -11,18 +12,15 @@ export function acks(state: State, reader: ByteReader): void {
   for (let left = reader.u32(); left > 0; left--) {
     const seq = state.tokens.get(readCount(reader));
     if (seq === 0 || !current) continue;
-    const page = state.jobs.pageOf(seq);
-    const row = page.row(seq);
-    if (page.more[row * M_FIELDS + M_SESSION] !== session.id) continue;
+    if (recordOf(state, seq).session !== session.id) continue;
     acknowledge(state, seq);
   }
 }
 
 /** Acknowledges a lease, so that the acknowledgement timeout does not end it. */
 export function acknowledge(state: State, seq: number): void {
-  const page = state.jobs.pageOf(seq);
-  const at = page.row(seq) * U_FIELDS + U_FLAGS;
-  if ((page.u[at]! & FLAG_ACKED) !== 0) return;
-  state.pages.touch(page);
-  page.u[at] = page.u[at]! | FLAG_ACKED;
+  const job = recordOf(state, seq);
+  if (job.isAcknowledged) return;
+  state.pages.touch(job.page);
+  job.flags |= FLAG_ACKED;
 }

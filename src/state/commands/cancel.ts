@@ -2,20 +2,9 @@ import type { ByteReader } from '../../base/bytes.js';
 import { readCount } from '../codec.js';
 import { loseLease } from '../jobs/attempts.js';
 import { setTimer } from '../jobs/due.js';
-import {
-  CANCELLED,
-  F_FIELDS,
-  F_REVISION,
-  FLAG_CANCEL,
-  M_FIELDS,
-  M_SESSION,
-  M_TOKEN,
-  RUNNING,
-  U_FIELDS,
-  U_FLAGS,
-} from '../jobs/fields.js';
+import { CANCELLED, FLAG_CANCEL, RUNNING } from '../jobs/fields.js';
 import { endWaiting } from '../jobs/queueing.js';
-import { extrasFor, stateOf } from '../jobs/record.js';
+import { recordOf } from '../jobs/record.js';
 import type { State } from '../state.js';
 import { readJob } from './job-id.js';
 import { answer, refuse } from './result.js';
@@ -32,22 +21,19 @@ export function cancel(state: State, reader: ByteReader): void {
     refuse(state, 'NOT_FOUND');
     return;
   }
-  const page = state.jobs.pageOf(seq);
-  const row = page.row(seq);
-  const at = stateOf(page, row);
-  if (at === CANCELLED) {
+  const job = recordOf(state, seq);
+  if (job.state === CANCELLED) {
     answer(state, { seq });
-  } else if (at > RUNNING) {
+  } else if (job.state > RUNNING) {
     refuse(state, 'WRONG_STATE');
-  } else if (at < RUNNING) {
+  } else if (job.state < RUNNING) {
     answer(state, { seq, value: 1 });
     endWaiting(state, seq, CANCELLED, reason);
   } else {
-    state.pages.touch(page);
-    const flags = row * U_FIELDS + U_FLAGS;
-    const extras = extrasFor(page, row);
-    if ((page.u[flags]! & FLAG_CANCEL) === 0) extras.cancelReason = reason;
-    page.u[flags] = page.u[flags]! | FLAG_CANCEL;
+    state.pages.touch(job.page);
+    const extras = job.ensureExtras();
+    if (!job.isCancelRequested) extras.cancelReason = reason;
+    job.flags |= FLAG_CANCEL;
     if (graceMs === 0) {
       answer(state, { seq, value: 1 });
       loseLease(state, seq, 'cancelled', null);
@@ -55,11 +41,11 @@ export function cancel(state: State, reader: ByteReader): void {
     }
     const due = state.elapsedUs + graceMs * 1000;
     if (extras.cancelDueUs === 0 || due < extras.cancelDueUs) extras.cancelDueUs = due;
-    page.f[row * F_FIELDS + F_REVISION] = state.index;
-    setTimer(state, seq, page, row);
+    job.revision = state.index;
+    setTimer(state, job);
     answer(state, { seq, value: 1 });
-    const session = state.sessions.get(page.more[row * M_FIELDS + M_SESSION]!)!;
-    const token = page.more[row * M_FIELDS + M_TOKEN]!;
+    const session = state.sessions.get(job.session)!;
+    const { token } = job;
     state.effects.cancelRequested(session.id, session.epoch, seq, token, reason, graceMs);
     state.effects.job(seq, 'cancelling');
   }

@@ -1,7 +1,7 @@
 import type { ByteReader } from '../../base/bytes.js';
 import { deleteEnded } from '../jobs/ended.js';
 import { RUNNING } from '../jobs/fields.js';
-import { stateOf } from '../jobs/record.js';
+import { recordOf } from '../jobs/record.js';
 import type { State } from '../state.js';
 import { readJob } from './job-id.js';
 import { answer, refuse } from './result.js';
@@ -13,8 +13,7 @@ export function deleteJob(state: State, reader: ByteReader): void {
     refuse(state, 'NOT_FOUND');
     return;
   }
-  const page = state.jobs.pageOf(seq);
-  if (stateOf(page, page.row(seq)) <= RUNNING) {
+  if (recordOf(state, seq).state <= RUNNING) {
     refuse(state, 'WRONG_STATE');
     return;
   }

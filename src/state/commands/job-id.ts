@@ -1,6 +1,6 @@
 import type { ByteReader } from '../../base/bytes.js';
 import { ALIAS } from '../dedupe.js';
-import { functionOf } from '../jobs/record.js';
+import { recordOf } from '../jobs/record.js';
 import type { State } from '../state.js';
 import { type JobId, mixId } from '../tables/hash.js';
 
@@ -14,8 +14,7 @@ export function readJob(state: State, reader: ByteReader): number {
 export function findJob(state: State, namespace: string, id: JobId): number {
   const seq = state.ids.find(mixId(id.a, id.b, id.c, id.d), id, state.idMatches);
   if (seq === 0) return 0;
-  const page = state.jobs.pageOf(seq);
-  const fn = functionOf(state, page, page.row(seq));
+  const fn = recordOf(state, seq).fn;
   return fn.namespace === namespace && !fn.dropped ? seq : 0;
 }
 

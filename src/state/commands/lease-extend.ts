@@ -1,7 +1,7 @@
 import type { ByteReader } from '../../base/bytes.js';
 import { readCount } from '../codec.js';
 import { setTimer } from '../jobs/due.js';
-import { M_DUE2, M_FIELDS } from '../jobs/fields.js';
+import { recordOf } from '../jobs/record.js';
 import type { State } from '../state.js';
 import { answer, refuse } from './result.js';
 
@@ -17,16 +17,15 @@ export function leaseExtend(state: State, reader: ByteReader): void {
       refuse(state, 'LEASE_LOST');
       continue;
     }
-    const page = state.jobs.pageOf(seq);
-    const row = page.row(seq);
-    if (page.more[row * M_FIELDS + M_DUE2] === 0) {
+    const job = recordOf(state, seq);
+    if (job.leaseEndUs === 0) {
       refuse(state, 'WRONG_STATE');
       continue;
     }
-    state.pages.touch(page);
+    state.pages.touch(job.page);
     const due = state.elapsedUs + durationMs * 1000;
-    page.ownMore()[row * M_FIELDS + M_DUE2] = due;
-    setTimer(state, seq, page, row);
+    job.leaseEndUs = due;
+    setTimer(state, job);
     answer(state, { value: due, seq });
   }
 }

@@ -7,18 +7,10 @@ import { OUTCOME, readCount } from '../codec.js';
 import { ALIAS } from '../dedupe.js';
 import { endCancelled, failAttempt, requeueReleased } from '../jobs/attempts.js';
 import { end } from '../jobs/ended.js';
-import {
-  M_DATA_COUNT,
-  M_FIELDS,
-  M_LAST_REVISION,
-  M_LAST_TOKEN,
-  M_OUTCOME,
-  M_TOKEN,
-  SUCCEEDED,
-} from '../jobs/fields.js';
+import { RESULT, SUCCEEDED } from '../jobs/fields.js';
 import { start, unassign } from '../jobs/leases.js';
 import { returnReserved } from '../jobs/queueing.js';
-import { extrasFor, functionOf, isCancelRequested, isReserved } from '../jobs/record.js';
+import { findRecord, recordOf } from '../jobs/record.js';
 import { matchLater } from '../matching/availability.js';
 import { removeIfDone } from '../matching/classes.js';
 import type { State } from '../state.js';
@@ -101,13 +93,10 @@ function answerOutcome(state: State, refusal: Refusal | null, revision: number):
 
 /** Answers an outcome whose lease has ended. A repeated outcome gets the same answer as the first time. */
 function answerRepeated(state: State, seq: number): void {
-  const page = seq === 0 ? null : state.jobs.page(seq);
-  const row = page === null ? -1 : page.row(seq);
-  if (page !== null && row >= 0) {
-    const same =
-      page.more[row * M_FIELDS + M_LAST_TOKEN] === reported.token &&
-      page.more[row * M_FIELDS + M_OUTCOME] === reported.digest;
-    if (same) answerOutcome(state, null, page.more[row * M_FIELDS + M_LAST_REVISION]!);
+  const job = seq === 0 ? null : findRecord(state, seq);
+  if (job !== null) {
+    const same = job.lastToken === reported.token && job.outcomeDigest === reported.digest;
+    if (same) answerOutcome(state, null, job.lastRevision);
     else answerOutcome(state, 'LEASE_LOST', 0);
     return;
   }
@@ -125,43 +114,39 @@ function answerRepeated(state: State, seq: number): void {
 }
 
 function applyOutcome(state: State, seq: number): void {
-  const page = state.jobs.pageOf(seq);
-  const row = page.row(seq);
-  const fn = functionOf(state, page, row);
+  const job = recordOf(state, seq);
   const { resultBlob } = reported;
   const refusal = reported.kind === OUTCOME.complete ? resultRefusal(state, resultBlob) : null;
   if (refusal !== null) {
     answerOutcome(state, refusal, 0);
     return;
   }
-  state.pages.touch(page);
-  const reserved = isReserved(page, row);
+  state.pages.touch(job.page);
+  const reserved = job.isReserved;
   // The outcome arrived before the start of the job was logged.
-  if (reserved && reported.kind !== OUTCOME.release) start(state, seq, page, row);
-  const more = page.ownMore();
-  const offset = row * M_FIELDS;
-  more[offset + M_OUTCOME] = reported.digest;
-  more[offset + M_LAST_TOKEN] = more[offset + M_TOKEN]!;
-  more[offset + M_LAST_REVISION] = state.index;
-  const session = unassign(state, fn, page, row);
+  if (reserved && reported.kind !== OUTCOME.release) start(state, job);
+  job.outcomeDigest = reported.digest;
+  job.lastToken = job.token;
+  job.lastRevision = state.index;
+  const session = unassign(state, job);
   answerOutcome(state, null, state.index);
   if (reported.kind === OUTCOME.complete) {
-    page.ownMore()[offset + M_DATA_COUNT] = reported.dataCount;
+    job.dataCount = reported.dataCount;
     if (hasContent(reported.body)) {
-      state.jobs.setBody(seq, page, row, 1, state.payloads.put(reported.body), reported.body.length);
+      state.jobs.setBody(job, RESULT, state.payloads.put(reported.body), reported.body.length);
     }
-    if (resultBlob !== null) extrasFor(page, row).resultBlob = takeBlob(state, resultBlob);
-    const extras = page.extrasOf(row);
+    if (resultBlob !== null) job.ensureExtras().resultBlob = takeBlob(state, resultBlob);
+    const { extras } = job;
     if (extras !== null) extras.error = null;
-    end(state, fn, seq, page, row, SUCCEEDED);
-  } else if (isCancelRequested(page, row)) {
-    endCancelled(state, fn, seq, page, row);
+    end(state, job, SUCCEEDED);
+  } else if (job.isCancelRequested) {
+    endCancelled(state, job);
   } else if (reported.kind === OUTCOME.release) {
-    if (reserved) returnReserved(state, fn, seq, page, row);
-    else requeueReleased(state, fn, seq, page, row);
+    if (reserved) returnReserved(state, job);
+    else requeueReleased(state, job);
   } else {
-    page.ownMore()[offset + M_DATA_COUNT] = reported.dataCount;
-    failAttempt(state, fn, seq, page, row, reported.error!, reported.retryable, reported.retryAfterMs);
+    job.dataCount = reported.dataCount;
+    failAttempt(state, job, reported.error!, reported.retryable, reported.retryAfterMs);
   }
   removeIfDone(state, session);
 }

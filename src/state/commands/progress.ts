@@ -1,8 +1,7 @@
 import type { ByteReader } from '../../base/bytes.js';
 import { readCount } from '../codec.js';
-import { F_FIELDS, F_REVISION } from '../jobs/fields.js';
 import { start } from '../jobs/leases.js';
-import { extrasFor, isReserved } from '../jobs/record.js';
+import { recordOf } from '../jobs/record.js';
 import type { State } from '../state.js';
 
 /**
@@ -17,14 +16,13 @@ export function progress(state: State, reader: ByteReader): void {
   const denominator = reader.f64();
   const message = reader.string();
   if (seq === 0) return;
-  const page = state.jobs.pageOf(seq);
-  const row = page.row(seq);
-  state.pages.touch(page);
-  if (isReserved(page, row)) start(state, seq, page, row);
-  const extras = extrasFor(page, row);
+  const job = recordOf(state, seq);
+  state.pages.touch(job.page);
+  if (job.isReserved) start(state, job);
+  const extras = job.ensureExtras();
   extras.numerator = numerator;
   extras.denominator = denominator;
   extras.message = message;
-  page.f[row * F_FIELDS + F_REVISION] = state.index;
+  job.revision = state.index;
   state.effects.job(seq, 'progress');
 }

@@ -6,28 +6,15 @@ import { ALIAS, Dedupe } from '../dedupe.js';
 import { type FunctionState, TOTAL } from '../functions.js';
 import {
   EXPIRED,
-  F_CREATED_US,
-  F_CREATED_WALL,
-  F_FIELDS,
-  F_REVISION,
   FLAG_ENDLESS,
   FLAG_FOREGROUND,
   FLAG_PRIORITY_SHIFT,
-  FLAG_RETENTION,
-  M_DUE2,
-  M_RETENTION,
-  M_RUN_TIMEOUT,
+  PAYLOAD,
   QUEUED,
-  U_DIGEST,
-  U_FIELDS,
-  U_FLAGS,
-  U_FUNCTION,
-  U_ID,
-  U_SEED,
 } from '../jobs/fields.js';
 import { addToTotal } from '../jobs/lifecycle.js';
 import { endWaiting, queue, schedule } from '../jobs/queueing.js';
-import { extrasFor } from '../jobs/record.js';
+import { addRecord, recordOf } from '../jobs/record.js';
 import { isEndless } from '../jobs/retry-policy.js';
 import { changeCount as countWaiters, recordSubmitter } from '../jobs/waiters.js';
 import type { State } from '../state.js';
@@ -38,7 +25,7 @@ import { SubmittedSpec } from './spec.js';
 /** Maximum time by which the timestamp in an id may be ahead of the cluster's wall clock, ms. */
 const FUTURE_MS = 60_000;
 
-const spec = new SubmittedSpec();
+const current = new SubmittedSpec();
 
 /** Submits jobs of one function, each independent of the others. */
 export function submit(state: State, reader: ByteReader): void {
@@ -46,17 +33,17 @@ export function submit(state: State, reader: ByteReader): void {
   const name = reader.string();
   let fn = state.functions.find(namespace, name);
   for (let left = reader.u32(); left > 0; left--) {
-    spec.read(reader);
+    current.read(reader);
     const answer = verdict;
-    if (!isKnownId(state, spec, answer)) {
-      checkSubmission(state, namespace, name, fn, spec, answer);
+    if (!isKnownId(state, current, answer)) {
+      checkSubmission(state, namespace, name, fn, current, answer);
       if (answer.refusal === null) {
         fn ??= state.functions.create(namespace, name);
-        acceptSubmission(state, fn, spec, answer);
+        acceptSubmission(state, fn, current, answer);
         continue;
       }
     } else if (answer.refusal === null) {
-      recordSubmitter(state, answer.seq, submitterWaits(spec));
+      recordSubmitter(state, answer.seq, submitterWaits(current));
     }
     answerSubmission(state, answer);
   }
@@ -108,17 +95,16 @@ export function answerSubmission(state: State, answer: Verdict): void {
  * Checks whether the id is that of an earlier submission. If so, returns true and sets the verdict: the existing job, or
  * ID_REUSED.
  */
-export function isKnownId(state: State, job: SubmittedSpec, into: Verdict): boolean {
-  const seq = state.ids.find(mixId(job.a, job.b, job.c, job.d), job, state.idMatches);
+export function isKnownId(state: State, spec: SubmittedSpec, into: Verdict): boolean {
+  const seq = state.ids.find(mixId(spec.a, spec.b, spec.c, spec.d), spec, state.idMatches);
   if (seq !== 0) {
-    const page = state.jobs.pageOf(seq);
-    const same = page.u[page.row(seq) * U_FIELDS + U_DIGEST] === job.digest;
+    const same = recordOf(state, seq).digest === spec.digest;
     return setVerdict(into, 'same-id', seq, same ? null : 'ID_REUSED');
   }
-  const tomb = state.dedupe.findId(job.a, job.b, job.c, job.d);
+  const tomb = state.dedupe.findId(spec.a, spec.b, spec.c, spec.d);
   if (tomb === null) return false;
   const disposition = tomb.state === ALIAS ? 'coalesced' : 'same-id';
-  return setVerdict(into, disposition, tomb.seq, tomb.digest === job.digest ? null : 'ID_REUSED');
+  return setVerdict(into, disposition, tomb.seq, tomb.digest === spec.digest ? null : 'ID_REUSED');
 }
 
 /** Checks a submission with an unknown id. Sets the verdict: the refusal, or the job that the submission joins. */
@@ -127,11 +113,11 @@ export function checkSubmission(
   namespace: string,
   name: string,
   fn: FunctionState | null,
-  job: SubmittedSpec,
+  spec: SubmittedSpec,
   into: Verdict,
 ): void {
-  const refusal = idRefusal(state, job);
-  if (refusal === null) checkRoom(state, namespace, name, fn, job, into);
+  const refusal = idRefusal(state, spec);
+  if (refusal === null) checkRoom(state, namespace, name, fn, spec, into);
   else setVerdict(into, 'created', 0, refusal);
 }
 
@@ -151,17 +137,17 @@ export function checkRoom(
   namespace: string,
   name: string,
   fn: FunctionState | null,
-  job: SubmittedSpec,
+  spec: SubmittedSpec,
   into: Verdict,
 ): void {
   const { settings } = state;
   setVerdict(into, 'created', 0, null);
-  if (job.payloadBytes > settings.payloadBytesMax) {
+  if (spec.payloadBytes > settings.payloadBytesMax) {
     refuseByLimit(into, 'payloadBytesMax', settings.payloadBytesMax);
   } else if (!state.dedupe.makeRoom(state.wall, settings, 1)) {
     refuseByLimit(into, 'dedupeEntriesMax', settings.dedupeEntriesMax);
   } else {
-    const holder = fn === null ? 0 : uniqueHolder(state, fn, job.uniqueKey);
+    const holder = fn === null ? 0 : uniqueHolder(state, fn, spec.uniqueKey);
     if (holder !== 0) {
       setVerdict(into, 'coalesced', holder, null);
     } else if (fn === null && state.functions.find(namespace, name) === null && functionsFull(state, 0)) {
@@ -170,19 +156,19 @@ export function checkRoom(
       refuseByLimit(into, 'jobsMax', settings.jobsMax);
     } else if (fn !== null && countedJobs(state, fn) >= settings.jobsPerFunctionMax) {
       refuseByLimit(into, 'jobsPerFunctionMax', settings.jobsPerFunctionMax);
-    } else if (fn !== null && queueFull(state, fn, job, 0)) {
-      refuseByLimit(into, QUEUE_LIMIT, jobsMaxFor(fn, job));
-    } else if (job.payloadBlob !== null) {
-      const limit = blobLimit(state, job.payloadBlob);
+    } else if (fn !== null && queueFull(state, fn, spec, 0)) {
+      refuseByLimit(into, QUEUE_LIMIT, jobsMaxFor(fn, spec));
+    } else if (spec.payloadBlob !== null) {
+      const limit = blobLimit(state, spec.payloadBlob);
       if (limit !== null) refuseByLimit(into, limit, settings[limit]);
-      else into.refusal = blobRefusal(state, job.payloadBlob);
+      else into.refusal = blobRefusal(state, spec.payloadBlob);
     }
   }
 }
 
 /** True if the submitter waits for the end of the job. */
-export function submitterWaits(job: SubmittedSpec): boolean {
-  return (job.flags & SPEC_FLAG.waits) !== 0;
+export function submitterWaits(spec: SubmittedSpec): boolean {
+  return (spec.flags & SPEC_FLAG.waits) !== 0;
 }
 
 /** True if the start deadline has passed already: the job expires as soon as it is created. */
@@ -191,16 +177,16 @@ export function isLate(state: State, { startDeadlineWall }: SubmittedSpec): bool
 }
 
 /** Maximum number of live jobs in the queue for a submission of this priority; 0: no limit. */
-export function jobsMaxFor(fn: FunctionState, job: SubmittedSpec): number {
-  return fn.jobsMax[(job.flags & SPEC_FLAG.priority) as PriorityRank];
+export function jobsMaxFor(fn: FunctionState, spec: SubmittedSpec): number {
+  return fn.jobsMax[(spec.flags & SPEC_FLAG.priority) as PriorityRank];
 }
 
 /**
  * Checks the limit of the queue for the submitted priority, which counts all live jobs of the function. `more`: jobs accepted by
  * the same command.
  */
-export function queueFull(state: State, fn: FunctionState, job: SubmittedSpec, more: number): boolean {
-  const limit = jobsMaxFor(fn, job);
+export function queueFull(state: State, fn: FunctionState, spec: SubmittedSpec, more: number): boolean {
+  const limit = jobsMaxFor(fn, spec);
   return limit !== 0 && countedJobs(state, fn) + more >= limit;
 }
 
@@ -226,86 +212,82 @@ export function countedJobs(state: State, fn: FunctionState | null): number {
 export function uniqueHolder(state: State, fn: FunctionState, uniqueKey: string): number {
   if (uniqueKey === '') return 0;
   return state.uniqueKeys.find(mixText(uniqueKey, fn.id), uniqueKey, (key, seq) => {
-    const page = state.jobs.pageOf(seq);
-    const row = page.row(seq);
-    return page.u[row * U_FIELDS + U_FUNCTION] === fn.id && page.extrasOf(row)?.uniqueKey === key;
+    const job = recordOf(state, seq);
+    return job.functionId === fn.id && job.extras?.uniqueKey === key;
   });
 }
 
 /** Carries out an accepted submission: creates the job, or records that the submission joined another one. */
-export function acceptSubmission(state: State, fn: FunctionState, job: SubmittedSpec, answer: Verdict): void {
+export function acceptSubmission(
+  state: State,
+  fn: FunctionState,
+  spec: SubmittedSpec,
+  answer: Verdict,
+): void {
   if (answer.disposition === 'coalesced') {
-    const { a, b, c, d, digest } = job;
+    const { a, b, c, d, digest } = spec;
     state.dedupe.add(state.wall, state.settings, a, b, c, d, answer.seq, ALIAS, 0, state.index, digest, 0);
     addToTotal(state, fn, TOTAL.coalesced);
-    recordSubmitter(state, answer.seq, submitterWaits(job));
+    recordSubmitter(state, answer.seq, submitterWaits(spec));
     answerSubmission(state, answer);
   } else {
-    create(state, fn, job, answer);
+    create(state, fn, spec, answer);
   }
 }
 
-function create(state: State, fn: FunctionState, job: SubmittedSpec, answer: Verdict): void {
+function create(state: State, fn: FunctionState, spec: SubmittedSpec, answer: Verdict): void {
   const seq = ++state.lastJob;
-  const page = state.jobs.add(seq);
-  const row = page.row(seq);
-  const wordOffset = row * U_FIELDS;
-  page.u[wordOffset + U_ID] = job.a;
-  page.u[wordOffset + U_ID + 1] = job.b;
-  page.u[wordOffset + U_ID + 2] = job.c;
-  page.u[wordOffset + U_ID + 3] = job.d;
-  page.u[wordOffset + U_DIGEST] = job.digest;
-  page.u[wordOffset + U_FUNCTION] = fn.id;
-  page.u[wordOffset + U_SEED] = job.seed;
-  const endless = isEndless(job.retry);
-  page.u[wordOffset + U_FLAGS] =
-    ((job.flags & SPEC_FLAG.priority) << FLAG_PRIORITY_SHIFT) |
-    ((job.flags & SPEC_FLAG.foreground) !== 0 ? FLAG_FOREGROUND : 0) |
+  const job = addRecord(state, seq, fn);
+  job.setId(spec.a, spec.b, spec.c, spec.d);
+  job.digest = spec.digest;
+  job.seed = spec.seed;
+  const endless = isEndless(spec.retry);
+  job.flags =
+    ((spec.flags & SPEC_FLAG.priority) << FLAG_PRIORITY_SHIFT) |
+    ((spec.flags & SPEC_FLAG.foreground) !== 0 ? FLAG_FOREGROUND : 0) |
     (endless ? FLAG_ENDLESS : 0) |
-    (job.retentionMs >= 0 ? FLAG_RETENTION : 0) |
     QUEUED;
-  const offset = row * F_FIELDS;
-  page.f[offset + F_CREATED_WALL] = state.wall;
-  page.f[offset + F_CREATED_US] = state.elapsedUs;
-  page.setMore(row, M_RUN_TIMEOUT, job.runTimeoutMs);
-  if (job.retentionMs > 0) page.setMore(row, M_RETENTION, job.retentionMs);
-  if (hasContent(job.body)) {
-    state.jobs.setBody(seq, page, row, 0, state.payloads.put(job.body), job.body.length);
+  job.createdWall = state.wall;
+  job.createdUs = state.elapsedUs;
+  job.runTimeoutMs = spec.runTimeoutMs;
+  if (spec.retentionMs >= 0) job.setOwnRetention(spec.retentionMs);
+  if (hasContent(spec.body)) {
+    state.jobs.setBody(job, PAYLOAD, state.payloads.put(spec.body), spec.body.length);
   }
-  const { payloadBlob } = job;
+  const { payloadBlob } = spec;
   if (
-    job.uniqueKey !== '' ||
-    (job.retry !== null && !endless) ||
-    job.startDeadlineWall !== 0 ||
+    spec.uniqueKey !== '' ||
+    (spec.retry !== null && !endless) ||
+    spec.startDeadlineWall !== 0 ||
     payloadBlob !== null ||
-    submitterWaits(job)
+    submitterWaits(spec)
   ) {
-    const extras = extrasFor(page, row);
-    if (submitterWaits(job)) {
+    const extras = job.ensureExtras();
+    if (submitterWaits(spec)) {
       extras.droppable = true;
       countWaiters(state, extras, 1);
     }
-    extras.uniqueKey = job.uniqueKey;
-    extras.retry = endless ? null : job.retry;
-    extras.startDeadlineWall = job.startDeadlineWall;
+    extras.uniqueKey = spec.uniqueKey;
+    extras.retry = endless ? null : spec.retry;
+    extras.startDeadlineWall = spec.startDeadlineWall;
     if (payloadBlob !== null) extras.payloadBlob = takeBlob(state, payloadBlob);
-    if (job.uniqueKey !== '') state.uniqueKeys.add(mixText(job.uniqueKey, fn.id), seq);
+    if (spec.uniqueKey !== '') state.uniqueKeys.add(mixText(spec.uniqueKey, fn.id), seq);
   }
-  state.ids.add(mixId(job.a, job.b, job.c, job.d), seq);
+  state.ids.add(mixId(spec.a, spec.b, spec.c, spec.d), seq);
   fn.counts[QUEUED] = fn.counts[QUEUED]! + 1;
   state.byState[QUEUED] = state.byState[QUEUED]! + 1;
   addToTotal(state, fn, TOTAL.submitted);
-  page.f[offset + F_REVISION] = state.index;
-  const due = job.delayMs > 0 ? state.wall + job.delayMs : job.runAtWall;
-  const late = isLate(state, job);
+  job.revision = state.index;
+  const due = spec.delayMs > 0 ? state.wall + spec.delayMs : spec.runAtWall;
+  const late = isLate(state, spec);
   const waits = due > state.wall || late;
   if (waits) {
-    page.setMore(row, M_DUE2, due);
-    schedule(state, fn, seq, page, row);
+    job.runAtWall = due;
+    schedule(state, job);
   }
   answer.seq = seq;
   answerSubmission(state, answer);
   state.effects.job(seq, 'accepted');
   if (late) endWaiting(state, seq, EXPIRED, '');
-  else if (!waits) queue(state, fn, seq, page, row);
+  else if (!waits) queue(state, job);
 }

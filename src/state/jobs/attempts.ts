@@ -1,26 +1,14 @@
-import { type FunctionState, TOTAL } from '../functions.js';
+import { TOTAL } from '../functions.js';
 import { removeIfDone } from '../matching/classes.js';
 import type { State } from '../state.js';
 import { mix32 } from '../tables/hash.js';
 import type { JobError, LeaseLostReason, RetryPolicy } from '../types.js';
 import { end } from './ended.js';
-import {
-  CANCELLED,
-  EXPIRED,
-  FAILED,
-  M_ATTEMPT,
-  M_DUE_US,
-  M_FIELDS,
-  M_TOKEN,
-  QUEUED,
-  U_FIELDS,
-  U_SEED,
-} from './fields.js';
+import { CANCELLED, EXPIRED, FAILED, QUEUED } from './fields.js';
 import { NO_DETAILS, unassign } from './leases.js';
 import { addToTotal, enterState, NOT_STARTED, recordAttempt } from './lifecycle.js';
-import type { JobPage } from './page.js';
 import { queue, returnReserved, schedule } from './queueing.js';
-import { extrasFor, functionOf, isAbandoned, isCancelRequested, isOverdue, isReserved } from './record.js';
+import { type JobRecord, recordOf } from './record.js';
 import { ownRetry } from './retry-policy.js';
 import { NO_WAITERS_LEFT } from './waiters.js';
 
@@ -51,64 +39,56 @@ export const TIMED_OUT = lostLease('TIMEOUT', 'the run timeout passed', 0);
  * to its queue.
  */
 export function loseLease(state: State, seq: number, reason: LeaseLostReason, lost: LostLease | null): void {
-  const page = state.jobs.pageOf(seq);
-  const row = page.row(seq);
-  const fn = functionOf(state, page, row);
-  state.pages.touch(page);
-  const token = page.more[row * M_FIELDS + M_TOKEN]!;
-  const reserved = isReserved(page, row);
-  const session = unassign(state, fn, page, row);
-  if (!reserved) addToTotal(state, fn, TOTAL.leasesLost);
+  const job = recordOf(state, seq);
+  state.pages.touch(job.page);
+  const { token } = job;
+  const reserved = job.isReserved;
+  const session = unassign(state, job);
+  if (!reserved) addToTotal(state, job.fn, TOTAL.leasesLost);
   state.effects.leaseLost(session.id, session.epoch, seq, token, reason);
-  if (reserved) returnReserved(state, fn, seq, page, row);
-  else if (isCancelRequested(page, row)) endCancelled(state, fn, seq, page, row);
-  else if (lost === null) requeueReleased(state, fn, seq, page, row);
-  else failAttempt(state, fn, seq, page, row, lost.error, true, lost.retryAfterMs);
+  if (reserved) returnReserved(state, job);
+  else if (job.isCancelRequested) endCancelled(state, job);
+  else if (lost === null) requeueReleased(state, job);
+  else failAttempt(state, job, lost.error, true, lost.retryAfterMs);
   removeIfDone(state, session);
 }
 
 /** Ends a job that was cancelled while it ran, and whose lease has ended. */
-export function endCancelled(state: State, fn: FunctionState, seq: number, page: JobPage, row: number): void {
-  const extras = extrasFor(page, row);
+export function endCancelled(state: State, job: JobRecord): void {
+  const extras = job.ensureExtras();
   const error = { code: 'CANCELLED', message: extras.cancelReason, details: NO_DETAILS };
-  recordAttempt(state, page, row, error);
+  recordAttempt(state, job, error);
   extras.error = error;
-  end(state, fn, seq, page, row, CANCELLED);
+  end(state, job, CANCELLED);
 }
 
 /**
  * Queues a released job, whose lease has ended, again: at the end of the queue of its priority, without counting the attempt. The
  * job ends instead if its clients no longer wait for it, or if its start deadline has passed.
  */
-export function requeueReleased(
-  state: State,
-  fn: FunctionState,
-  seq: number,
-  page: JobPage,
-  row: number,
-): void {
-  page.ownMore()[row * M_FIELDS + M_ATTEMPT] = page.more[row * M_FIELDS + M_ATTEMPT]! - 1;
-  if (isAbandoned(page, row)) {
-    const extras = extrasFor(page, row);
+export function requeueReleased(state: State, job: JobRecord): void {
+  job.attempt -= 1;
+  if (job.isAbandoned) {
+    const extras = job.ensureExtras();
     extras.cancelReason = NO_WAITERS_LEFT;
     extras.error = { code: 'CANCELLED', message: NO_WAITERS_LEFT, details: NO_DETAILS };
-    end(state, fn, seq, page, row, CANCELLED);
+    end(state, job, CANCELLED);
     return;
   }
-  if (isOverdue(state, page, row)) {
+  if (job.isOverdue(state.wall)) {
     // The job ends at once, because a free worker could take it before its timer fires.
-    extrasFor(page, row).error ??= NOT_STARTED;
-    end(state, fn, seq, page, row, EXPIRED);
+    job.ensureExtras().error ??= NOT_STARTED;
+    end(state, job, EXPIRED);
     return;
   }
-  requeue(state, fn, seq, page, row);
+  requeue(state, job);
 }
 
-function requeue(state: State, fn: FunctionState, seq: number, page: JobPage, row: number): void {
+function requeue(state: State, job: JobRecord): void {
   // The event comes first: queueing may start the job at once.
-  enterState(state, fn, page, row, QUEUED);
-  state.effects.job(seq, 'queued');
-  queue(state, fn, seq, page, row);
+  enterState(state, job, QUEUED);
+  state.effects.job(job.seq, 'queued');
+  queue(state, job);
 }
 
 /**
@@ -117,36 +97,31 @@ function requeue(state: State, fn: FunctionState, seq: number, page: JobPage, ro
  */
 export function failAttempt(
   state: State,
-  fn: FunctionState,
-  seq: number,
-  page: JobPage,
-  row: number,
+  job: JobRecord,
   error: JobError,
   retryable: boolean,
   retryAfterMs: number,
 ): void {
-  recordAttempt(state, page, row, error);
-  extrasFor(page, row).error = error;
-  addToTotal(state, fn, TOTAL.failedAttempts);
-  const attempt = page.more[row * M_FIELDS + M_ATTEMPT]!;
-  const policy = ownRetry(page, row);
-  if (!retryable || attempt >= maxAttempts(state, policy) || isAbandoned(page, row)) {
-    end(state, fn, seq, page, row, FAILED);
+  recordAttempt(state, job, error);
+  job.ensureExtras().error = error;
+  addToTotal(state, job.fn, TOTAL.failedAttempts);
+  const { attempt } = job;
+  const policy = ownRetry(job);
+  if (!retryable || attempt >= maxAttempts(state, policy) || job.isAbandoned) {
+    end(state, job, FAILED);
     return;
   }
-  addToTotal(state, fn, TOTAL.retried);
+  addToTotal(state, job.fn, TOTAL.retried);
   const delayMs =
-    retryAfterMs !== 0
-      ? Math.max(0, retryAfterMs)
-      : backoffMs(state, policy, attempt, page.u[row * U_FIELDS + U_SEED]!);
+    retryAfterMs !== 0 ? Math.max(0, retryAfterMs) : backoffMs(state, policy, attempt, job.seed);
   if (delayMs > 0) {
-    page.ownMore()[row * M_FIELDS + M_DUE_US] = state.elapsedUs + delayMs * 1000;
-    schedule(state, fn, seq, page, row);
-    state.effects.job(seq, 'attempt-failed');
+    job.dueUs = state.elapsedUs + delayMs * 1000;
+    schedule(state, job);
+    state.effects.job(job.seq, 'attempt-failed');
   } else {
-    enterState(state, fn, page, row, QUEUED);
-    state.effects.job(seq, 'attempt-failed');
-    queue(state, fn, seq, page, row);
+    enterState(state, job, QUEUED);
+    state.effects.job(job.seq, 'attempt-failed');
+    queue(state, job);
   }
 }
 

@@ -1,32 +1,12 @@
 import { releaseBlobs } from '../blob-claims.js';
-import type { FunctionState } from '../functions.js';
 import { TOTAL } from '../functions.js';
 import type { State } from '../state.js';
 import { mixId, mixText } from '../tables/hash.js';
 import { clearTimer, setTimer } from './due.js';
 import { NO_WAITERS } from './extras.js';
-import {
-  CANCELLED,
-  F_FIELDS,
-  F_ORDER,
-  F_REVISION,
-  FAILED,
-  M_DUE_US,
-  M_DUE2,
-  M_FIELDS,
-  M_FINISHED_WALL,
-  M_LAST_REVISION,
-  M_LAST_TOKEN,
-  M_OUTCOME,
-  M_RANKED,
-  SUCCEEDED,
-  U_DIGEST,
-  U_FIELDS,
-  U_ID,
-} from './fields.js';
+import { CANCELLED, FAILED, SUCCEEDED } from './fields.js';
 import { addToTotal, clearRunner, enterState } from './lifecycle.js';
-import type { JobPage } from './page.js';
-import { functionOf, ownRetention, stateOf } from './record.js';
+import { type JobRecord, recordOf } from './record.js';
 import type { JobList } from './table.js';
 
 /*
@@ -35,45 +15,36 @@ import type { JobList } from './table.js';
  */
 
 /** Size in bytes of an ended job's payload and result, as bodies and as blobs. */
-function retainedBytes(state: State, page: JobPage, row: number): number {
+function retainedBytes(state: State, job: JobRecord): number {
   let bytes = 0;
   for (let column = 0; column < 2; column++) {
-    const handle = page.body(row, column);
+    const handle = job.body(column);
     if (handle !== 0) bytes += state.payloads.length(handle);
   }
-  const extras = page.extrasOf(row);
+  const { extras } = job;
   if (extras === null) return bytes;
   return bytes + (extras.payloadBlob?.size ?? 0) + (extras.resultBlob?.size ?? 0);
 }
 
 /** Ends a job that is in no list and has no timer. Its row may be invalid afterwards. */
-export function end(
-  state: State,
-  fn: FunctionState,
-  seq: number,
-  page: JobPage,
-  row: number,
-  next: number,
-): void {
-  enterState(state, fn, page, row, next);
-  page.f[row * F_FIELDS + F_ORDER] = ++state.lastOrder;
-  const more = page.ownMore();
-  const at = row * M_FIELDS;
-  more[at + M_FINISHED_WALL] = state.wall;
-  more[at + M_DUE_US] = 0;
-  more[at + M_DUE2] = 0;
-  const extras = page.extrasOf(row);
+export function end(state: State, job: JobRecord, next: number): void {
+  enterState(state, job, next);
+  job.order = ++state.lastOrder;
+  job.finishedWall = state.wall;
+  job.dueUs = 0;
+  job.runAtWall = 0;
+  const { extras } = job;
   if (extras !== null) {
     extras.cancelDueUs = 0;
     extras.waiters = NO_WAITERS;
     extras.droppable = false;
     if (extras.uniqueKey !== '') {
-      state.uniqueKeys.remove(mixText(extras.uniqueKey, fn.id), seq);
+      state.uniqueKeys.remove(mixText(extras.uniqueKey, job.fn.id), job.seq);
     }
   }
   addToTotal(
     state,
-    fn,
+    job.fn,
     next === SUCCEEDED
       ? TOTAL.succeeded
       : next === FAILED
@@ -82,33 +53,32 @@ export function end(
           ? TOTAL.cancelled
           : TOTAL.expired,
   );
-  listEnded(state, fn, seq, page, row);
-  state.effects.job(seq, 'ended');
-  if (retentionOf(state, page, row) === 0) {
-    replaceByTombstone(state, fn, seq, page, row);
+  listEnded(state, job);
+  state.effects.job(job.seq, 'ended');
+  if (retentionOf(state, job) === 0) {
+    replaceByTombstone(state, job);
     return;
   }
-  setTimer(state, seq, page, row);
+  setTimer(state, job);
   if (endedCount(state) > state.settings.retainedJobsMax) deleteOldest(state);
 }
 
 /** Retention of the job in milliseconds: its own, or the default for its state. */
-function retentionOf(state: State, page: JobPage, row: number): number {
-  const own = ownRetention(page, row);
+function retentionOf(state: State, job: JobRecord): number {
+  const own = job.ownRetentionMs;
   if (own >= 0) return own;
-  return stateOf(page, row) === FAILED ? state.settings.failedRetentionMs : state.settings.retentionMs;
+  return job.state === FAILED ? state.settings.failedRetentionMs : state.settings.retentionMs;
 }
 
-function endedList(state: State, page: JobPage, row: number): JobList {
-  if (ownRetention(page, row) >= 0) return state.endedCustom;
-  return stateOf(page, row) === FAILED ? state.endedFailed : state.endedDefault;
+function endedList(state: State, job: JobRecord): JobList {
+  if (job.ownRetentionMs >= 0) return state.endedCustom;
+  return job.state === FAILED ? state.endedFailed : state.endedDefault;
 }
 
 /** Wall ms at which the first job of a list of ended jobs ended. The list must not be empty. */
 export function firstEndedWall(state: State, list: JobList): number {
   if (list.firstEndedWall === 0) {
-    const page = state.jobs.pageOf(list.head);
-    list.firstEndedWall = page.more[page.row(list.head) * M_FIELDS + M_FINISHED_WALL]!;
+    list.firstEndedWall = recordOf(state, list.head).finishedWall;
   }
   return list.firstEndedWall;
 }
@@ -134,52 +104,42 @@ function firstEnded(state: State): number {
 /** Returns the job that ended first of the two. 0 stands for no job. */
 function earlierEnd(state: State, a: number, b: number): number {
   if (a === 0 || b === 0) return a + b;
-  return orderOf(state, a) < orderOf(state, b) ? a : b;
-}
-
-function orderOf(state: State, seq: number): number {
-  const page = state.jobs.pageOf(seq);
-  return page.f[page.row(seq) * F_FIELDS + F_ORDER]!;
+  return recordOf(state, a).order < recordOf(state, b).order ? a : b;
 }
 
 /** Deletes an ended job and reports it to its watchers. */
 export function deleteEnded(state: State, seq: number): void {
-  const page = state.jobs.pageOf(seq);
-  const row = page.row(seq);
   state.effects.job(seq, 'deleted');
-  replaceByTombstone(state, functionOf(state, page, row), seq, page, row);
+  replaceByTombstone(state, recordOf(state, seq));
 }
 
 /** Appends an ended job to the lists of ended jobs. Jobs must be added in the order in which they ended. */
-export function listEnded(state: State, fn: FunctionState, seq: number, page: JobPage, row: number): void {
-  const endState = stateOf(page, row);
-  state.jobs.push(endedList(state, page, row), seq, page, row);
-  state.jobs.push(fn.endedList(endState), seq, page, row);
-  state.retained.change(fn, endState, 1, retainedBytes(state, page, row));
+export function listEnded(state: State, job: JobRecord): void {
+  const endState = job.state;
+  state.jobs.push(endedList(state, job), job);
+  state.jobs.push(job.fn.endedList(endState), job);
+  state.retained.change(job.fn, endState, 1, retainedBytes(state, job));
 }
 
 /** Removes an ended job from the lists of ended jobs. */
-export function unlistEnded(state: State, fn: FunctionState, page: JobPage, row: number): void {
-  clearTimer(state, page, row);
-  const endState = stateOf(page, row);
-  state.jobs.unlink(endedList(state, page, row), page, row);
-  state.jobs.unlink(fn.endedList(endState), page, row);
-  state.retained.change(fn, endState, -1, retainedBytes(state, page, row));
-  page.setMore(row, M_RANKED, 0);
+export function unlistEnded(state: State, job: JobRecord): void {
+  clearTimer(state, job);
+  const endState = job.state;
+  state.jobs.unlink(endedList(state, job), job);
+  state.jobs.unlink(job.fn.endedList(endState), job);
+  state.retained.change(job.fn, endState, -1, retainedBytes(state, job));
+  job.rankHandle = 0;
 }
 
 /** Replaces the record of an ended job by a tombstone. */
-function replaceByTombstone(state: State, fn: FunctionState, seq: number, page: JobPage, row: number): void {
-  state.pages.touch(page);
-  unlistEnded(state, fn, page, row);
-  const at = row * U_FIELDS;
-  const a = page.u[at + U_ID]!;
-  const b = page.u[at + U_ID + 1]!;
-  const c = page.u[at + U_ID + 2]!;
-  const d = page.u[at + U_ID + 3]!;
-  const was = stateOf(page, row);
-  const { more } = page;
-  const offset = row * M_FIELDS;
+function replaceByTombstone(state: State, job: JobRecord): void {
+  state.pages.touch(job.page);
+  unlistEnded(state, job);
+  const a = job.idWord(0);
+  const b = job.idWord(1);
+  const c = job.idWord(2);
+  const d = job.idWord(3);
+  const was = job.state;
   state.dedupe.add(
     state.wall,
     state.settings,
@@ -187,20 +147,18 @@ function replaceByTombstone(state: State, fn: FunctionState, seq: number, page: 
     b,
     c,
     d,
-    seq,
+    job.seq,
     was,
-    more[offset + M_LAST_TOKEN]!,
-    more[offset + M_LAST_TOKEN] === 0
-      ? page.f[row * F_FIELDS + F_REVISION]!
-      : more[offset + M_LAST_REVISION]!,
-    page.u[at + U_DIGEST]!,
-    more[offset + M_OUTCOME]!,
+    job.lastToken,
+    job.lastToken === 0 ? job.revision : job.lastRevision,
+    job.digest,
+    job.outcomeDigest,
   );
-  clearRunner(state, page, row);
-  state.ids.remove(mixId(a, b, c, d), seq);
-  fn.counts[was] = fn.counts[was]! - 1;
+  clearRunner(state, job);
+  state.ids.remove(mixId(a, b, c, d), job.seq);
+  job.fn.counts[was] = job.fn.counts[was]! - 1;
   state.byState[was] = state.byState[was]! - 1;
-  const extras = page.extrasOf(row);
+  const { extras } = job;
   if (extras !== null) releaseBlobs(state, extras);
-  state.jobs.remove(seq, page, row);
+  state.jobs.remove(job);
 }

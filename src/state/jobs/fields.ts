@@ -69,6 +69,10 @@ export const M_RANKED = 17;
 export const M_TIMER = 19; // handle of the timer
 export const M_FIELDS = 20;
 
+/** The two bodies of a job. */
+export const PAYLOAD = 0;
+export const RESULT = 1;
+
 /** Numbers of the states, in the order of `JOB_STATES`. */
 export const SCHEDULED = 0;
 export const QUEUED = 1;

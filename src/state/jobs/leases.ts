@@ -1,30 +1,12 @@
-import { type FunctionState, TOTAL } from '../functions.js';
+import { TOTAL } from '../functions.js';
 import { matchLater, rotate } from '../matching/availability.js';
 import type { Session } from '../matching/class.js';
 import type { State } from '../state.js';
 import type { PriorityRank } from '../types.js';
 import { clearTimer, setTimer } from './due.js';
-import {
-  F_FIELDS,
-  F_REVISION,
-  FLAG_ACKED,
-  M_ATTEMPT,
-  M_DUE_US,
-  M_DUE2,
-  M_FIELDS,
-  M_RUN_TIMEOUT,
-  M_RUNNER,
-  M_SESSION,
-  M_STARTED_US,
-  M_STARTED_WALL,
-  M_TOKEN,
-  RUNNING,
-  U_FIELDS,
-  U_FLAGS,
-} from './fields.js';
+import { FLAG_ACKED, RUNNING } from './fields.js';
 import { addToTotal, enterState, rank, unrank } from './lifecycle.js';
-import type { JobPage } from './page.js';
-import { functionOf, isReserved } from './record.js';
+import { type JobRecord, recordOf } from './record.js';
 
 /*
  * Sessions get jobs under a lease (see lifecycle.ts for all states of a job). Usually the lease starts an attempt at once.
@@ -40,102 +22,82 @@ export const NO_DETAILS = Buffer.alloc(0);
  * Assigns a job that is in no list to a session, which must be able to take it. The job starts a new attempt. If the session
  * reserves its jobs and its worker is not idle, the job is reserved instead.
  */
-export function assign(
-  state: State,
-  session: Session,
-  fn: FunctionState,
-  seq: number,
-  page: JobPage,
-  row: number,
-): void {
+export function assign(state: State, session: Session, job: JobRecord): void {
   if (session.reserves && !session.startsAtOnce) {
-    reserve(state, session, fn, seq, page, row);
+    reserve(state, session, job);
     return;
   }
-  enterState(state, fn, page, row, RUNNING);
-  const token = createLease(state, session, fn, seq, page, row);
-  startAttempt(state, session, fn, page, row);
-  if (session.isPoll) page.ownMore()[row * M_FIELDS + M_DUE2] = state.elapsedUs + session.durationMs * 1000;
-  if (session.isPoll || page.more[row * M_FIELDS + M_DUE_US] !== 0) setTimer(state, seq, page, row);
+  enterState(state, job, RUNNING);
+  const token = createLease(state, session, job);
+  startAttempt(state, session, job);
+  if (session.isPoll) job.leaseEndUs = state.elapsedUs + session.durationMs * 1000;
+  if (session.isPoll || job.dueUs !== 0) setTimer(state, job);
   rotate(state, session);
-  addToTotal(state, fn, TOTAL.started);
-  state.effects.assigned(session.id, session.epoch, seq, token);
-  state.effects.job(seq, 'started');
+  addToTotal(state, job.fn, TOTAL.started);
+  state.effects.assigned(session.id, session.epoch, job.seq, token);
+  state.effects.job(job.seq, 'started');
 }
 
 /** Creates the lease of the session on the job and returns its token. */
-function createLease(
-  state: State,
-  session: Session,
-  fn: FunctionState,
-  seq: number,
-  page: JobPage,
-  row: number,
-): number {
+function createLease(state: State, session: Session, job: JobRecord): number {
   const token = ++state.lastToken;
-  const offset = row * M_FIELDS;
-  const flags = row * U_FIELDS + U_FLAGS;
-  const more = page.ownMore();
-  more[offset + M_TOKEN] = token;
-  more[offset + M_SESSION] = session.id;
-  more[offset + M_STARTED_US] = state.elapsedUs;
+  job.token = token;
+  job.session = session.id;
+  job.startedUs = state.elapsedUs;
   state.pages.touch(session.page);
   session.assigned++;
   const { cls } = session;
-  const local = cls.indexOf(fn);
+  const local = cls.indexOf(job.fn);
   if (cls.running !== null && local >= 0) cls.running[local] = cls.running[local]! + 1;
   if (session.isPoll) {
-    page.u[flags] = page.u[flags]! | FLAG_ACKED;
+    job.flags |= FLAG_ACKED;
   } else {
-    page.u[flags] = page.u[flags]! & ~FLAG_ACKED;
+    job.flags &= ~FLAG_ACKED;
     state.acks.push(token, state.elapsedUs);
   }
-  state.jobs.push(session.held, seq, page, row);
-  state.tokens.add(token, seq);
+  state.jobs.push(session.held, job);
+  state.tokens.add(token, job.seq);
   return token;
 }
 
 /** Starts a new attempt of a job that the session holds. The caller must set the timer. */
-function startAttempt(state: State, session: Session, fn: FunctionState, page: JobPage, row: number): void {
-  const offset = row * M_FIELDS;
-  const more = page.ownMore();
-  more[offset + M_STARTED_WALL] = state.wall;
-  more[offset + M_STARTED_US] = state.elapsedUs;
-  more[offset + M_ATTEMPT] = more[offset + M_ATTEMPT]! + 1;
-  if (more[offset + M_RUNNER] !== session.runner) {
-    state.runners.release(more[offset + M_RUNNER]!);
+function startAttempt(state: State, session: Session, job: JobRecord): void {
+  job.startedWall = state.wall;
+  job.startedUs = state.elapsedUs;
+  job.attempt += 1;
+  if (job.runner !== session.runner) {
+    state.runners.release(job.runner);
     state.runners.hold(session.runner);
-    more[offset + M_RUNNER] = session.runner;
+    job.runner = session.runner;
   }
-  const extras = page.extrasOf(row);
+  const { extras } = job;
   if (extras !== null) {
     extras.numerator = 0;
     extras.denominator = 0;
     extras.message = '';
   }
-  let timeoutMs = more[offset + M_RUN_TIMEOUT]!;
+  let timeoutMs = job.runTimeoutMs;
   const { cls } = session;
   if (cls.runTimeouts !== null) {
-    const local = cls.indexOf(fn);
+    const local = cls.indexOf(job.fn);
     if (local >= 0 && cls.runTimeouts[local]! > 0) timeoutMs = cls.runTimeouts[local]!;
   }
-  more[offset + M_DUE_US] = timeoutMs > 0 ? state.elapsedUs + timeoutMs * 1000 : 0;
-  more[offset + M_DUE2] = 0;
+  job.dueUs = timeoutMs > 0 ? state.elapsedUs + timeoutMs * 1000 : 0;
+  job.leaseEndUs = 0;
 }
 
 /** Ends the lease of a running or reserved job and returns its session. The job keeps its state and is in no list. */
-export function unassign(state: State, fn: FunctionState, page: JobPage, row: number): Session {
-  const offset = row * M_FIELDS;
-  const more = page.ownMore();
-  const session = state.sessions.get(more[offset + M_SESSION]!)!;
-  clearTimer(state, page, row);
-  if (isReserved(page, row)) unrank(fn.reserved, page, row);
-  state.jobs.unlink(session.held, page, row);
-  state.tokens.remove(more[offset + M_TOKEN]!);
-  more[offset + M_TOKEN] = 0;
-  more[offset + M_SESSION] = 0;
-  more[offset + M_DUE_US] = 0;
-  more[offset + M_DUE2] = 0;
+export function unassign(state: State, job: JobRecord): Session {
+  const { fn } = job;
+  const session = state.sessions.get(job.session)!;
+  clearTimer(state, job);
+  if (job.isReserved) unrank(fn.reserved, job);
+  state.jobs.unlink(session.held, job);
+  state.tokens.remove(job.token);
+  job.token = 0;
+  job.session = 0;
+  job.dueUs = 0;
+  job.leaseEndUs = 0;
   const { cls } = session;
   if (cls.running !== null) {
     const local = cls.indexOf(fn);
@@ -152,8 +114,7 @@ export function unassign(state: State, fn: FunctionState, page: JobPage, row: nu
 
 /** Id of the session that holds the job, 0 if none does. */
 export function holderOf(state: State, seq: number): number {
-  const page = state.jobs.pageOf(seq);
-  return page.more[page.row(seq) * M_FIELDS + M_SESSION]!;
+  return recordOf(state, seq).session;
 }
 
 /** Counts the running and reserved jobs of a session by function again, after the session joined another class. */
@@ -162,42 +123,33 @@ export function recountRunning(state: State, session: Session): void {
   if (running === null) return;
   running.fill(0);
   for (let seq = session.held.head; seq !== 0; seq = state.jobs.next(session.held, seq)) {
-    const page = state.jobs.pageOf(seq);
-    const local = session.cls.indexOf(functionOf(state, page, page.row(seq)));
+    const local = session.cls.indexOf(recordOf(state, seq).fn);
     if (local >= 0) running[local] = running[local]! + 1;
   }
 }
 
 /** Reserves a queued job, which must be in no list, for the session. */
-function reserve(
-  state: State,
-  session: Session,
-  fn: FunctionState,
-  seq: number,
-  page: JobPage,
-  row: number,
-): void {
-  const token = createLease(state, session, fn, seq, page, row);
-  page.f[row * F_FIELDS + F_REVISION] = state.index;
-  rank(fn.reserved, seq, page, row);
+function reserve(state: State, session: Session, job: JobRecord): void {
+  const token = createLease(state, session, job);
+  job.revision = state.index;
+  rank(job.fn.reserved, job);
   // The start deadline still applies.
-  if (page.extrasOf(row) !== null) setTimer(state, seq, page, row);
+  if (job.extras !== null) setTimer(state, job);
   rotate(state, session);
-  state.effects.assigned(session.id, session.epoch, seq, token);
+  state.effects.assigned(session.id, session.epoch, job.seq, token);
 }
 
 /** Starts a reserved job: the attempt runs under the existing lease. */
-export function start(state: State, seq: number, page: JobPage, row: number): void {
-  const fn = functionOf(state, page, row);
-  const session = state.sessions.get(page.more[row * M_FIELDS + M_SESSION]!)!;
-  state.pages.touch(page);
-  clearTimer(state, page, row);
-  unrank(fn.reserved, page, row);
-  enterState(state, fn, page, row, RUNNING);
-  startAttempt(state, session, fn, page, row);
-  const flags = row * U_FIELDS + U_FLAGS;
-  page.u[flags] = page.u[flags]! | FLAG_ACKED;
-  if (page.more[row * M_FIELDS + M_DUE_US] !== 0) setTimer(state, seq, page, row);
+export function start(state: State, job: JobRecord): void {
+  const { fn } = job;
+  const session = state.sessions.get(job.session)!;
+  state.pages.touch(job.page);
+  clearTimer(state, job);
+  unrank(fn.reserved, job);
+  enterState(state, job, RUNNING);
+  startAttempt(state, session, job);
+  job.flags |= FLAG_ACKED;
+  if (job.dueUs !== 0) setTimer(state, job);
   addToTotal(state, fn, TOTAL.started);
-  state.effects.job(seq, 'started');
+  state.effects.job(job.seq, 'started');
 }

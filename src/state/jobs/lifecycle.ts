@@ -3,22 +3,8 @@ import type { State } from '../state.js';
 import type { RankedJobs } from '../tables/ranked-jobs.js';
 import type { JobError } from '../types.js';
 import { clearTimer } from './due.js';
-import {
-  F_FIELDS,
-  F_ORDER,
-  F_REVISION,
-  FLAG_STATE,
-  M_ATTEMPT,
-  M_FIELDS,
-  M_RANKED,
-  M_RUNNER,
-  M_STARTED_WALL,
-  SCHEDULED,
-  U_FIELDS,
-  U_FLAGS,
-} from './fields.js';
-import type { JobPage } from './page.js';
-import { extrasFor, priorityOf, stateOf } from './record.js';
+import { FLAG_STATE, SCHEDULED } from './fields.js';
+import type { JobRecord } from './record.js';
 
 /*
  * The states of a job:
@@ -51,16 +37,15 @@ export const NOT_STARTED: JobError = {
 };
 
 /** Changes the state of the job, with the counters by state and the revision. */
-export function enterState(state: State, fn: FunctionState, page: JobPage, row: number, next: number): void {
-  const at = row * U_FIELDS + U_FLAGS;
-  const flags = page.u[at]!;
+export function enterState(state: State, job: JobRecord, next: number): void {
+  const { fn, flags } = job;
   const before = flags & FLAG_STATE;
   fn.counts[before] = fn.counts[before]! - 1;
   fn.counts[next] = fn.counts[next]! + 1;
   state.byState[before] = state.byState[before]! - 1;
   state.byState[next] = state.byState[next]! + 1;
-  page.u[at] = (flags & ~FLAG_STATE) | next;
-  page.f[row * F_FIELDS + F_REVISION] = state.index;
+  job.flags = (flags & ~FLAG_STATE) | next;
+  job.revision = state.index;
 }
 
 export function addToTotal(state: State, fn: FunctionState, total: number): void {
@@ -69,22 +54,23 @@ export function addToTotal(state: State, fn: FunctionState, total: number): void
 }
 
 /** Removes a scheduled job, or a queued one that is not reserved, from its list and clears its timer. */
-export function unqueue(state: State, fn: FunctionState, page: JobPage, row: number): void {
-  clearTimer(state, page, row);
-  if (stateOf(page, row) === SCHEDULED) state.jobs.unlink(fn.scheduled, page, row);
-  else if (page.more[row * M_FIELDS + M_RANKED] !== 0) unrank(fn.returned, page, row);
-  else state.jobs.unlink(fn.waiting[priorityOf(page, row)], page, row);
+export function unqueue(state: State, job: JobRecord): void {
+  const { fn } = job;
+  clearTimer(state, job);
+  if (job.state === SCHEDULED) state.jobs.unlink(fn.scheduled, job);
+  else if (job.rankHandle !== 0) unrank(fn.returned, job);
+  else state.jobs.unlink(fn.waiting[job.priority], job);
 }
 
 /** Adds an attempt that ended without success to the history of the job, which keeps the newest `attemptsKept`. */
-export function recordAttempt(state: State, page: JobPage, row: number, error: JobError): void {
-  const runner = state.runners.get(page.more[row * M_FIELDS + M_RUNNER]!);
-  const extras = extrasFor(page, row);
+export function recordAttempt(state: State, job: JobRecord, error: JobError): void {
+  const runner = state.runners.get(job.runner);
+  const extras = job.ensureExtras();
   extras.history.push({
-    number: page.more[row * M_FIELDS + M_ATTEMPT]!,
+    number: job.attempt,
     worker: runner?.worker ?? '',
     node: runner?.node ?? '',
-    startedWall: page.more[row * M_FIELDS + M_STARTED_WALL]!,
+    startedWall: job.startedWall,
     endedWall: state.wall,
     error,
   });
@@ -92,20 +78,17 @@ export function recordAttempt(state: State, page: JobPage, row: number, error: J
 }
 
 /** Removes the reference to the worker and node of the last attempt. */
-export function clearRunner(state: State, page: JobPage, row: number): void {
-  state.runners.release(page.more[row * M_FIELDS + M_RUNNER]!);
-  page.setMore(row, M_RUNNER, 0);
+export function clearRunner(state: State, job: JobRecord): void {
+  state.runners.release(job.runner);
+  job.runner = 0;
 }
 
 /** Adds a job to the reserved or to the returned jobs of its function, which are sorted by F_ORDER. */
-export function rank(among: RankedJobs, seq: number, page: JobPage, row: number): void {
-  const order = page.f[row * F_FIELDS + F_ORDER]!;
-  page.ownMore()[row * M_FIELDS + M_RANKED] = among.add(priorityOf(page, row), order, seq);
+export function rank(among: RankedJobs, job: JobRecord): void {
+  job.rankHandle = among.add(job.priority, job.order, job.seq);
 }
 
-export function unrank(among: RankedJobs, page: JobPage, row: number): void {
-  const more = page.ownMore();
-  const at = row * M_FIELDS + M_RANKED;
-  among.remove(priorityOf(page, row), more[at]!);
-  more[at] = 0;
+export function unrank(among: RankedJobs, job: JobRecord): void {
+  among.remove(job.priority, job.rankHandle);
+  job.rankHandle = 0;
 }

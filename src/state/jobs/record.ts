@@ -1,79 +1,349 @@
 import type { FunctionState } from '../functions.js';
 import type { State } from '../state.js';
 import type { PriorityRank } from '../types.js';
-import type { Extras } from './extras.js';
-import { newExtras } from './extras.js';
+import { type Extras, newExtras } from './extras.js';
 import {
+  F_CREATED_US,
   F_CREATED_WALL,
   F_FIELDS,
+  F_ORDER,
+  F_REVISION,
+  FLAG_ACKED,
   FLAG_CANCEL,
   FLAG_PRIORITY_SHIFT,
   FLAG_RETENTION,
   FLAG_STATE,
   M_ATTEMPT,
+  M_DATA_COUNT,
+  M_DUE_US,
+  M_DUE2,
   M_FIELDS,
+  M_FINISHED_WALL,
+  M_LAST_REVISION,
+  M_LAST_TOKEN,
+  M_OUTCOME,
   M_QUEUED_WALL,
+  M_RANKED,
   M_RETENTION,
+  M_RUN_TIMEOUT,
+  M_RUNNER,
+  M_SESSION,
+  M_STARTED_US,
+  M_STARTED_WALL,
+  M_TIMER,
   M_TOKEN,
   QUEUED,
+  U_DIGEST,
   U_FIELDS,
   U_FLAGS,
   U_FUNCTION,
+  U_ID,
+  U_SEED,
 } from './fields.js';
 import type { JobPage } from './page.js';
+import type { JobPlace } from './table.js';
 
-/* Reads fields of a job's record, which is a row in a page (see fields.ts for its layout). */
-
-export function stateOf(page: JobPage, row: number): number {
-  return page.u[row * U_FIELDS + U_FLAGS]! & FLAG_STATE;
+/** Adds a job of the function and returns its record, whose other fields are 0. */
+export function addRecord(state: State, seq: number, fn: FunctionState): JobRecord {
+  const page = state.jobs.add(seq);
+  const row = page.row(seq);
+  page.u[row * U_FIELDS + U_FUNCTION] = fn.id;
+  return new JobRecord(state, seq, page, row);
 }
 
-export function priorityOf(page: JobPage, row: number): PriorityRank {
-  return ((page.u[row * U_FIELDS + U_FLAGS]! >>> FLAG_PRIORITY_SHIFT) & 3) as PriorityRank;
+/** Returns the record of a job that must exist. Loads its page from disk if necessary. */
+export function recordOf(state: State, seq: number): JobRecord {
+  const page = state.jobs.pageOf(seq);
+  return new JobRecord(state, seq, page, page.row(seq));
 }
 
-export function functionOf(state: State, page: JobPage, row: number): FunctionState {
-  return state.functions.byId(page.u[row * U_FIELDS + U_FUNCTION]!);
+/** Returns the record of a job, or null if there is no such job. Loads its page from disk if necessary. */
+export function findRecord(state: State, seq: number): JobRecord | null {
+  const page = state.jobs.page(seq);
+  return page === null ? null : recordIn(state, page, seq);
 }
 
-/** Returns the extras of a job and creates them if necessary. The page must have been touched. */
-export function extrasFor(page: JobPage, row: number): Extras {
-  let extras = page.extrasOf(row);
-  if (extras === null) {
-    extras = newExtras();
-    page.setExtras(row, extras);
+/** Returns the record of a job in a page that is in memory, or null if the page has no such job. */
+export function recordIn(state: State, page: JobPage, seq: number): JobRecord | null {
+  const row = page.row(seq);
+  return row < 0 ? null : new JobRecord(state, seq, page, row);
+}
+
+/**
+ * A cursor on the record of one job. Its properties read and write the job's row; fields.ts gives their meanings and units.
+ * Before changing a replicated field, call `state.pages.touch(job.page)`.
+ *
+ * Do not store a cursor. It becomes invalid when a job is added to its page or removed from it, because that can move the rows,
+ * and when the page moves to disk.
+ */
+export class JobRecord implements JobPlace {
+  readonly fn: FunctionState;
+
+  constructor(
+    state: State,
+    readonly seq: number,
+    readonly page: JobPage,
+    readonly row: number,
+  ) {
+    this.fn = state.functions.byId(this.functionId);
   }
-  return extras;
-}
 
-/** Retention that the job itself requests, in milliseconds; -1: the default. */
-export function ownRetention(page: JobPage, row: number): number {
-  return (page.u[row * U_FIELDS + U_FLAGS]! & FLAG_RETENTION) === 0
-    ? -1
-    : page.more[row * M_FIELDS + M_RETENTION]!;
-}
+  /** One of the numbers from SCHEDULED to EXPIRED. Change it with `enterState`. */
+  get state(): number {
+    return this.flags & FLAG_STATE;
+  }
 
-/** Wall ms at which the job was last queued. */
-export function queuedWall(page: JobPage, row: number): number {
-  return page.more[row * M_FIELDS + M_QUEUED_WALL]! || page.f[row * F_FIELDS + F_CREATED_WALL]!;
-}
+  get priority(): PriorityRank {
+    return ((this.flags >>> FLAG_PRIORITY_SHIFT) & 3) as PriorityRank;
+  }
 
-/** True if the start deadline has passed and no counted attempt has started. */
-export function isOverdue(state: State, page: JobPage, row: number): boolean {
-  const deadline = page.extrasOf(row)?.startDeadlineWall ?? 0;
-  return deadline !== 0 && deadline <= state.wall && page.more[row * M_FIELDS + M_ATTEMPT] === 0;
-}
+  get isReserved(): boolean {
+    return this.token !== 0 && this.state === QUEUED;
+  }
 
-export function isReserved(page: JobPage, row: number): boolean {
-  return page.more[row * M_FIELDS + M_TOKEN] !== 0 && stateOf(page, row) === QUEUED;
-}
+  get isAcknowledged(): boolean {
+    return (this.flags & FLAG_ACKED) !== 0;
+  }
 
-export function isCancelRequested(page: JobPage, row: number): boolean {
-  return (page.u[row * U_FIELDS + U_FLAGS]! & FLAG_CANCEL) !== 0;
-}
+  get isCancelRequested(): boolean {
+    return (this.flags & FLAG_CANCEL) !== 0;
+  }
 
-/** True if only waiting clients submitted the job and none of them waits any more. */
-export function isAbandoned(page: JobPage, row: number): boolean {
-  const extras = page.extrasOf(row);
-  return extras?.droppable === true && extras.waiters.length === 0;
+  /** True if only waiting clients submitted the job and none of them waits any more. */
+  get isAbandoned(): boolean {
+    const { extras } = this;
+    return extras?.droppable === true && extras.waiters.length === 0;
+  }
+
+  /** True if the start deadline has passed at the time `wall` and no counted attempt has started. */
+  isOverdue(wall: number): boolean {
+    const deadline = this.extras?.startDeadlineWall ?? 0;
+    return deadline !== 0 && deadline <= wall && this.attempt === 0;
+  }
+
+  /** Fields that few jobs have; null if the job has none of them. */
+  get extras(): Extras | null {
+    return this.page.extrasOf(this.row);
+  }
+
+  /** Returns the extras and creates them if necessary. */
+  ensureExtras(): Extras {
+    let { extras } = this;
+    if (extras === null) {
+      extras = newExtras();
+      this.page.setExtras(this.row, extras);
+    }
+    return extras;
+  }
+
+  /** Returns one of the four words of the job's id. */
+  idWord(word: number): number {
+    return this.page.u[this.row * U_FIELDS + U_ID + word]!;
+  }
+
+  setId(a: number, b: number, c: number, d: number): void {
+    const { u } = this.page;
+    const at = this.row * U_FIELDS + U_ID;
+    u[at] = a;
+    u[at + 1] = b;
+    u[at + 2] = c;
+    u[at + 3] = d;
+  }
+
+  /** Returns the handle of the body PAYLOAD or RESULT; 0: none. */
+  body(column: number): number {
+    return this.page.body(this.row, column);
+  }
+
+  /** Retention that the job itself requests, in milliseconds; -1: the default. */
+  get ownRetentionMs(): number {
+    return (this.flags & FLAG_RETENTION) === 0 ? -1 : this.page.more[this.row * M_FIELDS + M_RETENTION]!;
+  }
+
+  setOwnRetention(ms: number): void {
+    this.flags |= FLAG_RETENTION;
+    this.page.setMore(this.row, M_RETENTION, ms);
+  }
+
+  /** Wall ms at which the job was last queued. */
+  get queuedWall(): number {
+    return this.page.more[this.row * M_FIELDS + M_QUEUED_WALL]! || this.createdWall;
+  }
+  set queuedWall(wall: number) {
+    this.page.setMore(this.row, M_QUEUED_WALL, wall === this.createdWall ? 0 : wall);
+  }
+
+  get digest(): number {
+    return this.page.u[this.row * U_FIELDS + U_DIGEST]!;
+  }
+  set digest(value: number) {
+    this.page.u[this.row * U_FIELDS + U_DIGEST] = value;
+  }
+
+  get functionId(): number {
+    return this.page.u[this.row * U_FIELDS + U_FUNCTION]!;
+  }
+
+  get seed(): number {
+    return this.page.u[this.row * U_FIELDS + U_SEED]!;
+  }
+  set seed(value: number) {
+    this.page.u[this.row * U_FIELDS + U_SEED] = value;
+  }
+
+  get flags(): number {
+    return this.page.u[this.row * U_FIELDS + U_FLAGS]!;
+  }
+  set flags(value: number) {
+    this.page.u[this.row * U_FIELDS + U_FLAGS] = value;
+  }
+
+  get order(): number {
+    return this.page.f[this.row * F_FIELDS + F_ORDER]!;
+  }
+  set order(value: number) {
+    this.page.f[this.row * F_FIELDS + F_ORDER] = value;
+  }
+
+  get createdWall(): number {
+    return this.page.f[this.row * F_FIELDS + F_CREATED_WALL]!;
+  }
+  set createdWall(value: number) {
+    this.page.f[this.row * F_FIELDS + F_CREATED_WALL] = value;
+  }
+
+  get createdUs(): number {
+    return this.page.f[this.row * F_FIELDS + F_CREATED_US]!;
+  }
+  set createdUs(value: number) {
+    this.page.f[this.row * F_FIELDS + F_CREATED_US] = value;
+  }
+
+  get revision(): number {
+    return this.page.f[this.row * F_FIELDS + F_REVISION]!;
+  }
+  set revision(value: number) {
+    this.page.f[this.row * F_FIELDS + F_REVISION] = value;
+  }
+
+  get attempt(): number {
+    return this.page.more[this.row * M_FIELDS + M_ATTEMPT]!;
+  }
+  set attempt(value: number) {
+    this.page.setMore(this.row, M_ATTEMPT, value);
+  }
+
+  get outcomeDigest(): number {
+    return this.page.more[this.row * M_FIELDS + M_OUTCOME]!;
+  }
+  set outcomeDigest(value: number) {
+    this.page.setMore(this.row, M_OUTCOME, value);
+  }
+
+  get runner(): number {
+    return this.page.more[this.row * M_FIELDS + M_RUNNER]!;
+  }
+  set runner(value: number) {
+    this.page.setMore(this.row, M_RUNNER, value);
+  }
+
+  get dataCount(): number {
+    return this.page.more[this.row * M_FIELDS + M_DATA_COUNT]!;
+  }
+  set dataCount(value: number) {
+    this.page.setMore(this.row, M_DATA_COUNT, value);
+  }
+
+  get token(): number {
+    return this.page.more[this.row * M_FIELDS + M_TOKEN]!;
+  }
+  set token(value: number) {
+    this.page.setMore(this.row, M_TOKEN, value);
+  }
+
+  get session(): number {
+    return this.page.more[this.row * M_FIELDS + M_SESSION]!;
+  }
+  set session(value: number) {
+    this.page.setMore(this.row, M_SESSION, value);
+  }
+
+  get startedWall(): number {
+    return this.page.more[this.row * M_FIELDS + M_STARTED_WALL]!;
+  }
+  set startedWall(value: number) {
+    this.page.setMore(this.row, M_STARTED_WALL, value);
+  }
+
+  get startedUs(): number {
+    return this.page.more[this.row * M_FIELDS + M_STARTED_US]!;
+  }
+  set startedUs(value: number) {
+    this.page.setMore(this.row, M_STARTED_US, value);
+  }
+
+  get finishedWall(): number {
+    return this.page.more[this.row * M_FIELDS + M_FINISHED_WALL]!;
+  }
+  set finishedWall(value: number) {
+    this.page.setMore(this.row, M_FINISHED_WALL, value);
+  }
+
+  get dueUs(): number {
+    return this.page.more[this.row * M_FIELDS + M_DUE_US]!;
+  }
+  set dueUs(value: number) {
+    this.page.setMore(this.row, M_DUE_US, value);
+  }
+
+  get runTimeoutMs(): number {
+    return this.page.more[this.row * M_FIELDS + M_RUN_TIMEOUT]!;
+  }
+  set runTimeoutMs(value: number) {
+    this.page.setMore(this.row, M_RUN_TIMEOUT, value);
+  }
+
+  get lastToken(): number {
+    return this.page.more[this.row * M_FIELDS + M_LAST_TOKEN]!;
+  }
+  set lastToken(value: number) {
+    this.page.setMore(this.row, M_LAST_TOKEN, value);
+  }
+
+  get lastRevision(): number {
+    return this.page.more[this.row * M_FIELDS + M_LAST_REVISION]!;
+  }
+  set lastRevision(value: number) {
+    this.page.setMore(this.row, M_LAST_REVISION, value);
+  }
+
+  get rankHandle(): number {
+    return this.page.more[this.row * M_FIELDS + M_RANKED]!;
+  }
+  set rankHandle(value: number) {
+    this.page.setMore(this.row, M_RANKED, value);
+  }
+
+  get timer(): number {
+    return this.page.more[this.row * M_FIELDS + M_TIMER]!;
+  }
+  set timer(value: number) {
+    this.page.setMore(this.row, M_TIMER, value);
+  }
+
+  /** Only for scheduled jobs: shares its column with `leaseEndUs`. */
+  get runAtWall(): number {
+    return this.page.more[this.row * M_FIELDS + M_DUE2]!;
+  }
+  set runAtWall(value: number) {
+    this.page.setMore(this.row, M_DUE2, value);
+  }
+
+  /** Only for running jobs: shares its column with `runAtWall`. */
+  get leaseEndUs(): number {
+    return this.page.more[this.row * M_FIELDS + M_DUE2]!;
+  }
+  set leaseEndUs(value: number) {
+    this.page.setMore(this.row, M_DUE2, value);
+  }
 }

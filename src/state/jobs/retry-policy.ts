@@ -1,6 +1,6 @@
 import { ENDLESS_RETRY, type RetryPolicy } from '../types.js';
-import { FLAG_ENDLESS, U_FIELDS, U_FLAGS } from './fields.js';
-import type { JobPage } from './page.js';
+import { FLAG_ENDLESS } from './fields.js';
+import type { JobRecord } from './record.js';
 
 /**
  * True for a policy equal to `ENDLESS_RETRY`. Compares the values, because a policy read from a snapshot is a different object.
@@ -17,7 +17,7 @@ export function isEndless(retry: RetryPolicy | null): boolean {
 }
 
 /** Retry policy of the job; null: the default in the replicated settings. */
-export function ownRetry(page: JobPage, row: number): RetryPolicy | null {
-  if ((page.u[row * U_FIELDS + U_FLAGS]! & FLAG_ENDLESS) !== 0) return ENDLESS_RETRY;
-  return page.extrasOf(row)?.retry ?? null;
+export function ownRetry(job: JobRecord): RetryPolicy | null {
+  if ((job.flags & FLAG_ENDLESS) !== 0) return ENDLESS_RETRY;
+  return job.extras?.retry ?? null;
 }

@@ -3,12 +3,19 @@ import { firstAtLeast } from '../../base/search.js';
 import type { Pages } from '../snapshot/page.js';
 import type { BodyStore, SpillStore } from '../types.js';
 import { INLINE_BODY_BYTES } from './body-pages.js';
-import { F_FIELDS, JOBS_PER_PAGE, L_PREV, M_FIELDS, M_FN_PREV, M_TOKEN } from './fields.js';
+import { F_FIELDS, JOBS_PER_PAGE, L_PREV, M_FIELDS, M_FN_PREV } from './fields.js';
 import { JobPage, type MemoryUse } from './page.js';
 import { Spill } from './spill.js';
 
 /** Number of recently used pages that are found without a look-up in the map. */
 const CACHED_PAGES = 1024;
+
+/** Location of the record of a job. */
+export interface JobPlace {
+  readonly seq: number;
+  readonly page: JobPage;
+  readonly row: number;
+}
 
 /** A doubly linked list of jobs. The links are columns of the records. */
 export class JobList {
@@ -149,10 +156,11 @@ export class JobTable {
   }
 
   /** Removes a record and its bodies. */
-  remove(seq: number, page: JobPage, row: number): void {
+  remove(job: JobPlace): void {
+    const { seq, page, row } = job;
     this.pages.touch(page);
     for (let column = 0; column < 2; column++) {
-      if (page.body(row, column) !== 0) this.setBody(seq, page, row, column, 0, 0);
+      if (page.body(row, column) !== 0) this.setBody(job, column, 0, 0);
     }
     page.remove(seq);
     this.#size--;
@@ -168,7 +176,7 @@ export class JobTable {
   }
 
   /** Replaces a body of the job by one of `length` bytes; handle 0: none. Column: 0 payload, 1 result. */
-  setBody(seq: number, page: JobPage, row: number, column: number, handle: number, length: number): void {
+  setBody({ seq, page, row }: JobPlace, column: number, handle: number, length: number): void {
     const before = page.body(row, column);
     let large = length > INLINE_BODY_BYTES;
     if (before !== 0) {
@@ -204,7 +212,7 @@ export class JobTable {
     }
   }
 
-  push(list: JobList, seq: number, page: JobPage, row: number): void {
+  push(list: JobList, { seq, page, row }: JobPlace): void {
     const { tail, column, stride } = list;
     const links = linksOf(list, page);
     const at = row * stride + column;
@@ -222,7 +230,7 @@ export class JobTable {
     list.size++;
   }
 
-  unlink(list: JobList, page: JobPage, row: number): void {
+  unlink(list: JobList, { page, row }: JobPlace): void {
     const { column, stride } = list;
     const links = linksOf(list, page);
     const at = row * stride + column;
@@ -244,11 +252,6 @@ export class JobTable {
       linksOf(list, behind)[behind.row(next) * stride + column] = prev;
     }
     list.size--;
-  }
-
-  /** Token of the job's lease. */
-  token(page: JobPage, row: number): number {
-    return page.more[row * M_FIELDS + M_TOKEN]!;
   }
 
   /** The next job in the list, 0 at the end. */

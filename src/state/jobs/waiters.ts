@@ -2,9 +2,8 @@ import type { NodeState } from '../nodes.js';
 import type { State } from '../state.js';
 import type { Extras, Waiter } from './extras.js';
 import { CANCELLED, RUNNING } from './fields.js';
-import type { JobPage } from './page.js';
 import { endWaiting } from './queueing.js';
-import { extrasFor, isAbandoned, stateOf } from './record.js';
+import { findRecord, type JobRecord } from './record.js';
 
 /*
  * Clients that wait for the end of a job, as declared in their submission (Gearman's foreground jobs). They are counted by
@@ -27,17 +26,16 @@ export function waiterCount(extras: Extras | null): number {
  * dropped when its waiting clients leave.
  */
 export function recordSubmitter(state: State, seq: number, waits: boolean): void {
-  const page = state.jobs.page(seq);
-  const row = page === null ? -1 : page.row(seq);
-  if (page === null || row < 0 || stateOf(page, row) > RUNNING) return;
+  const job = findRecord(state, seq);
+  if (job === null || job.state > RUNNING) return;
   if (waits) {
-    state.pages.touch(page);
-    changeCount(state, extrasFor(page, row), 1);
+    state.pages.touch(job.page);
+    changeCount(state, job.ensureExtras(), 1);
     return;
   }
-  const extras = page.extrasOf(row);
+  const { extras } = job;
   if (extras === null || !extras.droppable) return;
-  state.pages.touch(page);
+  state.pages.touch(job.page);
   extras.droppable = false;
 }
 
@@ -45,34 +43,26 @@ export function recordSubmitter(state: State, seq: number, waits: boolean): void
 export function changeWaiters(state: State, seq: number, change: number): void {
   // After a loss of pages the seq may belong to another job.
   if (state.lostData !== null) return;
-  const page = state.jobs.page(seq);
-  const row = page === null ? -1 : page.row(seq);
-  if (page === null || row < 0 || stateOf(page, row) > RUNNING) return;
-  state.pages.touch(page);
-  changeCount(state, extrasFor(page, row), change);
-  dropIfAbandoned(state, seq, page, row);
+  const job = findRecord(state, seq);
+  if (job === null || job.state > RUNNING) return;
+  state.pages.touch(job.page);
+  changeCount(state, job.ensureExtras(), change);
+  dropIfAbandoned(state, job);
 }
 
 /**
  * Removes the waiting clients of an incarnation that ended and whose clients did not return within the grace. The job's row may
  * be invalid afterwards.
  */
-export function removeWaiters(
-  state: State,
-  seq: number,
-  page: JobPage,
-  row: number,
-  incarnation: number,
-): void {
-  const extras = page.extrasOf(row)!;
-  state.pages.touch(page);
+export function removeWaiters(state: State, job: JobRecord, incarnation: number): void {
+  const extras = job.extras!;
+  state.pages.touch(job.page);
   extras.waiters = extras.waiters.filter((waiter) => waiter.incarnation !== incarnation);
-  dropIfAbandoned(state, seq, page, row);
+  dropIfAbandoned(state, job);
 }
 
-function dropIfAbandoned(state: State, seq: number, page: JobPage, row: number): void {
-  if (isAbandoned(page, row) && stateOf(page, row) !== RUNNING)
-    endWaiting(state, seq, CANCELLED, NO_WAITERS_LEFT);
+function dropIfAbandoned(state: State, job: JobRecord): void {
+  if (job.isAbandoned && job.state !== RUNNING) endWaiting(state, job.seq, CANCELLED, NO_WAITERS_LEFT);
 }
 
 /** Changes the count of the node whose batch is being applied. The count never falls below 0. */

@@ -1,5 +1,5 @@
-import type { FunctionState } from '../functions.js';
-import type { JobPage } from '../jobs/page.js';
+import { PAYLOAD } from '../jobs/fields.js';
+import type { JobRecord } from '../jobs/record.js';
 import type { State } from '../state.js';
 
 /** Upper limit for an assignment without its names, metadata and payload: numbers, times, tags and the reference to a blob. */
@@ -11,8 +11,8 @@ const BYTES_PER_UNIT = 3;
  * Upper limit for the bytes that a job takes in an answer to a worker. Computed from replicated values only, so the state machine
  * may base decisions on it.
  */
-export function assignmentBytes(state: State, fn: FunctionState, page: JobPage, row: number): number {
-  const payload = page.body(row, 0);
-  const units = fn.namespace.length + fn.name.length + (page.extrasOf(row)?.uniqueKey.length ?? 0);
+export function assignmentBytes(state: State, job: JobRecord): number {
+  const payload = job.body(PAYLOAD);
+  const units = job.fn.namespace.length + job.fn.name.length + (job.extras?.uniqueKey.length ?? 0);
   return FIXED_BYTES + units * BYTES_PER_UNIT + (payload === 0 ? 0 : state.payloads.length(payload));
 }

@@ -1,8 +1,7 @@
 import type { FunctionState } from '../functions.js';
 import { assign } from '../jobs/leases.js';
 import { unqueue } from '../jobs/lifecycle.js';
-import type { JobPage } from '../jobs/page.js';
-import { functionOf } from '../jobs/record.js';
+import { type JobRecord, recordOf } from '../jobs/record.js';
 import type { State } from '../state.js';
 import { addSweep, SWEEP } from '../sweep.js';
 import type { PriorityRank } from '../types.js';
@@ -14,10 +13,10 @@ import type { Session } from './class.js';
  * Assigns a job that is in no list to the session that supports its function and has waited longest. Returns false if no session
  * waits.
  */
-export function offer(state: State, fn: FunctionState, seq: number, page: JobPage, row: number): boolean {
-  const session = waitingSession(state, fn);
+export function offer(state: State, job: JobRecord): boolean {
+  const session = waitingSession(state, job.fn);
   if (session === null) return false;
-  assign(state, session, fn, seq, page, row);
+  assign(state, session, job);
   if (session.isPoll) stopPoll(state, session);
   return true;
 }
@@ -71,17 +70,14 @@ export function matchSession(state: State, session: Session): void {
 
 function headBytes(state: State, fn: FunctionState): number {
   const seq = fn.head(fn.best() as PriorityRank, state.jobs);
-  const page = state.jobs.pageOf(seq);
-  return assignmentBytes(state, fn, page, page.row(seq));
+  return assignmentBytes(state, recordOf(state, seq));
 }
 
 /** Size of the jobs that a long poll already holds: `matchFunction` assigns its first job before it calls `matchSession`. */
 function heldBytes(state: State, session: Session): number {
   let bytes = 0;
   for (let seq = session.held.head; seq !== 0; seq = state.jobs.next(session.held, seq)) {
-    const page = state.jobs.pageOf(seq);
-    const row = page.row(seq);
-    bytes += assignmentBytes(state, functionOf(state, page, row), page, row);
+    bytes += assignmentBytes(state, recordOf(state, seq));
   }
   return bytes;
 }
@@ -111,9 +107,8 @@ export function matchFunction(state: State, fn: FunctionState): void {
 
 function assignHead(state: State, session: Session, fn: FunctionState): void {
   const seq = fn.head(fn.best() as PriorityRank, state.jobs);
-  const page = state.jobs.pageOf(seq);
-  const row = page.row(seq);
-  state.pages.touch(page);
-  unqueue(state, fn, page, row);
-  assign(state, session, fn, seq, page, row);
+  const job = recordOf(state, seq);
+  state.pages.touch(job.page);
+  unqueue(state, job);
+  assign(state, session, job);
 }

@@ -2,17 +2,9 @@ import { crc32 } from 'node:zlib';
 import { ByteWriter, MalformedBytesError } from '../../base/bytes.js';
 import { writeBlobContent } from '../blob-refs.js';
 import { OUTCOME } from '../codec.js';
-import {
-  JOBS_PER_PAGE,
-  M_DATA_COUNT,
-  M_FIELDS,
-  M_OUTCOME,
-  SUCCEEDED,
-  U_DIGEST,
-  U_FIELDS,
-} from '../jobs/fields.js';
+import { JOBS_PER_PAGE, PAYLOAD, RESULT, SUCCEEDED } from '../jobs/fields.js';
 import type { JobPage } from '../jobs/page.js';
-import { functionOf, priorityOf, stateOf } from '../jobs/record.js';
+import { type JobRecord, recordIn } from '../jobs/record.js';
 import type { State } from '../state.js';
 
 /** A submission or result without content and content type has no body. Its digest is that of an empty meta. */
@@ -35,53 +27,53 @@ export class BodyCheck {
   /** Checks all jobs of a page, which must be in memory. Throws MalformedBytesError. */
   page(page: JobPage): void {
     for (let place = 0; place < JOBS_PER_PAGE; place++) {
-      const row = page.rows[place]!;
-      const wrong = row < 0 ? null : this.job(page, row);
+      const job = recordIn(this.#state, page, page.first + place);
+      const wrong = job === null ? null : this.job(job);
       if (wrong !== null) throw new MalformedBytesError(`job ${page.first + place} ${wrong}`);
     }
   }
 
   /** Returns what is wrong with the bodies of a job, or null. */
-  job(page: JobPage, row: number): string | null {
+  job(job: JobRecord): string | null {
     const names = this.#names;
-    const fn = functionOf(this.#state, page, row);
+    const { fn } = job;
     let name = names.get(fn.id);
     if (name === undefined) {
       name = crc32(`${fn.namespace}\u0000${fn.name}`);
       names.set(fn.id, name);
     }
-    if (submissionDigest(name, page, row) !== page.u[row * U_FIELDS + U_DIGEST]!) {
+    if (submissionDigest(name, job) !== job.digest) {
       return 'has another payload than was submitted';
     }
-    const hasResult = stateOf(page, row) === SUCCEEDED;
-    if (hasResult && resultDigest(page, row) !== page.more[row * M_FIELDS + M_OUTCOME]!) {
+    const hasResult = job.state === SUCCEEDED;
+    if (hasResult && resultDigest(job) !== job.outcomeDigest) {
       return 'has another result than its worker reported';
     }
     return null;
   }
 }
 
-function submissionDigest(name: number, page: JobPage, row: number): number {
-  const extras = page.extrasOf(row);
+function submissionDigest(name: number, job: JobRecord): number {
+  const { extras } = job;
   scratch.reset();
   if (extras !== null && extras.uniqueKey !== '') scratch.string(extras.uniqueKey);
   if (extras !== null && extras.payloadBlob !== null) writeBlobContent(scratch, extras.payloadBlob);
-  return (bodyDigest(name, page, row, 0) ^ priorityOf(page, row)) >>> 0;
+  return (bodyDigest(name, job, PAYLOAD) ^ job.priority) >>> 0;
 }
 
-function resultDigest(page: JobPage, row: number): number {
-  const resultBlob = page.extrasOf(row)?.resultBlob ?? null;
+function resultDigest(job: JobRecord): number {
+  const resultBlob = job.extras?.resultBlob ?? null;
   scratch.reset();
   if (resultBlob !== null) writeBlobContent(scratch, resultBlob);
-  scratch.u32(page.more[row * M_FIELDS + M_DATA_COUNT]!);
+  scratch.u32(job.dataCount);
   const kind = resultBlob === null ? OUTCOME.complete : OUTCOME.completeBlob;
-  return (bodyDigest(0, page, row, 1) ^ kind) >>> 0;
+  return (bodyDigest(0, job, RESULT) ^ kind) >>> 0;
 }
 
 /** Digest of the bytes in `scratch`, followed by the length and the bytes of the body. */
-function bodyDigest(before: number, page: JobPage, row: number, column: number): number {
-  const handle = page.body(row, column);
-  const body = handle === 0 ? EMPTY_BODY : page.payloads.get(handle);
+function bodyDigest(before: number, job: JobRecord, column: number): number {
+  const handle = job.body(column);
+  const body = handle === 0 ? EMPTY_BODY : job.page.payloads.get(handle);
   scratch.u32(body.length);
   return crc32(body, crc32(scratch.view(), before));
 }

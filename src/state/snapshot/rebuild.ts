@@ -1,28 +1,11 @@
 import { MalformedBytesError } from '../../base/bytes.js';
 import { setTimer } from '../jobs/due.js';
 import { listEnded } from '../jobs/ended.js';
-import {
-  F_FIELDS,
-  F_ORDER,
-  FLAG_ACKED,
-  JOBS_PER_PAGE,
-  M_FIELDS,
-  M_RUNNER,
-  M_SESSION,
-  M_STARTED_US,
-  M_TOKEN,
-  QUEUED,
-  RUNNING,
-  SCHEDULED,
-  U_FIELDS,
-  U_FLAGS,
-  U_FUNCTION,
-  U_ID,
-} from '../jobs/fields.js';
+import { JOBS_PER_PAGE, QUEUED, RUNNING, SCHEDULED } from '../jobs/fields.js';
 import { recountRunning } from '../jobs/leases.js';
 import { rank } from '../jobs/lifecycle.js';
 import type { JobPage } from '../jobs/page.js';
-import { functionOf, isReserved, priorityOf, stateOf } from '../jobs/record.js';
+import { type JobRecord, recordIn, recordOf } from '../jobs/record.js';
 import { announceJob, updateAvailability } from '../matching/availability.js';
 import type { Session } from '../matching/class.js';
 import { joinClass } from '../matching/classes.js';
@@ -93,11 +76,11 @@ export function* rebuild(state: State): Iterable<void> {
     check.page(jobs.ensureLoaded(page));
     for (let place = 0; place < JOBS_PER_PAGE; place++) {
       // Loading links of other jobs may have moved the page to disk.
-      const row = jobs.ensureLoaded(page).rows[place]!;
-      if (row < 0) continue;
-      const seq = page.first + place;
-      indexJob(state, seq);
-      for (const before of waiting.below(page.f[row * F_FIELDS + F_ORDER]!)) {
+      const job = recordIn(state, jobs.ensureLoaded(page), page.first + place);
+      if (job === null) continue;
+      const { seq, order } = job;
+      indexJob(state, job);
+      for (const before of waiting.below(order)) {
         listJob(state, before);
         if (spillPolicy.isOverLimit) yield unloadPages(state);
       }
@@ -138,14 +121,14 @@ function unloadPages({ spillPolicy }: State): void {
 /** Indexes the jobs of a page that is not in order. */
 function indexUnordered(state: State, page: JobPage, waiting: SortedJobs, running: SortedJobs): void {
   for (let place = 0; place < JOBS_PER_PAGE; place++) {
-    const row = page.rows[place]!;
-    if (row < 0) continue;
     const seq = page.first + place;
-    indexJob(state, seq);
-    if (stateOf(page, row) === RUNNING || isReserved(page, row)) {
-      running.add(seq, page.more[row * M_FIELDS + M_TOKEN]!);
+    const job = recordIn(state, page, seq);
+    if (job === null) continue;
+    indexJob(state, job);
+    if (job.state === RUNNING || job.isReserved) {
+      running.add(seq, job.token);
     } else {
-      waiting.add(seq, page.f[row * F_FIELDS + F_ORDER]!);
+      waiting.add(seq, job.order);
     }
   }
 }
@@ -171,59 +154,51 @@ function joinSession(state: State, session: Session): void {
   if (session.graceDueUs !== 0) session.timer = state.elapsedTimers.add(session.graceDueUs, -session.id);
 }
 
-function indexJob(state: State, seq: number): void {
-  const page = state.jobs.pageOf(seq);
-  const row = page.row(seq);
-  const wordOffset = row * U_FIELDS;
-  const fnId = page.u[wordOffset + U_FUNCTION]!;
+function indexJob(state: State, job: JobRecord): void {
+  const fnId = job.functionId;
   if (state.functions.get(fnId) === null) {
-    throw new MalformedBytesError(`job ${seq} refers to the missing function ${fnId}`);
+    throw new MalformedBytesError(`job ${job.seq} refers to the missing function ${fnId}`);
   }
-  const fn = functionOf(state, page, row);
-  const at = stateOf(page, row);
-  fn.counts[at] = fn.counts[at]! + 1;
-  state.byState[at] = state.byState[at]! + 1;
-  const id = wordOffset + U_ID;
-  state.ids.add(mixId(page.u[id]!, page.u[id + 1]!, page.u[id + 2]!, page.u[id + 3]!), seq);
-  const extras = page.extrasOf(row);
+  const { fn } = job;
+  fn.counts[job.state] = fn.counts[job.state]! + 1;
+  state.byState[job.state] = state.byState[job.state]! + 1;
+  state.ids.add(mixId(job.idWord(0), job.idWord(1), job.idWord(2), job.idWord(3)), job.seq);
+  const { extras } = job;
   if (extras !== null) state.blobs.restore(extras);
   const uniqueKey = extras?.uniqueKey ?? '';
-  if (uniqueKey !== '' && at <= RUNNING) state.uniqueKeys.add(mixText(uniqueKey, fn.id), seq);
-  const runner = page.more[row * M_FIELDS + M_RUNNER]!;
+  if (uniqueKey !== '' && job.state <= RUNNING) state.uniqueKeys.add(mixText(uniqueKey, fn.id), job.seq);
+  const { runner } = job;
   if (runner !== 0 && state.runners.get(runner) === null) {
-    throw new MalformedBytesError(`job ${seq} refers to the missing runner ${runner}`);
+    throw new MalformedBytesError(`job ${job.seq} refers to the missing runner ${runner}`);
   }
   state.runners.hold(runner);
 }
 
 /** Adds a job that is neither running nor reserved to its list. Jobs must come in ascending order of F_ORDER. */
 function listJob(state: State, seq: number): void {
-  const page = state.jobs.pageOf(seq);
-  const row = page.row(seq);
-  const fn = functionOf(state, page, row);
-  const at = stateOf(page, row);
-  if (at === SCHEDULED) {
-    state.jobs.push(fn.scheduled, seq, page, row);
-  } else if (at === QUEUED) {
-    state.jobs.push(fn.waiting[priorityOf(page, row)], seq, page, row);
+  const job = recordOf(state, seq);
+  const { fn } = job;
+  if (job.state === SCHEDULED) {
+    state.jobs.push(fn.scheduled, job);
+  } else if (job.state === QUEUED) {
+    state.jobs.push(fn.waiting[job.priority], job);
   } else {
-    listEnded(state, fn, seq, page, row);
+    listEnded(state, job);
   }
-  setTimer(state, seq, page, row);
+  setTimer(state, job);
 }
 
 /** Adds a running or reserved job to the jobs that its session holds. Jobs must come in ascending order of their tokens. */
 function holdJob(state: State, seq: number): void {
-  const page = state.jobs.pageOf(seq);
-  const row = page.row(seq);
-  const token = page.more[row * M_FIELDS + M_TOKEN]!;
-  const session = state.sessions.get(page.more[row * M_FIELDS + M_SESSION]!);
+  const job = recordOf(state, seq);
+  const { token } = job;
+  const session = state.sessions.get(job.session);
   if (session === null) throw new MalformedBytesError(`job ${seq} refers to a missing session`);
-  state.jobs.push(session.held, seq, page, row);
-  if (isReserved(page, row)) rank(functionOf(state, page, row).reserved, seq, page, row);
+  state.jobs.push(session.held, job);
+  if (job.isReserved) rank(job.fn.reserved, job);
   state.tokens.add(token, seq);
-  if ((page.u[row * U_FIELDS + U_FLAGS]! & FLAG_ACKED) === 0) {
-    state.acks.push(token, page.more[row * M_FIELDS + M_STARTED_US]!);
+  if (!job.isAcknowledged) {
+    state.acks.push(token, job.startedUs);
   }
-  setTimer(state, seq, page, row);
+  setTimer(state, job);
 }

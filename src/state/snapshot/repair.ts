@@ -1,6 +1,5 @@
-import { JOBS_PER_PAGE, M_FIELDS, M_RUNNER, M_SESSION, M_TOKEN } from '../jobs/fields.js';
-import type { JobPage } from '../jobs/page.js';
-import { functionOf } from '../jobs/record.js';
+import { JOBS_PER_PAGE } from '../jobs/fields.js';
+import { type JobRecord, recordIn } from '../jobs/record.js';
 import type { NodeState } from '../nodes.js';
 import type { State } from '../state.js';
 import { BodyCheck } from './body-check.js';
@@ -18,13 +17,13 @@ export function* repairRecords(state: State, incomplete: ReadonlyMap<number, num
     const isSpilled = page.spilledTo !== null;
     jobs.ensureLoaded(page);
     for (let place = 0; place < JOBS_PER_PAGE && !page.isRemoved; place++) {
-      const row = page.rows[place]!;
-      if (row < 0) continue;
-      if (incomplete.has(page.number) && check.job(page, row) !== null) {
-        jobs.remove(page.first + place, page, row);
+      const job = recordIn(state, page, page.first + place);
+      if (job === null) continue;
+      if (incomplete.has(page.number) && check.job(job) !== null) {
+        jobs.remove(job);
         state.lostData!.jobsMax++;
       } else {
-        repairJob(state, page, row);
+        repairJob(state, job);
       }
     }
     if (isSpilled) jobs.unload(page);
@@ -32,16 +31,15 @@ export function* repairRecords(state: State, incomplete: ReadonlyMap<number, num
   }
 }
 
-function repairJob(state: State, page: JobPage, row: number): void {
-  const offset = row * M_FIELDS;
-  const runner = page.more[offset + M_RUNNER]!;
+function repairJob(state: State, job: JobRecord): void {
+  const { runner } = job;
   if (runner !== 0 && state.runners.get(runner) === null) {
-    state.pages.touch(page);
-    page.setMore(row, M_RUNNER, 0);
+    state.pages.touch(job.page);
+    job.runner = 0;
   }
-  const session = page.more[offset + M_SESSION]!;
-  if (page.more[offset + M_TOKEN] === 0 || state.sessions.get(session) !== null) return;
-  const { namespace } = functionOf(state, page, row);
+  const { session } = job;
+  if (job.token === 0 || state.sessions.get(session) !== null) return;
+  const { namespace } = job.fn;
   state.sessions.create(session, namespace, '', Buffer.alloc(0), false, '', 0);
 }
 

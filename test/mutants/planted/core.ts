@@ -7,8 +7,8 @@ export const CORE: readonly Mutant[] = [
     rule: 'timers still fire after a snapshot is restored',
     edits: [
       {
-        text: '    listEnded(state, fn, seq, page, row);\n  }\n  setTimer(state, seq, page, row);\n',
-        replacement: '    listEnded(state, fn, seq, page, row);\n  }\n',
+        text: '    listEnded(state, job);\n  }\n  setTimer(state, job);\n',
+        replacement: '    listEnded(state, job);\n  }\n',
       },
     ],
   },
@@ -37,8 +37,8 @@ export const CORE: readonly Mutant[] = [
     rule: 'at most one live job has a unique key, even after a snapshot is restored',
     edits: [
       {
-        text: "if (uniqueKey !== '' && at <= RUNNING) state",
-        replacement: "if (uniqueKey !== '' && at < RUNNING) state",
+        text: "if (uniqueKey !== '' && job.state <= RUNNING) state",
+        replacement: "if (uniqueKey !== '' && job.state < RUNNING) state",
       },
     ],
   },
@@ -73,8 +73,7 @@ export const CORE: readonly Mutant[] = [
     edits: [
       {
         text: 'const running = state.tokens.get(token);',
-        replacement: `const page = named === 0 ? null : state.jobs.page(named);
-  const held = page !== null && page.row(named) >= 0 && page.more[page.row(named) * M_FIELDS + M_TOKEN] !== 0;
+        replacement: `const held = named !== 0 && (findRecord(state, named)?.token ?? 0) !== 0;
   const running = held ? named : state.tokens.get(token);`,
       },
     ],
@@ -85,9 +84,9 @@ export const CORE: readonly Mutant[] = [
     faults: ['message-loss', 'flap', 'crash', 'partition'],
     edits: [
       {
-        text: '  more[offset + M_LAST_TOKEN] = more[offset + M_TOKEN]!;\n  more[offset + M_LAST_REVISION] = state.index;\n  const session = unassign(state, fn, page, row);\n',
+        text: '  job.lastToken = job.token;\n  job.lastRevision = state.index;\n  const session = unassign(state, job);\n',
         replacement:
-          '  const session = unassign(state, fn, page, row);\n  more[offset + M_LAST_TOKEN] = more[offset + M_TOKEN]!;\n  more[offset + M_LAST_REVISION] = state.index;\n',
+          '  const session = unassign(state, job);\n  job.lastToken = job.token;\n  job.lastRevision = state.index;\n',
       },
     ],
   },
@@ -116,9 +115,9 @@ export const CORE: readonly Mutant[] = [
     rule: 'a job that returns to its queue goes to the tail of its priority',
     edits: [
       {
-        text: "enterState(state, fn, page, row, QUEUED); state.effects.job(seq, 'queued'); queue(state, fn, seq, page, row);",
+        text: "enterState(state, job, QUEUED); state.effects.job(job.seq, 'queued'); queue(state, job);",
         replacement:
-          "enterState(state, fn, page, row, QUEUED); state.effects.job(seq, 'queued'); returnReserved(state, fn, seq, page, row);",
+          "enterState(state, job, QUEUED); state.effects.job(job.seq, 'queued'); returnReserved(state, job);",
       },
     ],
   },
@@ -138,8 +137,8 @@ export const CORE: readonly Mutant[] = [
     rule: 'the retention of a job begins at its end',
     edits: [
       {
-        text: 'return own < 0 ? 0 : more[at + M_FINISHED_WALL]! + own;',
-        replacement: 'return own < 0 ? 0 : more[at + M_STARTED_WALL]! + own;',
+        text: 'return own < 0 ? 0 : job.finishedWall + own;',
+        replacement: 'return own < 0 ? 0 : job.startedWall + own;',
       },
     ],
   },
