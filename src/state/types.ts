@@ -180,6 +180,7 @@ export interface AssignedJob {
   readonly traceparent: string;
   readonly uniqueKey: string;
   readonly maxAttempts: number;
+  /** Run timeout of the running attempt: the worker's if it has set one, else the job's. 0: none. */
   readonly runTimeoutMs: number;
   readonly attempt: number;
   /** Token of the live lease, 0 without one. A queued job with a token is reserved. */
@@ -193,6 +194,8 @@ export interface AssignedJob {
 
 /** A job as of `revision`. A copy, except for `payload` and `result`: views that are valid only in this turn. */
 export interface JobView extends AssignedJob {
+  /** Run timeout with which the job was submitted. 0: none. */
+  readonly runTimeoutMs: number;
   readonly foreground: boolean;
   /** Number of clients that wait for the end of the job. Counts only clients that submitted it with `waits`. */
   readonly waiters: number;

@@ -53,7 +53,7 @@ export function jobView(state: State, seq: number): JobView | null {
     traceparent: assigned.traceparent,
     uniqueKey: assigned.uniqueKey,
     maxAttempts: assigned.maxAttempts,
-    runTimeoutMs: assigned.runTimeoutMs,
+    runTimeoutMs: job.runTimeoutMs,
     attempt: assigned.attempt,
     token: assigned.token,
     createdWall: assigned.createdWall,
@@ -105,7 +105,8 @@ export function assignedJob(state: State, seq: number): AssignedJob | null {
     traceparent: submission.traceparent,
     uniqueKey: extras?.uniqueKey ?? '',
     maxAttempts: ownRetry(job)?.maxAttempts || state.settings.maxAttempts,
-    runTimeoutMs: job.runTimeoutMs,
+    runTimeoutMs:
+      job.state === RUNNING && job.dueUs !== 0 ? (job.dueUs - job.startedUs) / 1000 : job.runTimeoutMs,
     attempt: job.attempt,
     token: job.token,
     createdWall: job.createdWall,

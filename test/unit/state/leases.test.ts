@@ -140,6 +140,24 @@ describe('outcomes', () => {
 });
 
 describe('running jobs', () => {
+  it.each([
+    { worker: 50, job: 500, assigned: 50 },
+    { worker: 900, job: 500, assigned: 900 },
+    { worker: 50, job: 0, assigned: 50 },
+    { worker: 0, job: 500, assigned: 500 },
+    { worker: 0, job: 0, assigned: 0 },
+  ])(
+    'are assigned with a run timeout of $assigned ms if the worker sets $worker and the job $job',
+    ({ worker, job, assigned }) => {
+      const fixture = new CoreFixture();
+      fixture.open(1, [{ name: 'f', concurrency: 0, runTimeoutMs: worker }]);
+      const seq = fixture.submit({ runTimeoutMs: job });
+      fixture.advanceElapsed(10);
+      expect(fixture.core.assignedJob(seq)!.runTimeoutMs).toBe(assigned);
+      expect(fixture.core.job(seq)!.runTimeoutMs).toBe(job);
+    },
+  );
+
   it('time out after their own run timeout or that of the worker, whichever is shorter', () => {
     const fixture = new CoreFixture({ initialBackoffMs: 0, maxAttempts: 2 });
     const session = fixture.open(1, [{ name: 'f', concurrency: 0, runTimeoutMs: 50 }]);
