@@ -1,6 +1,7 @@
 import type { ByteReader } from '../../base/bytes.js';
 import { readCount } from '../codec.js';
 import { holderOf } from '../jobs/leases.js';
+import { recordOf } from '../jobs/record.js';
 import { updateAvailability } from '../matching/availability.js';
 import { clearGrace } from '../matching/classes.js';
 import { releaseUnclaimed } from '../sessions-end.js';
@@ -39,7 +40,7 @@ export function sessionAttach(state: State, reader: ByteReader): void {
   const value = { value: session.id, epoch: session.epoch };
   for (const token of claimed) {
     const seq = state.tokens.get(token);
-    if (seq !== 0 && holderOf(state, seq) === session.id) acknowledge(state, seq);
+    if (seq !== 0 && holderOf(state, seq) === session.id) acknowledge(state, recordOf(state, seq));
   }
   claimed.sort((a, b) => a - b);
   addSweep(state, SWEEP.unclaimed, session.id, session.epoch, 0, [state.lastToken, ...claimed]);

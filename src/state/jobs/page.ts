@@ -174,7 +174,7 @@ export class JobPage extends StatePage implements BodySource {
 
   /** The second parts for writing. Creates them if the page has none. */
   ownMore(): Float64Array {
-    return ownOrNull(this.more) ?? this.#addMore();
+    return this.more === NO_MORE ? this.#addMore() : (this.more as Float64Array);
   }
 
   /** Sets a number of the second part. Writing a zero does not create second parts. */

@@ -77,14 +77,23 @@ export function recordIn(state: State, page: JobPage, seq: number): JobRecord | 
  * and when the page moves to disk.
  */
 export class JobRecord implements JobPlace {
-  readonly fn: FunctionState;
+  // `declare` avoids that each field is first set to undefined. A cursor is created several times for each job.
+  declare readonly seq: number;
+  declare readonly page: JobPage;
+  declare readonly row: number;
+  declare readonly fn: FunctionState;
+  /** Start of the row in `page.u`, `page.f` and `page.more`. */
+  declare private readonly wordsAt: number;
+  declare private readonly numbersAt: number;
+  declare private readonly moreAt: number;
 
-  constructor(
-    state: State,
-    readonly seq: number,
-    readonly page: JobPage,
-    readonly row: number,
-  ) {
+  constructor(state: State, seq: number, page: JobPage, row: number) {
+    this.seq = seq;
+    this.page = page;
+    this.row = row;
+    this.wordsAt = row * U_FIELDS;
+    this.numbersAt = row * F_FIELDS;
+    this.moreAt = row * M_FIELDS;
     this.fn = state.functions.byId(this.functionId);
   }
 
@@ -138,12 +147,12 @@ export class JobRecord implements JobPlace {
 
   /** Returns one of the four words of the job's id. */
   idWord(word: number): number {
-    return this.page.u[this.row * U_FIELDS + U_ID + word]!;
+    return this.page.u[this.wordsAt + U_ID + word]!;
   }
 
   setId(a: number, b: number, c: number, d: number): void {
     const { u } = this.page;
-    const at = this.row * U_FIELDS + U_ID;
+    const at = this.wordsAt + U_ID;
     u[at] = a;
     u[at + 1] = b;
     u[at + 2] = c;
@@ -157,7 +166,7 @@ export class JobRecord implements JobPlace {
 
   /** Retention that the job itself requests, in milliseconds; -1: the default. */
   get ownRetentionMs(): number {
-    return (this.flags & FLAG_RETENTION) === 0 ? -1 : this.page.more[this.row * M_FIELDS + M_RETENTION]!;
+    return (this.flags & FLAG_RETENTION) === 0 ? -1 : this.page.more[this.moreAt + M_RETENTION]!;
   }
 
   setOwnRetention(ms: number): void {
@@ -167,183 +176,183 @@ export class JobRecord implements JobPlace {
 
   /** Wall ms at which the job was last queued. */
   get queuedWall(): number {
-    return this.page.more[this.row * M_FIELDS + M_QUEUED_WALL]! || this.createdWall;
+    return this.page.more[this.moreAt + M_QUEUED_WALL]! || this.createdWall;
   }
   set queuedWall(wall: number) {
     this.page.setMore(this.row, M_QUEUED_WALL, wall === this.createdWall ? 0 : wall);
   }
 
   get digest(): number {
-    return this.page.u[this.row * U_FIELDS + U_DIGEST]!;
+    return this.page.u[this.wordsAt + U_DIGEST]!;
   }
   set digest(value: number) {
-    this.page.u[this.row * U_FIELDS + U_DIGEST] = value;
+    this.page.u[this.wordsAt + U_DIGEST] = value;
   }
 
   get functionId(): number {
-    return this.page.u[this.row * U_FIELDS + U_FUNCTION]!;
+    return this.page.u[this.wordsAt + U_FUNCTION]!;
   }
 
   get seed(): number {
-    return this.page.u[this.row * U_FIELDS + U_SEED]!;
+    return this.page.u[this.wordsAt + U_SEED]!;
   }
   set seed(value: number) {
-    this.page.u[this.row * U_FIELDS + U_SEED] = value;
+    this.page.u[this.wordsAt + U_SEED] = value;
   }
 
   get flags(): number {
-    return this.page.u[this.row * U_FIELDS + U_FLAGS]!;
+    return this.page.u[this.wordsAt + U_FLAGS]!;
   }
   set flags(value: number) {
-    this.page.u[this.row * U_FIELDS + U_FLAGS] = value;
+    this.page.u[this.wordsAt + U_FLAGS] = value;
   }
 
   get order(): number {
-    return this.page.f[this.row * F_FIELDS + F_ORDER]!;
+    return this.page.f[this.numbersAt + F_ORDER]!;
   }
   set order(value: number) {
-    this.page.f[this.row * F_FIELDS + F_ORDER] = value;
+    this.page.f[this.numbersAt + F_ORDER] = value;
   }
 
   get createdWall(): number {
-    return this.page.f[this.row * F_FIELDS + F_CREATED_WALL]!;
+    return this.page.f[this.numbersAt + F_CREATED_WALL]!;
   }
   set createdWall(value: number) {
-    this.page.f[this.row * F_FIELDS + F_CREATED_WALL] = value;
+    this.page.f[this.numbersAt + F_CREATED_WALL] = value;
   }
 
   get createdUs(): number {
-    return this.page.f[this.row * F_FIELDS + F_CREATED_US]!;
+    return this.page.f[this.numbersAt + F_CREATED_US]!;
   }
   set createdUs(value: number) {
-    this.page.f[this.row * F_FIELDS + F_CREATED_US] = value;
+    this.page.f[this.numbersAt + F_CREATED_US] = value;
   }
 
   get revision(): number {
-    return this.page.f[this.row * F_FIELDS + F_REVISION]!;
+    return this.page.f[this.numbersAt + F_REVISION]!;
   }
   set revision(value: number) {
-    this.page.f[this.row * F_FIELDS + F_REVISION] = value;
+    this.page.f[this.numbersAt + F_REVISION] = value;
   }
 
   get attempt(): number {
-    return this.page.more[this.row * M_FIELDS + M_ATTEMPT]!;
+    return this.page.more[this.moreAt + M_ATTEMPT]!;
   }
   set attempt(value: number) {
-    this.page.setMore(this.row, M_ATTEMPT, value);
+    this.page.ownMore()[this.moreAt + M_ATTEMPT] = value;
   }
 
   get outcomeDigest(): number {
-    return this.page.more[this.row * M_FIELDS + M_OUTCOME]!;
+    return this.page.more[this.moreAt + M_OUTCOME]!;
   }
   set outcomeDigest(value: number) {
-    this.page.setMore(this.row, M_OUTCOME, value);
+    this.page.ownMore()[this.moreAt + M_OUTCOME] = value;
   }
 
   get runner(): number {
-    return this.page.more[this.row * M_FIELDS + M_RUNNER]!;
+    return this.page.more[this.moreAt + M_RUNNER]!;
   }
   set runner(value: number) {
-    this.page.setMore(this.row, M_RUNNER, value);
+    this.page.ownMore()[this.moreAt + M_RUNNER] = value;
   }
 
   get dataCount(): number {
-    return this.page.more[this.row * M_FIELDS + M_DATA_COUNT]!;
+    return this.page.more[this.moreAt + M_DATA_COUNT]!;
   }
   set dataCount(value: number) {
-    this.page.setMore(this.row, M_DATA_COUNT, value);
+    this.page.ownMore()[this.moreAt + M_DATA_COUNT] = value;
   }
 
   get token(): number {
-    return this.page.more[this.row * M_FIELDS + M_TOKEN]!;
+    return this.page.more[this.moreAt + M_TOKEN]!;
   }
   set token(value: number) {
-    this.page.setMore(this.row, M_TOKEN, value);
+    this.page.ownMore()[this.moreAt + M_TOKEN] = value;
   }
 
   get session(): number {
-    return this.page.more[this.row * M_FIELDS + M_SESSION]!;
+    return this.page.more[this.moreAt + M_SESSION]!;
   }
   set session(value: number) {
-    this.page.setMore(this.row, M_SESSION, value);
+    this.page.ownMore()[this.moreAt + M_SESSION] = value;
   }
 
   get startedWall(): number {
-    return this.page.more[this.row * M_FIELDS + M_STARTED_WALL]!;
+    return this.page.more[this.moreAt + M_STARTED_WALL]!;
   }
   set startedWall(value: number) {
-    this.page.setMore(this.row, M_STARTED_WALL, value);
+    this.page.ownMore()[this.moreAt + M_STARTED_WALL] = value;
   }
 
   get startedUs(): number {
-    return this.page.more[this.row * M_FIELDS + M_STARTED_US]!;
+    return this.page.more[this.moreAt + M_STARTED_US]!;
   }
   set startedUs(value: number) {
-    this.page.setMore(this.row, M_STARTED_US, value);
+    this.page.ownMore()[this.moreAt + M_STARTED_US] = value;
   }
 
   get finishedWall(): number {
-    return this.page.more[this.row * M_FIELDS + M_FINISHED_WALL]!;
+    return this.page.more[this.moreAt + M_FINISHED_WALL]!;
   }
   set finishedWall(value: number) {
-    this.page.setMore(this.row, M_FINISHED_WALL, value);
+    this.page.ownMore()[this.moreAt + M_FINISHED_WALL] = value;
   }
 
   get dueUs(): number {
-    return this.page.more[this.row * M_FIELDS + M_DUE_US]!;
+    return this.page.more[this.moreAt + M_DUE_US]!;
   }
   set dueUs(value: number) {
-    this.page.setMore(this.row, M_DUE_US, value);
+    this.page.ownMore()[this.moreAt + M_DUE_US] = value;
   }
 
   get runTimeoutMs(): number {
-    return this.page.more[this.row * M_FIELDS + M_RUN_TIMEOUT]!;
+    return this.page.more[this.moreAt + M_RUN_TIMEOUT]!;
   }
   set runTimeoutMs(value: number) {
     this.page.setMore(this.row, M_RUN_TIMEOUT, value);
   }
 
   get lastToken(): number {
-    return this.page.more[this.row * M_FIELDS + M_LAST_TOKEN]!;
+    return this.page.more[this.moreAt + M_LAST_TOKEN]!;
   }
   set lastToken(value: number) {
-    this.page.setMore(this.row, M_LAST_TOKEN, value);
+    this.page.ownMore()[this.moreAt + M_LAST_TOKEN] = value;
   }
 
   get lastRevision(): number {
-    return this.page.more[this.row * M_FIELDS + M_LAST_REVISION]!;
+    return this.page.more[this.moreAt + M_LAST_REVISION]!;
   }
   set lastRevision(value: number) {
-    this.page.setMore(this.row, M_LAST_REVISION, value);
+    this.page.ownMore()[this.moreAt + M_LAST_REVISION] = value;
   }
 
   get rankHandle(): number {
-    return this.page.more[this.row * M_FIELDS + M_RANKED]!;
+    return this.page.more[this.moreAt + M_RANKED]!;
   }
   set rankHandle(value: number) {
-    this.page.setMore(this.row, M_RANKED, value);
+    this.page.ownMore()[this.moreAt + M_RANKED] = value;
   }
 
   get timer(): number {
-    return this.page.more[this.row * M_FIELDS + M_TIMER]!;
+    return this.page.more[this.moreAt + M_TIMER]!;
   }
   set timer(value: number) {
-    this.page.setMore(this.row, M_TIMER, value);
+    this.page.ownMore()[this.moreAt + M_TIMER] = value;
   }
 
   /** Only for scheduled jobs: shares its column with `leaseEndUs`. */
   get runAtWall(): number {
-    return this.page.more[this.row * M_FIELDS + M_DUE2]!;
+    return this.page.more[this.moreAt + M_DUE2]!;
   }
   set runAtWall(value: number) {
-    this.page.setMore(this.row, M_DUE2, value);
+    this.page.ownMore()[this.moreAt + M_DUE2] = value;
   }
 
   /** Only for running jobs: shares its column with `runAtWall`. */
   get leaseEndUs(): number {
-    return this.page.more[this.row * M_FIELDS + M_DUE2]!;
+    return this.page.more[this.moreAt + M_DUE2]!;
   }
   set leaseEndUs(value: number) {
-    this.page.setMore(this.row, M_DUE2, value);
+    this.page.ownMore()[this.moreAt + M_DUE2] = value;
   }
 }

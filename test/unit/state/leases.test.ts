@@ -158,7 +158,7 @@ describe('running jobs', () => {
     },
   );
 
-  it('time out after their own run timeout or that of the worker, whichever is shorter', () => {
+  it('time out after the run timeout of the worker, or after their own if the worker sets none', () => {
     const fixture = new CoreFixture({ initialBackoffMs: 0, maxAttempts: 2 });
     const session = fixture.open(1, [{ name: 'f', concurrency: 0, runTimeoutMs: 50 }]);
     const seq = fixture.submit({ runTimeoutMs: 500 });
