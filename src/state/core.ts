@@ -25,13 +25,13 @@ import { withDefaults } from './settings.js';
 import { beginSnapshot } from './snapshot/cursor.js';
 import { beginRestore } from './snapshot/restore.js';
 import { State } from './state.js';
+import type { BodyStore, SpillOptions } from './stores.js';
 import type { JobId } from './tables/hash.js';
 import type { QueueCounters } from './tally.js';
 import { nextDue } from './timers.js';
 import type {
   AssignedJob,
   BlobRef,
-  BodyStore,
   Effects,
   JobState,
   JobView,
@@ -41,7 +41,6 @@ import type {
   ScheduleView,
   SessionView,
   Settings,
-  SpillOptions,
 } from './types.js';
 import {
   assignedJob,

@@ -8,4 +8,5 @@ export type * from './interface.js';
 export { FIRST_LEVEL, SUPPORTED_LEVEL } from './levels.js';
 export { NO_EFFECTS } from './new-cluster.js';
 export { levelOfPage } from './state.js';
+export type * from './stores.js';
 export * from './types.js';

@@ -15,13 +15,14 @@ import { ScheduleTable } from './schedules/table.js';
 import { SessionTable } from './sessions.js';
 import { settingKeys } from './settings.js';
 import { Pages, PlainPage } from './snapshot/page.js';
+import type { BodyStore, SpillOptions } from './stores.js';
 import type { Sweep } from './sweep.js';
 import { AckRing } from './tables/ack-ring.js';
 import type { JobId } from './tables/hash.js';
 import { HashIndex } from './tables/hash-index.js';
 import { TimerHeap } from './tables/timer-heap.js';
 import { TokenTable } from './tables/token-table.js';
-import type { BodyStore, Effects, LostData, Settings, SpillOptions } from './types.js';
+import type { Effects, LostData, Settings } from './types.js';
 
 /** Version of the snapshot format. */
 const FORMAT = 2;

@@ -1,5 +1,5 @@
 import { invariant } from '../base/invariant.js';
-import type { BodyStore } from '../state/types.js';
+import type { BodyStore } from '../state/stores.js';
 
 /** Maximum size of a slot in bytes. A larger body gets its own chunk. */
 const SLOT_MAX = 64 * 1024;

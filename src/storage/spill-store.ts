@@ -2,7 +2,7 @@ import { crc32 } from 'node:zlib';
 import type { Clock, Timer } from '../base/clock.js';
 import { invariant } from '../base/invariant.js';
 import type { Log } from '../base/log.js';
-import type { SpillStore } from '../state/types.js';
+import type { SpillStore } from '../state/stores.js';
 import type { Disk, DiskFile } from './disk.js';
 import { diskError, StorageError } from './errors.js';
 

@@ -1,6 +1,6 @@
 import { ByteReader, type ByteWriter } from '../../base/bytes.js';
 import type { PagePart } from '../snapshot/page.js';
-import type { BodyStore } from '../types.js';
+import type { BodyStore } from '../stores.js';
 import { JOBS_PER_PAGE } from './fields.js';
 import type { Numbers } from './row-pool.js';
 

@@ -1,8 +1,8 @@
 import { ByteReader, ByteWriter, MalformedBytesError } from '../../base/bytes.js';
 import { invariant } from '../../base/invariant.js';
 import { type FrozenPage, type PagePart, type PartName, type Skip, StatePage } from '../snapshot/page.js';
+import type { BodyStore } from '../stores.js';
 import type { Hash64 } from '../tables/hash.js';
-import type { BodyStore } from '../types.js';
 import { BODY_GROUPS, type BodySource, freezeBodies, INLINE_BODY_BYTES } from './body-pages.js';
 import { copyExtras, type Extras, readExtras, writeExtras } from './extras.js';
 import {

@@ -1,6 +1,6 @@
 import { ByteReader, ByteWriter } from '../../base/bytes.js';
 import type { Pages } from '../snapshot/page.js';
-import type { SpillStore } from '../types.js';
+import type { SpillStore } from '../stores.js';
 import { readImage, writeImage } from './image.js';
 import type { JobPage, PageLoader } from './page.js';
 

@@ -1,7 +1,7 @@
 import { invariant } from '../../base/invariant.js';
 import { firstAtLeast } from '../../base/search.js';
 import type { Pages } from '../snapshot/page.js';
-import type { BodyStore, SpillStore } from '../types.js';
+import type { BodyStore, SpillStore } from '../stores.js';
 import { INLINE_BODY_BYTES } from './body-pages.js';
 import { F_FIELDS, JOBS_PER_PAGE, L_PREV, M_FIELDS, M_FN_PREV } from './fields.js';
 import { JobPage, type MemoryUse } from './page.js';

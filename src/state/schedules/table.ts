@@ -5,8 +5,9 @@ import { firstAtLeast } from '../../base/search.js';
 import { readCalendar, writeCalendar } from '../codec.js';
 import { readRetry, writeRetry } from '../jobs/extras.js';
 import { type FrozenPage, type Pages, PlainPage, StatePage } from '../snapshot/page.js';
+import type { BodyStore } from '../stores.js';
 import type { Hash64, JobId } from '../tables/hash.js';
-import type { BodyStore, RetryPolicy } from '../types.js';
+import type { RetryPolicy } from '../types.js';
 
 export const SCHEDULES_PER_PAGE = 256;
 

@@ -1,0 +1,36 @@
+/* Storage that a node provides to the state machine. */
+
+/** Stores bytes outside the JavaScript heap. Handles are node-local and never part of the replicated state; 0 is no handle. */
+export interface BodyStore {
+  put(bytes: Uint8Array): number;
+  /** Returns a view that is valid until `release` of this handle. */
+  get(handle: number): Uint8Array;
+  /** Number of bytes that `get` returns, without creating a view. */
+  length(handle: number): number;
+  release(handle: number): void;
+  readonly bytes: number;
+}
+
+/**
+ * Stores pages of jobs that do not fit into memory. Handles are node-local and never part of the replicated state; 0 is no
+ * handle. The content does not survive the process.
+ */
+export interface SpillStore {
+  /** False while the disk is full or too slow: `put` must not be called. */
+  readonly accepts: boolean;
+  /** Copies the bytes. */
+  put(bytes: Uint8Array): number;
+  /** Returns a view on the `length` bytes of this handle, valid until the next `get`. Throws if the disk fails. */
+  get(handle: number, length: number): Uint8Array;
+  release(handle: number, length: number): void;
+  /** True if some content should be stored again to free disk space: see `isScattered`. */
+  readonly isWasteful: boolean;
+  /** True if the file with this content is mostly unused. Put the content again and release this handle to free the file. */
+  isScattered(handle: number): boolean;
+}
+
+export interface SpillOptions {
+  readonly store: SpillStore;
+  /** Approximate memory limit for records and payloads of jobs. Above it, pages move to `store`. */
+  readonly memoryBytes: number;
+}
