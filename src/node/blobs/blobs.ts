@@ -79,6 +79,7 @@ export class Blobs {
     this.#parts = parts;
     this.claims = new BlobClaims(parts);
     this.#transfers = new BlobTransfers({
+      ownName: parts.cluster.ownName,
       transport: parts.transport,
       clock: parts.clock,
       accept: (_, put) => this.#accept(put),

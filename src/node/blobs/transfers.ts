@@ -62,6 +62,7 @@ export interface StreamListener {
 }
 
 export interface TransfersParts {
+  readonly ownName: string;
   readonly transport: Pick<Transport, 'send' | 'isConnected'>;
   readonly clock: Clock;
   /** A peer offers a blob. Resolves with null if this node already has it, and rejects if it must not be stored. */
@@ -312,7 +313,7 @@ export class BlobTransfers {
   readonly #parts: TransfersParts;
   readonly #outgoing = new Map<string, Outgoing>();
   readonly #incoming = new Map<string, Incoming>();
-  #lastTransfer = 0;
+  #started = 0;
 
   constructor(parts: TransfersParts) {
     this.#parts = parts;
@@ -326,7 +327,7 @@ export class BlobTransfers {
 
   /** Sends a blob. Null if the peer's queue is full or it is not connected. */
   put(peer: string, source: BlobSource, listener: StreamListener): Outgoing | null {
-    const transfer = ++this.#lastTransfer;
+    const transfer = this.#nextTransfer(peer);
     const { end } = source;
     const sent = this.#parts.transport.send(peer, 'bulk', {
       type: 'blob-put',
@@ -340,7 +341,7 @@ export class BlobTransfers {
 
   /** Requests a blob from chunk `from` on. Returns a function that stops the stream; null if the peer cannot be asked now. */
   get(peer: string, ref: BlobRef, from: number, sink: BlobSink): ((reason: string) => void) | null {
-    const transfer = ++this.#lastTransfer;
+    const transfer = this.#nextTransfer(peer);
     const { id, size, digest } = ref;
     const frame = { type: 'blob-get', transfer, id, size, digest, from } as const;
     if (!this.#parts.transport.send(peer, 'control', frame)) return null;
@@ -404,6 +405,14 @@ export class BlobTransfers {
     for (const one of [...this.#outgoing.values(), ...this.#incoming.values()]) {
       one.stop('the node is stopping');
     }
+  }
+
+  /**
+   * Returns the number of a new stream. Of two nodes, one uses odd numbers and the other even ones, because a `blob-stop` frame
+   * does not state which of them started the stream.
+   */
+  #nextTransfer(peer: string): number {
+    return 2 * ++this.#started - (this.#parts.ownName < peer ? 1 : 0);
   }
 
   #serve(peer: string, { transfer, id, size, digest, from }: Frame<'blob-get'>): void {

@@ -43,6 +43,7 @@ class Fixture {
     };
     const clock = this.world.clock(0);
     this.transfers = new BlobTransfers({
+      ownName: 'n1',
       transport,
       clock,
       accept: () => Promise.reject(new Error('unexpected blob')),

@@ -36,6 +36,7 @@ class Fixture {
   accepted: BlobSink | null = this.sink;
   refuses: Error | null = null;
   readonly transfers = new BlobTransfers({
+    ownName: 'n1',
     transport: {
       send: (_to, _channel, frame) => {
         this.sent.push(frame);
@@ -218,5 +219,35 @@ describe('a stream that a peer requested', () => {
     fixture.receive({ ...get, from: 0 });
     await fixture.rest();
     expect(fixture.answer).toMatchObject({ reason: 'it is not here' });
+  });
+});
+
+describe('two nodes that send a blob to each other', () => {
+  it('continue one stream when the other one is stopped', async () => {
+    const world = new World(1);
+    const node = (ownName: string): BlobTransfers =>
+      new BlobTransfers({
+        ownName,
+        transport: {
+          send: (to, _channel, frame) => {
+            world.after(1, () => (to === 'n1' ? n1 : n2).frame(ownName, frame));
+            return true;
+          },
+          isConnected: () => true,
+        },
+        clock: world.clock(0),
+        accept: async () => new Sink(),
+        serve: () => Promise.reject(new Error('unexpected request')),
+      });
+    const n1 = node('n1');
+    const n2 = node('n2');
+    const source = { id: ID, announced: 0, chunks: 1, end: null, read: async () => CHUNK };
+    const ended: string[] = [];
+    const listener = (name: string) => ({ progressed: () => {}, ended: () => ended.push(name) });
+    n2.put('n1', source, listener('from n2'));
+    n1.put('n2', source, listener('from n1'))!.stop('the client cancelled the upload');
+    await world.run(50, () => false);
+    expect(ended).toEqual(['from n1']);
+    expect([n1.receives(ID), n2.receives(ID)]).toEqual([true, false]);
   });
 });
