@@ -57,8 +57,8 @@ interface LeaderReport {
  */
 export class Failover {
   readonly #parts: FailoverParts;
-  /** True while a failover runs, and after `stop`. */
   #running = false;
+  #stopped = false;
   #cooldownUntilMs = 0;
   #timer: Timer | null = null;
 
@@ -67,14 +67,14 @@ export class Failover {
   }
 
   stop(): void {
-    this.#running = true;
+    this.#stopped = true;
     this.#timer?.cancel();
   }
 
   /** The connection to `name` was closed, or a connection attempt was refused. */
   peerLost(name: string): void {
     const { leaderName: leader, term } = this.#parts.cluster;
-    if (name !== leader || this.#running) return;
+    if (name !== leader || this.#running || this.#stopped) return;
     if (this.#parts.clock.monotonicMs() < this.#cooldownUntilMs) return;
     this.#running = true;
     this.#run(leader, term)
@@ -108,6 +108,7 @@ export class Failover {
           this.#parts.requests.request(name, 'leader-lost', leader, REQUEST_MS).then(readReport, () => null),
         ),
       );
+      if (this.#stopped) return;
       const agreeing = reports.filter((report) => report?.lost === true).length + 1;
       if (agreeing * 2 <= others.length + 1) {
         await this.#wait(ROUND_DELAY_MS / 2);

@@ -77,6 +77,15 @@ describe('fast failover', () => {
     expect(campaigns).toEqual([]);
   });
 
+  it('does not campaign if the node stops while it probes the leader', async () => {
+    failover.peerLost('n1');
+    failover.stop();
+    await pass(world, 3_000);
+    failover.peerLost('n1');
+    await pass(world, 3_000);
+    expect(campaigns).toEqual([]);
+  });
+
   it('does not start for a lost follower, or at a node without a vote', async () => {
     failover.peerLost('n3');
     await pass(world, 2_000);
