@@ -38,11 +38,11 @@ interface Unacknowledged {
   readonly sinceMs: number;
 }
 
-/** True if this accepted outcome ended its job as succeeded, failed or cancelled, or if the job no longer exists. */
+/** True if this accepted outcome ended its job, or if the job no longer exists. */
 export function hasEnded(core: Core, outcome: Outcome): boolean {
   if (outcome.kind === 'complete') return true;
   const state = core.stateOf(outcome.seq);
-  return state === null || state === 'failed' || state === 'cancelled';
+  return state === null || state === 'failed' || state === 'cancelled' || state === 'expired';
 }
 
 /**
