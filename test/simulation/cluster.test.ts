@@ -36,6 +36,12 @@ async function violationsIn(plan: SimPlan, options: RunOptions): Promise<readonl
 const SEEDS =
   process.env.SEED === undefined ? Array.from({ length: 2 }, (_, i) => i + 1) : [Number(process.env.SEED)];
 
+describe('a cluster without faults', () => {
+  it('violates no guarantee', async () => {
+    expect(await violationsIn(shortPlan(1, { faults: [] }), {})).toEqual([]);
+  });
+});
+
 describe('a cluster under faults', () => {
   it.each(SEEDS)('violates no guarantee with seed %i', async (seed) => {
     const plan = planOf(seed);

@@ -54,7 +54,7 @@ export class FaultScheduler {
   }
 
   start(): void {
-    this.#scheduleNext(FIRST_MS);
+    if (this.#enabled.length > 0) this.#scheduleNext(FIRST_MS);
   }
 
   /** Undoes all faults and starts all nodes that are down, except those with a damaged disk. */
