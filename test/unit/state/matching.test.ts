@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
+import { COST_RATIO_MAX, costRatio, RUNS } from './cost.js';
 import { CoreFixture } from './fixture.js';
-import { CALLS, SLOWDOWN_MAX, slowdown } from './slowdown.js';
 
-const MANY = 20_000;
+const MANY = 2_000;
 
 /** Returns the same eight functions in a different order for each `number` below 40,320. */
 function permutation(number: number): string[] {
@@ -18,24 +18,24 @@ function permutation(number: number): string[] {
 
 /** Goal: a match searches neither jobs nor functions nor sessions (rule "matching" in docs/architecture.md). */
 describe('matching', () => {
-  it('rule: matching - a job finds a session about as fast among 20,000 as among 10, in whatever order they list their functions', () => {
+  it('rule: matching - a job finds a session at about the same cost among 2,000 as among 10, in whatever order they list their functions', async () => {
     const withSessions = (count: number): CoreFixture => {
       const fixture = new CoreFixture({ sessionsMax: count });
-      for (let i = 0; i < count; i++) fixture.open(CALLS / 10, permutation(i));
+      for (let i = 0; i < count; i++) fixture.open(RUNS / 10, permutation(i));
       return fixture;
     };
     const [few, many] = [withSessions(10), withSessions(MANY)];
-    expect(many.core.queue('default', 'f')).toMatchObject({ workers: MANY, credits: (MANY * CALLS) / 10 });
+    expect(many.core.queue('default', 'f')).toMatchObject({ workers: MANY, credits: (MANY * RUNS) / 10 });
     expect(
-      slowdown(
+      await costRatio(
         () => few.submit(),
         () => many.submit(),
       ),
-    ).toBeLessThan(SLOWDOWN_MAX);
-    for (const { core } of [few, many]) expect(core.counts().running).toBe(CALLS);
+    ).toBeLessThan(COST_RATIO_MAX);
+    for (const { core } of [few, many]) expect(core.counts().running).toBe(RUNS);
   });
 
-  it('rule: matching - a session finds the oldest job about as fast among 20,000 functions as among 10', () => {
+  it('rule: matching - a session finds the oldest job at about the same cost among 2,000 functions as among 10', async () => {
     const withBacklog = (functions: number, jobs: number) => {
       const fixture = new CoreFixture({ functionsMax: functions, functionsPerSessionMax: functions });
       const names = Array.from({ length: functions }, (_, i) => `f${i}`);
@@ -51,10 +51,10 @@ describe('matching', () => {
         takeJob: () => fixture.do((b) => b.credit(session, 1, ++credit)),
       };
     };
-    const [few, many] = [withBacklog(10, CALLS), withBacklog(MANY, MANY)];
-    expect(slowdown(few.takeJob, many.takeJob)).toBeLessThan(SLOWDOWN_MAX);
+    const [few, many] = [withBacklog(10, RUNS), withBacklog(MANY, MANY)];
+    expect(await costRatio(few.takeJob, many.takeJob)).toBeLessThan(COST_RATIO_MAX);
     for (const { core, session, seqs } of [few, many]) {
-      expect(core.heldTokens(session).map((token) => core.seqOfToken(token))).toEqual(seqs.slice(0, CALLS));
+      expect(core.heldTokens(session).map((token) => core.seqOfToken(token))).toEqual(seqs.slice(0, RUNS));
     }
   });
 

@@ -4,8 +4,8 @@ import type { FunctionState } from '../../../src/state/functions.js';
 import type { QueueName } from '../../../src/state/index.js';
 import { FunctionOrder } from '../../../src/state/tables/function-order.js';
 import { COLUMNS, QueueCounters, viewAt } from '../../../src/state/tally.js';
+import { COST_RATIO_MAX, costRatio } from './cost.js';
 import { CoreFixture } from './fixture.js';
-import { SLOWDOWN_MAX, slowdown } from './slowdown.js';
 
 /**
  * Goal: the cost of a page of queues depends on its size only, and all pages together show each queue once, even if functions are
@@ -70,7 +70,7 @@ describe('the order of functions', () => {
 });
 
 describe('a page of queues', () => {
-  it('takes about as long with 10,000 queues as with 50', () => {
+  it('costs about as much with 10,000 queues as with 50', async () => {
     const lastPageOf = (count: number) => {
       const fixture = new CoreFixture({ functionsMax: count });
       const functions = Array.from({ length: count }, (_, i) => `f${i}`).sort();
@@ -83,7 +83,7 @@ describe('a page of queues', () => {
       expect(fixture.core.listQueues(query).queues).toHaveLength(20);
       return () => fixture.core.listQueues(query);
     };
-    expect(slowdown(lastPageOf(50), lastPageOf(10_000))).toBeLessThan(SLOWDOWN_MAX);
+    expect(await costRatio(lastPageOf(50), lastPageOf(10_000))).toBeLessThan(COST_RATIO_MAX);
   });
 
   it('continues after the previous page, so that all queues are listed in order', () => {
