@@ -35,7 +35,7 @@ export const ROOMS: Readonly<Record<string, Room>> = {
   'src/storage': {
     purpose:
       'the data directory: write-ahead log, snapshots, payload files, jobs that do not fit into memory',
-    imports: ['base', 'type consensus/types', 'type state/types', 'type state/stores'],
+    imports: ['base', 'type consensus/types', 'type state/stores'],
     packages: ['node:*'],
   },
   'src/peer': {
