@@ -68,6 +68,10 @@ function report(error: unknown, context: CliContext): number {
     if (error.hint !== '') printNotice(context, `  ${error.hint}`);
     return EXIT_CODES[error.exit].code;
   }
+  if (context.signal.aborted && error instanceof Error && error.name === 'AbortError') {
+    // Functions of Node.js, such as timers, reject with this error when their signal is aborted.
+    return report(new CliError('INTERRUPTED', 'stopped'), context);
+  }
   printNotice(
     context,
     `gearmesh: ${error instanceof Error ? (error.stack ?? error.message) : String(error)}`,

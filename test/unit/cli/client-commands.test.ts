@@ -126,6 +126,19 @@ describe('gearmesh cluster', () => {
     });
   });
 
+  test('can-restart has exit code 130 if it is stopped while it waits', async () => {
+    const stop = new AbortController();
+    const { clusterNow } = fixture.node;
+    fixture.node.cluster = async () => {
+      // Aims at the pause between two checks. A stop during a check has the same exit code.
+      setTimeout(() => stop.abort('SIGINT'), 250);
+      return { ...clusterNow, leader: '' };
+    };
+    const args = ['cluster', 'can-restart', 'n1', ...at(), '--timeout', '10min'];
+    const done = await gearmesh(args, { signal: stop.signal });
+    expect(done).toMatchObject({ code: 130, out: '', err: expect.not.stringContaining('AbortError') });
+  });
+
   test('transfer prints its revision with --json', async () => {
     const { out } = await gearmesh(['cluster', 'transfer', ...at(), '--json']);
     expect(JSON.parse(out)).toEqual({ leader: 'n2', term: 4, revision: expect.stringMatching(/^0-/) });
