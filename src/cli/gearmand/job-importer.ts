@@ -212,9 +212,14 @@ export class JobImporter {
   }
 
   async #refreshJobList(): Promise<void> {
+    // The new list covers all jobs assigned so far, including those that the gearmand has removed and no longer lists.
+    const covered = Math.max(
+      this.#jobList.lastNumber,
+      ...this.#unknown.map((job) => handleNumber(job.handle)),
+    );
     try {
       const jobList = await readJobs(this.#options.address);
-      this.#jobList = { ...jobList, lastNumber: Math.max(jobList.lastNumber, this.#jobList.lastNumber) };
+      this.#jobList = { ...jobList, lastNumber: Math.max(jobList.lastNumber, covered) };
     } catch (error) {
       this.#fail(new CliError('FAILED', (error as Error).message, 'run the command again to continue'));
       return;

@@ -11,13 +11,20 @@ const LARGE = (256 << 10) + 1;
 
 let gearmand: Server;
 let jobs: (readonly [fn: string, payload: Buffer])[];
+/** Responses to the next `show jobs` commands. After the last one, the response is invalid, so that the import fails. */
+let jobLists: string[];
 
 beforeEach(async () => {
   let number = 0;
+  jobLists = [];
   gearmand = createServer((socket: Socket) => {
     let received = Buffer.alloc(0);
     socket.on('error', () => {});
     socket.on('data', (bytes: Buffer) => {
+      if (bytes.toString('latin1').startsWith('show jobs')) {
+        socket.write(`${jobLists.shift() ?? 'unexpected request\n'}.\n`);
+        return;
+      }
       received = Buffer.concat([received, bytes]);
       while (received.length >= HEADER_BYTES) {
         const size = received.readUInt32BE(8);
@@ -49,8 +56,8 @@ interface Submitted {
   readonly refuse: (error: GearmeshError) => void;
 }
 
-/** Starts an import into a cluster whose responses are controlled by the test. */
-function startImport(foreground: readonly string[] = []) {
+/** Starts an import into a cluster whose responses are controlled by the test. The parameters describe its first job list. */
+function startImport(foreground: readonly string[] = [], lastNumber = Infinity) {
   const submitted: Submitted[] = [];
   const submit = (fn: string, payload: Buffer) =>
     new Promise<SubmitResult>((resolve, refuse) => {
@@ -66,7 +73,7 @@ function startImport(foreground: readonly string[] = []) {
     client: { submit, run } as unknown as Client,
     instance: 'l',
     functions: ['a', 'b'],
-    jobList: { count: 0, foreground: new Set(foreground), lost: new Set(), lastNumber: Infinity },
+    jobList: { count: 0, foreground: new Set(foreground), lost: new Set(), lastNumber },
     importedJobs: new Map(),
     follow: false,
     signal: new AbortController().signal,
@@ -113,4 +120,22 @@ it('leaves jobs in the gearmand if an earlier job of the function could not be s
   submitted[0]!.refuse(new GearmeshError('UNAVAILABLE', 'NO_LEADER', 'no leader'));
   await expect(done).rejects.toMatchObject({ reason: 'NO_LEADER' });
   expect([submitted.length, counts.imported]).toEqual([1, 0]);
+});
+
+it('continues if the newest assigned job has disappeared from the job list', async () => {
+  jobs = [job('a', 1, 10)];
+  jobLists = [''];
+  const { done, submitted, until } = startImport([], 0);
+  expect(await Promise.race([until(1), done])).toEqual(['a1']);
+  submitted[0]!.accept();
+  await done;
+});
+
+it('recognizes a foreground job that was assigned while the job list was being read', async () => {
+  jobs = [job('a', 1, 10), job('a', 2, 10)];
+  jobLists = ['H:old:1\t0\t0\t1\n', 'H:old:1\t0\t0\t1\nH:old:2\t0\t0\t0\n'];
+  const { done, submitted, until } = startImport([], 0);
+  expect(await Promise.race([until(2), done])).toEqual(['a1', 'run a2']);
+  submitted[0]!.accept();
+  await done;
 });
