@@ -43,9 +43,8 @@ export function explainJob(
 }
 
 function ownReasons(job: JobInfo, time: (moment: Date | undefined) => string): Reason[] {
-  const { state, attempt, attempts, cancelReason } = job;
+  const { state, attempt, attempts, cancelReason, error } = job;
   const last = attempts.at(-1);
-  const error = last?.error ?? job.error;
   const why = error === undefined ? '' : `: ${`${error.code} ${error.message}`.trim().split('\n')[0]}`;
   switch (state) {
     case 'queued':

@@ -1,10 +1,11 @@
 /** Commands of clients, run within the test process. They connect to a real gRPC server with a fake node. */
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { run } from '../../../src/cli/main.js';
 import type { JobWatcher } from '../../../src/node/contract/interface.js';
 import { GearmeshError } from '../../../src/state/errors.js';
 import { jobView, queueView } from '../edges/grpc/fake-node.js';
 import { type GrpcFixture, startGrpcFixture } from '../edges/grpc/harness.js';
-import { gearmesh } from './context.js';
+import { gearmesh, testContext } from './context.js';
 
 const JOB_ID = '01ARZ3NDEKTSV4RRFFQ69G5FAV';
 /** Address without a listener: port 1 requires privileges. */
@@ -225,6 +226,18 @@ describe('the JSON of a job', () => {
     expect(JSON.parse(done.out)).toMatchObject({ state, attempt: 1, error: expected, data: 'part' });
     expect(done.err).toContain('why');
   });
+});
+
+test.each([
+  ['with the relative time on a terminal', true, /succeeded at 2020-01-31T12:00:00\.000Z \(\d+ d ago\)$/m],
+  ['as ISO 8601 in a pipe', false, /succeeded at 2020-01-31T12:00:00\.000Z$/m],
+])('gearmesh jobs explain prints a time %s', async (_, isTTY, expected) => {
+  fixture.node.job = (id) =>
+    jobView({ id, state: 'succeeded', finishedWall: Date.parse('2020-01-31T12:00:00Z') });
+  const { context, out } = testContext();
+  Object.assign(context.stdout, { isTTY });
+  expect(await run(['jobs', 'explain', JOB_ID, ...at()], context)).toBe(0);
+  expect(out()).toMatch(expected);
 });
 
 describe('gearmesh jobs list', () => {

@@ -54,11 +54,26 @@ test.each<[string, Partial<JobInfo>, Partial<QueueInfo>, string[]]>([
 });
 
 test('the explanation of a backoff contains the last error and the time of the next attempt', () => {
-  const job = { ...JOB, state: 'scheduled' as const, dueAt: AT, attempt: 2, attempts: [last] };
+  const job = { ...JOB, state: 'scheduled' as const, dueAt: AT, attempt: 2, attempts: [last], error };
   expect(explainJob(job, null, time)).toEqual([
     {
       code: 'BACKOFF',
       text: 'attempt 2 of 5 failed: E why; the next attempt is due at 2030-01-31T12:00:00.000Z',
     },
   ]);
+});
+
+test.each<[JobInfo['state'], JobInfo['error'], string]>([
+  [
+    'cancelled',
+    { ...error, code: 'CANCELLED', message: 'obsolete' },
+    'was cancelled at noon: CANCELLED obsolete',
+  ],
+  ['expired', { ...error, code: 'EXPIRED', message: 'too late' }, 'expired at noon: EXPIRED too late'],
+  ['failed', error, 'failed at noon: E why'],
+  ['succeeded', undefined, 'succeeded at noon'],
+])('a job that is %s after a failed attempt is explained by its own outcome', (state, own, expected) => {
+  const job = { ...JOB, state, error: own, attempt: 2, attempts: [last] };
+  const [reason] = explainJob(job, null, () => 'noon');
+  expect(reason!.text.split(';')[0]).toBe(`the job ${expected}`);
 });
