@@ -105,7 +105,7 @@ export class Worker extends EventEmitter<WorkerEvents> {
   #credit = 0;
   #phase: 'new' | 'running' | 'stopping' | 'stopped' = 'new';
   #scheduled = false;
-  /** True if the functions were changed since the last hello, the first message of a stream. */
+  /** True if the functions were changed since the hello (the first message of a stream) that opened the session. */
   #changed = false;
   /** Settles the promise of `start`. Null before `start` is called and after the promise has settled. */
   #started: { resolve: () => void; reject: (error: Error) => void } | null = null;
@@ -279,9 +279,9 @@ export class Worker extends EventEmitter<WorkerEvents> {
       heartbeatInterval: toDuration(this.#blockedMsMax / HEARTBEATS_MISSED_MAX),
       ephemeral: false,
     };
-    // The session keeps its functions, but their latest update may have been lost with the old stream.
-    if (session !== null && this.#changed) this.#outbox.functions(this.#functionList());
-    this.#changed = false;
+    // Nodes do not confirm an update of the functions, and it may be lost with its stream. Every resume therefore repeats it.
+    if (session === null) this.#changed = false;
+    else if (this.#changed) this.#outbox.functions(this.#functionList());
     // Only running handlers reduce the credit. Unanswered outcomes do not.
     this.#credit = this.#phase === 'running' ? Math.max(0, this.concurrency - this.#running.size) : 0;
     this.#outbox.credit(this.#credit);

@@ -394,6 +394,22 @@ describe('a change of the node', () => {
     expect((await succeeded).leaseToken).toBe(5);
   });
 
+  test.each(['before', 'after'])(
+    'changed functions are sent again if a resume fails %s its welcome',
+    async (when) => {
+      const worker = make().handle('f', () => 'r');
+      const node = await attached(worker);
+      worker.handle('g', () => 'r');
+      node.end();
+      const failing = await b.works.next();
+      await failing.frames.next();
+      if (when === 'after') failing.send(welcome());
+      failing.fail(noLeader());
+      const first = await (await a.works.next()).frames.next();
+      expect(first.functionsChanged?.functions.map(({ name }) => name)).toEqual(['f', 'g']);
+    },
+  );
+
   test('rule: outcome repeated - an unanswered outcome is sent again after a reconnect, and its lease counts as held', async () => {
     const worker = make({ concurrency: 2 });
     worker.handle('f', () => 'r');
