@@ -10,7 +10,7 @@ export interface WorkerOptions {
    * loss of a node. The constructor throws TypeError for an invalid address.
    */
   readonly endpoints: string | readonly string[];
-  /** Number of jobs that run at the same time, over all functions. Default 1. */
+  /** Number of jobs that run at the same time, over all functions. A fraction is rounded down, but not below 1. Default 1. */
   readonly concurrency?: number;
   /** Namespace of the functions. Default `default`. */
   readonly namespace?: string;

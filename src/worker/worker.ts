@@ -120,7 +120,7 @@ export class Worker extends EventEmitter<WorkerEvents> {
     super();
     const endpoints = endpointList(options.endpoints);
     this.name = options.name ?? `${hostname().slice(0, HOST_NAME_CHARS_MAX)}-${process.pid}`;
-    this.concurrency = Math.floor(positive('concurrency', options.concurrency ?? 1));
+    this.concurrency = Math.max(1, Math.floor(positive('concurrency', options.concurrency ?? 1)));
     this.#namespace = options.namespace ?? '';
     this.#blockedMsMax = blockedMs(options.blockedMsMax ?? BLOCKED_MS_MAX);
     this.#pool = new EndpointPool({

@@ -57,6 +57,19 @@ function report(worker: Worker, type: JobReport['type']): Promise<JobReport> {
 }
 
 describe('jobs', () => {
+  test.each([
+    [0.5, 1],
+    [2.5, 2],
+  ])('a concurrency of %d gives a credit of %d', async (concurrency, credit) => {
+    const worker = make({ concurrency }).handle('f', () => 'r');
+    const started = worker.start();
+    const stream = await a.works.next();
+    const first = await stream.frames.next();
+    stream.send(welcome());
+    await started;
+    expect(first.credit).toBe(credit);
+  });
+
   test('the hello contains the functions and the credit', async () => {
     const worker = make({ concurrency: 8, namespace: 'team' });
     worker.handle('f', () => undefined).handle('g', () => undefined, { concurrency: 2, runTimeoutMs: 1_500 });
