@@ -237,8 +237,7 @@ export class Connection implements DecoderEvents, RequestContext, WorkerPort, La
   upload(size: number): Upload {
     const upload = new Upload(this.deps, size, {
       drained: () => this.#updateReading(),
-      timedOut: () =>
-        this.#drop(`no data arrived for ${this.deps.limits.slowWriterMs} ms in the middle of a packet`),
+      timedOut: (reason) => this.#drop(reason),
       ended: () => this.#uploads.delete(upload),
     });
     this.#uploads.add(upload);

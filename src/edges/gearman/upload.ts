@@ -13,8 +13,8 @@ const RETRY_MS = 50;
 export interface UploadEvents {
   /** `busy` has become false, so the connection may resume reading. */
   drained(): void;
-  /** No bytes arrived for too long, or the upload was evicted. */
-  timedOut(): void;
+  /** No bytes arrived for too long, or the upload was evicted. `reason` is a text for the log. */
+  timedOut(reason: string): void;
   /** The upload has ended, successfully or not. */
   ended(upload: Upload): void;
 }
@@ -65,7 +65,7 @@ export class Upload implements EvictableUpload {
 
   evict(): void {
     this.abort();
-    this.#events.timedOut();
+    this.#events.timedOut(`${idleReason(this.idleMs)}, and another upload is waiting`);
   }
 
   write(bytes: Buffer): void {
@@ -167,10 +167,14 @@ export class Upload implements EvictableUpload {
       if (this.#state !== 'open') return;
       if (this.busy) this.#receivedMs = clock.monotonicMs();
       const left = this.#receivedMs + limits.slowWriterMs - clock.monotonicMs();
-      if (left <= 0) this.#events.timedOut();
+      if (left <= 0) this.#events.timedOut(idleReason(limits.slowWriterMs));
       else this.#watchIdle(left);
     });
   }
+}
+
+function idleReason(idleMs: number): string {
+  return `no data arrived for ${Math.round(idleMs)} ms in the middle of a packet`;
 }
 
 /** True if the node has reached its limit of concurrent uploads. */

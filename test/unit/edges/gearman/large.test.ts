@@ -4,6 +4,7 @@ import { PACKET_TYPE, packet, REQUEST_MAGIC } from '../../../../src/edges/gearma
 import type { SubmitResult } from '../../../../src/node/contract/interface.js';
 import { GearmeshError } from '../../../../src/state/errors.js';
 import { argsOf, type RawGearman } from '../../../support/gearman.js';
+import { logTo } from '../../../support/log.js';
 import { type FakeSession, jobView, reservation } from '../grpc/fake-node.js';
 import { created, GatewayFixture } from './gateway-fixture.js';
 
@@ -17,9 +18,11 @@ const BLOB_BYTES_MAX = 8 << 20;
 const HANDLE = 'H:test:42';
 
 let fixture: GatewayFixture;
+let logged: string[];
 
 beforeEach(async () => {
-  fixture = new GatewayFixture();
+  logged = [];
+  fixture = new GatewayFixture({ log: logTo(({ fields }) => logged.push(JSON.stringify(fields))) });
   fixture.node.settingsNow.payloadBytesMax = INLINE_BYTES_MAX;
   fixture.node.settingsNow.blobBytesMax = BLOB_BYTES_MAX;
   await fixture.server.listen();
@@ -231,6 +234,7 @@ describe('an incomplete payload', () => {
     const raw = await fixture.open();
     raw.send('SUBMIT_JOB_BG', 'f', '', bytesOf(100_000));
     await silent[0]!.closed();
+    expect(logged.at(-1)).toMatch(/no data arrived for 1200 ms .* another upload/);
     clock.advance(50);
     await raw.expect('JOB_CREATED');
     expect(node.blobs.writers.map(({ state }) => state)).toEqual(['aborted', 'open', 'open', 'finished']);
