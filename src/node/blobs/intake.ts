@@ -5,7 +5,7 @@ import { isBroken } from './errors.js';
 import type { BlobEnd, BlobSink } from './transfers.js';
 
 export interface IntakeHost {
-  readonly cluster: Pick<KnownCluster, 'ownName' | 'isDiskLow'>;
+  readonly cluster: Pick<KnownCluster, 'isDiskLow'>;
   readonly fatal: (error: Error) => void;
   /** The blob is complete and durable on this disk. */
   sealed(id: string): void;
