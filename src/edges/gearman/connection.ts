@@ -368,12 +368,12 @@ export class Connection implements DecoderEvents, RequestContext, WorkerPort, La
       return;
     }
     this.#socket.pause();
-    let written = this.#socket.bytesWritten;
+    let sent = sentBytes(this.#socket);
     const check = (): void => {
       this.#slowTimer = clock.setTimer(limits.slowReaderMs, () => {
         if (this.#isEnded) return;
-        const isStuck = this.#socket.writableLength > 0 && this.#socket.bytesWritten === written;
-        written = this.#socket.bytesWritten;
+        const isStuck = this.#socket.writableLength > 0 && sentBytes(this.#socket) === sent;
+        sent = sentBytes(this.#socket);
         if (isStuck) this.#socket.destroy();
         else check();
       });
@@ -438,4 +438,14 @@ export class Connection implements DecoderEvents, RequestContext, WorkerPort, La
     for (const upload of [...this.#uploads]) upload.abort();
     this.#worker?.end();
   }
+}
+
+/**
+ * Returns the number of bytes that a socket has passed to the kernel, or 0 if it is closed. The public counters of a socket do
+ * not show the progress within one write, which may have many megabytes. This function therefore reads the counters of the
+ * internal handle, as Node.js does for `socket.setTimeout`.
+ */
+function sentBytes(socket: Socket): number {
+  const { _handle: handle } = socket as { _handle?: { bytesWritten: number; writeQueueSize: number } | null };
+  return handle ? handle.bytesWritten - handle.writeQueueSize : 0;
 }

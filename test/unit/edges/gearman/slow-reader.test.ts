@@ -1,0 +1,65 @@
+/**
+ * Goal: a client is disconnected only if it reads nothing. The tests use a Unix socket, because its kernel buffer is small and
+ * does not grow: the client cannot read a part of the answer unless the gateway sends more bytes.
+ */
+import { once } from 'node:events';
+import { mkdtemp, rm } from 'node:fs/promises';
+import { connect, createServer, type Socket } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { DEFAULT_GEARMAN_LIMITS } from '../../../../src/edges/gearman/limits.js';
+import { PACKET_TYPE, packet, REQUEST_MAGIC } from '../../../../src/edges/gearman/packets.js';
+import { GatewayFixture } from './gateway-fixture.js';
+
+const ANSWER_BYTES = 12 << 20;
+const PART_BYTES = 2 << 20;
+const { slowReaderMs } = DEFAULT_GEARMAN_LIMITS;
+
+/** Requests a long answer and waits for its first bytes. `accepted` is the gateway's end of the connection. */
+async function requestLongAnswer() {
+  const folder = await mkdtemp(join(tmpdir(), 'gearmesh-'));
+  const path = join(folder, 'socket');
+  const listener = createServer().listen(path);
+  const fixture = new GatewayFixture({
+    limitConnections: (server) => listener.on('connection', (socket) => server.emit('connection', socket)),
+  });
+  fixture.node.settingsNow.payloadBytesMax = ANSWER_BYTES;
+  const client = connect(path);
+  const [accepted] = (await once(listener, 'connection')) as [Socket];
+  onTestFinished(async () => {
+    client.destroy();
+    accepted.destroy();
+    listener.close();
+    await rm(folder, { recursive: true, force: true });
+  });
+  client.write(packet(REQUEST_MAGIC, PACKET_TYPE.ECHO_REQ, [Buffer.alloc(ANSWER_BYTES)]));
+  await once(client, 'readable');
+  return { client, accepted, clock: fixture.clock };
+}
+
+async function readPart(client: Socket): Promise<void> {
+  let bytes = 0;
+  for await (const chunk of client.iterator({ destroyOnReturn: false })) {
+    bytes += chunk.length;
+    if (bytes >= PART_BYTES) return;
+  }
+}
+
+describe('a client with a long answer', () => {
+  it('stays connected while it reads slowly', async () => {
+    const { client, accepted, clock } = await requestLongAnswer();
+    for (let part = 0; part < 4; part++) {
+      await readPart(client);
+      clock.advance(slowReaderMs);
+      expect(accepted.destroyed).toBe(false);
+    }
+  });
+
+  it('is disconnected when it stops reading', async () => {
+    const { client, accepted, clock } = await requestLongAnswer();
+    await readPart(client);
+    clock.advance(2 * slowReaderMs);
+    expect(accepted.destroyed).toBe(true);
+  });
+});
