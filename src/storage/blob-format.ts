@@ -1,9 +1,9 @@
 /**
  * File format of a blob: a header of 128 bytes, then the content in chunks of `BLOB_CHUNK_BYTES` (the last one may be
- * shorter), each after its checksum. The checksum is seeded with the blob's id and the chunk's number, so that a chunk of
+ * shorter), each preceded by its checksum. The checksum is seeded with the blob's id and the chunk's number, so that a chunk of
  * another blob or position is detected. The header is written last, before the file gets its final name.
  *
- *     header  16 bytes magic, 16 bytes id, f64 size, 32 bytes SHA-256, u32 chunk size, u32 CRC-32 of all before
+ *     header  16 bytes magic, 16 bytes id, f64 size, 32 bytes SHA-256, u32 chunk size, u32 CRC-32 of the preceding bytes
  *     chunk   u32 CRC-32, content
  */
 import { crc32 } from 'node:zlib';
@@ -46,7 +46,7 @@ export function decodeHeader(bytes: Uint8Array): BlobHeader | null {
   };
 }
 
-/** Returns the offset of chunk `number` in the file, at its checksum. */
+/** Returns the file offset of the checksum that precedes chunk `number`. */
 export function chunkAt(number: number): number {
   return HEADER_BYTES + number * (CRC_BYTES + BLOB_CHUNK_BYTES);
 }

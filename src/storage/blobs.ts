@@ -62,8 +62,8 @@ export interface BlobStore {
   /** True if a blob with this id is being written. */
   writes(id: string): boolean;
   /**
-   * Starts a blob. `id` has 32 lower-case hex digits and must not be in use by another draft or, unless `replaces` is true,
-   * by a stored blob. A replaced blob stays until the new one is sealed.
+   * Starts a blob. `id` has 32 lower-case hex digits. No other draft may have this id, and a stored blob may have it only if
+   * `replaces` is true. A replaced blob stays until the new one is sealed.
    */
   begin(id: string, replaces?: boolean): Promise<BlobDraft>;
   /**

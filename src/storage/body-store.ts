@@ -8,9 +8,9 @@ const SLOT_MIN = 16;
 const FINE_MAX = 256;
 const CHUNK_BYTES = 1024 * 1024;
 /**
- * Sizes of the first chunks for one slot size, if the slots have at most 8 KiB: four chunks of the first size, then four of
- * the second. Small chunks keep a few bodies of many different sizes from taking a megabyte each. From the fifth on, a new
- * chunk is no larger than all earlier chunks of this slot size together.
+ * Sizes of small chunks, which are used for slots of up to 8 KiB. Each such slot size gets four chunks of 64 KiB, then four of
+ * 256 KiB, and only then chunks of `CHUNK_BYTES`. So a few bodies of many different sizes do not take a megabyte each, and each
+ * chunk after the first at most doubles the memory of its slot size.
  */
 const SMALL_CHUNK_BYTES = [64 * 1024, 256 * 1024] as const;
 const SMALL_CHUNKS = 4;
@@ -25,8 +25,8 @@ const CHUNKS_MAX = 2 ** 20;
 const SLOTS_MAX = 2 ** 16 - 1;
 
 /**
- * Slot sizes in ascending order, multiples of 8: at first every multiple, then each about a quarter larger than the
- * previous one. The position of a size in this list is its *class*.
+ * Slot sizes in ascending order, all multiples of 8. They grow in steps of 8 up to `FINE_MAX`, and then by about a quarter each.
+ * The position of a size in this list is its *class*.
  */
 const CLASS_BYTES = sizeClasses();
 /** Class of a body with n bytes, at index `ceil(n / 8)`. */
@@ -40,6 +40,7 @@ export interface OffHeapBodyStore extends BodyStore {
 /** Slots of one size in one buffer. Free slots form a linked list through `rests`. */
 class Chunk {
   readonly id: number;
+  /** Index in `CLASS_BYTES`; -1 for a chunk with a single body that is larger than `SLOT_MAX`. */
   readonly sizeClass: number;
   readonly slotBytes: number;
   readonly slots: number;
@@ -165,7 +166,7 @@ class SlabBodies implements OffHeapBodyStore {
   #add(sizeClass: number, slotBytes: number, buffer: Buffer): Chunk {
     const id = this.#freeIds.pop() ?? this.#chunks.length;
     invariant(id < CHUNKS_MAX, 'the number of body chunks is within its limit', { id });
-    // Each chunk starts with another generation, so that a handle of an earlier chunk with this id is detected.
+    // Each chunk starts with a different generation, so that a handle of an earlier chunk with this id is detected.
     this.#generation = (this.#generation + 7_918) & 0xffff;
     const chunk = new Chunk(id, sizeClass, slotBytes, buffer, this.#generation);
     this.#chunks[id] = chunk;

@@ -19,7 +19,7 @@ const NOTE_DAMAGE_EFFECT = 'the node no longer knows what it agreed with other n
 const NOTE_NAME = /^[a-z0-9][a-z0-9-]{0,62}$/;
 /** Prefix of folders with data that was set aside. The first 12 digits of the old disk id follow. */
 const SET_ASIDE_PREFIX = 'damaged-';
-/** Names that are set aside, besides a copy of the identity. Blobs stay, because each is checked when it is read. */
+/** Folders that `setAside` moves. Blobs stay, because each is checked when it is read. */
 const SET_ASIDE_NAMES = [NOTES, 'wal', 'snapshots'];
 
 /** Data directory of a node, locked until `close`. */
@@ -34,8 +34,8 @@ export interface DataDirectory {
   readonly spillPath: string;
   readonly identity: Identity;
   /**
-   * Records the cluster in the identity. This is possible once; later calls must name the same cluster. It removes the mark
-   * of a disk whose data was set aside. `level` is the feature level of the cluster, see `raiseFormat`.
+   * Records the cluster in the identity. This is possible once; later calls must name the same cluster. Clears
+   * `Identity.setAside`. `level` is the feature level of the cluster, see `raiseFormat`.
    */
   join(cluster: { readonly id: string; readonly name: string }, level?: number): Promise<void>;
   /** Returns a value stored by `writeNote`, or null. `name` consists of lower-case letters, digits and hyphens. */
@@ -50,8 +50,9 @@ export interface DataDirectory {
   raiseFormat(): Promise<void>;
   /**
    * Moves the log, the snapshots and the notes to a folder in this directory, named `damaged-` and 12 digits of the disk
-   * id, together with a copy of the identity. The node continues with a new, empty disk that has only `notes`. Returns the
-   * path of the folder. The new disk never forms a cluster. The next start completes the move after a power failure.
+   * id, together with a copy of the identity. The node continues with a new, empty disk that has only the notes given in the
+   * argument. Returns the path of the folder. The new disk never forms a cluster. If a power failure interrupts the move, the
+   * next start completes it.
    *
    * To use the data again: stop the node, remove `notes`, and move `identity`, `notes`, `wal` and `snapshots` back from the
    * folder.
@@ -300,8 +301,8 @@ function newIdentity(nodeName: string, random: Random): Identity {
 }
 
 /**
- * Adds the mark `setAside` if it is missing and a folder with data that was set aside exists. Version 0.1.0 did not write
- * the mark.
+ * Fills in a missing `setAside` if the disk belongs to no cluster and has a folder `damaged-…`. Version 0.1.0 created such
+ * folders without recording them in the identity.
  */
 function withSetAsideMark(identity: Identity, names: readonly string[]): Identity {
   const folder = names.findLast((name) => name.startsWith(SET_ASIDE_PREFIX));
@@ -315,7 +316,7 @@ async function prepareNotes(disk: Disk, path: string): Promise<void> {
   await disk.makeDirectory(folder);
   await disk.syncDirectory(path);
   await removeTemporary(disk, folder);
-  // Makes a note durable that a killed process left unsynced, because the node acts on it from now on.
+  // A killed process may have left a note unsynced. The note must be durable before this node acts on it.
   await disk.syncDirectory(folder);
 }
 

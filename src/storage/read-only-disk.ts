@@ -1,8 +1,8 @@
 import type { Disk, DiskFile } from './disk.js';
 
 /**
- * Wraps a disk so that writes, syncs, renames and removals do nothing and no file is created. For code that repairs data
- * while reading it.
+ * Wraps a disk so that writes, syncs, renames and removals do nothing and no file is created. With this wrapper, code that
+ * normally repairs data while reading it leaves the disk unchanged.
  */
 export function readOnlyDisk(disk: Disk): Disk {
   const nothing = (): Promise<void> => Promise.resolve();

@@ -5,8 +5,8 @@ import type { Disk, DiskFile } from './disk.js';
 import { lockPath } from './real-lock.js';
 
 /**
- * Maximum size of a synchronous write. Copying so little to the page cache takes less time than passing it to another
- * thread. A sync, which waits for the disk, never blocks the event loop.
+ * Largest write that runs directly on the event loop, in bytes. Copying this amount to the page cache takes less time than
+ * passing it to another thread. fdatasync waits for the disk, so it always runs on another thread.
  */
 const WRITE_ON_LOOP_BYTES = 128 * 1024;
 
@@ -115,7 +115,7 @@ async function syncDirectory(path: string): Promise<void> {
 /**
  * Creates a directory and its missing parents, and syncs the parent, because losing a directory in a power failure would
  * lose all synced files in it. An existing directory may come from a process that was killed before the sync, so its name
- * is made durable too. If a directory exists, its parents are durable.
+ * is made durable too. Directories further up need no sync, because each was made durable before its child was created.
  */
 async function makeDirectory(path: string): Promise<void> {
   const parent = dirname(path);

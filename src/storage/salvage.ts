@@ -36,7 +36,7 @@ export interface SalvagedLog {
   readonly term: number;
   /** True if the log has no readable write batch. */
   readonly isGone: boolean;
-  /** Returns entries from `from` on, about `bytes` of them. `from` must not be above `last.index`. */
+  /** Returns entries from index `from` on, with a total size of about `bytes`. `from` must not be above `last.index`. */
   read(from: number, bytes: number): readonly LogEntry[];
 }
 

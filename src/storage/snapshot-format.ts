@@ -69,7 +69,7 @@ export function encodeManifest(manifest: Manifest): Buffer {
   return out.take();
 }
 
-/** Returns null if the checksum does not match. Throws `FORMAT` for a manifest of a newer version. */
+/** Returns null if the bytes are not an intact manifest with this number. Throws `FORMAT` for a manifest of a newer version. */
 export function decodeManifest(bytes: Buffer, number: number): Manifest | null {
   const end = bytes.length - 4;
   if (end < 0 || crc32(bytes.subarray(0, end)) !== bytes.readUInt32LE(end)) return null;

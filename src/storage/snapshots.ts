@@ -46,7 +46,7 @@ class PackedSnapshots implements SnapshotStore {
   readonly #damagedKeys = new Set<string>();
   #lastNumber: number;
   #writer: SnapshotWriter | null = null;
-  /** Open packs, used for copies and by `pages`. */
+  /** Open packs, by number. They are read by `pages`, and by a writer that copies pages out of them. */
   readonly #files = new Map<number, Promise<OpenPack>>();
   #readers = 0;
   #closed = false;
@@ -257,8 +257,8 @@ async function firstShortPack(disk: Disk, directory: string, manifest: Manifest)
 }
 
 /**
- * Opens the snapshots in `directory`, which is created if it is missing. If there is damage, nothing is deleted, `newest`
- * is the newest readable snapshot or null, and `damage` describes the problem.
+ * Opens the snapshots in `directory`, which is created if it is missing. If there is damage, only temporary files are deleted,
+ * `newest` is the newest readable snapshot or null, and `damage` describes the problem.
  */
 export async function openSnapshots(
   disk: Disk,

@@ -64,9 +64,9 @@ export interface OpenSpill extends SpillStore {
   onRead: (() => void) | null;
   /** While `low` is true, the store accepts nothing more, because the disk space is needed for other data. */
   setLow(low: boolean): void;
-  /** Resolves when the store accepts data again, or when waiting cannot help. */
+  /** Resolves when the store accepts data again, or when no background write is running that could change `accepts`. */
   whenAccepting(): Promise<void>;
-  /** Resolves when all writes have ended. */
+  /** Waits for the running write and closes the files. Unwritten data is discarded. */
   close(): Promise<void>;
 }
 
@@ -254,7 +254,10 @@ class SpillFiles implements OpenSpill {
       );
   }
 
-  /** Selects the file to be emptied. Its live data is stored again elsewhere, so that the file can be deleted. */
+  /**
+   * Selects the file to be emptied. `isScattered` reports its handles, so that the caller stores their data again and the file
+   * can be deleted.
+   */
   #selectScattered(): void {
     this.#scattered = 0;
     if (this.#length < this.#live * WASTE_FACTOR + WASTE_FILES * this.#fileMax) return;

@@ -4,9 +4,9 @@ import type { HardState, LogEntry, LogSource, SnapshotMark } from '../consensus/
 /** Owner of a data directory: node, disk and cluster. */
 export interface Identity {
   /**
-   * 1: version 0.1.0 can use the directory. 2: version 0.1.0 refuses to start, because the data may have a format that it
-   * does not know (`DataDirectory.raiseFormat`), or because version 0.1.0 would form a new cluster with a disk whose data
-   * was set aside.
+   * Format of the directory, 1 or 2. Gearmesh 0.1.0 starts only with format 1. A directory gets format 2 if it may contain data
+   * that 0.1.0 cannot read (`DataDirectory.raiseFormat`). It also gets format 2 when its data is set aside, because 0.1.0 would
+   * treat the disk as new and form a cluster with it.
    */
   readonly formatVersion: number;
   /** 16 random bytes in hex, created with the directory. The Raft id derives from them. */
@@ -25,7 +25,7 @@ export interface Identity {
 export interface Damage {
   readonly file: string;
   readonly offset: number;
-  /** One sentence for the operator: the damage, its consequence, and the action to take. */
+  /** Message for the operator: the damage, its consequence, and the action to take. */
   readonly message: string;
 }
 
@@ -66,12 +66,13 @@ export interface Wal extends LogSource {
   reset(mark: { index: number; term: number }, hardState: HardState): Promise<void>;
   /**
    * Returns the disk space of the log from entry `from` to entry `to` in bytes: whole blocks, including entries that were
-   * replaced. The resolution is 64 KiB or more. Returns 0 if `from` is greater than `to`.
+   * replaced. The result is approximate, because positions are recorded only about every 64 KiB. Returns 0 if `from` is greater
+   * than `to`.
    */
   bytesBetween(from: number, to: number): number;
   /**
-   * Returns the first of the newest entries up to `to` that together take at most `bytes` on disk; `to` + 1 if there is
-   * none.
+   * Returns the lowest index for which the entries from that index to `to` take at most `bytes` on disk; `to` + 1 if there is no
+   * such index. The resolution is that of `bytesBetween`.
    */
   newest(bytes: number, to: number): number;
   /** Bytes written to the segments in use, without prepared segments and those kept for recycling. */

@@ -48,6 +48,7 @@ export const NO_MARK: Mark = { index: 0, term: 0 };
 /** Fields of a valid segment header. */
 export interface SegmentHeader {
   readonly number: number;
+  /** Size in bytes with which the file was prepared. */
   readonly capacity: number;
   readonly nonce: Buffer;
 }
@@ -206,8 +207,8 @@ export function decodeAnyBatchHeader(bytes: Buffer, number: number, position: nu
 }
 
 /**
- * Returns the entries of a body as views of it, or null if the body does not match its header. Throws `FORMAT` for an entry
- * kind of a newer version.
+ * Returns the entries, whose data are views of `body`, or null if the body does not match its header. Throws `FORMAT` for an
+ * entry kind of a newer version.
  */
 export function decodeBody(body: Buffer, header: BatchHeader): LogEntry[] | null {
   if (body.length !== header.bodyBytes || crc32(body) !== header.bodyCrc) return null;

@@ -5,9 +5,9 @@ import { BATCH_HEADER, batchBytes, decodeBatchHeader, decodeBody, ENTRY_HEADER }
 import type { Segment } from './wal-segments.js';
 
 /**
- * Distance in bytes from the newest place of the index after which a write batch gets a new place (see `Place`). The first write
- * batch of a segment, and an entry that replaces others, get a place at any distance. A read may have to skip about this many
- * bytes before the first requested entry.
+ * Spacing of the index in bytes: a write batch gets a new `Place` if it starts at least this far after the newest place. The
+ * first write batch of a segment, and an entry that replaces others, get a place at any distance. A read may have to skip about
+ * this many bytes before the first requested entry.
  */
 const SPARSE_BYTES = 64 * 1024;
 /**
@@ -17,11 +17,11 @@ const SPARSE_BYTES = 64 * 1024;
 const WINDOW_BYTES_MIN = 128 * 1024;
 const WINDOW_BYTES_MAX = 1024 * 1024;
 
-/** Start of consecutive write batches with the entries from `first` to the one before `first` of the next place. */
+/** Point in the log at which a read can start. It covers the entries from index `first` until the next place begins. */
 interface Place {
   readonly first: number;
   readonly segment: Segment;
-  /** Position of the first of these write batches in the segment. */
+  /** Offset in the segment of the write batch that contains entry `first`. */
   readonly position: number;
   /**
    * Disk space in bytes from the start of the first segment that was added to the index up to `position`. Includes segments that

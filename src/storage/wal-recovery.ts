@@ -73,8 +73,9 @@ class LogDamage extends Error {
 }
 
 /**
- * Rebuilds the log from its write batches, one after the other, without the data of the entries. Only at the end is it known
- * which data must be in memory, and keeping data earlier would keep the whole buffer with which it was read.
+ * Rebuilds the log from its write batches, one after the other, without the data of the entries. Which entries must stay in
+ * memory is known only at the end, so `tail` reads them again. Keeping an entry during the replay would also keep its whole read
+ * buffer in memory.
  */
 class Replay {
   readonly index = new WalIndex();
@@ -125,8 +126,8 @@ class Replay {
 }
 
 /**
- * Reads the whole log in `directory`. The only write repeats the last write batch, to make it durable (see `rewriteBatch`). Of
- * the committed entries only about `keepBytes` are in memory, also during the recovery.
+ * Reads the whole log in `directory`. The only write repeats the last write batch, to make it durable (see `rewriteBatch`). At
+ * most about `keepBytes` of committed entries are kept in memory, even while the recovery runs.
  */
 export async function recoverLog(
   disk: Disk,
@@ -205,7 +206,7 @@ async function selectSegments(directory: string, found: readonly FoundSegment[])
   let from = found.length - 1;
   while (from > 0 && found[from - 1]!.number === found[from]!.number - 1) from--;
   const current = found.slice(Math.max(from, 0));
-  // A prepared segment whose header was lost is empty. A used segment contains write batches.
+  // A last segment with an unreadable header and no write batch was only prepared, so it can be dropped without loss.
   const last = current.at(-1);
   if (last !== undefined && !last.readable && current.length > 1) {
     const bytes = await last.reader.view(BLOCK, BATCH_HEADER);

@@ -15,8 +15,8 @@ export interface Segment extends SegmentHeader {
 
 const SPARE = 'spare-';
 /**
- * Maximum number of released segment files kept for recycling, besides the prepared one. One snapshot releases this many by
- * default. A log that has run for a while then never has to fill new files with zeroes.
+ * Maximum number of released segment files kept for recycling, besides the prepared one. With the default settings, one snapshot
+ * releases this many segments. So a log that has run for a while reuses files instead of filling new ones with zeroes.
  */
 const SPARES_MAX = 4;
 /** Number of zero bytes written and synced at once. A small number keeps the log's own syncs from waiting long. */
@@ -59,7 +59,10 @@ export class SegmentPool {
     if (prepared !== null) this.#prepared = Promise.resolve(prepared);
   }
 
-  /** Starts to prepare the next segment unless one is ready or in preparation. `gently` syncs small pieces one by one. */
+  /**
+   * Starts to prepare the next segment unless one is ready or in preparation. With `gently`, a new file is synced after every
+   * `FILL_BYTES`.
+   */
   prepareAhead({ gently }: { gently: boolean }): void {
     if (this.#prepared !== null || this.#closed) return;
     this.#prepared = this.#prepare(gently).catch((error) => diskError('preparing a log segment', error));
@@ -145,7 +148,7 @@ export class SegmentPool {
       await file.close();
       const fits = capacity === this.#segmentBytes && end <= capacity;
       if (fits && this.#spares.length + kept.length < SPARES_MAX) {
-        // Contains `used-`, because `#prepare` may be creating a new file with the name `spare-` and the same number.
+        // `used-` keeps these names apart from those of the new files that `#prepare` creates.
         const name = `${SPARE}used-${number}`;
         await this.#disk.rename(file.path, `${this.#directory}/${name}`);
         kept.push(name);

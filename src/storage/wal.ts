@@ -32,8 +32,9 @@ const SEGMENT_BYTES = 64 * 1024 * 1024;
 const PADDING = Buffer.alloc(BLOCK);
 
 /**
- * Log that is open for writing. All operations on the active segment run one after the other in `#exclusive`, while the
- * next segment is prepared. A failed operation is never retried, because only the next start can find out what is on the disk.
+ * Log that is open for writing. All operations on the active segment run one after the other in `#exclusive`, and the next
+ * segment is prepared in the background. A failed operation is never retried, because only the next start can find out what is on
+ * the disk.
  */
 class SegmentedWal implements Wal {
   readonly #pool: SegmentPool;
@@ -290,7 +291,10 @@ class SegmentedWal implements Wal {
     this.#pool.prepareAhead({ gently: true });
   }
 
-  /** Limits the commit index to the last written entry in a write batch that is not the last one of a flush. */
+  /**
+   * Returns the hard state for a write batch that ends with entry `last`. If more write batches of this flush follow, the commit
+   * index is limited to `last`, because a crash could lose them.
+   */
   #stateFor(isLast: boolean, last: number): HardState | null {
     const state = this.#hardState;
     if (state === null || isLast || state.commit <= last) return state;
