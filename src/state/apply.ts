@@ -47,7 +47,7 @@ import { runSweeps } from './sweeps.js';
 import { fireDue } from './timers.js';
 import type { Effects } from './types.js';
 
-/** One entry makes at most `sweepSteps` times this many assignments for new credit and in sweeps. */
+/** Limits the waiting jobs that one log entry takes from queues and assigns: at most `sweepSteps` times this number. */
 const ASSIGNMENTS_PER_STEP = 5;
 
 type Command = (state: State, reader: ByteReader) => void;
@@ -95,7 +95,7 @@ function table(commands: Readonly<Record<keyof typeof COMMAND, Command>>): (Comm
 
 /**
  * Applies one entry: advances the clocks, fires due timers, continues the sweeps, applies the batches, then continues the sweeps
- * if steps are left.
+ * again if `State.stepsLeft` allows it.
  */
 export function applyEntry(state: State, index: number, entry: Uint8Array, effects: Effects): void {
   const reader = new ByteReader(entry);

@@ -39,7 +39,7 @@ class Builder implements BatchBuilder {
   #groupFunction = '';
   #groupCountAt = -1;
   #groupCount = 0;
-  /** Namespace and function of the last job, and their CRC-32 for jobs with the same names; 0: no valid CRC. */
+  /** Namespace and function of the last job, and the cached CRC-32 of these names; 0: not cached. */
   #namesNamespace = '';
   #namesFunction = '';
   #namesCrc = 0;
@@ -401,7 +401,7 @@ class Builder implements BatchBuilder {
     return first;
   }
 
-  /** Writes id, digest (CRC-32 of names, unique key, blob, body, priority), seed, flags, what the flags select, and the body. */
+  /** Writes id, digest (CRC-32 of names, unique key, blob, body, priority), seed, flags, optional fields and body. */
   #spec(namespace: string, spec: JobSpec): void {
     const out = this.#out;
     const endless = isEndless(spec.retry);

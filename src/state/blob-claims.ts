@@ -8,8 +8,8 @@ import type { BlobRef, Refusal, Settings } from './types.js';
 export function blobLimit(state: State, claim: BlobClaim, more = 0): keyof Settings | null {
   const { settings, blobs } = state;
   if (claim.size > settings.blobBytesMax) return 'blobBytesMax';
-  // After a loss of pages, fewer jobs end than when these entries were written. The blobs of the remaining jobs must not cause
-  // the refusal of a blob that was accepted then.
+  // After a restore with damaged pages, the log is replayed without assigning jobs, so more blobs remain than originally. They
+  // are not counted, because the limit would otherwise refuse a blob that the cluster had accepted.
   const total = (state.lostData === null ? blobs.bytes : 0) + more + claim.size;
   return total > settings.blobsTotalBytesMax ? 'blobsTotalBytesMax' : null;
 }

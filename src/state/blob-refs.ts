@@ -45,7 +45,7 @@ export function readBlobRef(reader: ByteReader): BlobRef {
 /** A reference to a blob in a command, with the proof that a majority stores it. */
 export interface BlobClaim extends BlobRef, BlobCount {}
 
-/** `count` null: no majority is known to store the blob. Apply then refuses the command. */
+/** Writes a `BlobClaim`. Pass null as `count` if no majority is known to store the blob; the command will be refused. */
 export function writeBlobClaim(writer: ByteWriter, ref: BlobRef, count: BlobCount | null): void {
   writeBlobRef(writer, ref);
   writer.f64(count?.configuration ?? 0);

@@ -5,7 +5,7 @@ import type { BlobRef } from './types.js';
 
 /**
  * Time in ms, by the replicated wall clock, for which the proof that a majority stores a blob is valid. Nodes keep unreferenced
- * blobs for a multiple of this time (`src/node/blobs`), so a blob that apply accepts still exists.
+ * blobs for a multiple of this time (`src/node/blobs`), so a blob still exists when the state machine accepts its proof.
  */
 export const COPY_COUNT_VALID_MS = 300_000;
 

@@ -45,7 +45,7 @@ function shortType(body: Uint8Array): string | null {
   return type;
 }
 
-/** Appends the body of a submission, without its length. */
+/** Appends the body of a submission, without a length prefix. */
 export function writeSubmission(writer: ByteWriter, spec: JobSpec): void {
   const start = writer.length;
   const isTypeAlone = spec.traceparent === '' && spec.metadata.length === 0;
@@ -64,7 +64,7 @@ export function writeSubmission(writer: ByteWriter, spec: JobSpec): void {
   writer.raw(spec.payload);
 }
 
-/** Appends the body of a result, without its length. */
+/** Appends the body of a result, without a length prefix. */
 export function writeResult(writer: ByteWriter, contentType: string, result: Uint8Array): void {
   const start = writer.length;
   const head = shortHead(contentType);

@@ -150,9 +150,10 @@ export function readBatchHead(bytes: Uint8Array): BatchHead {
 }
 
 /**
- * Validates a batch before the leader logs it, because an unreadable batch would stop every replica, also after a restart. Checks
- * that incarnation and number in the head equal those of the frame that contained the batch, and that the remaining bytes can
- * hold the number of commands. Returns the name of the node for a NodeUp, '' for other batches. Throws MalformedBytesError.
+ * Validates a batch before the leader logs it, because an unreadable batch would stop every replica, even after a restart. Checks
+ * that incarnation and number in the head equal those of the frame that contained the batch, and that the batch has at least one
+ * byte for each command. The commands themselves are not decoded. Returns the name of the node for a NodeUp, '' for other
+ * batches. Throws MalformedBytesError.
  */
 export function checkBatch(bytes: Uint8Array, incarnation: number, batchNumber: number): string {
   const reader = new ByteReader(bytes);

@@ -15,8 +15,8 @@ const GENERATIONS = 8;
 const GENERATION_ENTRIES_MAX = 2 ** 22 - 1;
 const TWO_32 = 4294967296;
 /**
- * State number of a tombstone that belongs to no job of its own: the id of a coalesced submission, with the seq of the joined
- * job, or the id of a schedule that was coalesced or deleted, with the seq of a schedule.
+ * State number of a tombstone whose id is not that of a job. For a coalesced submission, its seq is that of the joined job. For a
+ * schedule that was coalesced or deleted, its seq is that of the joined or deleted schedule.
  */
 export const ALIAS = 7;
 
@@ -271,7 +271,7 @@ export class Dedupe extends PlainPage {
       if (oldest === undefined) return;
       const end = wall - settings.dedupeWindowMs;
       if (oldest.endWall === 0) {
-        // Closes a generation that is old enough although nothing was added, so that an idle cluster removes its tombstones too.
+        // Usually `add` closes a generation. An idle cluster adds nothing, so its last generation must be closed here.
         if (oldest.startWall + settings.dedupeWindowMs / GENERATIONS > wall) return;
         this.#pages.touch(this);
         oldest.endWall = wall;

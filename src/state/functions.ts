@@ -29,7 +29,7 @@ export class FunctionState {
   paused = false;
   /** True while waiting jobs are being purged: no job is assigned. Derived from the sweeps. */
   purging = false;
-  /** True after the function was dropped. The function is hidden until a sweep has removed its ended jobs. */
+  /** True after the function was dropped. It is hidden from clients, and exists only until its ended jobs are removed. */
   dropped = false;
   /** Maximum number of live jobs, by the priority of the submission; 0: no limit. Replicated, like `paused`. */
   jobsMax: readonly [number, number, number] = [0, 0, 0];
@@ -37,18 +37,18 @@ export class FunctionState {
   readonly totals = new Float64Array(TOTALS);
   /** Number of jobs by state, derived from the records. */
   readonly counts = new Float64Array(8);
-  /** Waiting jobs by priority, ascending in F_ORDER. */
+  /** Waiting jobs by priority, sorted by `JobRecord.order`. */
   readonly waiting: readonly [JobList, JobList, JobList] = [new JobList(), new JobList(), new JobList()];
   /**
-   * Jobs that were reserved and returned to the queue, by F_ORDER. They keep their place among the jobs of `waiting` without a
-   * search in that list. A restore puts them into `waiting`.
+   * Jobs that were reserved and returned to the queue, sorted by `JobRecord.order`. Inserting them into `waiting` would need a
+   * search, so they are kept apart and `head` compares both. A restore puts them into `waiting`.
    */
   readonly returned = new RankedJobs();
   /** Queued jobs that sessions hold but have not started. */
   readonly reserved = new RankedJobs();
   /** Jobs in the state `scheduled`. */
   readonly scheduled = new JobList();
-  /** Ended jobs by state, starting with `SUCCEEDED`. Ascending in F_ORDER, like `scheduled`. */
+  /** Ended jobs by state, starting with `SUCCEEDED`. Sorted by `JobRecord.order`, like `scheduled`. */
   readonly ended: readonly JobList[] = [0, 1, 2, 3].map(() => new JobList(true));
   /**
    * Cache for `QueueView.oldestWaitingWall`, four numbers for each priority: seq of the first waiting job and the wall ms at
@@ -150,7 +150,7 @@ class FunctionPage extends PlainPage {
 
 /**
  * The functions of all namespaces. A function exists from its first use until it is dropped. Ids start at 1. A new function gets
- * the smallest free id, so the free ids follow from the used ones.
+ * the smallest free id, so a snapshot need not store a list of free ids.
  */
 export class FunctionTable {
   readonly #pages: Pages;
@@ -159,7 +159,7 @@ export class FunctionTable {
   readonly sorted = new FunctionOrder<FunctionState>();
   /** The function with an id is at index id - 1; null: the id is free. */
   readonly #byId: (FunctionState | null)[] = [];
-  /** Free ids below the greatest used one, descending: the smallest is used first. */
+  /** Ids whose slot in `#byId` is null, descending: the smallest is used first. */
   readonly #free: number[] = [];
   readonly #functionPages = new Map<number, FunctionPage>();
 

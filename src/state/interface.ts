@@ -32,7 +32,7 @@ export interface BatchBuilder {
   submit(namespace: string, spec: JobSpec): number;
   /**
    * One answer for each spec; returns the position of the first. Either all jobs are accepted or none. If a spec is refused, its
-   * position has the refusal; the others are answered with seq 0 and no refusal.
+   * answer contains the refusal, and the other specs are answered with seq 0 and no refusal.
    */
   submitAll(namespace: string, specs: readonly JobSpec[]): number;
   /**
@@ -47,7 +47,7 @@ export interface BatchBuilder {
     outcomes: readonly Outcome[],
     begins?: boolean,
   ): number;
-  /** Not answered. */
+  /** Sets the credit of a session, which is cumulative within the epoch. Not answered. */
   credit(session: number, epoch: number, credit: number): void;
   /** Confirms that the worker received these assignments. Not answered. */
   acks(session: number, epoch: number, tokens: readonly number[]): void;
@@ -77,14 +77,14 @@ export interface BatchBuilder {
   /** Answer: `value` is the session id, `epoch` the new epoch. Leases that are not in `held` are released. Credit starts at 0. */
   sessionAttach(session: number, secretDigest: Uint8Array, held: readonly number[]): number;
   sessionDetach(session: number, epoch: number): void;
-  /** Jobs held by the session return to their queues at once. */
+  /** Jobs held by the session return to their queues without a grace period. */
   sessionClose(session: number, epoch: number): void;
   sessionFunctions(session: number, epoch: number, functions: readonly FunctionSpec[]): number;
   /**
-   * Long poll for jobs: creates a session without a connection that takes jobs once, at most `max`. A repeated `requestId` is
-   * answered with the same session. Answer: `value` is the session id. The leases last for `durationMs`; `leaseExtend` prolongs
-   * them. `bytesMax`: upper limit for the sum of `assignmentBytes` over the jobs, which a single job may exceed; 0 or absent: no
-   * limit. A limit needs feature level 2.
+   * Long poll for jobs: creates a session without a connection that receives up to `max` jobs together, and no further jobs
+   * afterwards. A repeated `requestId` is answered with the same session. Answer: `value` is the session id. The leases last for
+   * `durationMs`; `leaseExtend` prolongs them. `bytesMax`: upper limit for the sum of `assignmentBytes` over the jobs, which a
+   * single job may exceed; 0 or absent: no limit. A limit needs feature level 2.
    */
   leaseRequest(o: {
     namespace: string;
@@ -188,7 +188,7 @@ export interface Restorer {
    * for a page that all others depend on. Only for recovery: a node that continues in its cluster must not call it.
    */
   skipDamagedPage(key: string): void;
-  /** Rebuilds the indexes, in steps of about one page. After the last step the core has the state at `index`. */
+  /** Rebuilds the indexes, in steps of about one page. After the last step the core has the state of the snapshot. */
   steps(): Iterable<void>;
   /** Runs all steps at once. */
   finish(): void;
@@ -202,6 +202,7 @@ export interface JobQuery {
   readonly function: string;
   /** Empty: all states. */
   readonly states: readonly JobState[];
+  /** '': any key. */
   readonly uniqueKey: string;
   readonly pageSize: number;
   /** `next` of the previous page; 0: from the start. */
@@ -259,9 +260,9 @@ export interface QueuePage {
 export interface NextDue {
   readonly elapsedUs: number;
   readonly wall: number;
-  /** Wall ms from which expired records can be deleted. The next entry deletes them; it need not be written at once. */
+  /** Wall ms from which expired records can be deleted. Any later entry deletes them, so a Tick is not urgent. */
   readonly expiryWall: number;
-  /** True if work is left: propose a Tick at once. */
+  /** True if work is left: propose a Tick (an entry without batches) at once. */
   readonly hasWork: boolean;
 }
 
@@ -313,7 +314,7 @@ export interface Core {
   endedJob(seq: number): { readonly id: string; readonly state: JobState; readonly revision: number } | null;
   /** Seq of the job, 0 if there is none. Cheaper than `findJob`. */
   seqOf(namespace: string, id: string): number;
-  /** Seq of a live job with this unique key, of any function; 0: none. Searches all functions. */
+  /** Seq of a live job with this unique key, of any function; 0: none. The cost grows with the number of functions. */
   seqOfUnique(namespace: string, uniqueKey: string): number;
   /** Seq of the running or reserved job with this lease, 0 if there is none. */
   seqOfToken(token: number): number;
@@ -384,7 +385,7 @@ export interface Core {
   /** Hash of each page, to find where two replicas differ. */
   pageHashes(): ReadonlyMap<string, string>;
 
-  /** What the state lost with damaged pages, until `startNewCluster` is called. Null: nothing. */
+  /** Data that was lost because snapshot pages were damaged. Null if nothing was lost, and after `startNewCluster`. */
   readonly lostData: Readonly<LostData> | null;
   /**
    * Turns the restored state into that of a new cluster, at a log index above all earlier ones. Removes sessions, leases and
@@ -393,6 +394,6 @@ export interface Core {
   startNewCluster(index: number, members: Uint8Array): void;
 
   beginSnapshot(): SnapshotCursor;
-  /** Drops the current state. */
+  /** Drops the current state and starts to restore a snapshot. */
   beginRestore(): Restorer;
 }

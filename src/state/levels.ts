@@ -4,10 +4,12 @@
  * behaviour needs the next level and a condition on `state.level`.
  *
  * - 1: release 0.1.0.
- * - 2: the settings `attemptsKept` and `retainedBytesMax`; if there are more ended jobs than `retainedJobsMax`, the oldest one of
- *   the function with the most ended jobs is deleted, not the oldest of all; a change of settings is refused if
- *   `initialBackoffMs` would exceed `maxBackoffMs`; the command `leaseWithin`, and long polls that respect its limit in bytes;
- *   the command `dropUnused`; a purge closes its queue until the waiting jobs are removed.
+ * - 2:
+ *   - The settings `attemptsKept` and `retainedBytesMax`.
+ *   - The command `dropUnused`, and the command `leaseWithin` for long polls with a limit in bytes.
+ *   - Above `retainedJobsMax`, the function with the most ended jobs loses its oldest one. Level 1 deletes the oldest of all.
+ *   - A change of settings is refused if `initialBackoffMs` would exceed `maxBackoffMs`.
+ *   - A purge closes its queue until the waiting jobs are removed.
  */
 export const FIRST_LEVEL = 1;
 

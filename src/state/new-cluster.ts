@@ -46,7 +46,7 @@ export function startNewCluster(state: State, members: Uint8Array): void {
   state.members = Buffer.from(members);
 }
 
-/** Closes all sessions. All are closing before the first one releases its jobs, so none of them gets the jobs of another. */
+/** Closes all sessions. They are all marked as closing first, so that a released job is not assigned to another session. */
 export function endSessions(state: State): void {
   state.effects = NO_EFFECTS;
   state.stepsLeft = Number.POSITIVE_INFINITY;

@@ -51,7 +51,7 @@ export function tally(state: State, into: QueueCounters, most: number): boolean 
   return left < 0;
 }
 
-/** Writes a row of counters. Most functions have no waiting jobs, so as little of them is read as possible. */
+/** Writes a row of counters. Most functions have no waiting jobs, and for these no job record is read. */
 function count(state: State, fn: FunctionState, into: Float64Array, at: number): void {
   const { waiting, returned, reserved, counts, totals, jobsMax, classes } = fn;
   const isListed = returned.size === 0 && reserved.size === 0;

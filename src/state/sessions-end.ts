@@ -12,7 +12,7 @@ import { addSweep, SWEEP, type Sweep } from './sweep.js';
  * How sessions end:
  *
  *     attached ──detach──> detached ──attach──> attached (next epoch)
- *        │                    │ grace has ended
+ *        │                    │ grace period has ended
  *        └──close, or detach of a session that is not resumable──> closing ──holds no jobs──> removed
  */
 
@@ -26,8 +26,8 @@ export function beginClose(state: State, session: Session): void {
 }
 
 /**
- * Releases the jobs of a closing session, as far as this entry's steps allow, but at least one. `counted`: the attempts count.
- * Returns true if the session is removed.
+ * Releases the jobs of a closing session, as many as `State.stepsLeft` allows, but at least one. If `counted` is true, their
+ * attempts count as failed. Returns true if the session is removed.
  */
 export function releaseJobs(state: State, session: Session, counted: boolean): boolean {
   while (session.held.size > 0) {
@@ -39,7 +39,7 @@ export function releaseJobs(state: State, session: Session, counted: boolean): b
 
 /**
  * Releases the leases that the session did not claim when it attached, as far as this entry's steps allow. Returns true if none
- * are left, or if a later attach has replaced the list.
+ * are left, or if the session has attached again, which starts a new sweep.
  */
 export function releaseUnclaimed(state: State, sweep: Sweep): boolean {
   const session = state.sessions.get(sweep.subject);

@@ -4,7 +4,7 @@ import { type Pages, PlainPage } from './snapshot/page.js';
 import type { FunctionSpec } from './types.js';
 
 const SESSIONS_PER_PAGE = 32;
-/** Bit in the kind of an encoded session: a limit in bytes follows. */
+/** Bit in the first flag byte of an encoded session: `bytesMax` follows that byte. */
 const BOUNDED = 4;
 
 export class SessionPage extends PlainPage {

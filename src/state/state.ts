@@ -51,7 +51,7 @@ export class State {
   wall = 0;
   lastJob = numberBase(0, 0);
   lastToken = numberBase(0, 0);
-  /** Last assigned F_ORDER, the position of a job in its queue or among the ended jobs. */
+  /** Last assigned `JobRecord.order`, the position of a job in its queue or among the ended jobs. */
   lastOrder = 0;
   /** Last assigned `Session.stamp`. */
   lastStamp = 0;
@@ -66,7 +66,7 @@ export class State {
   /** Log index of the last membership change. */
   configuration = 0;
   sweeps: Sweep[] = [];
-  /** Incarnations that ended, with the end of the grace for their waiting clients, elapsed µs. */
+  /** Incarnations that ended, with the end of the grace period for their waiting clients, elapsed µs. */
   waiterGraces: { readonly incarnation: number; readonly dueUs: number }[] = [];
 
   // Tables with their own pages.
@@ -113,8 +113,9 @@ export class State {
   position = 0;
   /** Node whose batch is being applied. The batch itself may retire it. */
   origin!: NodeState;
-  /** Remaining steps for sweeps and due timers in this entry, and remaining assignments for sweeps and new credit. */
+  /** Work that the current entry may still do for sweeps and due timers. A step is about one job, session or timer. */
   stepsLeft = 0;
+  /** Number of waiting jobs that the current entry may still take from queues and assign. */
   assignmentsLeft = 0;
   readonly toMatch: Session[] = [];
 

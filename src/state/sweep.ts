@@ -5,8 +5,8 @@ export const SWEEP = {
   /** Releases the jobs of a closing session, then removes it. subject: session; detail: 1 if the attempts count. */
   release: 2,
   /**
-   * Removes jobs of a queue. subject: function; detail: bits of states, and `CLOSES`; cursor: highest F_ORDER at the time of the
-   * request. Jobs with a higher one are not removed.
+   * Removes jobs of a queue. subject: function; detail: bits of states, and `CLOSES`; cursor: `State.lastOrder` at the time of
+   * the request. Jobs with a higher `order` are not removed.
    */
   purge: 3,
   /** Continues the assignment of jobs to a session with credit. subject: session. */

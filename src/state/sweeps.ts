@@ -12,7 +12,7 @@ import type { State } from './state.js';
 import { CLOSES, SWEEP, type Sweep } from './sweep.js';
 import type { PriorityRank } from './types.js';
 
-/** Continues the sweeps, the oldest first, as far as this entry's steps allow. */
+/** Continues the sweeps, the oldest first, until the current entry has used up its steps (`State.stepsLeft`). */
 export function runSweeps(state: State): void {
   const { sweeps } = state;
   // Sweeps that are added meanwhile wait for the next call.
@@ -125,8 +125,8 @@ function finishDrop(state: State, fn: FunctionState): boolean {
 }
 
 /**
- * Removes the jobs that have kept their place since the purge was requested: their F_ORDER is not above the cursor. Returns true
- * when the purge is complete.
+ * Removes the jobs that have kept their place since the purge was requested: their `order` is not above `sweep.cursor`. Returns
+ * true when the purge is complete.
  */
 function purge(state: State, sweep: Sweep): boolean {
   const fn = state.functions.get(sweep.subject);

@@ -18,9 +18,9 @@ import { purgeDue } from './sweeps.js';
 const FETCH_MS = 60_000;
 
 /**
- * Fires timers that are due by the clocks of this entry, as far as its steps allow; later entries continue. Timers of one kind
- * fire in the order of their due times, and at equal times in the order of their keys. Different kinds fire one kind after the
- * other, because due times of different clocks cannot be compared.
+ * Fires timers that are due by the clocks of this entry, as many as `State.stepsLeft` allows; later entries continue. Timers of
+ * one kind fire in the order of their due times, and at equal times in the order of their keys. Different kinds fire one kind
+ * after the other, because due times of different clocks cannot be compared.
  */
 export function fireDue(state: State): void {
   fireAcks(state);
@@ -82,7 +82,7 @@ function fireAcks(state: State): void {
   }
 }
 
-/** Starts sweeps that remove the waiting clients of incarnations whose grace has ended. */
+/** Starts sweeps that remove the waiting clients of incarnations whose grace period has ended. */
 function endWaiterGraces(state: State): void {
   if (state.waiterGraces.length === 0) return;
   state.waiterGraces = state.waiterGraces.filter(({ incarnation, dueUs }) => {

@@ -51,7 +51,7 @@ export interface BlobRef {
 export interface BlobCount {
   /** Log index of the cluster membership that defined the majority. */
   readonly configuration: number;
-  /** Replicated wall clock (ms) at the node that counted, read before the first node confirmed that it stores the blob. */
+  /** Replicated wall time (ms) at which the count of the copies began, before any node had confirmed its copy. */
   readonly wall: number;
 }
 
@@ -202,10 +202,10 @@ export interface JobView extends AssignedJob {
   readonly retry: RetryPolicy;
   readonly startDeadlineWall: number;
   readonly retentionMs: number;
-  /** The newest ended attempts, at most `attemptsKept` of the settings, then the running attempt. */
+  /** The newest unsuccessful attempts, at most `Settings.attemptsKept`, then the running or successful attempt. */
   readonly attempts: readonly Attempt[];
   readonly session: number;
-  /** Scheduled: when the job is queued. Running: when its run timeout or its lease ends. 0: never. */
+  /** Time at which a scheduled job will be queued, or at which a running job will lose its lease; 0: no such time. */
   readonly dueWall: number;
   readonly startedUs: number;
   readonly finishedWall: number;
@@ -270,7 +270,7 @@ export interface QueueView {
   readonly paused: boolean;
   /** Limits on the number of live jobs, for submissions of high, normal and low priority; 0: no limit. */
   readonly jobsMax: readonly [number, number, number];
-  /** Totals since the cluster was formed, equal on all nodes. */
+  /** Totals since the function was created, equal on all nodes. */
   readonly totals: QueueTotals;
 }
 
@@ -391,7 +391,7 @@ export interface Effects {
   blobReleased(id: string): void;
 }
 
-/** What the state lost because pages of its snapshot were damaged. */
+/** Data that the state lost because pages of its snapshot were damaged. */
 export interface LostData {
   /** Upper limit for the number of lost jobs: a page holds up to 256. */
   jobsMax: number;
@@ -428,10 +428,10 @@ export interface Settings {
   /** Maximum number of sweep steps in a single apply (NodeDown, purge, due timers). */
   readonly sweepSteps: number;
   readonly schedulesMax: number;
-  /** Maximum size in bytes of a single payload or result outside the log, and of all that jobs refer to together. */
+  /** Maximum size in bytes of a single payload or result outside the log, and of all such blobs together. */
   readonly blobBytesMax: number;
   readonly blobsTotalBytesMax: number;
-  /** Number of ended attempts that are kept for each job; older ones are deleted. */
+  /** Number of unsuccessful attempts that are kept for each job; older ones are deleted. */
   readonly attemptsKept: number;
   /** Maximum size in bytes of the payloads and results of all ended jobs together; 0: no limit. */
   readonly retainedBytesMax: number;

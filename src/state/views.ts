@@ -38,7 +38,8 @@ export function jobView(state: State, seq: number): JobView | null {
   const { extras } = job;
   const result = job.body(RESULT);
   const outcome = readResult(result === 0 ? NO_BYTES : state.payloads.get(result));
-  // Each field by name: a spread with this many fields would give every view its own hidden class, which is 1,000 times slower.
+  // The fields are copied one by one, because a spread with this many fields would give every view its own hidden class, which is
+  // 1,000 times slower.
   return {
     seq: assigned.seq,
     id: assigned.id,
@@ -84,7 +85,7 @@ export function jobView(state: State, seq: number): JobView | null {
   };
 }
 
-/** The part of `jobView` that the worker of a job receives. Called once for each attempt. */
+/** The part of `jobView` that the worker of a job receives. Null if the job's record is gone. */
 export function assignedJob(state: State, seq: number): AssignedJob | null {
   const job = findRecord(state, seq);
   if (job === null) return null;
@@ -149,7 +150,7 @@ function attemptsOf(state: State, job: JobRecord): readonly Attempt[] {
   return [...history, last];
 }
 
-/** Scheduled: when the job is queued. Running: when its run timeout or its lease ends; 0: never. Wall ms. */
+/** Wall ms at which a scheduled job will be queued, or at which a running job will lose its lease; 0: no such time. */
 function dueWall(state: State, job: JobRecord): number {
   if (job.state !== RUNNING && job.state !== SCHEDULED) return 0;
   if (job.state === SCHEDULED && job.dueUs === 0) return job.runAtWall;

@@ -10,8 +10,8 @@ import { readJob } from './job-id.js';
 import { answer, refuse } from './result.js';
 
 /**
- * Cancels a job. A waiting job ends at once. The worker of a running job is asked to stop, and the lease ends after the grace;
- * without a grace it ends at once. A repeated cancel can shorten the grace, but not extend it.
+ * Cancels a job. A waiting job ends at once. The worker of a running job is asked to stop, and the lease ends after the grace
+ * period, or at once if that period is 0. A repeated cancel can shorten the grace period, but not extend it.
  */
 export function cancel(state: State, reader: ByteReader): void {
   const seq = readJob(state, reader);

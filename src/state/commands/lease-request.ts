@@ -10,8 +10,8 @@ import { attachToOrigin } from './session-open.js';
 const NO_SECRET = Buffer.alloc(0);
 
 /**
- * Opens a long poll that takes at most `max` jobs, once. A repetition of the request, at any node, is answered with the same
- * session.
+ * Opens a long poll: a session that receives up to `max` jobs together, and no further jobs afterwards. A repetition of the
+ * request, at any node, is answered with the same session.
  */
 export function leaseRequest(state: State, reader: ByteReader): void {
   request(state, reader, 0);

@@ -6,8 +6,8 @@ import type { State } from '../state.js';
 import { addSweep, SWEEP } from '../sweep.js';
 
 /**
- * Retires an incarnation. The leader logs this command for a node that is unreachable or too far behind, a node for itself when
- * it stops.
+ * Retires an incarnation. The leader logs this command for a node that is unreachable or too far behind. A node that stops
+ * proposes the command for itself.
  */
 export function nodeDown(state: State, reader: ByteReader): void {
   const node = state.nodes.live(readCount(reader));
@@ -16,7 +16,7 @@ export function nodeDown(state: State, reader: ByteReader): void {
 
 /**
  * Ends an incarnation: its batches are no longer applied, a sweep detaches its sessions, and its waiting clients count until the
- * end of their grace.
+ * end of their grace period.
  */
 export function retire(state: State, node: NodeState): void {
   if (!node.up) return;

@@ -31,8 +31,8 @@ const reported = {
 };
 
 /**
- * Applies all outcomes, then the credit that came with them, then assigns new jobs to the session. Session 0: the lease tokens
- * alone identify the jobs.
+ * Applies all outcomes, then the credit that came with them, then assigns new jobs to the session. If the session id is 0, the
+ * lease tokens alone identify the jobs.
  */
 export function outcomes(state: State, reader: ByteReader): void {
   const session = state.sessions.get(readCount(reader));

@@ -3,7 +3,7 @@ import type { CommandResult, Refusal, Settings } from '../types.js';
 
 const EMPTY_RESULT: CommandResult = { refusal: null, limit: '', limitValue: 0, value: 0, epoch: 0, seq: 0 };
 
-/** Answers a command at the next position of the batch. */
+/** Reports the result of a command as the next answer of the current batch. */
 export function answer(state: State, result: Partial<CommandResult>): void {
   const position = state.position++;
   if (state.wantsAnswers) state.effects.command(position, { ...EMPTY_RESULT, ...result });

@@ -72,7 +72,10 @@ function answerKnownId(state: State, digest: number): boolean {
   return true;
 }
 
-/** Digest of a schedule, derived from the digest of its jobs. It differs from that of a job with the same id. */
+/**
+ * Digest of a schedule: the digest of its jobs, mixed with the calendar. A job and a schedule with the same id and content
+ * therefore have different digests, so neither is mistaken for a repetition of the other.
+ */
 export function digestWith(digest: number, calendar: Calendar): number {
   const { minutesLow, minutesHigh, hours, daysOfMonth, months, daysOfWeek } = calendar;
   let mixed = mix32(digest ^ 0x5ced);

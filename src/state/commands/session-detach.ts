@@ -3,7 +3,10 @@ import { readCount } from '../codec.js';
 import { close, detach } from '../sessions-end.js';
 import type { State } from '../state.js';
 
-/** Detaches a session whose connection was lost. Ignored for an old epoch: the worker has attached again. */
+/**
+ * Detaches a session whose connection was lost. A session that is not resumable is closed. Ignored for an old epoch: the worker
+ * has attached again.
+ */
 export function sessionDetach(state: State, reader: ByteReader): void {
   const session = state.sessions.get(readCount(reader));
   const epoch = readCount(reader);

@@ -6,7 +6,9 @@ import { readCount, SPEC_FLAG } from '../codec.js';
 import type { JobId } from '../tables/hash.js';
 import { ENDLESS_RETRY, type RetryPolicy } from '../types.js';
 
-/** A submission as read from a command. The instance is reused for the next one. */
+/**
+ * A submission as read from a command; `JobSpec` explains the fields. `read` overwrites them all, so an instance can be reused.
+ */
 export class SubmittedSpec implements JobId {
   a = 0;
   b = 0;

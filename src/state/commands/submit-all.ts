@@ -25,13 +25,13 @@ interface Item {
   readonly name: string;
   readonly spec: SubmittedSpec;
   readonly verdict: Verdict;
-  /** False: an existing job, or another item of this command, answers the submission. */
+  /** False if the id is already known, or if an earlier item of this command has the same id. */
   isNew: boolean;
 }
 
 /**
- * Submits jobs that are either all accepted or all refused. Jobs that exist already count as accepted. If one is refused, its
- * position has the refusal; the others are answered with seq 0 and no refusal.
+ * Submits jobs that are either all accepted or all refused. Jobs that exist already count as accepted. If a job is refused, its
+ * answer contains the refusal, and the other jobs are answered with seq 0 and no refusal.
  */
 export function submitAll(state: State, reader: ByteReader): void {
   const namespace = reader.string();
@@ -88,7 +88,7 @@ function checkAll(state: State, namespace: string, items: readonly Item[]): bool
         checkSubmission(state, namespace, name, fn, spec, verdict);
         const key = spec.uniqueKey === '' ? '' : `${name}\u0000${spec.uniqueKey}`;
         const joins = verdict.disposition === 'coalesced' || (key !== '' && keys.has(key));
-        // A job that is already too late ends at once and does not occupy its unique key.
+        // A job whose start deadline has passed ends at once and does not occupy its unique key.
         if (key !== '' && !isLate(state, spec)) keys.add(key);
         entries++;
         const blob = spec.payloadBlob;

@@ -52,7 +52,7 @@ export function submit(state: State, reader: ByteReader): void {
 /** Name of the limit that is set for a single queue. The other limits are settings of the cluster. */
 export const QUEUE_LIMIT = 'queueJobsMax';
 
-/** Decision about a submission. `seq`: the existing job that answers it. */
+/** Decision about a submission. `seq` is the existing or newly created job; 0: none. */
 export interface Verdict {
   disposition: Disposition;
   refusal: Refusal | null;
@@ -83,7 +83,7 @@ export function refuseByLimit(into: Verdict, limit: Verdict['limit'], value: num
   into.limitValue = value;
 }
 
-/** Answers a submission at the next position. */
+/** Reports the verdict as the next answer of the current batch. */
 export function answerSubmission(state: State, answer: Verdict): void {
   const position = state.position++;
   if (!state.wantsAnswers) return;
@@ -131,7 +131,7 @@ export function idRefusal(state: State, id: JobId): Refusal | null {
   return time < state.dedupe.horizon(state.wall, state.settings) ? 'ID_TOO_OLD' : null;
 }
 
-/** Checks the limits for a new job: sets the limit that refuses it, or the job that it joins. */
+/** Checks the limits, the unique key and the blob of a submission. Sets the verdict: create a job, join one, or refuse. */
 export function checkRoom(
   state: State,
   namespace: string,
@@ -182,8 +182,8 @@ export function jobsMaxFor(fn: FunctionState, spec: SubmittedSpec): number {
 }
 
 /**
- * Checks the limit of the queue for the submitted priority, which counts all live jobs of the function. `more`: jobs accepted by
- * the same command.
+ * True if the queue has reached its limit for the priority of this submission. Live jobs of all priorities count towards that
+ * limit, and so do the `more` jobs that the same command has accepted already.
  */
 export function queueFull(state: State, fn: FunctionState, spec: SubmittedSpec, more: number): boolean {
   const limit = jobsMaxFor(fn, spec);
@@ -199,9 +199,9 @@ export function liveJobs(state: State): number {
 }
 
 /**
- * Number of live jobs of the function, or of the cluster (null), that count towards limits. After a loss of pages it is 0: the
- * rest of the log is applied without assigning jobs, so fewer jobs end than when the log was written, and a limit would refuse
- * jobs that were accepted then.
+ * Number of live jobs of the function, or of the cluster (null), that count towards limits. After a restore with damaged pages it
+ * is 0: the rest of the log is applied without assigning jobs, so fewer jobs end than when the log was written, and a limit would
+ * refuse jobs that were accepted then.
  */
 export function countedJobs(state: State, fn: FunctionState | null): number {
   if (state.lostData !== null) return 0;

@@ -35,8 +35,8 @@ export const LEASE_ENDED = lostLease('LEASE_LOST', 'the lease ended before an ou
 export const TIMED_OUT = lostLease('TIMEOUT', 'the run timeout passed', 0);
 
 /**
- * Ends a lease without an outcome. `lost` null: the attempt does not count. A reserved job, which has no attempt yet, is returned
- * to its queue.
+ * Ends a lease without an outcome. If `lost` is null, the attempt does not count. A reserved job, which has no attempt yet, is
+ * returned to its queue.
  */
 export function loseLease(state: State, seq: number, reason: LeaseLostReason, lost: LostLease | null): void {
   const job = recordOf(state, seq);
@@ -63,8 +63,8 @@ export function endCancelled(state: State, job: JobRecord): void {
 }
 
 /**
- * Queues a released job, whose lease has ended, again: at the end of the queue of its priority, without counting the attempt. The
- * job ends instead if its clients no longer wait for it, or if its start deadline has passed.
+ * Puts a released job back at the end of the queue of its priority, without counting the attempt. Its lease must have ended. The
+ * job ends instead if its clients no longer wait for it, or if it has no counted attempt and its start deadline has passed.
  */
 export function requeueReleased(state: State, job: JobRecord): void {
   job.attempt -= 1;
@@ -92,8 +92,9 @@ function requeue(state: State, job: JobRecord): void {
 }
 
 /**
- * Handles a failed attempt whose lease has ended: retries the job if attempts are left and its clients still wait for it, else
- * fails it. `retryAfterMs`: delay before the next attempt; 0: the job's backoff; -1: no delay.
+ * Handles a failed attempt whose lease has ended. The job is retried if the error is retryable, attempts are left, and the job is
+ * not abandoned (`JobRecord.isAbandoned`). Otherwise it fails. `retryAfterMs` is the delay before the next attempt: 0 selects the
+ * job's backoff, and -1 means no delay.
  */
 export function failAttempt(
   state: State,
@@ -137,7 +138,7 @@ function backoffMs(state: State, own: RetryPolicy | null, attempt: number, seed:
   const policy = own ?? state.settings;
   const { maxBackoffMs, multiplierPermille, jitterPermille } = policy;
   let backoff = Math.min(policy.initialBackoffMs, maxBackoffMs);
-  // After 64 steps the value no longer changes: it has reached the maximum or 0.
+  // The backoff stops growing at attempt 64, even if a small multiplier has not yet brought it to the maximum.
   for (let i = 1; i < attempt && i < 64 && backoff < maxBackoffMs; i++) {
     backoff = Math.min(Math.floor((backoff * multiplierPermille) / 1000), maxBackoffMs);
   }

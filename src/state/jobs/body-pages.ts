@@ -6,7 +6,10 @@ import type { Numbers } from './row-pool.js';
 
 /** Bodies up to this size are stored in the page of their job. */
 export const INLINE_BODY_BYTES = 512;
-/** Bodies up to this size share a page with the other bodies of their group of 16 jobs. A larger body has a page of its own. */
+/**
+ * Bodies above `INLINE_BODY_BYTES` and up to this size share one snapshot page for each group of 16 jobs. A larger body has a
+ * snapshot page of its own.
+ */
 const SHARED_BODY_BYTES = 8 * 1024;
 const JOBS_PER_GROUP = 16;
 /** Number of groups in a page of jobs. */

@@ -26,7 +26,7 @@ function retainedBytes(state: State, job: JobRecord): number {
   return bytes + (extras.payloadBlob?.size ?? 0) + (extras.resultBlob?.size ?? 0);
 }
 
-/** Ends a job that is in no list and has no timer. Its row may be invalid afterwards. */
+/** Ends a job that is in no list and has no timer. `next` is the end state. The cursor `job` may be invalid afterwards. */
 export function end(state: State, job: JobRecord, next: number): void {
   enterState(state, job, next);
   job.order = ++state.lastOrder;
@@ -88,8 +88,9 @@ export function endedCount(state: State): number {
 }
 
 /**
- * Deletes an ended job to make room: the oldest one of the function and end state with about the most ended jobs (see
- * `RetainedJobs`), so that a busy function does not evict the results of others. At feature level 1: the job that ended first.
+ * Deletes an ended job to make room. Ended jobs are grouped by function and end state, and the largest group loses its oldest
+ * job, so that a busy function does not evict the results of other functions. `RetainedJobs` compares the sizes approximately. At
+ * feature level 1, the job that ended first in the whole cluster is deleted.
  */
 export function deleteOldest(state: State): void {
   const oldest = state.level >= 2 ? (state.retained.most(state.functions)?.head ?? 0) : firstEnded(state);

@@ -5,13 +5,16 @@ import type { Attempt, BlobRef, JobError, RetryPolicy } from '../types.js';
 /** Fields of a job that most jobs do not use. The objects in `history` and `error` are never modified after they were added. */
 export interface Extras {
   uniqueKey: string;
+  /** Null: the default policy, or `ENDLESS_RETRY` (see `ownRetry`). */
   retry: RetryPolicy | null;
+  /** Wall ms; 0: no deadline. */
   startDeadlineWall: number;
   error: JobError | null;
   history: Attempt[];
   cancelReason: string;
-  /** Elapsed µs at which a running job that was cancelled loses its lease. */
+  /** Elapsed µs at which a running job that was cancelled loses its lease; 0: none. */
   cancelDueUs: number;
+  /** Progress that the worker last reported: a fraction and a message. */
   numerator: number;
   denominator: number;
   message: string;

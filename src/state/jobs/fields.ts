@@ -1,7 +1,8 @@
 /*
- * Layout of a job's record: a row of numbers in its page. A row has two parts. The first part has the fields that every job
- * needs; there may be millions of jobs with nothing else. The second part has the fields of jobs that were started, delayed or
- * ended, or that have their own run timeout or retention. A page has no second parts until one of its jobs needs them.
+ * Layout of a job's record: a row of numbers in its page, usually accessed through `JobRecord` (record.ts). A row has two parts.
+ * The first part has the fields that every job needs; there may be millions of jobs with nothing else. The second part has the
+ * fields of jobs that were started, delayed or ended, or that have their own run timeout or retention. A page has no second parts
+ * until one of its jobs needs them.
  *
  * The prefix of a column tells where it is: U_ for words and F_ for numbers of the first part, L_ for node-local numbers of the
  * first part, M_ for numbers of the second part.
@@ -13,23 +14,23 @@ export const JOBS_PER_PAGE = 256;
 
 /** Replicated words. */
 export const U_ID = 0; // 4 words: the bytes of the ULID, little-endian
-export const U_DIGEST = 4;
+export const U_DIGEST = 4; // CRC-32 of the submission, by which a repetition is recognised
 export const U_FUNCTION = 5;
 export const U_FLAGS = 6;
-export const U_SEED = 7;
-export const U_REPLICATED = 8;
+export const U_SEED = 7; // seed of the backoff jitter
+export const U_REPLICATED = 8; // end of the replicated columns, like F_REPLICATED and M_REPLICATED
 
-/** Replicated numbers, behind the words. */
+/** Replicated numbers. They start at index 4, because the eight words take the space of four numbers. */
 export const F_ORDER = 4; // position in the queue or among the ended jobs, from the counter `State.lastOrder`
 export const F_CREATED_WALL = 5;
 export const F_CREATED_US = 6;
-export const F_REVISION = 7;
+export const F_REVISION = 7; // log index of the last change that clients can see
 export const F_REPLICATED = 8;
 /** Node-local numbers: derived on restore, never hashed. */
 export const L_PAYLOAD = 8; // handle of the payload
-export const L_PREV = 9; // previous job in the list that belongs to the state: queue, leases of a session, or ended jobs
+export const L_PREV = 9; // previous job in the job's list: scheduled, waiting, held by a session, or ended
 // The next column links to the next job.
-/** Distance between two rows. */
+/** Length of the first part in numbers, and in words. */
 export const F_FIELDS = 11;
 export const U_FIELDS = F_FIELDS * 2;
 

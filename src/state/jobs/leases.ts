@@ -12,8 +12,8 @@ import { type JobRecord, recordOf } from './record.js';
  * Sessions get jobs under a lease (see lifecycle.ts for all states of a job). Usually the lease starts an attempt at once.
  * Some sessions reserve their jobs instead (Gearman workers that sleep or have just finished another job): the session holds the
  * lease, but has not started the job. Clients see a reserved job as queued, without an attempt or a run timeout. It is in none of
- * the queue's lists, but keeps its place: when it is returned, it precedes all waiting jobs of its priority, except older jobs
- * that were returned too.
+ * the queue's lists, but keeps its place: if the session returns it, the job is assigned before all jobs of its priority that
+ * were queued after it.
  */
 
 export const NO_DETAILS = Buffer.alloc(0);

@@ -25,7 +25,7 @@ import type { JobRecord } from './record.js';
  * - due.ts: the timer of a job
  * - record.ts: access to the fields of a job's record
  *
- * This file has the steps that the others share. After every change of state the job is in exactly the lists, timers and
+ * This file has the steps that those files share. After every change of state the job is in exactly the lists, timers and
  * counters that belong to its new state.
  */
 
@@ -36,7 +36,7 @@ export const NOT_STARTED: JobError = {
   details: Buffer.alloc(0),
 };
 
-/** Changes the state of the job, with the counters by state and the revision. */
+/** Changes the state of the job, and updates its revision and the counters of jobs by state. */
 export function enterState(state: State, job: JobRecord, next: number): void {
   const { fn, flags } = job;
   const before = flags & FLAG_STATE;
@@ -83,7 +83,7 @@ export function clearRunner(state: State, job: JobRecord): void {
   job.runner = 0;
 }
 
-/** Adds a job to the reserved or to the returned jobs of its function, which are sorted by F_ORDER. */
+/** Adds a job to the reserved or to the returned jobs of its function, which are sorted by `JobRecord.order`. */
 export function rank(among: RankedJobs, job: JobRecord): void {
   job.rankHandle = among.add(job.priority, job.order, job.seq);
 }

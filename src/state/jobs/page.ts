@@ -37,7 +37,7 @@ const SPARE_MAX = 256;
 const spare = new RowPool(F_FIELDS, [FIRST_ROWS, JOBS_PER_PAGE], SPARE_MAX);
 const spareMore = new RowPool(M_FIELDS, [FIRST_ROWS, JOBS_PER_PAGE], SPARE_MAX);
 
-/** Shared zeros that stand for the second parts of pages without any. Never written. */
+/** Shared zeros that serve as `more` of every page whose rows have no second part (see fields.ts). Never written. */
 export const NO_MORE: Numbers = new Float64Array(JOBS_PER_PAGE * M_FIELDS);
 
 /** `bodyVersions` of pages whose bodies are all stored inline. */
@@ -96,15 +96,15 @@ export class JobPage extends StatePage implements BodySource {
   /** Version of the page when the spill policy last examined it. */
   seenVersion = -1;
   /**
-   * Restored pages: F_ORDER of the first and the last job if all jobs are queued, F_ORDER ascends with the seq, and the page has
-   * no second parts; else NaN.
+   * F_ORDER of the first and the last job, set by a restore if the page is already in queue order: all its jobs are queued,
+   * F_ORDER ascends with the seq, and there are no second parts. NaN for all other pages.
    */
   firstOrder = Number.NaN;
   lastOrder = Number.NaN;
   readonly #memoryUse: MemoryUse;
   #capacity: number;
   #used = 0;
-  /** Pages on disk: names of all parts except the first. */
+  /** While the page is on disk: names of the snapshot parts that contain its large bodies. */
   #partNames: readonly PartName[] = NO_NAMES;
   #hasWaitersOnDisk = false;
 

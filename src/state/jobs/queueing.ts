@@ -20,7 +20,10 @@ export function schedule(state: State, job: JobRecord): void {
   setTimer(state, job);
 }
 
-/** Queues a job: assigns it at once if a session is free and no other job waits, else appends it to the queue of its priority. */
+/**
+ * Queues a job: assigns it at once if the queue is open, no other job waits and a session is free. Otherwise appends it to the
+ * queue of its priority.
+ */
 export function queue(state: State, job: JobRecord): void {
   const { fn } = job;
   enterState(state, job, QUEUED);
@@ -61,7 +64,10 @@ export function endWaiting(
   if (holder !== null) removeIfDone(state, holder);
 }
 
-/** Assigns a reserved job whose lease has ended to a free session. Without one, returns it to its previous place in the queue. */
+/**
+ * Returns a reserved job to its previous place in the queue after its lease has ended. If the queue is open, no other job waits
+ * and a session is free, the job is assigned at once instead.
+ */
 export function returnReserved(state: State, job: JobRecord): void {
   const { fn } = job;
   job.revision = state.index;

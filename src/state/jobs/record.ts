@@ -77,7 +77,8 @@ export function recordIn(state: State, page: JobPage, seq: number): JobRecord | 
  * and when the page moves to disk.
  */
 export class JobRecord implements JobPlace {
-  // `declare` avoids that each field is first set to undefined. A cursor is created several times for each job.
+  // Without `declare`, each field would first be set to undefined. That cost matters, because several cursors are created for
+  // each job.
   declare readonly seq: number;
   declare readonly page: JobPage;
   declare readonly row: number;
@@ -340,7 +341,7 @@ export class JobRecord implements JobPlace {
     this.page.ownMore()[this.moreAt + M_TIMER] = value;
   }
 
-  /** Only for scheduled jobs: shares its column with `leaseEndUs`. */
+  /** Start time of a scheduled job, wall ms; 0: none. Invalid while the job runs, because `leaseEndUs` uses the same column. */
   get runAtWall(): number {
     return this.page.more[this.moreAt + M_DUE2]!;
   }
@@ -348,7 +349,7 @@ export class JobRecord implements JobPlace {
     this.page.ownMore()[this.moreAt + M_DUE2] = value;
   }
 
-  /** Only for running jobs: shares its column with `runAtWall`. */
+  /** End of a lease with a fixed duration, elapsed µs; 0: none. Only for running jobs: `runAtWall` uses the same column. */
   get leaseEndUs(): number {
     return this.page.more[this.moreAt + M_DUE2]!;
   }

@@ -71,8 +71,8 @@ function listOf(functions: FunctionTable, key: number): JobList | null {
 }
 
 /**
- * Negative binary logarithm of a whole number, rounded to an integer without floating-point errors. Negative, because the heap
- * returns the smallest value first. Returns 1 for 0.
+ * Returns -floor(log2(amount)), computed without floating-point errors. The value is negated because the heap returns the
+ * smallest value first. Returns 1 for 0.
  */
 function rankOf(amount: number): number {
   if (amount === 0) return 1;

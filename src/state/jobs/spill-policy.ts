@@ -1,7 +1,7 @@
 import { NO_MORE } from './page.js';
 import type { JobTable } from './table.js';
 
-/** Maximum numbers of pages that one call examines and moves to disk. */
+/** Maximum numbers of pages that one call of `run` examines and moves to disk. */
 const EXAMINED_MAX = 64;
 const UNLOADED_MAX = 16;
 /**
@@ -27,9 +27,12 @@ const PAGE_BYTES = 64 * 1024;
 export class SpillPolicy {
   readonly #jobs: JobTable;
   readonly #bytesMax: number;
-  /** Last page of the ascending scan, which runs first. It covers the pages that are no longer among the newest. */
+  /**
+   * Page at which the ascending scan stopped. That scan runs first, and visits each page once when it ceases to be among the
+   * newest.
+   */
   #upTo = -1;
-  /** Last page of the descending scan; -1: it starts again at the newest page. */
+  /** Page at which the descending scan stopped; -1: the scan starts again at the newest page. */
   #downFrom = -1;
   /** Number of pages examined since the last one was moved to disk. */
   #examinedSinceUnload = 0;
@@ -87,7 +90,7 @@ export class SpillPolicy {
     return hasMore;
   }
 
-  /** Ends a round over all pages. After a round without success, delays the next one until it may have a different result. */
+  /** Ends a round over all pages. If the round moved no page, the next round waits until the memory use or the log has grown. */
   #endRound(): void {
     const wasUnsuccessful = this.#examinedSinceUnload > 0 && this.hasWork;
     this.#examinedSinceUnload = 0;

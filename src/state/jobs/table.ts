@@ -19,6 +19,7 @@ export interface JobPlace {
 
 /** A doubly linked list of jobs. The links are columns of the records. */
 export class JobList {
+  /** Seqs of the first and the last job; 0 if the list is empty. */
   head = 0;
   tail = 0;
   size = 0;
@@ -33,7 +34,10 @@ export class JobList {
   /** Distance between two rows. */
   readonly stride: number;
 
-  /** `inMore`: the links are in the second parts, for lists of jobs that have these anyway. */
+  /**
+   * With `inMore`, the links are stored in the second part of each row (see fields.ts). Used for ended jobs, which have that part
+   * anyway.
+   */
   constructor(readonly inMore = false) {
     this.column = inMore ? M_FN_PREV : L_PREV;
     this.stride = inMore ? M_FIELDS : F_FIELDS;
@@ -49,7 +53,7 @@ function linksOf({ inMore }: JobList, page: JobPage): Float64Array {
 export class JobTable {
   readonly #pages = new Map<number, JobPage>();
   readonly #cache: (JobPage | null)[] = new Array<JobPage | null>(CACHED_PAGES).fill(null);
-  /** Numbers of the pages, ascending. Removed pages stay until they outnumber the others. */
+  /** Numbers of the pages, ascending. Numbers of removed pages stay until they outnumber those of existing pages. */
   #pageNumbers: number[] = [];
   /** Released handles whose bodies a running snapshot still has to write. */
   readonly #snapshotBodies: number[] = [];
@@ -137,7 +141,7 @@ export class JobTable {
     return page !== null && page.row(seq) >= 0;
   }
 
-  /** Adds a row for the job and returns its page, which is touched. */
+  /** Adds a row for the job and returns its page. The caller need not call `Pages.touch` for that page. */
   add(seq: number): JobPage {
     let page = this.page(seq);
     if (page === null) {
@@ -198,7 +202,7 @@ export class JobTable {
     this.#pageNumbers = Array.from(this.#pages.keys()).sort((a, b) => a - b);
   }
 
-  /** Releases the bodies that were kept for a snapshot, after its end. */
+  /** Releases the bodies that were kept for a snapshot. Call it when the snapshot has ended. */
   releaseSnapshotBodies(): void {
     for (const handle of this.#snapshotBodies) this.payloads.release(handle);
     this.#snapshotBodies.length = 0;

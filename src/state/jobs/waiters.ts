@@ -41,7 +41,7 @@ export function recordSubmitter(state: State, seq: number, waits: boolean): void
 
 /** Changes the number of waiting clients of the node whose batch is being applied. */
 export function changeWaiters(state: State, seq: number, change: number): void {
-  // After a loss of pages the seq may belong to another job.
+  // After a restore with damaged snapshot pages (see `State.lostData`), the seq may belong to another job.
   if (state.lostData !== null) return;
   const job = findRecord(state, seq);
   if (job === null || job.state > RUNNING) return;
@@ -51,8 +51,8 @@ export function changeWaiters(state: State, seq: number, change: number): void {
 }
 
 /**
- * Removes the waiting clients of an incarnation that ended and whose clients did not return within the grace. The job's row may
- * be invalid afterwards.
+ * Removes the waiting clients of an incarnation that ended and whose clients did not return within the grace period. The cursor
+ * `job` may be invalid afterwards.
  */
 export function removeWaiters(state: State, job: JobRecord, incarnation: number): void {
   const extras = job.extras!;
@@ -87,7 +87,7 @@ export function changeCount(state: State, extras: Extras, change: number): void 
   extras.waiters = waiters;
 }
 
-/** Starts the grace of the clients that wait for jobs at this node, after its incarnation ended. */
+/** Starts the grace period of the clients that wait for jobs at this node, after its incarnation ended. */
 export function startWaiterGrace(state: State, { incarnation, hasWaiters }: NodeState): void {
   if (!hasWaiters) return;
   const dueUs = state.elapsedUs + state.settings.sessionGraceMs * 1000;

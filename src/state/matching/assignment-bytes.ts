@@ -2,7 +2,7 @@ import { PAYLOAD } from '../jobs/fields.js';
 import type { JobRecord } from '../jobs/record.js';
 import type { State } from '../state.js';
 
-/** Upper limit for an assignment without its names, metadata and payload: numbers, times, tags and the reference to a blob. */
+/** Upper limit for the bytes of an assignment's fixed fields: numbers, times, protobuf tags and the reference to a blob. */
 const FIXED_BYTES = 256;
 /** UTF-8 needs at most three bytes for each UTF-16 unit of a string. */
 const BYTES_PER_UNIT = 3;

@@ -15,7 +15,7 @@ export function announceJob(fn: FunctionState, priority: PriorityRank, order: nu
   for (const place of fn.classes) place.cls.announceJob(place.index, priority, order);
 }
 
-/** Ends the assignments to a long poll. */
+/** Stops assigning jobs to a long poll. The poll keeps the leases that it has. */
 export function stopPoll(state: State, session: Session): void {
   if (session.stopped) return;
   state.pages.touch(session.page);

@@ -8,7 +8,7 @@ export interface OfferedFunction {
   readonly id: number;
   /** Highest priority with a waiting job; -1: none, or the queue is closed. */
   best(): PriorityRank | -1;
-  /** F_ORDER of the first waiting job of this priority. */
+  /** `JobRecord.order` of the first waiting job of this priority. */
   headOrder(priority: PriorityRank, jobs: JobTable): number;
 }
 
@@ -19,9 +19,12 @@ export interface ClassPlace {
 }
 
 /**
- * Sessions that support the same functions. Holds a heap of the functions that may have waiting jobs, sorted by a lower bound for
- * the priority and F_ORDER of their first job, and a queue of the sessions that can take a job, starting with the one that has
- * waited longest. Node-local. A session with limits for its functions has a class of its own.
+ * Sessions that support the same functions. A session with concurrency limits has a class of its own. Node-local.
+ *
+ * A class has two structures for matching:
+ * - A queue of the sessions that can take a job, starting with the session that has waited longest.
+ * - A heap of the functions that may have waiting jobs. The key of a function is the priority and `order` of its first job. After
+ *   that job has left the queue the key is too low, until `bestFunction` corrects it.
  */
 export class SessionClass {
   /** Number of sessions in the class. */
@@ -90,7 +93,10 @@ export class SessionClass {
     session.isQueued = false;
   }
 
-  /** Updates the heap for a waiting job with this priority and F_ORDER, if it comes before the known jobs of the function. */
+  /**
+   * Reports a waiting job of the function `functions[local]`. Adds the function to the heap, or moves it up if the job's priority
+   * and order are below its current key.
+   */
   announceJob(local: number, priority: number, order: number): void {
     let place = this.#place[local]!;
     if (place < 0) {
@@ -196,7 +202,7 @@ export class Session {
   assigned = 0;
   /** Position among the sessions that wait for jobs: the session with the smallest stamp gets the next job. */
   stamp = 0;
-  /** Detached sessions: end of the grace, elapsed µs; 0 while attached. */
+  /** Detached sessions: end of the grace period, elapsed µs; 0 while attached. */
   graceDueUs = 0;
   /**
    * Long polls: upper limit for the sum of `assignmentBytes` over the leased jobs, which a single job may exceed. 0: no limit.
@@ -209,12 +215,12 @@ export class Session {
   readonly held = new JobList();
   /** Id of the session's worker and node in the table of runners; 0 before the session is attached for the first time. */
   runner = 0;
-  /** Handle of the timer for the end of the grace; 0: none. */
+  /** Handle of the timer for the end of the grace period; 0: none. */
   timer = 0;
   isQueued = false;
   prev: Session | null = null;
   next: Session | null = null;
-  /** What the session currently adds to `credits` and `workers` of its class. */
+  /** Amounts that the session currently adds to `credits` and `workers` of its class. */
   countedCredit = 0;
   countedWorker = 0;
   matchPending = false;

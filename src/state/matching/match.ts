@@ -44,10 +44,11 @@ export function matchAll(state: State): void {
 }
 
 /**
- * Assigns jobs to a session: the highest priority first, then the oldest. A sweep continues when this entry's limit is reached.
+ * Assigns jobs to a session: the highest priority first, then the oldest. If `State.assignmentsLeft` runs out, a sweep continues
+ * in a later entry.
  */
 export function matchSession(state: State, session: Session): void {
-  // The size of held jobs counts only for a poll that takes more. Otherwise it would be computed again with each outcome.
+  // This function also runs after each outcome, so the held jobs are measured only if the poll can still take jobs.
   const takesMore = session.bytesMax > 0 && session.assigned > 0 && session.available > 0;
   let bytes = takesMore ? heldBytes(state, session) : 0;
   while (session.available > 0 && state.lostData === null) {

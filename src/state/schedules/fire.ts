@@ -43,7 +43,7 @@ export function fireSchedule(state: State, schedule: Schedule): void {
   let fn = state.functions.find(content.namespace, content.function);
   if (!isKnownId(state, job, verdict))
     checkRoom(state, content.namespace, content.function, fn, job, verdict);
-  // This happens only if a client has chosen this id for its own job.
+  // The id is already known only if a client has chosen it for a job of its own.
   else verdict.refusal = 'ID_REUSED';
   if (verdict.refusal !== null) {
     schedule.skipped++;

@@ -24,6 +24,7 @@ export interface ScheduleContent extends JobId {
   readonly uniqueKey: string;
   readonly retry: RetryPolicy | null;
   readonly runTimeoutMs: number;
+  /** -1: the default. */
   readonly retentionMs: number;
   readonly createdWall: number;
 }
@@ -118,7 +119,7 @@ function readContent(reader: ByteReader): ScheduleContent {
   };
 }
 
-/** The body that a schedule submits. It never changes, so a firing does not write the payload again. */
+/** The body that a schedule submits. It has a page of its own, so that snapshots need not write it again after each firing. */
 class PayloadPage extends StatePage {
   readonly #payloads: BodyStore;
 
@@ -164,7 +165,7 @@ export class ScheduleTable {
   readonly #schedulePages = new Map<number, SchedulePage>();
   /** Restore only: payloads that were read before the records of their schedules. */
   readonly #restored = new Map<number, PayloadPage>();
-  /** Seqs, ascending. Removed schedules stay until they outnumber the others. */
+  /** Seqs, ascending. Seqs of removed schedules stay until they outnumber those of existing schedules. */
   #seqs: number[] = [];
 
   constructor(pages: Pages, payloads: BodyStore) {

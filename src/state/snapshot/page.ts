@@ -171,7 +171,7 @@ export class Pages {
     this.beingWritten = null;
   }
 
-  /** Updates the hash of a page, so that it need not be in memory for that later. */
+  /** Updates the hash of a page before it moves to disk, so that `stateHash` does not have to load it. */
   updateHash(page: StatePage): void {
     if (page.isHashStale) this.#rehashPage(page);
   }

@@ -75,7 +75,7 @@ export function* rebuild(state: State): Iterable<void> {
   for (const page of sortedPages) {
     check.page(jobs.ensureLoaded(page));
     for (let place = 0; place < JOBS_PER_PAGE; place++) {
-      // Loading links of other jobs may have moved the page to disk.
+      // `unloadPages` below may have moved this page to disk in the previous iteration.
       const job = recordIn(state, jobs.ensureLoaded(page), page.first + place);
       if (job === null) continue;
       const { seq, order } = job;
@@ -113,7 +113,7 @@ export function* rebuild(state: State): Iterable<void> {
   state.lastStamp = lastStamp;
 }
 
-/** Moves pages that were loaded only for their links back to disk. */
+/** Moves pages to disk to get below the memory limit again. Linking jobs into lists loads their pages. */
 function unloadPages({ spillPolicy }: State): void {
   while (spillPolicy.run(true));
 }
@@ -174,7 +174,7 @@ function indexJob(state: State, job: JobRecord): void {
   state.runners.hold(runner);
 }
 
-/** Adds a job that is neither running nor reserved to its list. Jobs must come in ascending order of F_ORDER. */
+/** Adds a job that is neither running nor reserved to its list. Jobs must come in ascending `JobRecord.order`. */
 function listJob(state: State, seq: number): void {
   const job = recordOf(state, seq);
   const { fn } = job;

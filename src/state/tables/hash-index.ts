@@ -1,10 +1,12 @@
 import { invariant } from '../../base/invariant.js';
 
-/** Words of a slot: the hash, and the value relative to its part, plus 1. 0: free slot. */
+/** A slot has two words: the hash, and 1 + the offset of the value within its part. The second word is 0 in a free slot. */
 const WORDS = 2;
 /** Number of different values in a part. */
 const PART = 2 ** 31;
-/** Initial number of slots in a shard. Depending on its number, a shard starts with up to half as many more. */
+/**
+ * Initial number of slots in a shard. Shards with higher numbers start up to 50 % larger, so that they grow at different times.
+ */
 const FIRST_SLOTS = 16;
 /** A shard grows by the factor `GROWTH` when this share of its slots is used. */
 const FULL = 0.75;
@@ -14,8 +16,9 @@ const SPARSE = 0.125;
 
 /**
  * Finds numbers (1 to 2^53 - 1: seqs of jobs) by a 32-bit hash of their key. The keys are not stored: `matches` compares them.
- * Values are divided into parts of 2^31, so that 32 bits are enough for each. Seqs ascend, so nearly all of them are in the
- * newest part; exceptions are jobs that outlive 2^31 others or a recovery.
+ * The range of values is divided into parts of 2^31, so that a value can be stored as a 32-bit offset. Seqs ascend, so nearly all
+ * of them are in the newest part. Older parts hold the jobs from before the seqs crossed a multiple of 2^31 or jumped in a
+ * recovery.
  */
 export class HashIndex {
   readonly #shardBits: number;
@@ -141,7 +144,7 @@ class Part {
       invariant(words[hole + 1] !== 0, 'only existing values are removed from an index', { value });
       hole = hole + WORDS === length ? 0 : hole + WORDS;
     }
-    // Closes the gap: moves entries that may be stored at the hole or before it.
+    // Backward-shift deletion: a later entry moves into the hole if its home slot is at or before the hole.
     for (let next = hole; ; ) {
       next = next + WORDS === length ? 0 : next + WORDS;
       if (words[next + 1] === 0) break;
@@ -161,7 +164,7 @@ class Part {
     }
   }
 
-  /** First slot for a hash, ordered by the 16 bits below those of the shard. */
+  /** Word index of the slot at which probing starts: the 16 hash bits after the shard bits, scaled to the shard's size. */
   #home(hash: number, length: number): number {
     const bits = (hash << this.#shardBits) >>> 16;
     const slots = length >>> 1;

@@ -4,7 +4,7 @@ import { TimerHeap } from './timer-heap.js';
 const FIRST_PLACES = 4;
 
 /**
- * The reserved or the returned jobs of a function, sorted by priority, then by order (F_ORDER). Node-local, derived from the
+ * The reserved or the returned jobs of a function, sorted by priority, then by `JobRecord.order`. Node-local, derived from the
  * records.
  */
 export class RankedJobs {
@@ -25,7 +25,7 @@ export class RankedJobs {
     return this.#heaps[priority]?.key ?? 0;
   }
 
-  /** F_ORDER of the first job of this priority; Infinity: none. */
+  /** `JobRecord.order` of the first job of this priority; Infinity: none. */
   order(priority: PriorityRank): number {
     return this.#heaps[priority]?.due ?? Number.POSITIVE_INFINITY;
   }

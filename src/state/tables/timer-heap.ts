@@ -4,8 +4,8 @@ import { invariant } from '../../base/invariant.js';
  * Timers sorted by due time, then by key. A key is the seq of a job, or negative for a session (elapsed timers) or a schedule
  * (wall timers). `add` returns a handle, so that a timer can be removed before it fires. Node-local, derived from the records.
  *
- * The heap also sorts jobs by F_ORDER (`RankedJobs`) and functions by their ended jobs (`RetainedJobs`); `due` is then the sort
- * key.
+ * The heap also sorts jobs by their `order` (`RankedJobs`) and functions by their ended jobs (`RetainedJobs`); `due` is then the
+ * sort key.
  */
 export class TimerHeap {
   /** Indexed by handle. */
