@@ -1,4 +1,4 @@
-import type { Clock } from '../../base/clock.js';
+import type { Clock, Timer } from '../../base/clock.js';
 import type { ClusterView, NodeApi } from '../../node/contract/interface.js';
 
 /** Result of a probe. Kubernetes uses only `ok`; `reason` is for people. */
@@ -13,6 +13,8 @@ export interface Verdict {
 
 /** A node that has known no leader for this time is not ready, because another node may serve clients better. */
 const LEADERLESS_MAX_MS = 10_000;
+/** Interval between checks whether the node knows a leader. */
+const POLL_MS = 1_000;
 /** Time limit for the answer of the node. The node answers from memory, so it exceeds this limit only if it is faulty. */
 const ANSWER_MAX_MS = 2_000;
 
@@ -51,10 +53,23 @@ export class Probes {
   readonly #clock: Clock;
   /** Time at which `ready` first found no leader, monotonic milliseconds. Null once it finds a leader. */
   #leaderlessSinceMs: number | null = null;
+  #pollTimer: Timer | null = null;
 
   constructor(api: NodeApi, clock: Clock) {
     this.#api = api;
     this.#clock = clock;
+  }
+
+  /** Calls `ready` regularly, so that the measured time without a leader does not depend on when requests arrive. */
+  startPolling(): void {
+    this.#pollTimer = this.#clock.setTimer(POLL_MS, () => {
+      this.startPolling();
+      void this.ready();
+    });
+  }
+
+  stopPolling(): void {
+    this.#pollTimer?.cancel();
   }
 
   live(): Verdict {

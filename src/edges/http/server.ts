@@ -141,12 +141,14 @@ class NodeHttpServer implements HttpServer {
       this.#server.listen(port, host, () => {
         this.#server.off('error', reject);
         this.#server.on('error', (error) => this.#options.log.error('http.listener_failed', { err: error }));
+        this.#probes.startPolling();
         resolve();
       });
     });
   }
 
   close(): Promise<void> {
+    this.#probes.stopPolling();
     return new Promise((resolve) => {
       const timer = this.#options.clock.setTimer(this.#limits.closeMs, () =>
         this.#server.closeAllConnections(),

@@ -7,6 +7,7 @@ import { createHttpServer, type HttpLimits, type HttpServer } from '../../../../
 import type { ClusterView, NodeApi } from '../../../../src/node/contract/interface.js';
 import { GearmeshError } from '../../../../src/state/errors.js';
 import { logTo } from '../../../support/log.js';
+import { ManualClock } from '../grpc/manual-clock.js';
 
 interface Fake {
   phase: NodeApi['phase'];
@@ -23,7 +24,7 @@ afterEach(async () => {
   for (const close of closers.splice(0).reverse()) await close();
 });
 
-async function start(limits: Partial<HttpLimits> = {}) {
+async function start(limits: Partial<HttpLimits> = {}, manualClock?: ManualClock) {
   const fake: Fake = {
     phase: 'ready',
     leader: 'n2',
@@ -33,7 +34,7 @@ async function start(limits: Partial<HttpLimits> = {}) {
     renderings: 0,
     metrics: async () => '# HELP x y\n# TYPE x gauge\nx 1\n',
   };
-  const clock: Clock = { ...systemClock, monotonicMs: () => fake.nowMs };
+  const clock: Clock = manualClock ?? { ...systemClock, monotonicMs: () => fake.nowMs };
   const view = (): ClusterView => ({
     id: 'c',
     name: 'test',
@@ -137,6 +138,25 @@ describe('probes', () => {
     fake.leader = 'n3';
     expect((await ask(server, '/readyz'))[0]).toBe(200);
     expect(lines.filter((text) => text.startsWith('node.'))).toHaveLength(3);
+  });
+
+  it('notice the loss of the leader between requests', async () => {
+    const clock = new ManualClock();
+    const { server, fake } = await start({}, clock);
+    fake.leader = '';
+    await clock.walk(11_000, 1_000);
+    expect(await ask(server, '/readyz')).toEqual([503, expect.stringContaining('no leader for 10 s')]);
+  });
+
+  it('notice a leader that existed only between requests', async () => {
+    const clock = new ManualClock();
+    const { server, fake } = await start({}, clock);
+    fake.leader = '';
+    await ask(server, '/readyz');
+    fake.leader = 'n3';
+    await clock.walk(20_000, 1_000);
+    fake.leader = '';
+    expect((await ask(server, '/readyz'))[0]).toBe(200);
   });
 
   it('direct traffic away from a full disk while other nodes have space', async () => {
