@@ -380,10 +380,12 @@ export class Run implements AsyncIterable<RunEvent> {
    * then watches the job.
    */
   async #submitWithNewId(timeoutMs: number): Promise<void> {
+    // A stream that can be read only once is not uploaded again. `#spec` refers to its first upload, which is still valid.
+    const source = this.#source?.repeatable ? this.#source : null;
     // If the run ends before the answer arrives, the outcome is unknown. If the submission fails, its error carries the outcome.
     this.#inDoubt = true;
     try {
-      const result = await this.#host.submit(this.#spec!, this.#source, timeoutMs, this.#stop.signal);
+      const result = await this.#host.submit(this.#spec!, source, timeoutMs, this.#stop.signal);
       this.#jobId = result.jobId;
       this.#accepted = true;
     } finally {

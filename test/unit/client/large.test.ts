@@ -356,6 +356,23 @@ describe('a run', () => {
     expect(a.uploads.size + b.uploads.size).toBe(0);
   });
 
+  test.each(['ID_TOO_OLD', 'ID_IN_FUTURE'])(
+    'reuses the upload of a one-time stream after %s',
+    async (reason) => {
+      client.run('f', chunksOf(randomBytes(LARGE_BYTES), 10_000));
+      const { blob } = await (await a.uploads.next()).take();
+      (await a.runs.next()).fail(refusal(status.INVALID_ARGUMENT, reason));
+      const secondUpload = a.uploads.next().then(async (upload) => {
+        throw new Error(`uploaded again, with ${(await upload.take()).bytes.length} bytes`);
+      });
+      const stream = await Promise.race([a.submits.next(), secondUpload]);
+      const { frameId, jobs } = await stream.frames.next();
+      stream.send({ frameId, results: [created(jobs[0]!.id)], serverTime: undefined, error: undefined });
+      expect(jobs[0]!.payloadBlob).toMatchObject({ id: blob.id, size: LARGE_BYTES });
+      expect((await a.watches.next()).request.jobId).toBe(jobs[0]!.id);
+    },
+  );
+
   test('fetches a large result on demand, and continues after an error', async () => {
     const result = randomBytes(LARGE_BYTES);
     const sha256 = createHash('sha256').update(result).digest();
