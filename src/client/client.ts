@@ -39,8 +39,8 @@ export interface JobInput extends JobOptions {
 
 export interface SubmitManyOptions extends CallOptions {
   /**
-   * True: either all jobs are accepted or none is created. All jobs together must fit into one log entry, 768 KiB. Default
-   * false.
+   * True: either all jobs are accepted or none is created. All jobs together must fit into one log entry, 768 KiB. A payload
+   * that is too large for a message is rejected, not uploaded. Default false.
    */
   readonly allOrNothing?: boolean;
 }
@@ -75,11 +75,6 @@ export interface CancelOptions extends CallOptions {
 
 export interface WatchOptions extends ReadOptions {}
 
-/**
- * Size up to which a payload is assumed to fit into a message at every cluster, bytes. If such a submission is rejected, the SDK
- * does not fall back to an upload.
- */
-const ALWAYS_INLINE_BYTES = 1_024;
 const NO_BYTES = new Uint8Array(0);
 const TIMEOUT_MS = 30_000;
 const CONNECT_TIMEOUT_MS = 1_000;
@@ -197,19 +192,20 @@ export class Client {
     if (signal?.aborted) throw new AbortedError(signal, 'NOT_APPLIED');
     const until = performance.now() + (options.timeoutMs ?? this.#timeoutMs);
     const lane = this.#lane();
-    const group = new JobGroup(jobs.length);
+    const upload = (index: number, spec: JobSpec, ownId: boolean): void => {
+      const put = (result: SubmitResult | GearmeshError): void => group.put(index, result);
+      this.#submitLarge(spec, ownId, bytesSource(spec.payload), options).then(put, put);
+    };
+    const group = new JobGroup(jobs.length, (index, { spec, ownId }, error) => {
+      if (!allOrNothing && this.#large.learnInlineLimit(error)) upload(index, spec, ownId);
+      else group.put(index, error);
+    });
     const members: PendingJob[] = [];
     for (const [i, job] of jobs.entries()) {
       const spec = this.#spec(job.id ?? this.#ids.next(), job.function, job.payload, job);
       const ownId = job.id === undefined;
-      if (allOrNothing || spec.payload.length <= this.#large.inlineBytesMax) {
-        members.push(new GroupedJob(spec, until, ownId, group, i));
-        continue;
-      }
-      this.#submitLarge(spec, ownId, bytesSource(spec.payload), options).then(
-        (result) => group.put(i, result),
-        (error: GearmeshError) => group.put(i, error),
-      );
+      if (!allOrNothing && spec.payload.length > this.#large.inlineBytesMax) upload(i, spec, ownId);
+      else members.push(new GroupedJob(spec, until, ownId, group, i));
     }
     if (allOrNothing) lane.addAtomic(members);
     else for (const member of members) lane.add(member);
@@ -361,19 +357,6 @@ export class Client {
     return this.#submitLarge(spec, ownId, content, options);
   }
 
-  /** Sends the payload in the message, or uploads it first if it exceeds the cluster's limit for messages. */
-  #submitBytes(spec: JobSpec, ownId: boolean, options: CallOptions): Promise<SubmitResult> {
-    const { payload } = spec;
-    const large = (): Promise<SubmitResult> => this.#submitLarge(spec, ownId, bytesSource(payload), options);
-    if (payload.length > this.#large.inlineBytesMax) return large();
-    const done = this.#submitSpec(spec, ownId, options.timeoutMs, options.signal);
-    if (payload.length <= ALWAYS_INLINE_BYTES) return done;
-    return done.catch((error: unknown) => {
-      if (this.#large.learnInlineLimit(error)) return large();
-      throw error;
-    });
-  }
-
   #submitLarge(spec: JobSpec, ownId: boolean, source: Source, options: CallOptions): Promise<SubmitResult> {
     if (this.#closed) {
       source.close();
@@ -383,17 +366,20 @@ export class Client {
     return this.#large.submit(spec, ownId, source, { timeoutMs, signal });
   }
 
-  #submitSpec(
-    spec: JobSpec,
-    ownId: boolean,
-    timeoutMs: number | undefined,
-    signal: AbortSignal | undefined,
-  ): Promise<SubmitResult> {
+  /** Sends the payload in the message, or uploads it first if it exceeds the cluster's limit for messages. */
+  #submitBytes(spec: JobSpec, ownId: boolean, options: CallOptions): Promise<SubmitResult> {
+    const large = (): Promise<SubmitResult> =>
+      this.#submitLarge(spec, ownId, bytesSource(spec.payload), options);
+    if (spec.payload.length > this.#large.inlineBytesMax) return large();
+    const { timeoutMs, signal } = options;
     if (this.#closed) return Promise.reject(closedError('NOT_APPLIED'));
     if (signal?.aborted) return Promise.reject(new AbortedError(signal, 'NOT_APPLIED'));
     const until = performance.now() + (timeoutMs ?? this.#timeoutMs);
     return new Promise((resolve, reject) => {
-      const job = new SingleJob(spec, until, ownId, resolve, reject);
+      const job = new SingleJob(spec, until, ownId, resolve, (error) => {
+        if (this.#large.learnInlineLimit(error)) resolve(large());
+        else reject(error);
+      });
       const lane = this.#lane();
       lane.add(job);
       if (signal === undefined) return;
@@ -434,7 +420,7 @@ export class Client {
       large: this.#large,
       submit: (job, source, timeoutMs, signal) =>
         source === null
-          ? this.#submitSpec({ ...job, id: this.#ids.next() }, true, timeoutMs, signal)
+          ? this.#submitBytes({ ...job, id: this.#ids.next() }, true, { timeoutMs, signal })
           : this.#submitLarge(job, true, source, { timeoutMs, signal }),
       cancel: (id, reason) => this.cancel(id, { reason }),
       ended: (run) => this.#runs.delete(run),

@@ -84,11 +84,14 @@ export class SingleJob extends PendingJob {
 /** Submissions that share one promise. The promise never rejects: errors are part of the results. */
 export class JobGroup {
   readonly results: Promise<(SubmitResult | GearmeshError)[]>;
+  /** Called for a job that has failed. Must call `put` for this index, at once or after another attempt. */
+  readonly onRejected: (index: number, job: PendingJob, error: GearmeshError) => void;
   readonly #slots: (SubmitResult | GearmeshError)[];
   #done!: (results: (SubmitResult | GearmeshError)[]) => void;
   #left: number;
 
-  constructor(count: number) {
+  constructor(count: number, onRejected: JobGroup['onRejected']) {
+    this.onRejected = onRejected;
     this.#slots = new Array<SubmitResult | GearmeshError>(count);
     this.#left = count;
     this.results = new Promise((resolve) => {
@@ -118,7 +121,7 @@ export class GroupedJob extends PendingJob {
   }
 
   protected override rejected(error: GearmeshError): void {
-    this.#group.put(this.#index, error);
+    this.#group.onRejected(this.#index, this, error);
   }
 }
 

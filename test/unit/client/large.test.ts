@@ -172,6 +172,43 @@ describe('a large payload', () => {
   });
 });
 
+describe('a payload above a low limit of the cluster', () => {
+  const LIMIT_BYTES = 100;
+  const payload = Buffer.alloc(LIMIT_BYTES + 1);
+
+  /** Answers the first frame like a node with this limit, and accepts one upload. */
+  async function serve(): Promise<void> {
+    const stream = await a.submits.next();
+    const { frameId, jobs } = await stream.frames.next();
+    const metadata = { limit: 'limits.payload-bytes-max', value: String(LIMIT_BYTES) };
+    const error = refusal(status.RESOURCE_EXHAUSTED, 'PAYLOAD_TOO_LARGE', { metadata });
+    const results = jobs.map((job) =>
+      job.payload.length > LIMIT_BYTES ? created('', { error }) : created('small'),
+    );
+    stream.send({ frameId, results, serverTime: undefined, error: undefined });
+    await (await a.uploads.next()).take();
+  }
+
+  test('is uploaded by submit', async () => {
+    void serve();
+    const { jobId } = await client.submit('f', payload);
+    expect(submitted).toMatchObject([{ jobs: [{ id: jobId, payloadBlob: { size: payload.length } }] }]);
+  });
+
+  test('is uploaded by submitMany', async () => {
+    void serve();
+    const results = await client.submitMany([{ function: 'g' }, { function: 'f', payload }]);
+    expect(submitted).toMatchObject([{ jobs: [{ function: 'f', payloadBlob: { size: payload.length } }] }]);
+    expect(results).toMatchObject([{ jobId: 'small' }, { jobId: submitted[0]!.jobs[0]!.id }]);
+  });
+
+  test('is rejected with allOrNothing', async () => {
+    void serve();
+    const all = client.submitMany([{ function: 'f', payload }], { allOrNothing: true });
+    expect((await failure(all)).reason).toBe('PAYLOAD_TOO_LARGE');
+  });
+});
+
 describe('a payload stream', () => {
   test('is sent in a message if it is short, otherwise uploaded while it is read', async () => {
     const short = client.submit('f', Readable.from(['Hello ', Buffer.from('World!')]));
