@@ -309,3 +309,16 @@ describe('the end of a run', () => {
     await run.result;
   });
 });
+
+test('watch reports the current progress of a running job in `accepted` and in one progress event', async () => {
+  const events = all(client.watch('j'));
+  const { send } = await a.watches.next();
+  const running = { jobId: 'j', state: JobState.RUNNING, attempt: 1, worker: 'w' };
+  const progress = { numerator: 1, denominator: 2, message: '' };
+  send({ kind: Kind.ACCEPTED, ...running, progress });
+  send({ kind: Kind.STARTED, ...running });
+  send({ kind: Kind.PROGRESS, ...running, progress });
+  send(ended);
+  expect((await events)[0]).toMatchObject({ progress });
+  expect(summary(await events)).toEqual(['accepted running', 'started 1', 'progress 1/2', 'ended succeeded']);
+});
