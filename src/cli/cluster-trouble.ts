@@ -1,5 +1,6 @@
 import type { CliContext } from './context.js';
 import { printNotice } from './context.js';
+import { counted } from './plural.js';
 
 /** Running time of a command after which it checks the cluster and reports a problem, if there is one. */
 const REPORT_AFTER_MS = 1_000;
@@ -16,7 +17,7 @@ export async function clusterTrouble(endpoints: readonly string[]): Promise<stri
     const { leader, nodes, answeredBy } = await client.cluster.get({ consistency: 'eventual' });
     if (leader !== '') return null;
     const reachable = nodes.filter((node) => node.reachable || node.name === answeredBy);
-    return `no leader: ${reachable.length} of ${nodes.length} nodes reachable`;
+    return `no leader: ${reachable.length} of ${counted(nodes.length, 'node')} reachable`;
   } catch (error) {
     if (!(error instanceof GearmeshError)) throw error;
     const { reason, message, cause } = error;

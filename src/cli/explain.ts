@@ -1,4 +1,5 @@
 import type { JobInfo, QueueInfo } from '../client/index.js';
+import { counted } from './plural.js';
 
 /** A reason why a job is waiting, or a fact about its state. */
 export interface Reason {
@@ -92,18 +93,18 @@ function queueReasons(job: JobInfo, queue: QueueInfo): Reason[] {
   const waitingCount = waiting.high + waiting.normal + waiting.low;
   if (workers === 0) reasons.push({ code: 'NO_WORKER', text: `no worker offers ${fn}` });
   else if (credits === 0) {
-    const text = `no worker that offers ${fn} has free capacity (workers: ${workers}); ${running} jobs are running, ${waitingCount} are waiting`;
+    const text = `no worker that offers ${fn} has free capacity (workers: ${workers}); ${counted(running, 'job is', 'jobs are')} running, ${counted(waitingCount, 'is', 'are')} waiting`;
     reasons.push({ code: 'WORKERS_BUSY', text });
   } else if (job.state === 'queued' && !paused) {
     reasons.push({
       code: 'IN_TURN',
-      text: `the job is waiting for its turn; workers accept jobs of ${fn}, and ${waitingCount} jobs are waiting`,
+      text: `the job is waiting for its turn; workers accept jobs of ${fn}, and ${counted(waitingCount, 'job is', 'jobs are')} waiting`,
     });
   }
   const limit = jobsMax[job.priority];
   const live = waitingCount + queue.scheduled + running;
   if (limit > 0 && live >= limit) {
-    const text = `the queue is full (${live} of ${limit} jobs): further jobs of this priority are rejected`;
+    const text = `the queue is full (${live} of ${counted(limit, 'job')}): further jobs of this priority are rejected`;
     reasons.push({ code: 'QUEUE_FULL', text });
   }
   return reasons;

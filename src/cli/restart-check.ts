@@ -1,4 +1,5 @@
 import type { ClusterInfo, NodeInfo } from '../client/index.js';
+import { counted } from './plural.js';
 
 /** Largest lag of a voter that counts as up to date, log entries. A follower under load is always slightly behind. */
 const LAG_MAX = 10_000;
@@ -26,10 +27,15 @@ export function checkRestart(cluster: ClusterInfo, name: string): RestartCheck {
   const left = others.length - missing.length;
   const needed = Math.floor(voters.length / 2) + 1;
   if (left >= needed) {
-    return { ok: true, reason: `${left} of ${voters.length} voters remain, ${needed} are needed` };
+    return {
+      ok: true,
+      reason: `${left} of ${counted(voters.length, 'voter remains', 'voters remain')}, ${counted(needed, 'is', 'are')} needed`,
+    };
   }
   if (others.length < needed) return refuse(`without ${name} there is no majority, and no jobs are accepted`);
-  return refuse(`${needed} of ${voters.length} voters must remain: waiting for ${missing.join(', ')}`);
+  return refuse(
+    `${needed} of ${counted(voters.length, 'voter')} must remain: waiting for ${missing.join(', ')}`,
+  );
 }
 
 function unavailableReason(node: NodeInfo, commit: number): string | null {

@@ -6,6 +6,7 @@ import type { CliCommand } from '../command.js';
 import { command } from '../command.js';
 import type { CliContext } from '../context.js';
 import { print, printJson, printNotice } from '../context.js';
+import { counted } from '../plural.js';
 import { wholeNumber } from '../values.js';
 
 interface BenchFlags extends ClusterFlags {
@@ -48,7 +49,7 @@ export function benchCommand(context: CliContext): CliCommand {
         else {
           print(
             context,
-            `${figures.jobs} jobs accepted in ${figures.seconds} s: ${figures.jobs_per_second}/s`,
+            `${counted(figures.jobs, 'job')} accepted in ${figures.seconds} s: ${figures.jobs_per_second}/s`,
           );
           const { p50, p99, max } = figures.latency_ms;
           print(context, `latency of a submission: p50 ${p50} ms, p99 ${p99} ms, maximum ${max} ms`);
@@ -129,7 +130,7 @@ async function cleanUp(
     }
   };
   await Promise.all(Array.from({ length: Math.min(inFlight, ids.length) }, lane));
-  if (left > 0) printNotice(context, `${left} jobs could not be cancelled`);
+  if (left > 0) printNotice(context, `${counted(left, 'job')} could not be cancelled`);
 }
 
 function round(value: number): number {

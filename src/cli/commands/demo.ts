@@ -12,6 +12,7 @@ import type { CliContext } from '../context.js';
 import { print, printNotice } from '../context.js';
 import { DevCluster } from '../dev-cluster.js';
 import { freeBasePort } from '../dev-ports.js';
+import { counted } from '../plural.js';
 import { wholeNumber } from '../values.js';
 
 interface DemoFlags {
@@ -120,7 +121,7 @@ async function killLeader(
     }));
     const begin = performance.now();
     const accepted = await otherClient.submitMany(inputs, { signal });
-    print(context, `\n${jobs} background jobs, submitted through ${through.id}:`);
+    print(context, `\n${counted(jobs, 'background job')}, submitted through ${through.id}:`);
     print(
       context,
       `  accepted in ${(performance.now() - begin).toFixed(0)} ms, each on disk on at least two nodes`,
@@ -141,7 +142,11 @@ async function killLeader(
 
   const done = await countSucceeded(client, ids, signal);
   print(context, `  ${done} of ${ids.length} jobs have succeeded`);
-  if (done < ids.length) throw new CliError('DEFECT', `${ids.length - done} accepted jobs are missing`);
+  if (done < ids.length)
+    throw new CliError(
+      'DEFECT',
+      `${counted(ids.length - done, 'accepted job is', 'accepted jobs are')} missing`,
+    );
   const { leader: next, term } = await client.cluster.get({ signal });
   print(context, `  the new leader is ${next}, in term ${term}`);
 }

@@ -5,6 +5,7 @@ import type { CliCommand } from '../command.js';
 import { command } from '../command.js';
 import type { CliContext } from '../context.js';
 import { print, printJson, printNotice, table } from '../context.js';
+import { counted } from '../plural.js';
 import { address } from '../values.js';
 
 interface ImportFlags extends ClusterFlags {
@@ -143,7 +144,10 @@ async function importGearmand(context: CliContext, flags: GearmandFlags): Promis
       await reportRemaining(context, flags.from, wanted, readStatus);
     }
     if (counts.refused > 0)
-      throw new CliError('FAILED', `${counts.refused} jobs were rejected and stay in gearmand`);
+      throw new CliError(
+        'FAILED',
+        `${counted(counts.refused, 'job was rejected and stays', 'jobs were rejected and stay')} in gearmand`,
+      );
   });
 }
 
@@ -159,11 +163,13 @@ function report(
     return;
   }
   const rate = seconds > 0 ? Math.round(imported / seconds) : 0;
-  print(context, `${imported} jobs imported in ${seconds.toFixed(1)} s, ${rate}/s`);
+  print(context, `${counted(imported, 'job')} imported in ${seconds.toFixed(1)} s, ${rate}/s`);
   if (coalesced > 0) print(context, `  ${coalesced} joined an existing job with the same unique id`);
-  if (repeated > 0) print(context, `  ${repeated} were already imported by an earlier run`);
+  if (repeated > 0)
+    print(context, `  ${counted(repeated, 'was', 'were')} already imported by an earlier run`);
   if (foreground > 0) print(context, `  ${foreground} ran for a waiting client of the gearmand`);
-  if (refused > 0) print(context, `  ${refused} were rejected and stay in gearmand`);
+  if (refused > 0)
+    print(context, `  ${counted(refused, 'was rejected and stays', 'were rejected and stay')} in gearmand`);
 }
 
 /** Prints the jobs that remain in the gearmand: jobs with a start time, and jobs that its other workers run. */
@@ -177,7 +183,7 @@ async function reportRemaining(
     if (total === 0 || !wanted.includes(name)) continue;
     printNotice(
       context,
-      `${name}: ${total} jobs remain in gearmand, ${running} of them running; the others may have a start time`,
+      `${name}: ${counted(total, 'job remains', 'jobs remain')} in gearmand, ${running} running; a job that is not running may have a start time`,
     );
   }
 }

@@ -6,6 +6,7 @@ import type { CliCommand } from '../command.js';
 import { command } from '../command.js';
 import type { CliContext } from '../context.js';
 import { print, printJson } from '../context.js';
+import { counted } from '../plural.js';
 import { duration, someOf } from '../values.js';
 
 interface FilterFlags extends ClusterFlags {
@@ -116,7 +117,10 @@ async function change(
       printJson(context, { jobs, missed, revision });
       return;
     }
-    const others = missed === 0 ? '' : `; ${missed} were skipped because their state had changed`;
-    print(context, `${jobs} jobs${others}`);
+    const others =
+      missed === 0
+        ? ''
+        : `; ${counted(missed, 'was skipped because its', 'were skipped because their')} state had changed`;
+    print(context, `${counted(jobs, 'job')}${others}`);
   });
 }

@@ -5,6 +5,7 @@ import { command } from '../command.js';
 import type { CliContext } from '../context.js';
 import { print, printJson } from '../context.js';
 import { explainJob, type Reason } from '../explain.js';
+import { counted } from '../plural.js';
 import { isTerminal, timeText } from '../terminal.js';
 
 const NOTES = `With --json: {"job_id","function","state","reasons":[{"code","text"},…]}. The codes are NO_LEADER, NOT_DUE, BACKOFF,
@@ -40,7 +41,7 @@ export function explainCommand(context: CliContext): CliCommand {
         const reasons: Reason[] = explainJob(job, queue, (moment) => sentenceTime(context, moment));
         if (leader === '') {
           const reachable = nodes.filter((node) => node.reachable || node.name === answeredBy).length;
-          const text = `the cluster has no leader (${reachable} of ${nodes.length} nodes are reachable): no jobs start`;
+          const text = `the cluster has no leader (${reachable} of ${counted(nodes.length, 'node')} reachable): no jobs start`;
           reasons.unshift({ code: 'NO_LEADER', text });
         }
         if (flags.json) {

@@ -6,6 +6,7 @@ import { command } from '../command.js';
 import type { CliContext } from '../context.js';
 import { print, printJson, table } from '../context.js';
 import { queueJson } from '../json-shapes.js';
+import { counted } from '../plural.js';
 import { timeText } from '../terminal.js';
 import { someOf } from '../values.js';
 
@@ -111,7 +112,7 @@ function purgeCommand(context: CliContext): CliCommand {
       withClient(context, flags, async (client) => {
         const { jobs, revision } = await client.queues.purge(fn, flags.state, { signal: context.signal });
         if (flags.json) printJson(context, { function: fn, jobs, revision });
-        else print(context, `${fn}: ${jobs} jobs deleted`);
+        else print(context, `${fn}: ${counted(jobs, 'job')} deleted`);
       }),
     );
 }
@@ -132,7 +133,7 @@ function dropCommand(context: CliContext): CliCommand {
       withClient(context, flags, async (client) => {
         const { jobs, revision } = await client.queues.drop(fn, { signal: context.signal });
         if (flags.json) printJson(context, { function: fn, jobs, revision });
-        else print(context, `${fn}: deleted, with ${jobs} ended jobs`);
+        else print(context, `${fn}: deleted, with ${counted(jobs, 'ended job')}`);
       }),
     );
 }

@@ -71,6 +71,6 @@ describe('gearmesh bench', () => {
       await cancelJob.apply(fixture.node, args);
       throw new GearmeshError(cancelled().length === 3 ? 'INTERNAL' : 'NOT_FOUND', { message: 'gone' });
     };
-    expect(await bench([])).toMatchObject({ code: 0, err: '1 jobs could not be cancelled\n' });
+    expect(await bench([])).toMatchObject({ code: 0, err: '1 job could not be cancelled\n' });
   });
 });

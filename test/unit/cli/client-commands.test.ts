@@ -240,6 +240,15 @@ test.each([
   expect(out()).toMatch(expected);
 });
 
+test.each([
+  [['queues', 'purge', 'f'], 'f: 1 job deleted\n'],
+  [['queues', 'drop', 'f'], 'f: deleted, with 1 ended job\n'],
+  [['jobs', 'cancel', '--function', 'f'], '1 job\n'],
+])('the command %j reports one job in the singular', async (args, out) => {
+  fixture.node.purgeQueue = fixture.node.dropQueue = async () => ({ revision: 1, value: 1 });
+  expect(await gearmesh([...args, ...at()])).toMatchObject({ code: 0, out });
+});
+
 describe('gearmesh jobs list', () => {
   test.each([
     [[], true],
