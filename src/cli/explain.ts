@@ -44,9 +44,10 @@ export function explainJob(
 }
 
 function ownReasons(job: JobInfo, time: (moment: Date | undefined) => string): Reason[] {
-  const { state, attempt, attempts, cancelReason, error } = job;
+  const { state, attempt, attempts, cancelReason } = job;
   const last = attempts.at(-1);
-  const why = error === undefined ? '' : `: ${`${error.code} ${error.message}`.trim().split('\n')[0]}`;
+  const cause = causeOf(job).trim().split('\n')[0];
+  const why = cause === '' ? '' : `: ${cause}`;
   switch (state) {
     case 'queued':
       return [];
@@ -72,6 +73,16 @@ function ownReasons(job: JobInfo, time: (moment: Date | undefined) => string): R
       return [{ code: 'ENDED', text: `the job ${VERBS[state]} at ${time(job.finishedAt)}${why}${again}` }];
     }
   }
+}
+
+/**
+ * Returns the cause of a job's backoff or end; '' if there is none. A job that is cancelled or expires while it waits keeps the
+ * error of its last failed attempt, although that error did not end the job.
+ */
+function causeOf({ state, error, cancelReason }: JobInfo): string {
+  if (state === 'cancelled') return cancelReason;
+  if (error === undefined || (state === 'expired' && error.code !== 'EXPIRED')) return '';
+  return `${error.code} ${error.message}`;
 }
 
 const VERBS = {

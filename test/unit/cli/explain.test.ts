@@ -63,17 +63,17 @@ test('the explanation of a backoff contains the last error and the time of the n
   ]);
 });
 
-test.each<[JobInfo['state'], JobInfo['error'], string]>([
+test.each<[string, Partial<JobInfo>]>([
+  ['was cancelled at noon: obsolete', { state: 'cancelled', cancelReason: 'obsolete', error }],
+  ['was cancelled at noon', { state: 'cancelled', error }],
+  ['expired at noon', { state: 'expired', error }],
   [
-    'cancelled',
-    { ...error, code: 'CANCELLED', message: 'obsolete' },
-    'was cancelled at noon: CANCELLED obsolete',
+    'expired at noon: EXPIRED late',
+    { state: 'expired', error: { ...error, code: 'EXPIRED', message: 'late' } },
   ],
-  ['expired', { ...error, code: 'EXPIRED', message: 'too late' }, 'expired at noon: EXPIRED too late'],
-  ['failed', error, 'failed at noon: E why'],
-  ['succeeded', undefined, 'succeeded at noon'],
-])('a job that is %s after a failed attempt is explained by its own outcome', (state, own, expected) => {
-  const job = { ...JOB, state, error: own, attempt: 2, attempts: [last] };
-  const [reason] = explainJob(job, null, () => 'noon');
+  ['failed at noon: E why', { state: 'failed', error }],
+  ['succeeded at noon', { state: 'succeeded' }],
+])('a job with a failed attempt is explained by the cause of its end: %s', (expected, ended) => {
+  const [reason] = explainJob({ ...JOB, attempt: 2, attempts: [last], ...ended }, null, () => 'noon');
   expect(reason!.text.split(';')[0]).toBe(`the job ${expected}`);
 });
