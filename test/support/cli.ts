@@ -58,22 +58,25 @@ export class CliProcess {
   }
 
   /** Resolves once the text was printed on either stream. Rejects if the command ends first. */
-  async printed(text: string): Promise<void> {
-    const done = (): boolean => this.#stdout.includes(text) || this.#stderr.includes(text);
+  printed(text: string): Promise<void> {
+    return this.#until(text, () => this.#stdout.includes(text) || this.#stderr.includes(text));
+  }
+
+  /** Waits for output until `done` returns true. `expected` describes that output in the error. */
+  async #until(expected: string, done: () => boolean): Promise<void> {
     while (!done()) {
       if (this.child.exitCode !== null || this.child.signalCode !== null) {
         await this.ended;
         if (done()) return;
-        throw new Error(`the command ended without printing ${text}:\n${this.#stdout}\n${this.#stderr}`);
+        throw new Error(`the command ended without printing ${expected}:\n${this.#stdout}\n${this.#stderr}`);
       }
       await new Promise<void>((resolve) => this.#watchers.push(resolve));
     }
   }
 
-  /** Resolves with the first complete line of standard output. */
+  /** Resolves with the first complete line of standard output. Rejects if the command ends first. */
   async firstLine(): Promise<string> {
-    await this.printed('\n');
-    while (!this.#stdout.includes('\n')) await new Promise<void>((resolve) => this.#watchers.push(resolve));
+    await this.#until('a line on standard output', () => this.#stdout.includes('\n'));
     return this.#stdout.slice(0, this.#stdout.indexOf('\n'));
   }
 
