@@ -73,7 +73,7 @@ export function* crashVariants(
       const whole: readonly Piece[] = keep[names + number] === true ? [[0, bytes]] : [];
       files[file]![at] = number === torn ? pieces : whole;
     });
-    const kept = labels.filter((_, at) => keep[at] === true && at !== names + torn);
+    const kept = labels.filter((_, at) => keep[at] === true && (torn < 0 || at !== names + torn));
     const rest = torn < 0 ? '' : `; ${labels[names + torn]} ${how}`;
     return {
       name: `kept: ${kept.join(', ') || 'nothing'}${rest}`,
