@@ -21,8 +21,8 @@ const PENDING_MAX = 10_000;
 const SYNC_ALWAYS_SINCE = [2, 10] as const;
 /** Time without a reply after which a publication is sent again, while there is no leader. */
 const RETRY_MS = 100;
-/** Pause before the next attempt if the reply to a publication reports an error. */
-const AFTER_REJECTION_MS = 5;
+/** Pause after a failed publication. A rejection arrives at once, so retries without a pause would load the servers. */
+const PAUSE_MS = 5;
 
 interface Node {
   readonly name: string;
@@ -173,8 +173,7 @@ async function publish(connection: NatsConnection, payload: Buffer): Promise<voi
   for (;;) {
     const answer = await connection.request(QUEUES[0], payload, { timeout: RETRY_MS }).catch(() => null);
     if (answer !== null && answer.data.length > 0 && !('error' in answer.json<object>())) return;
-    if (answer !== null || connection.isClosed())
-      await new Promise((resolve) => setTimeout(resolve, AFTER_REJECTION_MS));
+    await new Promise((resolve) => setTimeout(resolve, PAUSE_MS));
   }
 }
 
