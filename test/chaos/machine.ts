@@ -1,4 +1,4 @@
-import { spawn, spawnSync } from 'node:child_process';
+import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { existsSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { constants, tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -35,7 +35,8 @@ export function isInNamespace(): boolean {
  */
 export async function runInNamespace(network: NetworkMode): Promise<number | null> {
   if (process.getuid?.() !== 0 || !succeeds('unshare', '--mount', '--net', 'true')) return null;
-  const net = network === 'proxy' ? [] : ['--net'];
+  // A network namespace is unusable without `ip`: see `enableLoopback`.
+  const net = network === 'proxy' || !succeeds('ip', '-V') ? [] : ['--net'];
   const child = spawn('unshare', ['--mount', ...net, process.execPath, ...process.argv.slice(1)], {
     stdio: 'inherit',
     env: { ...process.env, [NAMESPACE_VARIABLE]: net.length > 0 ? 'net' : 'mount' },
@@ -48,7 +49,14 @@ export async function runInNamespace(network: NetworkMode): Promise<number | nul
   });
 }
 
+/** Brings up the loopback interface, which is down in a new network namespace. Without packet filters, all traffic uses it. */
+function enableLoopback(): void {
+  if (process.env[NAMESPACE_VARIABLE] === 'net') execFileSync('ip', ['link', 'set', 'lo', 'up']);
+}
+
+/** Makes the network of this process usable, and returns the capabilities of the machine. */
 export function inspectMachine(): Machine {
+  enableLoopback();
   const faketime = findFaketime();
   return {
     packets: packetsUnavailable(),
@@ -68,7 +76,6 @@ function findFaketime(): string {
 
 function packetsUnavailable(): string {
   if (!isInNamespace()) return 'no permission to create a network namespace';
-  if (process.env[NAMESPACE_VARIABLE] !== 'net') return 'disabled by --network proxy';
   for (const [program, ...args] of [
     ['ip', '-V'],
     ['nft', '-v'],
@@ -76,6 +83,7 @@ function packetsUnavailable(): string {
   ] as const) {
     if (!succeeds(program, ...args)) return `${program} is not installed`;
   }
+  if (process.env[NAMESPACE_VARIABLE] !== 'net') return 'disabled by --network proxy';
   const rule = 'ip daddr 192.0.2.1 numgen random mod 1000 < 1 counter drop';
   const probe = `table ip probe {\nchain out {\ntype filter hook output priority 0\n${rule}\n}\n}\n`;
   const filter = spawnSync('nft', ['-f', '-'], { input: probe, encoding: 'utf8' });
