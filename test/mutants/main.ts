@@ -37,18 +37,28 @@ exposes fewer than ${BY_HISTORY} bugs.
 Exit code 0: all bugs were found; 1: too few were found, or the unchanged code fails too; 2: invalid arguments.
 `;
 
-const { values: flags } = parseArgs({
-  options: {
-    only: { type: 'string' },
-    seeds: { type: 'string', default: '60' },
-    from: { type: 'string', default: '1' },
-    jobs: { type: 'string', default: String(cpus().length) },
-    list: { type: 'boolean', default: false },
-    verbose: { type: 'boolean', default: false },
-    help: { type: 'boolean', short: 'h', default: false },
-  },
-});
+const flags = readFlags();
 process.exitCode = await main();
+
+/** Parses the command line. Exits with code 2 if a flag is unknown or lacks its value. */
+function readFlags() {
+  try {
+    return parseArgs({
+      options: {
+        only: { type: 'string' },
+        seeds: { type: 'string', default: '60' },
+        from: { type: 'string', default: '1' },
+        jobs: { type: 'string', default: String(cpus().length) },
+        list: { type: 'boolean', default: false },
+        verbose: { type: 'boolean', default: false },
+        help: { type: 'boolean', short: 'h', default: false },
+      },
+    }).values;
+  } catch (error) {
+    process.stderr.write(`sim:mutants: ${(error as Error).message}; --help prints all flags\n`);
+    process.exit(2);
+  }
+}
 
 async function main(): Promise<number> {
   if (flags.help) {
@@ -60,9 +70,8 @@ async function main(): Promise<number> {
     return 0;
   }
   const chosen = selectMutants(flags.only);
-  const numbers = [flags.seeds, flags.from, flags.jobs].map(Number);
-  if (chosen === null || !numbers.every((number) => Number.isSafeInteger(number) && number >= 1)) return 2;
-  const [seeds, from, jobs] = numbers as [number, number, number];
+  const [seeds, from, jobs] = [numberFlag('seeds'), numberFlag('from'), numberFlag('jobs')];
+  if (chosen === null || seeds === null || from === null || jobs === null) return 2;
   const plans = Array.from({ length: seeds }, (_, i) => ({ ...planOf(from + i), ...SHORT_RUN }));
   const results: { mutant: Mutant; hunted: Hunted }[] = [];
   for (const mutant of chosen) {
@@ -72,6 +81,14 @@ async function main(): Promise<number> {
   }
   process.stdout.write(`\n${tableOf(results)}\n\n`);
   return summarize(results, plans, jobs);
+}
+
+/** Returns the value of a numeric flag. Prints an error and returns null if the value is invalid. */
+function numberFlag(name: 'seeds' | 'from' | 'jobs'): number | null {
+  const value = Number(flags[name]);
+  if (Number.isSafeInteger(value) && value >= 1) return value;
+  process.stderr.write(`sim:mutants: --${name} must be a whole number of at least 1, not "${flags[name]}"\n`);
+  return null;
 }
 
 /** Returns the mutants with the given names. Prints an error and returns null if a name is unknown. */
