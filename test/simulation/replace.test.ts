@@ -153,7 +153,7 @@ describe('the replacement of a node', () => {
       }
       void away.start();
       if (when === 'later') {
-        await world.run(world.now + 10_000, () => away.node?.booted !== null);
+        expect(await world.run(world.now + 10_000, () => (away.node?.booted ?? null) !== null)).toBe(true);
         await world.run(world.now + 1_000, () => false);
         cluster.network.heal();
       }
