@@ -191,7 +191,9 @@ async function showJobs(deps: Deps): Promise<string> {
   await eachJob(deps, (job) => {
     const retries = Math.max(0, job.attempt - (job.state === 'running' ? 1 : 0));
     const ignored = job.cancelRequested ? 1 : 0;
-    out += `${gearmanHandle(deps.api.clusterName, job.seq)}\t${retries}\t${ignored}\t${job.state === 'running' ? 0 : 1}\n`;
+    // gearmand calls this column "queued". It marks the jobs of the persistent queue: all background jobs, also running ones.
+    const background = job.foreground ? 0 : 1;
+    out += `${gearmanHandle(deps.api.clusterName, job.seq)}\t${retries}\t${ignored}\t${background}\n`;
   });
   return `${out}.\n`;
 }

@@ -26,6 +26,23 @@ describe('status with many functions', () => {
   });
 });
 
+describe('the fourth column of show jobs', () => {
+  let fixture: GatewayFixture;
+  afterEach(() => fixture.close());
+
+  it.each(['queued', 'running'] as const)(
+    'is 1 for a %s background job and 0 for a foreground job',
+    async (state) => {
+      fixture = new GatewayFixture();
+      await fixture.server.listen();
+      const jobs = [jobView({ state, foreground: false }), jobView({ state, foreground: true })];
+      fixture.node.listJobs = async () => ({ jobs, next: 0 });
+      const lines = (await (await fixture.open()).text('show jobs', 'list')).split('\n');
+      expect(lines.slice(0, -2).map((line) => line.split('\t')[3])).toEqual(['1', '0']);
+    },
+  );
+});
+
 describe('show jobs with many jobs', () => {
   let fixture: GatewayFixture;
   afterEach(() => fixture.close());
