@@ -134,7 +134,8 @@ function purge(state: State, sweep: Sweep): boolean {
   if (fn === null) return true;
   if (!removePurged(state, fn, sweep)) return false;
   if ((sweep.detail & CLOSES) === 0) return true;
-  fn.purging = state.sweeps.some((other) => other !== sweep && closesQueue(other, fn));
+  // Earlier sweeps have finished, although they may still be in the list.
+  fn.purging = state.sweeps.findLast((other) => closesQueue(other, fn)) !== sweep;
   reopen(state, fn);
   return true;
 }

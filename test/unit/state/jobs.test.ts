@@ -243,6 +243,14 @@ describe('a purge that takes many entries', () => {
     expect(replica.core.stateHash()).toBe(fixture.core.stateHash());
   });
 
+  it('assigns later jobs after it was requested a second time', () => {
+    const { fixture } = bigPurge(['queued', 'scheduled']);
+    fixture.do((b) => b.purge('default', 'f', ['queued']));
+    fixture.advance(100);
+    fixture.open(1);
+    expect(fixture.state(fixture.submit())).toBe('running');
+  });
+
   it('removes scheduled jobs that become due meanwhile, but keeps the queued ones', () => {
     const { fixture } = bigPurge(['scheduled']);
     fixture.advance(100);
