@@ -243,9 +243,14 @@ describe('a purge that takes many entries', () => {
     expect(replica.core.stateHash()).toBe(fixture.core.stateHash());
   });
 
-  it('assigns later jobs after it was requested a second time', () => {
+  it('assigns later jobs after two purges have finished in the same entry', () => {
     const { fixture } = bigPurge(['queued', 'scheduled']);
-    fixture.do((b) => b.purge('default', 'f', ['queued']));
+    fixture.advance(100);
+    fixture.submit();
+    fixture.do((b) => {
+      b.purge('default', 'f', ['queued']);
+      b.purge('default', 'f', ['queued']);
+    });
     fixture.advance(100);
     fixture.open(1);
     expect(fixture.state(fixture.submit())).toBe('running');
