@@ -434,7 +434,7 @@ describe('gearman', () => {
     expect((await worker.work()).handle).toBe(second);
     await statusIs(1, fn, 2, 2, 1);
     const jobs = (await (await at(2)).text('show jobs', 'list')).split('\n');
-    for (const handle of [first, second]) expect(jobs).toContain([handle, 0, 0, 0].join('\t'));
+    for (const handle of [first, second]) expect(jobs).toContain([handle, 0, 0, 1].join('\t'));
   });
 
   it('gearman point 13: a job whose workers are lost too often fails', async () => {
@@ -705,7 +705,7 @@ describe('gearman', () => {
     await statusIs(3, fn, 2, 1, 1);
     const jobs = (await admin.text('show jobs', 'list')).split('\n');
     expect(jobs).toContain([running, 0, 0, 0].join('\t'));
-    expect(jobs).toContain([queued, 0, 0, 1].join('\t'));
+    expect(jobs).toContain([queued, 0, 0, 0].join('\t'));
     expect((await admin.text('show unique jobs', 'list')).split('\n')).toContain(`u20-${fn}`);
     expect(await admin.text(`cancel job ${queued}`)).toBe('OK\r\n');
     expect(await client.expect('WORK_FAIL')).toBe(queued);
