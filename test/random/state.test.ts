@@ -385,7 +385,7 @@ class History {
       case 34:
         if (s.b % 4 === 0)
           fixture.do((b) => {
-            const more = fixture.core.level < 2 ? {} : { retainedBytesMax: (s.b % 4) * 100 };
+            const more = fixture.core.level < 2 ? {} : { retainedBytesMax: ((s.b / 4) % 4) * 100 };
             b.settings({ sweepSteps: (s.a % 5) + 1, retainedJobsMax: s.c % 20, ...more });
           });
         else this.#newNode(s.a % 3);
