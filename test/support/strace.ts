@@ -14,7 +14,7 @@ export function whyNoStrace(): string | null {
 /** Returns the command prefix that traces the writes and syncs of a program to a file. The program keeps its pid. */
 export function straceTo(file: string): string[] {
   const calls = 'trace=fdatasync,fsync,write,writev,pwrite64,pwritev,pwritev2';
-  return ['strace', '-D', '-f', '-ttt', '-y', '-qq', '-s', '65536', '-e', calls, '-o', file];
+  return ['strace', '-D', '-f', '-ttt', '-T', '-y', '-qq', '-s', '65536', '-e', calls, '-o', file];
 }
 
 /** A write to a file below `wal`, or its sync. Times are wall-clock milliseconds. */
@@ -22,7 +22,7 @@ export interface Traced {
   readonly kind: 'write' | 'sync';
   readonly file: string;
   readonly begunMs: number;
-  /** Time of the return if strace printed it on a separate line ("resumed"); otherwise equal to `begunMs`. */
+  /** Time at which the call returned. */
   readonly doneMs: number;
   /** Content of a write, as printed by strace. */
   readonly shown: string;
@@ -31,6 +31,8 @@ export interface Traced {
 const LINE = /^(\d+) +(\d+\.\d+) (.*)$/;
 const CALL = /^(fdatasync|fsync|write|writev|pwrite64|pwritev|pwritev2)\(\d+<([^>]*)>/;
 const RESUMED = /^<\.\.\. (\w+) resumed>/;
+/** End of the line of a successful call: its result, and its duration in seconds. */
+const SUCCEEDED = /\) += \d+ <(\d+\.\d+)>$/;
 
 /** Returns the successful calls on log segments, ordered by the time of their return. */
 export function readTrace(file: string): Traced[] {
@@ -42,15 +44,16 @@ export function readTrace(file: string): Traced[] {
     const [, thread, seconds, text] = parts as unknown as [string, string, string, string];
     const nowMs = Number(seconds) * 1_000;
     const call = CALL.exec(text);
+    const success = SUCCEEDED.exec(text);
     if (call !== null) {
       const kind = call[1]!.endsWith('sync') ? 'sync' : 'write';
       const one = { kind, file: call[2]!, begunMs: nowMs, shown: kind === 'write' ? text : '' } as const;
       if (text.endsWith('<unfinished ...>')) begun.set(thread, one);
-      else if (!text.includes(') = -1')) done.push({ ...one, doneMs: nowMs });
+      else if (success !== null) done.push({ ...one, doneMs: nowMs + Number(success[1]) * 1_000 });
     } else if (RESUMED.test(text)) {
       const one = begun.get(thread);
       begun.delete(thread);
-      if (one !== undefined && !text.includes(') = -1')) done.push({ ...one, doneMs: nowMs });
+      if (one !== undefined && success !== null) done.push({ ...one, doneMs: nowMs });
     }
   }
   return done.filter((one) => one.file.includes('/wal/'));
