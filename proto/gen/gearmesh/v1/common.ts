@@ -113,7 +113,10 @@ export interface RetryPolicy {
   maxBackoff:
     | Duration
     | undefined;
-  /** Factor by which each backoff is longer than the previous one, in steps of 0.001. 1 to 1,000. Default 2. */
+  /**
+   * Factor by which each backoff is longer than the previous one, in steps of 0.001. 1 to 1,000. Default 2.
+   * Each backoff is rounded down to whole milliseconds. After the 64th attempt, the backoff no longer grows.
+   */
   multiplier: number;
   /**
    * Random variation of the backoff as a fraction of it, in steps of 0.001: with 0.2, the backoff is up to 20 % longer or
