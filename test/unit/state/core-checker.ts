@@ -143,9 +143,14 @@ export class CoreChecker {
   #checkAssigned(jobs: readonly JobView[]): void {
     for (const job of jobs) {
       if (job.token === 0) continue;
-      const { maxAttempts, ...assigned } = this.#core.assignedJob(job.seq)!;
+      const { maxAttempts, runTimeoutMs, ...assigned } = this.#core.assignedJob(job.seq)!;
       expect(job).toMatchObject(assigned);
       expect(maxAttempts).toBe(job.retry.maxAttempts);
+      // When an attempt starts, the worker's run timeout may replace that of the job. It then limits the due time.
+      if (runTimeoutMs === job.runTimeoutMs) continue;
+      expect(job.state).toBe('running');
+      expect(job.dueWall).toBeGreaterThan(0);
+      expect(job.dueWall).toBeLessThanOrEqual(this.#core.wall + runTimeoutMs);
     }
   }
 
