@@ -72,7 +72,8 @@ export class Pool {
     return new Promise((resolve) => {
       let output = '';
       const listen = (bytes: Buffer): void => {
-        output = (output + bytes.toString()).slice(-OUTPUT_MAX);
+        // The beginning is kept: Node.js prints the cause of a crash first, and then a long stack.
+        output = (output + bytes.toString()).slice(0, OUTPUT_MAX);
       };
       const done = (outcome: Outcome, keep: boolean): void => {
         clearTimeout(limit);
