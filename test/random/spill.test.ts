@@ -33,7 +33,9 @@ interface Page {
   readonly bytes: Buffer | null;
 }
 
-/** Reads all pages of a snapshot, without bytes for those that `has` contains in the same version. */
+/**
+ * Reads all pages of a snapshot. `has` maps page keys to versions: a page that still has that version is returned without bytes.
+ */
 function snapshot(core: Core, has = new Map<string, number>(), between = (): void => {}): Page[] {
   const cursor = core.beginSnapshot();
   const pages: Page[] = [];
@@ -152,7 +154,7 @@ class Pair {
     );
   }
 
-  /** Restores the replica on disk from a new snapshot. In half of the cases, the pages come in reverse order. */
+  /** Restores the replica `disk` from a new snapshot. In half of the cases, the pages come in reverse order. */
   restore(): void {
     this.store();
     const restorer = this.disk.beginRestore();

@@ -97,7 +97,7 @@ class History {
   /** Entries applied since the running snapshot began. */
   behind: { index: number; entry: Uint8Array; lines: readonly string[] }[] = [];
   restores = 0;
-  /** Number of entries after whose application the follower had jobs on disk. */
+  /** Counts the applied entries after which the follower had jobs on disk. */
   spills = 0;
   readonly ids: string[] = [];
   readonly scheduleIds: string[] = [];
@@ -107,7 +107,7 @@ class History {
   readonly waiting = new WaitingModel(this.fixture.core, SETTINGS.sessionGraceMs);
   /** For each submission of the next entry: whether its client waits. */
   waits: boolean[] = [];
-  /** Changes in the number of waiters that the next entry contains, by seq. */
+  /** For the next entry: seq of a job -> change in its number of waiters. */
   changes = new Map<number, number>();
   blobs = 0;
 
@@ -470,7 +470,7 @@ class History {
     this.incarnations.push(this.fixture.incarnation);
   }
 
-  /** Begins a snapshot, or reads some pages of the running one. At its end the follower restores it. */
+  /** Begins a snapshot if none is running, and reads up to six pages. Once all pages are read, the follower restores them. */
   #snapshot(s: Step): void {
     const { core } = this.fixture;
     if (this.cursor === null) {

@@ -141,7 +141,7 @@ describe('not-applied', () => {
     ]);
   });
 
-  it('accepts a result that was refused once and may have been accepted before', () => {
+  it('accepts a job with a refused result if an earlier report of that result may have been applied', () => {
     accepts([
       submit('a', [0, 10]),
       lease('a', 20, 1),

@@ -136,7 +136,7 @@ describe('not-linearizable', () => {
     rejected(keyed, lease('a', 20, 1), complete('a', [30, 40], 1), join);
   });
 
-  it('concludes from a larger token that a lease was granted earlier', () => {
+  it('concludes that a lease was already granted when a larger token was observed', () => {
     // Token 1 was granted before token 9, which was observed at 15 ms. So the job was already running at the read.
     rejected(
       made,

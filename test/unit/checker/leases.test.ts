@@ -109,7 +109,7 @@ describe('fence', () => {
 });
 
 describe('lease-overlap', () => {
-  it('rejects an outcome of a lease that had ended, as a larger token shows', () => {
+  it('rejects an outcome if the token of another job proves that a newer lease had already been granted', () => {
     const [text] = rejects('lease-overlap', [
       submit('a', [0, 10]),
       submit('b', [0, 10], { priority: 2 }),
@@ -133,7 +133,7 @@ describe('lease-overlap', () => {
     ]);
   });
 
-  it('rejects that a job is assigned again after the lease that ended it', () => {
+  it('rejects that a job is assigned again after an outcome has ended it', () => {
     rejects('lease-overlap', [
       submit('a', [0, 10]),
       lease('a', 20, 1),

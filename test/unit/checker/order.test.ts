@@ -74,7 +74,7 @@ describe('order', () => {
     }
   });
 
-  it('rejects that a job with a lost lease was assigned again before a waiting one, if tokens show when the lease was granted', () => {
+  it('rejects that a job overtakes another after losing its lease, if tokens prove that the other was already waiting', () => {
     const earlier = [
       submit('a', [0, 10]),
       submit('b', [11, 20]),
@@ -84,7 +84,8 @@ describe('order', () => {
     ];
     // `a` may have returned before `b` was accepted.
     accepts(earlier);
-    // Token 1 was granted at 30 ms or later, and so was token 2. `a` therefore returned after `b` was accepted.
+    // `c` was submitted at 30 ms, so its token 1 and the later token 2 were not granted before then. `a` therefore lost its lease
+    // and returned to the queue after `b` was accepted.
     const later = [submit('c', [30, 31], { priority: 2 }), lease('c', 35, 1, { worker: 'w3' })];
     rejects('order', [...earlier, ...later]);
   });

@@ -42,7 +42,7 @@ describe('repeated-outcome', () => {
     ]);
   });
 
-  it('rejects the refusal if the first report got no reply but the job has this result', () => {
+  it('rejects the refusal of a repeated result if the first report got no reply but was applied', () => {
     const withoutReply = [
       ...LEASED,
       complete('a', [30, null], 1),

@@ -15,7 +15,7 @@ describe('early', () => {
     rejects('early', [delayed, read('a', [100, 200], seen('a', 'queued', 1))]);
   });
 
-  it('rejects a delayed job whose lease is observed after the due time but was granted before it, as a larger token shows', () => {
+  it('rejects a lease of a delayed job if a larger token was observed before the job was due', () => {
     rejects('early', [
       delayed,
       submit('b', [0, 10], { priority: 2 }),
@@ -42,7 +42,7 @@ describe('early', () => {
 describe('late-start', () => {
   const limited = submit('a', [0, 10], { startDeadline: 1_000 });
 
-  it('rejects a first attempt that was assigned after the deadline, as a smaller token shows', () => {
+  it('rejects a first attempt whose token is larger than one that was granted after the start deadline', () => {
     const [text] = rejects('late-start', [
       limited,
       submit('b', [1_101, 1_110], { priority: 0 }),

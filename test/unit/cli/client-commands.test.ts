@@ -131,7 +131,7 @@ describe('gearmesh cluster', () => {
     const stop = new AbortController();
     const { clusterNow } = fixture.node;
     fixture.node.cluster = async () => {
-      // Aims at the pause between two checks. A stop during a check has the same exit code.
+      // The signal should arrive in the pause between two checks. If it arrives during a check, the exit code is the same.
       setTimeout(() => stop.abort('SIGINT'), 250);
       return { ...clusterNow, leader: '' };
     };

@@ -34,7 +34,7 @@ afterEach(async () => {
   rmSync(directory, { recursive: true, force: true });
 });
 
-/** Returns a free base port below the range from which the system assigns ports, so that no other program takes it. */
+/** Returns a free base port. It is below the ephemeral range, so the system does not assign it to another program. */
 async function freePort(): Promise<number> {
   const base = await freeBasePort(2, 10_000 + randomInt(20_000));
   if (base === null) throw new Error('no ports are free');

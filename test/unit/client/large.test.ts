@@ -113,7 +113,7 @@ describe('a large payload', () => {
     await done;
   });
 
-  test('is also uploaded if it exceeds only a lower limit that the cluster has reported', async () => {
+  test('is uploaded even if it fits into a message, once the cluster has reported a lower limit', async () => {
     const done = client.submit('f', randomBytes(100 << 10));
     const stream = await a.submits.next();
     const frame = await stream.frames.next();

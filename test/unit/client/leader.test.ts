@@ -126,7 +126,7 @@ describe('a client that prefers the leader', () => {
     expect(taken.map(([, text]) => text)).toEqual(taken.map((_, i) => `${i}`));
   });
 
-  test('follows it only after all pending answers, so that jobs keep their order', async () => {
+  test('switches to a new leader only after all pending submissions are answered, so that jobs keep their order', async () => {
     await client.submit('f', '0');
     leader = 0;
     silent = true;

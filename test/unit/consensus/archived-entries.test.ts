@@ -45,7 +45,8 @@ describe('entries read from disk for a lagging follower', () => {
       const before = cluster.readBack;
       cluster.drain(leader);
       const read = cluster.readBack - before;
-      // Two entries fit into a message. The disk returns three for each message, because it stops only after the size limit.
+      // Two entries fit into a message. A read from disk returns three, because it includes the entry that crosses the size
+      // limit.
       expect(read).toBeLessThanOrEqual(5 * 3);
       if (read > 0) pieces++;
       if (cluster.network.length > 0) cluster.deliver(0);
@@ -157,7 +158,7 @@ describe('committed entries that are only on disk at a start', () => {
     expect(consensus.status().applied).toBeGreaterThan(200);
   });
 
-  test('prevent a campaign while they contain an unapplied membership change, and are not read to find that out', () => {
+  test('prevent a campaign if they contain an unapplied membership change, which is detected without reading them', () => {
     const cluster = new Cluster({ factory: createConsensus, codec, voters: [1, 2, 3], keepBytes: 0 });
     const leader = cluster.elect(1);
     for (let i = 0; i < 150; i++) cluster.propose(leader, LARGE);

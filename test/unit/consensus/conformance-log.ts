@@ -70,7 +70,7 @@ export function logConformance(factory: Factory, codec: Codec): void {
     for (const node of cluster.all) expect(cluster.commands(node)).toEqual(['a', 'b', 'c']);
   });
 
-  test('a heartbeat contains the commit index too, which limits the delay', () => {
+  test('followers outside setPromptFollowers() get the commit index with the next heartbeat at the latest', () => {
     const cluster = three();
     const leader = cluster.elect(1);
     leader.consensus.setPromptFollowers(new Set());

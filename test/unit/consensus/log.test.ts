@@ -160,7 +160,7 @@ describe('the log in memory', () => {
       ]);
     });
 
-    test('evicts no entry while those on disk are applied, and then the oldest ones', () => {
+    test('evicts nothing while the entries on disk are being applied, and evicts the oldest entries in memory afterwards', () => {
       const { log } = started();
       for (const applied of [11, 20, 30]) {
         log.evictApplied(applied);

@@ -82,7 +82,7 @@ function faultsOf({ alert, clusters, at, fired, ended }: Case): string {
   });
 }
 
-/** Returns the report of promtool that names the alerts that fired in the first 45 minutes; '' if there were none. */
+/** Returns '' if no alert fired in the first 45 minutes. Otherwise returns the report of promtool, which names the alerts. */
 function anyFired(clusters: readonly ScrapedCluster[], more: readonly object[] = []): string {
   return testRules({
     interval: time(1),

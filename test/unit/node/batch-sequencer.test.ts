@@ -142,7 +142,7 @@ describe('the batch sequencer', () => {
     expect(sequencer.accept('n2', incarnation, 3, batch(3))).toBe(2);
   });
 
-  it('accepts a batch again if the entry of an earlier term was lost', () => {
+  it('accepts a batch again if it was proposed in an earlier term and its log entry was lost', () => {
     sequencer.accept('n2', incarnation, 1, batch(1));
     sequencer.flush();
     sequencer.close();

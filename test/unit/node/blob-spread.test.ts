@@ -130,7 +130,7 @@ describe('a blob that is sent to the voters', () => {
     expect(fixture.spread.isCounted).toBe(true);
   });
 
-  it('is sent at most 16 chunks ahead of the confirmations of each node, and its progress is that of the majority', async () => {
+  it('is sent at most 16 chunks ahead of the confirmations of each node, and reports how many chunks a majority has', async () => {
     const fixture = new Fixture([1, 2, 3]);
     fixture.spread.startStreams();
     await fixture.rest();

@@ -487,7 +487,7 @@ describe('the guarantee for blobs', () => {
     const { follower } = fixture;
     await fixture.upload(follower, content(400_000));
     await fixture.until(() => fixture.cluster.nodes.every((node) => fixture.files(node).length === 1));
-    // The node of the upload never returns, so the other nodes cannot know whether a call will still refer to the blob.
+    // The node that received the upload stays down. The other nodes cannot know whether a call will still refer to the blob.
     follower.kill(true);
     const others = fixture.cluster.nodes.filter((node) => node !== follower);
     await fixture.pass(UNREFERENCED_MS - 60_000);

@@ -52,8 +52,8 @@ describe('the start from a disk', () => {
   }
 
   /**
-   * Starts a node that wrote four entries of term 1 (2 to 5, or those after `reset`), then a snapshot at `index` of `term`, and
-   * was killed.
+   * Starts a node after a crash. Before the crash, the node wrote four entries of term 1, and then a snapshot with the given
+   * `index` and `term`. The entries have the indexes 2 to 5, or follow the index `reset` if that is set.
    */
   async function bootAfterCrash(
     term: number,

@@ -78,8 +78,9 @@ describe("the voters' clocks", () => {
     // The wait starts again if no timestamp was needed for more than a second.
     await pass(world, 5_000);
     expect(clocks.mayStamp).toBe(false);
-    // If only two clocks are known and they differ, the earlier one is used. With three clocks, the two that agree decide.
-    // Columns, in ms: error of the own clock, error of the timestamp with two known clocks, and with three.
+    // This node's clock was never verified. If it differs from the only other known clock, the earlier of the two is used. Once a
+    // third clock is known, the time comes from the two that agree.
+    // Columns, in ms: error of this node's clock, error of the timestamp with two known clocks, and with three.
     for (const [off, two, three] of [
       [10_000, 0, 0],
       [-10_000, -10_000, 0],

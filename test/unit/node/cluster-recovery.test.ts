@@ -158,7 +158,7 @@ describe('a cluster in which the data of every node is damaged', () => {
 });
 
 describe('a node without a majority', () => {
-  it('continues alone with all its jobs, and can add empty disks', async () => {
+  it('continues alone with all its jobs after a recovery, and can add nodes with empty disks', async () => {
     const fixture = await SimFixture.started(34);
     await submitMany(fixture, 0, 30);
     await fixture.until(() => fixture.agree());

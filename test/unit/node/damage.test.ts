@@ -40,13 +40,13 @@ describe('a log that was damaged on disk', () => {
     return senders;
   }
 
-  it('rule: damage - after damage to synced data, this identity never again votes, campaigns or acknowledges', async () => {
+  it('rule: damage - after damage to synced data, a node never votes, campaigns or acknowledges under its old Raft id', async () => {
     const { fixture, broken, old, log } = await stopped();
     broken.disk.flipBit(log, 3 * BLOCK + 60);
     const senders = recordSenders(fixture);
     void broken.start();
     await fixture.until(() => broken.node?.phase === 'forming');
-    // If its vote or its acknowledgement counted, two of three nodes would be a majority.
+    // Only one intact node keeps running. It would have a majority if votes or acknowledgements of the damaged node counted.
     const [left, lost] = fixture.others(broken);
     lost.kill();
     let acknowledged = false;

@@ -93,7 +93,7 @@ describe('a replica whose state differs from the others', () => {
     await fixture.submit(fixture.leader);
   });
 
-  it('rule: replicated inputs - a node in the minority stops when its state differs again before it votes', async () => {
+  it('rule: replicated inputs - a node in the minority stops if its state differs again before it has become a voter again', async () => {
     const broken = fixture.follower;
     const marked = await fixture.submit(broken, { runTimeoutMs: RUN_TIMEOUT_MS });
     await fixture.until(() => fixture.agree());

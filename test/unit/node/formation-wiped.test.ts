@@ -83,7 +83,7 @@ describe('a founder that is wiped', () => {
     },
   );
 
-  it('after another founder leaves one cluster or a log line with the remedy', async () => {
+  it('after another one was wiped results in one cluster, or in a log line with the remedy', async () => {
     const steps = await stepsOf(NAMES);
     for (const [one, other] of [
       ['n1', 'n2'],
@@ -111,7 +111,7 @@ describe('a founder that is wiped', () => {
     }
   });
 
-  it('before the cluster forms is replaced in the next attempt of the founder that proposed the cluster', async () => {
+  it('before the cluster forms joins with its new disk in a second attempt at the formation', async () => {
     const world = new World(1);
     const fixture = new FormationFixture(world, NAMES);
     let cut = true;

@@ -183,7 +183,7 @@ describe('an empty disk', () => {
     );
   });
 
-  it('promises a later attempt of the same founder, and then rejects a delayed earlier one', async () => {
+  it('promises to join a later attempt of the same founder, and then rejects an earlier attempt that arrives late', async () => {
     void start('n2');
     const n2 = formations.get('n2')!;
     const members = NAMES.map((name) => ({ name, diskId: diskOf(name), raftId: 5, peer: name }));
@@ -204,7 +204,7 @@ describe('an empty disk', () => {
     ).rejects.toThrow('has promised to join cluster y');
   });
 
-  it('joins only the formation that it has promised, whatever the commit contains', async () => {
+  it('joins the formation exactly as promised, even if the commit has other settings or members', async () => {
     void start('n2');
     const members = NAMES.map((name) => ({ name, diskId: diskOf(name), raftId: 5, peer: name }));
     const formation: Formation = {

@@ -99,7 +99,7 @@ describe('an answer with too little space for all jobs', () => {
     expect(got).toEqual(ids);
   });
 
-  it('rule: feature levels - below level 2 the other jobs return to their queue, and the attempt does not count', async () => {
+  it('rule: feature levels - below level 2, jobs that do not fit return to their queue, and the attempt does not count', async () => {
     const { fixture, ids } = await filled(2, 1);
     const node = fixture.leader;
     const first = await fixture.settled(ask(node, 'r'));
@@ -165,7 +165,7 @@ describe('a node that is behind', () => {
     expect(await fixture.settled(complete(late, id, leased!.token))).toEqual(first);
   });
 
-  it('answers a repeated outcome like the first one after the record was deleted', async () => {
+  it('gives a repeated outcome the original answer, even after the job was deleted', async () => {
     const fixture = await SimFixture.started(3);
     const id = await fixture.submit(fixture.leader);
     const [leased] = await fixture.settled(lease(fixture.leader));

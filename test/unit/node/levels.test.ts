@@ -122,7 +122,8 @@ describe('the feature level of a cluster', () => {
     for (const node of fixture.cluster.nodes) await restart(fixture, node);
     expect(formats()).toEqual(['1', '1', '1']);
     await fixture.pass(1_000);
-    // The format is raised first. Release 0.1.0 thus never treats the data as damaged, whenever the machine stops.
+    // The format in the identity file is raised before the snapshot is written. After a crash at any point, release 0.1.0
+    // therefore cannot mistake a snapshot of level 2 for damaged data.
     const snapshots = new Set<string>();
     for (const node of fixture.cluster.nodes) {
       const { before } = node.disk;

@@ -150,7 +150,7 @@ describe('data of a running job', () => {
 
   const reserved = (token: number): JobView => job({ seq: SEQ, state: 'queued', token });
 
-  it('of a reserved job arrives after the start, and does not delay the end', () => {
+  it('is held back while the job is reserved, arrives after its start, and does not delay its end', () => {
     client.jobWatchers.add(reserved(1), watcher);
     send(1, 0, 'a');
     worker.liveData.progress(SEQ, 1, 1, 2, '');
@@ -161,7 +161,7 @@ describe('data of a running job', () => {
     expect(events).toEqual(['accepted', 'started', 'data 1 0 a', 'progress 1', 'data 1 1 b', 'ended']);
   });
 
-  it('of a reserved job arrives immediately, and is not repeated, if the watcher accepts events before the start', () => {
+  it('arrives at once and only once for a reserved job if the watcher sets acceptsEventsBeforeStart', () => {
     client.jobWatchers.add(reserved(1), { ...watcher, acceptsEventsBeforeStart: true });
     send(1, 0, 'a');
     worker.liveData.progress(SEQ, 1, 1, 2, '');

@@ -32,7 +32,7 @@ describe('the observer of a node', () => {
     await fixture.until(() => leaders.get(follower.name)!.at(-1) === fixture.leader.name);
   });
 
-  it('gets the waiting time of a delayed job from the time at which it is due', async () => {
+  it('gets the waiting time of a delayed job, counted from its due time', async () => {
     await fixture.submit(fixture.leader, { delayMs: 5_000 });
     await fixture.pass(5_500);
     expect(started).toEqual([]);

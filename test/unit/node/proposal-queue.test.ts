@@ -212,7 +212,7 @@ describe('the proposal queue', () => {
     expect(proposals.pendingBytes).toBe(0);
   });
 
-  it('reports calls in a batch that was never sent as not applied when the node stops', () => {
+  it('when the node stops, reports NOT_APPLIED for calls whose batch was never sent', () => {
     proposals.begin(machine.nodeUp('n1'));
     accepts = false;
     call('a');
@@ -279,7 +279,7 @@ describe('the proposal queue', () => {
     expect(proposals.pendingBytes).toBe(0);
   });
 
-  it('reports an unknown outcome only for calls that were sent when the node stops', () => {
+  it('when the node stops, reports an unknown outcome only for calls that were already sent', () => {
     proposals.begin(machine.nodeUp('n1'));
     call('sent');
     proposals.flush();

@@ -4,7 +4,8 @@ import type { SimNode } from '../../simulator/cluster.js';
 import { SimFixture } from './sim-fixture.js';
 
 /**
- * Goal: reserved jobs cost few log entries. Their starts share a batch, or an outcome follows at once and includes the start.
+ * Goal: reserved jobs cost few log entries. Jobs that start in the same turn are reported in one batch. If the outcome of a job
+ * follows at once, its start needs no command of its own.
  */
 describe('a session whose jobs are reserved', () => {
   let fixture: SimFixture;
@@ -54,7 +55,7 @@ describe('a session whose jobs are reserved', () => {
     expect(states(fixture.leader)).toEqual(new Array(5).fill('running 1'));
   });
 
-  it('rule: reserved jobs - if a worker is lost right after it started a job, that attempt fails, but reserved jobs have no attempt', async () => {
+  it('rule: reserved jobs - if a worker is lost, a job that it has just started has a failed attempt, and a reserved job has none', async () => {
     await jobs(2);
     const [started, kept] = got as [Assignment, Assignment];
     session.start(started.token);

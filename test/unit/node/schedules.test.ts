@@ -110,7 +110,7 @@ describe('a schedule', () => {
     await fixture.settled(node.node!.createSchedule('default', spec(node), {}));
     const last = 14;
     for (let minute = 1; minute <= last; minute++) {
-      // The crash comes at a time from 3 s before the minute begins to 10 ms after. By the latest of these times, the leader has
+      // The crashes happen between 3 s before and 10 ms after the start of the minute. At 10 ms after, the leader has already
       // sent the entry that fires the schedule.
       await runUntilMinute(fixture, minute, [3_000, 300, 40, 5, 1, 0, -1, -3, -10][minute % 9]!);
       const { leader } = fixture.cluster;

@@ -11,7 +11,7 @@ describe('nodes with a due snapshot', () => {
   let stages: SnapshotStage[];
   let unreachable: string[];
 
-  /** Every node gets the stages of all others at once. Nodes in `unreachable` have no connection. */
+  /** Every node sees at once whether the others are due for a snapshot or taking one. Nodes in `unreachable` have no connection. */
   beforeEach(() => {
     unreachable = [];
     stages = NAMES.map(() => 'none');
@@ -50,7 +50,7 @@ describe('nodes with a due snapshot', () => {
     expect(turns[2]!.mayTake(1.3)).toBe(true);
   });
 
-  it('do not wait for a node that waits itself and comes later by name', () => {
+  it('do not wait for another waiting node whose name sorts after their own', () => {
     turns[1]!.begin();
     expect(turns[0]!.mayTake(1.1)).toBe(false);
     expect(turns[2]!.mayTake(1.1)).toBe(false);

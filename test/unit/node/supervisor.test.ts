@@ -71,7 +71,7 @@ describe('the supervisor', () => {
     expect(commands.filter((command) => command.startsWith('down'))).toEqual([]);
   });
 
-  it('rule: node down - a new leader counts the time from zero', async () => {
+  it('rule: node down - a new leader waits the full timeout, however old the last status of a node is', async () => {
     board.setStatus('n2', status());
     await pass(world, 60_000);
     supervisor.reset();

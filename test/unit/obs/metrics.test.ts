@@ -162,7 +162,8 @@ describe('functions above the limit of series', () => {
     expect(await others()).toBe(20);
     queues = [queueOf('a-new-one'), ...many(12).slice(3)];
     expect(await others()).toBe(30);
-    // The counts of a deleted function stay in the sum, even after all summed functions were deleted.
+    // The counts of deleted functions stay in the sum. The series is absent while no function is summed, and then continues from
+    // its last value.
     queues = many(11);
     expect(await others()).toBe(30);
     queues = many(10);

@@ -147,7 +147,7 @@ describe('frames', () => {
 });
 
 describe('queues', () => {
-  it('of a peer that reads no bulk data are independent: send() returns false at the bulk limit, and control frames pass', async () => {
+  it('are independent: if a peer reads no bulk data, send() returns false at the bulk limit, but control frames pass', async () => {
     const b = await fixture.node('b');
     const slow = await fixture.scripted('a', b);
     slow.sockets.bulk.pause();

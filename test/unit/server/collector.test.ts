@@ -12,7 +12,7 @@ describe('the growth of the heap between two major collections', () => {
     }
   });
 
-  it('is left to V8 (0) for large heaps, which V8 lets grow by more than 128 MiB', () => {
+  it('is 0 for large heaps, which means that the default of V8 applies', () => {
     expect(growingPercent(400 * MIB)).toBe(32);
     expect(growingPercent(500 * MIB)).toBe(0);
     expect(growingPercent(4_000 * MIB)).toBe(0);

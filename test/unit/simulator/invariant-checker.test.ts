@@ -44,7 +44,7 @@ class Script {
   }
 }
 
-/** Two nodes whose processes a test starts, and the names of the violated rules. */
+/** A checker for two nodes. `start` starts the process of a node, and `rules` returns the names of the violated rules. */
 function fixture() {
   const nodes = ['n1', 'n2'].map((name) => ({ name, node: null as object | null }));
   const coverage = new Coverage();

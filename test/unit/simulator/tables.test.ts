@@ -98,7 +98,7 @@ describe('limits', () => {
     expect(violationsAfter([[4, 5, 1], [5, 5, 2], [6, 5, 3]])).toEqual(['limits']); // biome-ignore format: a row per check
   });
 
-  it('allow the existing jobs after they were lowered, but no increase', () => {
+  it('that were lowered allow the existing jobs, but no increase in their number', () => {
     expect(violationsAfter([[9, 10, 1], [9, 5, 2], [8, 5, 3], [5, 5, 4]])).toEqual([]); // biome-ignore format: a row per check
     expect(violationsAfter([[9, 10, 1], [9, 5, 2], [8, 5, 3], [9, 5, 4]])).toEqual(['limits']); // biome-ignore format: a row per check
   });

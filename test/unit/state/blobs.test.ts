@@ -208,7 +208,8 @@ describe('references to blobs', () => {
       const restorer = core.beginRestore();
       for (const { key, bytes } of pages.slice(0, count)) restorer.page(key, bytes);
       const torn = pages[count]!;
-      // A page with the payload of a schedule is still well-formed without its last byte, so it is cut within its header.
+      // Pages are truncated by one byte. A page with the payload of a schedule would still be well-formed then, so the test
+      // truncates that page within its header.
       const truncated = torn.bytes.subarray(
         0,
         torn.key.startsWith('schedule-payload') ? 4 : torn.bytes.length - 1,

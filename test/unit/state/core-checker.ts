@@ -146,7 +146,7 @@ export class CoreChecker {
       const { maxAttempts, runTimeoutMs, ...assigned } = this.#core.assignedJob(job.seq)!;
       expect(job).toMatchObject(assigned);
       expect(maxAttempts).toBe(job.retry.maxAttempts);
-      // When an attempt starts, the worker's run timeout may replace that of the job. It then limits the due time.
+      // When an attempt starts, the worker's run timeout may replace that of the job. `dueWall` must then be within that timeout.
       if (runTimeoutMs === job.runTimeoutMs) continue;
       expect(job.state).toBe('running');
       expect(job.dueWall).toBeGreaterThan(0);

@@ -1,6 +1,9 @@
 import { Session } from 'node:inspector/promises';
 
-/** Limit of `costRatio` for an operation that must not search its data. It allows for the depth of a heap or a binary search. */
+/**
+ * Highest `costRatio` for an operation that must not scan all its data. It leaves room for logarithmic cost, as in a heap or a
+ * binary search.
+ */
 export const COST_RATIO_MAX = 3;
 /** Number of times that `costRatio` runs each operation. */
 export const RUNS = 200;

@@ -35,7 +35,7 @@ describe('cancel', () => {
     expect(fixture.outcome(session, complete(seq, token)).outcomes.get(0)!.refusal).toBe('LEASE_LOST');
   });
 
-  it('ends the lease at once without a grace period, even after a cancel with one', () => {
+  it('with a grace period of 0 ends the lease at once, even if an earlier cancel granted a longer period', () => {
     const fixture = new CoreFixture();
     const session = fixture.open(2);
     const specs = [fixture.spec(), fixture.spec()];
@@ -256,7 +256,7 @@ describe('a purge that takes many entries', () => {
     expect(fixture.state(fixture.submit())).toBe('running');
   });
 
-  it('removes scheduled jobs that become due meanwhile, but keeps the queued ones', () => {
+  it('and selects scheduled jobs also removes those that become due meanwhile, but keeps jobs that were already queued', () => {
     const { fixture } = bigPurge(['scheduled']);
     fixture.advance(100);
     fixture.ticks();

@@ -153,8 +153,8 @@ describe('a page of jobs', () => {
     page.setMore(0, M_ATTEMPT, 1);
     const bytes = encoded(page.freezeInPlace());
     const reader = new ByteReader(bytes);
-    // The bit mask of the second part follows the header of the page (version, count, versions of the bodies) and the place,
-    // first part and flags of the job.
+    // Offset of the bit mask of the second part. The header of the page comes first (version, count, versions of the bodies). It
+    // is followed by the job's place in the page, the first part of its row, and its flags.
     const at = 8 + 4 + 16 * 8 + 1 + 8 * 4 + 4 * 8 + 1;
     reader.raw(at);
     expect(reader.u32()).toBe(1 << M_ATTEMPT);

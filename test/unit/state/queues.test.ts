@@ -12,7 +12,7 @@ function drop(fixture: CoreFixture, fn: string) {
 }
 
 describe('the limit of a queue', () => {
-  it('applies to all live jobs of the function, by the priority of the submission', () => {
+  it('depends on the priority of the submission, but counts the live jobs of all priorities', () => {
     const fixture = new CoreFixture();
     const session = fixture.open(1);
     limit(fixture, 'f', [4, 3, 1]);
@@ -28,7 +28,7 @@ describe('the limit of a queue', () => {
     expect(fixture.trySubmit({ priority: 0 })).toMatchObject(refused);
     expect(fixture.trySubmit({ function: 'g' }).refusal).toBeNull();
     expect(fixture.trySubmit({}, 'other').refusal).toBeNull();
-    // One of the four live jobs has ended, so another one fits. The credit in the outcome has assigned the next job.
+    // The outcome ends one of the four live jobs, so another one fits. It also grants credit, so the next job is assigned.
     fixture.outcome(session, complete(running, fixture.token(running)), 2);
     expect(fixture.trySubmit({ priority: 0 }).refusal).toBeNull();
     expect(fixture.core.queue('default', 'f')).toMatchObject({

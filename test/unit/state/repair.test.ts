@@ -162,7 +162,8 @@ describe('the log after a damaged page', () => {
     const { appliedIndex } = fixture.core;
     const entries = record(fixture);
     const session = fixture.open(10);
-    // This submission joined the lost job. Without that job it creates one, which takes the seq of the next job.
+    // This submission joins the first job, whose page is lost below. In the replay it therefore creates a job of its own, which
+    // takes the seq that job `a` had.
     fixture.submit({ uniqueKey: 'u', payload: Buffer.from('joined') });
     for (const name of ['a', 'b', 'c']) {
       const seq = fixture.submit({ payload: Buffer.from(name) });

@@ -88,7 +88,7 @@ describe('a reserved job', () => {
     ]);
   });
 
-  it('rule: reserved jobs - jobs start at once if a command that marks the worker as idle assigns them; later jobs are reserved', () => {
+  it('rule: reserved jobs - a command that marks the worker as idle starts the jobs that it assigns; later jobs are reserved', () => {
     const fixture = new CoreFixture();
     const session = reserving(fixture, 1);
     const first = fixture.submit();

@@ -111,7 +111,7 @@ describe('an outcome is repeated', () => {
     return { fixture, session, seq, token: fixture.token(seq) };
   };
 
-  it('rule: outcome repeated - the same outcome gets the same answer, with and without the record; a different one is LEASE_LOST', () => {
+  it('rule: outcome repeated - the same outcome gets the same answer, even after the job was deleted; a different one is LEASE_LOST', () => {
     for (const retentionMs of [60_000, 0]) {
       const { fixture, session, seq, token } = setUp({ retentionMs });
       const first = fixture.outcome(session, complete(seq, token)).outcomes.get(0)!;
@@ -225,7 +225,7 @@ describe('an apply is bounded', () => {
     expect(copy.core.heldTokens(session)).toEqual(now);
   });
 
-  it('rule: bounded apply - a later attach has its own list of claims', () => {
+  it('rule: bounded apply - a second attach can claim leases that the first attach has not released yet', () => {
     const fixture = new CoreFixture({ sweepSteps: STEPS });
     const session = fixture.open(100);
     for (let i = 0; i < 100; i++) fixture.submit();

@@ -247,7 +247,7 @@ describe('creating a schedule', () => {
     ] as const) {
       expect(fixture.trySchedule(calendar, changes).refusal).toBe('ID_REUSED');
     }
-    // A schedule with the same random part in its id: the jobs of both would have the same ids.
+    // An id with the same random part is refused too, because the jobs of both schedules would get the same ids.
     const sameTail = fixture.id(START_WALL - 1).slice(0, 10) + id.slice(10);
     expect(fixture.trySchedule({ minute: '2' }, { id: sameTail }).refusal).toBe('ID_REUSED');
     expect(schedules(fixture.core)).toHaveLength(1);
@@ -297,7 +297,7 @@ describe('creating a schedule', () => {
       limit: 'schedulesMax',
       limitValue: 1,
     });
-    // A submission that joins a schedule does not count against the limit.
+    // A request that is coalesced with an existing schedule does not count against the limit.
     expect(fixture.trySchedule({}, { uniqueKey: 'k', payload: Buffer.alloc(1) })).toMatchObject({ value: 2 });
     expect(fixture.payloads.count).toBe(1);
   });

@@ -92,7 +92,7 @@ describe('hashes of ids and seqs', () => {
     return Math.max(...parts);
   };
 
-  it('have the same high bits for ids of the same 256 ms, and evenly distributed low bits', () => {
+  it('have equal high bits for ids created in the same interval of 256 ms, and evenly distributed low bits', () => {
     const now = 1_770_000_000_000 - (1_770_000_000_000 % 256);
     const moment = Array.from({ length: 4_096 }, (_, i) => idAt(now + (i % 256), i));
     expect(new Set(moment.map((hash) => hash >>> 25)).size).toBe(1);

@@ -173,7 +173,7 @@ describe('a node that went down', () => {
     expect(fixture.core.counts().waiting).toBe(200);
   });
 
-  it('rule: waiters - the batch that ends its incarnation can still add waiters', () => {
+  it('rule: waiters - a submission adds its waiter even if the same batch contains the NodeDown', () => {
     for (const first of [true, false]) {
       const fixture = new CoreFixture({ sessionGraceMs: 500 });
       const effects = fixture.do((b) => {

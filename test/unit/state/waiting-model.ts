@@ -65,7 +65,8 @@ export class WaitingModel {
     for (const [seq, change] of changes) {
       const waited = before.get(seq);
       if (waited === undefined) continue;
-      // For a job that ended in this entry, only a decrease counts: it may have caused the end, while an increase came too late.
+      // If the job ended in this entry, only a decrease of its waiters counts, because that may have dropped the job. An increase
+      // came too late.
       if (change < 0 || this.#live.has(seq)) count(waited, incarnation, change);
     }
     for (const [gone, dueUs] of this.#departed) {

@@ -51,7 +51,7 @@ it('makeDirectory() fails if a file has the same name', () =>
     await expect(realDisk().makeDirectory(`${path}/a/b`)).rejects.toMatchObject({ code: 'ENOTDIR' });
   }));
 
-it('makeDirectory() tolerates a parent that it may not sync only if the directory already exists', () =>
+it('makeDirectory() ignores a refused sync of the parent only if the directory already exists', () =>
   inTemporaryDirectory(async (path) => {
     await fs.mkdir(`${path}/a`);
     for (const code of ['EACCES', 'EPERM', 'EROFS', 'EINVAL']) {

@@ -82,7 +82,7 @@ describe('spilled bytes', () => {
     expect(spill.fileBytes).toBeLessThan(FILE_BYTES);
   });
 
-  it('are reported as scattered in a mostly unused file, which is deleted after they were moved', async () => {
+  it('are reported as scattered if their file is mostly unused; the file is deleted once they are moved', async () => {
     const { spill, disk } = await fixture();
     const kept: number[] = [];
     for (let i = 0; i < 200; i++) {
@@ -104,7 +104,7 @@ describe('spilled bytes', () => {
     for (const [i, handle] of kept.entries()) expect(spill.get(handle, 200_000)[0]).toBe(i * 20);
   });
 
-  it('stay in memory on a full disk, which accepts no more until it has space again', async () => {
+  it('stay in memory if the disk is full, and the store accepts no more until there is space again', async () => {
     const { spill, disk, clock, logged } = await fixture();
     disk.fullAfter(500_000);
     const handles = [1, 2, 3].map((value) => spill.put(filled(1024 * 1024, value)));

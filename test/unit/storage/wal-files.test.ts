@@ -37,8 +37,8 @@ for (const { name, use } of disks) {
 }
 
 describe('files that are kept for reuse', () => {
-  // A process that is killed while it creates segment N leaves a complete file `spare-N`. The next process may use that
-  // file for another segment while it retires its own segment N.
+  // A process that is killed while it creates segment N leaves a complete file `spare-N`. The next process may be turning that
+  // file into another segment just when it retires its own segment N. The retired file must then not be named `spare-N` too.
   it('never get the name of a file that becomes a segment', async () => {
     const disk = new MemoryDisk();
     const first = await openLog(disk);

@@ -14,8 +14,8 @@ const KEEP_BYTES = 200_000;
 const ENTRIES = 200;
 
 /**
- * Creates a log of entries 1 to `ENTRIES` over many segments, one per write batch. The commit index in each write batch is the
- * index of its entry minus `behind`.
+ * Creates a log with the entries 1 to `ENTRIES`, which fill many segments. Each entry has its own write batch, whose commit index
+ * is the index of the entry minus `behind`.
  */
 async function filled(disk: Disk, path: string, behind = 1): Promise<{ wal: Wal; list: LogEntry[] }> {
   const { wal } = await openLog(disk, { path });
@@ -139,7 +139,7 @@ describe('starting a log', () => {
     expect(recovery.outline.last).toBe(2);
   });
 
-  it('does not hide later damage in entries that it does not return: a read reports it', async () => {
+  it('leaves older entries on disk, and a read reports if they were damaged after the start', async () => {
     const disk = new MemoryDisk();
     const { wal, list } = await filled(disk, '/wal');
     await wal.close();

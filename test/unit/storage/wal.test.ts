@@ -238,7 +238,7 @@ describe('release() and reset()', () => {
   it('never expose records of a recycled segment', async () => {
     const disk = new MemoryDisk();
     const { wal } = await openLog(disk);
-    // All write batches have the same size, so that old ones are exactly where new ones could be.
+    // All write batches have the same size. In a recycled segment, an old batch therefore begins exactly where the new ones end.
     for (let index = 1; index <= 50; index++) {
       wal.append(index === 1 ? state(1) : null, [entry(index)]);
       await wal.sync();
@@ -371,7 +371,7 @@ describe('damage', () => {
     expect(recovery.damage).toMatchObject({ file: SECOND, offset: BLOCK });
   });
 
-  it('is any unreadable record in a segment that a later one follows', async () => {
+  it('is reported for any unreadable record outside the last segment', async () => {
     const disk = new MemoryDisk();
     const { wal } = await openLog(disk);
     wal.append(state(1), entries(1, 15, 1, 3_900));

@@ -27,7 +27,7 @@ const lock = JSON.parse(text('package-lock.json')) as {
   readonly packages: Readonly<Record<string, Locked>>;
 };
 
-/** True if npm can install the package on the systems of the image and of most users. */
+/** True if npm can install the package on Linux with glibc, on x64 or arm64. The container image and most users run there. */
 function isInstallable(one: Locked): boolean {
   const takes = (list: readonly string[] | undefined, ...wanted: string[]): boolean =>
     list === undefined || wanted.some((value) => list.includes(value));

@@ -359,7 +359,7 @@ describe('the signal of a job', () => {
     expect(fresh.hello?.resume).toBeUndefined();
   });
 
-  test('rule: attach and detach - a worker aborts its jobs after the session grace without contact', async () => {
+  test('rule: attach and detach - a worker aborts its jobs if it reaches no node for the grace period of its session', async () => {
     const worker = make();
     const started = gate<JobContext>();
     worker.handle('f', (_job, ctx) => {

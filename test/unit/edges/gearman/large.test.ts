@@ -80,7 +80,7 @@ describe('a large submission', () => {
         spec!.payloadBlob === null ? spec!.payload : fixture.node.blobs.stored.get(spec!.payloadBlob.id)!;
       expect(spec!.payloadBlob === null).toBe(size <= INLINE_BYTES_MAX);
       expect(payload.equals(stored)).toBe(true);
-      // In both cases the job coalesces by the payload's digest.
+      // The unique key is derived from the digest of the payload, whether the payload is inline or a blob.
       expect(spec!.uniqueKey).toBe(`-${createHash('sha256').update(payload).digest('hex')}`);
     },
   );

@@ -1,6 +1,7 @@
 /**
- * Goal: a client is disconnected only if it reads nothing. The tests use a Unix socket, because its kernel buffer is small and
- * does not grow: the client cannot read a part of the answer unless the gateway sends more bytes.
+ * Goal: a slow client is disconnected only if it stops reading. The tests use a Unix socket, because its kernel buffer is small
+ * and does not grow. The gateway must therefore write more bytes for each part that the client reads, and so notices the
+ * progress.
  */
 import { once } from 'node:events';
 import { mkdtemp, rm } from 'node:fs/promises';

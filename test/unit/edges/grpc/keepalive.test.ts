@@ -59,7 +59,7 @@ test('a client that does not answer pings loses its connection, a worker does no
     () => {},
   );
   await lost;
-  // Gives the ping to the worker time to expire too.
+  // Waits until a ping on the worker's connection would have timed out too.
   await new Promise((resolve) => setTimeout(resolve, 2 * KEEPALIVE_MS));
 
   worker.link.release();

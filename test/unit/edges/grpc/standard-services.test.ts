@@ -54,7 +54,7 @@ test('the health service lists the whole server and every service in proto/gearm
   for (const name of names) expect(await check(name)).toBe('SERVING');
 });
 
-test('a node with a full disk is SERVING only for workers, queues and the cluster while other nodes have space', async () => {
+test('if its disk is full and other nodes have space, a node is SERVING only for the worker, queue and cluster services', async () => {
   fixture.node.diskSpace = 'elsewhere';
   expect(await statuses()).toEqual({
     '': 'NOT_SERVING',
