@@ -55,7 +55,7 @@ const replace = {
   },
 };
 
-/** Changes the path from which grpc-js reads the proto of channelz: in a bundle it is with the other protos, in `protos`. */
+/** Changes the path from which grpc-js reads the proto of channelz. The bundle reads it from the folder `protos`. */
 const channelz = (protos) => ({
   name: 'channelz',
   setup(bundler) {
@@ -95,7 +95,7 @@ export async function bundleServer({ out, protos }) {
     plugins: [replace, channelz(protos)],
   });
   const [output] = Object.values(done.metafile.outputs);
-  // Optional packages that are required in a try block, e.g. those of ws, stay imports.
+  // Calls of `require` may remain in the bundle: packages such as ws load their optional dependencies this way, in a try block.
   const missing = output.imports.filter(
     ({ external, kind, path }) => external && kind !== 'require-call' && !isBuiltin(path),
   );

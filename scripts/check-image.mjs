@@ -27,7 +27,7 @@ const expect = (truth, message, detail = '') => {
   print(`ok: ${message}`);
 };
 
-/** Returns free ports below the ephemeral range, in which an outgoing connection could take a port at any time. */
+/** Returns free ports. They are below the ephemeral range, so that no outgoing connection takes them before they are used. */
 async function freePorts(count) {
   const ports = new Set();
   while (ports.size < count) {

@@ -69,16 +69,16 @@ function copy(step, folders, folder, context) {
   }
 }
 
-/** Folders with the programs of this machine, which replace those of the base image. */
+/** System folders of this machine. They stand in for the base image, which is not available without a container engine. */
 const MACHINE = ['usr', 'bin', 'sbin', 'lib', 'lib32', 'lib64', 'libx32', 'etc', 'dev', 'proc'];
 
 /** Command that starts a program with its own mounts, which other programs do not see. */
 const OWN_MOUNTS = ['unshare', '--mount', '--propagation', 'private', '--'];
 
 /**
- * Script that runs a command as the user of the image. Its first line names seven arguments; the command follows them. `root`
- * becomes the read-only root, with the folders `mounts` of this machine. The folders `names` below `volumes` are mounted
- * writable.
+ * Script that runs a command as the user of the image. It takes seven arguments (see its first line), followed by the command.
+ * The folder `root` becomes the read-only root. `mounts` lists folders of this machine that are mounted into that root. `names`
+ * lists subfolders of `volumes` that are mounted there as writable.
  */
 const ENTER = `
 root=$1 volumes=$2 user=$3 group=$4 directory=$5 mounts=$6 names=$7

@@ -22,7 +22,8 @@ function onPath() {
   if (kubectl.ok) {
     const { clientVersion, kustomizeVersion: version = 'unknown' } = JSON.parse(kubectl.text);
     const name = `kubectl ${clientVersion.gitVersion} (kustomize ${version})`;
-    // Versions before 1.21 support neither components nor a base among the resources.
+    // kubectl before 1.21 cannot render the overlays: it supports neither `components` nor a base that is listed under
+    // `resources`.
     const baseOnly = Number.parseInt(clientVersion.minor, 10) < 21;
     found.push({ name, version, baseOnly, command: ['kubectl', 'kustomize'] });
   }

@@ -314,7 +314,8 @@ export function upgradeFaults(released, objects) {
     }
     if (old.kind !== 'StatefulSet') return [];
     const faults = fixed(differences(old.spec, now.spec).filter((key) => !MUTABLE.includes(key)));
-    // Kubernetes adds "rollingUpdate", "kubectl apply" does not remove it, and it is invalid with OnDelete.
+    // Kubernetes adds the field "rollingUpdate" to the stored object, and "kubectl apply" does not remove it. A change to the
+    // type OnDelete therefore fails, because that type does not allow the field.
     if (now.spec.updateStrategy?.type !== old.spec.updateStrategy.type) {
       faults.push(`${name}: "kubectl apply" cannot change spec.updateStrategy.type`);
     }

@@ -56,7 +56,7 @@ let created = 0;
 let sent = 0;
 let worked = 0;
 let wake: () => void = () => {};
-/** True once the measurement has begun. Packets for workers trigger `submitMore` even earlier, when it must send nothing. */
+/** True once the measurement has begun. Until then `submitMore` sends nothing, although packets for workers already trigger it. */
 let begun = false;
 let isEnded = false;
 const clients: { readonly connection: GearmanConnection; open: number }[] = [];

@@ -19,7 +19,7 @@ import { payloads } from './workloads/payloads.js';
 import { startup } from './workloads/startup.js';
 import { watched } from './workloads/watched.js';
 
-/** Workloads that run once and start their own servers. Each function runs if one of the names before it is selected. */
+/** Workloads that run once and start their own servers. The function of a row runs if one of the row's names is selected. */
 const ONCE: readonly (readonly [readonly string[], (context: Context) => Promise<void>])[] = [
   [['floor'], floor],
   [['W4'], payloads],

@@ -27,8 +27,8 @@ export interface RowOptions {
 }
 
 /**
- * A run is "calm" (the machine had its full speed) if `spin`, both before and after the run, took at most this many times its
- * shortest time.
+ * A run is "calm" if the machine had its full speed. `spin` is timed before and after the run. Neither time may exceed the
+ * shortest measured time of `spin` by more than this factor.
  */
 const CALM_FACTOR = 1.2;
 const NAME_WIDTH = 6;

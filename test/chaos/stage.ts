@@ -15,9 +15,7 @@ const READY_MS = 60_000;
 const CHECK_MS = 50;
 const PRELOAD = pathToFileURL(join(ROOT, 'test/chaos/preload.mjs')).href;
 
-/**
- * A period that begins at `from` and ends with the next span. `majority`: true if a majority of the nodes was up and connected.
- */
+/** A period from `from` until the next span begins. `majority`: true if a majority of the nodes was up and connected. */
 export interface Span {
   readonly from: number;
   readonly majority: boolean;

@@ -181,7 +181,7 @@ export type HistoryEvent =
 
 /** Settings of the cluster on which its guarantees depend. Times are in milliseconds. */
 export interface Guarantees {
-  /** Largest difference between the clock that makes jobs due and the clock of the observers. */
+  /** Largest difference between the cluster's wall time, which decides when jobs are due, and the clock of the observers. */
   readonly skewMs: number;
   readonly maxAttempts: number;
   /** Retention of jobs that succeeded, were cancelled or expired. */
@@ -191,9 +191,9 @@ export interface Guarantees {
   /** Time after a submission for which its job id is remembered. */
   readonly dedupeWindowMs: number;
   /**
-   * Shortest time after which the cluster revokes a lease that never reached a connected worker (the acknowledgement
-   * timeout). Set it only if workers record every `interrupted`. Without it, the order of jobs is not checked, because an
-   * earlier lease of a job may have gone unobserved.
+   * The acknowledgement timeout: if a lease never reaches a connected worker, the cluster waits at least this long before it
+   * revokes the lease. Set it only if workers record every `interrupted`. If it is absent, the order of jobs is not checked: any
+   * job may then have lost its place in the queue through a lease that no worker observed.
    */
   readonly unseenLeaseMs?: number;
 }

@@ -2,9 +2,9 @@ import type { Lease } from './history.js';
 
 interface GrantTime {
   readonly token: number;
-  /** The token was granted after this time: its job, or that of a smaller token, did not exist before. */
+  /** The token was granted after this time, because a job with this or a smaller token did not exist until then. */
   after: number;
-  /** The token was granted before this time: its lease, or one with a larger token, was observed then. */
+  /** The token was granted before this time, because a lease with this or a larger token was observed then. */
   before: number;
 }
 

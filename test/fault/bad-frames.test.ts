@@ -20,8 +20,8 @@ const CONCURRENT_CONNECTIONS = 150;
 const PORTS: readonly Port[] = ['grpc', 'peer', 'http'];
 const CONNECTIONS = WARM_UP + CONNECTIONS_PER_PORT * PORTS.length;
 /**
- * Number of additional "patient" connections. They stay open longer than the node waits for the handshake or the request of a new
- * connection. They are opened in `PATIENT_ROUNDS` groups.
+ * Number of additional "patient" connections, which are opened in `PATIENT_ROUNDS` groups. The test keeps them open beyond the
+ * node's timeout for a handshake or a request, so the node must close them.
  */
 const PATIENT_CONNECTIONS = 120;
 const PATIENT_ROUNDS = 4;
@@ -48,7 +48,7 @@ const INVALID_FROM_START: ReadonlySet<string> = new Set([
  * because the same machine also generates the invalid input.
  */
 const SUBMISSIONS_MIN = 2_000;
-/** Number of jobs that exist only to enlarge the answers to ListJobs, whose callers do not read them. */
+/** Number of jobs that exist only to make the answers of ListJobs large. The test calls ListJobs without reading the answers. */
 const LISTED_JOBS = 400;
 const LISTED_JOB_BYTES = 2_048;
 const MIB = 2 ** 20;

@@ -23,8 +23,8 @@ const HOUR_MS = 3_600_000;
 /** Number of delayed jobs that become due during the test. */
 const DUE_SOON_JOBS = 20;
 /**
- * Delay of the jobs of the function `soon`, and run timeout of those of `timed`. Neither may expire before the restarted node has
- * become leader.
+ * Jobs of the function `soon` have this delay, and jobs of the function `timed` have this run timeout. Neither time may expire
+ * before the restarted node has become leader.
  */
 const SOON_MS = 45_000;
 const HELD_JOBS = 10;

@@ -20,8 +20,8 @@ interface Submission {
 }
 
 /**
- * Returns the time at which the payload with this marker was durable at a node: the end of the first sync that began after its
- * write. Infinity if there was no such sync.
+ * Returns the time at which the payload with this marker became durable at a node. That is the end of the first sync that began
+ * after the payload was written. Infinity if there was no such sync.
  */
 function durableMs(trace: readonly Traced[], marker: string): number {
   const write = trace.find((one) => one.kind === 'write' && one.shown.includes(marker));

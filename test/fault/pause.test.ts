@@ -117,8 +117,8 @@ describe('a cluster with a frozen node', () => {
       expect((await worker.work()).handle).toBe(handle);
       held.push(handle);
     }
-    // The leader is frozen only after it has seen all nodes as up. When it continues, it must not mistake its own pause for their
-    // silence and mark them as down.
+    // The leader is frozen only after it has seen all nodes as up. When it continues, its last contact with them is old because
+    // of its own pause. It must not mark them as down for that reason.
     await until(WAIT_MS, async () => (await cluster.info(old.name)).nodes.every((node) => node.up));
     const lengths = others.map((node) => node.log().length);
     const { term } = await cluster.info(others[0]!.name);

@@ -211,7 +211,7 @@ describe('running a job', () => {
   it('accepts many large results at once', async () => {
     const jobs = 32;
     const payload = randomBytes(50_000).toString('hex');
-    // All handlers end in the same turn, so their outcomes do not fit in one log entry.
+    // All handlers end in the same turn, so their outcomes are reported together. They are too large for one log entry.
     let running = 0;
     const all = new Gate();
     await work(

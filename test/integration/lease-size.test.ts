@@ -12,9 +12,9 @@ const JOBS = 30;
 const PAYLOAD = Buffer.alloc(200_000, 'x');
 
 /**
- * Goal: the answers of LeaseJobs fit in the 4 MiB that a gRPC client accepts by default. Otherwise the client
- * discards an answer, its leases end, and jobs fail without having reached a worker. `feature-level-max` 0 selects
- * the newest level.
+ * Goal: the answers of LeaseJobs fit in the 4 MiB that a gRPC client accepts by default. The client would discard a larger
+ * answer. The leases in that answer would expire, and jobs would fail without having reached a worker. A `feature-level-max` of 0
+ * selects the newest level.
  */
 describe.each([1, 0])('jobs of 6 MB in all, at a node with feature-level-max %i', (levelMax) => {
   let cluster: RealCluster;

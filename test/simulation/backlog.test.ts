@@ -7,7 +7,7 @@ import { World } from '../simulator/world.js';
 
 const SKEW_MS = 1_000;
 const BUSY_MS = 40_000;
-/** Long enough for a job that has just started and takes half a minute. */
+/** Time limit for completing the backlog. It allows for a job that starts at the end of the load and takes half a minute. */
 const END_MS = 45_000;
 
 it('a backlog behind slow workers is completed soon after the last submission', async () => {

@@ -336,8 +336,8 @@ export class SimCluster {
   }
 
   /**
-   * Compares the state hash of a node with the first one recorded at the same index, even if the node with that hash
-   * has died since.
+   * Compares the state hash of a node with the first hash that any node had at the same index. Hashes are kept after their node
+   * has died.
    */
   compare(node: SimNode): void {
     const core = node.node?.booted?.core;

@@ -9,8 +9,8 @@ const CHECK_MS = 250;
  */
 const DECLARATION_MS = DEFAULT_TIMINGS.nodeDownMs + 3_000;
 /**
- * Number of checks at which the leader must have applied new entries before a violation is reported. New entries prove that the
- * leader has a majority, without which it cannot declare a node down.
+ * A violation is reported only after this many checks have found that the leader applied new entries. New entries prove that the
+ * leader has a majority. Without a majority it cannot declare a node down.
  */
 const PROGRESS_CHECKS = 12;
 

@@ -4,8 +4,8 @@ import type { InvariantChecker } from './invariant-checker.js';
 
 const CHECK_MS = 100;
 /**
- * Time without faults after which a node must not be declared down, in virtual milliseconds. Declarations that earlier
- * faults caused have been applied by then.
+ * A node counts as healthy once no fault has affected it for this time, in virtual milliseconds. If a leader declared the node
+ * down because of an earlier fault, that declaration has been applied by then.
  */
 const HEALTHY_MS = DEFAULT_TIMINGS.nodeDownMs + 6_000;
 /** Syncs of a disk without a fault take less than this, in milliseconds. */

@@ -173,7 +173,8 @@ export class SimTransport implements Transport {
     const isOtherDisk = this.#hello !== null && this.#hello.diskId !== hello.diskId;
     this.#hello = hello;
     if (!isOtherDisk) return;
-    // Peers identify this node by the hello of the connection, which named the former disk.
+    // Peers know this node's disk id from the hello at the start of each connection. The id has changed, so the connections are
+    // closed.
     for (const name of [...this.#links.keys()]) {
       this.#network.runningTransport(name)?.drop(this.name, 'closed');
       this.drop(name, 'closed');

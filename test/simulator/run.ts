@@ -27,8 +27,8 @@ const EXTENSION_MS = 30_000;
 const LIVENESS_MS = 180_000;
 const CHECK_MS = 250;
 /**
- * Tolerance for the small clock errors of all nodes, in milliseconds. It is added to the largest tolerated error of a
- * leader's clock.
+ * Allowance for the small clock errors that any node may have, in milliseconds. The checker's tolerance (`skewMs`) is this value
+ * plus `clockSkewMaxMs`, the largest error that the cluster accepts in a leader's clock.
  */
 const SMALL_ERRORS_MS = 1_000;
 

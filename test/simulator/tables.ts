@@ -5,8 +5,8 @@ import type { JobView } from '../../src/state/types.js';
 export type Report = (rule: string, text: string) => void;
 
 /**
- * Counts are compared only if at most this many entries were applied since the last check. With more entries, a limit may have
- * been raised and lowered again in between.
+ * `Limits` compares counts with their limits only if at most this many entries were applied since its last check. With more
+ * entries, a limit may have been raised and lowered again in between.
  */
 const ENTRIES_AT_ONCE = 4;
 

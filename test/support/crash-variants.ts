@@ -9,8 +9,8 @@ export interface Bounds {
   /** Up to this number of unsynced changes, every subset is tried. */
   readonly everySubsetOf: number;
   /**
-   * Number of random subsets if there are more changes. These subsets are then tried in addition: no change, all changes, each
-   * single change, and all changes except one.
+   * Number of random subsets that are tried if there are more than `everySubsetOf` changes. Some fixed subsets are then tried
+   * too: no change, all changes, each single change, and all changes except one.
    */
   readonly byChance: number;
   /** Number of latest writes that are also tried as torn writes. */

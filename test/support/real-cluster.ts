@@ -405,8 +405,8 @@ async function freePlaces(count: number, gearmanPort: number | undefined): Promi
 }
 
 /**
- * Returns free ports below the range that systems assign automatically, so that a restarted node finds its port still
- * free.
+ * Returns free ports. They are below the ephemeral range, so that no outgoing connection takes the port of a node during its
+ * restart.
  */
 export async function freePorts(count: number): Promise<number[]> {
   const ports = new Set<number>();

@@ -47,7 +47,7 @@ export interface CrashOptions {
 
 const BOUNDS: Bounds = { everySubsetOf: 4, byChance: 3, torn: 2 };
 const BOUNDS_AFTER_CRASHES: Bounds = { everySubsetOf: 1, byChance: 1, torn: 0 };
-/** After a power failure, one in this many disks also crashes during the next start and during a continued workload. */
+/** One in this many power failures is followed by further crashes: during the next start, and while the workload continues. */
 const SECOND_CRASH_ONE_OF = 40;
 const NOTHING_KEPT = { names: [], files: [] };
 

@@ -63,8 +63,9 @@ async function firstMatch<K extends PartName>(
 }
 
 /**
- * Returns the entries of the model if the part is the log, and nothing otherwise. They replace the entries that were found,
- * because the next start may recover entries up to the mark that this start did not.
+ * Returns the entries of the model if the part is the log, and nothing otherwise. A start may omit entries up to the mark, and
+ * the next start may find them again. The next start is therefore compared with the entries of the model, not with those found
+ * now.
  */
 function entriesOfModel<K extends PartName>(part: K, model: Models[K]): Partial<Models[K]> {
   return part === 'log' ? ({ entries: (model as Models['log']).entries } as object) : {};

@@ -15,7 +15,7 @@ import { seeded } from '../unit/storage/support.js';
 import { DIRECTORY, NODE, Violation } from './examine.js';
 
 const BOUNDS: Bounds = { everySubsetOf: 1, byChance: 1, torn: 0 };
-/** For one in this many disks, the next start after the crash is interrupted too. */
+/** After one in this many crashes, the next start is interrupted too. */
 const AGAIN_ONE_OF = 16;
 const NOTHING_KEPT = { names: [], files: [] };
 

@@ -183,7 +183,7 @@ class Flips {
     const hasRoom = regions.some(({ kind, path }) => kind === UNWRITTEN && path === newest);
     if (isStopped && hasRoom && !hasClosingBatch)
       throw new Violation('the log was closed, but its last batch does not confirm the earlier ones');
-    // A node that was stopped gracefully ends its log with an empty batch, so cutting it off loses nothing.
+    // A node that was stopped gracefully ends its log with an empty batch, so removing the last batch loses nothing.
     const missing = PARTS.log.differs(this.#cut.log[0]!, this.#expected.log[0]!);
     if (hasClosingBatch && missing !== null)
       throw new Violation(`missing after the last batch was removed: ${missing}`);

@@ -69,8 +69,8 @@ function written(log: LogModel, entries: readonly LogEntry[], hardState: HardSta
 }
 
 /**
- * Returns the allowed states after a partial write of a batch that spans segments: the first entries without the others. The
- * commit index is never above the last entry.
+ * A batch that spans segments may be written only in part. Returns the states that are then allowed: one for each prefix of
+ * `entries`. The commit index of a state is never above its last entry.
  */
 function partialWrites(log: LogModel, entries: readonly LogEntry[], hardState: HardState | null): LogModel[] {
   return entries.map((entry, at) => {
@@ -118,8 +118,8 @@ export class Workload {
   }
 
   /**
-   * Resets the log if the process was killed after it installed a snapshot and before it reset the log, as
-   * `src/node/engine/boot.ts` does.
+   * Completes an interrupted installation of a snapshot, as `src/node/engine/boot.ts` does. If the process was killed after it
+   * had stored the snapshot, the log may still have to be reset.
    */
   async #finishInstall(): Promise<void> {
     const { index, term } = this.acknowledged('snapshot');

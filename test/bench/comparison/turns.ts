@@ -13,8 +13,8 @@ import { countSyncs, whyNotCounted } from './syncs.js';
 
 const MIB = 1024 * 1024;
 /**
- * Share of the time limit (`--minutes`) after which the other systems are no longer measured again. The remaining time is
- * reserved for the workloads that run once.
+ * Once this share of the time limit (`--minutes`) has passed, the other systems get no further turn after their first one. The
+ * remaining time is reserved for the workloads that run once.
  */
 const OTHERS_SHARE = 0.5;
 const SYNC_SECONDS = 2;

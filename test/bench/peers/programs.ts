@@ -11,8 +11,8 @@ const UNPACKED = join(PEERS_FOLDER, 'root/usr');
 const LIBRARIES = [join(UNPACKED, 'lib'), join(UNPACKED, `lib/${multiarch()}`)];
 const FOLDERS = [
   join(PEERS_FOLDER, 'bin'),
-  // This folder must precede sbin. RabbitMQ's scripts in sbin change the user and work only with the folders of the system
-  // service.
+  // This folder must precede sbin. RabbitMQ's scripts in sbin switch to another user account, and work only with the folders of
+  // the system service.
   join(UNPACKED, 'lib/rabbitmq/bin'),
   join(UNPACKED, 'bin'),
   join(UNPACKED, 'sbin'),

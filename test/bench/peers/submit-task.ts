@@ -42,7 +42,7 @@ export class SubmitTask implements Task {
     for (let i = 0; i < connections; i++) {
       this.#producers.push(await this.#driver.producer(addresses[i % addresses.length]!, queue));
     }
-    // Slots of different connections alternate, so that a few pending calls are spread over the connections too.
+    // Slots of different connections alternate, so that calls are spread over the connections even if only few are pending.
     for (let i = 0; i < inFlight; i++) {
       for (const producer of this.#producers) this.#idle.unshift(this.#slot(producer));
     }

@@ -4,8 +4,8 @@ import type { Report } from '../report.js';
 const SLICE_SECONDS = 30;
 
 /**
- * Submits and completes jobs for `seconds` seconds. If this is longer than the time for which the ids of finished jobs are
- * remembered (setting `jobs.dedupe-window-ms`), later measurements include the cost of a full table of remembered ids.
+ * Submits and completes jobs for `seconds` seconds. If that is longer than the dedupe window (`jobs.dedupe-window-ms`), the table
+ * of remembered job ids reaches its full size. Later measurements then include the cost of that table.
  */
 export async function fill(system: Gearmesh, report: Report, seconds: number): Promise<void> {
   const began = performance.now();

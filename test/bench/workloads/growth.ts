@@ -12,7 +12,7 @@ const SECONDS_MAX = 2;
 const JOBS = [0, 100_000, 1_000_000, 5_000_000];
 const FUNCTIONS = [1, 1_000, 10_000];
 const WORKERS = [10, 1_000, 10_000];
-/** Largest number of functions and of workers: `--scale` divided by this factor. */
+/** `--scale` divided by this number is the largest number of functions, and the largest number of workers. */
 const SCALE_DIVISOR = 100;
 const SESSIONS = 8;
 const CREDITS = 64;
@@ -75,8 +75,8 @@ function upTo(sizes: readonly number[], most: number): number[] {
 }
 
 /**
- * Grows the number of waiting jobs of another function. The last step repeats the first, without waiting jobs. A difference
- * between the two shows that the speed of the machine has changed.
+ * Repeats the loads while more and more jobs wait in a separate queue. The first and the last step have no waiting jobs. If their
+ * results differ, the speed of the machine has changed meanwhile.
  */
 async function waitingJobs(system: Gearmesh, seconds: number, sizes: readonly number[]): Promise<Step[]> {
   const steps: Step[] = [];

@@ -66,7 +66,8 @@ export async function payloads({ report, options }: Context): Promise<void> {
 }
 
 /**
- * Returns the duration of `work` in seconds, and the time that the disk alone needs for `bytes` as a percentage of this duration.
+ * Returns the duration of `work` in seconds, and its speed in percent. At 100 %, `work` takes as long as the disk alone needs to
+ * write `bytes` bytes.
  */
 async function comparedWithDisk(bytes: number, work: () => Promise<void>): Promise<[number, number]> {
   const before = sequential(bytes / 2);

@@ -13,7 +13,7 @@ const WATCHERS = [0, 1, 5, 64, 0];
 /** Submissions per second. */
 const PER_SECOND = 70;
 const SECONDS_MIN = 5;
-/** Number of functions: `--scale` divided by this factor, at most `FUNCTIONS_MAX`. */
+/** `--scale` divided by this number is the number of functions, up to `FUNCTIONS_MAX`. */
 const SCALE_DIVISOR = 100;
 const FUNCTIONS_MAX = 10_000;
 /** Factor by which the number of functions is raised before the lists are measured. */

@@ -94,8 +94,8 @@ const BIT_FLIP: Fault = {
         const from = node.log().length;
         node.start();
         const isDetected = await wasDetected(stage, node, from, asideBefore);
-        // Undetected damage would stay on the disk, and after the next fault a majority of the disks could be damaged. The disk
-        // is therefore wiped.
+        // If the node has not detected the damage, its disk is wiped. If the damage stayed, the next fault could leave a majority
+        // of the disks damaged.
         if (isDetected) await replace(stage, node);
         else await wipeAndReplace(stage, node);
         stage.markUp(node);

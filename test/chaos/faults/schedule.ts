@@ -55,8 +55,8 @@ export class FaultSchedule {
   readonly #recordInterruption: (since: number) => void;
 
   /**
-   * `recordInterruption` is called at the end of each fault during which workers may have lost leases without noticing, because
-   * the cluster marked their node as down. `since` is the start of the fault.
+   * During some faults the cluster may mark a node as down, so that the workers of that node lose leases without noticing.
+   * `recordInterruption` is called at the end of each such fault. `since` is the start of the fault.
    */
   constructor(
     stage: Stage,

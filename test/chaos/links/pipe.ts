@@ -3,7 +3,10 @@ import type { Condition } from './conditions.js';
 
 /** Limit of the data that waits in one direction. Above it, the proxy stops reading, as a slow link blocks its sender. */
 const WAITING_BYTES_MAX = 4 * 2 ** 20;
-/** Loss hits packets of 1,448 bytes. TCP resends a packet after at least 200 ms, and doubles that time with each further loss. */
+/**
+ * Loss is simulated for each packet of 1,448 bytes. TCP resends a lost packet after at least 200 ms, and doubles that time with
+ * each further loss.
+ */
 const SEGMENT_BYTES = 1_448;
 const RESEND_MS = 200;
 const RESENDS_MAX = 4;

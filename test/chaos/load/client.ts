@@ -185,8 +185,8 @@ export class LoadClient {
   ): void {
     const { name, node } = this.#place;
     const call = `${name}/${this.#count++}`;
-    // The checker expects the jobs of one stream to keep their order. The cluster may apply a submission without a reply after
-    // later submissions, so such a submission ends the stream.
+    // The checker expects the jobs of one stream to keep their order. If a submission gets no reply, later submissions may
+    // overtake it. They are therefore recorded in a new stream.
     const isOrdered = results.every((result) => !isUnknown(result));
     const stream = `${name}/${this.#streamNumber}`;
     if (!isOrdered) this.#streamNumber++;

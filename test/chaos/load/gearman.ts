@@ -104,8 +104,8 @@ export class GearmanClient {
       this.#raw = null;
     }
     this.#recordSubmission({ job, payload, priority }, begin, fate, error, `${this.#name}/${this.#stream}`);
-    // The checker expects the jobs of one stream to keep their order. The cluster may apply a submission without a reply after
-    // later submissions, so such a submission ends the stream.
+    // The checker expects the jobs of one stream to keep their order. If a submission gets no reply, later submissions may
+    // overtake it. They are therefore recorded in a new stream.
     if (fate === 'unknown') this.#stream++;
   }
 

@@ -14,7 +14,7 @@ import { FUNCTIONS, jobOf, type Observations, recordedText } from './observation
 import { ResettableProxy } from './resettable-proxy.js';
 
 const CONCURRENCY = 6;
-/** Range of the time between two random decisions whether a worker stops, dies, loses its connections or continues. */
+/** Range of the time between two random events. At each event, the worker stops, dies, loses its connections or continues. */
 const UNTIL_EVENT_MS = [4_000, 20_000] as const;
 /** Longest time without connections. */
 const DISCONNECTED_MAX_MS = 1_500;

@@ -280,7 +280,7 @@ function retried({ granted, settled }: { readonly granted: number; readonly sett
   return { ...newJob('queued'), granted, settled };
 }
 
-/** Smallest number of attempts that the job can have in the state `kind` without a call in between. */
+/** Returns the smallest number of attempts that the job can have if the cluster moves it to the state `kind` without a call. */
 function leastAttempts({ kind: from, attempt }: Live, kind: Live['kind']): number {
   switch (from) {
     case 'running':

@@ -98,9 +98,9 @@ function answered(operation: Operation): boolean {
 }
 
 /**
- * A set of configurations without redundant ones. A configuration is redundant if another has the same state and the same
- * answered calls, and has used only a subset of its unanswered calls. Everything that can follow the redundant one can also
- * follow the other.
+ * A set of configurations without redundant ones. Configuration A makes B redundant if both have the same state, the same
+ * answered calls have taken effect in both, and each unanswered call that has taken effect in A has also done so in B. Everything
+ * that can follow B can then also follow A.
  */
 class Frontier<S> {
   readonly admitted: Configuration<S>[] = [];

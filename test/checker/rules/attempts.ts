@@ -4,8 +4,8 @@ import type { JobHistories, JobHistory } from '../job-history.js';
 import { describeEvent, violation } from '../text.js';
 
 /**
- * Attempt numbers increase from lease to lease, by at most one per lease, and never exceed the job's limit. A lease that
- * was released, or never reached its worker, does not count, so the same number may occur again.
+ * Each lease raises the attempt number by at most one, and the number never exceeds the job's limit. A lease that was released,
+ * or never reached its worker, does not count, so the same number may occur again.
  */
 export function attempts(history: JobHistory, { guarantees }: JobHistories): Violation[] {
   return [...tooMany(history, maxAttemptsOf(history, guarantees)), ...wrongSteps(history)];

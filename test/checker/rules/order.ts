@@ -15,9 +15,9 @@ interface QueueStay {
 }
 
 /**
- * Jobs of one function and priority are assigned in the order in which they joined the queue: when they were accepted,
- * became due, or returned. Tokens show the order of assignment. A lease that never reached its worker also moves its job to
- * the tail. Therefore a job counts as overtaken only if no lease can have been lost since it joined.
+ * Jobs of one function and priority are assigned in the order in which they joined the queue: when they were accepted, became
+ * due, or returned. Tokens show the order of assignment. If a lease never reaches its worker, the job returns to the end of the
+ * queue without an event in the history. A job therefore counts as overtaken only if it cannot have had such a lease.
  */
 export function order(histories: JobHistories): Violation[] {
   const unseenLeaseMs = histories.guarantees.unseenLeaseMs ?? 0;
@@ -100,7 +100,10 @@ interface Step {
   readonly what: 'waits' | 'comes';
 }
 
-/** Returns the order in which jobs joined, by time: `comes` at the earliest time, `waits` at the latest. */
+/**
+ * Returns the steps of all stays, sorted by time. A stay has the step `comes` at the earliest time at which its job can have
+ * joined the queue, and the step `waits` at the latest such time.
+ */
 function byTime(queue: readonly QueueStay[]): Step[] {
   const steps: { at: number; rank: number; step: Step }[] = [];
   for (const one of queue) {

@@ -80,7 +80,7 @@ interface MissingCause {
   readonly text: string;
 }
 
-/** Describes the cause that the history lacks for an observed end. Null if the history explains the end. */
+/** Checks that the history contains a cause for an observed end. Returns null if so, and otherwise describes what is missing. */
 function missingCauseOf(
   history: JobHistory,
   { seen, at }: SeenEnd,

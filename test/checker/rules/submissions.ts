@@ -137,7 +137,10 @@ function checkCall(call: readonly Submit[], { jobs, guarantees }: JobHistories):
   return [];
 }
 
-/** Returns the first observation after `since` that the job does not exist although it cannot have been removed. */
+/**
+ * Returns the first observation after `since` that shows the job as absent. Ignores observations at times when the job may
+ * already have been removed.
+ */
 function firstAbsence(
   history: JobHistory,
   since: number,

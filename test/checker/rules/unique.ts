@@ -68,7 +68,7 @@ function overlapping(holders: readonly KeyHolder[]): Violation[] {
   return found;
 }
 
-/** Finds jobs that were created while another one was certainly live, even if they ended at once. */
+/** Finds jobs that were created while another job with the same key was certainly live. The new job may have ended at once. */
 function createdBeside(holders: readonly KeyHolder[]): Violation[] {
   const certain = holders.filter((one) => one.from < one.to).sort((a, b) => a.from - b.from);
   // This includes a job that expires at its creation because its deadline has passed: the cluster must coalesce such a job too.

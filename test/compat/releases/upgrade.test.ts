@@ -17,7 +17,7 @@ import { ENTRY } from '../../support/root.js';
 const RATE = 60;
 /** Number of jobs that the cluster must accept between two restarts. */
 const JOBS_BETWEEN = 30;
-/** Time within which the cluster must accept these jobs, in milliseconds. */
+/** Time within which the cluster must accept `JOBS_BETWEEN` jobs, in milliseconds. */
 const OUTAGE_MS = 30_000;
 const END_MS = 120_000;
 

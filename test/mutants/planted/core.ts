@@ -60,7 +60,8 @@ export const CORE: readonly Mutant[] = [
         text: 'if (node === null || number !== node.lastBatch + 1) {',
         replacement: 'if (node === null || number > node.lastBatch + 1) {',
       },
-      // Without this edit, the leader's record of its proposals would hide the bug in most cases.
+      // The leader also skips batches that it has already proposed. That check would hide the bug in most cases, so it is removed
+      // too.
       {
         text: '    if (batchNumber <= last) return null;\n',
         replacement: '',

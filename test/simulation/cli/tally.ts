@@ -1,7 +1,10 @@
 import { FAULT_KINDS, type FaultKind } from '../../simulator/plan.js';
 import type { Outcome } from './messages.js';
 
-/** Number of seeds after which a kind of fault without any effect counts as a failure: it is probably not injected correctly. */
+/**
+ * Within this number of seeds, each enabled kind of fault must have had an effect. Otherwise the simulation fails, because that
+ * kind is probably not injected correctly.
+ */
 export const ENOUGH_SEEDS = 200;
 
 /** Sums over all runs. */

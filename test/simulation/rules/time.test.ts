@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { RuleFixture } from './fixture.js';
 
 const BACKOFF_MS = 12_000;
-/** Tolerance for each change of leader: time without a leader does not count. */
+/** Each change of leader may extend the backoff by this much, because the backoff does not advance while there is no leader. */
 const CHANGE_MS = 1_000;
 
 it.each(['is handed over', 'is lost'])(

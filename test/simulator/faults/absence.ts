@@ -4,8 +4,8 @@ import { NAMESPACE } from '../workload/specs.js';
 import type { FaultContext } from './context.js';
 
 /**
- * Time after the last fault within which all nodes must be healthy again, in virtual milliseconds. Otherwise no node is
- * taken down.
+ * Longest wait after the last fault until all nodes are healthy again, in virtual milliseconds. If they are not healthy by then,
+ * `Absence` takes no node down.
  */
 const RECOVERY_MS = 30_000;
 /** Longest wait for a moment in which a follower's workers hold jobs, in virtual milliseconds. */
@@ -13,7 +13,7 @@ const SEARCH_MS = 3_000;
 const POLL_MS = 20;
 /** With fewer nodes the cluster has no majority while one is down. */
 const VOTERS_MIN = 3;
-/** Time after the death of a node during which no leader can have declared the node down, in virtual milliseconds. */
+/** For this time after the death of a node, no leader can have declared the node down yet. In virtual milliseconds. */
 export const UNDETECTED_MS = DEFAULT_TIMINGS.nodeDownMs - 400;
 
 /**

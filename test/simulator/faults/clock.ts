@@ -3,7 +3,7 @@ import type { Fault, FaultContext } from './context.js';
 
 /** Clock errors far above what a leader tolerates, in milliseconds. */
 const LARGE_ERRORS_MS = [5_000, 60_000, 3_600_000];
-/** Largest clock error that any number of nodes may have at the same time, in milliseconds. A leader tolerates it. */
+/** Limit of a small clock error, in milliseconds. A leader tolerates such errors, so all nodes may have one at the same time. */
 const SMALL_ERROR_MS = 400;
 
 /** Faults of wall clocks. At most one clock is far off at a time: guarantees about delays need a majority of correct clocks. */
@@ -37,8 +37,8 @@ export function clockFaults(context: FaultContext): Fault[] {
       node.setClock(-node.clockErrorMs);
     };
     context.runAfter(ms, correct);
-    // The clock is corrected early if the cluster can no longer determine which clock is wrong: after a restart of this
-    // node while another node is down.
+    // If this node restarts while another node is down, the cluster can no longer determine which clock is wrong. In that case
+    // the clock is corrected early.
     const processNumber = node.processNumber;
     const isAmbiguous = (): boolean =>
       node.processNumber !== processNumber && cluster.nodes.some((other) => other !== node && !other.up);

@@ -73,7 +73,8 @@ class OldEntries {
     this.#bystanders = rotated.slice(count);
     this.#partition.set([], true);
     const { term, lastIndex } = statusOf(second)!;
-    // `first` needs entries on its disk that are replaced later, and `second` needs those that replace them.
+    // Waits until the conflicting entries are on disk: the old entries at `first`, and the entry that will replace them at
+    // `second`.
     this.#step(
       WRITES_MS,
       () => {

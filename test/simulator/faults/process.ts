@@ -84,8 +84,8 @@ export function processFaults(context: FaultContext): Fault[] {
   };
 
   const powerLossAll = (): boolean => {
-    // After a restart of all nodes, the cluster trusts the clock of its first leader for a fraction of a second.
-    // Therefore no clock may be wrong.
+    // After a restart of all nodes, the cluster trusts the clock of its first leader for a fraction of a second. This fault is
+    // therefore injected only while all clocks are correct.
     const isEligible = (node: SimNode): boolean =>
       node.up && !context.damaged.has(node) && node.clockErrorMs === 0;
     const first = context.pickNode();

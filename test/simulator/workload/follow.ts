@@ -70,7 +70,8 @@ export function follow(context: WorkloadContext, target: SimNode, options: Watch
       )
       .then(() => {
         if (isEnded) return;
-        // `attached` rejects when the process dies, so work that never ends detects the loss of the connection.
+        // Detects the loss of the connection: the promise passed to `attached` never resolves, so `attached` rejects when the
+        // process dies.
         if (target.processNumber !== processNumber) end('broken');
         else target.attached(() => new Promise<never>(() => {})).catch(() => end('broken'));
       })

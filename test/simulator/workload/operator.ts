@@ -46,8 +46,8 @@ export class Operator {
       await this.#act();
     }
     await this.#undo();
-    // A pause without a reply may take effect once its node is back. No job of that function would end until the
-    // pause is undone.
+    // If a request to pause a queue got no reply, it may still take effect once its node is back. The jobs of that queue would
+    // then never end, so the operator keeps looking for paused queues.
     while (this.#context.phase !== 'ended') {
       await world.sleep(CHECK_MS);
       const queues = this.#context.cluster.leader?.node?.booted?.core.queues(NAMESPACE) ?? [];
@@ -127,8 +127,8 @@ export class Operator {
   }
 
   /**
-   * Records that purges without a reply may have hit later jobs too, because such a purge can take effect late. Call it at the
-   * end of the run.
+   * A purge that got no reply can take effect late, and then also deletes jobs that were submitted after the call. Records these
+   * possible deletions. Call it at the end of the run.
    */
   recordLatePurges(): void {
     const all = this.#purgeable();

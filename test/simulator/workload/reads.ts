@@ -69,8 +69,8 @@ export async function readLocal(
     (localReply) => recordRead(context, by, id, 'local', localReply, localReply.value),
   );
   if (minRevision < entry.revision || !isNotFound(reply)) return;
-  // The job may have been deleted, but then no later read can find it. If a linearizable read does, the node answered the local
-  // read before it had applied the requested revision.
+  // The local read did not find the job, which is correct only if the job was deleted. If a linearizable read still finds the
+  // job, the node answered the local read before it had applied the requested revision.
   const { value } = await read(context, by, target, id);
   if (value !== null) {
     context.violations.push(

@@ -69,9 +69,9 @@ export class ScheduleClient {
   }
 
   /**
-   * Returns a violation for each schedule that did not fire in the last minute that began while it existed. Skips schedules whose
-   * creation was not confirmed or whose deletion was not requested. `jobs`: ids of all jobs that a client, a worker or a node
-   * knows.
+   * Checks one minute for each schedule: the last minute that began while the schedule existed. Returns a violation for each
+   * schedule that did not fire in that minute. Skips schedules whose creation was not confirmed or whose deletion was not
+   * requested. `jobs`: ids of all jobs that a client, a worker or a node knows.
    */
   findMissed(jobs: Iterable<string>): string[] {
     const fired = new Map<string, Set<number>>();

@@ -250,7 +250,7 @@ export class SessionWorker {
     }
     switch (action) {
       case 'hang':
-        // The token is not listed at the next attach, so the cluster releases the job.
+        // The worker forgets the job. At its next attach it does not list the token, so the cluster releases the job.
         this.#held.delete(one.token);
         return;
       case 'late':

@@ -125,8 +125,8 @@ function plain(value: unknown): Plain {
     // A time or a duration is compared as one value.
     if ('seconds' in value && 'nanos' in value) return `${value.seconds} s ${value.nanos} ns`;
     return Object.fromEntries(
-      // `metadata`, the only map of the API, becomes a list of pairs. Otherwise `differences` would ignore additional
-      // keys.
+      // `metadata`, the only map of the API, becomes a list of pairs. In an object, `differences` would take additional keys for
+      // new fields of the API and ignore them.
       Object.entries(value).map(([key, inner]) => [
         key,
         plain(key === 'metadata' ? Object.entries(inner).sort() : inner),
