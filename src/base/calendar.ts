@@ -29,8 +29,8 @@ export interface CalendarFields {
 const MINUTE_MS = 60_000;
 const MINUTES_PER_DAY = 1_440;
 /**
- * Number of months to search. Dates and their days of the week repeat after 400 years, so a date that is not found within
- * them does not exist.
+ * Number of months to search. Dates and their days of the week repeat after 400 years, so a calendar that matches no day in 400
+ * years never matches.
  */
 const MONTHS_MAX = 400 * 12 + 1;
 const RANGES: { readonly [field in keyof CalendarFields]: readonly [min: number, max: number] } = {
@@ -151,7 +151,7 @@ function dayFrom(calendar: Calendar, day: number, months: number): number {
   return -1;
 }
 
-/** Returns the last matching day up to `day`, as days since 1970-01-01, or -1 if there is none since then. */
+/** Returns the last matching day up to `day`, as days since 1970-01-01, or -1 if there is none since 1970. */
 function dayUpTo(calendar: Calendar, day: number): number {
   let { year, month, dayOfMonth } = dateOf(day);
   let first = day - dayOfMonth + 1;

@@ -10,8 +10,8 @@ export class InvariantError extends Error {
 }
 
 /**
- * Throws `InvariantError` if the condition is false. Checks are always on. Check one condition per call, and pass the
- * relevant numbers in `values`. For invalid data from clients, peers or disks return an error instead.
+ * Throws `InvariantError` if the condition is false. Checks are always on. Check one condition per call, and pass the relevant
+ * numbers in `values`. Do not use it to check data from clients, peers or disks: invalid data is an ordinary error, not a bug.
  */
 export function invariant(
   condition: unknown,

@@ -46,7 +46,7 @@ export function ulidToBytes(text: string, out: Uint8Array, at = 0): void {
   }
 }
 
-/** Shared buffer for the characters. It yields one flat string instead of a chain of 26 concatenations. */
+/** Shared buffer for the characters of a ULID. Decoding it gives a flat string, which 26 concatenations would not. */
 const text = Buffer.alloc(ULID_LENGTH);
 
 export function ulidFromBytes(bytes: Uint8Array, at = 0): string {
@@ -82,8 +82,8 @@ export class UlidSource {
   }
 
   /**
-   * Returns a new ULID. `wallMs` is the current time in milliseconds since 1970-01-01 UTC. The ULID contains this time, or that
-   * of the previous ULID if the clock has not advanced since.
+   * Returns a new ULID. `wallMs` is the current time in milliseconds since 1970-01-01 UTC. The ULID contains this time, unless
+   * the time in the previous ULID is later: then that time is used again.
    */
   next(wallMs: number): string {
     if (wallMs > this.#lastMs) {

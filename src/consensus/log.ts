@@ -18,7 +18,8 @@ const noData = new Uint8Array(0);
 /** Maximum number of bytes in one read from the archive, whatever was requested. */
 const archiveReadBytesMax = 4 * 1024 * 1024;
 /**
- * Applied entries are evicted once they take up this share of the log in memory. Each eviction copies the remaining entries.
+ * Applied entries are evicted once they take up this share of the log in memory. They are not evicted one by one, because each
+ * eviction copies the remaining entries.
  */
 const evictionShare = 1 / 8;
 
@@ -51,7 +52,8 @@ type Result<T> = [T, Error | null];
 
 /**
  * The Raft log, without the entries that were compacted into a snapshot. The library reads it through its `Storage` interface
- * (methods with a capital letter). It contains the entries that were given to the driver, not only the durable ones.
+ * (methods with a capital letter). The log contains all entries that were given to the driver (see `types.ts`) for writing, even
+ * those that are not durable yet.
  *
  * With an archive (see `LogArchive`), the old part of the log is only on disk. The entries of that part were applied, or were
  * known as committed when the node started, so they are durable and are never replaced. Memory keeps an outline of that part,
@@ -72,7 +74,7 @@ export class MemoryLog implements Storage {
   snapshotWanted = false;
   readonly #archive: LogArchive | null;
   #records: LogRecord[];
-  /** Outline of the entries between the base and the first record. Their data is only on disk. */
+  /** Outline of the entries after `#base` and before the first record. Their data is only on disk. */
   #archived: LogOutline;
   #heldBytes = 0;
   /** Number of records, counted from the first one, that may be evicted from memory, and their size in bytes. */
@@ -287,8 +289,8 @@ export class MemoryLog implements Storage {
   Entries(low: number, high: number, maxSize: number): Result<LogRecord[]> {
     if (low < this.firstIndex) return [[], new ErrCompacted()];
     if (high > this.lastIndex + 1) return [[], new ErrUnavailable()];
-    // The library passes eight times its size limit. If it gets only a part of the range, it sends that part without applying the
-    // limit, so the real limit must be applied here.
+    // `maxSize` is eight times the library's real size limit. If this method returns only a part of the range, the library sends
+    // that part without checking its size. So the real limit must be applied here.
     const bytes = maxSize / 8;
     return [this.range(low, high - 1, bytes, countMax(bytes)), null];
   }

@@ -20,9 +20,9 @@ export class Outbox {
   }
 
   /**
-   * Moves the messages whose writes are on disk to `out`. Of the AppendEntries responses to one leader only the one with
-   * the highest index is sent. Responses of an earlier term are dropped: a match index is valid only for the leader of its
-   * term.
+   * Moves the messages whose writes are on disk to `out`. If several of them are AppendEntries responses to the same leader, only
+   * the one with the highest index is sent. Such responses from an earlier term are dropped: a match index is valid only for the
+   * leader of its term.
    */
   release(done: number, term: number, out: Message[]): void {
     if (!this.due(done)) return;
@@ -48,8 +48,9 @@ export class Outbox {
  * Returns the number of the write that must be on disk before the message may be sent; 0 if the message may be sent at once.
  *
  * `newest`: number of the newest write. Votes and responses that confirm log entries wait for this write. `termWrite`: number of
- * the write with the current term and vote. Messages of a leader wait for that write, because a lone voter becomes leader before
- * its own vote is on disk, and could otherwise lead the same term again after a crash.
+ * the write with the current term and vote. Messages of a leader wait for that write. The reason is that the only voter of a
+ * cluster becomes leader before its own vote is on disk. If it sent messages and then crashed, it could lead the same term a
+ * second time.
  */
 export function requiredWrite(message: Message, newest: number, termWrite: number): number {
   switch (message.type) {

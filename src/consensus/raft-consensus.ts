@@ -315,7 +315,7 @@ class RaftConsensus implements Consensus {
     };
   }
 
-  /** Entries that `take` has not returned yet are not durable, even if an older entry with the same index is. */
+  /** Last durable entry. An entry that `take` has not returned yet does not count, even if it replaces a durable one. */
   #durableIndex(): number {
     return Math.min(this.#durability.index, this.#library.raft.raftLog.unstable.offset - 1);
   }
@@ -328,9 +328,9 @@ class RaftConsensus implements Consensus {
 
   /**
    * Returns false if the ReadIndex request must not be passed to the library. A node that is not the leader drops the request,
-   * and the sender repeats it. A leader that has not committed an entry in its term adds the request to the library's queue here,
-   * one per sender. The library's own handling has two faults: it queues every repetition, and at a lone voter it responds at
-   * once with an index that may be too old.
+   * and the sender repeats it. At a leader that has not yet committed an entry in its term, the request must wait. This method
+   * then puts it into the library's queue, and keeps one request per sender there. The library itself would queue every
+   * repetition and, in a cluster with one voter, respond at once with an index that may be too old.
    */
   #acceptReadRequest(m: Message): boolean {
     const { raft } = this.#library;

@@ -39,9 +39,9 @@ Object.assign(util, { payloadSize, limitSize });
 invariant((util.limitSize as unknown) === limitSize, 'the library uses the replaced size functions');
 
 /**
- * Context of an AppendEntries message that only carries the commit index, to a follower whose log is known to match. Such a
- * message needs no response: the response would carry no information, and under load one would be sent for each entry. The value
- * is part of the protocol between nodes.
+ * Value of `context` that marks an AppendEntries message as carrying only the commit index. It is used only for followers whose
+ * log is known to match the leader's. Such a message needs no response: the response would carry no information, and under load
+ * one would be sent for each entry. The value is part of the protocol between nodes.
  */
 const COMMIT_ONLY = 'news';
 
@@ -149,7 +149,8 @@ export class RaftLibrary {
     raft.resetRandomizedElectionTimeout();
     raft.hup = (type) => {
       if (this.isLeader || !raft.promotable()) return;
-      // Like the library's own method, but without reading the disk, because the number of unapplied entries has no limit.
+      // The library's own `hup` reads all unapplied entries to find a membership change. Any number of them may be only on disk,
+      // so this check uses what is in memory.
       if (this.#hasUnappliedChange()) {
         options.log.warn('raft.no_candidacy');
         return;
@@ -188,8 +189,8 @@ export class RaftLibrary {
   }
 
   /**
-   * Sends new entries to all peers, as far as their flow control allows. A peer without new entries gets the commit index
-   * alone if it is in `promptFollowers` (null means all).
+   * Sends new entries to all peers, as far as their flow control allows. If there are no new entries for a peer in
+   * `promptFollowers` (null means all), that peer gets a message with only the commit index.
    */
   flush(promptFollowers: ReadonlySet<string> | null): void {
     this.#flushing = true;
@@ -257,8 +258,8 @@ export class RaftLibrary {
   }
 
   /**
-   * Returns the configuration after the changes. With null, returns the configuration that ends the joint one. The current
-   * configuration is not modified.
+   * Returns the configuration after the changes. If `changes` is null, returns the configuration that follows the current joint
+   * configuration. The current configuration is not modified.
    */
   computeChange(changes: readonly MembershipChange[] | null): ConfigurationChange {
     const changer = new Changer(this.raft.prs, this.raft.raftLog.lastIndex());

@@ -44,8 +44,8 @@ export class ReadRequests {
   }
 
   /**
-   * Returns the id of the request to send to `leader` now, or null. A leader passes its own request to the library once,
-   * because the heartbeats to the followers repeat the request.
+   * Returns the id of the request to send to `leader` now, or null. A follower repeats an unanswered request after `retryTicks`.
+   * A leader need not repeat its own request, because the library sends it to the followers with every heartbeat.
    */
   nextRequest(leader: string, term: number, isLeader: boolean): string | null {
     const request = this.#request;

@@ -153,9 +153,9 @@ export interface Output {
 export type ProposalResult = 'accepted' | 'not-leader' | 'dropped';
 
 /**
- * State found on disk at the start, or created when the cluster is formed. The initial nodes of a cluster start from a mark
- * with an index of at least 1 and all of them in its membership. A node that joins later starts from a mark with index 0
- * and without members, so it can take part only after it has installed a snapshot, which contains the membership.
+ * State found on disk at the start, or created when the cluster is formed. The nodes that form a cluster start from a mark whose
+ * index is at least 1 and whose membership lists all these nodes. A node that joins later starts from a mark with index 0 and
+ * without members, so it can take part only after it has installed a snapshot, which contains the membership.
  */
 export interface InitialState {
   readonly hardState: HardState;

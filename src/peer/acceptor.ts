@@ -19,9 +19,9 @@ interface PendingPeer {
 export type Admit = (hello: Hello) => string | null;
 
 /**
- * Listener of the transport. A connection stays in `#waiting`, with limits on its bytes and its time, until all three channels of
- * its peer are connected. When too many connections wait, the oldest one is closed, because a real peer completes its handshake
- * quickly.
+ * Listener of the transport. A connection stays in `#waiting` until all three channels of its peer are connected. Until then it
+ * may send only a limited number of bytes, and it is closed after a timeout. When too many connections wait, the oldest one is
+ * closed, because a real peer completes its handshake quickly.
  */
 export class Acceptor {
   readonly #context: PeerContext;

@@ -57,8 +57,8 @@ export class ChannelSocket {
       this.onEnd({ code: CLOSE.malformed, text: error.message });
     });
     ws.on('close', (code, text) => this.#onClose({ code, text: text.toString() }));
-    // Detects the FIN of a killed peer at once, not after the queued data was written. After a close frame the state is no
-    // longer OPEN, and the 'close' event follows with the code.
+    // If the peer is killed, its FIN arrives without a close frame. This listener reports that at once, without waiting until the
+    // queued data is written. If a close frame did arrive, the state is no longer OPEN, and the 'close' event reports the code.
     socket.prependListener('end', () => {
       if (ws.readyState === ws.OPEN) this.#endAbruptly('the connection ended without a close frame');
     });

@@ -18,8 +18,8 @@ export type TransportFrame =
   /** First frame of the dialer on the other channels. The token from the control channel links all three channels. */
   | { readonly type: 'join'; readonly channel: Channel; readonly token: string }
   /**
-   * First frame of the listener on the other channels, and its second one on the control channel: all channels are
-   * connected.
+   * Sent by the listener on each channel once all three are connected. On the control channel it follows the listener's hello. On
+   * the other channels it is the listener's first frame.
    */
   | { readonly type: 'ready'; readonly channel: Channel }
   | { readonly type: 'ping'; readonly id: number }

@@ -85,8 +85,8 @@ export type PeerFrame =
     }
   /**
    * Transfer of a blob. The node that starts the transfer chooses the number in `transfer`. `blob-put` sends the blob, `blob-get`
-   * requests it from chunk `from` on. `fetch` is true in all further frames of a requested transfer. Chunks and the end are sent
-   * on the bulk channel, after the `blob-put`.
+   * requests it from chunk `from` on. In the further frames, `fetch` is true if the transfer began with `blob-get`. `blob-piece`
+   * and `blob-end` are sent on the bulk channel, and never before the `blob-put` of their transfer.
    */
   | {
       readonly type: 'blob-put';

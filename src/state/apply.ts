@@ -47,7 +47,7 @@ import { runSweeps } from './sweeps.js';
 import { fireDue } from './timers.js';
 import type { Effects } from './types.js';
 
-/** Limits the waiting jobs that one log entry takes from queues and assigns: at most `sweepSteps` times this number. */
+/** One log entry takes at most `sweepSteps` times this number of waiting jobs from the queues and assigns them. */
 const ASSIGNMENTS_PER_STEP = 5;
 
 type Command = (state: State, reader: ByteReader) => void;

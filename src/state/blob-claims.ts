@@ -8,8 +8,9 @@ import type { BlobRef, Refusal, Settings } from './types.js';
 export function blobLimit(state: State, claim: BlobClaim, more = 0): keyof Settings | null {
   const { settings, blobs } = state;
   if (claim.size > settings.blobBytesMax) return 'blobBytesMax';
-  // After a restore with damaged pages, the log is replayed without assigning jobs, so more blobs remain than originally. They
-  // are not counted, because the limit would otherwise refuse a blob that the cluster had accepted.
+  // After a restore with damaged pages, the log is replayed without assigning jobs, so jobs keep blobs that they had released
+  // when the log was written. Existing blobs are then not counted. Otherwise the limit could refuse a blob that the cluster had
+  // accepted.
   const total = (state.lostData === null ? blobs.bytes : 0) + more + claim.size;
   return total > settings.blobsTotalBytesMax ? 'blobsTotalBytesMax' : null;
 }
@@ -17,7 +18,7 @@ export function blobLimit(state: State, claim: BlobClaim, more = 0): keyof Setti
 /** Reason, other than a limit, for which the state refuses this blob; null: there is none. */
 export function blobRefusal(state: State, claim: BlobClaim): Refusal | null {
   if (state.blobs.has(claim.id)) return 'INVALID_FIELD';
-  // The majority must have been counted with the current membership, within the last `COPY_COUNT_VALID_MS`.
+  // The proof that a majority stores the blob must be for the current membership, and at most `COPY_COUNT_VALID_MS` old.
   const counted =
     claim.configuration === state.configuration && claim.wall + COPY_COUNT_VALID_MS >= state.wall;
   return counted ? null : 'BLOB_UNCOUNTED';

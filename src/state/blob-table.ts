@@ -4,8 +4,8 @@ import type { Extras } from './jobs/extras.js';
 import type { BlobRef } from './types.js';
 
 /**
- * Time in ms, by the replicated wall clock, for which the proof that a majority stores a blob is valid. Nodes keep unreferenced
- * blobs for a multiple of this time (`src/node/blobs`), so a blob still exists when the state machine accepts its proof.
+ * A proof that a majority stores a blob is valid for this time, in ms of the replicated wall clock. Nodes keep unreferenced blobs
+ * for a multiple of this time (`src/node/blobs`), so a blob still exists when the state machine accepts its proof.
  */
 export const COPY_COUNT_VALID_MS = 300_000;
 

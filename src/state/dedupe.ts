@@ -15,8 +15,8 @@ const GENERATIONS = 8;
 const GENERATION_ENTRIES_MAX = 2 ** 22 - 1;
 const TWO_32 = 4294967296;
 /**
- * State number of a tombstone whose id is not that of a job. For a coalesced submission, its seq is that of the joined job. For a
- * schedule that was coalesced or deleted, its seq is that of the joined or deleted schedule.
+ * Stored in a tombstone instead of a job state if the id does not belong to a job. The id is then that of a coalesced submission,
+ * a coalesced schedule or a deleted schedule. The seq in the tombstone identifies the job or schedule that was joined or deleted.
  */
 export const ALIAS = 7;
 
@@ -139,9 +139,9 @@ class Tombstone {
 
 /**
  * Remembers jobs whose records are gone, and submissions that were coalesced, so that a repeated submission or outcome gets the
- * same answer as the first one. A generation is removed once its ids are older than `dedupeWindowMs`; if the table is full, once
- * they are older than `dedupeWindowMinMs`. A submission with an unknown id before the `horizon` is refused, because its job may
- * have been forgotten and would run again.
+ * same answer as the first one. The tombstones are grouped into generations by the time of their creation. A generation is
+ * removed once its ids are older than `dedupeWindowMs`. If the table is full, `dedupeWindowMinMs` applies instead. An unknown id
+ * with a timestamp before `horizon` is refused, because its job may have been forgotten and would run again.
  */
 export class Dedupe extends PlainPage {
   readonly #pages: Pages;
@@ -166,7 +166,10 @@ export class Dedupe extends PlainPage {
     return Math.max(this.#forgottenBefore, wall - settings.dedupeWindowMs);
   }
 
-  /** Timestamp of an id in ms. The first two little-endian words contain it in big-endian order. */
+  /**
+   * Timestamp of an id in ms. `a` and `b` are the first 8 bytes of the id, read as little-endian words. The timestamp is the
+   * first 6 of these bytes, read as a big-endian number.
+   */
   static time(a: number, b: number): number {
     const high = ((a << 24) | ((a & 0xff00) << 8) | ((a >>> 8) & 0xff00) | (a >>> 24)) >>> 0;
     return high * 65536 + (((b & 0xff) << 8) | ((b >>> 8) & 0xff));

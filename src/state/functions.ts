@@ -41,7 +41,8 @@ export class FunctionState {
   readonly waiting: readonly [JobList, JobList, JobList] = [new JobList(), new JobList(), new JobList()];
   /**
    * Jobs that were reserved and returned to the queue, sorted by `JobRecord.order`. Inserting them into `waiting` would need a
-   * search, so they are kept apart and `head` compares both. A restore puts them into `waiting`.
+   * search, so they are kept apart. `head` compares the first job here with the first job in `waiting`. A restore puts them into
+   * `waiting`.
    */
   readonly returned = new RankedJobs();
   /** Queued jobs that sessions hold but have not started. */

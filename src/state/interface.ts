@@ -83,8 +83,8 @@ export interface BatchBuilder {
   /**
    * Long poll for jobs: creates a session without a connection that receives up to `max` jobs together, and no further jobs
    * afterwards. A repeated `requestId` is answered with the same session. Answer: `value` is the session id. The leases last for
-   * `durationMs`; `leaseExtend` prolongs them. `bytesMax`: upper limit for the sum of `assignmentBytes` over the jobs, which a
-   * single job may exceed; 0 or absent: no limit. A limit needs feature level 2.
+   * `durationMs`; `leaseExtend` prolongs them. `bytesMax` limits the sum of `assignmentBytes` over the jobs, but the first job is
+   * assigned even if it is larger; 0 or absent: no limit. A limit needs feature level 2.
    */
   leaseRequest(o: {
     namespace: string;
@@ -146,8 +146,8 @@ export interface BatchBuilder {
 }
 
 /**
- * First command of an incarnation of a node, in a batch of its own without a number. A repetition with the same nonce is answered
- * with the same incarnation.
+ * First command of an incarnation of a node. It is sent alone, in a batch that has no batch number. A repetition with the same
+ * nonce is answered with the same incarnation.
  */
 export interface NodeUp {
   readonly name: string;
@@ -335,7 +335,7 @@ export interface Core {
   queues(namespace: string | null): readonly QueueView[];
   /** The cost depends on the size of the page, not on the number of queues. */
   listQueues(query: QueueQuery): QueuePage;
-  /** Appends the counters of at most `most` queues that follow the last one in `into`. Returns false at the end. */
+  /** Appends the counters of at most `most` queues to `into`, starting after its last queue. Returns false at the end. */
   readQueueCounters(into: QueueCounters, most: number): boolean;
   /** Number of functions without jobs, sessions and settings of their own; counts up to `most`. */
   unusedFunctions(most: number): number;

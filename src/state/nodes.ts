@@ -15,8 +15,8 @@ export interface NodeState {
   up: boolean;
   stalled: boolean;
   /**
-   * True if clients of this incarnation have waited for jobs. After the incarnation has ended, a sweep removes them from the
-   * jobs.
+   * True if clients of this incarnation have waited for jobs. After the incarnation has ended, a sweep removes these clients from
+   * the waiters of all jobs.
    */
   hasWaiters: boolean;
   /** Number of the last applied batch. */

@@ -38,7 +38,7 @@ export function listQueues(state: State, { namespace, after, pageSize }: QueueQu
   return { queues, next };
 }
 
-/** Appends the counters of at most `most` functions that follow the last row. Returns false at the end. */
+/** Appends the counters of at most `most` queues to `into`, starting after its last queue. Returns false at the end. */
 export function tally(state: State, into: QueueCounters, most: number): boolean {
   const last = into.size - 1;
   let left = most;

@@ -38,8 +38,8 @@ export function releaseJobs(state: State, session: Session, counted: boolean): b
 }
 
 /**
- * Releases the leases that the session did not claim when it attached, as far as this entry's steps allow. Returns true if none
- * are left, or if the session has attached again, which starts a new sweep.
+ * Releases the leases that the worker did not list when it attached the session, as many as `State.stepsLeft` allows. Returns
+ * true if none are left. Also returns true if the session has attached again, because the new attach does its own check.
  */
 export function releaseUnclaimed(state: State, sweep: Sweep): boolean {
   const session = state.sessions.get(sweep.subject);

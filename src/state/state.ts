@@ -29,8 +29,9 @@ const FORMAT = 2;
 const META = 'meta';
 
 /**
- * The seqs of jobs and the lease tokens are counted up from this number. It has 5 bits of partition (always 0 so far) and 8 bits
- * of restore epoch above the 40 bits of the counter, so that the numbers after a recovery are higher than all earlier ones.
+ * The seqs of jobs and the lease tokens are counted up from this number. From the highest bit down, a seq or token has 5 bits for
+ * the partition (always 0 so far), 8 for the restore epoch and 40 for the counter. A recovery raises the restore epoch, so the
+ * numbers after it are higher than all earlier ones.
  */
 export function numberBase(partition: number, restoreEpoch: number): number {
   return (partition * 256 + restoreEpoch) * 2 ** 40;
@@ -100,8 +101,8 @@ export class State {
   readonly classes = new Map<string, SessionClass>();
 
   /**
-   * Set from a restore with damaged pages until `startNewCluster`; node-local. The rest of the log is then applied without
-   * assigning jobs, because the same numbers may now belong to other jobs and leases than when the entries were written.
+   * A restore with damaged pages sets this field, and `startNewCluster` clears it. Node-local. While it is set, the log is
+   * applied without assigning jobs, because the seqs and tokens in the entries may now belong to other jobs and leases.
    */
   lostData: LostData | null = null;
 

@@ -125,8 +125,8 @@ function finishDrop(state: State, fn: FunctionState): boolean {
 }
 
 /**
- * Removes the jobs that have kept their place since the purge was requested: their `order` is not above `sweep.cursor`. Returns
- * true when the purge is complete.
+ * Removes the jobs that a purge selects. Jobs that were scheduled, queued or ended after the request stay: their `order` is above
+ * `sweep.cursor`. Returns true when the purge is complete.
  */
 function purge(state: State, sweep: Sweep): boolean {
   const fn = state.functions.get(sweep.subject);
@@ -153,13 +153,14 @@ export function closePurged(state: State): void {
 }
 
 /**
- * Cancels the purges that close the queue of a dropped function. Otherwise they would close the queue that gets the same id next.
+ * Cancels the purges that keep the queue of a dropped function closed. The id of the function will be reused, and these purges
+ * would otherwise close the queue of the new function.
  */
 export function dropPurges(state: State, fn: FunctionState): void {
   if (fn.purging) state.sweeps = state.sweeps.filter((sweep) => !closesQueue(sweep, fn));
 }
 
-/** Removes a scheduled job that becomes due during a purge that includes it. Returns false if the job stays. */
+/** Called when a scheduled job becomes due. Removes the job if a running purge selects it. Returns false if the job stays. */
 export function purgeDue(state: State, fn: FunctionState, seq: number, order: number): boolean {
   if (!fn.purging) return false;
   const isPurged = (sweep: Sweep): boolean =>

@@ -28,7 +28,7 @@ export interface RetryPolicy {
   readonly jitterPermille: number;
 }
 
-/** Retries at once, without a limit. Gearman jobs use it, so a flag in the job's record stands for this policy. */
+/** Retries at once, without a limit. Gearman jobs use this policy. A job's record stores it as a single flag. */
 export const ENDLESS_RETRY: RetryPolicy = {
   maxAttempts: 2 ** 32 - 1,
   initialBackoffMs: 0,
@@ -51,7 +51,7 @@ export interface BlobRef {
 export interface BlobCount {
   /** Log index of the cluster membership that defined the majority. */
   readonly configuration: number;
-  /** Replicated wall time (ms) at which the count of the copies began, before any node had confirmed its copy. */
+  /** Replicated wall time (ms) at which the counting of the copies began. All copies were confirmed after that moment. */
   readonly wall: number;
 }
 

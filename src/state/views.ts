@@ -164,8 +164,9 @@ export function jobState(state: State, seq: number): JobState | null {
 }
 
 /**
- * Time in µs that a running job waited in its queue, or that a reserved one has waited so far. Uses the finer elapsed clock if
- * the job was queued at its submission, else the wall clock, which also advances while there is no leader.
+ * Time in µs that a running job waited in its queue, or that a reserved one has waited so far. If the job was queued at its
+ * submission, the time is measured by the elapsed clock, which has the finer resolution. Otherwise it is measured by the wall
+ * clock, and so includes periods without a leader.
  */
 export function waitedUs(state: State, seq: number): number {
   const job = recordOf(state, seq);

@@ -85,7 +85,7 @@ function checksum(id: string, number: number, content: Uint8Array): number {
 
 const NAME = /^([0-9a-f]{32})-([0-9]{1,16})\.blob$/;
 
-/** Returns the file name of a blob. It contains the size, so that a start does not have to open every file. */
+/** Returns the file name of a blob. It contains the size, so that a starting node need not open every file. */
 export function blobName(id: string, size: number): string {
   return `${id}-${size}.blob`;
 }

@@ -8,9 +8,9 @@ const SLOT_MIN = 16;
 const FINE_MAX = 256;
 const CHUNK_BYTES = 1024 * 1024;
 /**
- * Sizes of small chunks, which are used for slots of up to 8 KiB. Each such slot size gets four chunks of 64 KiB, then four of
- * 256 KiB, and only then chunks of `CHUNK_BYTES`. So a few bodies of many different sizes do not take a megabyte each, and each
- * chunk after the first at most doubles the memory of its slot size.
+ * Sizes of small chunks, which are used for slots of up to 8 KiB. For each such slot size, the first four chunks have 64 KiB, the
+ * next four 256 KiB, and all further ones `CHUNK_BYTES`. So a slot size with only a few bodies does not take a whole megabyte,
+ * and a further chunk at most doubles the memory for that slot size.
  */
 const SMALL_CHUNK_BYTES = [64 * 1024, 256 * 1024] as const;
 const SMALL_CHUNKS = 4;

@@ -49,10 +49,10 @@ export interface DataDirectory {
    */
   raiseFormat(): Promise<void>;
   /**
-   * Moves the log, the snapshots and the notes to a folder in this directory, named `damaged-` and 12 digits of the disk
-   * id, together with a copy of the identity. The node continues with a new, empty disk that has only the notes given in the
-   * argument. Returns the path of the folder. The new disk never forms a cluster. If a power failure interrupts the move, the
-   * next start completes it.
+   * Moves the log, the snapshots and the notes to a folder in this directory, named `damaged-` and 12 digits of the disk id,
+   * together with a copy of the identity. The node continues as if on a new disk: with a new disk id, and with only the notes
+   * given in the argument. Returns the path of the folder. The new disk never forms a cluster. If a power failure interrupts the
+   * move, the next start completes it.
    *
    * To use the data again: stop the node, remove `notes`, and move `identity`, `notes`, `wal` and `snapshots` back from the
    * folder.

@@ -6,7 +6,7 @@ import type { Identity } from './types.js';
 
 /** Format that version 0.1.0 reads and writes. */
 export const FIRST_FORMAT = 1;
-/** Format with which version 0.1.0 refuses to start. It adds the fields `setAside` and `unfinished`. */
+/** Version 0.1.0 refuses to start with this format. The format adds the fields `setAside` and `unfinished`. */
 export const NEWEST_FORMAT = 2;
 const IDENTITY = 'identity';
 

@@ -35,7 +35,7 @@ class RealFile implements DiskFile {
       const written = await writeParts(this.#handle.fd, left, at);
       total -= written;
       if (total === 0) return;
-      // A short write means that the device reported a problem. Another write returns the error.
+      // A short write means that the device reported a problem. Writing the rest then fails with the actual error.
       at += written;
       left = skipBytes(left, written);
     }
@@ -113,9 +113,9 @@ async function syncDirectory(path: string): Promise<void> {
 }
 
 /**
- * Creates a directory and its missing parents, and syncs the parent, because losing a directory in a power failure would
- * lose all synced files in it. An existing directory may come from a process that was killed before the sync, so its name
- * is made durable too. Directories further up need no sync, because each was made durable before its child was created.
+ * Creates a directory and its missing parents, and syncs the parent, because losing a directory in a power failure would lose all
+ * synced files in it. The parent is synced even if the directory exists, because the process that created it may have been killed
+ * before the sync. Directories further up need no sync, because each was made durable before its child was created.
  */
 async function makeDirectory(path: string): Promise<void> {
   const parent = dirname(path);

@@ -69,8 +69,8 @@ async function lockBySockets(path: string): Promise<DiskLock> {
       async release() {
         if (socketFile !== null) await close(socketFile);
         await close(guard);
-        // Closing a socket removes its file by the path through this directory's descriptor, so the directory is closed
-        // last.
+        // The directory is closed last. Closing the socket removes the socket file, and the path of that file contains the
+        // directory's descriptor.
         openDirectories.delete(directory);
         await directory.close();
       },

@@ -112,7 +112,8 @@ class PackedSnapshots implements SnapshotStore {
       }
     } finally {
       this.#readers--;
-      // Files that a newer snapshot does not need were kept for this reader. An active writer removes them at its end.
+      // If a newer snapshot was finished meanwhile, the old files were kept for this reader. The last reader removes them. If a
+      // writer is active, the writer removes them when it finishes its snapshot.
       const idle = this.#readers === 0 && this.#writer === null && !this.#closed;
       if (idle && manifest !== this.#newest) await this.#removeOld();
     }
@@ -257,8 +258,9 @@ async function firstShortPack(disk: Disk, directory: string, manifest: Manifest)
 }
 
 /**
- * Opens the snapshots in `directory`, which is created if it is missing. If there is damage, only temporary files are deleted,
- * `newest` is the newest readable snapshot or null, and `damage` describes the problem.
+ * Opens the snapshots in `directory`, which is created if it is missing. Deletes the files that the newest snapshot does not
+ * need. If there is damage, it deletes only temporary files. `newest` is then the newest readable snapshot or null, and `damage`
+ * describes the problem.
  */
 export async function openSnapshots(
   disk: Disk,

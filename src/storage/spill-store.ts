@@ -64,7 +64,7 @@ export interface OpenSpill extends SpillStore {
   onRead: (() => void) | null;
   /** While `low` is true, the store accepts nothing more, because the disk space is needed for other data. */
   setLow(low: boolean): void;
-  /** Resolves when the store accepts data again, or when no background write is running that could change `accepts`. */
+  /** Resolves when the store accepts data again, or when waiting is useless because no background write is running. */
   whenAccepting(): Promise<void>;
   /** Waits for the running write and closes the files. Unwritten data is discarded. */
   close(): Promise<void>;
@@ -255,8 +255,8 @@ class SpillFiles implements OpenSpill {
   }
 
   /**
-   * Selects the file to be emptied. `isScattered` reports its handles, so that the caller stores their data again and the file
-   * can be deleted.
+   * Selects the file to be emptied. `isScattered` returns true for the handles in that file. The user of the store then stores
+   * their data again and releases them, after which the file can be deleted.
    */
   #selectScattered(): void {
     this.#scattered = 0;

@@ -158,9 +158,9 @@ function isOwnBatch(bytes: Buffer, nonce: Buffer): boolean {
 }
 
 /**
- * True if the bytes were written as a write batch of this segment at `position`: they begin like one, or at least three of the
- * four identifying fields match, so that a single damaged field does not hide the write batch. Data from an earlier use of the
- * file has neither the same nonce nor the same number.
+ * True if the bytes were written as a write batch of this segment at `position`. Four fields identify a write batch: magic,
+ * nonce, segment number and position. It is enough if the first two or any three match, so that a single damaged field does not
+ * hide the write batch. Data from an earlier use of the file differs in both nonce and segment number.
  */
 export function wasOwnBatch(bytes: Buffer, segment: SegmentHeader, position: number): boolean {
   if (bytes.length < BATCH_HEADER) return false;

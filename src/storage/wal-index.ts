@@ -28,13 +28,14 @@ interface Place {
    * were released later. Never decreases from place to place.
    */
   readonly before: number;
-  /** Number of entries at the start of the first write batch that do not belong to this place. */
+  /** Number of entries that precede entry `first` in the write batch at `position`. */
   readonly skip: number;
 }
 
 /**
- * Positions on disk of the newest version of each log entry. Places are in ascending order of both entry index and
- * position. An entry that replaces others gets a new place, and the places that begin with a replaced entry are removed.
+ * Finds log entries on disk, through a list of `Place`s. If an entry was replaced, only its newest version is found. Places are
+ * in ascending order of both entry index and position. An entry that replaces others gets a new place, and the places that begin
+ * with a replaced entry are removed.
  */
 export class WalIndex {
   readonly #places: Place[] = [];

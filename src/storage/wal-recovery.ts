@@ -126,8 +126,8 @@ class Replay {
 }
 
 /**
- * Reads the whole log in `directory`. The only write repeats the last write batch, to make it durable (see `rewriteBatch`). At
- * most about `keepBytes` of committed entries are kept in memory, even while the recovery runs.
+ * Reads the whole log in `directory`. Changes no content, but writes the last write batch again to make it durable (see
+ * `rewriteBatch`). At most about `keepBytes` of committed entries are kept in memory, even while the recovery runs.
  */
 export async function recoverLog(
   disk: Disk,
@@ -281,8 +281,9 @@ async function replaySegment(
 }
 
 /**
- * Checks the data after the last valid write batch. A valid write batch further on proves that the unreadable one was synced,
- * which is damage. Otherwise returns the size of the incomplete write batch in bytes.
+ * Checks the data after the last valid write batch. If a valid header of a write batch follows further on, the unreadable data
+ * before it had been synced, so this function throws `LogDamage`. Otherwise it returns the size of the torn tail in bytes; 0 if
+ * there is none.
  */
 async function checkTail(path: string, foundSegment: FoundSegment, segment: Segment): Promise<number> {
   const { reader } = foundSegment;

@@ -21,7 +21,7 @@ import { type Segment, SegmentPool } from './wal-segments.js';
 export interface WalOptions {
   /** Size of one segment file in bytes: a multiple of 4096, at least 16 KiB. Default: 64 MiB. */
   readonly segmentBytes?: number;
-  /** Maximum size in bytes of the committed entries returned at the start, which are the newest ones. Default: all entries. */
+  /** `openWal` returns only the newest committed entries, up to this size in bytes. Default: all entries. */
   readonly keepBytes?: number;
   /** Source of the nonces that distinguish records of this log from other data, such as payloads. */
   readonly random: Random;
@@ -293,7 +293,7 @@ class SegmentedWal implements Wal {
 
   /**
    * Returns the hard state for a write batch that ends with entry `last`. If more write batches of this flush follow, the commit
-   * index is limited to `last`, because a crash could lose them.
+   * index is limited to `last`, because a crash could lose the entries after `last`.
    */
   #stateFor(isLast: boolean, last: number): HardState | null {
     const state = this.#hardState;
@@ -302,9 +302,9 @@ class SegmentedWal implements Wal {
   }
 
   /**
-   * Appends an empty write batch, which proves that everything before it was synced. Later damage to the last writes of a stopped
-   * node is then recognised as damage, not as an incomplete write. The write batch is omitted if it does not fit into the
-   * segment.
+   * Appends an empty write batch, which proves that everything before it was synced. If the last entries are damaged while the
+   * node is stopped, the next start then reports damage instead of assuming a torn tail. The empty write batch is omitted if it
+   * does not fit into the segment.
    */
   async #seal(): Promise<void> {
     const hasUnwritten = this.#pending.length > 0 || this.#hasUnwrittenState;
@@ -353,7 +353,7 @@ export async function openWal(
     const pool = new SegmentPool(disk, directory, settings, recovered.nextNumber, prepared);
     for (const name of recovered.spareNames) await pool.adopt(name);
     await pool.retire(recovered.obsolete);
-    // The first write of a new log waits for this segment, and there are no syncs yet that preparing it could delay.
+    // A new log prepares its first segment at full speed: the first write waits for it, and there are no other syncs to delay.
     pool.prepareAhead({ gently: segments.length > 0 });
     const { hardState, outline, entries, mark } = recovered;
     return {

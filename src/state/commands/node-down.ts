@@ -15,8 +15,8 @@ export function nodeDown(state: State, reader: ByteReader): void {
 }
 
 /**
- * Ends an incarnation: its batches are no longer applied, a sweep detaches its sessions, and its waiting clients count until the
- * end of their grace period.
+ * Ends an incarnation: its batches are no longer applied, and a sweep detaches its sessions. Clients that waited for jobs at this
+ * node still count as waiting until their grace period ends.
  */
 export function retire(state: State, node: NodeState): void {
   if (!node.up) return;

@@ -8,7 +8,7 @@ import { answer, refuse } from './result.js';
 /**
  * Removes a function. Its name, totals and limits are removed at once, its ended jobs by a sweep. The function counts against
  * `functionsMax` until its last job is removed. The command is refused if the function has live jobs, or if a session supports
- * the function, even a detached session, because its worker may return.
+ * the function. That includes detached sessions, because their workers may return.
  */
 export function queueDrop(state: State, reader: ByteReader): void {
   const namespace = reader.string();

@@ -15,8 +15,8 @@ const SECRET_BYTES = 16;
 
 /**
  * Attaches a worker that reconnects to the same node or to another one, and starts a new epoch: commands of older epochs are
- * ignored. The worker lists the leases that it still has. The session loses all other leases. If they are too many for one log
- * entry, a sweep ends the rest.
+ * ignored. The worker lists the leases that it still has. The session loses all other leases. If one log entry cannot end that
+ * many leases, a sweep ends the rest.
  */
 export function sessionAttach(state: State, reader: ByteReader): void {
   const session = state.sessions.get(readCount(reader));

@@ -7,15 +7,19 @@ import type { JobId } from '../tables/hash.js';
 import { ENDLESS_RETRY, type RetryPolicy } from '../types.js';
 
 /**
- * A submission as read from a command; `JobSpec` explains the fields. `read` overwrites them all, so an instance can be reused.
+ * A submission as read from a command. See `JobSpec` for the fields without a comment. `read` overwrites all fields, so an
+ * instance can be reused.
  */
 export class SubmittedSpec implements JobId {
+  /** `a` to `d`: the 16 bytes of the id as four little-endian words. */
   a = 0;
   b = 0;
   c = 0;
   d = 0;
+  /** CRC-32 of namespace, function, unique key, blob, body and priority. It tells a repetition from a reuse of the id. */
   digest = 0;
   seed = 0;
+  /** Bits of `SPEC_FLAG`, including the priority. */
   flags = 0;
   uniqueKey = '';
   retry: RetryPolicy | null = null;
@@ -25,8 +29,9 @@ export class SubmittedSpec implements JobId {
   startDeadlineWall = 0;
   retentionMs = -1;
   payloadBlob: BlobClaim | null = null;
-  /** A view on the log entry. */
+  /** The encoded payload with its content type and metadata (see `bodies.ts`). A view on the log entry, not a copy. */
   body: Uint8Array = new Uint8Array(0);
+  /** Size of the payload within `body`. A payload that is stored as a blob does not count. */
   payloadBytes = 0;
 
   read(reader: ByteReader): this {

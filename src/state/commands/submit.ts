@@ -199,9 +199,9 @@ export function liveJobs(state: State): number {
 }
 
 /**
- * Number of live jobs of the function, or of the cluster (null), that count towards limits. After a restore with damaged pages it
- * is 0: the rest of the log is applied without assigning jobs, so fewer jobs end than when the log was written, and a limit would
- * refuse jobs that were accepted then.
+ * Number of live jobs of the function, or of the cluster (null), that count towards limits. Returns 0 after a restore with
+ * damaged pages. The rest of the log is then applied without assigning jobs, so jobs that had ended in the cluster stay live. If
+ * they counted, a limit could refuse jobs that the cluster had accepted.
  */
 export function countedJobs(state: State, fn: FunctionState | null): number {
   if (state.lostData !== null) return 0;

@@ -63,8 +63,9 @@ export function endCancelled(state: State, job: JobRecord): void {
 }
 
 /**
- * Puts a released job back at the end of the queue of its priority, without counting the attempt. Its lease must have ended. The
- * job ends instead if its clients no longer wait for it, or if it has no counted attempt and its start deadline has passed.
+ * Puts a released job back at the end of the queue of its priority, without counting the attempt. The caller must have ended its
+ * lease. Instead of being queued, the job ends if its clients no longer wait for it, or if it has no counted attempt and its
+ * start deadline has passed.
  */
 export function requeueReleased(state: State, job: JobRecord): void {
   job.attempt -= 1;
@@ -76,7 +77,7 @@ export function requeueReleased(state: State, job: JobRecord): void {
     return;
   }
   if (job.isOverdue(state.wall)) {
-    // The job ends at once, because a free worker could take it before its timer fires.
+    // The job expires here and not by its timer. If it were queued, a free worker could take it before the timer fires.
     job.ensureExtras().error ??= NOT_STARTED;
     end(state, job, EXPIRED);
     return;

@@ -10,7 +10,7 @@
 
 export const JOBS_PER_PAGE = 256;
 
-// First part: words (u32) and numbers (f64) are two views of the same bytes.
+// First part. Its bytes are accessed through two typed arrays: as words (u32) and as numbers (f64).
 
 /** Replicated words. */
 export const U_ID = 0; // 4 words: the bytes of the ULID, little-endian
@@ -83,7 +83,7 @@ export const FAILED = 4;
 export const CANCELLED = 5;
 export const EXPIRED = 6;
 
-/** Bits of U_FLAGS: three for the state, two for the priority, then these. */
+/** Bits of U_FLAGS: three for the state, two for the priority, then one for each flag from FLAG_FOREGROUND on. */
 export const FLAG_STATE = 7;
 export const FLAG_PRIORITY_SHIFT = 3;
 export const FLAG_FOREGROUND = 32;

@@ -156,7 +156,7 @@ export class JobPage extends StatePage implements BodySource {
       this.#memoryUse.bytes -= EXTRAS_BYTES;
     }
     this.count--;
-    // Shrinks by a factor of 8 at 1/16 usage, so that a page that is emptied quickly is rarely copied.
+    // Shrinks to 1/8 of its rows when at most 1/16 are used. With such large steps, a page that empties is rarely copied.
     if (this.#capacity > LEAST_ROWS && this.count > 0 && this.count <= this.#capacity / 16) {
       this.#repack(Math.max(LEAST_ROWS, this.#capacity / 8));
     }
@@ -402,7 +402,7 @@ export class JobPage extends StatePage implements BodySource {
   }
 }
 
-/** Bit mask of the replicated numbers that are set in the second part of a row, that is, not +0. 0 without second parts. */
+/** One bit for each replicated number in the second part of a row, set unless the number is +0. Returns 0 for null `words`. */
 function setFieldsOf(words: Uint32Array | null, row: number): number {
   if (words === null) return 0;
   let set = 0;

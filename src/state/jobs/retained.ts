@@ -10,9 +10,9 @@ const JOBS = 0;
 const BYTES = 1;
 
 /**
- * Finds the function and end state whose ended jobs are the most numerous, or take the most bytes. The result is exact to within
- * a factor of two: amounts are compared by the integer part of their binary logarithm, and the smaller function id decides
- * between equal ones. Derived from the records only, so all replicas get the same result, even after a restore.
+ * Groups the ended jobs by function and end state, and finds the group with the most jobs or the most bytes. Amounts are rounded
+ * down to a power of two before they are compared, so the result is exact only to within a factor of two. In a tie, the smaller
+ * function id wins. Derived from the records only, so all replicas get the same result, even after a restore.
  */
 export class RetainedJobs {
   /** Size of the payloads and results of all ended jobs. */
@@ -33,7 +33,7 @@ export class RetainedJobs {
     if (bytes !== 0) this.#add(this.#byBytes, key, BYTES, jobs * bytes);
   }
 
-  /** The list with the most ended jobs, the oldest first; null if there are none. */
+  /** The list with the most ended jobs; null if there are none. The list starts with the job that ended first. */
   most(functions: FunctionTable): JobList | null {
     return listOf(functions, this.#byJobs.key);
   }

@@ -5,13 +5,13 @@ import type { JobTable } from './table.js';
 const EXAMINED_MAX = 64;
 const UNLOADED_MAX = 16;
 /**
- * Pages with the newest jobs stay in memory up to this share of the memory limit, because new jobs link to them or join their
- * page.
+ * Share of the memory limit for the newest pages, which stay in memory. They are needed often: a new job is added to the newest
+ * page, and is linked to the last job of its queue.
  */
 const NEWEST_SHARE = 1 / 4;
 /**
- * After a round over all pages that moved none to disk, the next round starts when the memory has grown by this share of its
- * limit, or the log by this number of entries.
+ * If a round over all pages moved none to disk, the next round waits. It starts when the memory use has grown by `RETRY_SHARE` of
+ * the limit, or the log by `RETRY_ENTRIES` entries.
  */
 const RETRY_SHARE = 1 / 16;
 const RETRY_ENTRIES = 1_000;
@@ -28,8 +28,8 @@ export class SpillPolicy {
   readonly #jobs: JobTable;
   readonly #bytesMax: number;
   /**
-   * Page at which the ascending scan stopped. That scan runs first, and visits each page once when it ceases to be among the
-   * newest.
+   * `run` scans the pages first in ascending, then in descending order. This is the page at which the ascending scan stopped.
+   * That scan visits each page only once, after the page has dropped out of the newest pages (see `NEWEST_SHARE`).
    */
   #upTo = -1;
   /** Page at which the descending scan stopped; -1: the scan starts again at the newest page. */
@@ -84,7 +84,7 @@ export class SpillPolicy {
     }
     if (at < 0) this.#downFrom = -1;
     this.#examinedSinceUnload = unloaded > 0 ? 0 : this.#examinedSinceUnload + EXAMINED_MAX - examinable;
-    // Two rounds: the first one may only record the versions of the pages, to find those that do not change.
+    // Gives up only after two rounds, because it takes two visits to see that the version of a page has not changed.
     const hasMore = this.#examinedSinceUnload < 2 * pageNumbers.length && this.hasWork;
     if (!hasMore) this.#endRound();
     return hasMore;

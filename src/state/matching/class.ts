@@ -114,7 +114,7 @@ export class SessionClass {
     this.#up(place, local);
   }
 
-  /** Id of the function whose first waiting job comes first, 0 if none has one. */
+  /** Id of the function whose job is to be assigned next: highest priority, then lowest `order`. 0: no job can be assigned. */
   bestFunction(jobs: JobTable): number {
     while (this.#size > 0) {
       const local = this.#heap[0]!;
@@ -205,7 +205,8 @@ export class Session {
   /** Detached sessions: end of the grace period, elapsed µs; 0 while attached. */
   graceDueUs = 0;
   /**
-   * Long polls: upper limit for the sum of `assignmentBytes` over the leased jobs, which a single job may exceed. 0: no limit.
+   * Long polls: upper limit for the sum of `assignmentBytes` over the leased jobs; 0: no limit. The first job is assigned even if
+   * it is larger.
    */
   bytesMax = 0;
   functions: readonly FunctionSpec[] = [];

@@ -10,8 +10,8 @@ import { announceJob, stopPoll } from './availability.js';
 import type { Session } from './class.js';
 
 /**
- * Assigns a job that is in no list to the session that supports its function and has waited longest. Returns false if no session
- * waits.
+ * Assigns a job, which must be in no list. Among the waiting sessions that support its function, the one that has waited longest
+ * gets the job. Returns false if no such session waits.
  */
 export function offer(state: State, job: JobRecord): boolean {
   const session = waitingSession(state, job.fn);
@@ -48,7 +48,8 @@ export function matchAll(state: State): void {
  * in a later entry.
  */
 export function matchSession(state: State, session: Session): void {
-  // This function also runs after each outcome, so the held jobs are measured only if the poll can still take jobs.
+  // The jobs that a long poll holds count towards its limit in bytes. They are measured only if the poll can still take jobs.
+  // Otherwise they would be measured again after each outcome, which also calls this function.
   const takesMore = session.bytesMax > 0 && session.assigned > 0 && session.available > 0;
   let bytes = takesMore ? heldBytes(state, session) : 0;
   while (session.available > 0 && state.lostData === null) {
@@ -74,7 +75,10 @@ function headBytes(state: State, fn: FunctionState): number {
   return assignmentBytes(state, recordOf(state, seq));
 }
 
-/** Size of the jobs that a long poll already holds: `matchFunction` assigns its first job before it calls `matchSession`. */
+/**
+ * Size in bytes of the jobs that a long poll already holds. A poll can hold a job when `matchSession` starts, because
+ * `matchFunction` assigns one job to the poll first.
+ */
 function heldBytes(state: State, session: Session): number {
   let bytes = 0;
   for (let seq = session.held.head; seq !== 0; seq = state.jobs.next(session.held, seq)) {

@@ -25,9 +25,9 @@ export function scheduleOfKey(state: State, key: number): Schedule {
 }
 
 /**
- * Fires a schedule that is due: submits a job for the latest minute of its calendar that has begun. If several minutes passed
- * while there was no leader, only the latest one counts. Minutes ascend, and the id of the job is derived from schedule and
- * minute, so no minute ever has two jobs.
+ * Fires a schedule that is due: submits a job for the latest minute of its calendar that has begun. If several firings were
+ * missed while there was no leader, only the latest one takes place. No minute ever gets two jobs: each firing is for a later
+ * minute than the previous one, and the id of the job is derived from the schedule and the minute.
  */
 export function fireSchedule(state: State, schedule: Schedule): void {
   const { content } = schedule;

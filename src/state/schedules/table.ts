@@ -136,7 +136,7 @@ class PayloadPage extends StatePage {
     into.bytes(this.#payloads.get(this.handle));
   }
 
-  /** Copies the body, which is released with the schedule even if a snapshot still needs it. */
+  /** Copies the body, because deleting the schedule releases the body even if a snapshot still needs it. */
   override freeze(): FrozenPage {
     return this.#parts(Buffer.from(this.#payloads.get(this.handle)));
   }
@@ -187,7 +187,10 @@ export class ScheduleTable {
     return found !== null && found.content.a === id.a && found.content.b === id.b ? found : null;
   }
 
-  /** The schedule whose id differs at most in its timestamp. The jobs of two such schedules would have the same ids. */
+  /**
+   * Returns the schedule whose id equals `id` apart from the timestamp. Two such schedules would give their jobs the same ids,
+   * because the id of a job is the id of its schedule with the timestamp replaced.
+   */
   bySameTail(id: JobId): Schedule | null {
     return this.#byTail.get(tailKey(id)) ?? null;
   }
@@ -320,7 +323,7 @@ function tailKey({ b, c, d }: JobId): string {
   return `${b >>> 16}/${c}/${d}`;
 }
 
-/** The result is unambiguous: names contain no control characters. The unique key may contain some, so it comes last. */
+/** Joins the parts with NUL. That is unambiguous, because only the last part can contain control characters. */
 function uniqueKeyOf(namespace: string, fn: string, uniqueKey: string): string {
   return `${namespace}\u0000${fn}\u0000${uniqueKey}`;
 }

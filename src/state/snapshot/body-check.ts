@@ -13,8 +13,8 @@ const scratch = new ByteWriter(256);
 
 /**
  * Compares restored bodies with their digests (CRC-32). The state hash covers only the digests that came with submissions and
- * results, not the bodies, because hashing the bodies would mean reading all of them. This check, which computes the digests in
- * the same way as `batch-builder.ts`, finds a replica with different bodies.
+ * results, not the bodies, because hashing the bodies would mean reading all of them. So the state hash cannot reveal a replica
+ * with a wrong body, but this check can. It computes the digests in the same way as `batch-builder.ts`.
  */
 export class BodyCheck {
   readonly #state: State;

@@ -5,9 +5,10 @@ import type { State } from '../state.js';
 import type { PagePart, Skip, StatePage } from './page.js';
 
 /**
- * Returns the pages as they were when the snapshot began, one part of a page with each call, while entries are still applied. A
- * page that changes before the cursor reaches it is frozen by `Pages.touch`. The records of a page are encoded when the cursor
- * reaches it. Bodies of jobs never change, and none of them is released while the snapshot runs.
+ * Returns the pages as they were when the snapshot began. Each call returns one part of a page, and entries may be applied
+ * between the calls. If a page is about to change before the cursor has reached it, `Pages.touch` makes a copy (freezes it). The
+ * records of a page are encoded when the cursor reaches it. Bodies of jobs never change, and none of them is released while the
+ * snapshot runs.
  */
 class Cursor implements SnapshotCursor {
   readonly index: number;

@@ -34,7 +34,10 @@ export abstract class StatePage {
   isRemoved = false;
   hashHigh = 0;
   hashLow = 0;
-  /** Number of the latest snapshot that does not need this page any more: it was written or copied, or the page is newer. */
+  /**
+   * Number of the latest snapshot that needs no further copy of this page. Either the page was already written or copied for that
+   * snapshot, or it was created after that snapshot began.
+   */
   snapshot = 0;
   frozen: FrozenPage | null = null;
 

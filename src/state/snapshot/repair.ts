@@ -44,8 +44,9 @@ function repairJob(state: State, job: JobRecord): void {
 }
 
 /**
- * Recreates the node whose batch is being applied, if the page of the nodes was lost: the log contains its incarnation, and its
- * batches are numbered in order. Returns null if that page was not lost, or if the incarnation has ended.
+ * If the snapshot page with the nodes was lost, recreates the record of the node whose batch is being applied. The batch gives
+ * the incarnation, and all earlier batches are assumed to be applied. Returns null if that page was not lost, or if the
+ * incarnation has ended.
  */
 export function recreateNode(state: State, incarnation: number, batch: number): NodeState | null {
   if (state.lostData?.nodes !== true) return null;

@@ -1,6 +1,9 @@
 import { invariant } from '../../base/invariant.js';
 
-/** A slot has two words: the hash, and 1 + the offset of the value within its part. The second word is 0 in a free slot. */
+/**
+ * A slot has two words: the hash, and 1 + the offset of the value within its part (see `HashIndex`). The second word is 0 in a
+ * free slot.
+ */
 const WORDS = 2;
 /** Number of different values in a part. */
 const PART = 2 ** 31;
@@ -79,9 +82,9 @@ export class HashIndex {
 }
 
 /**
- * Hash table with open addressing in typed arrays; the words of a slot are adjacent. Sharded by the top bits of the hash. Shards
- * grow independently and at different sizes, so that a growth copies only a small part, and the table as a whole is always filled
- * to about the same degree.
+ * Hash table with open addressing in typed arrays; the words of a slot are adjacent. Sharded by the top bits of the hash. Each
+ * shard grows on its own, so that only a small share of the table is copied at a time. The shards differ in size and therefore
+ * grow at different times, which keeps the load factor of the whole table about constant.
  */
 class Part {
   size = 0;

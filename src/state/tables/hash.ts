@@ -13,13 +13,13 @@ export function mixNumber(value: number): number {
   return mix32((value | 0) ^ Math.imul(Math.floor(value / 4294967296), 0x9e3779b1));
 }
 
-/** Number of timestamp bits at the start of an id's hash. They change every 256 ms and repeat after 33 s. */
+/** Number of top bits of an id's hash that come from its timestamp. Their value is floor(timestamp / 256 ms) modulo 128. */
 const TIME_BITS = 7;
 
 /**
- * Hash of a ULID, given as four little-endian u32. It starts with bits of the timestamp. In a table that is sharded by the first
- * bits, ids of the same time are therefore close together, and the entries in current use stay in the CPU cache even if the table
- * is large.
+ * Hash of a ULID, given as four little-endian u32. The top bits come from the timestamp, and tables select their shard by the top
+ * bits. So ids that were created at about the same time land in the same few shards. Most look-ups are for recent ids, so these
+ * shards stay in the CPU cache even if the table is large.
  */
 export function mixId(a: number, b: number, c: number, d: number): number {
   let h = Math.imul(a, 0x9e3779b1) ^ Math.imul(b, 0x85ebca77);
@@ -31,7 +31,7 @@ export function mixId(a: number, b: number, c: number, d: number): number {
 /** Number of consecutive seqs whose entries are next to each other in a table. */
 const NEIGHBOURS = 16;
 
-/** Hash of a job's seq. Jobs that were submitted together share a cache line of the CPU. */
+/** Hash of a job's seq. Consecutive seqs get consecutive hashes, so that their table entries share a CPU cache line. */
 export function mixSeq(seq: number): number {
   return ((mixNumber(Math.floor(seq / NEIGHBOURS)) & -NEIGHBOURS) | (seq % NEIGHBOURS)) >>> 0;
 }

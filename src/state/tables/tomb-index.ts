@@ -1,7 +1,7 @@
 const SHARD_BITS = 8;
 const SHARDS = 2 ** SHARD_BITS;
 const FIRST_SLOTS = 16;
-/** A slot has the entry + 1 in its lower bits and some bits of the hash above them. 0: free slot. */
+/** Number of low bits of a slot that hold the entry's number + 1. The other bits come from the hash. A free slot is 0. */
 const ENTRY_BITS = 22;
 const ENTRY_MASK = 2 ** ENTRY_BITS - 1;
 
