@@ -436,7 +436,7 @@ function firstRefusal(results: readonly (SubmitResult | GearmeshError)[]): Gearm
   let refused: GearmeshError | null = null;
   for (const result of results) {
     if (!(result instanceof GearmeshError)) continue;
-    // ABORTED only reports an unknown outcome. An error with another code names the cause.
+    // Prefers an error that names the cause. An error with the code ABORTED only reports an unknown outcome.
     if (refused === null || (refused.code === 'ABORTED' && result.code !== 'ABORTED')) refused = result;
   }
   return refused;

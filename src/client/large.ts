@@ -145,8 +145,8 @@ export class LargePayloads {
         const error = this.#refusal(answer);
         if (error === null) return fromSubmitResult(answer.results[0]!);
         const wrongClock = error.reason === 'ID_TOO_OLD' || error.reason === 'ID_IN_FUTURE';
-        // One retry with a new id can succeed: the id generator has adopted the server time of the answer, and a rejected
-        // submission does not consume the upload.
+        // If the id was rejected because of its time, the job is submitted once more. The new id uses the server time from the
+        // answer. The upload can be used again, because a rejected submission does not consume it.
         if (!wrongClock || !ownId || sends > 1) throw error;
         job = { ...job, id: this.#ids.next() };
       }

@@ -41,8 +41,8 @@ const CHANNEL_OPTIONS: ChannelOptions = {
 const LOOPBACK = /^(localhost|127\.[\d.]+|\[::1\])(:\d+)?$/;
 
 /**
- * Returns 1 if the connection may use a proxy. Only `grpc_proxy` is respected: `http_proxy` and `https_proxy` are
- * meant for web traffic, and would also redirect the addresses of the cluster.
+ * Returns 1 if the connection may use a proxy. Only `grpc_proxy` is respected: `http_proxy` and `https_proxy` are meant for web
+ * traffic, and would send the connections to the cluster through the web proxy too.
  */
 function usesProxy(address: string): 0 | 1 {
   return (process.env.grpc_proxy ?? '') === '' || LOOPBACK.test(address) ? 0 : 1;

@@ -376,8 +376,8 @@ export class Run implements AsyncIterable<RunEvent> {
   }
 
   /**
-   * Submits the job with a new id like `Client.submit`, which also corrects the time that the SDK uses for new ids. The run
-   * then watches the job.
+   * Submits the job with a new id, in the same way as `Client.submit`. That submission also corrects the time that the SDK uses
+   * for new ids. The run then watches the job.
    */
   async #submitWithNewId(timeoutMs: number): Promise<void> {
     // A stream that can be read only once is not uploaded again. `#spec` refers to its first upload, which is still valid.

@@ -173,8 +173,8 @@ class StreamReader implements SourceReader {
     if (this.#ended) return;
     this.#ended = true;
     void (async () => this.#chunks.return?.())().catch(() => {});
-    // `return` of an async generator takes effect only after the pending read has finished. The same holds for the iterator of a
-    // Readable, but there `destroy` aborts the read.
+    // The iterator's `return` takes effect only after a pending read has finished, for an async generator as for a Readable. A
+    // Readable also has `destroy`, which aborts the pending read.
     const { destroy } = this.#stream as { destroy?: unknown };
     if (typeof destroy === 'function') destroy.call(this.#stream);
   }

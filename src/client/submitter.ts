@@ -66,8 +66,8 @@ export class Submitter {
   #drainWaiters: (() => void)[] = [];
   readonly #fullDisks: FullDisks;
   /**
-   * Number of batches at the head of the queue that the current endpoint rejected because its disk is full. If there are any, the
-   * stream moves to another endpoint once all frames are answered.
+   * Number of batches that the current endpoint rejected because its disk is full. They wait at the head of the queue. If there
+   * are any, the stream moves to another endpoint once all frames are answered.
    */
   #refusedForDisk = 0;
 
@@ -96,7 +96,7 @@ export class Submitter {
     this.#added(jobs.length, jobs[0]!.until);
   }
 
-  /** Rejects a job whose caller has stopped waiting. `error` receives the outcome as far as it is known. */
+  /** Rejects a job whose caller has stopped waiting. `error` creates the error for the given outcome. */
   abandon(job: PendingJob, error: (outcome: 'NOT_APPLIED' | 'UNKNOWN') => GearmeshError): void {
     if (job.settled) return;
     let inFlight = false;
@@ -304,8 +304,8 @@ export class Submitter {
   }
 
   /**
-   * True if a rejected batch should be sent to another endpoint because the disk of this node is full. Once one batch is waiting
-   * to be sent elsewhere, this holds for all further batches with the same error.
+   * True if a rejected batch should be sent to another endpoint because the disk of this node is full. Once one batch waits for
+   * another endpoint, all later batches with the same error follow it there.
    */
   #mayFitElsewhere(error: GearmeshError): boolean {
     return (

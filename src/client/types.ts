@@ -121,8 +121,8 @@ export interface ClientOptions {
   /** Time limit for connecting to one endpoint, milliseconds. Then the next endpoint is tried. Default 1,000. */
   readonly connectTimeoutMs?: number;
   /**
-   * Time for which every endpoint may refuse connections before a call fails with CONNECTION_FAILED, milliseconds. Default:
-   * no limit but `timeoutMs`, so that calls survive a restart of the cluster.
+   * Time for which every endpoint may refuse connections before a call fails with CONNECTION_FAILED, milliseconds. By default
+   * only `timeoutMs` applies, so that calls survive a restart of the cluster.
    */
   readonly refusedMs?: number;
   /** Size of the largest result that is loaded into memory, bytes. Read larger ones with `stream()`. Default 64 MiB. */
@@ -429,7 +429,7 @@ export interface RecoveryInfo {
   readonly losses: readonly string[];
   /** Id of the new cluster; '' if nothing was changed. */
   readonly clusterId: string;
-  /** Revision from which the node shows the recovered state; '' if nothing was changed. */
+  /** Revision of the recovery: reads at this revision or later show the recovered state. '' if nothing was changed. */
   readonly revision: string;
   /** `host:port` of the node for clients. */
   readonly grpcAddress: string;

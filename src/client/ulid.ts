@@ -24,11 +24,11 @@ function encode40Bits(value: number): string {
 const TOLERATED_SKEW_MS = 1_000;
 
 /**
- * Generates job ids: ULIDs in ascending order, with the time of the cluster as far as it is known.
+ * Generates job ids: ULIDs in ascending order. The time in an id is an estimate of the cluster's time.
  *
- * The random part has 80 bits, of which the highest starts as 0. It is drawn once per millisecond, and incremented for each
- * further id in that millisecond. Ids of one generator are therefore unique. Ids of two generators can only be equal if both draw
- * nearly the same 79 bits in the same millisecond.
+ * The random part has 80 bits. The first id of a millisecond gets 79 random bits and a leading 0. Each further id in that
+ * millisecond adds 1 to the random part. Ids of one generator are therefore unique. Ids of two generators can only be equal if
+ * both draw nearly the same 79 bits in the same millisecond.
  */
 export class JobIdGenerator {
   readonly #now: () => number;

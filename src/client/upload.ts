@@ -58,7 +58,9 @@ export interface UploadOptions {
   readonly signal?: AbortSignal;
   /** Interval of empty messages while the source is silent, milliseconds. Default 10,000. */
   readonly keepAliveMs?: number;
-  /** Called when data was read or sent, and regularly while the upload waits for a source that may be silent. */
+  /**
+   * Called when data was read or sent. With `allowsSilentSource`, also called regularly while the upload waits for the source.
+   */
   onProgress?(): void;
 }
 

@@ -49,7 +49,10 @@ export class ClientPorts {
   }
 }
 
-/** Rejects if this process cannot listen on the address. Lets a node fail at its start, although the port opens only later. */
+/**
+ * Rejects if this process cannot listen on the address. Ports for clients open late, so without this check a node would not
+ * notice an unusable address at its start.
+ */
 export async function checkFree({ host, port }: { host: string; port: number }): Promise<void> {
   if (port === 0) return;
   const probe = createServer((socket) => socket.destroy());

@@ -6,19 +6,26 @@ import {
 } from 'node:perf_hooks';
 import { getHeapStatistics, setFlagsFromString } from 'node:v8';
 
-/** Slack of a node without a memory limit: the garbage that may accumulate between two major collections, bytes. */
+/**
+ * The *slack* is the garbage that may accumulate between two major collections. This is its size without a memory limit, bytes.
+ */
 const SLACK_BYTES = 128 * 1024 * 1024;
-/** Upper limit of the growth, percent. It applies to heaps that are smaller than a tenth of the slack. */
+/**
+ * Largest growth of the heap between two major collections, percent. It limits heaps that are smaller than a tenth of the slack.
+ */
 const PERCENT_MAX = 1_000;
-/** If the slack is less than this percentage of the heap, V8 decides: by itself it lets such a large heap grow by more. */
+/**
+ * Smallest growth that is set, percent. For a large heap, the slack is a smaller percentage than this. Such a heap keeps V8's
+ * default growth, which allows more garbage than the slack.
+ */
 const PERCENT_MIN = 30;
 
 /**
- * Returns how much a heap with `live` bytes may grow before the next major collection, percent; 0 leaves the decision to V8.
+ * Returns how much a heap with `live` bytes may grow before the next major collection, percent; 0 selects V8's default.
  *
  * The state of a node consists of typed arrays, whose memory is outside the heap. V8 counts their allocation as growth, but does
- * not include them in the size of the heap. V8 therefore sees a small heap that grows by several times its size per second, and
- * would mark the whole heap five times per second on all cores.
+ * not include them in the size of the heap. V8 therefore sees a small heap that grows by several times its size per second. With
+ * the default growth, V8 would run five major collections per second, and each of them uses all cores.
  */
 export function growingPercent(live: number, slackBytes = SLACK_BYTES): number {
   const percent = Math.floor((slackBytes / Math.max(live, 1)) * 100);
@@ -27,7 +34,11 @@ export function growingPercent(live: number, slackBytes = SLACK_BYTES): number {
 
 type GcEntry = PerformanceEntry & { readonly detail?: NodeGCPerformanceDetail };
 
-/** Lets the garbage between two major collections grow to a fixed number of bytes, regardless of the size of the heap. */
+/**
+ * Lets about `slackBytes` of garbage accumulate between two major collections. V8 takes this amount as a percentage of the heap,
+ * so the percentage is computed again after each major collection. Very small and very large heaps are exceptions: see
+ * `PERCENT_MAX` and `PERCENT_MIN`.
+ */
 export function paceCollector(slackBytes = SLACK_BYTES): void {
   let set = -1;
   const adapt = (): void => {

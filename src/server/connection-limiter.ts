@@ -4,11 +4,11 @@ import type { Clock } from '../base/clock.js';
 import type { Log } from '../base/log.js';
 
 /**
- * Smallest number of file descriptors that are reserved for the node itself. The reserve is normally a quarter of the limit of
- * open files, and never more than half of it.
+ * A quarter of the limit of open files is reserved for the node itself. A smaller reserve than this number is raised to it, but
+ * not above half of the limit.
  */
 const RESERVE_MIN = 128;
-/** Each listener may use 1/8 of the total limit of connections, however many the other listeners have. */
+/** Each listener is guaranteed 1/8 of the total limit of connections. The other listeners cannot use that share. */
 const GUARANTEED_DIVISOR = 8;
 /** Shortest interval between two log lines about refused connections of a listener, milliseconds. */
 const LOG_MS = 10_000;

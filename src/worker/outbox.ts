@@ -82,8 +82,8 @@ export class Outbox {
   }
 
   /**
-   * Prepares for a new stream: removes the messages that the worker creates again for the first frame of that stream. Data and
-   * progress are kept.
+   * Prepares for a new stream: removes everything except data and progress. The worker creates the other messages again if the
+   * new stream needs them.
    */
   restart(): void {
     this.#acks = [];

@@ -1,8 +1,8 @@
 /** Time after which no further handler is called in the same turn of the event loop, milliseconds. */
 const TURN_MS = 10;
 /**
- * Delay after handlers that blocked the event loop, as a share of the blocked time. The connection needs the delay to answer
- * pings; otherwise the connection would be considered broken.
+ * Pause before further handlers are called, as a share of the time for which the previous ones blocked the event loop. In the
+ * pause the worker answers pings; otherwise its connection would be considered broken.
  */
 const DELAY_SHARE = 0.05;
 /** Upper limit of that delay, milliseconds. */

@@ -82,7 +82,10 @@ export class WorkStream {
     return this.#blocked;
   }
 
-  /** Time of the last received frame, by `performance.now()`. Corrected for the time in which the event loop was blocked. */
+  /**
+   * Time of the last received frame, by `performance.now()`. If the heartbeat timer is overdue, its delay is added: the event
+   * loop was blocked, so newer frames may still be unread.
+   */
   get receivedAt(): number {
     return this.#receivedAt + Math.max(0, performance.now() - this.#nextCheckAt);
   }

@@ -279,7 +279,7 @@ export class Worker extends EventEmitter<WorkerEvents> {
       heartbeatInterval: toDuration(this.#blockedMsMax / HEARTBEATS_MISSED_MAX),
       ephemeral: false,
     };
-    // Nodes do not confirm an update of the functions, and it may be lost with its stream. Every resume therefore repeats it.
+    // Every resume repeats the latest update of the functions: nodes do not confirm updates, so it may have been lost.
     if (session === null) this.#changed = false;
     else if (this.#changed) this.#outbox.functions(this.#functionList());
     // Only running handlers reduce the credit. Unanswered outcomes do not.

@@ -34,9 +34,7 @@ export interface GearmanLimits {
   readonly grabTimeoutMs: number;
   /** Time for which a job stays reserved for a worker before the other workers are woken, milliseconds. */
   readonly reserveMs: number;
-  /**
-   * Time for which NO_JOB is delayed for a worker that was woken to take over the reserved job of another worker, milliseconds.
-   */
+  /** Delay of NO_JOB after a worker was woken to take over the reserved job of another worker, milliseconds. */
   readonly wokenGrabMs: number;
   /** Largest number of jobs that `show jobs` and `show unique jobs` list. */
   readonly showJobsMax: number;

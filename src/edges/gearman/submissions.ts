@@ -19,8 +19,8 @@ import { argumentsOf, PACKET_TYPE, type PacketType } from './packets.js';
 import { hexBytes, nameFromBytes } from './text.js';
 
 /**
- * Number of arguments of a submission, including the payload, for each kind of extra arguments. The extra arguments stand between
- * the unique id and the payload.
+ * Total number of arguments of a submission, including the payload. Some packet types have extra arguments between the unique id
+ * and the payload. The keys name the kind of these extra arguments.
  */
 const ARGUMENTS = { none: 3, epoch: 4, reducer: 5, calendar: 8 } as const;
 

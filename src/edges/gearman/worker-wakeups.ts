@@ -14,7 +14,7 @@ export interface WakeableConnection {
 }
 
 /**
- * Wakes all workers of a function if the worker for which a job is reserved does not grab it. This happens with workers that are
+ * Wakes all workers of a function if one of them does not grab its reserved job. A worker may fail to grab a job because it is
  * connected to several servers: while such a worker runs a job of one server, the other servers still consider it asleep and
  * available. Woken workers that send nothing within WAKE_GRACE_MS lose their credit, so the job goes to a free worker instead of
  * to the next busy one.

@@ -37,11 +37,11 @@ const NOOP = response(PACKET_TYPE.NOOP);
  *         ▲                                                               │
  *         └────────────── no GRAB_JOB in time: the job is released ───────┘
  *
- * A reserved job still counts as queued. Releasing it costs no attempt and keeps its place in the queue; all workers
- * of its function are woken (see `WorkerWakeups`). The attempt begins when GRAB_JOB is answered. The answer does not
- * wait for the log entry of that start. If a GRAB_JOB is already waiting when the credit is granted, the assigned job
- * starts at once, without a reservation.
- * While credit that the cluster has applied stays unused, no job is available, so NO_JOB needs no request to the cluster.
+ * A reserved job still counts as queued. Releasing it costs no attempt and keeps its place in the queue; all workers of its
+ * function are woken (see `WorkerWakeups`). The attempt begins when GRAB_JOB is answered. The answer does not wait for the log
+ * entry of that start. If a GRAB_JOB is already waiting when the credit is granted, the assigned job starts at once, without a
+ * reservation. If the cluster has applied a credit and assigned no job, none is available. The node then answers GRAB_JOB with
+ * NO_JOB without a request to the cluster.
  */
 export class GearmanWorker implements SessionPort {
   readonly #deps: Deps;

@@ -15,8 +15,8 @@ const WORK_PATH = WorkerServiceService.work.path;
 
 /**
  * HTTP/2 GOAWAY frame with the highest possible stream id. According to RFC 9113, section 6.8, a graceful shutdown begins with
- * it: the client opens no further streams on this connection, and streams that it has already opened are served. Node.js can
- * only send the final GOAWAY, which rejects those streams.
+ * it: the client opens no further streams on this connection, and streams that it has already opened are served. Node.js can only
+ * send the final GOAWAY, which rejects streams that the client has opened but the server has not received yet.
  */
 const GOAWAY = Buffer.from([0, 0, 8, 7, 0, 0, 0, 0, 0, 0x7f, 0xff, 0xff, 0xff, 0, 0, 0, 0]);
 
@@ -109,8 +109,8 @@ export class Connections {
       workStreams: 0,
     };
     this.#all.add(connection);
-    // A worker whose jobs block its event loop answers no pings, so its connection is not closed for that. Instead, the
-    // heartbeats of its Work stream detect lost connections.
+    // A connection with a Work stream stays open even if pings are not answered, because a job may be blocking the worker's event
+    // loop. The heartbeats of the Work stream detect the loss of such a connection.
     keepAlive(session, systemClock, this.#limits, () => connection.workStreams > 0);
     session.once('localSettings', () => {
       connection.isReady = true;

@@ -130,7 +130,7 @@ export function toJob(job: JobView, view: ViewKind, cluster: string): Job {
     resultRetention: job.retentionMs < 0 ? undefined : toDuration(job.retentionMs),
     attempt: job.attempt,
     attempts: job.attempts.map((attempt) => toAttempt(attempt, full)),
-    // A queued job can have a token because it is reserved for a worker. It has no lease yet.
+    // A reserved job is still queued, but already has a lease. The API shows its token only after the job has started.
     leaseToken: job.state === 'queued' ? 0 : job.token,
     createdAt: toTimestamp(job.createdWall),
     dueAt: job.state === 'scheduled' ? toTimestampIfSet(job.dueWall) : undefined,

@@ -53,7 +53,7 @@ export interface ApiLimits {
   readonly keepaliveMs: number;
   /** Time for the answer to a keepalive ping, milliseconds. */
   readonly keepaliveTimeoutMs: number;
-  /** Time before its deadline at which a call is aborted, so that the answer still arrives, milliseconds. */
+  /** A call is aborted this many milliseconds before its deadline, so that the answer still arrives in time. */
   readonly deadlineMarginMs: number;
 }
 

@@ -102,7 +102,7 @@ async function encode(
 ): Promise<readonly Buffer[]> {
   const isFirst = sent.number < 0;
   const messages: Buffer[] = [];
-  // Concatenated encodings of a protobuf message form one message with the elements of all of them.
+  // In protobuf, encoded messages can be concatenated. The result is one message whose lists hold the elements of all parts.
   let parts: Buffer[] = [];
   let bytes = 0;
   let encoded = 0;

@@ -86,8 +86,8 @@ export class UploadWindows {
   #announce(flow: ConnectionFlow): void {
     const { session, wantedBytes } = flow;
     if (session.destroyed) return;
-    // The connection as a whole has a window too. It is set to the total of all large windows. A smaller value would not limit
-    // the memory use, because Node.js extends this window as soon as bytes arrive.
+    // The connection as a whole has a window too. It is set to the largest total that the large windows may reach. A smaller
+    // value would not limit the memory use, because Node.js extends the connection's window as soon as bytes arrive.
     if (wantedBytes > DEFAULT_WINDOW_BYTES)
       session.setLocalWindowSize(this.#largeWindowsMax * this.#windowBytes);
     flow.isAnnouncing = true;

@@ -46,8 +46,8 @@ export class WorkPort implements SessionPort {
   #jobsWritten = 0;
   sessionClosed = false;
   /**
-   * Time without a frame after which the worker counts as lost, milliseconds. The worker may also leave data unread for this
-   * time.
+   * Time without a frame after which the worker counts as lost, milliseconds. If this time is longer than `slowReaderMs`, it also
+   * replaces that limit.
    */
   silenceMaxMs = 0;
 
@@ -90,7 +90,7 @@ export class WorkPort implements SessionPort {
   assigned(jobs: readonly Assignment[]): void {
     for (const job of jobs) this.#frames.assignment(toAssignment(job));
     this.#jobsReceived += jobs.length;
-    // If results of outcomes or other messages follow in this turn, the jobs are sent together with them, otherwise at once.
+    // Sends the jobs at once, unless they can share a frame with other messages of this turn, such as the results of outcomes.
     if (this.#pendingOutcomes > 0 || this.#isFlushScheduled) this.#scheduleFlush();
     else this.#flush();
   }

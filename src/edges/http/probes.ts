@@ -27,9 +27,9 @@ const NOT_READY: Readonly<Record<Exclude<NodeApi['phase'], 'ready'>, string>> = 
 };
 
 /**
- * A node whose disk is nearly full is not ready while other nodes have space. If too many nodes lack space, all stay
- * ready: workers must reach them, because only finished jobs free space. Full disks therefore always leave a majority of the
- * voters ready.
+ * A node whose disk is nearly full is not ready, provided that a majority of the voters has space. Without such a majority, all
+ * nodes stay ready: workers must reach them, because only finished jobs free space. In both cases, the disk check passes on a
+ * majority of the voters.
  */
 const REASON_BY_DISK_SPACE: Readonly<Record<NodeApi['diskSpace'], string>> = {
   here: 'the node accepts work',

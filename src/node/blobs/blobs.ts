@@ -33,7 +33,7 @@ const RECOUNT_MS = 30_000;
 /** Maximum number of deleted blobs of which other nodes still have to be notified. */
 const DELETIONS_MAX = 10_000;
 
-/** Streams that continue although a majority has stored the blob, because their voters have received almost all of it. */
+/** Streams of a blob that a majority has already stored. They continue because their receivers have almost the whole blob. */
 interface Lingering {
   readonly id: string;
   readonly spread: Spread;
@@ -342,8 +342,8 @@ export class Blobs {
   #absent(ref: BlobRef, lacking: ReadonlySet<string>): GearmeshError {
     const others = this.#parts.cluster.peerNames;
     const unanswered = others.filter((name) => !lacking.has(name));
-    // `lacking` does not include this node, which lacks the blob as well. If a job refers to the blob, a majority has stored it
-    // before, so an unreachable node may have it.
+    // If a job refers to the blob, a majority has stored it before, so a node that did not answer may have it. Any other blob
+    // counts as not found once half of the nodes lack it. The `+ 1` adds this node, which lacks the blob as well.
     const isReferenced = this.#parts.core.blob(ref.id) !== null;
     const noMajority = (lacking.size + 1) * 2 >= others.length + 1;
     return unanswered.length === 0 || (noMajority && !isReferenced)
@@ -398,7 +398,7 @@ export class Blobs {
     }
   }
 
-  /** Notifies the other nodes of deleted blobs, on the channel of the blobs' data, so that the notice arrives after the data. */
+  /** Notifies the other nodes of deleted blobs. The notice uses the same channel as blob data, so it cannot overtake the data. */
   #sendDeletions(): void {
     const { transport } = this.#parts;
     for (const [id, peers] of this.#deletions) {

@@ -93,7 +93,10 @@ export class BlobClaims {
     return how === 'settled' && isVerified && !claim.isOutcomeUnknown && this.#parts.core.blob(id) === null;
   }
 
-  /** Removes the claim and returns true if no call refers to the blob or may have used it: then its upload can be cancelled. */
+  /**
+   * Removes the claim of an unused blob and returns true: the upload can then be cancelled. Returns false if there is no claim,
+   * or if a call refers to the blob or may have used it.
+   */
   abandon(id: string): boolean {
     const claim = this.#claims.get(id);
     if (claim === undefined || claim.references > 0 || claim.isOutcomeUnknown) return false;

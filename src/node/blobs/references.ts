@@ -42,8 +42,8 @@ export interface BlobCall<T extends Answer> {
 /**
  * Proposes submissions or outcomes that refer to blobs, and returns an answer for each position in `refs`. The state machine
  * rejects a blob without a valid proof that a majority stores it. A proof becomes invalid when it expires or the membership
- * changes. The blob is then recounted and proposed again, without an error for the caller. If no majority has a blob, its
- * position is rejected: alone, or with all others if they belong `together`.
+ * changes. The blob is then recounted and proposed again, without an error for the caller. If no majority has a blob, the
+ * submission or outcome that refers to it is rejected. With `together`, the whole call is rejected.
  */
 export async function proposeWithBlobs<T extends Answer>(
   blobs: BlobReferences,

@@ -14,13 +14,13 @@ const STREAM_STALL_MS = 10_000;
  */
 const PUT_STALL_MS = 300_000;
 /**
- * Maximum interval between two confirmations while chunks are being written, so that a slow receiver is not taken for a
- * dead one, milliseconds.
+ * Maximum interval between two confirmations while chunks are being written, milliseconds. Without regular confirmations, the
+ * sender would take a slow receiver for a dead one.
  */
 const CONFIRM_MS = 1_000;
 /** Interval at which a full queue to a peer is checked again, milliseconds. */
 const RETRY_MS = 5;
-/** Number of concurrent streams per direction, for all peers together, at which further requests of peers are refused. */
+/** Maximum number of concurrent streams per direction, for all peers together. At the limit, requests of peers are refused. */
 const STREAMS_MAX = 256;
 
 type Frame<T extends PeerFrame['type']> = Extract<PeerFrame, { type: T }>;

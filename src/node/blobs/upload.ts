@@ -99,7 +99,8 @@ export class Upload implements BlobWriter {
     this.#partial = null;
     await this.#work;
     this.#throwIfFailed();
-    // Read the time before any node can seal the blob: nodes measure the age of the blob from the moment they seal it.
+    // The proof that a majority stores the blob carries this time. Each node measures the age of its copy from the moment it
+    // seals the copy. The time is read before that, so that no copy is older than the proof.
     const { wall } = core;
     const end = { size: this.#received, digest: this.#hash.digest() };
     this.#end = end;

@@ -77,7 +77,7 @@ export class LeasePolls {
     const jobs = this.#assignments(session);
     let stopped = true;
     if (jobs.length === 0 && !this.#waiting.has(session)) {
-      // A job may be assigned before the stop takes effect, so the answer is read from the state after it.
+      // A job may be assigned before the stop takes effect, so the assignments are read again after the stop.
       stopped = await this.#stop(session);
       if (core.session(session) !== null) jobs.push(...this.#assignments(session));
     }
@@ -105,7 +105,10 @@ export class LeasePolls {
     this.#assigned.clear();
   }
 
-  /** Called when the incarnation of the node has ended. If the node installed a snapshot, it may have missed assignments. */
+  /**
+   * Resolves the waiting calls whose session has a job or no longer exists. Called when the incarnation of the node has ended,
+   * because a node that installs a snapshot misses the assignments in the skipped entries.
+   */
   resync(): void {
     for (const session of this.#waiting.keys()) {
       const known = this.#parts.core.session(session);

@@ -101,7 +101,10 @@ export class QueueBoard {
     });
   }
 
-  /** Resolves the callers that need no newer reading than the last one, and schedules another one for the rest. */
+  /**
+   * Passes the last reading to the callers for which it is new enough. If other callers remain and the state has changed,
+   * schedules a new reading.
+   */
   #answer(): void {
     let isOutdated = false;
     for (const caller of this.#callers) {

@@ -87,8 +87,8 @@ export function attachSession(
           reject(refused(result));
           return;
         }
-        // The session may still hold tokens that the worker did not list in `heldTokens`, because large numbers of leases are
-        // released in steps.
+        // The state machine releases the leases that the worker did not list in `heldTokens`. If there are many, it releases them
+        // in steps, so the session may still hold some of them here.
         const claimed = new Set(o.heldTokens);
         const held = core.heldTokens(o.session).filter((token) => claimed.has(token));
         const kept = new Set(held);

@@ -277,8 +277,8 @@ export class ClusterRecovery {
   }
 
   /**
-   * Returns the folders with the current data of this node and with all data that was set aside. The latter may be all that a
-   * node has while it is being replaced.
+   * Returns the folders with the current data of this node, and those with data that was set aside. A node that is being replaced
+   * may have no other data than the data that it set aside.
    */
   async #folders(): Promise<DataFolders[]> {
     const { directory, running, options } = this.#parts;
@@ -339,7 +339,8 @@ export class ClusterRecovery {
 
   /**
    * Returns the other connected members. Throws if the connected voters can elect a leader. `sinceMs`: time since the check
-   * began, ms. After 5 s it also throws if this node has a leader: a leader without a majority has stepped down by then.
+   * began, ms. From 5 s on, the method also throws if this node still has a leader. Such a leader must have a majority, or it
+   * would have stepped down by then.
    */
   #checkLeaderless({ engine, booted }: RunningEngine, sinceMs: number): readonly string[] {
     const { name, transport } = this.#parts.options;

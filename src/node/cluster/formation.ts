@@ -316,8 +316,9 @@ export class ClusterFormation {
   }
 
   /**
-   * True if the promise of this disk can lead to no new cluster: the founder's disk was replaced or its node is no longer
-   * configured, or the promise was given to an existing cluster, which has to add this disk. Logs what to do.
+   * True if this disk has given a promise from which no new cluster can form, and logs what to do. There are two cases. Either
+   * the founder is lost, because its disk was replaced or its node is no longer configured. Or the promise was given to an
+   * existing cluster, which still has to add this disk.
    */
   #isPromiseStuck({ formation, adopted }: FormationPromise, others: Others): boolean {
     const { clusterId } = formation;
@@ -467,7 +468,8 @@ export function checkHello(own: OwnView, theirs: Hello): string | null {
   if (own.clusterId === null || theirs.clusterId === null) return null;
   if (theirs.clusterId !== own.clusterId)
     return `cluster id ${theirs.clusterId} does not match ${own.clusterId}`;
-  // This node may have missed that a disk was replaced. The new disk may lead by now and must be able to send the log.
+  // An unknown disk id is accepted if the other node has a newer member list, because this node may have missed the replacement
+  // of that disk. The other node may be the leader by now, and must be able to send the log.
   const isNewer = theirs.configuration > own.configuration;
   if (member !== undefined && member.diskId !== theirs.diskId && !isNewer) {
     return `disk ${theirs.diskId} of ${theirs.name} was replaced by disk ${member.diskId}`;

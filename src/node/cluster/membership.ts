@@ -170,8 +170,8 @@ class Replacement {
   }
 
   /**
-   * Rule: a learner gets its vote only when it has every blob to which jobs refer at the current commit index, except those that
-   * all other nodes lack.
+   * Rule: a learner gets its vote only when it has every blob that jobs refer to at the current commit index. Blobs that no other
+   * node has are not required.
    */
   async #hasBlobs(): Promise<boolean> {
     const { requests, consensus } = this.#parts;

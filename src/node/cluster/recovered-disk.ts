@@ -7,9 +7,9 @@ import { NO_MEMBERS, writeState } from '../engine/boot.js';
 import type { Salvaged } from './salvage.js';
 
 /**
- * Number of log indexes that the new cluster skips. Its indexes then exceed those of lost entries too, so reads with a
- * `min_revision` of the old cluster need not wait. Log, consensus and revisions support indexes up to 2^53, enough for the 255
- * recoveries that the format of seqs and lease tokens allows.
+ * Number of log indexes that the new cluster skips. Its indexes are then higher than all indexes of the old cluster, even those
+ * of lost entries. So a read with a `min_revision` of the old cluster need not wait. The jumps cannot exhaust the indexes: log,
+ * consensus and revisions support up to 2^53, and the format of seqs and lease tokens allows only 255 recoveries.
  */
 const INDEX_JUMP = 2 ** 32;
 /** Name of the note in the data directory while a recovery writes log and snapshot. */

@@ -5,9 +5,9 @@ import type { PeerRequests } from '../replication/peer-requests.js';
 
 /** Delay between two requests. */
 const RETRY_MS = 1_000;
-/** Time for the answer, which comes once this node has caught up and votes. */
+/** Time limit of the request for the replacement. The answer comes only after this node has caught up and has its vote. */
 const ANSWER_MS = 600_000;
-/** Name of the note in the data directory which records that the former data was set aside because its state had diverged. */
+/** Name of a note in the data directory. The note records that the node set its data aside because its state had diverged. */
 const NOTE = 'return';
 
 interface Note {
@@ -42,7 +42,7 @@ export class SelfReplacement {
   /**
    * Sets the data aside and gives the directory a new disk id. The engine must already be stopped. `index`: log index at which
    * the state differs. Rejects if the state was already rebuilt from the other nodes once, whether or not the node has regained
-   * its vote. In that case the data is not the cause, and the node must stop.
+   * its vote. A second difference shows that the stored data is not the cause, so the node must stop.
    */
   async setAside(index: number): Promise<void> {
     const { directory, options } = this.#parts;

@@ -4,7 +4,9 @@ import type { KnownCluster } from './known-cluster.js';
 
 /** Number of clock readings kept for each peer. The reading with the shortest round trip is used. */
 const READINGS_KEPT = 5;
-/** Maximum age of a reading that is used. It is long enough to choose a successor after the leader's failure. */
+/**
+ * Maximum age of a reading that is used. Readings must remain usable after the leader has failed, until a successor is chosen.
+ */
 const READING_AGE_MAX_MS = 5_000;
 /** Resolution of the wall clock: it is read in whole milliseconds. */
 const WALL_RESOLUTION_MS = 1;
@@ -14,8 +16,8 @@ const WALL_RESOLUTION_MS = 1;
  */
 const JUMP_MS = 50;
 /**
- * A reading is used only if its maximum error is at most `limitMs` / `ERROR_DIVISOR`. The clock of a successor may differ from
- * the median by at most twice that quotient.
+ * A reading is used only if its maximum error is at most `limitMs` / `ERROR_DIVISOR`. A node qualifies as the leader's successor
+ * only if its clock is within 2 × `limitMs` / `ERROR_DIVISOR` of the median of the voters' clocks.
  */
 const ERROR_DIVISOR = 4;
 /**
@@ -86,8 +88,8 @@ export class Clocks {
   }
 
   /**
-   * True once this node has compared its clock with the clocks of a majority, or has waited a second for them. The wait counts
-   * only while this property is read at least once a second.
+   * True if this node may put time stamps on log entries. It must first have compared its clock with the clocks of a majority, or
+   * have waited a second for their readings. The wait starts again if this property is not read for more than a second.
    */
   get mayStamp(): boolean {
     if (this.#trusted !== null) return true;
@@ -170,8 +172,9 @@ export class Clocks {
   }
 
   /**
-   * Chooses among clocks that contradict each other: the earliest, because a time that is too late does more harm than
-   * one that is too early. Clocks behind the time of the log by more than the limit are skipped. If all are, the latest is used.
+   * Chooses the clock for time stamps as a last resort: the local clock was never within the limit, and no majority of the clocks
+   * agrees. Returns the earliest clock, because a time that is too late does more harm than one that is too early. Skips clocks
+   * that are more than `limitMs` behind the time of the log. If that leaves no clock, returns the latest one.
    */
   #likeliest(...bases: readonly Base[]): Base {
     const { core, clock, limitMs } = this.#parts;

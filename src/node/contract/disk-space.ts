@@ -10,8 +10,9 @@ export type DiskSpace = 'here' | 'elsewhere' | 'nowhere';
 
 /**
  * Returns where disk space for new jobs is left. Every node writes every log entry, whichever node received the job. A node whose
- * disk is nearly full may therefore still accept jobs: its disk has to store them in any case. The only condition is that a
- * majority remains if all nearly full disks fill up. For an unreachable node, its last status counts.
+ * disk is nearly full may therefore still accept jobs: its disk has to store them in any case. However, a majority of the voters
+ * must have space, so that the cluster continues even if all nearly full disks fill up. For an unreachable node, its last status
+ * counts.
  */
 export function findDiskSpace(cluster: KnownCluster, board: Pick<StatusBoard, 'of'>): DiskSpace {
   const { ownName, isDiskLow: isLow, members, membership } = cluster;

@@ -82,8 +82,8 @@ export function nameOf(members: readonly Member[], id: RaftId): string | null {
 }
 
 /**
- * As `nameOf`, but also finds a new disk that the member list does not contain yet, by the hello of its connection. The node with
- * that disk may already be the leader, and this node must answer it in order to receive the new list.
+ * As `nameOf`, but also searches the hello messages of the connected nodes. This finds a node whose new disk is not in the member
+ * list yet. Such a node may already be the leader, and this node must answer it in order to receive the new list.
  */
 export function nameOfPeer(
   members: readonly Member[],

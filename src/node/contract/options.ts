@@ -78,7 +78,7 @@ export interface NodeOptions {
   readonly segmentBytes: number;
   /** Minimum growth of the log since the last snapshot before the next one is due. */
   readonly snapshotLogBytes: number;
-  /** Size of the newest log entries that stay on disk although a snapshot contains them, for nodes that lag slightly. */
+  /** Size of the newest log entries that stay on disk after a snapshot. A node that lags slightly can catch up from them. */
   readonly keepLogBytes: number;
   /** Size of the newest log entries that are kept in memory. */
   readonly logMemoryBytes: number;

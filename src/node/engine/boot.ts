@@ -80,8 +80,8 @@ export async function boot(options: NodeOptions, directory: DataDirectory): Prom
     clusterName: options.clusterName,
     level: formation?.level,
   });
-  // Opening the log changes its files. Data of a newer version must stay unchanged, and the snapshot shows which version wrote
-  // it, so the snapshot is restored first.
+  // The snapshot is restored before the log is opened, because opening the log changes its files. If a newer version wrote the
+  // snapshot, restoring fails, and the log stays unchanged.
   if (store.newest !== null && store.damage === null) {
     try {
       await restoreNewest({ core, store, spill, clock: options.clock });
@@ -146,12 +146,14 @@ export async function boot(options: NodeOptions, directory: DataDirectory): Prom
   const lastIndex = logContinues ? outline.last : mark.index;
   const older = outline.part(mark.index + 1, lastIndex - entries.length);
   if (!logContinues && recovery.mark.index < mark.index) {
-    // A snapshot was installed, and the node stopped before its log was reset. A vote is valid only for its own term.
+    // A snapshot was installed, and the node stopped before its log was reset. If the snapshot has a later term, the stored vote
+    // is cleared, because it was cast in an earlier term.
     if (hardState.term < mark.term) hardState = { ...hardState, term: mark.term, vote: 0 };
     await wal.reset(mark, hardState);
   }
-  // Delete the note once the log exists: if the log is lost later, the node must not start from the note and vote a second time.
-  // The note must not be deleted earlier, because a snapshot without log and note means that the log was lost.
+  // Deletes the formation note once a snapshot and the log exist. Otherwise a node that later loses its log would start from the
+  // note, and could vote twice in one term. The note must not be deleted before the log exists: after a crash, the next start
+  // would find only the snapshot and conclude that the log was lost.
   if (store.newest !== null && note !== null) await directory.writeNote(FORMATION_NOTE, null);
   // The commit index in the hard state may be outside the log. Clamp it to the range from the snapshot to the last entry.
   const commit = Math.min(Math.max(hardState.commit, mark.index), lastIndex);

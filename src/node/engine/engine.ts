@@ -88,7 +88,7 @@ export class Engine {
       random: options.random,
       log,
       raftId: parts.raftId,
-      // While a snapshot is being installed, state and membership do not match, so no blob may reach a majority.
+      // While a snapshot is being installed, state and membership do not match. With NO_MEMBERS, no blob counts as stored.
       membership: () => (this.installing ? NO_MEMBERS : cluster.membership),
       upToDate: () => cluster.reachesLeader && consensus.status().commit <= core.appliedIndex,
       freeBytes: () => options.disk.freeBytes(options.directory),

@@ -14,7 +14,7 @@ import { SnapshotTurns } from '../snapshots/snapshot-turns.js';
 
 /** Interval between two runs of the periodic work. */
 export const STATUS_INTERVAL_MS = 200;
-/** One run redirects 1/25 of the connected workers, but at least 10, so that they do not all move at once. */
+/** Each run of the status loop redirects 1/25 of the connected workers, but at least 10, so that they do not all move at once. */
 const REDIRECT_ROUNDS = 25;
 const REDIRECT_MIN = 10;
 

@@ -41,8 +41,9 @@ interface Watch {
 }
 
 /**
- * Marks failed nodes at the leader. A node that sends no status for `nodeDownMs` is marked as down; a closed connection alone is
- * not enough. A node that sends its status but does not apply the log is marked as stalled, and later as down.
+ * Runs at the leader and detects failed nodes. A node that sends no status for `nodeDownMs` is marked as down; a closed
+ * connection alone is not enough. A node that sends its status but does not apply the log is marked as stalled, and later as
+ * down.
  *
  * Time counts only while this process runs and receives the statuses of a majority: otherwise the leader itself may be the node
  * that has failed. A new leader starts to count from zero.

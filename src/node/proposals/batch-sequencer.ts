@@ -8,9 +8,9 @@ import type { Clocks } from '../contract/clocks.js';
 /** Maximum size of the batches in one log entry. Only a single larger batch exceeds it. An entry stays below 1 MiB. */
 const ENTRY_BYTES = 512 * 1024;
 /**
- * While at least `BUSY_BYTES` of log entries are uncommitted, batches wait until they reach `ENTRY_MIN_BYTES` together, because
- * the fixed cost of an entry equals that of about a hundred jobs. Below `BUSY_BYTES`, batches are proposed regardless of their
- * size.
+ * While at least `BUSY_BYTES` of log entries are uncommitted, batches wait until they reach `ENTRY_MIN_BYTES` together. Fewer,
+ * larger entries are cheaper, because the overhead of one entry equals the cost of about a hundred jobs. With fewer uncommitted
+ * bytes, batches are proposed regardless of their size.
  */
 const BUSY_BYTES = 16 * 1024;
 const ENTRY_MIN_BYTES = 64 * 1024;

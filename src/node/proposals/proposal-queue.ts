@@ -229,9 +229,9 @@ export class ProposalQueue {
   }
 
   /**
-   * Ends the incarnation. `none`: the node was marked as down, and no batch in flight will be applied; all proposals wait for
-   * the next incarnation. `unknown`: the node skipped log entries, which may have contained the batches; only repeatable
-   * proposals wait, and the others fail with OUTCOME_UNKNOWN.
+   * Ends the incarnation. `applied` states what is known about the batches in flight. `none`: the node was marked as down, and no
+   * batch in flight will be applied; all proposals wait for the next incarnation. `unknown`: the node skipped log entries, which
+   * may have contained the batches; only repeatable proposals wait, and the others fail with OUTCOME_UNKNOWN.
    */
   retire(applied: 'none' | 'unknown'): void {
     this.#unpackUnsent();
@@ -329,7 +329,10 @@ export class ProposalQueue {
     call.proposal.command?.(position - call.first, result);
   }
 
-  /** Positions come in ascending order, so the search continues at the last call. */
+  /**
+   * Returns the proposal that gets the answer at this position. Answers arrive in ascending order, so the search starts at the
+   * proposal that got the previous answer.
+   */
   #callAt(position: number): PlacedProposal {
     const calls = this.#applying!.calls;
     while (position >= calls[this.#applyingCall]!.end) this.#applyingCall += 1;

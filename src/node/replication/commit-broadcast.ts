@@ -48,7 +48,7 @@ export class CommitBroadcast {
       if (isRecent || board.of(name)?.status.attached !== false) this.#prompt.add(id);
       else this.#delayed.set(name, id);
     }
-    // After an election the leader sends each commit index to all followers, until this method runs again.
+    // Null selects all followers. So if this node wins an election, it delays no commit index until this method runs again.
     consensus.setPromptFollowers(progress.length === 0 ? null : this.#prompt);
   }
 

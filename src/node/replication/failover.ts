@@ -13,8 +13,8 @@ const JITTER_MS = 5;
 /** Delay before campaigning for each voter that is a better candidate. */
 const RANK_MS = 40;
 /**
- * Minimum delay before the next round after a node has campaigned; the maximum is twice that. If no majority has confirmed the
- * loss of the leader, the delay is half of this value.
+ * Base of the delay between two rounds (see `ROUNDS_MAX`). After a campaign, the delay is one to two times this value. After a
+ * round in which no majority confirmed the loss of the leader, the delay is half of this value.
  */
 const ROUND_DELAY_MS = 150;
 /**

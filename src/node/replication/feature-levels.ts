@@ -49,8 +49,8 @@ export interface FeatureLevelsParts {
 }
 
 /**
- * Raises the feature level at the leader, once every member, learners included, has supported a higher one for
- * `settleMs`. Until then the members can still return to their older version.
+ * Runs at the leader and raises the feature level. Once every member, learners included, supports a higher level, the leader
+ * waits for `settleMs` and then raises the level. Until then the members can still return to their older version.
  */
 export class FeatureLevels {
   readonly #parts: FeatureLevelsParts;
@@ -122,7 +122,7 @@ export class FeatureLevels {
 
   /**
    * Checks which raise is possible. `waitsFor` lists the members that must be started or updated first. `next` is the highest
-   * level that all other members support, or the current level if none of them supports a higher one.
+   * level that all members outside that list support, or the current level if none of them supports a higher one.
    */
   #survey(): { readonly next: number; readonly waitsFor: readonly string[] } {
     const { core, board, clock, supports, transport, cluster } = this.#parts;

@@ -236,7 +236,7 @@ export class JobWatchers implements LiveSink {
   #end(seq: number, entry: Watched, job: JobView): void {
     if (this.#watched.get(seq) !== entry) return;
     this.#drop(seq, entry);
-    // If the start was in a skipped part of the log, only the end shows the number of the attempt.
+    // If this node installed a snapshot, it may have missed the start. So the attempt number is taken from the ended job.
     entry.attempt = job.attempt;
     sendBuffered(entry);
     for (const watcher of entry.watchers) {
@@ -266,7 +266,10 @@ function switchLease(entry: Watched, token: number): void {
   entry.bufferedBytes = 0;
 }
 
-/** True if the watchers know the attempt that the data belongs to. An ended job has no further attempt. */
+/**
+ * True if the watchers know the attempt that the data belongs to. If the job has ended, the data counts as that of its last
+ * attempt.
+ */
 function isAttemptKnown(entry: Watched): boolean {
   return entry.startedToken === entry.token || entry.end !== null;
 }
@@ -305,8 +308,8 @@ function sendBuffered(entry: Watched): void {
 }
 
 /**
- * The job as it was after each failed attempt, as far as its record still contains the attempts. The last failure of an ended job
- * is left out, because the end reports it.
+ * Returns a view of the job for each failed attempt that its record still contains, as the job was after that attempt. The last
+ * failure of an ended job is left out, because the end reports it.
  */
 function failures(job: JobView, ended: boolean): JobView[] {
   const views: JobView[] = [];

@@ -4,7 +4,8 @@ import type { ProposalQueue } from '../proposals/proposal-queue.js';
 
 /**
  * Interval at which job starts are proposed, milliseconds. A start is proposed 4 to 8 ms after it happened. Most jobs end before
- * that, and their outcome implies the start. So the outcome does not have to wait for the sync of an entry with only starts.
+ * that, and their outcome implies the start. If each start were proposed at once, the outcome of a short job would have to wait
+ * until the log entry of its start is synced.
  */
 const INTERVAL_MS = 4;
 

@@ -3,9 +3,10 @@ import { CommandBuffer } from '../proposals/command-buffer.js';
 import type { ProposalQueue } from '../proposals/proposal-queue.js';
 
 /**
- * Clients of this node that wait for foreground jobs. A job that loses its last waiting client before it runs is dropped. A
- * submission adds its client to the count in the replicated state, under the current incarnation of the node. This class reports
- * clients that stop waiting, and reports those that still wait again when a new incarnation starts.
+ * Clients of this node that wait for foreground jobs. A job that loses its last waiting client before it runs is dropped. The
+ * replicated state counts the waiting clients of a job for each incarnation of a node. A submission raises that count, and this
+ * class lowers it when a client stops waiting. A new incarnation starts without counts, so this class then reports all waiting
+ * clients again.
  */
 export class WaitingClients {
   readonly #core: Core;

@@ -2,12 +2,12 @@ import type { KnownCluster } from '../contract/known-cluster.js';
 import type { SnapshotStage, StatusBoard } from '../contract/status.js';
 
 /**
- * Staggers the nodes in the order of their names. The first node may take its snapshot at a `share` of 1 (see `mayTake`), and the
- * threshold of each further node is higher by this step. That gives a node time to learn whether the node before it has begun a
- * snapshot.
+ * Staggers the snapshots of the nodes, in the order of their names. The first node may begin when its log has grown by 100 % of
+ * the amount that makes a snapshot due. The second node may begin at 104 %, the third at 108 %, and so on. That gives each node
+ * time to learn whether the node before it has begun.
  */
 const THRESHOLD_STEP = 0.04;
-/** From this `share` on, a node no longer waits for the snapshots of other nodes. */
+/** A node stops waiting for other nodes once its log has grown by this multiple of the amount that makes a snapshot due. */
 export const FORCED_SHARE = 1.5;
 
 export interface SnapshotTurnsParts {

@@ -16,8 +16,8 @@ import type { SnapshotTurns } from './snapshot-turns.js';
 /** Maximum time of work on a snapshot in one turn of the event loop. */
 const SLICE_MS = 2;
 /**
- * If the last snapshot wrote more than `everyLogBytes`, the next one is due when the log has grown by as many bytes, but at the
- * latest after this multiple of `everyLogBytes`.
+ * A snapshot is due when the log has grown by as many bytes as the previous snapshot wrote. The required growth is at least
+ * `everyLogBytes`, and at most this multiple of `everyLogBytes`.
  */
 export const INTERVAL_FACTOR_MAX = 4;
 
@@ -46,8 +46,9 @@ export interface SnapshotsParts {
 }
 
 /**
- * Takes snapshots of the state of this node, a part per turn of the event loop while entries are applied. Sends snapshots to
- * followers whose missing log entries are no longer stored, and receives snapshots from the leader.
+ * Takes snapshots of the state of this node. A snapshot is written over many turns of the event loop, and the node continues to
+ * apply entries meanwhile. Sends snapshots to followers whose missing log entries are no longer stored, and receives snapshots
+ * from the leader.
  */
 export class Snapshots {
   readonly #parts: SnapshotsParts;
@@ -95,9 +96,9 @@ export class Snapshots {
     // Only applied entries count, because a snapshot covers only those. After a start, much of the log may be unapplied.
     const { newest } = store;
     const grown = wal.bytesBetween((newest?.mark.index ?? 0) + 1, core.appliedIndex);
-    // A snapshot writes every changed page. If jobs do not end in the order of their seq, that can be the whole state. To limit
-    // this cost, a large snapshot delays the next one. A nearly full disk gets no delay, because only a snapshot releases log
-    // space.
+    // A snapshot writes every changed page. If jobs do not end in the order of their seq, the changes are scattered and can
+    // affect every page. To limit this cost, a large snapshot delays the next one. A nearly full disk gets no delay, because only
+    // a snapshot releases log space.
     const written = cluster.isDiskLow ? 0 : (newest?.written ?? 0);
     const due = Math.min(Math.max(everyLogBytes, written), everyLogBytes * INTERVAL_FACTOR_MAX);
     if (turns.mayTake(grown / due)) void this.take();

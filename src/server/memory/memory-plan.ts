@@ -21,9 +21,10 @@ export interface MemoryPlan {
 const SEMI_SPACE_MAX_MIB = 64;
 const SLACK_MAX_BYTES = 128 * MIB;
 /**
- * Environment variables of glibc. By default, glibc gives each thread its own arena, and arenas keep freed memory. glibc also
- * raises the size up to which buffers come from arenas: a node that has read a long log then holds up to 150 MiB of unused memory.
- * With this fixed threshold, buffers of 128 KiB and more are returned to the system, at the cost of additional system calls.
+ * Environment variables of glibc. By default, glibc gives each thread its own arena, and arenas keep freed memory. Buffers below
+ * a size threshold come from the arenas, and glibc raises that threshold while the process runs. A node that has read a long log
+ * then holds up to 150 MiB of unused memory. With the fixed threshold set here, freed buffers of 128 KiB and more are returned to
+ * the system, at the cost of additional system calls.
  */
 const ALLOCATOR = { MALLOC_ARENA_MAX: '2', MALLOC_MMAP_THRESHOLD_: String(128 * 1024) };
 /** Smallest memory limit for which unused memory in the allocator does not matter, bytes. */

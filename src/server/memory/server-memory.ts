@@ -7,7 +7,10 @@ const MIB = 1024 * 1024;
 const MIN_MIB = MEMORY_MIN_BYTES / MIB;
 
 export interface ServerMemory {
-  /** Configuration in which the plan sets `jobs-memory-bytes`, unless the user has set it. */
+  /**
+   * Configuration of the server. Its `jobs-memory-bytes` comes from `plan`, unless there is no plan or the user has set the
+   * value.
+   */
   readonly config: ServerConfig;
   /** Null without a limit: the node then uses the defaults of its settings. */
   readonly plan: MemoryPlan | null;
@@ -18,8 +21,8 @@ export interface ServerMemory {
 }
 
 /**
- * Divides the memory limit of a server: `memory-limit-bytes`, otherwise the limit of its container. Throws `ConfigError` if the
- * limit is below the minimum.
+ * Plans how a server uses its memory. The limit is `memory-limit-bytes` if that is set, otherwise the limit of the container.
+ * Throws `ConfigError` if the limit is below the minimum.
  */
 export function serverMemory(config: ServerConfig, root = '/'): ServerMemory {
   const given = config.values[SETTING];
