@@ -24,11 +24,12 @@ export const LOG_EVENTS = {
   'formation.peers_missing': 'waiting for all configured peers before the cluster can form',
   'formation.founder_waiting':
     'waiting for the founding node to propose the cluster: see the log of that node',
-  'formation.member_waiting': 'waiting for a member of the cluster that this node began to join',
+  'formation.member_waiting':
+    'this node began to join an existing cluster and is waiting for one of its members',
   'formation.cluster_exists':
     'the data directory is empty and the cluster exists: waiting to be added (gearmesh cluster replace)',
   'formation.founder_lost':
-    'the founding node lost its data after this node had agreed to its cluster. If all configured nodes are waiting like this one and ' +
+    'the founding node lost its data after this node had agreed to form a cluster with it. If all configured nodes are waiting like this one and ' +
     'none belongs to a cluster, no job was ever accepted: stop all nodes, empty their data directories, and start them again',
   'formation.data_set_aside':
     'the data of this node was set aside, and no member of its cluster is reachable: this node waits and forms no new cluster',

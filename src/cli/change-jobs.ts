@@ -20,7 +20,7 @@ export interface ChangeSummary {
 
 /**
  * Calls `change` for all jobs that match the filter and were accepted before this call, the oldest first. Skips jobs whose state
- * has changed. Rejects with the first other error.
+ * has changed. Any other error stops the work, and the function rejects with it.
  */
 export async function changeJobs(
   client: Client,

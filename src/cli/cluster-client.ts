@@ -18,8 +18,8 @@ export interface ClusterFlags {
 
 const DEFAULT_ENDPOINT = '127.0.0.1:7730';
 /**
- * Time after which a command without --timeout fails if every node refuses connections, milliseconds. A node can restart within
- * this time.
+ * A command without --timeout fails once all nodes have refused connections for this many milliseconds. That is long enough for a
+ * node to restart.
  */
 const REFUSED_MS = 2_000;
 
@@ -115,7 +115,9 @@ async function explainFailure(
   return new CliError(exit === 'TIMEOUT' && isCertain ? 'UNAVAILABLE' : exit, `${trouble}; ${message}`, hint);
 }
 
-/** Extracts the string literals from the SDK's `Reason`. That type also allows any string, for reasons of later servers. */
+/**
+ * Extracts the string literals from the SDK's `Reason`. That type also allows any string, because newer servers may add reasons.
+ */
 type Named<R> = R extends string ? (string extends R ? never : R) : never;
 
 /** Exit code of each error reason. A reason that is missing here is a compile error. */

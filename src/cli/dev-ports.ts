@@ -21,8 +21,8 @@ export async function portError(port: number): Promise<string | null> {
 const EPHEMERAL_PORTS_FROM = 32_768;
 
 /**
- * Finds a base port for which all ports of a dev cluster are free. Tries `from`, then higher ports in steps of 10 per node.
- * Returns null if there is none.
+ * Finds a base port for which all ports of a dev cluster are free. Tries `from` first. Each further try is `10 * nodes` ports
+ * higher. Returns null if there is none.
  */
 export async function freeBasePort(nodes: number, from: number): Promise<number | null> {
   for (let base = from; base + 10 * nodes < EPHEMERAL_PORTS_FROM; base += 10 * nodes) {

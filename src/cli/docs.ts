@@ -15,14 +15,15 @@ Scripts can rely on the exit codes below and on the JSON of \`--json\`, to which
 contains only the result of a command. Messages for people go to standard error.
 
 Commands find the cluster with \`--endpoint\` or \`GEARMESH_ENDPOINT\`; the default is \`127.0.0.1:7730\`. With the addresses of
-several nodes, separated by commas, a command still works when one of them is down. Commands connect directly unless
-\`grpc_proxy\` is set to a proxy ([protocol.md](protocol.md#grpc-from-any-language)). The settings of \`gearmesh server\` are described in
-[configuration.md](configuration.md).
+several nodes, separated by commas, a command still works when one of them is down. Commands use a proxy only if the environment
+variable \`grpc_proxy\` names one ([protocol.md](protocol.md#grpc-from-any-language)). The settings of \`gearmesh server\` are
+described in [configuration.md](configuration.md).
 
 If the cluster is unreachable or has no leader, a command prints that on standard error after a second and keeps trying. Without
 \`--timeout\` the command fails after 2 s if every node refuses connections, and after 30 s if the cluster does not answer for another
-reason. With \`--timeout 60s\` it waits up to 60 s, for example for a cluster that is starting. Without \`--timeout\`, a command that
-waits for a job has no time limit once the cluster has answered. The tables below name the commands with other time limits.
+reason. With \`--timeout 60s\` it waits up to 60 s, for example for a cluster that is starting. Once the cluster has answered, a
+command that waits for a job keeps waiting until the job ends, unless \`--timeout\` is given. If a command has other time limits,
+the description of its \`--timeout\` names them.
 
 In the tables below, \`<DURATION>\` is a number with a unit, for example \`500ms\`, \`30s\`, \`10min\`, \`2h\` or \`7d\`; a number without a
 unit is in milliseconds. \`<DATE-TIME>\` is a date and time, for example \`2030-01-31T12:00:00Z\`. [glossary.md](glossary.md) explains

@@ -9,8 +9,10 @@ import { program } from './program.js';
 import { replaceProcess } from './replace-process.js';
 
 /**
- * Runs a command line, given without the paths of Node.js and the script. Returns the exit code. Also accepts the `args` of a
- * node from `dev --json`, after `gearmesh` or `gearmesh server`.
+ * Runs a command line, given without the paths of Node.js and the script. Returns the exit code.
+ *
+ * `dev --json` prints the command line of each node as `args`, which do begin with these paths. To restart a node, a user may
+ * append its `args` unchanged to `gearmesh` or `gearmesh server`.
  */
 export async function run(args: readonly string[], context: CliContext): Promise<number> {
   try {

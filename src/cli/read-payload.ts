@@ -4,9 +4,9 @@ import { CliError } from './cli-error.js';
 import type { CliContext } from './context.js';
 
 /**
- * Returns the payload of a job: the argument, the content of the file, or standard input. Standard input is used for `-`, and if
- * there is neither an argument nor a file and standard input is not a terminal. Files and standard input are read while they are
- * sent.
+ * Returns the payload of a job: the argument, the content of the file, or standard input. The argument `-` selects standard
+ * input. Without an argument and without a file, standard input is also used, unless it is a terminal. Files and standard input
+ * are read while they are sent.
  */
 export function readPayload(
   context: CliContext,

@@ -9,7 +9,7 @@ export interface ProcessStart {
 /**
  * Restarts this program in the same process with other flags of Node.js. Process id, signals, standard streams and arguments stay
  * the same. Returns only if that is impossible: before Node.js 22.15, on Windows, and in a process with an IPC channel to its
- * parent, which would be lost.
+ * parent (the restart would lose the channel).
  */
 export function replaceProcess({ flags, environment }: ProcessStart): void {
   // Only the types of newer releases of Node.js declare execve.

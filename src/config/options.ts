@@ -85,7 +85,7 @@ export const OPTIONS = {
     placeholder: 'HOST-{i}:PORT',
     expected: 'a peer address that contains {i}, e.g. gearmesh-{i}.gearmesh-peers:7731',
     valid: (value) => value === '' || value.includes('{i}'),
-    help: 'Pattern that replaces --peers. It gives one address for each {i} from 0 to --replicas minus 1. The name of a node is the part of its host name before the first dot.',
+    help: 'Pattern for the peer addresses of all nodes, as an alternative to --peers. {i} stands for the number of a node: with --replicas 3, the numbers are 0, 1 and 2. The name of a node is the part of its host name before the first dot.',
   }),
   replicas: count(0, {
     section: 'Cluster',
@@ -115,7 +115,7 @@ export const OPTIONS = {
     section: 'Cluster',
     min: 100,
     max: 10 * MINUTE,
-    help: 'Longest time by which a node may be late in applying the log. The workers of a slower node get no jobs until the node has caught up.',
+    help: 'Time within which a node must apply a log entry after the entry was committed. The workers of a slower node get no jobs until the node has caught up.',
   }),
   'redirect-ms': ms(3 * SECOND, {
     section: 'Cluster',
@@ -127,13 +127,13 @@ export const OPTIONS = {
     section: 'Cluster',
     min: 100,
     max: 60 * MINUTE,
-    help: "Largest difference between the leader's clock and the median of the voters' clocks. With a larger difference, the leader hands over leadership to a voter whose clock is closer to the median.",
+    help: "Largest allowed difference between the leader's clock and the median of the voters' clocks. With a larger difference, the leader hands over leadership to a voter whose clock is closer to the median.",
   }),
   'upgrade-settle-ms': ms(60 * MINUTE, {
     section: 'Cluster',
     min: 0,
     max: 365 * DAY,
-    help: 'Time for which all nodes must run a version that supports the next feature level before the leader raises the level. After the raise, the nodes cannot return to the older version.',
+    help: 'Time that the leader waits before it raises the feature level. The wait begins once all nodes support the next level. After the raise, the nodes cannot return to the older version.',
   }),
   'feature-level-max': count(0, {
     section: 'Cluster',
@@ -158,7 +158,7 @@ export const OPTIONS = {
     section: 'Storage',
     min: MiB,
     max: 64 * GiB,
-    help: 'Number of bytes by which the log on disk grows before the node takes the next snapshot. Large snapshots are taken less often: if the last snapshot wrote more bytes than this setting, that number is used instead, up to four times this setting.',
+    help: 'Number of bytes by which the log on disk grows before the node takes the next snapshot. If the last snapshot wrote more bytes than that, the node waits until the log has grown by as many bytes as that snapshot wrote. At the latest, a snapshot is due when the log has grown by four times this setting.',
   }),
   'keep-log-bytes': bytes(32 * MiB, {
     section: 'Storage',
@@ -249,7 +249,7 @@ export const OPTIONS = {
   'jobs.dedupe-window-min-ms': ms(initial.dedupeWindowMinMs, {
     section: 'Jobs',
     ...SETTING_BOUNDS.dedupeWindowMinMs,
-    help: 'Minimum length of the dedupe window (jobs.dedupe-window-ms), which becomes shorter when limits.dedupe-entries-max is reached.',
+    help: 'Minimum length of the dedupe window (jobs.dedupe-window-ms). When limits.dedupe-entries-max is reached, the cluster shortens the window, but not below this length.',
   }),
 
   'retry.max-attempts': count(initial.maxAttempts, {
@@ -283,7 +283,7 @@ export const OPTIONS = {
   'retry.attempts-kept': count(initial.attemptsKept, {
     section: 'Retries',
     ...SETTING_BOUNDS.attemptsKept,
-    help: 'Number of ended attempts that each job keeps, including their errors. Needs feature level 2.',
+    help: 'Maximum number of unsuccessful attempts that each job keeps, with their errors. A running or successful attempt does not count. Needs feature level 2.',
   }),
 
   'workers.session-grace-ms': ms(initial.sessionGraceMs, {
@@ -315,32 +315,32 @@ export const OPTIONS = {
   'limits.payload-bytes-max': bytes(initial.payloadBytesMax, {
     section: 'Limits',
     ...SETTING_BOUNDS.payloadBytesMax,
-    help: 'Size up to which a payload or result is stored in the log. A larger one is stored as a blob, a file outside the log, up to limits.blob-bytes-max. The payload of a schedule, a data chunk and the details of an error cannot be larger than limits.payload-bytes-max.',
+    help: 'Size up to which a payload or result is stored in the log. A larger one is stored as a blob, a file outside the log (see limits.blob-bytes-max). Data chunks, error details and the payloads of schedules cannot be blobs, so this setting is their maximum size.',
   }),
   'limits.jobs-max': count(initial.jobsMax, {
     section: 'Limits',
     ...SETTING_BOUNDS.jobsMax,
-    help: 'Maximum number of jobs in the whole cluster that have not ended.',
+    help: 'Maximum number of unfinished jobs in the whole cluster.',
   }),
   'limits.jobs-per-function-max': count(initial.jobsPerFunctionMax, {
     section: 'Limits',
     ...SETTING_BOUNDS.jobsPerFunctionMax,
-    help: 'Maximum number of jobs of one function that have not ended.',
+    help: 'Maximum number of unfinished jobs of one function.',
   }),
   'limits.retained-jobs-max': count(initial.retainedJobsMax, {
     section: 'Limits',
     ...SETTING_BOUNDS.retainedJobsMax,
-    help: 'Maximum number of ended jobs that are kept with their results. Above the limit, jobs are deleted: the ended jobs are grouped by function and state, and one of the largest groups loses its oldest job. At feature level 1, the job that ended first is deleted.',
+    help: 'Maximum number of ended jobs that are kept with their results. Ended jobs with the same function and state form a group. Above the limit, the cluster deletes the oldest job of one of the largest groups. At feature level 1, it ignores the groups and deletes the job that ended first.',
   }),
   'limits.retained-bytes-max': bytes(initial.retainedBytesMax, {
     section: 'Limits',
     ...SETTING_BOUNDS.retainedBytesMax,
-    help: 'Largest total size of the payloads and results of ended jobs. 0: no limit. Above the limit, jobs are deleted: the ended jobs are grouped by function and state, and one of the groups with the most bytes loses its oldest job. Jobs that ended within the last minute are kept. Needs feature level 2.',
+    help: 'Largest total size of the payloads and results of ended jobs. 0: no limit. Ended jobs with the same function and state form a group. Above the limit, the cluster picks one of the groups with the most bytes and deletes its oldest job. Jobs that ended within the last minute are kept. Needs feature level 2.',
   }),
   'limits.dedupe-entries-max': count(initial.dedupeEntriesMax, {
     section: 'Limits',
     ...SETTING_BOUNDS.dedupeEntriesMax,
-    help: 'Maximum number of job ids that are remembered to recognise repeated submissions.',
+    help: 'Maximum number of ids that are remembered to recognise repeated submissions. The ids of jobs that are still stored do not count.',
   }),
   'limits.functions-max': count(initial.functionsMax, {
     section: 'Limits',
@@ -381,7 +381,7 @@ export const OPTIONS = {
   'limits.sweep-steps': count(initial.sweepSteps, {
     section: 'Limits',
     ...SETTING_BOUNDS.sweepSteps,
-    help: 'Maximum number of steps per log entry for a large operation, such as a purge or the cleanup after the loss of a node. The operation continues in later log entries.',
+    help: 'Maximum number of steps per log entry for a large operation, such as a purge or the cleanup after the loss of a node. A step is, for example, the deletion of one job. The operation continues in later log entries.',
   }),
   'limits.schedules-max': count(initial.schedulesMax, {
     section: 'Limits',

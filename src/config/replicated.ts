@@ -31,7 +31,7 @@ export function findReplicated(name: string): ReplicatedOption | string {
   return `unknown cluster setting ${name}${suggestion(name, names)}`;
 }
 
-/** Returns one description for each given setting that differs from the cluster's value. It contains both values. */
+/** Describes each given setting that differs from the cluster's value. Each description contains both values. */
 export function differentSettings(given: Partial<Settings>, cluster: Settings): string[] {
   return REPLICATED.flatMap(({ name, setting, option }) => {
     const value = given[setting];

@@ -87,7 +87,7 @@ const jobs: readonly ScrapedMetric[] = [
   ),
   perPriority(
     'gearmesh_queue_jobs_max',
-    'Number of unfinished jobs of the function at which submissions of this priority are rejected. 0: no limit.',
+    'Limit of the queue: submissions of this priority are rejected while the function has at least this many unfinished jobs. 0: no limit.',
     (one) => one.jobsMax,
   ),
   perFunction(
@@ -113,7 +113,7 @@ const jobs: readonly ScrapedMetric[] = [
   perFunction(
     'gauge',
     'gearmesh_queue_credits',
-    'Free credits: the number of jobs that can be assigned to the worker sessions of the function now. A session with several functions counts for each of them.',
+    'Free credits of the worker sessions that offer the function: the number of further jobs that they can take now. A session with several functions counts for each of its functions.',
     (q) => q.credits,
   ),
   perFunction(
@@ -139,7 +139,7 @@ const jobs: readonly ScrapedMetric[] = [
   ofState('gearmesh_node_sessions', 'Worker sessions connected to this node.', (s) => s.local.sessions),
   ofState(
     'gearmesh_node_credits',
-    'Free credits: the number of jobs that can be assigned to the worker sessions connected to this node now.',
+    'Free credits of the worker sessions connected to this node: the number of further jobs that they can take now.',
     (s) => s.local.credits,
   ),
   ofState(
@@ -220,7 +220,7 @@ const raft: readonly ScrapedMetric[] = [
   ),
   ofState(
     'gearmesh_state_hash_agreement',
-    '0 if the state of another node differs at the same log index, which is an error; otherwise 1.',
+    'Normally 1. 0 indicates an error: this node and another node have different states at the same log index.',
     (s) => (s.hash.agrees ? 1 : 0),
   ),
   {
@@ -335,7 +335,7 @@ const peers: readonly ScrapedMetric[] = [
   {
     name: 'gearmesh_peer_lag_entries',
     type: 'gauge',
-    help: 'Number of log entries committed on this node that the peer has not applied, according to its last status.',
+    help: 'Number of log entries by which the peer is behind: the commit index of this node minus the applied index that the peer last reported.',
     labels: ['peer'],
     read: ({ source }) =>
       source
@@ -378,7 +378,7 @@ const listeners: readonly ScrapedMetric[] = [
   {
     name: 'gearmesh_connections_refused_total',
     type: 'counter',
-    help: 'Client connections that were refused because of the limit of the listener or the limit of open files.',
+    help: 'Client connections that were refused because the listener reached its connection limit or the process reached its limit of open files.',
     labels: ['listener'],
     read: ({ source }) =>
       source.refusedConnections().map(({ listener, count }) => ({ labels: { listener }, value: count })),

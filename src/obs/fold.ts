@@ -22,8 +22,8 @@ export interface FunctionReading {
 
 /**
  * Limits the number of series. The first `functionsMax` functions get their own series; all others are summed. A deleted function
- * still counts towards `functionsMax`. If a summed function took its place, the sum would lose the counts of that function, but
- * counters must never fall.
+ * still counts towards `functionsMax`. Otherwise one of the summed functions would get its own series, and its counts would leave
+ * the sum. The sum would then fall, which a counter must never do.
  */
 export class FunctionFold {
   readonly #functionsMax: number;

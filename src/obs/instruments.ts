@@ -5,7 +5,7 @@ export interface Sample {
   readonly metricName?: string;
 }
 
-/** Label value of the series that sums all label values above the limit of series. */
+/** Once a metric has its maximum number of series, further label values are summed in one series with this label value. */
 export const OTHER = '(other)';
 
 /** Histogram with fixed buckets. An observation needs no allocation and no lookup of labels. */

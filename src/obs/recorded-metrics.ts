@@ -29,7 +29,7 @@ export const HISTOGRAMS = {
   },
   batch: {
     name: 'gearmesh_batch_answers',
-    help: 'Number of commands in a batch of this node for which a caller expects a response.',
+    help: 'Number of commands in each batch that this node sends. A command counts only if a caller expects a response to it.',
     bounds: [1, 2, 4, 8, 16, 32, 64, 128, 256, 512, 1_024, 4_096],
   },
   sync: {
@@ -68,7 +68,7 @@ export const COUNTERS = {
   },
   snapshotsFailed: {
     name: 'gearmesh_snapshots_failed_total',
-    help: 'Snapshots that could not be stored because the disk was full: those of this node and those received from other nodes.',
+    help: 'Snapshots that this node could not store because its disk was full, including snapshots received from other nodes.',
     labels: [],
   },
   rpc: {
@@ -78,7 +78,7 @@ export const COUNTERS = {
   },
   errors: {
     name: 'gearmesh_errors_total',
-    help: 'Errors returned over gRPC, for whole calls or for single items such as one job of a call, by reason (see docs/errors.md).',
+    help: 'Errors returned over gRPC, by reason (see docs/errors.md). Errors of single items count too, such as one rejected job in SubmitJobs.',
     labels: ['reason'],
   },
   gearmanPackets: {

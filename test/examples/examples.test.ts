@@ -190,7 +190,7 @@ const COMMANDS: Readonly<Record<string, Expected>> = {
   'gearmesh cluster transfer n2': { stdout: /n2/ },
   'gearmesh cluster status --endpoint 127.0.0.1:7740 --eventual --json': { stdout: /^\{"cluster":"test"/ },
   'gearmesh cluster transfer': { stdout: /leader n[13]/ },
-  'gearmesh cluster replace n3': { before: wipe, stdout: /n3 is a voter again/ },
+  'gearmesh cluster replace n3': { before: wipe, stdout: /n3 is a voter/ },
   'gearmesh cluster can-restart n2': { stdout: /^n2 can be restarted now: 2 of 3 voters remain/ },
   'gearmesh cluster can-restart n2 --timeout 10min && systemctl restart gearmesh': { stdout: /^n2 can be/ },
   'gearmesh cluster upgrade': { stdout: /^the cluster uses feature level \d/ },

@@ -33,9 +33,7 @@ async function run(...args: string[]): Promise<string> {
 async function replaceAndWork(cluster: RealCluster, alone: RealNode, ids: readonly string[]): Promise<void> {
   const others = cluster.nodes.filter((node) => node !== alone);
   for (const { name } of others) {
-    expect(await run('cluster', 'replace', name, '--endpoint', alone.grpc)).toBe(
-      `${name} is a voter again\n`,
-    );
+    expect(await run('cluster', 'replace', name, '--endpoint', alone.grpc)).toBe(`${name} is a voter\n`);
   }
   await cluster.ready();
   const worker = await startWorker(cluster, 'reverse');

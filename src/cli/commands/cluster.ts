@@ -25,7 +25,8 @@ export function clusterCommand(context: CliContext): CliCommand {
 
 const STATUS_NOTES = `With --json: {"cluster","cluster_id","leader","term","hash_disagreement","feature_level","nodes":[{"id","role",
 "condition","applied_index","commit_index","state_hash","state_hash_index",…},…],…}. Without a leader, "leader" is null.
-A node with the condition "empty" (in the table "empty disk") lost its data: add the node again with "gearmesh cluster replace".`;
+The condition "empty" ("empty disk" without --json) means that a node lost its data. To add such a node to the cluster again, run
+"gearmesh cluster replace".`;
 
 function statusCommand(context: CliContext): CliCommand {
   const status = command(
@@ -119,7 +120,7 @@ const REPLACE_NOTES = `After the loss of a disk, first start the node under its 
 data damaged has already set the data aside and needs no restart.
 
 The command removes the old member from the cluster, adds the node as a learner, and makes the node a voter when it has caught
-up. The command prints each step on standard error.`;
+up. The command prints each step on standard error. If the node is already a voter with its current disk, nothing changes.`;
 
 function replaceCommand(context: CliContext): CliCommand {
   const replace = command(
@@ -139,21 +140,21 @@ function replaceCommand(context: CliContext): CliCommand {
           onProgress: (line) => printNotice(context, line),
         });
         if (flags.json) printJson(context, { node, replaced: true, revision });
-        else print(context, `${node} is a voter again`);
+        else print(context, `${node} is a voter`);
       }),
     );
 }
 
 const RECOVER_NOTES = `Use the command if the disks of a majority are lost or damaged. Without --yes the command changes nothing: it prints
-what the data of the node would restore and what would be lost. Run it without --yes for each node, and choose the node with the
-highest log entry. docs/operations.md describes all steps.
+what the data of the node would restore and what would be lost. Run it without --yes for each node, and choose the node for which
+it prints the highest log entry number. docs/operations.md describes all steps.
 
-Before you use --yes, switch off every machine that you cannot reach and whose node may still run, and keep it off. With its old
-data, such a node could continue as a second cluster.
+A node that is unreachable may still be running, and could continue as a second cluster with its old data. Before you use --yes,
+switch off the machine of every such node, and keep it off.
 
 With --yes the node continues as a new cluster with one voter. Jobs that were running return to their queues. Then add each
-other node again with "gearmesh cluster replace NODE". Before that, start the node with an empty data directory, unless it found
-its data damaged and set the data aside by itself.
+other node again with "gearmesh cluster replace NODE". Start each of them with an empty data directory before you add it. A node
+that found its data damaged has already set the data aside and needs no restart.
 
 With --json: {"node","recovered","jobs","as_of","log_index","lost_log_entries","lost_jobs_max","lost_schedules_max","losses",
 "cluster_id","revision","grpc","others"}. "cluster_id" and "revision" are null unless the cluster was recovered.`;

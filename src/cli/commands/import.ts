@@ -32,8 +32,8 @@ If a client of the gearmand waits for a job, the job runs in the cluster and its
 workers that are connected to the cluster. Jobs that the cluster rejects, for example because the payload or a name is too long,
 stay in gearmand. The command reports them and ends with exit code 1.
 
-If the command ends early, gearmand handles the jobs in transit like jobs of a lost worker: if gearmand runs with
---job-retries, each of these jobs loses one attempt.`;
+If the command ends early, it may have taken jobs that it has not completed. gearmand treats them like the jobs of a lost worker
+and queues them again. If gearmand runs with --job-retries, each of these jobs loses one attempt.`;
 
 export function importCommand(context: CliContext): CliCommand {
   const root = command('import', 'Import jobs from another job server.').example(

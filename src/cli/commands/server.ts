@@ -66,8 +66,8 @@ function canReadAgain(file: string | undefined): boolean {
 }
 
 /**
- * Restarts the program if flags of Node.js or environment variables of the memory plan are missing. Values that the user has set
- * take precedence.
+ * The server needs certain flags of Node.js, and the memory plan can require environment variables for the allocator. If any of
+ * them is missing, restarts the program with them. Values that the user has set take precedence.
  */
 function restartIfNeeded(context: CliContext, plan: MemoryPlan | null): void {
   const flags = missingFlags(engineFlags(plan), process.execArgv, context.environment.NODE_OPTIONS);

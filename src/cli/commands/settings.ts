@@ -20,8 +20,8 @@ export function settingsCommand(context: CliContext): CliCommand {
 }
 
 /**
- * Returns the key of a setting in the SDK, and the factor from its value in the SDK to that of the option: the SDK has fractions,
- * the option has permille.
+ * Returns the key of a setting in the SDK. `scale` converts a value of the SDK to the unit of the option. It is 1,000 for options
+ * in permille, which the SDK gives as fractions: 0.2 in the SDK is 200 in the option.
  */
 function sdkKeyOf({ setting, option }: ReplicatedOption): { key: keyof ClusterSettings; scale: number } {
   const key = setting.replace(/Permille$/, '') as keyof ClusterSettings;

@@ -27,10 +27,10 @@ interface SubmitFlags extends ClusterFlags {
   readonly meta?: Readonly<Record<string, string>>;
 }
 
-const NOTES = `The payload is the argument, the content of --file, or standard input. Standard input is used if the argument is "-",
-or if there is neither an argument nor --file and standard input is not a terminal. The command waits for the first data of
-standard input without a time limit. After that, it fails if no data arrives for 30 s. If --timeout is given, it limits both
-waits. The maximum size of a payload is the cluster setting limits.blob-bytes-max.
+const NOTES = `The payload is the argument, the content of --file, or standard input. The argument "-" selects standard input.
+Without an argument and without --file, the command also reads standard input, unless that is a terminal. The command waits
+indefinitely for the first data on standard input. After that, it fails if no data arrives for 30 s. If --timeout is given, it
+limits both waits. The maximum size of a payload is the cluster setting limits.blob-bytes-max.
 
 Without --wait, the command prints the id of the job as soon as the job is on disk on a majority of the nodes. With --wait, it
 prints the data that the worker sends while the job runs, and then the result, both without changes. Ctrl-C and --timeout end the
@@ -42,8 +42,8 @@ job succeeded: {"job_id","state","attempt","content_type","result"}. With --wait
 UTF-8, the field is in base 64 and called "result_base64" or "data_base64".
 
 Submitting again with the same --id returns the existing job instead of creating a second one. If the command cannot tell whether
-the job was accepted, for example because --timeout passed, its exit code is 9, and standard error contains the id with which to
-repeat the command.`;
+the job was accepted, for example because --timeout passed, it exits with code 9 and prints the id of the job on standard error.
+Repeat the command with this id as --id.`;
 
 export function submitCommand(context: CliContext): CliCommand {
   const submit = command('submit', 'Submit a job.')
@@ -83,7 +83,7 @@ export function submitCommand(context: CliContext): CliCommand {
     )
     .example(
       'gearmesh submit reverse "once" --unique once --json',
-      'Have at most one job with this unique key waiting or running',
+      'Submit the job unless a job with this unique key is waiting or running',
     )
     .action((name: string, payload: string | undefined, flags: SubmitFlags, self: CliCommand) => {
       if (flags.wait && flags.background) self.error('error: --wait and --background cannot be combined');

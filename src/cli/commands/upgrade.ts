@@ -56,9 +56,9 @@ export function canRestartCommand(context: CliContext): CliCommand {
     );
 }
 
-const UPGRADE_NOTES = `The leader raises the feature level automatically when all nodes have run a version that supports the next level for
-an hour (--upgrade-settle-ms). This command does not wait for that. The change cannot be undone: older versions then refuse to start
-with the data. Exit code 7: a node does not support the next level, or is not running.`;
+const UPGRADE_NOTES = `Once all nodes support the next feature level, the leader waits an hour (the server setting
+upgrade-settle-ms) and then raises the level automatically. This command skips the wait. The change cannot be undone: older
+versions then refuse to start with the data. Exit code 7: a node does not support the next level, or is not running.`;
 
 export function upgradeCommand(context: CliContext): CliCommand {
   const upgrade = command(

@@ -22,7 +22,10 @@ interface WorkFlags extends ClusterFlags {
   readonly quiet?: boolean;
 }
 
-/** Largest blob that the worker downloads before the job starts, bytes. With 1, blobs are streamed to the command instead. */
+/**
+ * Largest blob that the worker downloads before the job starts, bytes. The value is so low that blobs are streamed to the command
+ * instead.
+ */
 const PAYLOAD_BYTES_MAX = 1;
 /** sysexits.h: the input is invalid, so a retry cannot succeed. */
 const EX_DATAERR = 65;

@@ -53,8 +53,8 @@ export function toSubmission(job: AssignedJob): Submission | string {
 }
 
 /**
- * Times in ids are rounded to this step, so they are at most half a minute ahead. The cluster rejects ids that are more than a
- * minute ahead, which leaves half a minute for clock differences.
+ * The timestamp in an id is rounded to the nearest minute, so it can be up to half a minute in the future. The cluster accepts
+ * ids that are up to a minute in the future. That leaves half a minute for clock differences.
  */
 const ID_STEP_MS = 60_000;
 const RANDOM_BYTES = 10;
@@ -65,8 +65,8 @@ const TIME_CHARACTERS = 10;
  * Derives an id from the job. Two imports whose times round to the same minute give the same id, so the cluster creates the job
  * only once.
  *
- * `instance` identifies the process of the gearmand, because the numbers of handles start again after a restart. `wallMs`:
- * milliseconds since 1970-01-01 UTC.
+ * `instance` identifies the process of the gearmand. It is needed because a restarted gearmand reuses its handles for other jobs.
+ * `wallMs`: milliseconds since 1970-01-01 UTC.
  */
 export function importId(instance: string, job: AssignedJob, wallMs: number): string {
   const hash = createHash('sha256');

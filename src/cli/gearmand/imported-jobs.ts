@@ -2,9 +2,11 @@ import type { Client } from '../../client/index.js';
 import { jobPartOfId } from './assigned-job.js';
 
 /**
- * Finds jobs that an earlier import may have submitted to the cluster without completing them in the gearmand. Returns their ids
- * by `jobPartOfId`. For the gearmand, an interrupted import is a lost worker, so the handles of such jobs are in `lost`. If
- * `lost` is empty, no jobs are read, and the call only checks that the cluster answers.
+ * Finds jobs that an earlier import may have submitted to the cluster without completing them in the gearmand. Returns the ids of
+ * all jobs of `functions` in the cluster, keyed by `jobPartOfId`.
+ *
+ * `lost` contains the handles of the jobs whose worker the gearmand has lost. An interrupted import counts as such a worker. So
+ * if `lost` is empty, there is nothing to find, and the call only checks that the cluster answers.
  */
 export async function findImportedJobs(
   client: Client,

@@ -19,11 +19,11 @@ const WINDOW_JOBS_FIRST = 4;
 const WINDOW_JOBS = 512;
 /** Approximate limit of the payloads in transit, bytes. */
 const WINDOW_BYTES = 32 << 20;
-/** Each smaller payload lowers the expected payload size by the difference divided by this number. */
+/** After a payload that is smaller than expected, the expected size falls by 1/64 of the difference. */
 const SIZE_DECAY_DIVISOR = 64;
 /** Largest number of foreground jobs that have not ended in the cluster. At the limit, no more jobs are fetched. */
 const FOREGROUND_MAX = 1_000;
-/** Number of rejected jobs after which the import fails, because the cause is probably not the jobs. */
+/** Number of rejected jobs after which the import fails. So many rejections suggest a general problem, not invalid jobs. */
 const REFUSED_MAX = 10_000;
 /** A payload above this size is uploaded before its job is submitted, so later jobs could overtake that job. */
 const LARGE_BYTES = 256 << 10;
@@ -51,7 +51,7 @@ interface PendingSubmissions {
 export interface JobImporterOptions {
   readonly address: string;
   readonly client: Client;
-  /** Process id of the gearmand, because the numbers of handles start again after a restart. */
+  /** Process id of the gearmand. Job ids depend on it, because a restarted gearmand reuses its handles for other jobs. */
   readonly instance: string;
   readonly functions: readonly string[];
   readonly jobList: JobList;
@@ -212,7 +212,8 @@ export class JobImporter {
   }
 
   async #refreshJobList(): Promise<void> {
-    // The new list covers all jobs assigned so far, including those that the gearmand has removed and no longer lists.
+    // The gearmand may have removed an assigned job, so the new list can end before that job. Raise `lastNumber` to the newest
+    // assigned job; otherwise the list would be read again and again.
     const covered = Math.max(
       this.#jobList.lastNumber,
       ...this.#unknown.map((job) => handleNumber(job.handle)),
@@ -275,7 +276,7 @@ export class JobImporter {
         result = await client.submit(spec.function, job.payload, { ...options, id });
       } catch (error) {
         if (!isClockError(error)) throw error;
-        // The clock of this machine is minutes off. Without a given id, the SDK uses the time of the cluster.
+        // The id was rejected because the clock of this machine is wrong. Let the SDK create an id from the time of the cluster.
         result = await client.submit(spec.function, job.payload, options);
       }
       const { disposition } = result;

@@ -277,13 +277,16 @@ export interface Settings {
     | Duration
     | undefined;
   /**
-   * Lower limit of the dedupe window, which becomes shorter when `dedupe_entries_max` is reached. 1 s to `dedupe_window`.
-   * Default 60 s.
+   * Minimum length of the dedupe window. When `dedupe_entries_max` is reached, the cluster shortens the window, but not
+   * below this length. 1 s to `dedupe_window`. Default 60 s.
    */
   dedupeWindowMin:
     | Duration
     | undefined;
-  /** Maximum number of job ids in the dedupe window. 1,000 to 1,000,000,000. Default 8,000,000. */
+  /**
+   * Maximum number of ids that are remembered for the dedupe window. The ids of jobs that are still stored do not count.
+   * 1,000 to 1,000,000,000. Default 8,000,000.
+   */
   dedupeEntriesMax?:
     | number
     | undefined;
@@ -319,9 +322,9 @@ export interface Settings {
     | number
     | undefined;
   /**
-   * Maximum number of finished jobs that are kept. Above it, jobs are deleted: the finished jobs are grouped by function
-   * and state, and one of the largest groups loses its oldest job. At feature level 1, the job that ended first is deleted.
-   * 0 to 1,000,000,000. Default 200,000.
+   * Maximum number of finished jobs that are kept. Finished jobs with the same function and state form a group. Above the
+   * limit, the cluster deletes the oldest job of one of the largest groups. At feature level 1, it ignores the groups and
+   * deletes the job that ended first. 0 to 1,000,000,000. Default 200,000.
    */
   retainedJobsMax?:
     | number
@@ -353,8 +356,9 @@ export interface Settings {
     | number
     | undefined;
   /**
-   * Maximum number of steps of a large operation (a purge, the loss of a node, many timers at once) in one log entry. The
-   * remaining steps follow in later entries. 100 to 100,000. Default 2,000.
+   * Maximum number of steps that a large operation takes per log entry. Such operations are a purge, the cleanup after the
+   * loss of a node, and the expiry of many timers at once. A step is, for example, the deletion of one job. The remaining
+   * steps follow in later entries. 100 to 100,000. Default 2,000.
    */
   sweepSteps?:
     | number
@@ -371,15 +375,18 @@ export interface Settings {
   blobsTotalBytesMax?:
     | number
     | undefined;
-  /** Maximum number of finished attempts that are stored for each job. 0 to 100. Default 10. Requires feature level 2. */
+  /**
+   * Maximum number of unsuccessful attempts that are stored for each job. A running or successful attempt does not count. 0
+   * to 100. Default 10. Requires feature level 2.
+   */
   attemptsKept?:
     | number
     | undefined;
   /**
-   * Maximum total size in bytes of the payloads and results of finished jobs. Above it, jobs are deleted: the finished jobs
-   * are grouped by function and state, and one of the groups with the most bytes loses its oldest job. Jobs that ended
-   * within the last minute are kept. 0: no limit. Up to 1 TiB. Default 512 MiB, or 0 in clusters that were created by
-   * release 0.1.0. Requires feature level 2.
+   * Maximum total size in bytes of the payloads and results of finished jobs. Finished jobs with the same function and state
+   * form a group. Above the limit, the cluster picks one of the groups with the most bytes and deletes its oldest job. Jobs
+   * that ended within the last minute are kept. 0: no limit. Up to 1 TiB. Default 512 MiB, or 0 in clusters that were
+   * created by release 0.1.0. Requires feature level 2.
    */
   retainedBytesMax?: number | undefined;
 }

@@ -99,8 +99,8 @@ export interface Blob {
 }
 
 /**
- * Number of attempts of a job, and the backoff between them. An absent field means the default of the cluster. So does a
- * field that is zero, except `jitter`.
+ * Number of attempts of a job, and the backoff between them. If a field is absent or zero, the default of the cluster
+ * applies. The exception is `jitter`, for which zero means no variation.
  */
 export interface RetryPolicy {
   /** Maximum number of attempts, including the first: 1 disables retries. 1 to 10,000. Default 5. */
@@ -212,9 +212,13 @@ export interface Job {
     | undefined;
   /** Number of the current or latest attempt. 0 before the first. Released attempts do not count. */
   attempt: number;
-  /** The most recent finished attempts and the running one, oldest first. Released attempts are not listed. */
+  /**
+   * The most recent attempts that ended without success, oldest first, followed by the running or successful attempt. The
+   * cluster setting `attempts_kept` limits the number of unsuccessful attempts in the list. Released attempts are not
+   * listed.
+   */
   attempts: Attempt[];
-  /** Token of the current lease: a number from one counter for the whole cluster, below 2^53. 0: no lease. */
+  /** Token of the current lease: a number below 2^53 that increases with every lease in the cluster. 0: no lease. */
   leaseToken: number;
   /** Time at which the job was accepted. */
   createdAt:

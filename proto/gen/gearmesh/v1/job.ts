@@ -90,10 +90,10 @@ export interface JobSpec {
   /**
    * Id of the job: a ULID, 26 characters, chosen by the caller. The timestamp in the id must be the current time. The id
    * makes repeated submissions safe: a submission with the id and the content of an earlier job returns that job. With
-   * different content, it is rejected with ID_REUSED. This holds for the dedupe window of the cluster (default 5 min) after
-   * the time in the id. Later, an id that the cluster no longer knows is rejected with ID_TOO_OLD. An id whose time is more
-   * than 60 s ahead of the cluster is rejected with ID_IN_FUTURE. Empty: the node chooses an id, and a repeated submission
-   * creates another job.
+   * different content, it is rejected with ID_REUSED. The cluster remembers the id for the dedupe window (default 5 min),
+   * counted from the time in the id. After that, an id that the cluster no longer knows is rejected with ID_TOO_OLD. An id
+   * whose time is more than 60 s ahead of the cluster is rejected with ID_IN_FUTURE. Empty: the node chooses an id, and a
+   * repeated submission creates another job.
    */
   id: string;
   /** Name of the function to call. Required, 1 to 255 bytes. */
@@ -150,11 +150,11 @@ export interface JobSpec {
   resultRetention:
     | Duration
     | undefined;
-  /** W3C trace context for the worker: 55 characters in the format `traceparent`, or empty. */
+  /** W3C trace context for the worker: the value of a `traceparent` header (55 characters), or empty. */
   traceparent: string;
   /**
-   * Input of the function instead of `payload`: the unchanged `blob` that UploadPayload returned at most 5 min ago. Each
-   * upload can be used for one job only. An unknown or expired upload is rejected with NOT_FOUND.
+   * Uploaded input of the function, used instead of `payload`. Copy the `blob` that UploadPayload returned. The upload must
+   * be at most 5 min old. Each upload can be used for one job only. An unknown or expired upload is rejected with NOT_FOUND.
    */
   payloadBlob: Blob | undefined;
 }
@@ -199,8 +199,8 @@ export interface SubmitJobsRequest {
   namespace: string;
   /**
    * Jobs to submit, 1 to 10,000. The request must fit into one message (4 MiB). With `all_or_nothing`, the jobs must also
-   * fit into one log entry (768 KiB): this counts payloads, strings, 160 bytes for each job, and 8 bytes for each metadata
-   * pair.
+   * fit into one log entry (768 KiB). Their size in the entry is that of their payloads and strings, plus 160 bytes for each
+   * job and 8 bytes for each metadata pair.
    */
   jobs: JobSpec[];
   /**
@@ -2497,8 +2497,9 @@ export const JobServiceService = {
     responseDeserialize: (value: Buffer): SubmitResult => fromBuffer(SubmitResult, value),
   },
   /**
-   * Submits several jobs of one namespace. Each job has its own result, which can be an error, unless `all_or_nothing` is
-   * set. Errors of the whole call: as for SubmitJob.
+   * Submits several jobs of one namespace. Each job has its own result: some jobs can be rejected while the others are
+   * accepted. With `all_or_nothing`, no job is created if one of them is rejected. Errors of the whole call: as for
+   * SubmitJob.
    */
   submitJobs: {
     path: "/gearmesh.v1.JobService/SubmitJobs" as const,
@@ -2571,8 +2572,8 @@ export const JobServiceService = {
     responseDeserialize: (value: Buffer): ListJobsResponse => fromBuffer(ListJobsResponse, value),
   },
   /**
-   * Cancels a job. A job that is not running ends at once. For a running job, the worker is notified, and its lease
-   * ends after the grace period; if the worker completes the job before that, the job succeeds. For a job that has already
+   * Cancels a job. A job that is not running ends at once. For a running job, the worker is notified, and its lease ends
+   * after the grace period. If the worker completes the job before that, the job succeeds. For a job that has already
    * succeeded, failed or expired, the call fails with WRONG_STATE. For a job that is already cancelled, the call has no
    * effect. Errors: INVALID_FIELD, NOT_FOUND, WRONG_STATE, NO_LEADER, OUTCOME_UNKNOWN.
    */
@@ -2619,8 +2620,9 @@ export interface JobServiceServer extends UntypedServiceImplementation {
    */
   submitJob: handleUnaryCall<SubmitJobRequest, SubmitResult>;
   /**
-   * Submits several jobs of one namespace. Each job has its own result, which can be an error, unless `all_or_nothing` is
-   * set. Errors of the whole call: as for SubmitJob.
+   * Submits several jobs of one namespace. Each job has its own result: some jobs can be rejected while the others are
+   * accepted. With `all_or_nothing`, no job is created if one of them is rejected. Errors of the whole call: as for
+   * SubmitJob.
    */
   submitJobs: handleUnaryCall<SubmitJobsRequest, SubmitJobsResponse>;
   /**
@@ -2645,8 +2647,8 @@ export interface JobServiceServer extends UntypedServiceImplementation {
   /** Returns a page of the jobs of a namespace, by default oldest first. Errors: INVALID_FIELD, NO_LEADER. */
   listJobs: handleUnaryCall<ListJobsRequest, ListJobsResponse>;
   /**
-   * Cancels a job. A job that is not running ends at once. For a running job, the worker is notified, and its lease
-   * ends after the grace period; if the worker completes the job before that, the job succeeds. For a job that has already
+   * Cancels a job. A job that is not running ends at once. For a running job, the worker is notified, and its lease ends
+   * after the grace period. If the worker completes the job before that, the job succeeds. For a job that has already
    * succeeded, failed or expired, the call fails with WRONG_STATE. For a job that is already cancelled, the call has no
    * effect. Errors: INVALID_FIELD, NOT_FOUND, WRONG_STATE, NO_LEADER, OUTCOME_UNKNOWN.
    */
@@ -2683,8 +2685,9 @@ export interface JobServiceClient extends Client {
     callback: (error: ServiceError | null, response: SubmitResult) => void,
   ): ClientUnaryCall;
   /**
-   * Submits several jobs of one namespace. Each job has its own result, which can be an error, unless `all_or_nothing` is
-   * set. Errors of the whole call: as for SubmitJob.
+   * Submits several jobs of one namespace. Each job has its own result: some jobs can be rejected while the others are
+   * accepted. With `all_or_nothing`, no job is created if one of them is rejected. Errors of the whole call: as for
+   * SubmitJob.
    */
   submitJobs(
     request: SubmitJobsRequest,
@@ -2756,8 +2759,8 @@ export interface JobServiceClient extends Client {
     callback: (error: ServiceError | null, response: ListJobsResponse) => void,
   ): ClientUnaryCall;
   /**
-   * Cancels a job. A job that is not running ends at once. For a running job, the worker is notified, and its lease
-   * ends after the grace period; if the worker completes the job before that, the job succeeds. For a job that has already
+   * Cancels a job. A job that is not running ends at once. For a running job, the worker is notified, and its lease ends
+   * after the grace period. If the worker completes the job before that, the job succeeds. For a job that has already
    * succeeded, failed or expired, the call fails with WRONG_STATE. For a job that is already cancelled, the call has no
    * effect. Errors: INVALID_FIELD, NOT_FOUND, WRONG_STATE, NO_LEADER, OUTCOME_UNKNOWN.
    */

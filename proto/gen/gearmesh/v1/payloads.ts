@@ -395,8 +395,8 @@ export const PayloadServiceService = {
   /**
    * Uploads the bytes of a payload or result. Returns after they are on disk on a majority of the nodes.
    *
-   * Send the returned blob to any node within 5 min, in one JobSpec or one outcome. Blobs that no job uses are deleted
-   * later.
+   * Use the returned blob within 5 min, in one JobSpec or one outcome. Any node accepts it. Blobs that no job uses are
+   * deleted later.
    *
    * After an error nothing is stored. Upload the bytes again, if necessary to another node, and submit them with the same
    * job id or lease token as before: two uploads with equal bytes count as the same content.
@@ -418,7 +418,7 @@ export const PayloadServiceService = {
   },
   /**
    * Downloads the payload or the result of a job, whatever its size. Errors: INVALID_FIELD, NOT_FOUND (the job does not
-   * exist, has no result yet, or no reachable node has the bytes), LEASE_LOST, LIMIT_REACHED (limit `slow-reader-ms`: the
+   * exist or has no result yet, or no reachable node has the bytes), LEASE_LOST, LIMIT_REACHED (limit `slow-reader-ms`: the
    * client has read nothing for 30 s; continue with `offset`), NO_LEADER, SHUTTING_DOWN.
    */
   downloadPayload: {
@@ -438,8 +438,8 @@ export interface PayloadServiceServer extends UntypedServiceImplementation {
   /**
    * Uploads the bytes of a payload or result. Returns after they are on disk on a majority of the nodes.
    *
-   * Send the returned blob to any node within 5 min, in one JobSpec or one outcome. Blobs that no job uses are deleted
-   * later.
+   * Use the returned blob within 5 min, in one JobSpec or one outcome. Any node accepts it. Blobs that no job uses are
+   * deleted later.
    *
    * After an error nothing is stored. Upload the bytes again, if necessary to another node, and submit them with the same
    * job id or lease token as before: two uploads with equal bytes count as the same content.
@@ -452,7 +452,7 @@ export interface PayloadServiceServer extends UntypedServiceImplementation {
   uploadPayload: handleClientStreamingCall<UploadPayloadRequest, UploadPayloadResponse>;
   /**
    * Downloads the payload or the result of a job, whatever its size. Errors: INVALID_FIELD, NOT_FOUND (the job does not
-   * exist, has no result yet, or no reachable node has the bytes), LEASE_LOST, LIMIT_REACHED (limit `slow-reader-ms`: the
+   * exist or has no result yet, or no reachable node has the bytes), LEASE_LOST, LIMIT_REACHED (limit `slow-reader-ms`: the
    * client has read nothing for 30 s; continue with `offset`), NO_LEADER, SHUTTING_DOWN.
    */
   downloadPayload: handleServerStreamingCall<DownloadPayloadRequest, DownloadPayloadResponse>;
@@ -462,8 +462,8 @@ export interface PayloadServiceClient extends Client {
   /**
    * Uploads the bytes of a payload or result. Returns after they are on disk on a majority of the nodes.
    *
-   * Send the returned blob to any node within 5 min, in one JobSpec or one outcome. Blobs that no job uses are deleted
-   * later.
+   * Use the returned blob within 5 min, in one JobSpec or one outcome. Any node accepts it. Blobs that no job uses are
+   * deleted later.
    *
    * After an error nothing is stored. Upload the bytes again, if necessary to another node, and submit them with the same
    * job id or lease token as before: two uploads with equal bytes count as the same content.
@@ -491,7 +491,7 @@ export interface PayloadServiceClient extends Client {
   ): ClientWritableStream<UploadPayloadRequest>;
   /**
    * Downloads the payload or the result of a job, whatever its size. Errors: INVALID_FIELD, NOT_FOUND (the job does not
-   * exist, has no result yet, or no reachable node has the bytes), LEASE_LOST, LIMIT_REACHED (limit `slow-reader-ms`: the
+   * exist or has no result yet, or no reachable node has the bytes), LEASE_LOST, LIMIT_REACHED (limit `slow-reader-ms`: the
    * client has read nothing for 30 s; continue with `offset`), NO_LEADER, SHUTTING_DOWN.
    */
   downloadPayload(

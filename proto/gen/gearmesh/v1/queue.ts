@@ -1964,8 +1964,8 @@ export const QueueName: MessageFns<QueueName> = {
 
 /**
  * Reads, pauses, limits, purges and drops queues. A queue is created by the first use of its function, for example by a job
- * or a worker. The queue exists until it is dropped. From feature level 2 on, the cluster drops unused queues itself while
- * it has more than 80 % of `functions_max` queues.
+ * or a worker. The queue exists until it is dropped. From feature level 2 on, unused queues are dropped automatically while
+ * the number of queues is above 80 % of the cluster setting `functions_max`.
  */
 export type QueueServiceService = typeof QueueServiceService;
 export const QueueServiceService = {

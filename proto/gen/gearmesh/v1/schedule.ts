@@ -64,8 +64,8 @@ export interface Schedule {
     | Calendar
     | undefined;
   /**
-   * Template of the submitted jobs. Without the payload in JOB_VIEW_BASIC. The id of each job consists of 10 characters for
-   * the time of the minute and the last 16 characters of the id of the schedule.
+   * Template of the submitted jobs. JOB_VIEW_BASIC omits the payload. In the id of each job, the first 10 characters encode
+   * the minute for which the job was submitted. The last 16 characters are copied from the id of the schedule.
    */
   job:
     | JobSpec
@@ -1139,10 +1139,10 @@ export type ScheduleServiceService = typeof ScheduleServiceService;
 export const ScheduleServiceService = {
   /**
    * Creates a schedule. Returns after the schedule is on disk on a majority of the nodes. If another schedule of the
-   * function has the same unique key, that schedule is returned. If the existing schedule differs from the request in
-   * more than metadata and trace context, the call fails with ID_REUSED, and `scheduleId` in the error metadata names
-   * the schedule to delete first. Errors: INVALID_FIELD, PAYLOAD_TOO_LARGE, ID_REUSED, ID_TOO_OLD, ID_IN_FUTURE,
-   * LIMIT_REACHED, NO_LEADER, OUTCOME_UNKNOWN.
+   * function has the same unique key, that schedule is returned. It must equal the request, apart from metadata and trace
+   * context; otherwise the call fails with ID_REUSED. The error metadata then contain the id of the existing schedule as
+   * `scheduleId`. To replace that schedule, delete it first. Errors: INVALID_FIELD, PAYLOAD_TOO_LARGE, ID_REUSED,
+   * ID_TOO_OLD, ID_IN_FUTURE, LIMIT_REACHED, NO_LEADER, OUTCOME_UNKNOWN.
    */
   createSchedule: {
     path: "/gearmesh.v1.ScheduleService/CreateSchedule" as const,
@@ -1196,10 +1196,10 @@ export const ScheduleServiceService = {
 export interface ScheduleServiceServer extends UntypedServiceImplementation {
   /**
    * Creates a schedule. Returns after the schedule is on disk on a majority of the nodes. If another schedule of the
-   * function has the same unique key, that schedule is returned. If the existing schedule differs from the request in
-   * more than metadata and trace context, the call fails with ID_REUSED, and `scheduleId` in the error metadata names
-   * the schedule to delete first. Errors: INVALID_FIELD, PAYLOAD_TOO_LARGE, ID_REUSED, ID_TOO_OLD, ID_IN_FUTURE,
-   * LIMIT_REACHED, NO_LEADER, OUTCOME_UNKNOWN.
+   * function has the same unique key, that schedule is returned. It must equal the request, apart from metadata and trace
+   * context; otherwise the call fails with ID_REUSED. The error metadata then contain the id of the existing schedule as
+   * `scheduleId`. To replace that schedule, delete it first. Errors: INVALID_FIELD, PAYLOAD_TOO_LARGE, ID_REUSED,
+   * ID_TOO_OLD, ID_IN_FUTURE, LIMIT_REACHED, NO_LEADER, OUTCOME_UNKNOWN.
    */
   createSchedule: handleUnaryCall<CreateScheduleRequest, CreateScheduleResponse>;
   /** Returns one schedule. Errors: INVALID_FIELD, NOT_FOUND, NO_LEADER. */
@@ -1216,10 +1216,10 @@ export interface ScheduleServiceServer extends UntypedServiceImplementation {
 export interface ScheduleServiceClient extends Client {
   /**
    * Creates a schedule. Returns after the schedule is on disk on a majority of the nodes. If another schedule of the
-   * function has the same unique key, that schedule is returned. If the existing schedule differs from the request in
-   * more than metadata and trace context, the call fails with ID_REUSED, and `scheduleId` in the error metadata names
-   * the schedule to delete first. Errors: INVALID_FIELD, PAYLOAD_TOO_LARGE, ID_REUSED, ID_TOO_OLD, ID_IN_FUTURE,
-   * LIMIT_REACHED, NO_LEADER, OUTCOME_UNKNOWN.
+   * function has the same unique key, that schedule is returned. It must equal the request, apart from metadata and trace
+   * context; otherwise the call fails with ID_REUSED. The error metadata then contain the id of the existing schedule as
+   * `scheduleId`. To replace that schedule, delete it first. Errors: INVALID_FIELD, PAYLOAD_TOO_LARGE, ID_REUSED,
+   * ID_TOO_OLD, ID_IN_FUTURE, LIMIT_REACHED, NO_LEADER, OUTCOME_UNKNOWN.
    */
   createSchedule(
     request: CreateScheduleRequest,

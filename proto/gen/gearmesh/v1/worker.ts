@@ -75,8 +75,8 @@ export interface WorkFrame {
     | undefined;
   /**
    * Total number of jobs that the worker accepts, counted from the start of the stream. Increase it by one for each
-   * further job that the worker can take; it never decreases. 0: unchanged. Each stream starts again at 0. Jobs that a
-   * resumed session still holds do not count.
+   * further job that the worker can take; it never decreases. 0: unchanged. Each stream starts again at 0. Jobs that the
+   * worker received on an earlier stream use no credit.
    */
   credit: number;
   /**
@@ -124,8 +124,8 @@ export interface WorkerHello {
   /**
    * Longest time between two frames of this worker. A worker that has nothing else to send sends an empty frame. 1 s to
    * 10 min; zero is rejected. Absent: the interval in `welcome`. After three intervals without a frame, the node ends
-   * the stream. If jobs can block the event loop of the worker, choose an interval of more than a third of the longest
-   * blocking time.
+   * the stream. If a job can block the event loop of the worker, three intervals must be longer than the time for which it
+   * blocks.
    */
   heartbeatInterval:
     | Duration
@@ -158,8 +158,8 @@ export interface ResumeSession {
   secret: Uint8Array;
   /**
    * Lease tokens of the jobs that are still running on this worker, and of outcomes that the cluster has not answered
-   * yet. All other leases of the session end. If the cluster has recorded the acknowledgement of such a lease, its attempt
-   * fails with WORKER_LOST; otherwise the job returns to its queue, and the attempt does not count.
+   * yet. All other leases of the session end. If the cluster knows that the worker acknowledged such a job, the attempt
+   * fails with WORKER_LOST. Otherwise the job returns to its queue, and the attempt does not count.
    */
   heldTokens: number[];
 }
@@ -210,13 +210,13 @@ export interface JobOutcome {
   /** RELEASE: reason in plain text, for operators. Up to 4 KiB. */
   reason: string;
   /**
-   * COMPLETE, FAIL: number of data chunks that this lease sent. Clients that follow the job get each of these chunks,
-   * or a notice that it is missing, before the end of the job.
+   * COMPLETE, FAIL: number of data chunks that this lease sent. Clients that follow the job get the event ENDED only after
+   * each of these chunks was delivered or reported as missing.
    */
   dataCount: number;
   /**
-   * COMPLETE: output of the function instead of `result`: the unchanged `blob` that UploadPayload returned at most 5 min
-   * ago. An unknown or expired upload is rejected with NOT_FOUND.
+   * COMPLETE: uploaded output of the function, used instead of `result`. Copy the `blob` that UploadPayload returned. The
+   * upload must be at most 5 min old. An unknown or expired upload is rejected with NOT_FOUND.
    */
   resultBlob: Blob | undefined;
 }
@@ -477,7 +477,7 @@ export interface CompleteJobRequest {
   resultContentType: string;
   /** Number of data chunks that this lease sent. */
   dataCount: number;
-  /** Output of the function instead of `result`: the unchanged `blob` that UploadPayload returned at most 5 min ago. */
+  /** Uploaded output of the function, used instead of `result`. Same as `result_blob` in JobOutcome. */
   resultBlob: Blob | undefined;
 }
 
@@ -3810,9 +3810,9 @@ export const SendDataResponse: MessageFns<SendDataResponse> = {
  * Assigns jobs to workers and receives their results. A job can run more than once: after a lost lease it is assigned
  * again, possibly to the same worker, until it has no attempts left.
  *
- * A worker holds a lease for each of its jobs. All messages about a running job contain the `lease_token`: a number from
- * one counter for the whole cluster, below 2^53, that increases with every lease. Workers can send it to other systems as a
- * fencing token, so that those systems can reject requests with an older token.
+ * A worker holds a lease for each of its jobs. All messages about a running job contain the `lease_token`: a number below
+ * 2^53 that increases with every lease in the cluster. Workers can send it to other systems as a fencing token, so that
+ * those systems can reject requests with an older token.
  *
  * Messages with a token whose lease has ended are rejected with LEASE_LOST. Repeated outcomes are an exception: an outcome
  * that was accepted before, sent again with the same token, returns the same revision. A worker that missed the response
