@@ -7,7 +7,7 @@
 name: gearmesh
 
 x-node: &node
-  image: gearmesh:0.1.0
+  image: gearmesh:0.2.0-dev
   build:
     context: ..
     dockerfile: deploy/Dockerfile

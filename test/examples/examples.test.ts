@@ -220,7 +220,7 @@ const COMMANDS: Readonly<Record<string, Expected>> = {
   'source <(gearmesh completion bash)': {},
   'source <(gearmesh completion zsh)': { stdout: /bashcompinit/ },
   'gearmesh completion fish > ~/.config/fish/completions/gearmesh.fish': {},
-  'gearmesh version': { stdout: /^gearmesh \d+\.\d+\.\d+ on Node\.js \d+/ },
+  'gearmesh version': { stdout: /^gearmesh \d+\.\d+\.\d+(-dev)? on Node\.js \d+/ },
   'gearmesh version --json': { stdout: /^\{"version":".*","node":".*"\}$/ },
 };
 
@@ -234,7 +234,7 @@ const README_COMMANDS: Readonly<Record<string, Expected>> = {
   'npm install git+GIT_URL': {},
   'npx gearmesh dev': {},
   'npm pack': {},
-  'npm install /path/to/gearmesh-0.1.0.tgz': {},
+  'npm install /path/to/gearmesh-0.2.0-dev.tgz': {},
   'npx --package git+GIT_URL gearmesh dev': {},
   'npm run demo': DEMO,
   'npm ci && npm test': {},

@@ -11,7 +11,7 @@ components:
 images:
   - name: gearmesh
     newName: images.example.com/gearmesh
-    newTag: 0.1.0
+    newTag: 0.2.0-dev
 patches:
   - path: statefulset.yaml
     target:
