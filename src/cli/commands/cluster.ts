@@ -150,7 +150,7 @@ what the data of the node would restore and what would be lost. Run it without -
 it prints the highest log entry number. docs/operations.md describes all steps.
 
 A node that is unreachable may still be running, and could continue as a second cluster with its old data. Before you use --yes,
-switch off the machine of every such node, and keep it off.
+switch off the machine of every such node, and keep it off. Also stop the other nodes that still use their old data.
 
 With --yes the node continues as a new cluster with one voter. Jobs that were running return to their queues. Then add each
 other node again with "gearmesh cluster replace NODE". Start each of them with an empty data directory before you add it. A node
