@@ -90,7 +90,7 @@ spec:
               containerPort: 7732
           # Delays the stop until services send no new connections to this pod. The delay is part of the grace period above.
           lifecycle: { preStop: { exec: { command: [sleep, "5"] } } }
-          # Allows ten minutes for reading a long log. A node that waits for other nodes counts as started.
+          # Allows ten minutes for opening the data directory. A node that loads its state or waits for others counts as started.
           startupProbe:
             httpGet:
               path: /startupz
