@@ -213,7 +213,7 @@ describe('a replica with most jobs on disk', () => {
     });
   }
 
-  it('has the next jobs in memory, and loads each page a few times at most', () => {
+  it('keeps the jobs that run next in memory, and loads each page a few times at most', () => {
     const pair = new Pair(9, 300_000);
     for (let i = 0; i < 40; i++) {
       pair.fixture.do((b) => {

@@ -65,7 +65,7 @@ const SEED = process.env.CORE_SEED;
 const FUNCTIONS = ['f', 'g', 'h'];
 const STATES = ['scheduled', 'queued', 'succeeded', 'failed', 'cancelled', 'expired'] as const;
 
-/** A command is a kind and some numbers that choose among the existing objects. */
+/** One random command. `kind` selects its type; `a`, `b` and `c` select its arguments, for example one of the existing jobs. */
 interface Step {
   readonly kind: number;
   readonly a: number;

@@ -16,7 +16,7 @@ function newReport(): { report: Report; lines: string[] } {
 }
 
 describe('limits', () => {
-  test('apply to each run, and are also counted for calm runs alone', () => {
+  test('are checked for each run, and the report counts the calm runs separately', () => {
     const { report, lines } = newReport();
     report.add('W3', '', { p50: 1, p99: 6, fdatasyncP50: 0.2 }, { run: 1, speed: CALM });
     report.add('W3', '', { p50: 1, p99: 4, fdatasyncP50: 0.1 }, { run: 2, speed: LOADED });
@@ -27,7 +27,7 @@ describe('limits', () => {
     expect(lines).toContain('W3    p99 (at most 5.00 ms): 6.00! 4.00~; met in 1 of 2, in 0 of 1 calm ones');
   });
 
-  test('can be lower bounds, and are skipped for missing figures', () => {
+  test('can be lower bounds, and are skipped if the figure to check is missing', () => {
     const { report, lines } = newReport();
     report.add('W10a', '', { ratio: 0.25 }, { run: 1 });
     report.add('W10b', '', { value: 1 }, { run: 1 });
@@ -36,7 +36,7 @@ describe('limits', () => {
     expect(lines.join('\n')).not.toContain('W10b  ratio');
   });
 
-  test('count as exceeded if they depend on a figure that was not measured', () => {
+  test('count as exceeded if they are computed from another figure that was not measured', () => {
     const { report, lines } = newReport();
     report.add('W3f', '', { p50: 1 });
     report.checkLimits();

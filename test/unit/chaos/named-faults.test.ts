@@ -35,7 +35,7 @@ describe('the selection of faults for a chaos run', () => {
     expect(() => checkNamedFaults(options, CAPABLE)).not.toThrow();
   });
 
-  it('accepts the default and groups even if some of their faults cannot be injected', () => {
+  it('accepts the default selection and names of groups, even if some of their faults cannot be injected', () => {
     expect(() => checkNamedFaults(read(), LIMITED)).not.toThrow();
     expect(() => checkNamedFaults(read('--faults', 'kill,disk'), LIMITED)).not.toThrow();
   });

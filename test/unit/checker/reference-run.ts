@@ -23,7 +23,7 @@ const BUSY_MS = 20_000;
 export class ReferenceRun {
   readonly #time: Timeline;
   readonly #cluster: ReferenceCluster;
-  /** By client: the position of its last submission, and the earliest time at which its next submission may take effect. */
+  /** For each client: the position of its last submission, and the earliest time at which its next submission may take effect. */
   readonly #streams = new Map<string, { position: number; effect: number }>();
 
   constructor(seed: number) {

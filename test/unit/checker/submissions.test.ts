@@ -32,13 +32,13 @@ describe('same-id', () => {
     rejects('same-id', [submit('a', [0, null]), lease('a', 10, 1), submit('a', [20, 30])]);
   });
 
-  it('rejects that a job was coalesced with another one and also exists itself', () => {
+  it('rejects that a job exists although its submission was coalesced with another job', () => {
     const first = submit('a', [0, 10], { uniqueKey: 'k' });
     rejects('same-id', [first, submit('b', [20, 30], joins('a')), submit('b', [40, 50], { uniqueKey: 'k' })]);
     rejects('same-id', [first, submit('b', [20, 30], joins('a')), read('b', [40, 50], seen('b', 'queued'))]);
   });
 
-  it('rejects that a job was coalesced with two jobs, or with one of another key', () => {
+  it('rejects that a submission was coalesced with two jobs, or with a job that has another unique key', () => {
     rejects('same-id', [
       submit('a', [0, 10], { uniqueKey: 'k' }),
       lease('a', 11, 1),

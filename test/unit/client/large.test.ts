@@ -172,7 +172,7 @@ describe('a large payload', () => {
   });
 });
 
-describe('a payload above a low limit of the cluster', () => {
+describe('a small payload that exceeds limits.payload-bytes-max', () => {
   const LIMIT_BYTES = 100;
   const payload = Buffer.alloc(LIMIT_BYTES + 1);
 
@@ -248,7 +248,7 @@ describe('a payload stream', () => {
     await failure(done);
   });
 
-  test('cannot be sent twice, unless a function opens it again', async () => {
+  test('cannot be sent twice, unless the caller passes a function that creates the stream', async () => {
     const bytes = randomBytes(2 << 20);
     const once = client.submit('f', Readable.from(chunksOf(bytes, 10_000)));
     await (await a.uploads.next()).has(1 << 20);

@@ -171,7 +171,7 @@ test('a worker that prefers the leader opens its session there', async () => {
   await started.catch(() => {});
 });
 
-test('a worker that the leader redirects goes to the given node, and not back', async () => {
+test('a worker that the leader redirects goes to the given node, and does not return to the leader', async () => {
   const worker = new Worker({ endpoints: nodes.map((node) => node.address), order: 'leader' });
   worker.handle('f', () => {});
   const started = worker.start();

@@ -121,7 +121,7 @@ describe('a run with one stream', () => {
     await expect(run.result).rejects.toBeInstanceOf(type);
   });
 
-  test('rejects the result and the iteration if the job is rejected', async () => {
+  test('throws from both `result` and the event iterator if the cluster rejects the job', async () => {
     const run = client.run('f');
     const events = all(run);
     const { fail } = await a.runs.next();
@@ -238,7 +238,7 @@ describe('a run whose stream fails', () => {
     await run.result;
   });
 
-  test('submits the job with a new id if the cluster rejects the time in the first one', async () => {
+  test('submits the job with a new id if the cluster rejects the timestamp in the first id', async () => {
     const run = client.run('f');
     const first = await a.runs.next();
     first.fail(refusal(status.FAILED_PRECONDITION, 'ID_IN_FUTURE'));
@@ -252,7 +252,7 @@ describe('a run whose stream fails', () => {
     await run.result;
   });
 
-  test('does not know the outcome if it is closed before the submission with the new id is answered', async () => {
+  test('has the outcome UNKNOWN if it is closed while it resubmits the job with a new id', async () => {
     const run = client.run('f');
     (await a.runs.next()).fail(refusal(status.FAILED_PRECONDITION, 'ID_IN_FUTURE'));
     await (await a.submits.next()).frames.next();

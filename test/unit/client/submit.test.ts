@@ -123,7 +123,7 @@ describe('batching', () => {
     expect((await rejection(group)).reason).toBe('LIMIT_REACHED');
   });
 
-  test('distributes the load over several connections, turn by turn', async () => {
+  test('alternates between several connections', async () => {
     const two = new Client({ endpoints: a.address, connections: 2 });
     const first = two.submit('f', '1');
     const stream1 = await a.submits.next();
@@ -376,7 +376,7 @@ describe('abort and close', () => {
 });
 
 describe('a wrong clock', () => {
-  test('causes one retry with a new id, based on the time in the answer', async () => {
+  test('causes one retry with a new id, whose timestamp is the server time from the answer', async () => {
     const result = client.submit('f');
     const own = rejection(client.submit('f', 'x', { id: '01ARZ3NDEKTSV4RRFFQ69G5FAV' }));
     const stream = await a.submits.next();

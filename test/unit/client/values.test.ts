@@ -41,7 +41,7 @@ describe('ids', () => {
   test('use the time of the cluster once it is known, even if it is earlier', () => {
     const ids = new JobIdGenerator(() => 5_000_000);
     expect(timeOf(ids.next())).toBe(5_000_000);
-    ids.observe(5_000_900); // below the tolerated difference
+    ids.observe(5_000_900); // a difference this small is ignored
     expect(timeOf(ids.next())).toBe(5_000_000);
     ids.observe(1_000_000);
     expect(timeOf(ids.next())).toBe(1_000_000);
@@ -72,7 +72,7 @@ describe('payloads', () => {
     expect(() => decodeJson(Buffer.from('{'))).toThrow(SyntaxError);
   });
 
-  test('are empty and have no content type for undefined', () => {
+  test('that are undefined are encoded as an empty body without a content type', () => {
     expect(encodePayload(undefined)).toEqual({ bytes: new Uint8Array(0), contentType: '' });
     expect(() => encodePayload((() => 1) as never)).toThrow(TypeError);
   });

@@ -128,7 +128,7 @@ describe('the error for an invalid setting', () => {
     expect(problems(() => load({}, {}, yaml('a: [1\n')))[0]).toContain(directory);
     expect(problems(() => load({}, {}, yaml('just words\n')))[0]).toContain('expected "key: value" lines');
   });
-  test('is only a warning for unknown variables, and absent for variables of Kubernetes', () => {
+  test('is only a warning for unknown variables, and the variables that Kubernetes sets cause no warning', () => {
     const { warnings } = load(
       {},
       {

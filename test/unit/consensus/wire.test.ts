@@ -111,7 +111,7 @@ describe('encoded messages', () => {
     );
   });
 
-  test('are rejected or decoded to a complete message after one field was replaced', () => {
+  test('with a random value in one field are either rejected or decoded to a complete message', () => {
     const samples = types.map((type) => {
       const wires = messages.map((message) => messageToWire(message) as unknown[]);
       return wires.filter((wire) => wire[0] === type).sort((a, b) => entriesOf(b) - entriesOf(a))[0]!;

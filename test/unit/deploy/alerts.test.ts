@@ -41,7 +41,7 @@ describe('the alert rules', () => {
     expect(queries.flatMap((query) => queryFaults(query, recorded))).toEqual([]);
   });
 
-  it('include an alert for missing metrics that other rules use', () => {
+  it('include an alert that fires if a metric needed by other rules is missing', () => {
     const metricsOf = (expr: string): string[] => readQuery(expr).selected.map(({ metric }) => metric);
     const watched = metricsOf(alerts.find(({ alert }) => alert === 'GearmeshMetricsMissing')!.expr);
     const read = [...alerts, ...recordings].flatMap(({ expr }) => metricsOf(expr));

@@ -53,7 +53,7 @@ describe('deploy/Dockerfile', () => {
     expect(image.env.NODE_OPTIONS).toBeUndefined();
   });
 
-  it('has the release of Node.js with which CI repeats the tests', () => {
+  it('uses the same major version of Node.js as .ci/node/package.json', () => {
     const { dependencies } = JSON.parse(textOf('.ci/node/package.json')) as {
       dependencies: Record<string, string>;
     };

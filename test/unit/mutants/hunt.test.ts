@@ -7,7 +7,7 @@ const inNodes: SimViolation = { foundIn: 'nodes', rule: 'replicas', text: 'state
 const lost: SimViolation = { foundIn: 'history', rule: 'lost', text: 'a job is lost' };
 const plans = Array.from({ length: 10 }, (_, i) => planOf(i + 1));
 
-/** Returns a `run` function with the given violations by seed. Runs with later seeds finish sooner. */
+/** Returns a `run` function that reports the violations in `shown[seed]`. Runs with later seeds finish sooner. */
 function runs(shown: Readonly<Record<number, readonly SimViolation[]>>) {
   const seeds: number[] = [];
   const run = async ({ seed }: SimPlan) => {

@@ -26,11 +26,11 @@ describe('planted bugs', () => {
     expect(names.length).toBeGreaterThanOrEqual(18);
   });
 
-  it('are planted in the file that contains their text', () => {
+  it('are planted in the file that contains the text to replace', () => {
     expect([...mutated(sample('one'), files)]).toEqual([['a.ts', 'zero $& twice two; e']]);
   });
 
-  it('match code with other comments and white space', () => {
+  it('match the code regardless of comments and white space', () => {
     expect([...mutated(sample('four(five, six)'), files)]).toEqual([['b.ts', 'three $& twice + e']]);
   });
 

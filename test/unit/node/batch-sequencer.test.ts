@@ -132,7 +132,7 @@ describe('the batch sequencer', () => {
     expect(sequencer.accept('n2', incarnation, 1, good)).toBeNull();
   });
 
-  it('continues after the batches in the log when its node becomes the leader', () => {
+  it('of a new leader expects the batch that follows the last one in the log', () => {
     machine.entry([batch(1)]);
     sequencer.close();
     sequencer.open(3, 0);

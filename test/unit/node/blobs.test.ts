@@ -339,7 +339,7 @@ describe('an upload', () => {
     await expect(fixture.begin(fixture.leader, 500_000)).rejects.toMatchObject(
       limit('limits.blobs-total-bytes-max'),
     );
-    // Each of the two uploads fits, but not both: the state machine decides.
+    // Each blob alone fits within the limit for all blobs, so both uploads succeed. The state machine rejects the second job.
     const [a, b] = [
       await fixture.upload(fixture.leader, content(300_000)),
       await fixture.upload(fixture.leader, content(300_000)),

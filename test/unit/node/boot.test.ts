@@ -206,7 +206,7 @@ describe('the start from a disk', () => {
     expect(consensus.status()).toMatchObject({ term: 2, vote: 0, lastIndex: 3, commit: 3 });
   });
 
-  it('knows the members of its cluster when it was just added', async () => {
+  it('finds the members of the cluster if the node has only just been added', async () => {
     const { options, directory } = await formed();
     const members = [{ name: 'n2', diskId: 'ab'.repeat(16), raftId: 77, peer: 'n2:7731' }];
     const formation = { clusterId: 'id', clusterName: 'c', members, settings: {} };

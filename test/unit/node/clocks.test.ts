@@ -206,7 +206,7 @@ describe("the voters' clocks", () => {
     expect(transfers.at(-1)!.split(' ')[1]).not.toBe('n3');
   });
 
-  it('prevent a transfer to a node whose clock is off itself', async () => {
+  it('prevent a transfer of leadership to a node whose clock is off too', async () => {
     peers.set('n2', 60_000);
     peers.set('n3', null);
     await exchange(40);

@@ -121,7 +121,7 @@ describe('a cluster in which the data of every node is damaged', () => {
     expect(shown).toMatchObject({ jobs: 750 - 256, lostJobsMax: 256, lostEntries: 0 });
     expect(shown.losses[0]).toBe('up to 256 jobs would be lost with damaged pages of the snapshot');
     const got = await workAll(fixture, n1);
-    // Seqs count from 1, and a page has 256 of them. The second page is lost.
+    // The lost page had the seqs 256 to 511. Seqs count from 1 and payloads from 0, so the payloads 255 to 510 are missing.
     expect(got).toEqual([...payloads(0, 255), ...payloads(511, 239)]);
   });
 

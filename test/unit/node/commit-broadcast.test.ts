@@ -85,7 +85,7 @@ describe('a new commit index', () => {
     expect(sentMs).toEqual([5]);
   });
 
-  it('is not sent again after an entry contained it', async () => {
+  it('is not sent again if it was already sent with an entry', async () => {
     isUnsent = true;
     commitBroadcast.check();
     isUnsent = false;

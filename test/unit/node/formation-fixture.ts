@@ -137,7 +137,7 @@ export class FormationFixture {
       .map(({ formation }) => formation.clusterId);
   }
 
-  /** Cluster id of each name's current process. */
+  /** For each node name: the id of the cluster that its current process has joined, if any. */
   clusters(): (string | undefined)[] {
     return this.names.map((name) => this.route.get(name)?.disk.joined?.clusterId);
   }

@@ -104,14 +104,14 @@ describe('a founder that is wiped', () => {
     }
   });
 
-  it('before the first promise has no effect', async () => {
+  it('before the first step does not prevent the formation', async () => {
     for (const victim of NAMES) {
       const { end } = await formWithFaults(NAMES, new Map([[0, victim]]));
       expect(end).toBe('formed');
     }
   });
 
-  it('before the cluster forms joins with its new disk in a second attempt at the formation', async () => {
+  it('during the formation joins with its new disk in a second attempt', async () => {
     const world = new World(1);
     const fixture = new FormationFixture(world, NAMES);
     let cut = true;

@@ -226,7 +226,7 @@ describe('an empty disk', () => {
     expect(disks.get('n2')!.promised!.adopted).toBe(false);
   });
 
-  it('still joins the cluster that was adding it when its node crashed', async () => {
+  it('that was being added to a cluster before a crash joins that cluster after the restart', async () => {
     const members = NAMES.map((name) => ({ name, diskId: diskOf(name, 9), raftId: 5, peer: name }));
     const formation: Formation = {
       clusterId: 'x',

@@ -28,7 +28,7 @@ describe('a frame from another node', () => {
     ['a batch of random bytes', { type: 'batch', incarnation: 1, number: 1, bytes }],
     ['a batch of random bytes before any incarnation', { type: 'batch', incarnation: 0, number: 0, bytes }],
     ['the NodeUp of another node', { type: 'batch', incarnation: 0, number: 0, bytes: up }],
-  ])('closes the connection and nothing else if it has %s', async (_, frame) => {
+  ])('with %s closes only the connection', async (_, frame) => {
     const transport = fixture.cluster.network.runningTransport(sender.name)!;
     expect(transport.send(receiver.name, 'data', frame)).toBe(true);
     await fixture.until(() =>

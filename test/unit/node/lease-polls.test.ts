@@ -102,7 +102,7 @@ describe('a call that leases jobs without a stream', () => {
     expect(stops).toBe(1);
   });
 
-  it('is answered twice if it is sent twice with one request id', async () => {
+  it('returns the same job both times if it is sent twice with one request id', async () => {
     lease('first', 1_000);
     lease('again', 2_000);
     await pass(world, 500);

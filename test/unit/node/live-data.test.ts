@@ -90,7 +90,7 @@ describe('a watch that starts after its job', () => {
     ]);
   });
 
-  it('reports the last attempt of a failed job only as its end', () => {
+  it('reports the last attempt of a failed job as "ended", without an "attempt-failed" event', () => {
     const attempts = [failed(1), failed(2)];
     expect(eventsOf(job({ seq: SEQ, state: 'failed', attempt: 2, attempts }))).toEqual([
       'accepted 2 failed',
@@ -223,7 +223,7 @@ describe('data of a running job', () => {
     expect(events).toHaveLength(4);
   });
 
-  it('is kept until the start of its attempt is applied', () => {
+  it('is held back until the node of the watcher has applied the start of the attempt', () => {
     worker.become(running(1), 'started');
     client.jobWatchers.add(job({ seq: SEQ }), watcher);
     send(1, 0, 'a');
@@ -282,7 +282,7 @@ describe('data of a running job', () => {
     expect(worker.liveData.streams).toBe(0);
   });
 
-  it('rule: skipped log - watchers are notified of ends in a skipped part of the log', async () => {
+  it('rule: skipped log - watchers are notified of jobs that ended in a skipped part of the log', async () => {
     both(running(1), 'started');
     worker.jobWatchers.add(running(1), watcher);
     send(1, 0, 'a');
@@ -300,7 +300,7 @@ describe('data of a running job', () => {
     expect(events).toEqual(['accepted', 'failed NOT_FOUND']);
   });
 
-  it('is kept only up to a limit before its attempt is known', () => {
+  it('that arrives before the start of its attempt is kept only up to a size limit', () => {
     client.jobWatchers.add(job({ seq: SEQ }), watcher);
     const chunk = Buffer.alloc(400 * 1024);
     for (let i = 0; i < 4; i++) client.jobWatchers.data(SEQ, 1, i, [chunk]);

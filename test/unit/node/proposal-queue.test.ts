@@ -91,7 +91,7 @@ describe('the proposal queue', () => {
     expect(results).toEqual(['a done', 'b done']);
   });
 
-  it('sends batches again from a gap that the state machine reports', () => {
+  it('resends a batch that the state machine reports as missing, and all later ones', () => {
     proposals.begin(machine.nodeUp('n1'));
     call('a');
     proposals.flush();

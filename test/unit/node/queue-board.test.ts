@@ -110,7 +110,7 @@ describe('the board of queues', () => {
     expect(visited).toBe(2 * FUNCTIONS);
   });
 
-  it('returns a reading with all entries applied before the call, even shortly after another reading', async () => {
+  it('returns a reading that reflects every change made before the call, even shortly after another reading', async () => {
     const submittedJobs = async () => {
       const reading = await board.current(undefined);
       return reading.view(reading.names.functions.indexOf('f7')).totals.submitted;

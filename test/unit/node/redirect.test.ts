@@ -41,7 +41,7 @@ describe('workers of a node without a leader', () => {
     }
   }
 
-  it('rule: node down - workers are redirected only after 3 s without a leader, paced with jitter', async () => {
+  it('rule: node down - workers are redirected only after 3 s without a leader, and only a few at a time', async () => {
     cutFrom(fixture.leader);
     await fixture.until(() => redirectedMs.length > 0);
     expect(redirectedMs[0]! - cutMs).toBeGreaterThan(REDIRECT_MS);

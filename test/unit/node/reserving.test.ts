@@ -88,7 +88,7 @@ describe('a session whose jobs are reserved', () => {
     expect(fixture.core(fixture.leader).job(back.job.seq)).toMatchObject({ attempt: 0 });
   });
 
-  it('rule: reserved jobs - a job that is not started in time returns to its queue, without an attempt', async () => {
+  it('rule: reserved jobs - a job that is not started in time returns to its queue, and no attempt is counted', async () => {
     await jobs(1);
     await fixture.pass(6_000);
     const [first, again] = got as [Assignment, Assignment];

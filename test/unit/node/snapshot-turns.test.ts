@@ -81,7 +81,7 @@ describe('nodes with a due snapshot', () => {
     expect(turns[1]!.mayTake(1.5)).toBe(true);
   });
 
-  it('report each change of the stage once', () => {
+  it('report once that they wait, once that they begin and once that they have finished', () => {
     let changes = 0;
     const one = new SnapshotTurns({
       cluster: { ownName: 'n2', peerNames: ['n1'] },

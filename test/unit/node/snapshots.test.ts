@@ -99,7 +99,7 @@ describe('the transfer of a snapshot', () => {
     expect(store.newest).toMatchObject({ pages: PAGES, bytes: PAGES * PAGE_BYTES });
   });
 
-  it('never has more unwritten bytes than the limit', async () => {
+  it('limits the bytes that were sent but are not yet written at the receiver', async () => {
     let written = 0;
     let most = 0;
     disk.before = async ({ kind, bytes }) => {

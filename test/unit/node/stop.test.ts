@@ -172,7 +172,7 @@ describe('nodes that are stopped', () => {
     expect(cluster.leader).toBe(staying);
   });
 
-  it('stop waiting for the transfer if its target has crashed', async () => {
+  it('stop waiting for the transfer of leadership if its target has crashed', async () => {
     const cluster = await formed(6);
     const { world, network } = cluster;
     const leader = cluster.leader!;

@@ -44,7 +44,7 @@ describe('clients that wait for jobs', () => {
     await fixture.until(() => fixture.agree());
   });
 
-  it('rule: waiters - many that leave in one turn need one batch, and none if the job has ended', async () => {
+  it('rule: waiters - clients that leave in one turn share one batch, and leaving an ended job sends no batch', async () => {
     const seqs: number[] = [];
     for (let i = 0; i < 40; i++) seqs.push(await submitAndWait(node, `u${i}`));
     const before = fixture.core(fixture.leader).lastBatch(fixture.incarnation(node));

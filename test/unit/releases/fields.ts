@@ -1,6 +1,6 @@
 /**
- * Fields of JSON values: types by path, e.g. `string` for `nodes[].id`. Types are separated by `|`; `absent` means that some
- * objects do not have the field.
+ * Maps the path of each JSON field to its type, e.g. `nodes[].id` to `string`. Several types are separated by `|`. The type
+ * `absent` means that some objects do not have the field.
  */
 export type Fields = Readonly<Record<string, string>>;
 

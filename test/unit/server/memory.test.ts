@@ -126,7 +126,7 @@ describe('the memory of a server', () => {
     expect(config.values['jobs-memory-bytes']).toBe(256 * MIB);
   });
 
-  it('causes an error with a remedy below the minimum', () => {
+  it('is rejected if it is below the minimum, and the error names a remedy', () => {
     limited(MEMORY_MIN_BYTES - 1);
     expect(() => serverMemory(load(), root)).toThrow(
       `the memory limit is 383 MiB (/${V2}/memory.max), and a node needs at least 384 MiB: raise the limit of the ` +

@@ -44,7 +44,7 @@ describe('the body of a job', () => {
     expect(result(contentType).length === body.length + 4).toBe(isShort);
   });
 
-  it.each(TYPES)('keeps the other fields next to the content type %o', (contentType) => {
+  it.each(TYPES)('with the content type %o keeps its traceparent and metadata', (contentType) => {
     for (const [traceparent, metadata] of [
       ['00-trace', []],
       ['', [['key', 'value']]],
@@ -56,7 +56,7 @@ describe('the body of a job', () => {
     }
   });
 
-  it('is stored if it has only a content type', () => {
+  it('is stored if it has a content type, even with an empty payload', () => {
     for (const contentType of TYPES) {
       const seq = fixture.submit({ payload: Buffer.alloc(0), contentType });
       expect(fixture.core.job(seq)).toMatchObject({ contentType });

@@ -100,7 +100,7 @@ export interface Submitted {
   readonly limit: string;
 }
 
-/** Records the effects of one apply as lines, and the answers of its batch by position. */
+/** Records the effects of a log entry as lines of text. The maps hold the answers; their keys are positions in the batch. */
 export class RecordedEffects implements Effects {
   readonly lines: string[] = [];
   readonly submissions = new Map<number, Submitted>();
@@ -383,7 +383,7 @@ export class CoreFixture {
   }
 }
 
-/** Returns blob number `n`, which is the same with each call. */
+/** Returns a reference to a blob whose id and digest are derived from `n`. */
 export function blob(n: number, size = 1_000_000): BlobRef {
   return { id: n.toString(16).padStart(32, '0'), size, digest: Buffer.alloc(32, n) };
 }

@@ -256,7 +256,7 @@ describe('a purge that takes many entries', () => {
     expect(fixture.state(fixture.submit())).toBe('running');
   });
 
-  it('and selects scheduled jobs also removes those that become due meanwhile, but keeps jobs that were already queued', () => {
+  it('removes the selected scheduled jobs even if they become due meanwhile, and keeps jobs that were already queued', () => {
     const { fixture } = bigPurge(['scheduled']);
     fixture.advance(100);
     fixture.ticks();
@@ -277,7 +277,7 @@ describe('a purge that takes many entries', () => {
 });
 
 describe('listJobs', () => {
-  it('continues after the last job of a page, within its budget', () => {
+  it('lists all matching jobs over several calls if each call may examine only a few records', () => {
     const fixture = new CoreFixture();
     const seqs = Array.from({ length: 700 }, (_, i) => fixture.submit({ function: i % 3 === 0 ? 'f' : 'g' }));
     const query = {

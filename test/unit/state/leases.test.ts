@@ -208,7 +208,7 @@ describe('long polls', () => {
     expect(fixture.state(b)).toBe('queued');
   });
 
-  it('keep each lease for the requested duration, or longer if it is extended, and close with the last lease', () => {
+  it('keep each lease for the requested duration, or longer if it is extended, and close when their last lease ends', () => {
     const fixture = new CoreFixture({ maxAttempts: 2 });
     const [a, b] = [fixture.submit(), fixture.submit()];
     const session = fixture.lease('r1', 2, 1_000);

@@ -90,7 +90,7 @@ describe('a page of jobs', () => {
     expect(hashOf(set)).not.toBe(hashOf(without));
     expect(restoredBytes(without)).toBeLessThan(restoredBytes(set));
     expect(restoredBytes(local)).toBeLessThan(restoredBytes(set));
-    // The same number in another column and in another row.
+    // The same number gives a different hash in another column or in another row.
     const column = waiting(40);
     column.setMore(column.row(column.first), M_FINISHED_WALL, 1);
     const other = waiting(40);

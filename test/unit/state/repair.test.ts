@@ -115,7 +115,7 @@ describe('a state restored from a snapshot with a damaged page', () => {
     expect(core.counts()).toMatchObject({ running: 0, sessions: 0 });
     for (const [i, entry] of entries.entries()) core.apply(appliedIndex + 1 + i, entry, NO_EFFECTS);
     for (const id of ids) expect(core.findJob('default', id)).not.toBeNull();
-    // The jobs of the log exist, and none has the outcome of another one.
+    // After the replay of the log, no job is running, and no job has the outcome of another one.
     expect(core.counts().running).toBe(0);
     for (const seq of seqs) {
       const job = core.job(seq);
@@ -136,7 +136,7 @@ describe('the log after a damaged page', () => {
     ['jobsMax', 10],
     ['jobsPerFunctionMax', 10],
     ['blobsTotalBytesMax', 1_000],
-  ] as const)('rule: recovery - %s refuses no job that was accepted', (limit, value) => {
+  ] as const)('rule: recovery - its replay loses no job because of the limit %s', (limit, value) => {
     const fixture = new CoreFixture({ [limit]: value, retentionMs: 0 });
     const session = fixture.open(1);
     const pages = pagesOf(fixture.core);

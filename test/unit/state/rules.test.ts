@@ -238,7 +238,7 @@ describe('an apply is bounded', () => {
     expect(fixture.core.heldTokens(session)).toEqual(held.slice(-10));
   });
 
-  it('rule: bounded apply - credit for more jobs than one entry may assign continues with the following entries', () => {
+  it('rule: bounded apply - if one entry cannot use all the credit, the following entries assign the remaining jobs', () => {
     const fixture = new CoreFixture({ sweepSteps: STEPS });
     for (let i = 0; i < 500; i++) fixture.submit();
     const session = fixture.open(400);
@@ -295,7 +295,7 @@ describe('everything that apply reads is replicated', () => {
 });
 
 describe('a stalled node', () => {
-  it('rule: stalled node - assignments that are not acknowledged return by a timer of the core, and the attempt does not count', () => {
+  it('rule: stalled node - a job returns to its queue if its assignment is not acknowledged in time, and the attempt does not count', () => {
     const fixture = new CoreFixture({ ackTimeoutMs: 1_000 });
     const session = fixture.open(1);
     const seq = fixture.submit();

@@ -253,7 +253,7 @@ describe('creating a schedule', () => {
     expect(schedules(fixture.core)).toHaveLength(1);
   });
 
-  it('with a unique key that a schedule of the function has returns that schedule unchanged', () => {
+  it('returns the existing schedule unchanged if function and unique key are the same', () => {
     const fixture = new CoreFixture();
     const first = fixture.schedule({ minute: '1' }, { uniqueKey: 'k' });
     const id = fixture.id();
@@ -363,7 +363,7 @@ describe('deleting a schedule', () => {
 });
 
 describe('a list of schedules', () => {
-  it('continues after any seq, for one or all namespaces, within its budget', () => {
+  it('covers one or all namespaces, and is complete even if each call may examine only a few records', () => {
     const fixture = new CoreFixture();
     const seqs: number[] = [];
     for (let i = 0; i < 400; i++) {

@@ -118,7 +118,7 @@ describe('sessions', () => {
     expect(attach(session, SECRET)).toMatchObject({ refusal: null, value: session, epoch: 2 });
   });
 
-  it('are refused with the name of the limit', () => {
+  it('that exceed a limit are refused, and the refusal names the limit', () => {
     const fixture = new CoreFixture({
       sessionsMax: 1,
       functionsPerSessionMax: 2,

@@ -224,7 +224,7 @@ describe('submitAll', () => {
     expect(Array.from(again.values(), ({ disposition }) => disposition)).toEqual(['same-id', 'same-id']);
   });
 
-  it('treats the same id within a batch as a repetition, and applies unique keys as across batches', () => {
+  it('treats the same id within a batch as a repetition, and coalesces jobs of the batch that have the same unique key', () => {
     const fixture = new CoreFixture();
     const spec = fixture.spec();
     const keyed = [fixture.spec({ uniqueKey: 'k' }), fixture.spec({ uniqueKey: 'k' })];

@@ -147,7 +147,7 @@ describe('a node that went down', () => {
     expect(fixture.core.nextDue().elapsedUs).toBe(Number.POSITIVE_INFINITY);
   });
 
-  it('rule: waiters - its clients are removed job by job in bounded entries, the same on a restored replica', () => {
+  it('rule: waiters - its clients are removed from a limited number of jobs per entry, and a restored replica does the same', () => {
     const fixture = new CoreFixture({ sessionGraceMs: 500, sweepSteps: 10, retentionMs: 0 });
     const seqs: number[] = [];
     for (let i = 0; i < 600; i++) {

@@ -165,7 +165,7 @@ describe('faults of the in-memory disk', () => {
     expect(torn).toBeGreaterThan(0);
   });
 
-  it('a crash may lose only names that no directory sync covers', async () => {
+  it('a crash may undo a rename if the directory was not synced afterwards', async () => {
     const outcomes = new Set<string>();
     for (let seed = 1; seed <= 40; seed++) {
       const disk = new MemoryDisk();

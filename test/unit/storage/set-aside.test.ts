@@ -73,12 +73,12 @@ describe('a disk whose data was set aside', () => {
       setAside: null,
     });
     await again.close();
-    // The folder still exists, but no longer marks the disk.
+    // The folder still exists, but the identity no longer names it.
     expect((await open(disk, 4)).identity).toEqual(again.identity);
     expect(disk.contentOf('/data/identity').toString()).not.toContain('setAside');
   });
 
-  it('rule: set aside - a disk whose data was set aside by version 0.1.0 is marked when it is opened', async () => {
+  it('rule: set aside - if version 0.1.0 set the data aside, the next start records the folder in the identity', async () => {
     const disk = new MemoryDisk();
     const born = await open(disk, 1);
     await born.close();
@@ -108,7 +108,7 @@ describe('a disk whose data was set aside', () => {
     expect(await again.setAside()).toBe(aside);
   });
 
-  it('has the same state after power failures at any operation and in the start that follows', async () => {
+  it('ends up in the same state if the power fails at any operation, and again during the next start', async () => {
     let crashes = 0;
     for (let first = 0; ; first++) {
       const whole = await used();

@@ -255,7 +255,7 @@ describe('release() and reset()', () => {
 });
 
 describe('a torn tail', () => {
-  it('rule: damage - a torn tail is cut off wherever the last write batch ends, byte by byte', async () => {
+  it('rule: damage - a torn tail is cut off wherever the write of the last batch was interrupted', async () => {
     const { disk, wal } = await written(3);
     wal.append(state(2), [entry(4, 2, Buffer.alloc(5_000, 4)), entry(5, 2)]);
     await wal.sync();

@@ -36,7 +36,7 @@ function folderOf(path: string): string | undefined {
   return NAMES.find((name) => path.startsWith(`${name}/`));
 }
 
-/** Returns a room or file as the `imports` of a room name it: `src/node/calls` → `node/calls`. */
+/** Converts a path to the short form that `Room.imports` uses: `src/node/calls` → `node/calls`. */
 function shortName(path: string): string {
   return path.replace(/^(src|test)\//, '').replace(/\.(js|ts)$/, '');
 }

@@ -17,7 +17,7 @@ function complete(token: number, bytes: number) {
 }
 
 describe('frames', () => {
-  test('have a limited size, and the credit follows the last outcomes', () => {
+  test('have a limited size, and the credit is sent with the last outcomes', () => {
     const outbox = new Outbox();
     for (let token = 1; token <= 6; token++) outbox.outcome(complete(token, 400 * KIB));
     outbox.credit(6);
@@ -71,7 +71,7 @@ describe('waiting data', () => {
     await waiting;
   });
 
-  test('does not block an aborted job', async () => {
+  test('stops blocking its sender when the job is aborted', async () => {
     const outbox = new Outbox();
     const abort = new AbortController();
     outbox.data(1, 0, new Uint8Array(300 * KIB));

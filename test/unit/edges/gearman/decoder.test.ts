@@ -248,7 +248,7 @@ describe('packets', () => {
     expect(argumentsOf(Buffer.from('one\0two'), 3)).toBeNull();
   });
 
-  it('can be started before their last argument is known', () => {
+  it('have a head that can be encoded when only the length of the last argument is known', () => {
     const whole = packet(RESPONSE_MAGIC, PACKET_TYPE.JOB_ASSIGN, ['handle', 'function', 'payload']);
     const head = responseHead(PACKET_TYPE.JOB_ASSIGN, ['handle', 'function'], 7);
     expect(Buffer.concat([head, Buffer.from('payload')])).toEqual(whole);

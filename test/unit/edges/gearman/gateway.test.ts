@@ -97,7 +97,7 @@ describe('a client', () => {
     expect(await raw.expect('ECHO_RES')).toBe('three');
   });
 
-  it('submits jobs that arrive together in one call', async () => {
+  it('that sends several jobs at once causes only one call to the node', async () => {
     const { node, open } = await startGateway();
     const raw = await open();
     raw.socket.cork();
@@ -514,7 +514,7 @@ describe('a worker', () => {
     await idle.expect('JOB_ASSIGN');
   });
 
-  it('that disconnects releases its reserved job without an attempt, and then detaches', async () => {
+  it('that disconnects releases its reserved job without using up an attempt, and then detaches', async () => {
     const gateway = await startGateway();
     const { raw, session, port } = await sleepingWorker(gateway);
     port.assigned([reservation(11)]);
@@ -538,7 +538,7 @@ describe('a worker', () => {
     await raw.send('GRAB_JOB').expect('NO_JOB');
   });
 
-  it('whose lease is lost neither gets the job nor can end it', async () => {
+  it('that has lost its lease can neither grab the job nor report an outcome', async () => {
     const gateway = await startGateway();
     const { raw, port } = await sleepingWorker(gateway);
     port.assigned([reservation(11)]);

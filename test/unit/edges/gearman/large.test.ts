@@ -240,7 +240,7 @@ describe('an incomplete payload', () => {
     expect(node.blobs.writers.map(({ state }) => state)).toEqual(['aborted', 'open', 'open', 'finished']);
   });
 
-  it('that is still arriving delays other uploads, but only up to their timeout', async () => {
+  it('that is still arriving is not ended to make room: another upload waits, and fails after a timeout', async () => {
     const { node, clock } = fixture;
     let refused = 0;
     node.blobs.createAnswer = async () => {

@@ -200,7 +200,7 @@ test('CreateSchedule returns errors of the cluster, and rejects a payload that i
   });
 });
 
-test('GetSchedule returns all fields, the payload only in the full view', async () => {
+test('GetSchedule returns all fields, but includes the payload only in the full view', async () => {
   const request = GetScheduleRequest.create({ scheduleId: OTHER_ID, minRevision: toRevision(5) });
   const basic = await unary(fixture.schedule, getSchedule, request);
   expect(fixture.node.calls.at(-1)).toEqual(['getSchedule', 'default', OTHER_ID, 'linearizable', 5]);
@@ -243,7 +243,7 @@ test('GetSchedule returns all fields, the payload only in the full view', async 
   ]);
 });
 
-test('ListSchedules continues after the previous page, only for the same query', async () => {
+test('ListSchedules continues after the previous page, and rejects the page token of another query', async () => {
   fixture.node.nextSchedule = 43;
   const request = ListSchedulesRequest.create({ allNamespaces: true });
   const page = await unary(fixture.schedule, listSchedules, request);

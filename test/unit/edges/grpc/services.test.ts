@@ -185,7 +185,7 @@ test('GetJob returns the payload only in the full view', async () => {
   expect(String(full.attempts[0]!.error!.details)).toBe('d');
 });
 
-test('ListJobs continues after the previous page, only for the same query', async () => {
+test('ListJobs continues after the previous page, and rejects the page token of another query', async () => {
   fixture.node.nextSeq = 42;
   const request = ListJobsRequest.create({ function: 'f', states: [JobState.FAILED, JobState.QUEUED] });
   const page = await unary(fixture.job, JobServiceService.listJobs, request);
