@@ -10,7 +10,7 @@ export function gearmanHandle(cluster: string, seq: number): string {
   return `H:${cluster.slice(0, NAME_MAX)}:${seq}`;
 }
 
-/** Returns the job's seq in a handle, or 0 if the handle does not belong to this cluster. */
+/** Returns the seq of the job that a handle identifies, or 0 if the handle does not belong to this cluster. */
 export function seqOfHandle(cluster: string, handle: string): number {
   const seq = Number(handle.slice(handle.lastIndexOf(':') + 1));
   return Number.isSafeInteger(seq) && seq > 0 && handle === gearmanHandle(cluster, seq) ? seq : 0;

@@ -56,7 +56,7 @@ export class LogOutline {
     return newest !== undefined && newest >= from;
   }
 
-  /** Returns an independent copy with the entries from `first` to `last`, as far as they exist here. */
+  /** Returns an independent copy of the range from `first` to `last`. Entries that this outline does not have are left out. */
   part(first: number, last: number): LogOutline {
     const part = new LogOutline(this.#first);
     part.#terms = this.#terms.slice();

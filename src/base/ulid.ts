@@ -46,7 +46,7 @@ export function ulidToBytes(text: string, out: Uint8Array, at = 0): void {
   }
 }
 
-/** Shared buffer for the characters of a ULID. Decoding it gives a flat string, which 26 concatenations would not. */
+/** Shared buffer for the characters of a ULID. Concatenating 26 characters instead would make V8 store a chain of pieces. */
 const text = Buffer.alloc(ULID_LENGTH);
 
 export function ulidFromBytes(bytes: Uint8Array, at = 0): string {

@@ -32,8 +32,8 @@ const INDENTED_BY_TAB = /^ *\t+(?=[^\s#])/;
 const WRONG_SPACE = new RegExp(`^[^:#"']*?(:[ \\t]*)?[${SPACES}]`);
 
 /**
- * Returns line, column and remedy of the first tab or unusual space that can change the structure of YAML; null if there is none.
- * Valid files can contain such characters too: call this function only for a file with errors.
+ * Finds the first tab or unusual space that can change the structure of YAML. Returns a message with its line, its column and a
+ * remedy; null if there is none. Valid files can contain such characters too: call this function only for a file with errors.
  */
 export function misplacedSpace(text: string): string | null {
   for (const [index, line] of text.split('\n').entries()) {

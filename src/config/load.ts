@@ -140,7 +140,7 @@ function readYaml(path: string, table: Table, problems: string[], warnings: stri
   }
   const text = decodeText(bytes);
   const wrong = settingsIn(text, path, table, found);
-  // The parser's errors do not mention the invisible white space that causes them.
+  // Invisible white space may have caused the errors, and the messages of the parser would not mention it.
   const space = wrong.length > 0 ? misplacedSpace(text) : null;
   if (space !== null) problems.push(`file ${path}, ${space}`);
   problems.push(...wrong);

@@ -22,7 +22,7 @@ export interface Option<T> {
   /** '' for a value without a unit. */
   readonly unit: '' | 'ms' | 'bytes' | 'permille';
   readonly default: T;
-  /** Description of valid values that completes "expected …". */
+  /** Description of the valid values. In error messages it follows the word "expected". */
   readonly expected: string;
   /** Description for `--help` and the docs page. It begins with what the value is; for a switch, with what `true` does. */
   readonly help: string;

@@ -10,8 +10,8 @@ const MINUTE = 60 * SECOND;
 const DAY = 24 * 60 * MINUTE;
 
 /**
- * Default settings of a new cluster. Two of them differ from `DEFAULT_SETTINGS`, which keep the behaviour of a cluster that was
- * formed by an older version.
+ * Default settings of a new cluster. Two values differ from `DEFAULT_SETTINGS`, because those defaults must preserve the
+ * behaviour of clusters that an older version formed.
  */
 const initial: Settings = { ...DEFAULT_SETTINGS, retentionMs: DAY, retainedBytesMax: 512 * MiB };
 
@@ -398,8 +398,8 @@ export type Values = {
 };
 
 /**
- * Key of the option for each replicated setting. The options of the nodes give the value only when the cluster forms. Afterwards
- * the setting is part of the replicated state, the same on every node, and the option has no effect.
+ * Maps each replicated setting to the key of its option. The option is used only when the cluster forms. Afterwards the setting
+ * is part of the replicated state, the same on every node, and the option has no effect.
  */
 export const OPTION_OF_SETTING = {
   sessionGraceMs: 'workers.session-grace-ms',

@@ -176,8 +176,8 @@ export class MemoryLog implements Storage {
   }
 
   /**
-   * Evicts entries up to `applied` from memory, except for the newest `keepBytes`. Evicts many at once to keep the cost per
-   * entry low.
+   * Evicts entries up to index `applied` from memory, but keeps at least `keepBytes` bytes of the newest entries. Evicts many at
+   * once to keep the cost per entry low.
    */
   evictApplied(applied: number): void {
     if (this.#archive === null) return;
@@ -328,7 +328,7 @@ function costOf(record: LogRecord): number {
   return heldCost(record.data.length);
 }
 
-/** Returns up to `count` records from position `at` on, within the limits on bytes and number. */
+/** Returns up to `count` records from position `at` on. Returns fewer if the limit on their size or number requires it. */
 function sliceWithin(
   records: readonly LogRecord[],
   at: number,

@@ -73,7 +73,7 @@ class RaftConsensus implements Consensus {
   #standing: Leadership | null = null;
   #membership: { config: unknown; decoded: Membership } | null = null;
 
-  /** Only the log may keep references to `initial.entries`, so that evicted entries can be freed. */
+  /** `initial` is not stored. A second reference to `initial.entries` would keep entries in memory after the log evicts them. */
   constructor({ initial, archive, ...options }: ConsensusOptions) {
     this.#options = options;
     this.#log = new MemoryLog(initial, archive ?? null);
@@ -379,8 +379,8 @@ class RaftConsensus implements Consensus {
     let snapshot: SnapshotMark | null = null;
     if (unstable.snapshot !== null) {
       snapshot = markOf(unstable.snapshot);
-      // A restart before the snapshot is on disk finds the old log. Only the applied part of that log is certain to match the
-      // leader's log, so only this part still counts as durable.
+      // If the node restarts before the snapshot is on disk, it finds the old log. Only the applied part of that log is certain
+      // to match the leader's log, so only this part still counts as durable.
       first = raftLog.applied + 1;
       last = snapshot.index;
       this.#log.resetTo(snapshot);

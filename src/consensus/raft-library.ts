@@ -46,8 +46,8 @@ invariant((util.limitSize as unknown) === limitSize, 'the library uses the repla
 const COMMIT_ONLY = 'news';
 
 /**
- * Entries are read from disk for a peer only while it has fewer unacknowledged messages than this, because the data that was read
- * stays in memory until it is sent.
+ * Entries are read from disk for a peer only while fewer than this number of messages to it are unacknowledged. This limits the
+ * memory use, because entries that were read stay in memory until they are sent.
  */
 const ARCHIVE_MESSAGES_MAX = 4;
 
@@ -83,8 +83,8 @@ export class RaftLibrary {
   /** True if a follower outside `promptFollowers` has not been sent the latest commit index. */
   isCommitUnsent = false;
   /**
-   * True while `flush` sends a message with only the commit index. Other AppendEntries messages without entries do need a
-   * response, because Raft uses it to detect lost messages.
+   * True while `flush` sends a message with only the commit index, which needs no response. Other AppendEntries messages without
+   * entries do need a response, because Raft detects lost messages through these responses.
    */
   #commitOnly = false;
 
@@ -149,8 +149,8 @@ export class RaftLibrary {
     raft.resetRandomizedElectionTimeout();
     raft.hup = (type) => {
       if (this.isLeader || !raft.promotable()) return;
-      // The library's own `hup` reads all unapplied entries to find a membership change. Any number of them may be only on disk,
-      // so this check uses what is in memory.
+      // `hup` starts an election, unless a committed membership change is not applied yet. The library's version reads all
+      // unapplied entries to check that, and many of them may be only on disk. This version does not read the disk.
       if (this.#hasUnappliedChange()) {
         options.log.warn('raft.no_candidacy');
         return;

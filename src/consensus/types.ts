@@ -118,8 +118,8 @@ export interface ConsensusStatus extends Leadership {
   /** Empty unless this node is the leader. */
   readonly progress: readonly PeerProgress[];
   /**
-   * At the leader: a member needs a snapshot, but the newest one was taken before the member was added and cannot be used. Create
-   * a snapshot and report it with `compact`.
+   * True at the leader if a member needs a snapshot, but cannot use the newest one because it was taken before the member was
+   * added. The driver must then create a snapshot and report it with `compact`.
    */
   readonly snapshotWanted: boolean;
 }

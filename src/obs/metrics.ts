@@ -21,8 +21,8 @@ const NO_FUNCTIONS = { readings: [], folded: 0 };
 const EVENT_LOOP_RESOLUTION_MS = 20;
 
 /**
- * Metrics of a node. The node and its listeners record events with the methods from `synced` on. These methods convert times to
- * seconds. All other values are read from `MetricsSource` at each scrape.
+ * Metrics of a node. The node and its listeners record events with `synced` and the methods below it. These methods convert times
+ * to seconds. All other values are read from `MetricsSource` at each scrape.
  */
 export interface NodeMetrics {
   readonly contentType: string;

@@ -28,7 +28,7 @@ export interface ScrapedMetric extends MetricInfo {
 
 export const plain = (value: number): readonly Sample[] => [{ labels: {}, value }];
 
-/** Returns a sample for each value of a fixed set: 1 for the present value, 0 for the others. */
+/** Returns one sample for each label value in `values`. The sample is 1 for `present`, and 0 for all others. */
 export const oneOf = (label: string, values: readonly string[], present: string): readonly Sample[] =>
   values.map((value) => ({ labels: { [label]: value }, value: value === present ? 1 : 0 }));
 

@@ -9,7 +9,7 @@ export interface MetricsSource {
   readonly version: string;
   clusterName(): string;
   phase(): string;
-  /** Best known time of the cluster, milliseconds since 1970-01-01 UTC. Ages are relative to it. */
+  /** This node's best estimate of the cluster's time, milliseconds since 1970-01-01 UTC. Used to compute ages. */
   wallMs(): number;
   /** Counters of all functions, at most a second old. Null while the node has no state. */
   queues(): Promise<QueueReading | null>;
@@ -105,6 +105,6 @@ export interface TrafficReading {
 export interface LimitReading {
   readonly name: string;
   readonly value: number;
-  /** Present use of the limit; null if it is not counted. */
+  /** Amount that currently counts towards the limit; null if it is not measured. */
   readonly used: number | null;
 }

@@ -18,7 +18,7 @@ export interface PeerContext {
   reportDropped(remote: string, reason: string): void;
 }
 
-/** Path of the channels' WebSockets at the listener, followed by the name of the channel. */
+/** Start of the URL path of a channel's WebSocket. The name of the channel is appended. */
 export const CHANNEL_PATH = '/gearmesh/peer/v1/';
 /** Path that returns status 200 for a plain GET while the process works. Used by `probe`. */
 export const ALIVE_PATH = '/gearmesh/peer/v1/alive';

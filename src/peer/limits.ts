@@ -4,7 +4,7 @@ import type { Channel } from './types.js';
 export interface PeerLimits {
   /** Maximum size of a frame in bytes. A longer frame is not sent. A longer received frame closes the connection. */
   readonly frameBytesMax: Readonly<Record<Channel, number>>;
-  /** Maximum number of bytes queued for one peer. Above it `send` returns false. At least `frameBytesMax`. */
+  /** Maximum number of bytes queued for one peer. Above it `send` returns false. Must be at least `frameBytesMax`. */
   readonly queueBytesMax: Readonly<Record<Channel, number>>;
   /** Maximum number of values (numbers, strings, arrays, …) in one frame, and maximum nesting depth of arrays. */
   readonly frameValuesMax: number;

@@ -272,7 +272,7 @@ export class PeerTransport implements NetworkTransport {
     if (this.#closed) return;
     this.#log.warn('peer.lost', { peer: name, reason, text });
     // A link that ended soon after it was established does not reset the backoff. Otherwise two incompatible nodes would
-    // redial without a delay.
+    // reconnect again and again without a delay.
     const connectedMs = this.#clock.monotonicMs() - link.sinceMs;
     if (peer !== undefined && connectedMs >= this.#limits.backoffMaxMs) peer.failures = 0;
     if (peer !== undefined) this.#scheduleDial(name, peer);

@@ -74,8 +74,8 @@ export type PeerFrame =
   | { readonly type: 'told'; readonly id: number; readonly body: unknown }
   | { readonly type: 'unask'; readonly id: number }
   /**
-   * The receiver of a snapshot has written all pieces up to `piece`. With a non-empty `refusal`, the transfer was aborted
-   * instead.
+   * Confirms that the receiver of a snapshot has written all pieces up to `piece`. If `refusal` is not empty, the frame reports
+   * instead that the transfer was aborted.
    */
   | {
       readonly type: 'piece-taken';
@@ -119,8 +119,8 @@ export type PeerFrame =
       readonly digest: Uint8Array;
     }
   /**
-   * The receiver has written `count` chunks to disk or, for a fetch, passed them to their reader. `sealed`: the transfer is
-   * complete, and a blob that was put is durable.
+   * Confirms that the receiver has processed `count` chunks. It has written them to disk (`blob-put`) or passed them to their
+   * reader (`blob-get`). If `sealed` is true, the transfer is complete, and after a `blob-put` the blob is durable.
    */
   | {
       readonly type: 'blob-taken';
@@ -182,8 +182,8 @@ export interface Transport {
    */
   send(to: string, channel: Channel, frame: PeerFrame): boolean;
   /**
-   * Sends the frames of this turn now instead of at its end. Call it if other nodes wait for these frames and this turn has
-   * more work.
+   * Sends the collected frames now instead of at the end of the turn. Call it before doing more work in the same turn, if other
+   * nodes are waiting for these frames.
    */
   flush(): void;
   /** Returns the number of bytes queued for this peer on this channel. */

@@ -7,16 +7,18 @@ import {
 import { getHeapStatistics, setFlagsFromString } from 'node:v8';
 
 /**
- * The *slack* is the garbage that may accumulate between two major collections. This is its size without a memory limit, bytes.
+ * The *slack* is the amount of garbage that may accumulate between two major collections. This is the slack of a server without a
+ * memory limit, in bytes.
  */
 const SLACK_BYTES = 128 * 1024 * 1024;
 /**
- * Largest growth of the heap between two major collections, percent. It limits heaps that are smaller than a tenth of the slack.
+ * Largest growth of the heap between two major collections, percent. It takes effect only if the heap is smaller than a tenth of
+ * the slack.
  */
 const PERCENT_MAX = 1_000;
 /**
- * Smallest growth that is set, percent. For a large heap, the slack is a smaller percentage than this. Such a heap keeps V8's
- * default growth, which allows more garbage than the slack.
+ * Smallest growth that this module sets, percent. If the heap is so large that the slack is less than this percentage of it, V8's
+ * default growth applies. That default allows more garbage than the slack.
  */
 const PERCENT_MIN = 30;
 

@@ -4,8 +4,8 @@ import type { Clock } from '../base/clock.js';
 import type { Log } from '../base/log.js';
 
 /**
- * A quarter of the limit of open files is reserved for the node itself. A smaller reserve than this number is raised to it, but
- * not above half of the limit.
+ * Smallest number of file descriptors that `reservedFiles` reserves for the node itself. The exception is a very low limit of
+ * open files: the reserve never takes more than half of that limit.
  */
 const RESERVE_MIN = 128;
 /** Each listener is guaranteed 1/8 of the total limit of connections. The other listeners cannot use that share. */

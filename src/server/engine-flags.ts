@@ -30,7 +30,7 @@ export function missingFlags(
   });
 }
 
-/** Returns the given flags that set the size of the heap. */
+/** Returns the flags in `execArgv` and `nodeOptions` that set the size of the heap. */
 export function heapFlags(execArgv: readonly string[], nodeOptions = ''): string[] {
   const all = [...nodeOptions.split(/\s+/), ...execArgv];
   return all.filter((flag) => YOUNG.test(nameOf(flag)) || OLD.test(nameOf(flag)));

@@ -28,7 +28,7 @@ export async function runServer(memory: ServerMemory, context: ProcessContext): 
   paceCollector(memory.plan?.slackBytes);
   if (memory.plan !== null) log.info('process.memory', divisionOf(memory, context));
   for (const warning of config.warnings) log.warn('config.warning', {}, warning);
-  // Replaces the listener of Node.js, which writes plain text between the log lines.
+  // The default listener of Node.js would write warnings as plain text between the log lines.
   process.removeAllListeners('warning');
   process.on('warning', (warning) => log.warn('process.warning', { err: warning }));
   // After an uncaught exception the state of the process is unreliable: exit, and let the cluster continue without this node.

@@ -6,8 +6,8 @@ import { OUTCOME } from './codec.js';
 import type { BlobCount, BlobRef, Outcome } from './types.js';
 
 /**
- * Writes a reference to a blob. Returns the CRC-32 `crc`, continued with the size and the SHA-256 of the blob. The id of the blob
- * is not covered, because a repeated upload gets a new id.
+ * Writes a reference to a blob. Adds the size and the SHA-256 of the blob to the running CRC-32 `crc`, and returns the new value.
+ * The id of the blob is left out of the CRC, because a repeated upload gets a new id.
  */
 export function writeClaim(out: ByteWriter, ref: BlobRef, count: BlobCount | null, crc: number): number {
   writeBlobClaim(out, ref, count);

@@ -4,13 +4,13 @@ import type { Extras } from './jobs/extras.js';
 import type { State } from './state.js';
 import type { BlobRef, Refusal, Settings } from './types.js';
 
-/** The limit that this blob would exceed; null: none. `more`: bytes of other blobs that the same command adds. */
+/** Returns the limit that this blob would exceed, or null. `more` is the size of the other blobs in the same command. */
 export function blobLimit(state: State, claim: BlobClaim, more = 0): keyof Settings | null {
   const { settings, blobs } = state;
   if (claim.size > settings.blobBytesMax) return 'blobBytesMax';
-  // After a restore with damaged pages, the log is replayed without assigning jobs, so jobs keep blobs that they had released
-  // when the log was written. Existing blobs are then not counted. Otherwise the limit could refuse a blob that the cluster had
-  // accepted.
+  // After a restore with damaged pages, the log is replayed without assigning jobs. Jobs that had ended in the cluster then stay
+  // live and keep their blobs. So existing blobs are not counted in that case. Otherwise the limit could refuse a blob that the
+  // cluster had accepted.
   const total = (state.lostData === null ? blobs.bytes : 0) + more + claim.size;
   return total > settings.blobsTotalBytesMax ? 'blobsTotalBytesMax' : null;
 }

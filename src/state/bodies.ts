@@ -20,7 +20,7 @@ const COMMON_TYPES: readonly string[] = [
   'text/plain',
 ];
 
-/** First u32 of a body whose meta has only this content type; null if the meta must be written. */
+/** Returns the first u32 of a body whose meta consists only of this content type; null if that meta must be written in full. */
 function shortHead(contentType: string): number | null {
   if (contentType === '') return 0;
   const at = COMMON_TYPES.indexOf(contentType);
@@ -32,8 +32,8 @@ function headOf(body: Uint8Array): number {
 }
 
 /**
- * Content type of a body whose meta is empty or replaced by a code, as in most bodies; null if the body contains its meta. Throws
- * MalformedBytesError.
+ * Returns the content type that the first u32 of a body stands for. Returns null if the meta is written in full, which is rare.
+ * Throws MalformedBytesError.
  */
 function shortType(body: Uint8Array): string | null {
   if (body.length < 4) return null;

@@ -116,7 +116,7 @@ class Tombstone {
   get seq(): number {
     return this.generation!.seq(this.entry);
   }
-  /** State number, or `ALIAS`. */
+  /** State in which the job ended (a number from `jobs/fields.ts`), or `ALIAS`. */
   get state(): number {
     return this.generation!.state(this.entry);
   }
@@ -313,7 +313,7 @@ export class Dedupe extends PlainPage {
     }
   }
 
-  /** `tombs` contains the pages with keys `ended/…`. */
+  /** Restores the table from a snapshot. `tombs` contains the pages of tombstones, whose keys begin with `ended/`. */
   restore(reader: ByteReader, tombs: ReadonlyMap<string, Uint8Array>): void {
     this.#nextGeneration = reader.f64();
     this.#forgottenBefore = reader.f64();

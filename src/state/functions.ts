@@ -9,7 +9,7 @@ import type { PriorityRank } from './types.js';
 
 const FUNCTIONS_PER_PAGE = 64;
 
-/** Indexes of the totals in their stored order. Names as in `QueueTotals`. */
+/** Position of each counter in `FunctionState.totals`. The names are those of `QueueTotals`. */
 export const TOTAL = {
   submitted: 0,
   coalesced: 1,
@@ -31,9 +31,9 @@ export class FunctionState {
   purging = false;
   /** True after the function was dropped. It is hidden from clients, and exists only until its ended jobs are removed. */
   dropped = false;
-  /** Maximum number of live jobs, by the priority of the submission; 0: no limit. Replicated, like `paused`. */
+  /** Limits on live jobs for submissions of high, normal and low priority; 0: no limit. Replicated, like `paused`. */
   jobsMax: readonly [number, number, number] = [0, 0, 0];
-  /** Replicated: touch the page before changing a total. */
+  /** Counters, indexed by `TOTAL`. They are replicated: call `Pages.touch` for the page before changing one. */
   readonly totals = new Float64Array(TOTALS);
   /** Number of jobs by state, derived from the records. */
   readonly counts = new Float64Array(8);
@@ -113,7 +113,7 @@ export class FunctionState {
   head(priority: PriorityRank, jobs: JobTable): number {
     const { head } = this.waiting[priority];
     if (this.returned.count(priority) === 0) return head;
-    // Jobs that were returned before a restore are in `waiting`.
+    // The first job in `waiting` may be the older one, because a restore puts returned jobs into that list.
     const listed = head === 0 ? Number.POSITIVE_INFINITY : orderOf(jobs, head);
     return listed < this.returned.order(priority) ? head : this.returned.first(priority);
   }

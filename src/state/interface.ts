@@ -36,9 +36,9 @@ export interface BatchBuilder {
    */
   submitAll(namespace: string, specs: readonly JobSpec[]): number;
   /**
-   * One answer for each outcome; returns the position of the first. `credit` is cumulative within the epoch and is applied after
-   * the outcomes. Session 0: the lease tokens alone identify the jobs. `begins`: the worker is idle, so the jobs that this
-   * command assigns to it start at once, even if the session reserves its jobs. Later assignments are reserved again.
+   * Each outcome gets an answer; returns the position of the first. `credit` is cumulative within the epoch and is applied after
+   * the outcomes. If `session` is 0, the lease tokens alone identify the jobs. `begins` means that the worker is idle. The jobs
+   * that this command assigns to it then start at once, even if the session reserves its jobs. Later commands reserve jobs again.
    */
   outcomes(
     session: number,
@@ -125,7 +125,7 @@ export interface BatchBuilder {
   dropUnused(most: number): void;
   /** Starts reserved jobs, given by their lease tokens. Not answered. */
   start(tokens: readonly number[]): void;
-  /** Changes the number of this node's clients that wait for a job: seq -> difference. Not answered. */
+  /** Changes the number of this node's clients that wait for jobs. Maps each seq to the amount to add. Not answered. */
   waiters(changes: ReadonlyMap<number, number>): void;
   /** Raises the feature level. Not answered. */
   level(level: number): void;
@@ -205,7 +205,7 @@ export interface JobQuery {
   /** '': any key. */
   readonly uniqueKey: string;
   readonly pageSize: number;
-  /** `next` of the previous page; 0: from the start. */
+  /** To continue a listing, pass `next` from the previous result. 0 starts a new listing. */
   readonly after: number;
   /** Maximum number of records that this call examines. */
   readonly budget: number;
@@ -215,7 +215,7 @@ export interface JobQuery {
 
 export interface JobPage {
   readonly jobs: readonly JobView[];
-  /** `after` for the next page; 0 at the end. */
+  /** Pass this value as `after` to continue the listing. 0 if the listing is complete. */
   readonly next: number;
 }
 
@@ -223,7 +223,7 @@ export interface ScheduleQuery {
   /** Null: all namespaces. */
   readonly namespace: string | null;
   readonly pageSize: number;
-  /** `next` of the previous page; 0: from the start. */
+  /** To continue a listing, pass `next` from the previous result. 0 starts a new listing. */
   readonly after: number;
   /** Maximum number of records that this call examines. */
   readonly budget: number;
@@ -232,7 +232,7 @@ export interface ScheduleQuery {
 export interface SchedulePage {
   /** Sorted by seq, ascending. */
   readonly schedules: readonly ScheduleView[];
-  /** `after` for the next page; 0 at the end. */
+  /** Pass this value as `after` to continue the listing. 0 if the listing is complete. */
   readonly next: number;
 }
 
@@ -244,7 +244,7 @@ export interface QueueName {
 export interface QueueQuery {
   /** Null: all namespaces. */
   readonly namespace: string | null;
-  /** Last queue of the previous page, which need not exist any more; null: from the start. */
+  /** The listing continues after this queue, which need not exist any more. Null starts a new listing. */
   readonly after: QueueName | null;
   readonly pageSize: number;
 }
@@ -252,15 +252,15 @@ export interface QueueQuery {
 export interface QueuePage {
   /** Sorted by namespace and function, ascending. */
   readonly queues: readonly QueueView[];
-  /** `after` for the next page; null at the end. */
+  /** Pass this value as `after` to continue the listing. Null if the listing is complete. */
   readonly next: QueueName | null;
 }
 
-/** Times of the next timers by each clock; Infinity: none. */
+/** Due time of the next timer on each clock; Infinity if that clock has no timer. */
 export interface NextDue {
   readonly elapsedUs: number;
   readonly wall: number;
-  /** Wall ms from which expired records can be deleted. Any later entry deletes them, so a Tick is not urgent. */
+  /** Wall ms from which the next expired record can be deleted. This is not urgent, because any later entry deletes it. */
   readonly expiryWall: number;
   /** True if work is left: propose a Tick (an entry without batches) at once. */
   readonly hasWork: boolean;
@@ -325,7 +325,7 @@ export interface Core {
   seqToSettle(namespace: string, id: string, token: number): number;
   /** State of the job without building a view; null if its record is gone. */
   stateOf(seq: number): JobState | null;
-  /** Time in µs that the job with this lease waited in its queue, until its start or, if it is reserved, until now. */
+  /** Time in µs that the job with this lease waited in its queue before it started. For a reserved job: the time so far. */
   waitedUs(token: number): number;
   /** Wall ms at which a long poll's lease ends; 0 if the lease lasts as long as its session, or has ended. */
   leaseEndWall(token: number): number;
@@ -333,9 +333,9 @@ export interface Core {
   queue(namespace: string, fn: string): QueueView | null;
   /** Sorted by namespace and function, ascending. */
   queues(namespace: string | null): readonly QueueView[];
-  /** The cost depends on the size of the page, not on the number of queues. */
+  /** The cost depends on `query.pageSize`, not on the total number of queues. */
   listQueues(query: QueueQuery): QueuePage;
-  /** Appends the counters of at most `most` queues to `into`, starting after its last queue. Returns false at the end. */
+  /** Appends the counters of up to `most` queues that follow the last queue in `into`. Returns false at the end. */
   readQueueCounters(into: QueueCounters, most: number): boolean;
   /** Number of functions without jobs, sessions and settings of their own; counts up to `most`. */
   unusedFunctions(most: number): number;

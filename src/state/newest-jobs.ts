@@ -6,8 +6,8 @@ import { JOB_STATES, type JobView } from './types.js';
 import { jobView, matches } from './views.js';
 
 /**
- * Lists jobs from the newest to the oldest. `query.after`: `next` of the previous page; 0: from the newest. Loads only
- * pages that are needed for the answer.
+ * Lists jobs from the newest to the oldest. The list starts below the seq `query.after`, or at the newest job if that is 0. A
+ * page of jobs that is on disk is loaded only if it has a job in one of the requested states.
  */
 export function newestJobs(state: State, query: JobQuery): JobListing {
   const { jobs: table } = state;

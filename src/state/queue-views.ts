@@ -38,7 +38,7 @@ export function listQueues(state: State, { namespace, after, pageSize }: QueueQu
   return { queues, next };
 }
 
-/** Appends the counters of at most `most` queues to `into`, starting after its last queue. Returns false at the end. */
+/** Appends the counters of up to `most` queues that follow the last queue in `into`. Returns false at the end. */
 export function tally(state: State, into: QueueCounters, most: number): boolean {
   const last = into.size - 1;
   let left = most;
@@ -88,8 +88,8 @@ function older(a: number, b: number): number {
 }
 
 /**
- * Wall ms since which the first job of a list waits, 0: no job. The value is cached, so that reading the counters does not load
- * the page of the same job from disk every time.
+ * Returns the wall ms at which job `seq` was queued; 0 if `seq` is 0. The value is cached in `fn.firstWaiting` at index `at`, so
+ * that reading the counters does not load the page of the same job from disk every time.
  */
 function waitingSince(state: State, fn: FunctionState, at: number, seq: number): number {
   if (seq === 0) return 0;

@@ -46,7 +46,7 @@ export function releaseUnclaimed(state: State, sweep: Sweep): boolean {
   if (session === null || session.epoch !== sweep.detail) return true;
   const newest = sweep.tokens[0]!;
   const seen = state.tokens.get(sweep.cursor);
-  // Leases are held in ascending order. If the last checked lease has ended, the search starts at the beginning.
+  // `session.held` is sorted by token. If the last checked lease has ended, the search starts again at the head.
   const canContinue = seen !== 0 && holderOf(state, seen) === session.id;
   let seq = canContinue ? state.jobs.next(session.held, seen) : session.held.head;
   while (seq !== 0) {
@@ -65,12 +65,12 @@ export function releaseUnclaimed(state: State, sweep: Sweep): boolean {
   return true;
 }
 
-/** True if the token is in the ascending list that starts at index 1. */
+/** True if the worker listed this token. The listed tokens are in `tokens` from index 1 on, in ascending order. */
 function isClaimed(tokens: readonly number[], token: number): boolean {
   return tokens[firstAtLeast(tokens, token, 1)] === token;
 }
 
-/** Closes a session at the request of a command. A sweep continues if this entry's steps do not suffice. */
+/** Closes a session at the request of a command. If this entry cannot release all its jobs, a sweep releases the rest. */
 export function close(state: State, session: Session, counted: boolean): void {
   if (session.closing) return;
   clearGrace(state, session);

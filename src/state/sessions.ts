@@ -22,7 +22,7 @@ export class SessionPage extends PlainPage {
       writer.string(session.namespace);
       writer.string(session.name);
       writer.bytes(session.secretDigest);
-      // Without a limit the encoding is that of feature level 1.
+      // `bytesMax` is written only if it is set, so that all other sessions keep the encoding of feature level 1.
       const bounded = session.bytesMax > 0;
       writer.u8((session.resumable ? 1 : 0) | (session.reserves ? 2 : 0) | (bounded ? BOUNDED : 0));
       if (bounded) writer.f64(session.bytesMax);
@@ -46,12 +46,12 @@ export class SessionPage extends PlainPage {
   }
 }
 
-/** All sessions, by id and, for long polls, by request. */
+/** All sessions. They can be looked up by id, and long polls also by their request id. */
 export class SessionTable {
   readonly #pages: Pages;
   readonly #byId = new Map<number, Session>();
   readonly #byRequest = new Map<string, Session>();
-  /** Ascending by number: session ids are never reused, so pages are created in order. */
+  /** The map is in ascending order of the page numbers, because session ids ascend and are never reused. */
   readonly #sessionPages = new Map<number, SessionPage>();
 
   constructor(pages: Pages) {

@@ -13,7 +13,7 @@ export interface Bounds {
   readonly max: number;
 }
 
-/** Smallest and largest value of each setting of the cluster, in the unit of its name. */
+/** Smallest and largest value of each setting of the cluster. The name of a setting gives its unit. */
 export const SETTING_BOUNDS: { readonly [K in keyof Settings]: Bounds } = {
   sessionGraceMs: { min: 0, max: HOUR },
   ackTimeoutMs: { min: 100, max: 10 * MINUTE },

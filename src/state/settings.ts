@@ -4,8 +4,8 @@ import { DEFAULT_SETTINGS, type Settings } from './types.js';
 type Key = keyof Settings;
 
 /**
- * Settings by the feature level that introduced them. The position in the list is the number of the setting in commands and
- * snapshots, so a released list never changes: new settings belong to the list of a new level.
+ * For each feature level, the settings that it introduced. Commands and snapshots identify a setting by its position in these
+ * lists, taken together. So a released list never changes: new settings belong to the list of a new level.
  */
 const INTRODUCED: Readonly<Record<number, readonly Key[]>> = {
   1: [

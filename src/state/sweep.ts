@@ -1,4 +1,7 @@
-/** Kinds of sweeps: work that may be too much for one entry. Each entry does a limited part of it, the same on all replicas. */
+/**
+ * Kinds of sweeps. A sweep is work that may be too much for one entry. Each entry does a limited part of it, the same on all
+ * replicas. The comment of each kind gives the meaning of the fields of `Sweep`: `subject`, `detail`, `cursor` and `tokens`.
+ */
 export const SWEEP = {
   /** Detaches the sessions of an ended incarnation. subject: incarnation; cursor: id of the last session that is done. */
   detach: 1,

@@ -134,7 +134,7 @@ function purge(state: State, sweep: Sweep): boolean {
   if (fn === null) return true;
   if (!removePurged(state, fn, sweep)) return false;
   if ((sweep.detail & CLOSES) === 0) return true;
-  // Earlier sweeps have finished, although they may still be in the list.
+  // The queue stays closed only if a later purge also closes it. Earlier purges have finished, even if they are still listed.
   fn.purging = state.sweeps.findLast((other) => closesQueue(other, fn)) !== sweep;
   reopen(state, fn);
   return true;
@@ -175,7 +175,7 @@ function removeWaiting(state: State, seq: number): void {
   if (state.jobs.has(seq)) deleteEnded(state, seq);
 }
 
-/** Returns false if this entry's steps did not suffice. */
+/** Removes the jobs that the purge selects. Returns false if `State.stepsLeft` ran out first. */
 function removePurged(state: State, fn: FunctionState, sweep: Sweep): boolean {
   const isClosing = (sweep.detail & CLOSES) !== 0;
   for (const priority of [0, 1, 2] as const) {
@@ -202,7 +202,7 @@ function purgeReserved(state: State, fn: FunctionState, sweep: Sweep, priority: 
   return purgeFirst(state, sweep, () => fn.reserved.first(priority));
 }
 
-/** Removes the job that `first` returns until none is left to purge. Returns false if this entry's steps did not suffice. */
+/** Repeatedly removes the job that `first` returns, until none is left to purge. Returns false if the steps ran out. */
 function purgeFirst(state: State, sweep: Sweep, first: () => number): boolean {
   for (let seq = first(); seq !== 0; seq = first()) {
     const job = recordOf(state, seq);

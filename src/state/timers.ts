@@ -18,9 +18,9 @@ import { purgeDue } from './sweeps.js';
 const FETCH_MS = 60_000;
 
 /**
- * Fires timers that are due by the clocks of this entry, as many as `State.stepsLeft` allows; later entries continue. Timers of
- * one kind fire in the order of their due times, and at equal times in the order of their keys. Different kinds fire one kind
- * after the other, because due times of different clocks cannot be compared.
+ * Fires the timers that are due at the time of this entry, as many as `State.stepsLeft` allows. Later entries fire the rest.
+ * Timers of one kind fire in the order of their due times, and at equal times in the order of their keys. The kinds are handled
+ * one after the other, because due times of different clocks cannot be compared.
  */
 export function fireDue(state: State): void {
   fireAcks(state);
@@ -144,7 +144,7 @@ function expiryOf(state: State, list: JobList, retentionMs: number): number {
   return list.head === 0 ? Number.POSITIVE_INFINITY : firstEndedWall(state, list) + retentionMs;
 }
 
-/** Wall ms at which the next ended job must be deleted to reduce the bytes of all ended jobs; Infinity: within the limit. */
+/** If ended jobs exceed `retainedBytesMax`, returns the wall ms at which the next one is deleted. Otherwise Infinity. */
 function byteLimitDueWall(state: State): number {
   const { retained, settings, functions } = state;
   const most = settings.retainedBytesMax;

@@ -246,7 +246,7 @@ export interface ScheduleView {
   readonly fired: number;
   readonly coalesced: number;
   readonly skipped: number;
-  /** Reason of the last rejected firing: the key of a setting, or a refusal. '': no firing was rejected. */
+  /** Why the last rejected firing was rejected: the name of the limit that was reached, or a `Refusal`. '': none was rejected. */
   readonly skippedBy: string;
   readonly revision: number;
 }
@@ -365,7 +365,10 @@ export interface Effects {
     limit: string,
     limitValue: number,
   ): void;
-  /** Called once for each outcome of an `outcomes` command. `refusal` null: accepted, now or earlier, at `revision`. */
+  /**
+   * Called once for each outcome of an `outcomes` command. If `refusal` is null, the outcome was accepted at log index
+   * `revision`. For a repeated outcome, that is the index at which it was first accepted.
+   */
   outcome(position: number, token: number, refusal: Refusal | null, revision: number): void;
   command(position: number, result: CommandResult): void;
   /** The session received a lease on the job. */
@@ -393,12 +396,12 @@ export interface Effects {
 
 /** Data that the state lost because pages of its snapshot were damaged. */
 export interface LostData {
-  /** Upper limit for the number of lost jobs: a page holds up to 256. */
+  /** Upper limit for the number of lost jobs. It is not exact, because a lost page may have held up to 256 jobs. */
   jobsMax: number;
   schedulesMax: number;
-  /** Ids of ended jobs are lost, so repeated submissions of them are not recognised. */
+  /** True if ids of ended jobs were lost. Repeated submissions of these jobs are then not recognised. */
   ids: boolean;
-  /** The nodes of the old cluster are unknown. */
+  /** True if the page with the nodes of the old cluster was lost. */
   nodes: boolean;
 }
 

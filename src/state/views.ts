@@ -203,7 +203,7 @@ export function listJobs(state: State, query: JobQuery): JobListing {
   for (;;) {
     const page = state.jobs.peekFrom(Math.floor((after + 1) / JOBS_PER_PAGE));
     if (page === null) return { jobs, next: 0 };
-    // Skips pages on disk without jobs in the requested states.
+    // A page on disk is not loaded if none of its jobs is in a requested state.
     if (page.spilledTo !== null && mask !== 0 && (mask & page.statesOnDisk) === 0) {
       after = page.first + JOBS_PER_PAGE - 1;
       budget -= page.count;

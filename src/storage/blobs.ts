@@ -327,7 +327,7 @@ class BlobFiles implements BlobStore {
     if (size === undefined) return Promise.resolve();
     this.#forget(id);
     const path = `${this.#directory}/${blobName(id, size)}`;
-    // The directory is not synced: a name that survives a crash is found at the next start and removed again.
+    // The directory is not synced. If the file reappears after a crash, the next start finds it, and it is removed again.
     const removal = this.#disk.remove(path).catch((error: unknown) => {
       throw diskError(`removing ${path}`, error);
     });

@@ -35,7 +35,7 @@ export interface DataDirectory {
   readonly identity: Identity;
   /**
    * Records the cluster in the identity. This is possible once; later calls must name the same cluster. Clears
-   * `Identity.setAside`. `level` is the feature level of the cluster, see `raiseFormat`.
+   * `Identity.setAside`. `level` is the feature level of the cluster. A level above 1 also has the effect of `raiseFormat`.
    */
   join(cluster: { readonly id: string; readonly name: string }, level?: number): Promise<void>;
   /** Returns a value stored by `writeNote`, or null. `name` consists of lower-case letters, digits and hyphens. */

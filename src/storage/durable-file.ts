@@ -1,4 +1,7 @@
-/** Small files, which are replaced as a whole: write under a temporary name, sync, rename, sync of the directory. */
+/**
+ * Small files that are replaced as a whole. A file is written under a temporary name, synced and renamed. Then its directory is
+ * synced.
+ */
 import { crc32 } from 'node:zlib';
 import type { Disk } from './disk.js';
 import { StorageError } from './errors.js';

@@ -31,8 +31,8 @@ export class StorageError extends Error {
 }
 
 /**
- * Creates the error for data with a valid checksum and an unknown format, which is not damage. `what` names the file or
- * folder.
+ * Creates the error for data that a newer version wrote: the checksum is valid, but the format is unknown. `what` names the file
+ * or folder.
  */
 export function newerFormat(what: string): StorageError {
   return new StorageError('FORMAT', `${what} was written by a newer version of gearmesh: start that version`);
@@ -42,7 +42,7 @@ function systemCode(cause: unknown): string {
   return cause instanceof Error && 'code' in cause ? String(cause.code) : '';
 }
 
-/** Converts an error of the disk to a `StorageError`. `doing` completes "… failed", e.g. `writing the log`. */
+/** Converts an error of the disk to a `StorageError`. `doing` names the action that failed, e.g. `writing the log`. */
 export function diskError(doing: string, cause: unknown): StorageError {
   if (cause instanceof StorageError) return cause;
   const code = systemCode(cause);

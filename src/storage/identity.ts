@@ -109,8 +109,7 @@ function damagedIdentity(path: string): StorageError {
 }
 
 /**
- * Creates the error for a damaged small file without which the node cannot continue. `why` names the consequence of the
- * damage.
+ * Creates the error for damage in a small file that the node needs in order to run. `why` names the consequence of the damage.
  */
 export function damagedFile(path: string, why: string): StorageError {
   return new StorageError(

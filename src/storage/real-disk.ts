@@ -82,7 +82,7 @@ class RealFile implements DiskFile {
   }
 }
 
-/** Uses callbacks, which take a third less CPU per write and sync than the promises of a `FileHandle`. */
+/** Uses the callback API of `fs`. A write and sync with it takes a third less CPU time than with a `FileHandle`. */
 function writeParts(fd: number, parts: readonly Uint8Array[], position: number): Promise<number> {
   return new Promise((resolve, reject) => {
     writev(fd, parts, position, (error, written) => (error === null ? resolve(written) : reject(error)));

@@ -9,7 +9,7 @@ import type { SnapshotPage, SnapshotWriter } from './types.js';
 
 /** Small pages are buffered until this many bytes can be written at once. */
 const BUFFER_BYTES = 256 * 1024;
-/** Number of bytes after which a snapshot stops copying pages out of packs that are mostly unused. */
+/** Limit on the bytes that one snapshot copies out of mostly unused packs. The last copied page may exceed it. */
 const COPY_BYTES_MAX = 32 * 1024 * 1024;
 
 /** Functions and data that a writer gets from its store. */

@@ -15,8 +15,8 @@ const UNWRITTEN_MAX = 16 * 1024 * 1024;
 /** Delay before the retry of a failed write, in milliseconds. */
 const RETRY_MS = 1_000;
 /**
- * A file is emptied when the total size of all files exceeds the live data times `WASTE_FACTOR`, plus `WASTE_FILES` full
- * files. The file with the smallest share of live data is selected.
+ * The files may take `WASTE_FACTOR` times the size of the data in use, plus the size of `WASTE_FILES` full files. Beyond that,
+ * the file with the smallest share of data in use is emptied.
  */
 const WASTE_FACTOR = 2;
 const WASTE_FILES = 4;

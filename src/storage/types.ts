@@ -90,8 +90,8 @@ export interface SnapshotPage {
 }
 
 /**
- * Writes one snapshot, which is valid only after `finish` has resolved (temporary name, checksum, sync, rename, sync).
- * After a rejected `write` the caller must call `abort`. `abort` has no effect after `finish` or a previous `abort`.
+ * Writes one snapshot, which is valid and durable only after `finish` has resolved. After a rejected `write` the caller must call
+ * `abort`. `abort` has no effect after `finish` or a previous `abort`.
  */
 export interface SnapshotWriter {
   /** True if the newest finished snapshot has this page in this version. Then call `reuse` instead of `write`. */
@@ -118,8 +118,8 @@ export interface SnapshotStore {
   readonly damage: Damage | null;
   begin(mark: SnapshotMark): Promise<SnapshotWriter>;
   /**
-   * Returns the pages of the newest snapshot after checking their checksums. The page with the key `first` comes first.
-   * Throws on damage; if `damaged` is given, calls it with the key instead and continues.
+   * Returns the pages of the newest snapshot after checking their checksums. The page with the key `first` comes first. Throws at
+   * a damaged page, unless `damaged` is given. That function is then called with the key of the page, and reading continues.
    */
   pages(first?: string, damaged?: (key: string) => void): AsyncIterable<SnapshotPage>;
   close(): Promise<void>;

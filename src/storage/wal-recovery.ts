@@ -106,7 +106,8 @@ class Replay {
   tail(keepBytes: number): LogEntry[] {
     if (this.outline === null) return [];
     const { first, last } = this.outline;
-    // Committed entries are never replaced (Raft paper, section 5.4), and entries in a snapshot are not needed.
+    // All uncommitted entries are kept, because they may still be replaced (Raft paper, section 5.4). Of the committed entries
+    // after the snapshot, only the newest `keepBytes` bytes are kept.
     const covered = this.mark.index + 1;
     const newest = keepBytes === Infinity ? first : Math.max(covered, this.index.newest(keepBytes));
     const from = Math.max(first, Math.min(newest, Math.max(covered, (this.hardState?.commit ?? 0) + 1)));
@@ -235,7 +236,7 @@ function unreadableSegment(directory: string, { number, readable }: FoundSegment
   return new LogDamage(path, BLOCK, 'a synced record is not readable');
 }
 
-/** Returns the size of the incomplete write batch at the end of the log, in bytes. */
+/** Replays all segments. Returns the size of the incomplete write batch at the end of the log in bytes; 0 if there is none. */
 async function replaySegments(
   directory: string,
   current: readonly FoundSegment[],

@@ -21,7 +21,7 @@ import { type Segment, SegmentPool } from './wal-segments.js';
 export interface WalOptions {
   /** Size of one segment file in bytes: a multiple of 4096, at least 16 KiB. Default: 64 MiB. */
   readonly segmentBytes?: number;
-  /** `openWal` returns only the newest committed entries, up to this size in bytes. Default: all entries. */
+  /** Maximum size in bytes of the committed entries that `openWal` returns; it selects the newest ones. Default: no limit. */
   readonly keepBytes?: number;
   /** Source of the nonces that distinguish records of this log from other data, such as payloads. */
   readonly random: Random;
@@ -141,7 +141,7 @@ class SegmentedWal implements Wal {
         this.#mark = { index: mark.index, term: mark.term };
         this.#hasUnwrittenState = true;
       }
-      // The mark must be durable before the entries that it includes are deleted.
+      // The mark must be durable before the entries up to it are deleted.
       await this.#flush();
       const first = Math.min(keepFrom, this.#mark.index + 1);
       while (this.#segments.length > 1 && this.#segments[0]!.maxIndex < first) {
@@ -343,8 +343,8 @@ export async function openWal(
   invariant(segmentBytes % BLOCK === 0, 'the segment size is a multiple of the block size', { segmentBytes });
   try {
     await disk.makeDirectory(directory);
-    // A killed process may have left names of files unsynced. Without this sync, a power failure could remove a file that is
-    // written to from now on.
+    // A killed process may have created files without syncing the directory. Without this sync, a power failure could remove such
+    // a file after new entries were written to it.
     await disk.syncDirectory(directory);
     const recovered = await recoverLog(disk, directory, keepBytes);
     const { damage, tornBytes, segments, prepared } = recovered;

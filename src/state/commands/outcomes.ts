@@ -72,8 +72,8 @@ export function outcomes(state: State, reader: ByteReader): void {
 }
 
 /**
- * Applies one outcome. `named`: seq in the outcome; 0: none. `current`: the outcome was reported in the current epoch of the
- * session, or without a session.
+ * Applies the outcome in `reported`. `named` is the seq of the job that the outcome names, or 0 if it names none. `current` is
+ * false if the outcome was reported in another epoch than the current one of its session.
  */
 function settle(state: State, named: number, current: boolean): void {
   const { token } = reported;

@@ -5,7 +5,7 @@ import { recordOf } from '../jobs/record.js';
 import type { State } from '../state.js';
 
 /**
- * Stores the progress of a running attempt. A reserved job is started by its first progress. The lease token identifies the
+ * Stores the progress of a running attempt. If the job is only reserved, it is started first. The lease token identifies the
  * attempt, so session and epoch are ignored.
  */
 export function progress(state: State, reader: ByteReader): void {

@@ -9,7 +9,7 @@ export function queueLimits(state: State, reader: ByteReader): void {
   const namespace = reader.string();
   const name = reader.string();
   const jobsMax = [readCount(reader), readCount(reader), readCount(reader)] as const;
-  // Removing the limits of an unknown function needs no record of it.
+  // A command that only removes limits does not create the function.
   if (jobsMax.every((limit) => limit === 0) && state.functions.find(namespace, name) === null) {
     answer(state, {});
     return;

@@ -63,7 +63,7 @@ function answerKnownId(state: State, digest: number): boolean {
     else refuse(state, 'ID_REUSED');
     return true;
   }
-  // The id was coalesced, or its schedule has been deleted.
+  // The id has a tombstone if its schedule was coalesced with another one or has been deleted.
   const tomb = state.dedupe.findId(spec.a, spec.b, spec.c, spec.d);
   if (tomb === null) return false;
   const joined = state.schedules.get(tomb.seq) !== null;

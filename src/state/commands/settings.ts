@@ -4,7 +4,10 @@ import type { State } from '../state.js';
 import type { Settings } from '../types.js';
 import { answer, refuse } from './result.js';
 
-/** Changes settings: all that the command names, or none. Refuses settings that do not exist at the cluster's feature level. */
+/**
+ * Changes the settings in the command. If one of them is invalid or does not exist at the cluster's feature level, the command is
+ * refused and changes nothing.
+ */
 export function changeSettings(state: State, reader: ByteReader): void {
   const next: Record<keyof Settings, number> = { ...state.settings };
   const keys = settingKeys(state.level);

@@ -16,7 +16,10 @@ export class SubmittedSpec implements JobId {
   b = 0;
   c = 0;
   d = 0;
-  /** CRC-32 of namespace, function, unique key, blob, body and priority. It tells a repetition from a reuse of the id. */
+  /**
+   * CRC-32 of namespace, function, unique key, blob, body and priority. If the id is already known, the digest shows whether this
+   * is a repeated submission or a different job.
+   */
   digest = 0;
   seed = 0;
   /** Bits of `SPEC_FLAG`, including the priority. */

@@ -92,8 +92,8 @@ export function answerSubmission(state: State, answer: Verdict): void {
 }
 
 /**
- * Checks whether the id is that of an earlier submission. If so, returns true and sets the verdict: the existing job, or
- * ID_REUSED.
+ * Returns true if an earlier submission had the same id, and then sets the verdict. The verdict is the existing job if the
+ * digests of both submissions are equal, otherwise the refusal ID_REUSED.
  */
 export function isKnownId(state: State, spec: SubmittedSpec, into: Verdict): boolean {
   const seq = state.ids.find(mixId(spec.a, spec.b, spec.c, spec.d), spec, state.idMatches);
@@ -107,7 +107,7 @@ export function isKnownId(state: State, spec: SubmittedSpec, into: Verdict): boo
   return setVerdict(into, disposition, tomb.seq, tomb.digest === spec.digest ? null : 'ID_REUSED');
 }
 
-/** Checks a submission with an unknown id. Sets the verdict: the refusal, or the job that the submission joins. */
+/** Checks a submission with an unknown id. Sets the verdict: create a job, join one, or refuse. */
 export function checkSubmission(
   state: State,
   namespace: string,

@@ -3,7 +3,7 @@ import { readCount } from '../codec.js';
 import { changeWaiters } from '../jobs/waiters.js';
 import type { State } from '../state.js';
 
-/** Changes the number of clients that wait for jobs at the node that sent the batch. Ignored for jobs that have ended. */
+/** For each job in the command, changes the number of waiting clients at the node that sent the batch. Ignores ended jobs. */
 export function waiters(state: State, reader: ByteReader): void {
   for (let left = reader.u32(); left > 0; left--) {
     const seq = readCount(reader);

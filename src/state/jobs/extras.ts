@@ -18,7 +18,7 @@ export interface Extras {
   numerator: number;
   denominator: number;
   message: string;
-  /** Clients that wait for the end of the job, by incarnation of their node. The array is replaced, never modified. */
+  /** Counts of the clients that wait for the job, one for each node incarnation. The array is replaced, never modified. */
   waiters: readonly Waiter[];
   /** True if only waiting clients submitted the job: it may be dropped when none of them waits any more. */
   droppable: boolean;

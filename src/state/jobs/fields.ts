@@ -34,7 +34,7 @@ export const L_PREV = 9; // previous job in the job's list: scheduled, waiting, 
 export const F_FIELDS = 11;
 export const U_FIELDS = F_FIELDS * 2;
 
-// Second part: numbers. All zeros for a job that never set one.
+// Second part. It consists of numbers (f64), which are 0 until they are set.
 
 /** Number of counted attempts, including the running one. */
 export const M_ATTEMPT = 0;
@@ -48,9 +48,9 @@ export const M_SESSION = 5; // session that holds the lease
 export const M_STARTED_WALL = 6;
 export const M_STARTED_US = 7; // start of the lease, then of the attempt
 export const M_FINISHED_WALL = 8;
-/** Elapsed µs. Scheduled: end of the backoff. Running: end of the run timeout. 0: none. */
+/** End of the backoff of a scheduled job, or end of the run timeout of a running job. Elapsed µs; 0: none. */
 export const M_DUE_US = 9;
-/** Scheduled: run_at, wall ms. Running: end of a lease with a fixed duration, elapsed µs. 0: none. */
+/** Start time of a scheduled job (wall ms), or end of a running job's lease of fixed duration (elapsed µs). 0: none. */
 export const M_DUE2 = 10;
 export const M_RUN_TIMEOUT = 11; // ms
 export const M_RETENTION = 12; // ms, valid if FLAG_RETENTION is set
@@ -63,8 +63,8 @@ export const M_REPLICATED = 16;
 export const M_RESULT = 16; // handle of the result
 export const M_FN_PREV = 17; // previous ended job of the same function and state; the next column links to the next one
 /**
- * Queued jobs: handle among the reserved or returned jobs of the function; 0 for a job in the regular queue. Shares its column
- * with M_FN_PREV, which only ended jobs use.
+ * Handle of a queued job in `FunctionState.reserved` or `FunctionState.returned`; 0 for a job in the regular queue. Shares its
+ * column with M_FN_PREV, which only ended jobs use.
  */
 export const M_RANKED = 17;
 export const M_TIMER = 19; // handle of the timer

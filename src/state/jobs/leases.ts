@@ -117,7 +117,7 @@ export function holderOf(state: State, seq: number): number {
   return recordOf(state, seq).session;
 }
 
-/** Counts the running and reserved jobs of a session by function again, after the session joined another class. */
+/** Recounts how many jobs of each function the session holds. Call it after the session has joined another class. */
 export function recountRunning(state: State, session: Session): void {
   const { running } = session.cls;
   if (running === null) return;

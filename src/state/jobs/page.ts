@@ -32,7 +32,7 @@ const HAS_MORE = 8;
 const FIRST_ROWS = 32;
 const LEAST_ROWS = 4;
 
-/** Maximum number of released arrays that are kept for reuse, for each part and size. */
+/** Maximum number of released arrays of one size that each of the two pools keeps for reuse. */
 const SPARE_MAX = 256;
 const spare = new RowPool(F_FIELDS, [FIRST_ROWS, JOBS_PER_PAGE], SPARE_MAX);
 const spareMore = new RowPool(M_FIELDS, [FIRST_ROWS, JOBS_PER_PAGE], SPARE_MAX);
@@ -91,7 +91,7 @@ export class JobPage extends StatePage implements BodySource {
   imageVersion = -1;
   /** Set while the jobs are only on disk. */
   spilledTo: PageLoader | null = null;
-  /** States of the jobs on disk, one bit for each state number. */
+  /** While the page is on disk: bit n is set if one of its jobs is in state n. */
   statesOnDisk = 0;
   /** Version of the page when the spill policy last examined it. */
   seenVersion = -1;
@@ -156,7 +156,7 @@ export class JobPage extends StatePage implements BodySource {
       this.#memoryUse.bytes -= EXTRAS_BYTES;
     }
     this.count--;
-    // Shrinks to 1/8 of its rows when at most 1/16 are used. With such large steps, a page that empties is rarely copied.
+    // The page shrinks to 1/8 of its rows when at most 1/16 are used. Such large steps keep the number of copies low.
     if (this.#capacity > LEAST_ROWS && this.count > 0 && this.count <= this.#capacity / 16) {
       this.#repack(Math.max(LEAST_ROWS, this.#capacity / 8));
     }
@@ -172,7 +172,7 @@ export class JobPage extends StatePage implements BodySource {
     this.extras[row] = extras;
   }
 
-  /** The second parts for writing. Creates them if the page has none. */
+  /** Returns the second parts of all rows as a writable array. Creates the array if the page has none. */
   ownMore(): Float64Array {
     return this.more === NO_MORE ? this.#addMore() : (this.more as Float64Array);
   }
@@ -296,7 +296,7 @@ export class JobPage extends StatePage implements BodySource {
     this.spilledTo = loader;
   }
 
-  /** Prepares empty rows for the jobs of an image, to be filled from the first one on. */
+  /** Prepares the page for loading its image from disk. Allocates empty rows, which the caller must fill from row 0 on. */
   reload(): void {
     this.#capacity = this.count > FIRST_ROWS ? JOBS_PER_PAGE : FIRST_ROWS;
     this.#used = this.count;
@@ -341,7 +341,7 @@ export class JobPage extends StatePage implements BodySource {
     }
   }
 
-  /** Writes length + 1 and the bytes, or 0 if the body is stored in another page. */
+  /** Writes a small body as its length + 1, then its bytes. Writes only 0 for a body that is stored in another page. */
   #inline(writer: ByteWriter, handle: number): void {
     const bytes = this.payloads.get(handle);
     if (bytes.length > INLINE_BODY_BYTES) {
@@ -402,7 +402,10 @@ export class JobPage extends StatePage implements BodySource {
   }
 }
 
-/** One bit for each replicated number in the second part of a row, set unless the number is +0. Returns 0 for null `words`. */
+/**
+ * Returns a mask with one bit for each replicated number in the second part of a row. The bit is set unless the number is +0.
+ * Returns 0 if `words` is null.
+ */
 function setFieldsOf(words: Uint32Array | null, row: number): number {
   if (words === null) return 0;
   let set = 0;

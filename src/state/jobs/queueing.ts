@@ -12,7 +12,7 @@ import { type JobRecord, recordOf } from './record.js';
 
 /* Jobs that wait (see lifecycle.ts for all states of a job): scheduled ones for their time, queued ones for a session. */
 
-/** Schedules a new job, or a job after a failed attempt. The record must contain the time at which the job will be queued. */
+/** Schedules a new job, or a job whose attempt has failed. The record must contain the time at which it will be queued. */
 export function schedule(state: State, job: JobRecord): void {
   enterState(state, job, SCHEDULED);
   job.order = ++state.lastOrder;

@@ -21,10 +21,10 @@ export class RetainedJobs {
   readonly #byBytes = new TimerHeap();
   /** Number and bytes of the ended jobs, by function and end state. */
   #amounts = new Float64Array(64 * END_STATES * COLUMNS);
-  /** Handles in the heaps, at the same positions. */
+  /** Handle of each amount in `#byJobs` or `#byBytes`. Indexed like `#amounts`. */
   #handles = new Uint32Array(64 * END_STATES * COLUMNS);
 
-  /** Counts an ended job that is added (`jobs` 1) or removed (-1). */
+  /** Updates the amounts for one ended job. `jobs` is 1 if the job is added, -1 if it is removed. */
   change(fn: FunctionState, endState: number, jobs: 1 | -1, bytes: number): void {
     const key = fn.id * END_STATES + endState - SUCCEEDED;
     if ((key + 1) * COLUMNS > this.#amounts.length) this.#grow((key + 1) * COLUMNS);

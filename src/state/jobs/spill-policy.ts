@@ -36,7 +36,7 @@ export class SpillPolicy {
   #downFrom = -1;
   /** Number of pages examined since the last one was moved to disk. */
   #examinedSinceUnload = 0;
-  /** After a round without success: no work until memory or log have grown to these values. */
+  /** After a round that moved no page, the next round waits until the memory use or the log index reaches its value here. */
   #retryBytes = 0;
   #retryIndex = 0;
 
@@ -100,8 +100,9 @@ export class SpillPolicy {
   }
 
   /**
-   * Moves a page to disk if that is allowed and needed. Pages whose jobs changed recently stay, because they are likely to be
-   * used again soon. Pages with nothing but waiting jobs may always be moved.
+   * Moves a page to disk if that is allowed and needed. A page that has changed since the last visit stays, because it is likely
+   * to be used again soon. This rule does not apply if `all` is true, or if the rows of the page have no second part (see
+   * fields.ts), which means that its jobs only wait in their queues.
    */
   #tryUnload(number: number, all: boolean, mayUnload = true): boolean {
     const page = this.#jobs.peek(number);

@@ -24,14 +24,14 @@ export class JobList {
   tail = 0;
   size = 0;
   /**
-   * Lists of ended jobs: wall ms at which the first job ended; 0: not read yet. Cached, because the record of that job may be on
-   * disk.
+   * For a list of ended jobs: wall ms at which its first job ended; 0 if that time has not been read yet. The time is cached,
+   * because the record of that job may be on disk.
    */
   firstEndedWall = 0;
 
   /** Column that links to the previous job. The next column links to the next job. */
   readonly column: number;
-  /** Distance between two rows. */
+  /** Length of a row in the array that contains the links. */
   readonly stride: number;
 
   /**
@@ -117,7 +117,7 @@ export class JobTable {
     return true;
   }
 
-  /** The page of a job, loaded into memory; null if none of its jobs are left. */
+  /** Returns the page that covers this seq, loaded into memory; null if no job of that page is left. */
   page(seq: number): JobPage | null {
     const number = Math.floor(seq / JOBS_PER_PAGE);
     const slot = number & (CACHED_PAGES - 1);
@@ -179,7 +179,7 @@ export class JobTable {
     }
   }
 
-  /** Replaces a body of the job by one of `length` bytes; handle 0: none. Column: 0 payload, 1 result. */
+  /** Replaces the payload (`column` 0) or the result (1) of the job by a body of `length` bytes. Handle 0 removes it. */
   setBody({ seq, page, row }: JobPlace, column: number, handle: number, length: number): void {
     const before = page.body(row, column);
     let large = length > INLINE_BODY_BYTES;

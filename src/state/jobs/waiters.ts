@@ -65,7 +65,7 @@ function dropIfAbandoned(state: State, job: JobRecord): void {
   if (job.isAbandoned && job.state !== RUNNING) endWaiting(state, job.seq, CANCELLED, NO_WAITERS_LEFT);
 }
 
-/** Changes the count of the node whose batch is being applied. The count never falls below 0. */
+/** Changes the number of waiting clients of the node whose batch is being applied. The number never falls below 0. */
 export function changeCount(state: State, extras: Extras, change: number): void {
   const { origin } = state;
   const { incarnation } = origin;
@@ -78,9 +78,9 @@ export function changeCount(state: State, extras: Extras, change: number): void 
   if (total > 0) {
     waiters.push({ incarnation, count: total });
     if (!origin.hasWaiters) {
-      // The page of the nodes was touched when the batch was started.
+      // No `touch` is needed: the page of the nodes was touched at the start of the batch.
       origin.hasWaiters = true;
-      // An earlier command of this batch has ended the incarnation.
+      // An earlier command of this batch may have ended the incarnation.
       if (!origin.up) startWaiterGrace(state, origin);
     }
   }

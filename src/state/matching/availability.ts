@@ -10,7 +10,7 @@ export function matchLater(state: State, session: Session): void {
   state.toMatch.push(session);
 }
 
-/** Informs the session classes of a function about a waiting job that may come before all other waiting jobs of the function. */
+/** Informs the session classes of a function that this job may now be the first one in the function's queue. */
 export function announceJob(fn: FunctionState, priority: PriorityRank, order: number): void {
   for (const place of fn.classes) place.cls.announceJob(place.index, priority, order);
 }

@@ -32,26 +32,26 @@ export class SessionClass {
   /** Number of attached sessions and sum of their free credits, for views. */
   workers = 0;
   credits = 0;
-  /** Sessions that can take a job, ascending by stamp. */
+  /** Ends of the queue of sessions that can take a job. The queue is in ascending order of `Session.stamp`. */
   head: Session | null = null;
   tail: Session | null = null;
 
   readonly #priority: Uint8Array;
   readonly #order: Float64Array;
-  /** Position in the heap, -1 for functions that are not in it. */
+  /** Position of each function in the heap; -1 if the function is not in the heap. */
   readonly #place: Int32Array;
   readonly #heap: Int32Array;
   #size = 0;
-  /** Number of running and reserved jobs by function; null if no function has a limit. */
+  /** Number of running and reserved jobs of each function, indexed like `functions`. Null if no function has a limit. */
   readonly running: Uint32Array | null;
   readonly #locals: Map<number, number> | null;
 
   constructor(
     readonly key: string,
     readonly functions: readonly OfferedFunction[],
-    /** Maximum of `running` by function, 0: no limit. Null if no function has a limit. */
+    /** Upper limit for each number in `running`; 0: no limit. Null if no function has a limit. */
     readonly limits: Uint32Array | null,
-    /** Run timeouts by function in milliseconds, 0: that of the job. Null if no function has a timeout. */
+    /** Run timeout of each function in ms; 0: the job's own timeout applies. Null if no function has a timeout. */
     readonly runTimeouts: Float64Array | null,
   ) {
     const count = functions.length;
@@ -194,7 +194,7 @@ export class Session {
   stalled = false;
   /** The session is ending: it takes no jobs, and a sweep returns the ones it holds. */
   closing = false;
-  /** Long polls: takes no more jobs, and ends when it holds none. */
+  /** True for a long poll that takes no more jobs. Such a poll ends as soon as it holds no job. */
   stopped = false;
   /** Credit granted in this epoch, including the part that is used up. */
   granted = 0;

@@ -11,7 +11,10 @@ const job = new SubmittedSpec();
 const EMPTY_BODY = Buffer.alloc(4);
 const time = Buffer.alloc(8);
 
-/** Keys of schedules in the heap of wall timers are negative and ascend with their seqs, so the oldest schedule fires first. */
+/**
+ * The timer key of a schedule is this number plus its seq. So the keys are negative, unlike those of jobs, and of schedules that
+ * are due at the same time the oldest fires first.
+ */
 const FIRST_KEY = -(2 ** 53);
 
 /** Sets the timer of a schedule that has none. */
@@ -64,7 +67,7 @@ export function fireSchedule(state: State, schedule: Schedule): void {
   acceptSubmission(state, fn, job, verdict);
 }
 
-/** Fills in the submission for a minute. The time in the job's id is that minute; the rest is the id of the schedule. */
+/** Fills `job` with the submission for a minute. Its id is that of the schedule, with the minute as the timestamp. */
 function fill(state: State, schedule: Schedule, minute: number): void {
   const { content, payload } = schedule;
   time.writeUIntBE(minute, 0, 6);

@@ -39,7 +39,7 @@ export class Schedule {
   fired = 0;
   coalesced = 0;
   skipped = 0;
-  /** Reason of the last refused firing: the key of a setting, or a refusal. '': none was refused. */
+  /** Why the last refused firing was refused: the name of the limit that was reached, or a `Refusal`. '': none was refused. */
   skippedBy = '';
   revision = 0;
 
@@ -155,7 +155,7 @@ class PayloadPage extends StatePage {
   }
 }
 
-/** All schedules, by seq, by id, and by function and unique key. */
+/** All schedules. They can be looked up by seq, by id, or by function and unique key. */
 export class ScheduleTable {
   readonly #pages: Pages;
   readonly #payloads: BodyStore;
@@ -195,7 +195,7 @@ export class ScheduleTable {
     return this.#byTail.get(tailKey(id)) ?? null;
   }
 
-  /** The schedule of this function with this unique key; null for ''. */
+  /** Returns the schedule of this function that has this unique key; null if there is none or the key is empty. */
   holder(namespace: string, fn: string, uniqueKey: string): Schedule | null {
     return uniqueKey === '' ? null : (this.#byUnique.get(uniqueKeyOf(namespace, fn, uniqueKey)) ?? null);
   }
@@ -214,7 +214,7 @@ export class ScheduleTable {
     return null;
   }
 
-  /** Creates a schedule. `body`: the body that it submits; empty: no content. The seq must be greater than all earlier ones. */
+  /** Creates a schedule, whose seq must be greater than all earlier ones. `body` is empty if its jobs have no content. */
   create(content: ScheduleContent, body: Uint8Array): Schedule {
     const number = Math.floor(content.seq / SCHEDULES_PER_PAGE);
     let page = this.#schedulePages.get(number);
@@ -318,7 +318,7 @@ export class ScheduleTable {
   }
 }
 
-/** The part of an id that follows the timestamp: half of its second word, and the last two. */
+/** The part of an id that follows the timestamp: half of the word `b`, and the words `c` and `d`. */
 function tailKey({ b, c, d }: JobId): string {
   return `${b >>> 16}/${c}/${d}`;
 }

@@ -7,7 +7,7 @@ import type { JobPage } from '../jobs/page.js';
 import { type JobRecord, recordIn } from '../jobs/record.js';
 import type { State } from '../state.js';
 
-/** A submission or result without content and content type has no body. Its digest is that of an empty meta. */
+/** No body is stored for a submission or result that is completely empty. Its digest is computed over these bytes. */
 const EMPTY_BODY = Buffer.alloc(4);
 const scratch = new ByteWriter(256);
 
@@ -70,7 +70,7 @@ function resultDigest(job: JobRecord): number {
   return (bodyDigest(0, job, RESULT) ^ kind) >>> 0;
 }
 
-/** Digest of the bytes in `scratch`, followed by the length and the bytes of the body. */
+/** Continues the CRC-32 `before` over the bytes in `scratch`, then over the length and the bytes of the body. */
 function bodyDigest(before: number, job: JobRecord, column: number): number {
   const handle = job.body(column);
   const body = handle === 0 ? EMPTY_BODY : job.page.payloads.get(handle);

@@ -35,7 +35,7 @@ class Cursor implements SnapshotCursor {
     while (this.#part === this.#parts.length) {
       const page = this.#pages.pop();
       pages.beingWritten = null;
-      // The page was on disk before the cursor reached it, and returns there.
+      // If the previous page was loaded only for this snapshot, it is moved back to disk.
       if (this.#loaded !== null) jobs.unload(this.#loaded);
       this.#loaded = null;
       if (page === undefined) {

@@ -113,12 +113,12 @@ export function* rebuild(state: State): Iterable<void> {
   state.lastStamp = lastStamp;
 }
 
-/** Moves pages to disk to get below the memory limit again. Linking jobs into lists loads their pages. */
+/** Moves pages to disk to get below the memory limit again. Needed because linking jobs into lists loads their pages. */
 function unloadPages({ spillPolicy }: State): void {
   while (spillPolicy.run(true));
 }
 
-/** Indexes the jobs of a page that is not in order. */
+/** Indexes the jobs of a page that is not in queue order, and collects them in `waiting` and `running` for sorting. */
 function indexUnordered(state: State, page: JobPage, waiting: SortedJobs, running: SortedJobs): void {
   for (let place = 0; place < JOBS_PER_PAGE; place++) {
     const seq = page.first + place;

@@ -25,7 +25,7 @@ class StateRestorer implements Restorer {
   readonly #singlePages = new Map<string, Uint8Array>();
   readonly #numbered = new Map<string, { readonly number: number; readonly bytes: Uint8Array }[]>();
   readonly #tombs = new Map<string, Uint8Array>();
-  /** Bodies that came before the page of their job, by the number of that page. */
+  /** Bodies that were read before the page of their job. The key is the number of that page. */
   readonly #earlyBodies = new Map<number, SeparateBody[]>();
   /** Number of missing bodies for each page that was read. */
   readonly #missing = new Map<number, number>();

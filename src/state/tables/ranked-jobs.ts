@@ -8,7 +8,7 @@ const FIRST_PLACES = 4;
  * records.
  */
 export class RankedJobs {
-  /** Created with the first job, because most functions never have one. */
+  /** One heap for each priority. A heap is created on first use, because most functions never need one. */
   readonly #heaps: [TimerHeap | null, TimerHeap | null, TimerHeap | null] = [null, null, null];
   #size = 0;
 

@@ -4,14 +4,15 @@ const CACHED_PAGES = 256;
 
 interface TokenPage {
   readonly number: number;
-  /** Seq by position, 0 for a lease that has ended. */
+  /** Seq of the job for each token of the page; 0 if the token has no live lease. */
   readonly seqs: Float64Array;
   count: number;
 }
 
 /**
- * Seqs of running and reserved jobs by lease token. Tokens ascend, and leases that start together usually end together. So the
- * table consists of pages of consecutive tokens: a look-up usually hits a small cache, and a page is removed with its last lease.
+ * Maps lease tokens to the seqs of running and reserved jobs. The table consists of pages of consecutive tokens, and a page is
+ * removed when its last lease ends. Tokens ascend, and leases that start together usually end together. So few pages exist at a
+ * time, and a look-up usually finds its page in a small cache.
  */
 export class TokenTable {
   readonly #pages = new Map<number, TokenPage>();

@@ -20,7 +20,8 @@ export class TombIndex {
   #tag = 0;
 
   /**
-   * `hashOf` returns the hash of an entry, needed when a shard grows. `like`: an index with about the expected number of entries.
+   * `hashOf` returns the hash of an entry; it is called when a shard grows. If `like` is given, this index expects about as many
+   * entries as that one has.
    */
   constructor(hashOf: (entry: number) => number, like: TombIndex | null) {
     this.#hashOf = hashOf;
