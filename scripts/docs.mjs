@@ -1,4 +1,4 @@
-// Generates all generated pages: runs each docs-*.mjs in this folder with the same arguments (--check).
+// Updates all generated pages by running each docs-*.mjs in this folder. Arguments such as --check are passed on.
 import { spawnSync } from 'node:child_process';
 import { readdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';

@@ -139,7 +139,7 @@ export class ImageFolder {
     return spawn(program, args, { env, stdio });
   }
 
-  /** Converts a path of the image to a path of this machine, if the folder is not mounted as the root. */
+  /** Converts a path inside the image to a path of this machine. Needed for programs that run without isolation. */
   #outside(word) {
     const volume = this.image.volumes.find((at) => word === at || word.startsWith(`${at}/`));
     if (volume !== undefined) return join(this.volumes, word);

@@ -3,7 +3,7 @@ import { spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 
-/** Major releases of kustomize that are in use: kubectl 1.22 to 1.26 contain the first, 1.27 and newer the second. */
+/** Major releases of kustomize that are in use. kubectl 1.22 to 1.26 contain v4, and newer versions contain v5. */
 const WANTED = [
   { major: 4, module: 'sigs.k8s.io/kustomize/kustomize/v4', version: 'v4.5.7' },
   { major: 5, module: 'sigs.k8s.io/kustomize/kustomize/v5', version: 'v5.5.0' },

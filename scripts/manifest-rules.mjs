@@ -10,7 +10,7 @@ const MUTABLE = ['replicas', 'template', 'updateStrategy', 'minReadySeconds'];
 const isSubset = (part, whole) => Object.entries(part ?? {}).every(([key, value]) => whole?.[key] === value);
 const same = (a, b) => JSON.stringify(a) === JSON.stringify(b);
 
-/** Returns the values of the flags in `args`, by the key of their option. Reports invalid arguments through `fault`. */
+/** Returns the values of the flags in `args`, keyed like `options`. Reports invalid arguments through `fault`. */
 function flagsOf(args, environment, options, flagOf, fault) {
   const words = args.map((word) =>
     word.replaceAll(/\$\((\w+)\)/g, (whole, name) => {
@@ -275,7 +275,7 @@ class Rules {
       }
       const mount = container.volumeMounts?.find((one) => values['data-dir'].startsWith(`${one.mountPath}/`));
       if (mount === undefined) wrong(`the data directory ${values['data-dir']} is not on a volume`);
-      // The grace period begins before preStop, which is [sleep, SECONDS].
+      // The grace period includes the time of the preStop hook, whose command is [sleep, SECONDS].
       const before = Number(container.lifecycle?.preStop?.exec.command[1] ?? 0);
       const stop = before + values['drain-timeout-ms'] / 1_000 + STOP_MARGIN_SECONDS;
       if (!(pod.spec.terminationGracePeriodSeconds >= stop)) {

@@ -1,5 +1,5 @@
-// Records the interface of this checkout as the surface of a release: its protos, the manifests of k8s/base and surface.json, in
-// test/compat/releases/VERSION or in --out DIR. Tests compare later versions with it.
+// Records the public interface ("surface") of this checkout for a release. Writes the protos, the manifests of k8s/base and
+// surface.json to test/compat/releases/VERSION, or to --out DIR. Tests compare later versions with this record.
 import { spawnSync } from 'node:child_process';
 import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';

@@ -105,7 +105,7 @@ export async function fillQueue(cluster: RealCluster, fn: string, count: number)
   if (more !== count) throw new Error(`${count} jobs were accepted, but ${more} are waiting`);
 }
 
-/** Returns the queues of these functions by a linearizable read. */
+/** Returns the queues of these functions. The read is linearizable. */
 async function queuesOf(one: Client, functions: readonly string[]): Promise<QueueInfo[]> {
   const consistency = 'linearizable';
   if (functions.length > 1) {

@@ -56,7 +56,10 @@ export async function fdatasync(count: number, paceMs: number): Promise<{ p50: n
   }
 }
 
-/** CPU time of a process so far, user and system, in microseconds (proc(5), fields 14 and 15 of stat; 100 ticks per second). */
+/**
+ * Returns the user and system CPU time of a process so far, in microseconds. Fields 14 and 15 of /proc/PID/stat hold these times
+ * in ticks of 10 ms.
+ */
 export function cpuUs(pid: number): number {
   const stat = readFileSync(`/proc/${pid}/stat`, 'utf8');
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');

@@ -16,7 +16,7 @@ export interface LoadConfig {
   readonly seconds: number;
   /** Number of connections that submit. */
   readonly clients: number;
-  /** Largest number of submissions of one connection without a reply (JOB_CREATED). */
+  /** Largest number of submissions per connection that may wait for their JOB_CREATED. */
   readonly window: number;
   /** Number of worker connections. Each runs one job at a time. */
   readonly workers: number;
@@ -56,7 +56,7 @@ let created = 0;
 let sent = 0;
 let worked = 0;
 let wake: () => void = () => {};
-/** True once the measurement has begun. Until then `submitMore` sends nothing, although packets for workers already trigger it. */
+/** True once the measurement has begun. `submitMore` can be called earlier, and then sends nothing. */
 let begun = false;
 let isEnded = false;
 const clients: { readonly connection: GearmanConnection; open: number }[] = [];

@@ -62,7 +62,10 @@ export class Gearmesh implements RunningPeer {
     return this.#submitted([FUNCTION], (clients) => submitManyFor(clients, seconds));
   }
 
-  /** Submits jobs and has them completed ("whole cycles"). `workers` must offer `functions`; null starts new workers. */
+  /**
+   * Runs "whole cycles": clients submit jobs, and workers complete them. The given `workers` must offer `functions`. If `workers`
+   * is null, new workers are started.
+   */
   async cyclesFor(
     seconds: number,
     workers: Workers | null = null,
@@ -230,7 +233,7 @@ export class Gearmesh implements RunningPeer {
 /** Checks that each accepted job ran at least once (it may be repeated) and has succeeded exactly once. */
 function expectCounts(accepted: number, worked: number, completed: number): void {
   if (worked < accepted || completed !== accepted) {
-    throw new Error(`${accepted} jobs were accepted, but ${worked} were worked and ${completed} completed`);
+    throw new Error(`${accepted} jobs were accepted, but workers ran ${worked}, and ${completed} succeeded`);
   }
 }
 

@@ -37,7 +37,7 @@ export class Stage {
   /** True if each node has its own file system. */
   readonly #volumes: boolean;
   readonly #mounted = new Set<RealNode>();
-  /** Number of active faults of each node that counts as down. */
+  /** The nodes that count as down, each with the number of faults that currently affect it. */
   readonly #down = new Map<RealNode, number>();
   #watch: NodeJS.Timeout | null = null;
   /** Ends all nodes if this program fails. */

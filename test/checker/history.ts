@@ -99,7 +99,9 @@ export interface Lease {
   readonly attempt: number;
   readonly function: string;
   readonly payload: string;
-  /** The lease lasts at least until this time unless it is ended by a request. Absent if it lasts as long as its connection. */
+  /**
+   * Earliest time at which the lease can expire; a request may end it sooner. Absent for a lease that is tied to a connection.
+   */
   readonly until?: number;
 }
 

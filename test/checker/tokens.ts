@@ -2,9 +2,9 @@ import type { Lease } from './history.js';
 
 interface GrantTime {
   readonly token: number;
-  /** The token was granted after this time, because a job with this or a smaller token did not exist until then. */
+  /** Earliest possible time of the grant. Each job that got this token or a smaller one had to be submitted first. */
   after: number;
-  /** The token was granted before this time, because a lease with this or a larger token was observed then. */
+  /** Latest possible time of the grant: the first observation of a lease with this token or a larger one. */
   before: number;
 }
 

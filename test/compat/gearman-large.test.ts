@@ -123,7 +123,7 @@ const PHP = `
 `;
 
 describe('payloads and results of any size', () => {
-  it('gearman point 22: 64 MiB payloads and results pass at three nodes, in bounded memory', async () => {
+  it('gearman point 22: each node transfers payloads and results of 64 MiB with bounded memory use', async () => {
     const payload = randomBytes(64 * MIB);
     const result = randomBytes(64 * MIB);
     const [payloadDigest, resultDigest] = [digest(payload), digest(result)];

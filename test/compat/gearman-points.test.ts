@@ -253,7 +253,7 @@ describe('gearman', () => {
     expect(await client.expect('WORK_COMPLETE')).toBe(`${handle}\0r`);
   });
 
-  it('gearman point 11: a job wakes one sleeping worker of its function, and a waiting job wakes a worker at once', async () => {
+  it('gearman point 11: a new job wakes a worker of its function, and PRE_SLEEP gets NOOP at once if a job waits', async () => {
     const fn = newFunction();
     const client = await at(1);
     const sleepers: RawGearman[] = [];
@@ -328,7 +328,7 @@ describe('gearman', () => {
     for (const one of sleepers) one.end();
   });
 
-  it('gearman point 11: a job whose woken worker does not respond wakes another worker, and no attempt counts', async () => {
+  it('gearman point 11: if a woken worker does not respond, another one is woken, and no attempt is counted', async () => {
     const fn = newFunction();
     const client = await at(1);
     const sleepers: RawGearman[] = [];
@@ -399,7 +399,7 @@ describe('gearman', () => {
     expect(await patient.packetsSoFar()).toEqual([]);
   });
 
-  it('gearman point 13: the jobs of a lost worker return to the end of the queue with their handle, without progress', async () => {
+  it('gearman point 13: the job of a lost worker goes to the end of the queue, keeps its handle and loses its progress', async () => {
     const fn = newFunction();
     const client = await at(1);
     const first = await client.submit('SUBMIT_JOB', fn, '', 'first');
@@ -418,7 +418,7 @@ describe('gearman', () => {
     expect(await client.send('GET_STATUS', first).expect('STATUS_RES')).toBe(`${first}\x001\x001\x000\x000`);
   });
 
-  it('gearman point 13: a reserved job whose worker is lost keeps its place without a counted attempt', async () => {
+  it('gearman point 13: a reserved job whose worker is lost keeps its place, and no attempt is counted', async () => {
     const fn = newFunction();
     const client = await at(1);
     const first = await client.submit('SUBMIT_JOB_BG', fn, '', 'first');
@@ -614,7 +614,7 @@ describe('gearman', () => {
     }
   });
 
-  it('gearman point 19: maxqueue compares all jobs of the function with the limit of the submitted priority', async () => {
+  it('gearman point 19: maxqueue sets a limit per priority, and jobs of all priorities count towards each limit', async () => {
     const fn = newFunction();
     const [admin, client] = [await at(1), await at(2)];
     expect(await admin.text(`maxqueue ${fn} 3 2 1`)).toBe('OK\r\n');

@@ -152,7 +152,7 @@ describe(`gearmesh import gearmand${missing === '' ? '' : ` (skipped: ${missing}
   });
 
   it.runIf(missing === '')(
-    'loses and duplicates no job if it is killed, stopped and started again',
+    'neither loses nor duplicates a job if it is killed, stopped and started again',
     async () => {
       const jobs = someJobs(JOBS);
       await submitToGearmand(jobs);
@@ -206,7 +206,7 @@ describe(`gearmesh import gearmand${missing === '' ? '' : ` (skipped: ${missing}
   );
 
   it.runIf(missing === '')(
-    'leaves jobs that cannot be imported at the gearmand, and names them',
+    'names the jobs that it cannot import, and leaves them at the gearmand',
     async () => {
       const fn = `import-${randomUUID()}`;
       const raw = await RawGearman.open(gearmand.address);

@@ -70,8 +70,8 @@ interface Ends {
 }
 
 /**
- * Opens the connections from number `from` to `to`, with all ports and kinds in turn. Returns the results by port and
- * kind.
+ * Opens `to - from` connections, which cycle through all ports and kinds of input. Returns a map from `<port> <kind>` to the
+ * counts of these connections.
  */
 async function sendAllInvalidInput(
   addresses: Record<Port, string>,

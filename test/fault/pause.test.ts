@@ -82,7 +82,7 @@ describe('a cluster with a frozen node', () => {
     const { jobId } = await clients[0]!.submit('reverse', 'by the new leader', {
       resultRetentionMs: 3_600_000,
     });
-    // These calls are in the old leader's socket when it continues. It must not answer them from its outdated state.
+    // These calls wait in the socket of the frozen leader. When that node resumes, it must not answer from its outdated state.
     const early = atOld.get(jobId, { timeoutMs: WAIT_MS });
     const pending = atOld.submit('reverse', 'through the old leader', { resultRetentionMs: 3_600_000 });
     await until(WAIT_MS, () => performance.now() - begin >= FREEZE_MS / 2);
@@ -103,7 +103,7 @@ describe('a cluster with a frozen node', () => {
     await cluster.agreedHash();
   });
 
-  it('keeps the workers at other nodes when the leader is frozen and continues', async () => {
+  it('lets workers at other nodes keep their jobs when a frozen leader resumes', async () => {
     cluster = await RealCluster.start();
     const old = await cluster.leader();
     const others = cluster.nodes.filter((node) => node !== old);

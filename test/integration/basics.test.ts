@@ -451,7 +451,7 @@ describe('the cluster', () => {
     }
   });
 
-  it('includes earlier writes of the caller at any node if the read gives their revision', async () => {
+  it('returns a new job at any node if the read passes the revision of the submission', async () => {
     for (let i = 0; i < 50; i++) {
       const [writer, reader] = [[n1, n2, n3][i % 3]!, [n1, n2, n3][(i + 2) % 3]!];
       const { jobId, revision } = await writer.submit('revised', `${i}`, KEPT);
@@ -460,7 +460,7 @@ describe('the cluster', () => {
     }
   });
 
-  it('accepts progress, data and outcome of a lease at other nodes', async () => {
+  it('lets a worker lease a job at one node and send progress, data and outcome to other nodes', async () => {
     const [at1, at2, at3] = cluster.endpoints as [string, string, string];
     const request = LeaseJobsRequest.create({ workerName: 'w', functions: ['polled'] });
     for (let i = 0; i < 50; i++) {

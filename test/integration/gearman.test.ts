@@ -40,7 +40,7 @@ async function asleep(node: 1 | 2 | 3, fn: string): Promise<RawGearman> {
 }
 
 describe('names and ids that are not text', () => {
-  it('are the same bytes for all Gearman clients, and text for other clients', async () => {
+  it('reach Gearman clients unchanged, and are encoded as text for other clients', async () => {
     const fn = newFunction();
     const latin = Buffer.concat([Buffer.from(fn), Buffer.from([0xf6, 0xdf])]);
     const unique = Buffer.from('9f86d081884c7d659a2feaa0c55ad015', 'hex');

@@ -16,7 +16,7 @@ const PAYLOAD = Buffer.alloc(200_000, 'x');
  * answer. The leases in that answer would expire, and jobs would fail without having reached a worker. A `feature-level-max` of 0
  * selects the newest level.
  */
-describe.each([1, 0])('jobs of 6 MB in all, at a node with feature-level-max %i', (levelMax) => {
+describe.each([1, 0])('LeaseJobs with 6 MB of waiting jobs (feature-level-max %i)', (levelMax) => {
   let cluster: RealCluster;
   const lease = async (fields: Partial<LeaseJobsRequest>): Promise<Assignment[]> => {
     const request = LeaseJobsRequest.fromPartial({ workerName: 'w', maxJobs: 50, ...fields });
@@ -36,7 +36,7 @@ describe.each([1, 0])('jobs of 6 MB in all, at a node with feature-level-max %i'
     return jobs.map(({ jobId }) => jobId).sort();
   }
 
-  it('reach a worker with the default limits of gRPC in their first attempt', async () => {
+  it('keeps each answer within 4 MiB, so that no job loses an attempt', async () => {
     const ids = await submitted('plain');
     const got: Assignment[] = [];
     for (let call = 0; call < 2; call++) got.push(...(await lease({ functions: ['plain'] })));
@@ -44,7 +44,7 @@ describe.each([1, 0])('jobs of 6 MB in all, at a node with feature-level-max %i'
     expect(got.every(({ attempt, payload }) => attempt === 1 && PAYLOAD.equals(payload))).toBe(true);
   });
 
-  it('are leased only up to the maxBytes of the request, but at least one at a time', async () => {
+  it('returns as many jobs as fit in maxBytes, but at least one', async () => {
     await submitted('bounded');
     expect(await lease({ functions: ['bounded'], maxBytes: 1_000_000 })).toHaveLength(4);
     expect(await lease({ functions: ['bounded'], maxBytes: 1 })).toHaveLength(1);

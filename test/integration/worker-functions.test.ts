@@ -54,7 +54,7 @@ it('an additional function over the limit causes an error event, and the other f
   expect(await Promise.all(results.map((result) => result.text()))).toEqual(['a', 'b', 'c']);
 });
 
-it('a function over the limit of the whole cluster is refused in the same way', async () => {
+it('a new function is refused once the cluster has reached limits.functions-max', async () => {
   await Promise.all(['a', 'b', 'c', 'e', 'f'].map((fn) => client.submit(fn)));
   handle('a');
   await worker.start();

@@ -62,7 +62,7 @@ async function formCluster(seed: number): Promise<'formed' | 'replaced' | 'empti
   return 'emptied';
 }
 
-describe('a cluster that loses a founder during its formation', () => {
+describe('a cluster that loses a node during its formation', () => {
   const ends = new Map<string, number>();
 
   it.each(SEEDS)('rule: formation - forms one cluster, or logs what to do (seed %i)', async (seed) => {
@@ -70,7 +70,7 @@ describe('a cluster that loses a founder during its formation', () => {
     ends.set(end, (ends.get(end) ?? 0) + 1);
   });
 
-  it('has each of the three possible results with some seed', () => {
+  it('forms by itself, after a replacement, or after all disks are emptied, depending on the seed', () => {
     expect([...ends.keys()].sort()).toEqual(['emptied', 'formed', 'replaced']);
   });
 });

@@ -123,7 +123,7 @@ describe('the replacement of a node', () => {
     await expectHealthy(fixture);
   });
 
-  it('continues with a third disk if the second one is wiped as well', async () => {
+  it('completes even if the new disk is wiped during the replacement', async () => {
     const fixture = await wipedNode(1);
     const { world, wiped, leader } = fixture;
     const call = requestReplacement(fixture, leader);

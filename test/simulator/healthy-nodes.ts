@@ -15,7 +15,7 @@ const SLOW_SYNC_MS = 50;
 export class HealthyNodes {
   readonly #cluster: SimCluster;
   readonly #invariants: InvariantChecker;
-  /** Virtual time at which a fault last affected each node, by node name. */
+  /** Maps the name of each node to the virtual time at which a fault last affected it. */
   readonly #troubledMs = new Map<string, number>();
   #nextMs = 0;
 

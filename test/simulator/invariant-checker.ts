@@ -28,7 +28,7 @@ interface DurableState {
   lastIndex: number;
   /** Writes that consensus has requested and that are not yet reported as durable. */
   pending: Write[];
-  /** Synced votes, by term. */
+  /** The synced vote of each term. */
   readonly votes: Map<number, RaftId>;
 }
 
@@ -54,7 +54,7 @@ export class InvariantChecker {
   readonly #watches: NodeWatch[];
   readonly #leaders = new Map<number, string>();
   readonly #durableStates = new Map<RaftId, DurableState>();
-  /** Term and checksum of each committed entry, by index. */
+  /** Maps the index of each committed entry to its term and checksum. */
   readonly #committed = new Map<
     number,
     { readonly term: number; readonly crc: number; readonly by: string }

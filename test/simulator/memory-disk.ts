@@ -101,7 +101,7 @@ export class MemoryDisk implements Disk {
   #failsSync: ((path: string) => boolean) | null = null;
   #freeBytes = Number.POSITIVE_INFINITY;
   #lastWritten: MemoryFile | null = null;
-  /** Number of synchronous reads, by folder. Restarts do not reset it. */
+  /** Number of synchronous reads in each folder. Restarts do not reset the counts. */
   readonly synchronousReads = new Map<string, number>();
 
   /** Simulates a power loss. Each unsynced sector and name survives at random. Returns the number of bytes lost. */

@@ -8,7 +8,7 @@ export interface UnsyncedWrite {
   readonly bytes: Buffer | null;
 }
 
-/** The ranges of an unsynced write that became durable, each from and to (exclusive), relative to the write. */
+/** The byte ranges of an unsynced write that became durable. Offsets count from the start of the write; `to` is exclusive. */
 export type Ranges = readonly (readonly [from: number, to: number])[];
 
 /** A growing byte array. `bytes` may be longer than `size`; from `size` on, `bytes` contains zeros. */

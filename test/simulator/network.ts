@@ -173,8 +173,7 @@ export class SimTransport implements Transport {
     const isOtherDisk = this.#hello !== null && this.#hello.diskId !== hello.diskId;
     this.#hello = hello;
     if (!isOtherDisk) return;
-    // Peers know this node's disk id from the hello at the start of each connection. The id has changed, so the connections are
-    // closed.
+    // Peers learn a node's disk id only at the start of a connection. The connections are closed so that peers learn the new id.
     for (const name of [...this.#links.keys()]) {
       this.#network.runningTransport(name)?.drop(this.name, 'closed');
       this.drop(name, 'closed');

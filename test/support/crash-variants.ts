@@ -66,7 +66,7 @@ export function* crashVariants(
   const names = unsynced.names.length;
   const count = names + writes.length;
   const labels = [...unsynced.names, ...writes.map((w) => `${w.path}@${w.position}+${w.bytes}`)];
-  /** `keep` marks the changes that survive. Of the write with the index `torn` (-1: none), only `pieces` survive. */
+  /** `keep` marks the changes that survive. `torn` is the index of a torn write, or -1. Only `pieces` of that write survive. */
   const variant = (keep: readonly boolean[], torn = -1, pieces: readonly Piece[] = [], how = ''): Variant => {
     const files = unsynced.files.map((file) => file.writes.map((): readonly Piece[] => []));
     writes.forEach(({ file, at, bytes }, number) => {

@@ -14,7 +14,7 @@ export class Load {
   readonly waits: number[] = [];
   /** Errors of the submissions that failed before `stop` was called. */
   readonly failures: Error[] = [];
-  /** Error of each job that was not acknowledged, by job id. Includes submissions that ended after the stop. */
+  /** Maps the id of each unacknowledged job to its error. Includes submissions that failed after `stop` was called. */
   readonly refused = new Map<string, Error>();
   readonly #ids = new JobIdGenerator();
   readonly #loops: Promise<void>[] = [];
@@ -105,7 +105,7 @@ const OUTAGE = new Set([
   'TIMED_OUT',
 ]);
 
-/** Checks that every failure has a reason that an outage explains, and that no job exists for an outcome NOT_APPLIED. */
+/** Checks that an outage explains the reason of every failure, and that no submission reported as NOT_APPLIED created a job. */
 export async function expectExplainedFailures(cluster: RealCluster, load: Load): Promise<void> {
   const client = cluster.client();
   try {

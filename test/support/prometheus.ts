@@ -42,7 +42,7 @@ export function parseMetrics(text: string): Scrape {
     const sample = SAMPLE.exec(line);
     if (sample === null) throw new Error(`not a line of metrics: ${line}`);
     const value = sample[3] === '+Inf' ? Number.POSITIVE_INFINITY : Number(sample[3]);
-    // The format follows Go, which accepts NaN in any case. prom-client writes "Nan".
+    // The format follows Go, which accepts NaN in upper or lower case. prom-client writes "Nan".
     if (Number.isNaN(value) && sample[3]!.toLowerCase() !== 'nan') throw new Error(`not a number: ${line}`);
     const name = sample[1]!;
     if (!scrape.types.has(name) && !scrape.types.has(name.replace(/_(bucket|sum|count)$/, ''))) {

@@ -25,8 +25,8 @@ export function infoOf(sample: string): Info | undefined {
 }
 
 /**
- * Lists the metrics and labels of a query that do not exist. `recorded` has the labels of the series that recording rules
- * create, by name.
+ * Lists the unknown metrics and labels that a query uses. `recorded` maps the name of each series that a recording rule creates
+ * to its labels.
  */
 export function queryFaults(
   query: string,

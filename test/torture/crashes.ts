@@ -14,13 +14,13 @@ export interface CrashFigures {
   operations: number;
   /** Moments at which a crash was simulated: before each operation, unless nothing had changed since the last crash point. */
   crashPoints: number;
-  /** Crash points of starts after a crash, and of workloads that continue after a crash. */
+  /** Number of further crash points after a first crash: during the next start, or while the workload continues. */
   crashPointsAfterCrashes: number;
-  /** Disks after a power failure. Each is opened twice. */
+  /** Number of disk states that were checked after a power failure. Each is opened twice. */
   subsets: number;
-  /** Disks after a killed process. Each is opened twice. */
+  /** Number of disk states that were checked after the process was killed. Each is opened twice. */
   kills: number;
-  /** Workloads that continued after a crash, followed by another power failure. */
+  /** Number of workloads that continued after a crash and then had a power failure. */
   continued: number;
 }
 

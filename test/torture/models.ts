@@ -11,7 +11,7 @@ export interface IdentityModel {
   readonly setAside: string | null;
 }
 
-/** The JSON values that `DataDirectory.writeNote` has stored, by name. */
+/** Maps the name of each note to the JSON value that `DataDirectory.writeNote` has stored. */
 export type NotesModel = Readonly<Record<string, unknown>>;
 
 export interface LogModel {
@@ -55,7 +55,7 @@ export interface Opened {
 }
 
 interface Part<M> {
-  /** Returns the content found in the form of the model. */
+  /** Reads the content of the part and returns it as a model. */
   read(opened: Opened): Promise<M>;
   /** Returns a description of the difference, or null if the content matches the model. */
   differs(found: M, model: M): string | null;

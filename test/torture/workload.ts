@@ -58,7 +58,7 @@ function pick<T>(random: Random, list: readonly T[]): T {
   return list[random.below(list.length)]!;
 }
 
-/** Returns the log after an append. The new entries replace those from the first one's index on. */
+/** Returns the log after an append. The append replaces all old entries at or after the index of the first new entry. */
 function written(log: LogModel, entries: readonly LogEntry[], hardState: HardState | null): LogModel {
   const acknowledged = [...log.entries];
   for (const entry of entries) {

@@ -36,7 +36,7 @@ export async function turns(context: Context, peers: readonly Peer[]): Promise<s
   const system = new Gearmesh(cluster, options.places);
   try {
     if (options.fill > 0) await fill(system, report, options.fill);
-    // Warm-up of Gearmesh. The other systems run theirs in `Peer.start`.
+    // Warms up Gearmesh. The other systems warm up in `Peer.start`.
     await system.cyclesFor(options.seconds * WARM_LOADS);
     await system.submitFor(options.seconds * 2);
     await system.submitManyFor(options.seconds * 2);
@@ -75,7 +75,7 @@ export async function turns(context: Context, peers: readonly Peer[]): Promise<s
 async function peerTurn(context: Context, peer: Peer, run: number): Promise<boolean> {
   const { options, report } = context;
   const side = peer.name;
-  // True if none of the workloads of `TURN` is selected. Only W6 and `syncs` may then remain, and both run only once.
+  // True if no workload of `TURN` is selected. That leaves at most W6 and `syncs`, which are measured only in the first run.
   const hasNoTurn = !TURN.some((one) => options.only.has(one));
   if (run > 1 && (hasNoTurn || performance.now() > options.minutes * 60_000 * OTHERS_SHARE)) {
     if (!hasNoTurn) report.add('peers', 'no time for another turn', {}, { run, side });

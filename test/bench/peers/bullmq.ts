@@ -40,7 +40,7 @@ async function start(fsync: 'everysec' | 'always'): Promise<RunningPeer> {
       version: versionOf('redis-server', '--version'),
       batches: 'addBulk of 100',
       driver: 'bullmq',
-      // Two processes each, because a job needs more CPU time in the client than in Redis.
+      // Two processes submit jobs and two run them, because a job needs more CPU time in BullMQ's library than in Redis.
       clients: { submit: 2, work: 2 },
       pids: () => [server.pid],
       addresses: async () => [`127.0.0.1:${port}`],

@@ -19,7 +19,7 @@ const BACKLOG = 4_096;
 /** Number of jobs at the beginning of `starts` that are not measured, because they warm up the new connections. */
 const WARM_STARTS = 50;
 const WARM_SECONDS = 1;
-/** Longest wait at the end of a load for the next completed job, and for the servers to report the expected number of jobs. */
+/** Time limit for two waits at the end of a load: for the next completed job, and for the expected job count on the servers. */
 const SETTLED_MS = 30_000;
 const CHECK_MS = 1;
 

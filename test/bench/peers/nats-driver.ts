@@ -15,7 +15,7 @@ class NatsProducer implements Producer {
   readonly #connection: NatsConnection;
   readonly #subject: string;
   readonly #inbox: string;
-  /** Callback of each pending publication, by the number in its reply subject. */
+  /** Callbacks of the pending publications. The reply subject of a publication contains its index in this list. */
   readonly #slots: (() => void)[] = [];
   readonly #free: number[] = [];
 

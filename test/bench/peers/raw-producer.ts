@@ -37,7 +37,7 @@ export class RawProducer implements Producer {
     this.submit(payload, accepted);
   }
 
-  /** Must be called when the server has accepted the oldest submission without a reply. */
+  /** Call this for each reply that accepts a job. The reply belongs to the oldest pending submission. */
   answered(): void {
     const accepted = this.#waiting[this.#answered++];
     if (accepted === undefined) throw new Error('the server sent a reply without a submission');

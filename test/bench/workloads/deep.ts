@@ -17,7 +17,10 @@ const MIB = 1024 * 1024;
  * often.
  */
 const SNAPSHOT_BYTES_PER_JOB = 64;
-/** Memory counts as settled if it changed by at most this share on all nodes for `STILL_MS`, or after `SETTLE_TIMEOUT_MS`. */
+/**
+ * Memory counts as settled once no node's memory has changed by more than this share for `STILL_MS`. The wait ends after
+ * `SETTLE_TIMEOUT_MS` at the latest.
+ */
 const CHANGE_MAX = 0.01;
 const STILL_MS = 4_000;
 const SETTLE_TIMEOUT_MS = 40_000;
@@ -31,7 +34,7 @@ const DEEPEST_FACTOR = 10;
 const SNAPSHOT_MS = 90_000;
 /** Time at the start of the submissions that is not measured. */
 const WARM_MS = 1_000;
-/** Smallest number of submissions for a 99th percentile. */
+/** A 99th percentile is computed only from at least this many submissions. */
 const LATENCIES_MIN = 100;
 
 /** Measures memory per waiting job (W7), and restarts and submissions during snapshots with many waiting jobs (W8). */
@@ -246,7 +249,7 @@ function compared(
   const [with99, without99] = [percentile(sorted(during), 99), percentile(sorted(without), 99)];
   const snapshotRatio = with99 / without99;
   return {
-    text: `${what}: p99 of ${during.length} submissions during snapshots ${with99.toFixed(1)} ms, of the other ${without.length} ${without99.toFixed(1)} ms`,
+    text: `${what}: p99 of ${during.length} submissions during snapshots ${with99.toFixed(1)} ms, of the other ${without.length} submissions ${without99.toFixed(1)} ms`,
     figures: { snapshotRatio, p99During: with99, p99Without: without99 },
   };
 }

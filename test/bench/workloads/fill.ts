@@ -17,5 +17,5 @@ export async function fill(system: Gearmesh, report: Report, seconds: number): P
     const perSecond = jobs / took;
     report.add('fill', `${Math.round(passed())} s: ${Math.round(perSecond)} whole cycles/s`, { perSecond });
   }
-  report.add('fill', `${all} jobs worked before the first run`, { jobs: all });
+  report.add('fill', `${all} jobs were completed before the measurements began`, { jobs: all });
 }

@@ -28,7 +28,7 @@ const NODES = 3;
 const ENTRY_JOBS = 256;
 /** Size of one job in the log, in bytes: payload, id, function name and other fields. */
 const LOG_BYTES_PER_JOB = payload.length + 40;
-/** Largest number of frames to one follower without a reply. */
+/** Largest number of unanswered frames per follower. */
 const WINDOW = 4;
 /** Size of a reply to appended entries, in bytes. */
 const ANSWER_BYTES = 32;
@@ -55,10 +55,10 @@ export async function floor({ report, options }: Context): Promise<void> {
   const { limit } = checkLimit(budget, { serversUs: floorUs });
   report.add(
     'floor',
-    `bare gRPC stream, messages of ${IN_FLIGHT} jobs (${submitFrame().length} bytes): ${grpc.serverUs.toFixed(1)} µs a message at the server, ` +
-      `${grpc.clientUs.toFixed(1)} at the client, ${grpcJob.server.toFixed(2)} and ${grpcJob.client.toFixed(2)} µs a job; ` +
+    `bare gRPC stream, messages of ${IN_FLIGHT} jobs (${submitFrame().length} bytes): ${grpc.serverUs.toFixed(1)} µs per message at the server, ` +
+      `${grpc.clientUs.toFixed(1)} at the client, ${grpcJob.server.toFixed(2)} and ${grpcJob.client.toFixed(2)} µs per job; ` +
       `bare ws, frames of ${ENTRY_JOBS} jobs (${ENTRY_JOBS * LOG_BYTES_PER_JOB} bytes): ${ws.clientUs.toFixed(1)} µs to send one, ${ws.serverUs.toFixed(1)} to get it, ` +
-      `${(((ws.serverUs + ws.clientUs) / (ENTRY_JOBS * LOG_BYTES_PER_JOB)) * 1_000).toFixed(2)} ns a byte; ` +
+      `${(((ws.serverUs + ws.clientUs) / (ENTRY_JOBS * LOG_BYTES_PER_JOB)) * 1_000).toFixed(2)} ns per byte; ` +
       `fdatasync of ${SYNC_BYTES} bytes, every ${PACE_MS} ms: ${sync.cpuUs.toFixed(1)} µs of CPU, ${sync.p50.toFixed(2)} ms`,
     {
       grpcServerUs: grpc.serverUs,
@@ -72,7 +72,7 @@ export async function floor({ report, options }: Context): Promise<void> {
   );
   report.add(
     'floor',
-    `of one job of W1, three nodes: gRPC ${grpcJob.server.toFixed(2)} + ws ${wsJob.toFixed(2)} + fdatasync ${syncJob.toFixed(2)} = ${floorUs.toFixed(2)} µs, ` +
+    `minimum CPU time per job of W1 on three nodes: gRPC ${grpcJob.server.toFixed(2)} + ws ${wsJob.toFixed(2)} + fdatasync ${syncJob.toFixed(2)} = ${floorUs.toFixed(2)} µs, ` +
       `of the ${limit} µs that a job may cost`,
     { floorUs, grpcJobUs: grpcJob.server, wsJobUs: wsJob, syncJobUs: syncJob },
   );

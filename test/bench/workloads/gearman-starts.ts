@@ -14,7 +14,7 @@ const BUSY = 333;
 /** Duration of the measurement as a multiple of `--seconds`. It is long because the rate is low. */
 const SECONDS_FACTOR = 7;
 
-/** Measures how long a job waits for an idle worker if the workers use all servers in turn. */
+/** Measures the time from submission to start with workers that ask one server after the other for a job. */
 export async function startsByTurns({ report, options }: Context): Promise<void> {
   const jobs = Math.ceil(options.seconds * SECONDS_FACTOR * POOL.perSecond);
   const measure = async (

@@ -14,7 +14,7 @@ import { digits, type Report } from '../report.js';
 const CLIENTS = 6;
 /** Number of pending submissions on each connection. */
 const WINDOW = 256;
-/** Number of workers with one job at a time: about as many parallel jobs as in W2 (512). */
+/** Number of workers. Each runs one job at a time, so about as many jobs run in parallel as in W2 (512). */
 const WORKERS = 510;
 /** Largest number of submitted jobs that are not completed yet. */
 const BACKLOG = 4_096;
@@ -175,12 +175,12 @@ async function load(
     return Number(total) === left;
   }).catch(() => {
     throw new Error(
-      `${result.accepted} jobs accepted, ${result.worked} worked; expected ${left} remaining jobs, but the server reports:\n${last}`,
+      `${result.accepted} jobs accepted, ${result.worked} completed; expected ${left} remaining jobs, but the server reports:\n${last}`,
     );
   });
   raw.end();
   if (kind !== 'submit' && result.worked !== result.accepted) {
-    throw new Error(`${result.accepted} jobs were accepted, but ${result.worked} were worked`);
+    throw new Error(`${result.accepted} jobs were accepted, but ${result.worked} were completed`);
   }
   return { result, settledSeconds: (performance.now() - began) / 1_000 };
 }

@@ -68,7 +68,7 @@ export async function growth({ report, options }: Context): Promise<void> {
   }
 }
 
-/** Returns the sizes up to `most`, but at least two: if the second size is above `most`, it is replaced by `most`. */
+/** Returns the sizes that do not exceed `most`. If only the first size is left, `most` is added as a second one. */
 function upTo(sizes: readonly number[], most: number): number[] {
   const fitting = sizes.filter((size, i) => i === 0 || size <= most);
   return fitting.length > 1 ? fitting : [sizes[0]!, Math.max(Math.floor(most), sizes[0]! + 1)];

@@ -54,7 +54,7 @@ export async function payloads({ report, options }: Context): Promise<void> {
       figures[`in${mib}`] = inPercent;
       figures[`through${mib}`] = throughPercent;
       texts.push(
-        `${count} × ${mib} MiB: in ${((mib * count) / inSeconds).toFixed(0)} MiB/s (${inPercent.toFixed(0)} % of the disk's speed for 3 copies, ${cpuMs.toFixed(1)} ms of the nodes' CPU a MiB), ` +
+        `${count} × ${mib} MiB: in ${((mib * count) / inSeconds).toFixed(0)} MiB/s (${inPercent.toFixed(0)} % of the disk's speed for 3 copies, ${cpuMs.toFixed(1)} ms of the nodes' CPU per MiB), ` +
           `through ${((mib * count) / throughSeconds).toFixed(0)} MiB/s (${throughPercent.toFixed(0)} % of the disk's speed for 6 copies)`,
       );
     }

@@ -27,7 +27,7 @@ export async function roundTrip(system: Gearmesh, report: Report, run: number): 
     }
   });
   if (worked < WARM + COUNTED)
-    throw new Error(`${WARM + COUNTED} jobs have a result, but only ${worked} were worked`);
+    throw new Error(`${WARM + COUNTED} jobs have a result, but the worker ran only ${worked}`);
   const speed = { spinBefore, spinAfter: spin() };
   const disk = await fdatasync(GAUGE_SYNCS, PACE_MS);
   const ascending = sorted(times);

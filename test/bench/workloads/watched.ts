@@ -22,7 +22,7 @@ const LISTED_FACTOR = 4;
 const LISTS = 3;
 const CREATED_AT_ONCE = 1_000;
 
-/** Measures submissions at a low rate while clients watch all queues, then the time for lists of all functions. */
+/** Measures the latency of submissions at a low rate while clients watch all queues. Then times the listing of all queues. */
 export async function watched({ report, options }: Context): Promise<void> {
   const cluster = await startCluster();
   try {

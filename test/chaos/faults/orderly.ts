@@ -14,7 +14,7 @@ export const RESTART: Fault = {
     return {
       description: `${nodes.map((node) => node.name).join(', then ')}`,
       lastsMs: 0,
-      // The restarts happen here, because each node must be healthy again before the next one stops.
+      // All restarts happen in `heal`, because each node must be healthy again before the next one stops.
       heal: async () => {
         let orderly = true;
         for (const node of nodes) {

@@ -23,9 +23,9 @@ const RETRY_MAX_MS = 200_000;
 const BATCH_MAX = 8;
 /** Largest number of jobs that the client remembers. Each call for an existing job picks one of them. */
 const REMEMBERED_MAX = 200;
-/** Number of newest jobs from which reads and deletions pick. These jobs may be running. */
+/** Reads and deletions pick from this many of the newest jobs, which may still be running. */
 const MAYBE_RUNNING = 20;
-/** Number of newest jobs from which watches and cancellations pick. These jobs may still be waiting. */
+/** Watches and cancellations pick from this many of the newest jobs, which may still be waiting. */
 const MAYBE_WAITING = 3;
 const KEYS = ['red', 'green', 'blue'];
 
@@ -93,7 +93,7 @@ export class LoadClient {
   }
 
   async #randomCall(): Promise<void> {
-    // Percent: 55 submissions, 9 batches, 4 runs, 20 reads, 5 watches, 4 cancels, 1 retry, 2 deletes.
+    // Of 100 calls: 55 submissions, 9 batches, 4 runs, 20 reads, 5 watches, 4 cancels, 1 retry, 2 deletes.
     const dice = this.#random.below(100);
     if (dice < 55 || this.#recent.length === 0) await this.#submit(this.#newJob());
     else if (dice < 64) await this.#submitBatch();

@@ -24,7 +24,7 @@ const CLI_MS = 8_000;
 
 /** Error codes that guarantee that no job was created. docs/gearman.md lists them. */
 const NOT_APPLIED = new Set(['NO_LEADER', 'SERVER_SHUTTING_DOWN', 'QUEUE_ERROR']);
-/** Packet that submits a background job, by its priority. */
+/** For each priority, the packet type that submits a background job. */
 const SUBMIT_PACKETS = {
   high: 'SUBMIT_JOB_HIGH_BG',
   normal: 'SUBMIT_JOB_BG',
@@ -236,7 +236,7 @@ export class GearmanWorker {
         function: fn,
         payload: recordedText(payload),
       });
-      // Percent: 8 lost connections, 4 failures.
+      // The worker disconnects during 8 % of the jobs, and reports a failure for 4 %.
       const dice = this.#isReliable ? 100 : this.#random.below(100);
       await this.#stopSignal.sleep(this.#random.between(0, 60));
       // The connection ends without an outcome, as if the worker had died.

@@ -23,7 +23,7 @@ export class Observations {
   readonly now: () => number;
   /** Times at which submissions were acknowledged, in milliseconds since the start of the run. */
   readonly acknowledgements: number[] = [];
-  /** All submitted jobs by their names in the history, each with its payload as recorded. */
+  /** Maps the name of each submitted job to its payload, both as recorded in the history. */
   readonly submitted = new Map<string, string>();
   /** Jobs whose submission was acknowledged. */
   readonly accepted = new Set<string>();

@@ -83,7 +83,7 @@ export class LoadWorker {
     for (;;) {
       await this.#stopSignal.sleep(this.#random.between(...UNTIL_EVENT_MS));
       if (this.#stopSignal.isEnded || this.#isReliable) break;
-      // Percent: 50 loss of all connections, 20 death, 20 stop, 10 no disturbance.
+      // The worker loses all connections (50 %), dies (20 %), stops (20 %) or continues undisturbed (10 %).
       const dice = this.#random.below(10);
       if (dice < 5) {
         // The connections break but the process lives, so the worker resumes its session, possibly at another node.
@@ -116,7 +116,7 @@ class WorkerRun {
   readonly #random: SeededRandom;
   readonly #isReliable: () => boolean;
   readonly #worker: Worker;
-  /** Jobs by lease token. Contains the leases whose end this worker has not noticed yet. */
+  /** Maps lease tokens to job names. An entry stays until this worker notices the end of the lease. */
   readonly #held = new Map<number, string>();
   readonly #pending = new Map<number, PendingOutcome>();
   #node = '';
@@ -205,7 +205,8 @@ class WorkerRun {
       if (this.#held.has(ctx.leaseToken) && abortedBy(ctx) !== 'stopping')
         this.#pending.set(ctx.leaseToken, pending);
     };
-    // Percent: 5 slow jobs, 7 failures with another attempt, 1 final failure, 1 late report, 6 reports at a random node.
+    // Of 100 attempts, 5 are slow, 7 fail with a retryable error and 1 with a final error. One reports its outcome too late, and
+    // 6 also report it at a random node.
     const dice = this.#isReliable() ? 100 : this.#random.below(100);
     await sleep(this.#random.between(0, dice < 5 ? 2_500 : 40));
     if (dice >= 5 && dice < 12) {
@@ -252,7 +253,7 @@ class WorkerRun {
     const job = this.#held.get(leaseToken);
     this.#pending.delete(leaseToken);
     this.#held.delete(leaseToken);
-    // The job arrived while the worker was stopping, and was released without a call of the handler.
+    // A job that arrives while the worker is stopping is released without a call of the handler, so it is not in `#held`.
     if (job === undefined) return;
     if (report.type === 'released') {
       this.#recordOutcome(leaseToken, released(job, this.#stopBeganAt), null);
@@ -304,7 +305,7 @@ class WorkerRun {
     for (const { proxy } of this.#proxies) proxy.close();
   }
 
-  /** Records the outcomes without a reply, which the cluster may have applied. Later events of the SDK worker are ignored. */
+  /** Records the outcomes that got no reply. The cluster may have applied them. Later events of the SDK worker are ignored. */
   #recordPending(): void {
     this.#dead = true;
     for (const [token, pending] of this.#pending) {
@@ -352,7 +353,7 @@ async function hang(signal: AbortSignal): Promise<void> {
   while (!signal.aborted && performance.now() < end) await sleep(100);
 }
 
-/** Rejects with a `GearmeshError` TIMED_OUT, whose outcome is unknown, after `ms` milliseconds. */
+/** Waits for `work`. After `ms` milliseconds, rejects with the `GearmeshError` TIMED_OUT and an unknown outcome. */
 async function within<T>(ms: number, work: Promise<T>): Promise<T> {
   let timer: NodeJS.Timeout | undefined;
   const late = new Promise<never>((_resolve, reject) => {

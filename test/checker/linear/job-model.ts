@@ -135,7 +135,7 @@ export class JobModel implements Model<JobState, JobCall> {
     if (attempt > this.#traits.maxAttempts) return [];
     const { kind, attempt: before } = from;
     if (from.cancelling) {
-      // The job keeps running until its worker stops, and gets no new lease.
+      // A job that is being cancelled keeps running until its worker stops, and gets no new lease.
       const same = from.token === 0 ? attempt >= before : attempt === before;
       return state === 'running' && same ? [{ ...from, attempt }] : [];
     }

@@ -71,7 +71,7 @@ function overlapping(holders: readonly KeyHolder[]): Violation[] {
 /** Finds jobs that were created while another job with the same key was certainly live. The new job may have ended at once. */
 function createdBeside(holders: readonly KeyHolder[]): Violation[] {
   const certain = holders.filter((one) => one.from < one.to).sort((a, b) => a.from - b.from);
-  // This includes a job that expires at its creation because its deadline has passed: the cluster must coalesce such a job too.
+  // All holders are checked, even a job whose start deadline had passed at its creation. The cluster must coalesce that job too.
   const made = [...holders].sort((a, b) => a.history.createdAfter - b.history.createdAfter);
   const found: Violation[] = [];
   let longest: KeyHolder | undefined;

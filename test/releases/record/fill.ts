@@ -21,7 +21,7 @@ const HOUR = { seconds: 3_600, nanos: 0 };
 const INLINE_BYTES = 1_024;
 const PRIORITIES = ['high', 'normal', 'low'] as const;
 const TRACE = '00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01';
-/** Metadata and payload of one job that only makes the log longer; it compresses to nearly nothing. */
+/** Content of the jobs that exist only to make the log longer. It compresses well, so the recording stays small. */
 const PADDING = { metadata: { padding: 'x'.repeat(8_000) }, payload: 'y'.repeat(1_000) };
 const PADDING_JOBS = 150;
 

@@ -4,7 +4,7 @@ import type { StateHash } from '../../support/releases/recorded.js';
 
 const CHECK_MS = 100;
 
-/** Collects the state hashes that the nodes of a cluster compute, by index. */
+/** Collects the state hashes that the nodes of a cluster compute, each with its log index. */
 export class HashLog {
   readonly #cluster: RealCluster;
   readonly #hashes = new Map<number, string>();

@@ -17,7 +17,7 @@ import { sleep } from './hash-log.js';
 export const FUNCTIONS = ['alpha', 'beta', 'gamma'];
 /** Time limit of a call. Timeouts are expected, because nodes are killed during the calls. */
 const CALL_MS = 4_000;
-/** Number of newest jobs from which cancel, retry and delete pick their job. */
+/** Cancel, retry and delete pick from this many of the newest jobs. */
 const RECENT_JOBS = 60;
 const KEYS = ['red', 'green', 'blue'];
 const DAYS = ['mon', 'tue', 'wed', 'thu', 'fri', 'sat', 'sun'];
@@ -36,7 +36,7 @@ export class RandomWork {
   readonly #random: SeededRandom;
   readonly #jobs: string[] = [];
   readonly #schedules: string[] = [];
-  /** Number of calls by the reason of their error; '' for successful calls. */
+  /** Number of calls for each error reason. The key '' counts the successful calls. */
   readonly answers = new Map<string, number>();
   /** Calls, each with its weight: the relative frequency. */
   readonly #operations: readonly Operation[] = [

@@ -3,7 +3,7 @@ import { jobSpec } from '../../unit/node/parts.js';
 import { RuleFixture } from './fixture.js';
 
 describe('a log whose last entries are replaced during their sync', () => {
-  it('rule: durable index - in a whole cluster, the older sync does not make the newer entries durable', async () => {
+  it('rule: durable index - does not count the new entries as durable when the sync of the old ones ends', async () => {
     const fixture = await RuleFixture.started(31);
     const old = fixture.leader;
     const [next, other] = fixture.others(old);

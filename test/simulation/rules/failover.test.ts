@@ -20,7 +20,7 @@ describe('a cluster whose leader dies', () => {
     }
   });
 
-  it('rule: fast failover - elects the node with the longer log first', async () => {
+  it('rule: fast failover - elects the node with the longer log in the first election', async () => {
     for (let seed = 81; seed < 86; seed++) {
       const fixture = await RuleFixture.started(seed);
       const old = fixture.leader;

@@ -50,7 +50,7 @@ describe('data chunks between two nodes that lose their connection', () => {
     expect(messages).toHaveLength(3);
   });
 
-  it('rule: data chunks - the chunks of the next lease are numbered from 0 after the first node died with undelivered chunks', async () => {
+  it('rule: data chunks - if a node dies with undelivered chunks, the next attempt numbers its chunks from 0', async () => {
     const fixture = await RuleFixture.started(102);
     const [workerNode, watcherNode] = fixture.others(fixture.leader);
     const worker = await fixture.startWorker(workerNode, 1, { resumable: false });

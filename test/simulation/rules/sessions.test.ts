@@ -104,7 +104,7 @@ describe('an outcome without a reply', () => {
     expect(again.leases).toEqual([]);
   }
 
-  it('rule: outcome repeated - is accepted by another node if it was applied but its node died before the reply', async () => {
+  it('rule: outcome repeated - can be repeated at another node if it was applied and the first node died', async () => {
     const { fixture, at, other, worker, job, calls } = await settledWithoutReply(43, false);
     await fixture.until(() => fixture.stateOf(fixture.leader, job) === 'succeeded');
     expect(fixture.stateOf(at, job)).toBe('running');
@@ -115,7 +115,7 @@ describe('an outcome without a reply', () => {
     await repeatOutcome(fixture, other, worker);
   });
 
-  it('rule: outcome repeated - is accepted by the next leader if it was applied only after the first leader died', async () => {
+  it('rule: outcome repeated - can be repeated if the leader died and the next leader applied it', async () => {
     const { fixture, at, other, worker, job, calls, lastIndex } = await settledWithoutReply(44, true);
     await fixture.until(() => other.node!.booted!.consensus.status().lastIndex > lastIndex);
     expect(fixture.stateOf(at, job)).toBe('running');

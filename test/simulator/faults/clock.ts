@@ -6,7 +6,10 @@ const LARGE_ERRORS_MS = [5_000, 60_000, 3_600_000];
 /** Limit of a small clock error, in milliseconds. A leader tolerates such errors, so all nodes may have one at the same time. */
 const SMALL_ERROR_MS = 400;
 
-/** Faults of wall clocks. At most one clock is far off at a time: guarantees about delays need a majority of correct clocks. */
+/**
+ * Faults of wall clocks. At most one clock is far off at a time, because delayed jobs start on time only if a majority of the
+ * clocks is correct.
+ */
 export function clockFaults(context: FaultContext): Fault[] {
   const { cluster, random, coverage, world } = context;
   let wrongNode: SimNode | null = null;

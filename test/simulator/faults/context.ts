@@ -187,7 +187,7 @@ export class FaultContext {
     return this.#fatalCounts.get(node) ?? 0;
   }
 
-  /** Accepts fatal errors of a node whose disk fails for `ms`. They are accepted for that time plus `ERROR_DELAY_MS`. */
+  /** Treats fatal errors of the node as expected for the next `ms + ERROR_DELAY_MS` milliseconds. Used for disk faults. */
   allowFatal(node: SimNode, ms: number): void {
     this.#fatalAllowedUntil.set(
       node,

@@ -105,7 +105,7 @@ export function diskFaults(context: FaultContext): Fault[] {
           coverage.effective('bit-flip');
           replaceDisk(node);
         } else if (node.node?.phase === 'ready') {
-          // The node does not read the damaged place any more.
+          // The node became ready, so the flipped bit is in data that the node no longer reads.
           context.damaged.delete(node);
           context.markDiskRestored(node);
         } else {

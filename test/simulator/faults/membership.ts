@@ -83,7 +83,7 @@ export function membershipFaults(context: FaultContext): Fault[] {
     }
     const others = cluster.nodes.filter((other) => other !== node);
     const lagging = random.pick(others).name;
-    // A node that can still send keeps making requests but gets no replies.
+    // If `canSend` is true, the lagging node keeps sending requests but receives no replies.
     const canSend = random.chance(600);
     world.note(`${node.name} continues without ${lagging}${canSend ? ', which can still send' : ''}`);
     const undo = [node, ...others].flatMap(({ name }) => {

@@ -152,7 +152,7 @@ function leadsAfter(node: SimNode, term: number): boolean {
   return status !== null && status.role === 'leader' && status.term > term;
 }
 
-/** Replaces entries of an earlier term that are stored on a majority but are not committed. */
+/** Returns the fault `old-entries`, which runs the scenario of `OldEntries`. */
 export function oldEntriesFaults(context: FaultContext): Fault[] {
   const { cluster } = context;
   let isRunning = false;

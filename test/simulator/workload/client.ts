@@ -14,7 +14,7 @@ const ATOMIC_MAX = 4;
 const PIPELINE_MAX = 3;
 /** Largest number of jobs that one client follows at once. */
 const FOLLOWED_MAX = 8;
-/** Longest time for which a client follows a job if it leaves before the end. */
+/** A client that does not wait for the end of its job leaves after at most this time. */
 const LEAVE_MAX_MS = 2_500;
 const SEPARATELY = { allOrNothing: false } as const;
 

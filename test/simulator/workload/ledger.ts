@@ -16,7 +16,7 @@ const RECENT = 40;
 export class Ledger {
   readonly submitted = new Map<string, LedgerEntry>();
   readonly accepted: LedgerEntry[] = [];
-  /** Newest revision at which a job was accepted, over all replies. */
+  /** Highest revision in any reply that accepted a job. */
   revision = 0;
 
   add(spec: JobSpec): void {

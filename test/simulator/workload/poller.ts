@@ -8,7 +8,7 @@ import { ALL_FUNCTIONS, NAMESPACE } from './specs.js';
 const JOBS_MAX = 4;
 /** Limits for the size of a reply in bytes, used in turn: the first has room for all jobs, the second for two. */
 const ANSWER_BYTES = [1 << 20, 700] as const;
-/** Minimum size of a job without a payload in a reply, in bytes. */
+/** Smallest number of bytes that a job takes in a reply, not counting its payload. */
 const JOB_BYTES_MIN = 256;
 const RETRY_MS = [5, 150] as const;
 /** Largest number of times that one lease request is sent. */

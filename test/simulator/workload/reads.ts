@@ -7,7 +7,7 @@ import { NAMESPACE } from './specs.js';
 import { seenOf } from './text.js';
 
 const PAGE_SIZE = 20;
-/** Largest number of jobs that a node examines for one page. */
+/** Largest number of jobs that a node examines for one page of a job list. */
 const BUDGET = 2_000;
 
 /** True if the reply was that the job does not exist. */

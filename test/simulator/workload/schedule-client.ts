@@ -35,7 +35,7 @@ export class ScheduleClient {
   readonly #context: WorkloadContext;
   readonly #random: SeededRandom;
   readonly #specs: SpecSource;
-  /** Schedules by the part of the id that they share with their jobs. */
+  /** The created schedules. The key is the id without its time prefix. A schedule and its jobs have the same key. */
   readonly #schedules = new Map<string, CreatedSchedule>();
   /** True once all schedules are deleted. */
   isDone = false;

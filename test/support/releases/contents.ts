@@ -17,7 +17,7 @@ import { ListSchedulesRequest, ScheduleServiceService } from '../../../proto/gen
 import { rawCall } from '../raw.js';
 
 const CALL_MS = 20_000;
-/** Largest number of bytes of a value that is recorded as text. For longer values, size and digest are recorded. */
+/** Values of up to this many bytes are recorded as text. For longer values, size and digest are recorded. */
 const SHOWN_BYTES = 64;
 
 /** A message of the API as JSON. It has every field of the message, so that empty fields are compared too. */
@@ -29,7 +29,7 @@ export interface Contents {
   readonly queues: readonly Plain[];
   readonly schedules: readonly Plain[];
   readonly jobs: readonly Plain[];
-  /** SHA-256 of each downloaded blob, by `<job id> payload` or `<job id> result`. */
+  /** SHA-256 of each downloaded blob. The key is `<job id> payload` or `<job id> result`. */
   readonly blobs: Readonly<Record<string, string>>;
 }
 
