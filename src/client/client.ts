@@ -107,7 +107,7 @@ export class Client {
   readonly #large: LargePayloads;
   readonly #runs = new Set<Run>();
   readonly #timeoutMs: number;
-  /** Lane of the current turn of the event loop. Null before the first submission of the turn. */
+  /** Lane for the submissions of the current turn of the event loop. Null before the first submission of the turn. */
   #turnLane: Submitter | null = null;
   #closed = false;
 

@@ -50,7 +50,7 @@ export function toDuration(ms: number | undefined): Duration | undefined {
   if (!Number.isSafeInteger(Math.trunc(ms))) throw new RangeError(`${ms} is not a number of milliseconds`);
   const seconds = Math.trunc(ms / 1_000);
   const nanos = Math.round((ms - seconds * 1_000) * 1e6);
-  // 56,999.9999999999 ms rounds to a full second.
+  // Rounding can make `nanos` a full second, for example for 56,999.9999999999 ms. That second is added to `seconds`.
   return Math.abs(nanos) === 1e9 ? { seconds: seconds + Math.sign(nanos), nanos: 0 } : { seconds, nanos };
 }
 

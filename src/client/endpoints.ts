@@ -125,7 +125,7 @@ export class Cursor {
     if (endpoint === this.#at) this.#failures = 0;
   }
 
-  /** Moves to the next endpoint. Without effect if another caller has already reported the failure. */
+  /** Moves to the next endpoint. Has no effect if another caller has already reported the failure. */
   failed(endpoint: number): void {
     this.#leader?.failed(endpoint);
     if (endpoint !== this.#at) return;

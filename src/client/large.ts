@@ -25,14 +25,14 @@ const NO_BYTES = new Uint8Array(0);
 export interface TransferOptions {
   /** Longest time without progress, milliseconds. */
   readonly timeoutMs: number;
-  /** True: time spent waiting for the source does not count. */
+  /** True if time spent waiting for data from the source does not count towards `timeoutMs`. */
   readonly allowsSilentSource?: boolean;
   readonly signal?: AbortSignal;
 }
 
 /**
- * Sends the call that uses an uploaded blob, to the node that received the upload. Another node would first have to check
- * that a majority stores the blob. Rejects with GearmeshError.
+ * Sends the call that uses an uploaded blob. The call goes to the node that received the upload. Another node would first have to
+ * check that a majority stores the blob. Rejects with GearmeshError.
  */
 export type UseBlob<R> = (opened: Opened, blob: Blob, until: number) => Promise<R>;
 

@@ -33,7 +33,7 @@ const LANE = 0;
  */
 class LeaderLocator implements LeaderHint {
   readonly #pool: EndpointPool;
-  /** Endpoints by name of the node that answered there. */
+  /** Maps the name of a node to the endpoint at which that node answered. */
   readonly #endpointsByNode = new Map<string, number>();
   #endpoint = -1;
   #refreshMs = RETRY_MS;
@@ -91,7 +91,7 @@ class LeaderLocator implements LeaderHint {
         this.#endpoint = at;
         return true;
       }
-      // Other nodes may name the same leader, which cannot be reached.
+      // This leader cannot be reached. It is skipped for a while, even if the other nodes name it too.
       this.#avoid(at);
     }
     return false;

@@ -13,13 +13,13 @@ export interface PoolOptions {
   readonly connectTimeoutMs: number;
   /** Time for which every endpoint may refuse connections before a call fails, milliseconds. Default: no limit. */
   readonly refusedMs?: number | undefined;
-  /** Long-running calls per connection, see `Link.hasRoom`. Default 900. */
+  /** Maximum number of long-running calls per connection, see `Link.hasRoom`. Default 900. */
   readonly callsPerConnection?: number | undefined;
 }
 
 /**
- * Long-running calls per connection. A connection supports 1,000 concurrent calls; further ones wait without an error.
- * The remaining 100 are reserved for short calls.
+ * Default limit of long-running calls per connection. A connection supports 1,000 concurrent calls; further ones wait without an
+ * error. The remaining 100 are reserved for short calls.
  */
 const LONG_CALLS_MAX = 900;
 
@@ -48,7 +48,7 @@ function usesProxy(address: string): 0 | 1 {
   return (process.env.grpc_proxy ?? '') === '' || LOOPBACK.test(address) ? 0 : 1;
 }
 
-/** Number of open long-running calls by connection. */
+/** Number of open long-running calls on each connection. */
 const longCalls = new WeakMap<Client, number>();
 
 /** Counts a long-running call until it ends. Call this in the same turn of the event loop as `hasRoom`. */

@@ -3,8 +3,8 @@ import type { JobErrorInfo, JobProgress, JobState, SubmitResult } from './types.
 /** Event of a followed job. `attempt` counts from 1; 0 means before the first attempt. */
 export type RunEvent =
   /**
-   * Always the first event, sent once. `state` and `progress` are those of the job when following starts. The same progress may
-   * follow as a `progress` event.
+   * Always the first event, sent once. `state` and `progress` are those of the job when the client starts to follow it. The same
+   * progress may be reported again in a `progress` event.
    */
   | {
       readonly type: 'accepted';

@@ -84,7 +84,7 @@ export class Run implements AsyncIterable<RunEvent> {
   #resolve!: (result: JobResult) => void;
   #reject!: (error: GearmeshError) => void;
   #jobId: string;
-  /** True if the job exists, so that it is watched instead of submitted. */
+  /** True once the job is known to exist. From then on, the run watches the job and does not submit it again. */
   #accepted: boolean;
   /** True if the cluster may have accepted the job, although no submission was confirmed. */
   #inDoubt = false;
@@ -137,7 +137,7 @@ export class Run implements AsyncIterable<RunEvent> {
     return this.#host.cancel(this.#jobId, reason);
   }
 
-  /** Stops following the job, which continues. `result` rejects with CLOSED. */
+  /** Stops following the job. The job itself continues, and `result` rejects with CLOSED. */
   close(): void {
     this.#fail(closedError(this.#outcome()));
   }
@@ -194,7 +194,10 @@ export class Run implements AsyncIterable<RunEvent> {
     }
   }
 
-  /** Reads a payload stream up to the limit for messages. Longer content, and large payloads in memory, are uploaded later. */
+  /**
+   * Reads a payload stream up to the size limit for payloads in messages. A payload above that limit is uploaded later, whether
+   * it is a stream or already in memory.
+   */
   async #preparePayload(): Promise<void> {
     const { stream } = this.#start;
     if (stream === null) {

@@ -124,7 +124,7 @@ function nextWithin(reader: SourceReader, { idleMs, signal }: StreamReadOptions)
   });
 }
 
-/** Returns the chunks that were already read, then the rest. */
+/** Returns a reader that yields the chunks in `head`, which were already read, and then the chunks of `rest`. */
 function withHead(head: Uint8Array[], rest: SourceReader): SourceReader {
   return {
     async next(onData) {

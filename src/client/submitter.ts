@@ -229,7 +229,7 @@ export class Submitter {
     this.#opening = true;
     let opened: Opened | null = null;
     while (opened === null && !this.#closed && this.#queuedJobs > 0) {
-      // Tries until the latest deadline. Jobs with an earlier one are rejected by #checkDeadlines.
+      // Tries to connect until the latest deadline of any job. `#checkDeadlines` rejects the jobs with earlier deadlines.
       const until = this.#latestDeadline();
       try {
         opened = await this.#cursor.open(until, 0);
@@ -375,7 +375,7 @@ export class Submitter {
     stream?.cancel();
     this.#cursor.failed(this.#endpoint);
     const final = error !== null && !isRetryable(error);
-    // The server ends the stream if a message exceeds its size limit. Only an oversized batch can be the cause.
+    // The server ends the stream if a message exceeds its size limit. Only the oversized batches fail then.
     const tooLarge = final && error.code === 'RESOURCE_EXHAUSTED' && this.#oversized();
     const resent: Batch[] = first === null ? [] : [first];
     this.#queuedJobs += first?.jobs.length ?? 0;

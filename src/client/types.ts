@@ -249,12 +249,12 @@ export interface JobInfo {
 export interface QueueInfo {
   readonly namespace: string;
   readonly function: string;
-  /** Queued jobs by priority. */
+  /** Number of queued jobs of each priority. */
   readonly waiting: { readonly high: number; readonly normal: number; readonly low: number };
   /** Jobs that wait for their start time or for the next attempt. */
   readonly scheduled: number;
   readonly running: number;
-  /** Ended jobs that have not been deleted yet, by state. */
+  /** Number of ended jobs in each state that have not been deleted yet. */
   readonly kept: {
     readonly succeeded: number;
     readonly failed: number;
@@ -268,7 +268,7 @@ export interface QueueInfo {
   /** Jobs that these workers could accept now. */
   readonly credits: number;
   readonly paused: boolean;
-  /** Limits set with `queues.limit`, by priority of the submitted job. 0: no limit. */
+  /** Limits set with `queues.limit`. The priority of a submitted job selects the limit that applies. 0: no limit. */
   readonly jobsMax: { readonly high: number; readonly normal: number; readonly low: number };
   /** Counters since the queue was created. */
   readonly totals: {
@@ -285,7 +285,9 @@ export interface QueueInfo {
   };
 }
 
-/** Minutes in UTC at which a schedule submits a job: those that match every field. An absent field or `*` matches any value. */
+/**
+ * Times at which a schedule submits a job: every minute (UTC) that matches all fields. An absent field or `*` matches any value.
+ */
 export interface Calendar {
   /** 0 to 59. */
   readonly minute?: number | string;
@@ -417,7 +419,7 @@ export interface RecoveryInfo {
   readonly asOf: Date | undefined;
   /** Index of the newest log entry of the node. */
   readonly logIndex: number;
-  /** Lower bound of the number of later log entries, which are lost. */
+  /** Minimum number of log entries after `logIndex`. These entries are lost. */
   readonly lostLogEntries: number;
   /** Upper bound of the number of jobs lost with damaged pages of the snapshot. */
   readonly lostJobsMax: number;

@@ -53,7 +53,7 @@ const NO_BYTES = new Uint8Array(0);
 export interface UploadOptions {
   /** Longest time without progress, milliseconds. */
   readonly idleMs: number;
-  /** True: time spent waiting for the source does not count. */
+  /** True if time spent waiting for data from the source does not count towards `idleMs`. */
   readonly allowsSilentSource?: boolean;
   readonly signal?: AbortSignal;
   /** Interval of empty messages while the source is silent, milliseconds. Default 10,000. */
@@ -65,8 +65,8 @@ export interface UploadOptions {
 }
 
 /**
- * Uploads a source to one node and closes its reader. Rejects with GearmeshError: TIMED_OUT without progress for
- * `idleMs`, PayloadStreamError if the source fails.
+ * Uploads a source to one node and closes its reader. Rejects with GearmeshError: TIMED_OUT if there is no progress for `idleMs`,
+ * and PayloadStreamError if the source fails.
  */
 export async function upload(client: GrpcClient, source: Source, o: UploadOptions): Promise<Blob> {
   const reader = openReader(source);

@@ -209,7 +209,7 @@ export class GearmeshNode extends NodeCalls {
         engine.peerConnected(peer.name);
     }
     engine.start();
-    // A new cluster need not wait for an election timeout: its first member by name starts an election.
+    // A new cluster need not wait for an election timeout: the member whose name sorts first starts an election.
     if (hadNoCluster && engine.members.length > 1 && engine.members[0]?.name === this.name) {
       this.options.clock.setTimer(FIRST_CAMPAIGN_MS, () => engine.campaignIfLeaderless());
     }

@@ -206,7 +206,7 @@ export class Running implements JobContext {
     };
   }
 
-  /** True if the details fit into the size limit together with the longest possible message. */
+  /** True if the details of an error fit into the size limit together with the longest possible message. */
   #fits(details: Uint8Array): boolean {
     return details.length + TEXT_BYTES_MAX <= this.#host.payloadBytesMax;
   }

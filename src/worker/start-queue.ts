@@ -5,7 +5,7 @@ const TURN_MS = 10;
  * pause the worker answers pings; otherwise its connection would be considered broken.
  */
 const DELAY_SHARE = 0.05;
-/** Upper limit of that delay, milliseconds. */
+/** Upper limit of the pause that `DELAY_SHARE` determines, milliseconds. */
 const DELAY_MS_MAX = 50;
 
 /**
@@ -16,7 +16,7 @@ export class StartQueue<T> {
   readonly #start: (item: T) => void;
   #waiting: T[] = [];
   #planned = false;
-  /** Earliest time of the next handler, by `performance.now()`. */
+  /** Earliest time at which the next handler may be called, by `performance.now()`. */
   #notBefore = 0;
 
   constructor(start: (item: T) => void) {

@@ -83,8 +83,8 @@ export class WorkStream {
   }
 
   /**
-   * Time of the last received frame, by `performance.now()`. If the heartbeat timer is overdue, its delay is added: the event
-   * loop was blocked, so newer frames may still be unread.
+   * Time of the last received frame, by `performance.now()`. An overdue heartbeat timer shows that the event loop was blocked, so
+   * newer frames may still be unread. The time by which the timer is overdue is therefore added.
    */
   get receivedAt(): number {
     return this.#receivedAt + Math.max(0, performance.now() - this.#nextCheckAt);

@@ -96,7 +96,7 @@ export class Worker extends EventEmitter<WorkerEvents> {
   readonly #connection: Connection;
   readonly #outbox = new Outbox();
   readonly #outcomes: Outcomes;
-  /** Running handlers by lease token. A handler whose lease was lost counts towards `concurrency` until it returns. */
+  /** The key is the lease token. A handler whose lease was lost counts towards `concurrency` until it returns. */
   readonly #running = new Map<number, Running>();
   readonly #starts = new StartQueue<Start>((start) => void this.#run(start));
   readonly #blockedMsMax: number;
@@ -231,7 +231,7 @@ export class Worker extends EventEmitter<WorkerEvents> {
   }
 
   async #untilSettled(ms: number): Promise<void> {
-    // Without a connection, the cluster returns the jobs to their queues after the grace period.
+    // A disconnected worker does not wait: the cluster returns its jobs to their queues after the grace period.
     await this.#until(() => this.#outcomes.unanswered === 0 || this.#connection.stream === null, ms);
   }
 
@@ -279,7 +279,7 @@ export class Worker extends EventEmitter<WorkerEvents> {
       heartbeatInterval: toDuration(this.#blockedMsMax / HEARTBEATS_MISSED_MAX),
       ephemeral: false,
     };
-    // Every resume repeats the latest update of the functions: nodes do not confirm updates, so it may have been lost.
+    // Nodes do not confirm a change of the functions, so it may have been lost. It is therefore sent again with every resume.
     if (session === null) this.#changed = false;
     else if (this.#changed) this.#outbox.functions(this.#functionList());
     // Only running handlers reduce the credit. Unanswered outcomes do not.
@@ -457,7 +457,7 @@ export class Worker extends EventEmitter<WorkerEvents> {
     if (this.listenerCount('job') > 0) this.#safely(() => this.emit('job', report));
   }
 
-  /** Emits `error`. Without a listener, emits a process warning, once for successive errors with the same reason. */
+  /** Emits `error`. Without a listener, emits a process warning, unless the previous warning had the same reason. */
   #reportError(error: Error): void {
     if (this.listenerCount('error') > 0) {
       queueMicrotask(() => this.emit('error', error));

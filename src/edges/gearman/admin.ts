@@ -17,7 +17,7 @@ const UNFINISHED: readonly JobState[] = ['scheduled', 'queued', 'running'];
 const QUEUES_PER_TURN = 1_000;
 /** Number of jobs that are formatted in one turn of the event loop. Each takes a few microseconds. */
 const JOBS_PER_TURN = 250;
-/** Maximum number of jobs that the node examines for one page, ended jobs included. */
+/** Maximum number of jobs that the node examines for one page of results, ended jobs included. */
 const JOBS_EXAMINED_MAX = 20_000;
 
 /** Error lines that gearmand also sends. They contain no error code. */
@@ -36,7 +36,7 @@ function err(code: string, text: string): string {
   return `ERR ${code} ${latin1(text.replace(/\s+/g, '+'))}\r\n`;
 }
 
-/** Commands by their words in lower case. The longest match wins. */
+/** The key is the name of the command in lower case, which may have several words. The longest matching name is used. */
 const COMMANDS: ReadonlyMap<string, Command> = new Map<string, Command>([
   ['version', (deps) => `OK ${deps.api.version}\n`],
   ['getpid', () => `OK ${process.pid}\n`],

@@ -9,15 +9,12 @@ interface Slot {
   sent: (() => void) | null;
 }
 
-/** Number of sent slots after which they are removed from the list. */
+/** Sent slots are removed from the list once this many have accumulated. */
 const COMPACT_AFTER = 256;
 /** Placeholder for a slot whose answer has been sent. */
 const SENT_SLOT = {} as Slot;
 
-/**
- * Fills a slot with an answer. `sent` is called once the answer was passed to the socket. Further calls have no
- * effect.
- */
+/** Fills a slot with an answer. Only the first call has an effect. `sent` is called once the answer was passed to the socket. */
 export type Answer = (out: Outgoing, sent?: () => void) => void;
 
 /**

@@ -222,7 +222,9 @@ export class Connection implements DecoderEvents, RequestContext, WorkerPort, La
     else this.#submissions.add(spec, answer);
   }
 
-  /** Handles a complete packet whose data is too large for the log in the same way as a streamed one. */
+  /**
+   * Handles a packet that has arrived completely, but whose data is too large for the log. It is treated like a streamed packet.
+   */
   #storeLargePacket(type: number, body: Buffer): void {
     const head = body.subarray(0, ARGUMENTS_BYTES_MAX);
     const large = this.large(type, body.length, head);
@@ -264,8 +266,8 @@ export class Connection implements DecoderEvents, RequestContext, WorkerPort, La
         timeout.cancel();
         results.forEach(({ error, seq, jobId, revision, disposition }, i) => {
           const { answer, spec, upload } = submissions[i]!;
-          // The blob of a coalesced or refused job is not needed. If the outcome is unknown, the node cleans up by
-          // itself.
+          // The blob of a coalesced or refused job is not needed. If the outcome is unknown, a job may refer to the blob. The
+          // node deletes the blob later if no job does.
           if (error === null ? disposition !== 'created' : error.outcome !== 'UNKNOWN') upload?.discard();
           if (error !== null) answer(this.#error(wireError(error)));
           else if (!spec!.foreground) answer(this.#created(seq));

@@ -227,7 +227,7 @@ export class Decoder {
     if (last !== undefined && last.length + part.length <= PART_BYTES) {
       this.#parts[this.#parts.length - 1] = Buffer.concat([last, part]);
     } else if (part.length < PART_BYTES) {
-      // A small view would keep the whole received buffer in memory.
+      // Copied, because a small view would keep the whole received buffer in memory.
       this.#parts.push(Buffer.from(part));
     } else {
       this.#parts.push(part);

@@ -30,7 +30,7 @@ export interface GearmanLimits {
   readonly submitWaitMs: number;
   /** Time for which a read waits for a leader, milliseconds. */
   readonly readWaitMs: number;
-  /** Time after which a GRAB_JOB gets NO_JOB, milliseconds. Some workers close the connection after 500 ms. */
+  /** Time after which an unanswered GRAB_JOB gets NO_JOB, milliseconds. Some workers close the connection after 500 ms. */
   readonly grabTimeoutMs: number;
   /** Time for which a job stays reserved for a worker before the other workers are woken, milliseconds. */
   readonly reserveMs: number;

@@ -28,7 +28,7 @@ export interface OutQueueOptions {
 const PIECE_BYTES = 64 << 10;
 /** The next chunk of a blob is written only when at most this many bytes wait in the socket. */
 const SOCKET_BYTES_MAX = 256 << 10;
-/** The packets of one turn are joined into one buffer up to this size, which is cheaper than several writes. */
+/** The packets of one turn are joined into one buffer of up to this size, because one write is cheaper than several. */
 const JOINED_BYTES = 16 << 10;
 
 /**

@@ -32,8 +32,8 @@ interface Request {
 }
 
 /**
- * CAN_DO_TIMEOUT is in milliseconds. Values from 1 to 999 are raised to 1,000, because a shorter timeout is never
- * intended.
+ * The timeout in a CAN_DO_TIMEOUT packet is in milliseconds. Values from 1 to 999 are raised to 1,000, because a shorter timeout
+ * is never intended.
  */
 const TIMEOUT_MS_MIN = 1_000;
 const TIMEOUT_MS_MAX = 365 * 86_400_000;
@@ -162,7 +162,7 @@ type StatusFields = readonly [known: string, running: string, numerator: string,
 
 const WAITING: StatusFields = ['1', '0', '0', '0'];
 
-/** As in gearmand, a job that has ended is unknown. */
+/** As in gearmand, a job that has ended is reported as unknown. */
 function statusFields(job: JobView | null): StatusFields {
   const live =
     job !== null && (job.state === 'running' || job.state === 'queued' || job.state === 'scheduled');

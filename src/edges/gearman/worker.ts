@@ -147,7 +147,7 @@ export class GearmanWorker implements SessionPort {
     this.#session.whenOpen((session) => session.credit(total));
   }
 
-  /** True if the worker has unused credit or a reserved job for the function, and nothing else is pending. */
+  /** True if the worker offers `fn`, has unused credit or a reserved job, and has no running job or pending request. */
   isWaitingFor(fn: string): boolean {
     const idle = this.#held.size === (this.#reserved === null ? 0 : 1) && this.#storing.size === 0;
     const nothingPending = this.#grabs.count + this.#outcomes.length + this.#pendingCredits === 0;
@@ -202,7 +202,7 @@ export class GearmanWorker implements SessionPort {
     if (held !== null) this.#complete(held, result, null);
   }
 
-  /** Called once a large result has arrived. Returns its job, or null (see `#find`). */
+  /** Called once a large result has arrived. Returns its job, or null if the worker does not hold the job. */
   resultReceived(handle: string): HeldJob | null {
     const held = this.#find(handle);
     if (held === null) return null;
@@ -345,7 +345,7 @@ export class GearmanWorker implements SessionPort {
     } else if (this.#hasCredit && this.#pendingCredits === 0) {
       this.#grabs.noJobYet();
     } else {
-      // Pending outcomes are sent together with a new credit, so none is granted here.
+      // If outcomes are pending, `#sendOutcomes` grants the new credit together with them.
       if (!this.#hasCredit && this.#outcomes.length === 0) {
         const total = this.#grant();
         this.#pendingCredits++;
@@ -416,7 +416,7 @@ export class GearmanWorker implements SessionPort {
   }
 
   #progress({ token, numerator, denominator }: HeldJob, message: string): void {
-    // Each report enters the replicated log, so that a status request at any node is exact.
+    // Each report enters the replicated log, so that a status request at any node returns the latest progress.
     const { api, reports } = this.#deps;
     const reported = api.reportProgress(token, numerator, denominator, message, {});
     reports.add(reported.then(({ applied }) => applied, nothing));

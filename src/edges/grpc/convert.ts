@@ -44,7 +44,7 @@ export const STATES: { readonly [state in JobState]: ProtoState } = {
 
 const STATES_BY_PROTO = new Map(Object.entries(STATES).map(([state, proto]) => [proto, state as JobState]));
 
-/** Returns undefined for a value that is not a state of a job. */
+/** Converts the state of a job from the protocol. Returns undefined for a value that is not such a state. */
 export function fromState(state: ProtoState): JobState | undefined {
   return STATES_BY_PROTO.get(state);
 }

@@ -27,7 +27,7 @@ export interface ApiLimits {
   readonly listBudget: number;
   /** Maximum number of connections to the gRPC port. */
   readonly connectionsMax: number;
-  /** Maximum number of connections in the HTTP/2 handshake. A further connection closes the oldest of them. */
+  /** Maximum number of connections in the HTTP/2 handshake. If another one arrives, the oldest of them is closed. */
   readonly handshakesMax: number;
   /** Maximum duration of the HTTP/2 handshake of a new connection, milliseconds. */
   readonly handshakeMs: number;
@@ -39,7 +39,7 @@ export interface ApiLimits {
   readonly streamsPerConnectionMax: number;
   /** HTTP/2 window of an upload, bytes: the client sends at most one window per round trip. */
   readonly uploadWindowBytes: number;
-  /** Maximum total size of the windows of all uploads, bytes. Above it, uploads have the usual window of 64 KiB. */
+  /** Maximum total size of the windows of all uploads, bytes. Further uploads keep the usual window of 64 KiB. */
   readonly uploadWindowsBytesMax: number;
   /** Time without a message after which an upload fails, milliseconds. */
   readonly slowWriterMs: number;

@@ -30,7 +30,7 @@ interface Handshake {
 export class Listener {
   readonly #parts: ListenerParts;
   readonly #server: Server;
-  /** Connections in the HTTP/2 handshake by remote address, oldest first. */
+  /** Connections that are still in the HTTP/2 handshake, oldest first. The key is the remote address. */
   readonly #handshakes = new Map<string, Handshake>();
   /** Number of connections that were dropped since the last log message. */
   #dropped = 0;
@@ -43,7 +43,7 @@ export class Listener {
     parts.limitConnections?.(this.#server);
   }
 
-  /** Opens the port and resolves with its number. `host`: without brackets. */
+  /** Opens the port and resolves with its number. An IPv6 address in `host` must not be in brackets. */
   listen(host: string, port: number): Promise<number> {
     const server = this.#server;
     return new Promise((resolve, reject) => {

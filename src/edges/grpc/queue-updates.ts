@@ -7,7 +7,7 @@ import type { QueueNames, QueueReading } from '../../node/contract/interface.js'
 import { toQueue } from './convert.js';
 import type { Deps } from './deps.js';
 
-/** Number of queues that are encoded in one turn of the event loop. Takes a few milliseconds. */
+/** Number of queues that are encoded in one turn of the event loop. Encoding them takes a few milliseconds. */
 const ENCODED_PER_TURN = 500;
 
 const EMPTY_UPDATE: QueuesUpdate = { snapshot: false, queues: [], removed: [], more: false };
@@ -47,7 +47,7 @@ export class WatchedQueues {
 
 /** Encoded updates for a reading. Freed together with the reading. */
 interface EncodedUpdates {
-  /** Messages by number of the previous reading and key of the selection. */
+  /** Cached results of `encodeUpdates`. The key combines the number of the client's previous reading and `WatchedQueues.key`. */
   readonly updates: Map<string, Promise<readonly Buffer[]>>;
   /** Promise that `waitForTurn` returned last. The next caller continues one turn after it resolves. */
   lastTurn: Promise<void>;

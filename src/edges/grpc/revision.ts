@@ -16,7 +16,7 @@ export function toRevision(index: number): string {
   return lastText;
 }
 
-/** Returns the log index of a revision, 0 for '', or null if the text is not a valid revision. */
+/** Returns the log index of a revision, or 0 if the text is empty. Null if the text is not a valid revision. */
 export function parseRevision(text: string): number | null {
   if (text === '') return 0;
   const match = FORMAT.exec(text);
@@ -43,7 +43,9 @@ export function toPageToken(query: readonly unknown[], position: string): string
   );
 }
 
-/** Returns the position in a page token, '' for '', or null if the token is invalid or belongs to another query. */
+/**
+ * Returns the position in a page token, or '' if the token is empty. Null if the token is invalid or belongs to another query.
+ */
 export function parsePageToken(query: readonly unknown[], token: string): string | null {
   if (token === '') return '';
   const bytes = Buffer.from(token, 'base64url');

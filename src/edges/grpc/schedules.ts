@@ -228,7 +228,7 @@ function toSchedule(schedule: ScheduleView, view: ViewKind, cluster: string): Sc
   };
 }
 
-/** Returns the public name of a limit. Error codes are returned unchanged. */
+/** `skippedBy` is the internal name of a limit, or an error code. Returns the public name of the limit, or the code. */
 function skipReason(skippedBy: string): string {
   return /^[a-z]/.test(skippedBy) ? limitName(skippedBy as Limit) : skippedBy;
 }

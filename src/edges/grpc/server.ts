@@ -161,7 +161,7 @@ function addErrorDetails(deps: Deps): ServerInterceptor {
     const sendStatus = call.sendStatus.bind(call);
     let hasFailed = false;
     call.sendStatus = (original) => {
-      // After an error, grpc-js sends a second status for the missing message.
+      // After an error, grpc-js sends a second status, which reports that the request message is missing. It is dropped.
       if (hasFailed) return;
       const hasDetails = original.metadata != null && original.metadata.get(DETAILS_TRAILER).length > 0;
       if (original.code === status.OK || hasDetails) {

@@ -89,7 +89,10 @@ export async function submitMany(
   });
 }
 
-/** Checks all jobs. `rejected`: errors by position, null if there are none. With `allOrNothing`, throws instead. */
+/**
+ * Checks all jobs. In the result, `rejected` holds the error of each invalid job under its position, or is null if all jobs are
+ * valid. With `allOrNothing`, the function throws if a job is invalid.
+ */
 function checkAll(
   deps: Deps,
   checker: Checker,

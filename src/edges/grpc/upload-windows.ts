@@ -82,7 +82,10 @@ export class UploadWindows {
     if (flow.announcedBytes !== bytes && !flow.isAnnouncing) this.#announce(flow);
   }
 
-  /** Sends the wanted size. Only one change is pending at a time: Node.js closes connections with many unconfirmed ones. */
+  /**
+   * Sends `wantedBytes` to the client. Only one change is pending at a time: Node.js closes connections with many unconfirmed
+   * ones.
+   */
   #announce(flow: ConnectionFlow): void {
     const { session, wantedBytes } = flow;
     if (session.destroyed) return;

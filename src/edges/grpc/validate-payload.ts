@@ -8,8 +8,8 @@ const ID = /^[0-9a-f]{32}$/;
 const DIGEST_BYTES = 32;
 
 /**
- * Returns an error if a field is over the limit for payloads in messages. `blobField`: field that can reference an upload
- * instead, '' if there is none.
+ * Returns an error if a field is over the limit for payloads in messages. `blobField` names the field in which the client can
+ * refer to an upload instead. It is '' if there is no such field.
  */
 export function payloadTooLarge(
   field: string,

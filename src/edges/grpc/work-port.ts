@@ -36,7 +36,7 @@ export class WorkPort implements SessionPort {
   /** Number of received frames whose outcomes have no results yet. */
   #pendingOutcomes = 0;
   #lastSentMs: number;
-  /** Credit of the worker. Like the next three fields, a total since the stream began. */
+  /** Credit of the worker. This field and the next three are totals since the stream began. */
   #workerCredit = 0;
   /** Credit that the session has received. */
   #sessionCredit = 0;
@@ -46,8 +46,8 @@ export class WorkPort implements SessionPort {
   #jobsWritten = 0;
   sessionClosed = false;
   /**
-   * Time without a frame after which the worker counts as lost, milliseconds. If this time is longer than `slowReaderMs`, it also
-   * replaces that limit.
+   * Time without a frame after which the worker counts as lost, milliseconds. The worker may leave data unread for this time or
+   * for `slowReaderMs`, whichever is longer.
    */
   silenceMaxMs = 0;
 

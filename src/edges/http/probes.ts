@@ -28,8 +28,8 @@ const NOT_READY: Readonly<Record<Exclude<NodeApi['phase'], 'ready'>, string>> = 
 
 /**
  * A node whose disk is nearly full is not ready, provided that a majority of the voters has space. Without such a majority, all
- * nodes stay ready: workers must reach them, because only finished jobs free space. In both cases, the disk check passes on a
- * majority of the voters.
+ * nodes stay ready: workers must reach them, because only finished jobs free space. So a lack of disk space never takes a
+ * majority of the voters out of service.
  */
 const REASON_BY_DISK_SPACE: Readonly<Record<NodeApi['diskSpace'], string>> = {
   here: 'the node accepts work',

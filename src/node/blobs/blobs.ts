@@ -69,7 +69,7 @@ export class Blobs {
   readonly #lingering = new Set<Lingering>();
   /** Running calls of `recount`. */
   readonly #recounts = new Set<{ readonly spread: Spread; readonly notifier: Notifier }>();
-  /** By blob id: peers that have not been notified of its deletion. */
+  /** Maps the id of a deleted blob to the peers that have not been notified of the deletion. */
   readonly #deletions = new Map<string, string[]>();
   /** Number of uploads whose file is still being created. */
   #starting = 0;
@@ -190,7 +190,7 @@ export class Blobs {
     }
   }
 
-  /** Deletes a blob on all nodes. Only for a blob to which no job refers, and no later call will refer. */
+  /** Deletes a blob on all nodes. No job may refer to the blob, and no later call may use it. */
   drop(id: string): void {
     this.claims.forget(id);
     this.#end(id, 'the upload was cancelled');
@@ -313,7 +313,7 @@ export class Blobs {
     }
   }
 
-  /** True if the disk has space for this many bytes above the reserve. -1 and 0 stand for an unknown size. */
+  /** True if `size` bytes fit on the disk without using its reserve. -1 and 0 stand for an unknown size. */
   async #hasSpace(size: number): Promise<boolean> {
     const { freeBytes, diskReserveBytes } = this.#parts;
     return size <= 0 || (await freeBytes()) - size >= diskReserveBytes;
@@ -338,7 +338,7 @@ export class Blobs {
     );
   }
 
-  /** The error for a blob that is neither here nor at the nodes in `lacking`: NOT_FOUND if it cannot be anywhere else. */
+  /** Returns the error for a blob that this node and the nodes in `lacking` do not have: either not found, or unreachable. */
   #absent(ref: BlobRef, lacking: ReadonlySet<string>): GearmeshError {
     const others = this.#parts.cluster.peerNames;
     const unanswered = others.filter((name) => !lacking.has(name));

@@ -52,10 +52,10 @@ export class BlobClaims {
     return known !== null && !sameBlob(known, ref);
   }
 
-  /** True if the majority must be counted again before a command may refer to the blob. */
+  /** True if this node needs a new proof that a majority stores the blob before a command may refer to it. */
   isStale(ref: BlobRef): boolean {
     const { core } = this.#parts;
-    // A job already refers to the blob, so the command repeats an earlier one. The state machine recognises that.
+    // If a job already refers to the blob, no proof is needed: the command either repeats an earlier one or is rejected.
     if (core.blob(ref.id) !== null) return false;
     const count = this.countOf(ref);
     return (

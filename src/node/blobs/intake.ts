@@ -17,7 +17,7 @@ export interface IntakeHost {
 export class Intake implements BlobSink {
   readonly #host: IntakeHost;
   readonly #draft: BlobDraft;
-  /** Expected size and digest; null: those that the sender reports at the end. */
+  /** Expected size and digest. If null, the blob is checked against the values that the sender reports at the end. */
   readonly #expected: BlobEnd | null;
   readonly #hash = createHash('sha256');
   #isSealed = false;

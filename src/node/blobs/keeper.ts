@@ -57,7 +57,7 @@ export class BlobKeeper {
   readonly #unreferenced = new Map<string, TimeByClocks>();
   /** Damaged blobs. Their files are kept until a new copy is complete, because some of their chunks may be intact. */
   readonly #damaged = new Set<string>();
-  /** Functions that stop the current fetches, by blob id. */
+  /** Maps the id of each blob that is being fetched to a function that stops the fetch. */
   readonly #fetching = new Map<string, (reason: string) => void>();
   readonly #intake: IntakeHost;
   #fetched = 0;
@@ -135,7 +135,7 @@ export class BlobKeeper {
     if (this.#parts.core.blob(id) === null) this.#startRetention(id);
   }
 
-  /** A node counted this copy towards a majority, so its retention starts again. */
+  /** Restarts the time for which an unreferenced blob is kept. Called when a node has counted this copy towards a majority. */
   renewRetention(id: string): void {
     if (this.#unreferenced.has(id)) this.#startRetention(id);
   }
@@ -239,8 +239,8 @@ export class BlobKeeper {
   }
 
   /**
-   * Requests a blob that no job refers to yet from the connected nodes, one by one. Resolves with null when the blob is here,
-   * otherwise with the reason of each failure, by node name.
+   * Fetches a blob that no job refers to yet. Asks the connected nodes one by one. Resolves with null once the blob is here, and
+   * otherwise with a map from node name to the reason why the fetch from that node failed.
    */
   async obtain(ref: BlobRef): Promise<ReadonlyMap<string, string> | null> {
     const reasons = new Map<string, string>();
@@ -301,7 +301,7 @@ export class BlobKeeper {
     else missing.lacking.delete(peer);
     const fields = { blob: missing.ref.id, peer, attempts: missing.attempts, reason };
     const allAsked = missing.attempts === this.#parts.cluster.peerNames.length;
-    // Logged once, when all nodes were asked. The metrics show the further attempts.
+    // The warning is logged only once, after as many attempts as there are peers. The metrics count the further attempts.
     if (allAsked) this.#parts.log.warn('blob.missing', fields);
     else this.#parts.log.debug('blob.fetch_failed', fields);
   }

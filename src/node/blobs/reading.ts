@@ -86,7 +86,7 @@ export async function* readBlob(
   let at = Math.max(0, offset);
   if (at >= ref.size) return;
   const chunks = chunkCount(ref.size);
-  /** Returns the part of this chunk from byte `at` of the blob on, and moves `at` to the end of the chunk. */
+  /** Returns the chunk without the bytes before `at`, a position in the blob. Then moves `at` to the end of the chunk. */
   const remainder = (number: number, bytes: Uint8Array): Uint8Array => {
     const piece = bytes.subarray(at - number * BLOB_CHUNK_BYTES);
     at += piece.length;

@@ -204,7 +204,7 @@ async function recountStale(
   });
 }
 
-/** Replaces the rejection of an uncounted blob by the reason why it could not be counted. */
+/** For each position that was rejected for lack of a proof, replaces the error by the reason why the recount failed. */
 function explainUncounted<T extends Answer>(answers: T[], failed: ReadonlyMap<number, GearmeshError>): void {
   for (const [position, error] of failed) {
     const answer = answers[position]!;

@@ -22,11 +22,11 @@ export class Spread {
   readonly #parts: SpreadParts;
   readonly #source: BlobSource;
   readonly #onChange: () => void;
-  /** Current streams, by Raft id of the voter. */
+  /** Current stream to each voter. The key is the Raft id of the voter. */
   readonly #streams = new Map<number, Outgoing>();
   /** Raft ids of the other voters that have the complete blob. */
   readonly #sealed = new Set<number>();
-  /** Monotonic ms before which no stream to a voter starts, by its Raft id. */
+  /** Earliest time of the next stream to each voter, monotonic ms. The key is the Raft id of the voter. */
   readonly #retryAtMs = new Map<number, number>();
   #closed = false;
 
@@ -105,7 +105,7 @@ export class Spread {
     return this.#streams.get(id)?.written ?? 0;
   }
 
-  /** The sets of voters in each of which a majority must have the blob. */
+  /** Returns the sets of voters: two during a change of the membership, otherwise one. A majority of each must have the blob. */
   #majorities(): readonly (readonly number[])[] {
     const { voters, outgoing } = this.#parts.membership();
     return outgoing.length === 0 ? [voters] : [voters, outgoing];

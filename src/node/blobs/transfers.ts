@@ -9,8 +9,9 @@ export const WINDOW_CHUNKS = 16;
 /** Time without progress after which a stream is stopped, if there is data to send or to confirm, milliseconds. */
 const STREAM_STALL_MS = 10_000;
 /**
- * The same limit for a peer that uploads a blob to this node, milliseconds. It is longer because the peer may be waiting for data
- * from its client. A cancelled upload does not depend on this limit, because the peer reports the cancellation.
+ * Time without progress after which an upload from a peer is stopped, milliseconds. It is longer than `STREAM_STALL_MS` because
+ * the peer may be waiting for data from its client. A cancelled upload does not depend on this limit, because the peer reports
+ * the cancellation.
  */
 const PUT_STALL_MS = 300_000;
 /**
@@ -57,7 +58,7 @@ export interface BlobSink {
 export interface StreamListener {
   /** The peer has written more chunks. */
   progressed(): void;
-  /** Called once: with null when the blob is sealed at the peer, otherwise with the reason. */
+  /** Called once: with null when the blob is sealed at the peer, otherwise with the reason of the failure. */
   ended(reason: string | null): void;
 }
 

@@ -38,7 +38,7 @@ export class Upload implements BlobWriter {
   readonly #spread: Spread;
   readonly #hash = createHash('sha256');
   readonly #notifier = new Notifier();
-  /** The last chunks written, so that streams that keep up do not read them from disk. */
+  /** The most recently written chunks. A stream that keeps up with the upload takes them from here instead of from disk. */
   readonly #recent = new Map<number, Promise<Uint8Array>>();
   #end: BlobEnd | null = null;
   /** Number of bytes received from the caller. */
@@ -157,7 +157,7 @@ export class Upload implements BlobWriter {
         new GearmeshError('CANCELLED', { message: `the upload received no data for ${IDLE_MS / 1_000} s` }),
       );
     }
-    // With a changed membership the present copies may be a majority.
+    // After a change of the membership, the nodes that already have the blob may form a majority.
     this.#notifier.notify();
   }
 

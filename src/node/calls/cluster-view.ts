@@ -47,7 +47,7 @@ export function clusterView(
     }
     const hello = options.transport.hello(one.name);
     const reachable = options.transport.isConnected(one.name);
-    // A process with a different disk id is not the member, so the member's last status does not describe it.
+    // A process with the member's name but another disk id is not that member, so the member's last status does not apply.
     const isEmpty = reachable && hello !== null && hello.diskId !== one.diskId;
     const known = isEmpty ? undefined : engine.board.of(one.name)?.status;
     const current = isEmpty ? undefined : engine.board.current(one.name)?.status;

@@ -152,15 +152,15 @@ export class LeaderCalls {
   }
 
   /**
-   * The current leader. `revision` includes the first entry of its term, so that a read at this revision sees the new
-   * leader.
+   * Returns the current leader. The returned `revision` is at or after the first log entry of the leader's term, so that a read
+   * at this revision sees the new leader.
    */
   async #leadership(call: CallOptions): Promise<LeadershipResult> {
     const { booted, engine } = this.#parts.requireServing();
     try {
       await engine.reads.linearizable(call.signal);
     } catch {
-      // The deadline passed first. The transfer itself has succeeded.
+      // The deadline passed before the read was confirmed. The transfer itself has succeeded.
     }
     return {
       leader: engine.leaderName,

@@ -25,7 +25,7 @@ export interface LeasePollsParts {
  */
 export class LeasePolls {
   readonly #parts: LeasePollsParts;
-  /** Waiting calls, by session. */
+  /** The waiting calls of each session. The key is the id of the session. */
   readonly #waiting = new Map<number, Set<Poll>>();
   /** Sessions of waiting calls that got a job in the entries being applied. */
   readonly #assigned = new Set<number>();

@@ -28,7 +28,8 @@ export function createSchedule(
         encode: (builder) => builder.scheduleCreate(namespace, spec),
         command: (_, { refusal, limit, limitValue, value, seq }) => {
           if (refusal !== null) refused = refusalError(refusal, limit, limitValue);
-          // Read now, because a later entry may delete the schedule. If it is already gone, it has the requested id.
+          // The id is read now, because a later entry may delete the schedule. If the schedule no longer exists, the id from the
+          // request is used instead.
           else found = { id: core.schedule(seq)?.id ?? spec.job.id, seq, disposition: DISPOSITIONS[value]! };
         },
         done: (revision) => {

@@ -54,7 +54,10 @@ export class ClusterRecovery {
   #formation: ClusterFormation | null = null;
   /** The newest confirmed request. The node that forwarded it sends it again after a lost connection. */
   #request: Request | null = null;
-  /** Id of the new cluster during a recovery, else null. In answers to other nodes, this node already counts as its member. */
+  /**
+   * Id of the new cluster during a recovery, else null. While it is set, this node reports to other nodes that it belongs to the
+   * new cluster.
+   */
   #clusterId: string | null = null;
   /** Result of `remains`, and the directory that it describes. */
   #advice: { readonly of: string | null; readonly text: Promise<string> } | null = null;
@@ -229,7 +232,9 @@ export class ClusterRecovery {
     };
   }
 
-  /** Reads the data after earlier reads are closed, because all use the same folder for spilled jobs. */
+  /**
+   * Reads the data to recover. First waits until earlier reads are closed, because all reads share one folder for spilled jobs.
+   */
   async #salvage(): Promise<Salvaged> {
     const before = this.#lastRead;
     let markClosed = (): void => {};
@@ -387,7 +392,7 @@ function refused(message: string): GearmeshError {
   return new GearmeshError('WRONG_STATE', { message });
 }
 
-/** Replaces the error of an older version, which does not know this request. */
+/** An older version rejects this request as unknown. Replaces that error by one that explains the cause. */
 function explained(error: Error, name: string): Error {
   if (!error.message.startsWith('unknown topic')) return error;
   return refused(`${name} runs a version of gearmesh that cannot recover a cluster: update it`);

@@ -64,9 +64,9 @@ export interface FormationParts {
 interface Others {
   /** Nodes that did not answer. */
   readonly missing: readonly string[];
-  /** Cluster id of each node that belongs to a cluster, by name. */
+  /** Maps the name of each node that belongs to a cluster to the id of that cluster. */
   readonly formed: ReadonlyMap<string, string>;
-  /** Hello message of each node that answered, by name. */
+  /** Maps the name of each node that answered to its hello message. */
   readonly hellos: ReadonlyMap<string, Hello>;
 }
 
@@ -92,12 +92,12 @@ export class ClusterFormation {
   #reject: ((error: Error) => void) | null = null;
   #timer: Timer | null = null;
   #busy = false;
-  /** Monotonic ms of the last log line, by event. */
+  /** Monotonic ms at which each event was last logged. */
   #logged = new Map<LogEvent, number>();
   /** Monotonic ms at which the formation began, or at which a member of a cluster last answered. */
   #aloneSinceMs: number;
   #isEnded = false;
-  /** End of the last task that reads and then changes the promise. Such tasks run one after the other. */
+  /** Settles when the last task that was passed to `#serially` has ended. */
   #lastTask: Promise<unknown> = Promise.resolve();
 
   constructor(parts: FormationParts) {
@@ -154,7 +154,7 @@ export class ClusterFormation {
     });
   }
 
-  /** Stores the promise for this formation, or throws with the reason why not. */
+  /** Stores the promise for this formation, or throws an error that explains the refusal. */
   async #promise(formation: Formation): Promise<void> {
     const { memory, name } = this.#parts;
     this.#checkOpen();
@@ -182,7 +182,7 @@ export class ClusterFormation {
     await this.#failOnError(memory.promise(formation));
   }
 
-  /** Joins the cluster, which is known to exist, with the formation that this disk has promised. */
+  /** Joins the cluster that this disk has promised to join. Call it only to decide the formation, or after it was decided. */
   async #joinPromised(clusterId: string): Promise<void> {
     const promised = await this.#parts.memory.promised();
     if (promised?.formation.clusterId !== clusterId) {
@@ -286,7 +286,9 @@ export class ClusterFormation {
     return Math.min(supports, ...(await Promise.all(levels)));
   }
 
-  /** The formation that this node proposes: the previous one if level and disks still match, else a new attempt. */
+  /**
+   * Returns the formation to propose. The previous proposal is reused if the disks are the same and its level is at most `level`.
+   */
   #proposal(before: FormationPromise | null, others: Others, level: number): Formation {
     const { name, memory, peers, random, settings, clusterName, ownPeerAddress } = this.#parts;
     const members: Member[] = [this.#member(name, memory.diskId, ownPeerAddress)];
@@ -370,7 +372,7 @@ export class ClusterFormation {
     if (this.#isEnded) throw new Error('this node already belongs to a cluster');
   }
 
-  /** Runs tasks that read and then change the promise one after the other. */
+  /** Runs `work` after all earlier tasks have ended. Used for tasks that read the stored promise and then change it. */
   #serially<T>(work: () => Promise<T>): Promise<T> {
     const result = this.#lastTask.then(work);
     this.#lastTask = result.catch(() => {});
@@ -424,7 +426,7 @@ function checkLevel(peer: string, { level }: Formation, answer: unknown): void {
   if (promised !== level) throw new Error(`${peer} does not support feature level ${level}`);
 }
 
-/** The member that proposed the formation and alone decides it: the first one by name. */
+/** The member that proposed the formation and alone decides it: the member whose name sorts first. */
 function founderOf(formation: Formation): Member {
   return formation.members[0]!;
 }

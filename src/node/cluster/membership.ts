@@ -9,7 +9,7 @@ import type { Engine } from '../engine/engine.js';
 import { askSupported } from '../replication/feature-levels.js';
 import type { PeerRequests } from '../replication/peer-requests.js';
 
-/** Time for the node to answer a request. */
+/** Time limit for a request to the node whose disk is being replaced. */
 const REQUEST_MS = 10_000;
 /** Interval between two steps. */
 const POLL_MS = 50;
@@ -80,7 +80,7 @@ class Replacement {
     const { consensus, engine } = this.#parts;
     this.#checkLeader();
     const member = this.#member();
-    // The replaced node may lead the cluster once it has its vote.
+    // If the node to replace is this leader itself, it already has its vote, so the replacement is complete.
     if (member.name === this.#parts.ownName) return this.#finish();
     const hello = this.#hello();
     if (hello === null) return false;
@@ -132,7 +132,7 @@ class Replacement {
     return true;
   }
 
-  /** Assigns the new disk to the cluster, unless that is done. */
+  /** Makes the new disk store the cluster id, unless it already has. */
   async #adopt(diskId: string): Promise<void> {
     const { requests, cluster, engine } = this.#parts;
     if (this.#adoptedDiskId === diskId) return;
@@ -203,7 +203,10 @@ class Replacement {
     });
   }
 
-  /** Null while the node is not connected. Throws after `CONNECT_MS`, unless this call has already changed the membership. */
+  /**
+   * Returns the hello message of the node, or null while it is not connected. Throws if the node is not connected after
+   * `CONNECT_MS`, unless this call has already changed the membership.
+   */
   #hello(): Hello | null {
     const { clock, transport } = this.#parts;
     const hello = transport.isConnected(this.#name) ? transport.hello(this.#name) : null;

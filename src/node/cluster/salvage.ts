@@ -38,7 +38,7 @@ export interface DataFolders {
   readonly wal: string;
   readonly snapshots: string;
   readonly blobs: string;
-  /** Folder for jobs that exceed the memory. Its present content is not used. */
+  /** Folder for jobs that do not fit into memory. Its present content is not used. */
   readonly spill: string;
 }
 
@@ -102,7 +102,7 @@ export async function salvage(options: NodeOptions, folders: DataFolders): Promi
   }
 }
 
-/** Interrupts long work: lets other work run every 20 ms, and moves jobs that exceed the memory to disk. */
+/** Interrupts long work: lets other work run every 20 ms, and moves jobs to disk if they do not fit into memory. */
 class TimeSlices {
   readonly #clock: Clock;
   readonly #core: Core;
@@ -133,8 +133,8 @@ export function summaryOf({ jobs, wall, index }: RecoverableData): string {
 }
 
 /**
- * Describes the losses. `repeatsFrom`: jobs that were running at this time (wall ms) or were submitted later would run again;
- * null if none would.
+ * Describes the losses. After the recovery, jobs would run again if they were running at `repeatsFrom` (wall ms) or were
+ * submitted later. `repeatsFrom` is null if no job would run again.
  */
 function lossesOf(
   found: Omit<RecoverableData, 'losses'>,

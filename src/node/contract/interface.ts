@@ -90,7 +90,7 @@ export interface NodeApi {
     states: readonly JobState[],
     call: CallOptions,
   ): Promise<ChangeResult>;
-  /** Limits the unfinished jobs of the function, by the priority of the submission: high, normal, low. 0: no limit. */
+  /** Limits the unfinished jobs of the function. There is one limit per priority of a submission: high, normal, low. 0: none. */
   limitQueue(
     namespace: string,
     fn: string,
@@ -244,7 +244,7 @@ export interface QueueNames {
 export interface QueueReading {
   /** Number of the reading. It increases with each reading that differs from the previous one. */
   readonly number: number;
-  /** The same object as in the previous reading if the queues are the same. */
+  /** If no queue was added or removed, this is the same object as in the previous reading. */
   readonly names: QueueNames;
   /** For each row: number of the reading in which its counters last changed. */
   readonly changedIn: ArrayLike<number>;
@@ -488,7 +488,7 @@ export interface FeatureLevelView {
   readonly level: number;
   /** Level that the next raise will reach. Equal to `level` if no member is ready for a higher one. */
   readonly next: number;
-  /** Milliseconds until the leader raises the level by itself. Null while members are missing or no raise is due. */
+  /** Milliseconds until the leader raises the level by itself. Null if no raise is planned (see `waitsFor`). */
   readonly inMs: number | null;
   /** Members that prevent the raise, each with the reason in brackets. */
   readonly waitsFor: readonly string[];

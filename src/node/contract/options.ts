@@ -12,7 +12,7 @@ import type { Disk } from '../../storage/disk.js';
 export interface NodeObserver {
   /** Duration of one sync of the log (fdatasync). */
   synced(milliseconds: number): void;
-  /** A batch of this node was applied here, `milliseconds` after it was encoded. Its commands got `answers` answers. */
+  /** A batch of this node was applied here, `milliseconds` after it was encoded. `answers` counts the answers to its commands. */
   proposed(milliseconds: number, answers: number): void;
   /** This many log entries were applied. */
   applied(entries: number): void;
@@ -38,7 +38,10 @@ export interface NodeTimings {
   readonly stalledMs: number;
   /** Time without a leader after which workers are redirected to other nodes. Milliseconds. */
   readonly redirectMs: number;
-  /** The leader hands over if its wall clock differs from the median of the voters' clocks by more than this. Milliseconds. */
+  /**
+   * The leader transfers its leadership if its wall clock differs from the median of the voters' clocks by more than this.
+   * Milliseconds.
+   */
   readonly clockSkewMaxMs: number;
 }
 

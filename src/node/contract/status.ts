@@ -14,7 +14,7 @@ export interface NodeStatus {
   readonly logBytes: number;
   /** True if the free disk space is below the reserve: see `DiskSpace`. */
   readonly diskLow: boolean;
-  /** True while the node is being stopped: other nodes are preferred as the next leader. */
+  /** True while the node is being stopped. Other nodes are then preferred as the next leader. */
   readonly draining: boolean;
   readonly snapshot: SnapshotStage;
   /** True if the node has workers, watchers or calls that wait for jobs, and therefore needs new commit indexes at once. */

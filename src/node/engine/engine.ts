@@ -443,7 +443,7 @@ export class Engine {
     this.cluster.standing = standing;
     if (standing.role !== 'leader' || standing.term !== before.term) this.#sequencer.close();
     this.#contact.update();
-    // The answers to a status carry the clocks of the other nodes, which a new leader needs before its first timestamp.
+    // A new leader must know the other nodes' clocks before its first timestamp. It gets them in the answers to its status.
     if (standing.role === 'leader' && before.role !== 'leader') this.#statusLoop.send();
     if (standing.leader === before.leader) return;
     const leader = this.leaderName;

@@ -20,7 +20,7 @@ export class SpillScheduler {
     this.#parts = parts;
   }
 
-  /** Called after entries were applied: schedules work if jobs exceed their memory. */
+  /** Called after entries were applied: schedules work if jobs exceed `jobs-memory-bytes`. */
   check(): void {
     if (this.#parts.core.needsSpilling) this.schedule();
   }

@@ -50,7 +50,7 @@ interface Watch {
  */
 export class Supervisor {
   readonly #parts: SupervisorParts;
-  /** By incarnation of the node. */
+  /** Observations of each node. The key is the incarnation of the node. */
   readonly #watched = new Map<number, Watch>();
   /** Time for which this leader was able to observe the other nodes, milliseconds. */
   #watchedMs = 0;

@@ -7,7 +7,7 @@ import type { Snapshots } from '../snapshots/snapshots.js';
 import type { BatchSequencer } from './batch-sequencer.js';
 import type { ProposalQueue } from './proposal-queue.js';
 
-/** Delay before this node sends a batch again that the leader refused because it was busy. */
+/** Delay before this node resends a batch that a busy leader has refused. */
 const BUSY_RETRY_MS = 20;
 
 export interface BatchRouterParts {
@@ -92,8 +92,8 @@ export class BatchRouter {
   }
 
   /**
-   * Sends Raft messages. Votes and heartbeats use a separate connection. If the send queue of a peer is full, its messages are
-   * dropped. Consensus is informed if that happens on the data channel.
+   * Sends Raft messages. Votes and heartbeats use the control channel, a separate connection. The others use the data channel. If
+   * the send queue of a peer is full, its messages are dropped. Consensus is informed if that happens on the data channel.
    */
   sendRaft(messages: readonly RaftMessage[]): void {
     const { transport } = this.#parts;

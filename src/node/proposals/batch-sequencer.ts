@@ -16,7 +16,7 @@ const BUSY_BYTES = 16 * 1024;
 const ENTRY_MIN_BYTES = 64 * 1024;
 /** Maximum number of batches that wait to be proposed. Further ones are refused, and their nodes send them again. */
 const HELD_MAX = 1_024;
-/** Expired records may be deleted up to a second late, so that the deletion can share a log entry. */
+/** Expired records may be deleted up to a second late, so that the deletion can share a log entry with other work. */
 const CLEANUP_DELAY_MS = 1_000;
 /**
  * Maximum duration of a timer. A longer wait is split into several timers, because the wall clock may jump and system timers are
@@ -45,9 +45,9 @@ export class BatchSequencer {
   /** Accepted batches that are not proposed yet. */
   #held: Uint8Array[] = [];
   #heldBytes = 0;
-  /** Number of the last batch accepted in this term, by incarnation. */
+  /** For each incarnation, the number of its last batch that was accepted in this term. */
   readonly #lastAccepted = new Map<number, number>();
-  /** Elapsed time at `#baseMs`, a time of the monotonic clock. */
+  /** Elapsed time of the cluster at the moment when the monotonic clock showed `#baseMs`. */
   #baseElapsedUs = 0;
   #baseMs = 0;
   /** Timer for the next event of the state machine, and the monotonic ms at which it ends. */
@@ -76,7 +76,7 @@ export class BatchSequencer {
     this.#term = term;
     this.#clearHeld();
     this.#lastAccepted.clear();
-    // Elapsed time does not advance between two leaders.
+    // Elapsed time does not advance while the cluster has no leader.
     this.#baseElapsedUs = this.#parts.core.elapsedUs + ledUs;
     this.#baseMs = this.#parts.clock.monotonicMs();
     this.#isTickDue = false;
@@ -113,7 +113,7 @@ export class BatchSequencer {
     const name = checkBatch(bytes, incarnation, batchNumber);
     if (incarnation === 0) {
       if (name !== from) throw new MalformedBytesError(`${from} sent a NodeUp of ${name}`);
-      // A dropped NodeUp is sent again by its node.
+      // If too many batches wait, this NodeUp is dropped. Its node then sends it again.
       if (this.#held.length < HELD_MAX) this.#hold(bytes);
       return null;
     }

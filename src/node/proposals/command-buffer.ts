@@ -13,7 +13,7 @@ const ITEM_BYTES = 16;
 export class CommandBuffer {
   readonly #proposals: ProposalQueue;
   readonly #encode: (builder: BatchBuilder, items: ReadonlyMap<number, number>) => void;
-  /** Sums of the changes by key, for each proposal that is neither applied nor failed. */
+  /** One map for each proposal that is neither applied nor failed. It holds the sum of the changes for each key. */
   readonly #pending = new Set<Map<number, number>>();
   /** Sums of the changes in the newest proposal; null once it is encoded. Only this proposal takes further changes. */
   #newest: Map<number, number> | null = null;

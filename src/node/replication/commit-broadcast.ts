@@ -22,9 +22,9 @@ export interface CommitBroadcastParts {
  */
 export class CommitBroadcast {
   readonly #parts: CommitBroadcastParts;
-  /** Monotonic ms of the last batch, by name of the follower. */
+  /** Monotonic ms at which the last batch of each follower arrived. The key is the name of the follower. */
   readonly #batchMs = new Map<string, number>();
-  /** Raft ids of the followers without clients, by name. */
+  /** Maps the name of each follower without clients to its Raft id. */
   readonly #delayed = new Map<string, RaftId>();
   /** Followers that get each commit index at once. */
   #prompt = new Set<RaftId>();

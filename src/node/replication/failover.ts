@@ -10,7 +10,7 @@ const PROBE_MS = 40;
 const REQUEST_MS = 60;
 /** Random part of the delay before campaigning. */
 const JITTER_MS = 5;
-/** Delay before campaigning for each voter that is a better candidate. */
+/** Before it campaigns, this node waits for this time multiplied by the number of voters that are better candidates. */
 const RANK_MS = 40;
 /**
  * Base of the delay between two rounds (see `ROUNDS_MAX`). After a campaign, the delay is one to two times this value. After a

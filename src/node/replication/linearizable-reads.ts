@@ -27,7 +27,7 @@ export interface LinearizableReadsParts {
  */
 export class LinearizableReads {
   readonly #parts: LinearizableReadsParts;
-  /** Readers that wait for the answer to a sent request, by its context. */
+  /** Readers that wait for the answer to a ReadIndex request. The key is the `context` string that identifies the request. */
   readonly #confirming = new Map<string, Reader[]>();
   /** Readers for the next request. */
   #waiting: Reader[] = [];

@@ -44,7 +44,7 @@ export class PeerRequests {
   readonly #clock: Clock;
   readonly #handler: RequestHandler;
   readonly #pending = new Map<number, PendingRequest>();
-  /** Requests of other nodes that are being handled, by node and number. */
+  /** Requests of other nodes that are being handled. The key combines the node's name and the request's number. */
   readonly #answering = new Map<string, AbortController>();
   #next = 1;
 

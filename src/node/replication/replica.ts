@@ -154,8 +154,8 @@ export class Replica {
   }
 
   /**
-   * Reports writes without `mustSync` to consensus as persisted; the next sync makes them durable. Returns true if there were
-   * any.
+   * If none of the new writes requires a sync (`mustSync`), reports them to consensus as persisted at once. The next sync makes
+   * them durable. Returns true if it reported any writes.
    */
   #confirmUnsynced(): boolean {
     if (this.#syncing !== null || this.#mustSync || this.#written === this.#durable) return false;

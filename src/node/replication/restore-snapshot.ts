@@ -30,7 +30,7 @@ export interface RestoreParts {
 export async function restoreNewest({ core, store, spill, clock, skipDamaged }: RestoreParts): Promise<void> {
   const restorer = core.beginRestore();
   let sliceEnd = clock.monotonicMs() + SLICE_MS;
-  /** Lets other work run, and waits until jobs that exceed the memory are written to disk. */
+  /** Lets other work run, and waits until jobs that do not fit into memory are written to disk. */
   const yieldAndSpill = async (): Promise<void> => {
     if (clock.monotonicMs() >= sliceEnd) {
       await new Promise<void>((resolve) => clock.defer(resolve));

@@ -9,16 +9,16 @@ const HASHES_KEPT = 8;
 export interface Disagreement {
   readonly index: number;
   readonly own: string;
-  /** Hashes of the other nodes at this index, by name. */
+  /** Hashes of the other nodes at this index. The key is the name of the node. */
   readonly others: ReadonlyMap<string, string>;
 }
 
 /** Compares the state hash of this node with those of the other nodes at equal indexes. */
 export class StateHashes {
   readonly #hashState: () => string;
-  /** The newest hashes of this node, by log index. */
+  /** The newest hashes of this node. The key is the log index at which the state was hashed. */
   readonly #own = new Map<number, string>();
-  /** The newest hash of each other node, by name. */
+  /** The newest hash of each other node. The key is the name of the node. */
   readonly #theirs = new Map<string, { index: number; hash: string }>();
   #newestIndex = 0;
   #newestHash = '';

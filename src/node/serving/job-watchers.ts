@@ -7,7 +7,9 @@ import { type LiveData, type LiveSink, REPLAY_AFTER_END_MS } from './live-data.j
 
 /** Maximum delay of a job's end while its last data chunks arrive from the worker's node, milliseconds. */
 const LATE_DATA_MS = 1_000;
-/** Limits for messages that arrive before the start of their attempt is applied here: number, and bytes. */
+/**
+ * Maximum number and total size of buffered messages. They are buffered until this node has applied the start of their attempt.
+ */
 const BUFFERED_MAX = 1_024;
 const BUFFERED_BYTES_MAX = 1024 * 1024;
 
@@ -26,7 +28,10 @@ interface Watched {
   readonly watchers: Set<JobWatcher>;
   /** Token of the newest lease that has sent data or has started; 0: none since the watch began. */
   token: number;
-  /** Token of the newest lease whose start was reported to the watchers; 0: none, or `resync` found the job waiting again. */
+  /**
+   * Token of the newest lease whose start was reported to the watchers. It is 0 if no start was reported, or if `resync` found
+   * that the job is waiting again.
+   */
   startedToken: number;
   attempt: number;
   /** Number of the next chunk of the lease `token`. */

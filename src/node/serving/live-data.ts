@@ -66,9 +66,9 @@ interface Stream {
  */
 export class LiveData {
   readonly #parts: LiveDataParts;
-  /** Data and progress from workers of this node, by seq of the job. */
+  /** Data and progress from workers of this node. The key is the seq of the job. */
   readonly #streams = new Map<number, Stream>();
-  /** Names of the nodes that watch a job, by its seq. */
+  /** Maps the seq of a job to the names of the nodes that watch it. */
   readonly #subscribers = new Map<number, Set<string>>();
   /** Jobs that this node watches. Each value returns the position from which a reconnected peer must continue. */
   readonly #watched = new Map<number, () => { token: number; next: number }>();

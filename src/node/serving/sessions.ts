@@ -68,11 +68,11 @@ class LocalSession implements WorkerSession {
   readonly newAssignments: { readonly seq: number; readonly token: number }[] = [];
   /** Highest lease token that the worker has confirmed. It has received all assignments up to this one. */
   #ackedUpTo = 0;
-  /** Leases by time of assignment, oldest first, until they have ended or were acknowledged in the log. */
+  /** Leases that still need an acknowledgement in the log, grouped by the time of their assignment, oldest first. */
   #unacknowledged: Unacknowledged[] = [];
-  /** Monotonic ms at which progress was last written to the log, by lease token. */
+  /** Monotonic ms at which progress was last written to the log. The key is the lease token. */
   readonly #checkpoints = new Map<number, number>();
-  /** Submission time of the assigned jobs (elapsed µs) by lease token, to measure the time from submission to end. */
+  /** Maps a lease token to the submission time of its job (elapsed µs). Used to measure the time from submission to end. */
   readonly #created = new Map<number, number>();
 
   constructor(
@@ -132,7 +132,7 @@ class LocalSession implements WorkerSession {
   ): Promise<OutcomeResult[]> {
     if (outcomes.length <= 1) return this.#settlePart(outcomes, credit, startNow);
     const parts = splitOutcomes(outcomes);
-    // The credit counts after all outcomes of the call, so it is proposed with the last part.
+    // The credit must be applied after all outcomes of the call, so it is proposed with the last part.
     const last = parts.length - 1;
     const results = parts.map((part, i) => this.#settlePart(part, i === last ? credit : 0, startNow));
     return Promise.all(results).then((all) => all.flat());
@@ -456,7 +456,7 @@ export class Sessions {
     for (const session of this.#local.values()) session.port.redirect(endpoints, reason);
   }
 
-  /** Redirects up to `count` workers that were not redirected yet, each after a delay and only if `stillWanted` then. */
+  /** Redirects up to `count` more workers, each after its own delay. Skips a worker if `stillWanted` is false after the delay. */
   redirectSome(
     endpoints: readonly string[],
     reason: string,

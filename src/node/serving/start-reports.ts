@@ -9,7 +9,7 @@ import type { ProposalQueue } from '../proposals/proposal-queue.js';
  */
 const INTERVAL_MS = 4;
 
-/** Starts of reserved jobs on workers of this node, by lease token, until they are in the log. */
+/** Writes to the log that workers of this node have started their reserved jobs. A start is identified by its lease token. */
 export class StartReports {
   readonly #clock: Clock;
   readonly #reports: CommandBuffer;

@@ -11,7 +11,7 @@ import type { ProposalQueue } from '../proposals/proposal-queue.js';
 export class WaitingClients {
   readonly #core: Core;
   readonly #reports: CommandBuffer;
-  /** Number of waiting clients, by seq of the job. */
+  /** Maps the seq of a job to the number of clients that wait for it. */
   readonly #clients = new Map<number, number>();
 
   constructor(core: Core, proposals: ProposalQueue) {

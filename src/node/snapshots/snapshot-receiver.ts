@@ -144,7 +144,8 @@ export class SnapshotReceiver {
     const mark = message.snapshot;
     if (mark === null) return;
     if (mark.index <= this.#parts.core.appliedIndex) {
-      // This node has already applied the entries of the snapshot. Consensus reports that, and the leader continues after them.
+      // This node has already applied the entries of the snapshot. Consensus reports that to the leader, which then sends the
+      // entries that follow.
       this.#parts.arrived(message);
       return;
     }

@@ -150,7 +150,10 @@ export class SnapshotSender {
     return this.#waitUntilInstalled(outgoing);
   }
 
-  /** Waits until the receiver has installed the snapshot: entries sent earlier would make it request the snapshot again. */
+  /**
+   * Waits until the receiver has installed the snapshot. If the leader sent log entries before that, the receiver would request
+   * the snapshot again.
+   */
   async #waitUntilInstalled(outgoing: Outgoing): Promise<boolean> {
     const { clock } = this.#parts;
     const until = clock.monotonicMs() + INSTALL_MS;
