@@ -18,6 +18,7 @@ import type { Handlers } from './add-service.js';
 import type { Call } from './call.js';
 import { fromState, toJob } from './convert.js';
 import type { Deps } from './deps.js';
+import { rethrowWith } from './errors.js';
 import { runJob, watchJob } from './follow.js';
 import {
   DURATION_MS_MAX,
@@ -138,15 +139,29 @@ async function cancelJob(deps: Deps, request: CancelJobRequest, call: Call): Pro
   const defaultMs = deps.api.settings().cancelGraceMs;
   const graceMs = checker.duration('grace', request.grace, 0, DURATION_MS_MAX, defaultMs);
   const { namespace, id } = checkJobName(request, checker);
-  return toChangeResponse(await deps.api.cancelJob(namespace, id, reason, graceMs, { signal: call.signal }));
+  const rethrow = rethrowWith({
+    NOT_FOUND: `job ${id} not found`,
+    WRONG_STATE: `job ${id} cannot be cancelled: it has already ended`,
+  });
+  return toChangeResponse(
+    await deps.api.cancelJob(namespace, id, reason, graceMs, { signal: call.signal }).catch(rethrow),
+  );
 }
 
 async function retryJob(deps: Deps, request: RetryJobRequest, call: Call): Promise<RetryJobResponse> {
   const { namespace, id } = checkJobName(request);
-  return toChangeResponse(await deps.api.retryJob(namespace, id, { signal: call.signal }));
+  const rethrow = rethrowWith({
+    NOT_FOUND: `job ${id} not found`,
+    WRONG_STATE: `job ${id} cannot be retried: its state must be failed, cancelled or expired, and its unique key, if any, must not be in use`,
+  });
+  return toChangeResponse(await deps.api.retryJob(namespace, id, { signal: call.signal }).catch(rethrow));
 }
 
 async function deleteJob(deps: Deps, request: DeleteJobRequest, call: Call): Promise<DeleteJobResponse> {
   const { namespace, id } = checkJobName(request);
-  return toChangeResponse(await deps.api.deleteJob(namespace, id, { signal: call.signal }));
+  const rethrow = rethrowWith({
+    NOT_FOUND: `job ${id} not found`,
+    WRONG_STATE: `job ${id} cannot be deleted before it has ended: cancel it or wait for it`,
+  });
+  return toChangeResponse(await deps.api.deleteJob(namespace, id, { signal: call.signal }).catch(rethrow));
 }

@@ -21,6 +21,7 @@ import type { Handlers } from './add-service.js';
 import type { Call } from './call.js';
 import { DISPOSITIONS, PRIORITIES, toMetadata, toRetry } from './convert.js';
 import type { Deps } from './deps.js';
+import { rethrowWith } from './errors.js';
 import { checkView } from './jobs.js';
 import { SCHEDULES_PAGE_DEFAULT, SCHEDULES_PAGE_MAX } from './limits.js';
 import { namespaceOrAll, readOptions } from './read-options.js';
@@ -189,7 +190,9 @@ async function deleteSchedule(
   const namespace = checker.namespace('namespace', request.namespace);
   const id = checker.jobId('schedule_id', request.scheduleId);
   checker.throwIfInvalid();
-  const { revision } = await deps.api.deleteSchedule(namespace, id, { signal: call.signal });
+  const { revision } = await deps.api
+    .deleteSchedule(namespace, id, { signal: call.signal })
+    .catch(rethrowWith({ NOT_FOUND: `schedule ${id} not found` }));
   return { revision: toRevision(revision) };
 }
 
