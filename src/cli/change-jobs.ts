@@ -2,8 +2,8 @@ import type { Client, GearmeshError, ListOptions } from '../client/index.js';
 
 /** Largest number of concurrent calls. */
 const CONCURRENT_CALLS = 100;
-/** Error reasons of a job whose state changed before the call. */
-const STATE_CHANGED = new Set(['WRONG_STATE', 'NOT_FOUND']);
+/** Errors for which a job is skipped: it changed after it was listed, or a retry found its unique key in use. */
+const SKIP_REASONS = new Set(['WRONG_STATE', 'NOT_FOUND']);
 
 export interface Change {
   readonly revision: string;
@@ -12,15 +12,15 @@ export interface Change {
 export interface ChangeSummary {
   /** Number of changed jobs. */
   readonly jobs: number;
-  /** Number of jobs that were skipped because their state had changed. */
+  /** Number of skipped jobs; see `SKIP_REASONS`. */
   readonly missed: number;
   /** Revision of the last change; null if no job was changed. */
   readonly revision: string | null;
 }
 
 /**
- * Calls `change` for all jobs that match the filter and were accepted before this call, the oldest first. Skips jobs whose state
- * has changed. Any other error stops the work, and the function rejects with it.
+ * Calls `change` for all jobs that match the filter and were accepted before this call, the oldest first. Skips a job if the
+ * error is in `SKIP_REASONS`. Any other error stops the work, and the function rejects with it.
  */
 export async function changeJobs(
   client: Client,
@@ -38,7 +38,7 @@ export async function changeJobs(
       found.revision = (await change(id)).revision;
       found.jobs++;
     } catch (error) {
-      if (!STATE_CHANGED.has((error as GearmeshError).reason)) throw error;
+      if (!SKIP_REASONS.has((error as GearmeshError).reason)) throw error;
       found.missed++;
     }
   };

@@ -111,7 +111,9 @@ async function explainFailure(
   const { exit, message, hint } = error;
   if (exit !== 'TIMEOUT' && exit !== 'UNAVAILABLE' && exit !== 'UNKNOWN') return error;
   const trouble = await clusterTrouble(endpoints);
-  if (trouble === null || message.includes(trouble)) return error;
+  // Two messages about the same connection can differ after the first ": ", for example in a timestamp.
+  const subject = trouble?.match(/^cannot connect to \S+: /)?.[0];
+  if (trouble === null || message.includes(subject ?? trouble)) return error;
   return new CliError(exit === 'TIMEOUT' && isCertain ? 'UNAVAILABLE' : exit, `${trouble}; ${message}`, hint);
 }
 
@@ -175,8 +177,8 @@ function connectionFailure(error: GearmeshError): GearmeshError | null {
 function hintFor(error: GearmeshError): string {
   if (error.reason === 'CONNECTION_FAILED') {
     return (
-      'check that the node is running; "gearmesh dev" starts a local cluster, --endpoint selects another node, ' +
-      '--timeout 30s waits for a cluster that is starting'
+      'check that the node is running and that --endpoint names its gRPC port\n  ' +
+      '"gearmesh dev" starts a local cluster; --timeout 30s waits for a cluster that is starting'
     );
   }
   if (error.reason === 'LIMIT_REACHED' && error.metadata.limit !== undefined) {

@@ -2,7 +2,7 @@ import type { CliContext } from './context.js';
 import { printNotice } from './context.js';
 import { counted } from './plural.js';
 
-/** Running time of a command after which it checks the cluster and reports a problem, if there is one. */
+/** A command that is still running after this time checks the cluster and reports any problem. */
 const REPORT_AFTER_MS = 1_000;
 const STATUS_TIMEOUT_MS = 1_000;
 

@@ -101,19 +101,19 @@ function queueReasons(job: JobInfo, queue: QueueInfo): Reason[] {
       text: `the queue is paused; resume it with "gearmesh queues resume ${fn}"`,
     });
   }
-  const waitingCount = waiting.high + waiting.normal + waiting.low;
+  const queuedCount = waiting.high + waiting.normal + waiting.low;
   if (workers === 0) reasons.push({ code: 'NO_WORKER', text: `no worker offers ${fn}` });
   else if (credits === 0) {
-    const text = `no worker that offers ${fn} has free capacity (workers: ${workers}); ${counted(running, 'job is', 'jobs are')} running, ${counted(waitingCount, 'is', 'are')} waiting`;
+    const text = `no worker that offers ${fn} has free capacity (workers: ${workers}); ${counted(running, 'job is', 'jobs are')} running, ${counted(queuedCount, 'is', 'are')} queued`;
     reasons.push({ code: 'WORKERS_BUSY', text });
   } else if (job.state === 'queued' && !paused) {
     reasons.push({
       code: 'IN_TURN',
-      text: `the job is waiting for its turn; workers accept jobs of ${fn}, and ${counted(waitingCount, 'job is', 'jobs are')} waiting`,
+      text: `the job is waiting for its turn; workers accept jobs of ${fn}, and ${counted(queuedCount, 'job is', 'jobs are')} queued`,
     });
   }
   const limit = jobsMax[job.priority];
-  const live = waitingCount + queue.scheduled + running;
+  const live = queuedCount + queue.scheduled + running;
   if (limit > 0 && live >= limit) {
     const text = `the queue is full (${live} of ${counted(limit, 'job')}): further jobs of this priority are rejected`;
     reasons.push({ code: 'QUEUE_FULL', text });

@@ -48,7 +48,7 @@ export async function followJob(
     throw new CliError(
       'TIMEOUT',
       `job ${run.jobId} has not ended within --timeout`,
-      'the job itself continues',
+      'the job was not cancelled; "gearmesh jobs watch" waits for it again',
     );
   }
   const result = await run.result.catch((error: unknown) => {
@@ -110,10 +110,10 @@ function printEvent(context: CliContext, flags: ClusterFlags, event: RunEvent): 
       `progress: ${event.numerator}${share}${event.message === '' ? '' : ` ${event.message}`}`,
     );
   } else if (event.type === 'attempt-failed') {
-    const again = event.retryAt === undefined ? '' : `, next attempt at ${event.retryAt.toISOString()}`;
+    const again = event.retryAt === undefined ? '' : `; next attempt at ${event.retryAt.toISOString()}`;
     printNotice(
       context,
-      `attempt ${event.attempt} failed: ${event.error.code} ${event.error.message}${again}`,
+      `attempt ${event.attempt} failed: ${event.error.code}: ${event.error.message}${again}`,
     );
   } else if (event.type === 'gap') {
     printNotice(context, `data chunks ${event.from} to ${event.to} were lost`);

@@ -168,9 +168,11 @@ const COMMANDS: Readonly<Record<string, Expected>> = {
   [`gearmesh jobs explain ${SHOWN_ID}`]: { before: waitingJob, stdout: /no worker offers/ },
   [`gearmesh jobs watch ${SHOWN_ID}`]: { before: endedJob, stdout: /^cba$/ },
   [`gearmesh jobs cancel ${SHOWN_ID} --reason "no longer needed"`]: { before: waitingJob },
-  'gearmesh jobs cancel --function reverse --state scheduled': { stdout: /^\d+ jobs?$/ },
+  'gearmesh jobs cancel --function reverse --state scheduled': {
+    stdout: /^\d+ jobs? cancelled or asked to stop$/,
+  },
   [`gearmesh jobs retry ${SHOWN_ID}`]: { before: cancelledJob },
-  'gearmesh jobs retry --function reverse --state failed': { stdout: /^\d+ jobs?$/ },
+  'gearmesh jobs retry --function reverse --state failed': { stdout: /^\d+ jobs? queued again$/ },
   [`gearmesh jobs delete ${SHOWN_ID}`]: { before: endedJob },
   'gearmesh queues list': { stdout: /reverse/ },
   'gearmesh queues pause reverse': {},
@@ -195,7 +197,7 @@ const COMMANDS: Readonly<Record<string, Expected>> = {
   'gearmesh cluster can-restart n2 --timeout 10min && systemctl restart gearmesh': { stdout: /^n2 can be/ },
   'gearmesh cluster upgrade': { stdout: /^the cluster uses feature level \d/ },
   'gearmesh cluster settings get': {
-    stdout: /^setting +value +default +unit[\s\S]*jobs\.retention-ms +\w+ +1d +ms/,
+    stdout: /^setting +value +default[\s\S]*jobs\.retention-ms +\w+ +1d\n/,
   },
   'gearmesh cluster settings get jobs.retention-ms': { stdout: /^\d+[md]$/ },
   'gearmesh cluster settings set limits.jobs-max=5000000': {

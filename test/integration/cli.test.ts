@@ -138,7 +138,7 @@ describe('the commands submit and work', () => {
     const failed = await gearmesh(['submit', 'broken', 'x', '--wait', ...at]);
     expect(failed.code).toBe(1);
     expect(failed.stderr).toContain('no such file');
-    await worker.stop();
+    expect((await worker.stop()).stderr).toContain('attempt 1 failed: no such file');
   });
 
   it('pass the attempt number and the lease token to the shell command', async () => {
@@ -198,7 +198,7 @@ describe('the commands jobs, queues, schedules and cluster', () => {
       return jobs.filter((job) => ['many', 'others'].includes(job.function)).map((job) => job.id);
     };
     const cancelled = await gearmesh(['jobs', 'cancel', '--function', 'many', '--state', 'queued', ...at]);
-    expect(cancelled).toMatchObject({ code: 0, stdout: '2 jobs\n' });
+    expect(cancelled).toMatchObject({ code: 0, stdout: '2 jobs cancelled or asked to stop\n' });
     expect(await inState('cancelled')).toEqual(queued);
     expect(await inState('scheduled,queued')).toEqual([later, other]);
     const retried = await gearmesh(['jobs', 'retry', '--function', 'many', '--json', ...at]);
@@ -221,7 +221,7 @@ describe('the commands jobs, queues, schedules and cluster', () => {
     expect((await explain())[0]!.code).toBe('QUEUE_PAUSED');
     const { stdout } = await gearmesh(['jobs', 'explain', id, ...at]);
     expect(stdout).toContain(
-      `${id} of unserved: queued\n- the queue is paused; resume it with "gearmesh queues resume unserved"`,
+      `job ${id} (function unserved): queued\n- the queue is paused; resume it with "gearmesh queues resume unserved"`,
     );
   });
 
@@ -239,7 +239,7 @@ describe('the commands jobs, queues, schedules and cluster', () => {
     expect((await gearmesh(['queues', 'resume', 'queued', ...at])).code).toBe(0);
     await until(WAIT_MS, async () => JSON.stringify(await find()).includes('"normal":0'));
     expect(await find()).toMatchObject({ paused: false });
-    expect((await gearmesh(['queues', 'list', ...at])).stdout).toContain('queued');
+    expect((await gearmesh(['queues', 'list', ...at])).stdout).toMatch(/^queued /m);
   });
 
   it('show and delete schedules', async () => {

@@ -66,8 +66,8 @@ interface Figures {
 }
 
 /**
- * Submits all jobs, `inFlight` of them concurrently. Rejects with the first error. Adds the ids of all jobs that were or may have
- * been accepted to `ids`.
+ * Submits all jobs, `inFlight` of them concurrently. Rejects with the first error. `ids` collects the ids of all jobs that were or
+ * may have been accepted.
  */
 async function measure(
   client: Client,

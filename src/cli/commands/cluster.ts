@@ -23,7 +23,11 @@ export function clusterCommand(context: CliContext): CliCommand {
   return cluster;
 }
 
-const STATUS_NOTES = `With --json: {"cluster","cluster_id","leader","term","hash_disagreement","feature_level","nodes":[{"id","role",
+const STATUS_NOTES = `The columns "applied" and "committed" show the number of the last log entry that the node has applied, and of the last one
+that it knows to be committed. "state hash" is a checksum of the node's state after the given entry. For the same entry, all nodes
+must have the same hash.
+
+With --json: {"cluster","cluster_id","leader","term","hash_disagreement","feature_level","nodes":[{"id","role",
 "condition","applied_index","commit_index","state_hash","state_hash_index",…},…],…}. Without a leader, "leader" is null.
 The condition "empty" ("empty disk" without --json) means that a node lost its data. To add such a node to the cluster again, run
 "gearmesh cluster replace".`;
@@ -82,7 +86,7 @@ export function clusterText(info: ClusterInfo): string {
     CONDITIONS[n.condition],
     n.appliedIndex,
     n.commitIndex,
-    n.stateHash === '' ? '' : `${n.stateHash.slice(0, 12)} @ ${n.stateHashIndex}`,
+    n.stateHash === '' ? '' : `${n.stateHash.slice(0, 12)} at entry ${n.stateHashIndex}`,
     n.grpcAddress,
     n.version,
   ]);
@@ -91,7 +95,7 @@ export function clusterText(info: ClusterInfo): string {
     `cluster ${info.name} (${info.id}), ${leader}, term ${info.term}`,
     levelText(info),
     '',
-    table(['node', 'role', 'condition', 'applied', 'committed', 'state', 'gRPC', 'version'], rows),
+    table(['node', 'role', 'condition', 'applied', 'committed', 'state hash', 'gRPC', 'version'], rows),
   ];
   if (info.hashDisagreement !== '') lines.push('', `THE REPLICAS DISAGREE: ${info.hashDisagreement}`);
   return lines.join('\n');

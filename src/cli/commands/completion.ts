@@ -8,7 +8,7 @@ type Shell = (typeof SHELLS)[number];
 
 export function completionCommand(context: CliContext, root: () => CliCommand): CliCommand {
   return command('completion', 'Print a completion script for a shell.')
-    .addArgument(new Argument('<shell>', 'Name of the shell.').choices(SHELLS))
+    .addArgument(new Argument('<shell>', 'Name of the shell: bash, zsh or fish.').choices(SHELLS))
     .example('source <(gearmesh completion bash)', 'bash: add this line to ~/.bashrc')
     .example('source <(gearmesh completion zsh)', 'zsh: add this line to ~/.zshrc, after compinit')
     .example('gearmesh completion fish > ~/.config/fish/completions/gearmesh.fish', 'fish: run this once')

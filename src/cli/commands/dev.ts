@@ -105,7 +105,7 @@ function welcome(
 ): string {
   const rows = nodes.map((n) => [
     n.id,
-    n.id === leader ? 'leader' : '',
+    n.id === leader ? 'leader' : 'follower',
     n.pid,
     n.grpc,
     `http://${n.http}/metrics`,

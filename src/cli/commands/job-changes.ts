@@ -23,10 +23,27 @@ interface CancelFlags extends FilterFlags {
 const LIVE = ['scheduled', 'queued', 'running'] as const;
 const RETRYABLE = ['failed', 'cancelled', 'expired'] as const;
 
+/** Describes a command that can change several jobs. */
+interface BulkChange {
+  /** States that are selected without --state. */
+  readonly states: readonly JobState[];
+  /** Printed after the number of changed jobs. */
+  readonly done: string;
+  /** Printed after the number of skipped jobs. */
+  readonly whySkipped: string;
+}
+
+const CANCEL: BulkChange = { states: LIVE, done: 'cancelled or asked to stop', whySkipped: 'already ended' };
+const RETRY: BulkChange = {
+  states: RETRYABLE,
+  done: 'queued again',
+  whySkipped: 'unique key in use, or state changed in the meantime',
+};
+
 export function cancelCommand(context: CliContext): CliCommand {
   const cancel = command(
     'cancel',
-    'Cancel jobs. Waiting jobs end immediately; the workers of running jobs are asked to stop.',
+    'Cancel jobs. Queued and scheduled jobs end immediately; the workers of running jobs are asked to stop.',
   );
   return addClusterFlags(filters(cancel, LIVE))
     .option('--reason <TEXT>', 'Reason for the cancellation, which the worker receives.')
@@ -44,7 +61,7 @@ export function cancelCommand(context: CliContext): CliCommand {
       'Cancel all scheduled jobs of a function',
     )
     .action((id: string | undefined, flags: CancelFlags) =>
-      change(context, id, flags, LIVE, (client, job, signal) =>
+      change(context, id, flags, CANCEL, (client, job, signal) =>
         client.cancel(job, { reason: flags.reason, graceMs: flags.grace, signal }),
       ),
     );
@@ -56,7 +73,7 @@ export function retryCommand(context: CliContext): CliCommand {
     .example('gearmesh jobs retry 01JZ0000000000000000000000', 'Retry a job')
     .example('gearmesh jobs retry --function reverse --state failed', 'Retry all failed jobs of a function')
     .action((id: string | undefined, flags: FilterFlags) =>
-      change(context, id, flags, RETRYABLE, (client, job, signal) => client.retry(job, { signal })),
+      change(context, id, flags, RETRY, (client, job, signal) => client.retry(job, { signal })),
     );
 }
 
@@ -65,7 +82,9 @@ export function deleteCommand(context: CliContext): CliCommand {
   return addClusterFlags(remove.argument('<id>', 'Id of the job.'))
     .example('gearmesh jobs delete 01JZ0000000000000000000000', 'Delete a job')
     .action((id: string, flags: ClusterFlags) =>
-      change(context, id, flags, [], (client, job, signal) => client.delete(job, { signal })),
+      withClient(context, flags, async (client) =>
+        printChange(context, flags, id, await client.delete(id, { signal: context.signal })),
+      ),
     );
 }
 
@@ -84,11 +103,16 @@ function filters(each: CliCommand, states: readonly JobState[]): CliCommand {
     .option('--unique <KEY>', 'Select jobs with this unique key. Requires --function.');
 }
 
+function printChange(context: CliContext, flags: ClusterFlags, id: string, { revision }: Change): void {
+  if (flags.json) printJson(context, { job_id: id, revision });
+  else print(context, id);
+}
+
 async function change(
   context: CliContext,
   id: string | undefined,
   flags: FilterFlags,
-  states: readonly JobState[],
+  { states, done, whySkipped }: BulkChange,
   each: (client: Client, id: string, signal: AbortSignal) => Promise<Change>,
 ): Promise<void> {
   const isFiltered = [flags.function, flags.state, flags.unique].some((flag) => flag !== undefined);
@@ -104,9 +128,7 @@ async function change(
   const { signal } = context;
   await withClient(context, flags, async (client) => {
     if (id !== undefined) {
-      const { revision } = await each(client, id, signal);
-      if (flags.json) printJson(context, { job_id: id, revision });
-      else print(context, id);
+      printChange(context, flags, id, await each(client, id, signal));
       return;
     }
     const filter = { function: flags.function, states: flags.state ?? states, uniqueKey: flags.unique };
@@ -117,10 +139,7 @@ async function change(
       printJson(context, { jobs, missed, revision });
       return;
     }
-    const others =
-      missed === 0
-        ? ''
-        : `; ${counted(missed, 'was skipped because its', 'were skipped because their')} state had changed`;
-    print(context, `${counted(jobs, 'job')}${others}`);
+    const others = missed === 0 ? '' : `; ${missed} skipped (${whySkipped})`;
+    print(context, `${counted(jobs, 'job')} ${done}${others}`);
   });
 }

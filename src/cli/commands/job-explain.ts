@@ -48,7 +48,7 @@ export function explainCommand(context: CliContext): CliCommand {
           printJson(context, { job_id: job.id, function: job.function, state: job.state, reasons });
           return;
         }
-        print(context, `${job.id} of ${job.function}: ${job.state}`);
+        print(context, `job ${job.id} (function ${job.function}): ${job.state}`);
         for (const { text } of reasons) print(context, `- ${text}`);
       }),
     );

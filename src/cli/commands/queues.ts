@@ -62,13 +62,13 @@ export function queueTable(
   ]);
   const head = [
     'function',
-    'waiting',
+    'queued',
     'scheduled',
     'running',
     'succeeded',
     'failed',
     'workers',
-    'oldest',
+    'oldest queued',
     '',
   ];
   return table(withNamespace ? ['namespace', ...head] : head, rows);
@@ -97,7 +97,7 @@ function purgeCommand(context: CliContext): CliCommand {
   const states = JOB_STATES.filter((state) => state !== 'running');
   const purge = command(
     'purge',
-    'Delete the waiting jobs of a function, or the jobs that --state selects. Running jobs cannot be deleted.',
+    'Delete the queued and scheduled jobs of a function, or the jobs that --state selects. Running jobs cannot be deleted.',
   )
     .argument('<function>', 'Function of the queue.')
     .option(
@@ -106,7 +106,7 @@ function purgeCommand(context: CliContext): CliCommand {
       someOf(...states),
     );
   return addClusterFlags(purge)
-    .example('gearmesh queues purge reverse', 'Delete all waiting jobs')
+    .example('gearmesh queues purge reverse', 'Delete all queued and scheduled jobs')
     .example('gearmesh queues purge reverse --state failed', 'Delete the failed jobs')
     .action((fn: string, flags: PurgeFlags) =>
       withClient(context, flags, async (client) => {
@@ -122,7 +122,7 @@ SDK or the gRPC call SetQueueLimits (docs/api.md); there is no command for that.
 
 function dropCommand(context: CliContext): CliCommand {
   const summary =
-    'Delete a queue with its ended jobs, counters and limits. The queue must have no workers and no waiting or running jobs.';
+    'Delete a queue with its ended jobs, counters and limits. The queue must have no workers and no unfinished jobs.';
   return addClusterFlags(command('drop', summary).argument('<function>', 'Function of the queue.'))
     .note(DROP_NOTES)
     .example(

@@ -7,7 +7,10 @@ import { fieldsText, print, printJson, printNotice, table } from '../context.js'
 import { scheduleJson } from '../json-shapes.js';
 import { wholeNumber } from '../values.js';
 
-const LIST_NOTES = `There is no command that creates a schedule. Use "client.schedules.create" of the SDK, the gRPC call
+const LIST_NOTES = `The column "calendar" shows minute, hour, day of the month, month and day of the week. Three columns count the submissions
+of a schedule: those that created a job ("fired"), joined a job with the same unique key ("coalesced"), or were rejected ("skipped").
+
+There is no command that creates a schedule. Use "client.schedules.create" of the SDK, the gRPC call
 CreateSchedule (docs/api.md), or the Gearman packet SUBMIT_JOB_SCHED (docs/gearman.md).`;
 
 export function schedulesCommand(context: CliContext): CliCommand {
@@ -82,16 +85,7 @@ function scheduleTable(schedules: readonly ScheduleInfo[], withNamespace: boolea
     schedule.skipped,
     schedule.skippedBy,
   ]);
-  const head = [
-    'function',
-    'min h day mon wday',
-    'next',
-    'last',
-    'fired',
-    'coalesced',
-    'skipped',
-    'skipped by',
-  ];
+  const head = ['function', 'calendar', 'next', 'last', 'fired', 'coalesced', 'skipped', 'last skip reason'];
   return table(['id', ...(withNamespace ? ['namespace'] : []), ...head], rows);
 }
 

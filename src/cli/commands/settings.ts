@@ -50,7 +50,7 @@ without a unit. "value" is null if the node that answers runs a version without 
 function getCommand(context: CliContext): CliCommand {
   const get = command('get', 'Show settings of the cluster.').argument(
     '[name]',
-    'Name of a setting, as in docs/configuration.md. Default: all settings, with defaults and units.',
+    'Name of a setting, as in docs/configuration.md. Default: all settings, with their defaults.',
   );
   return addClusterFlags(get, { namespace: false })
     .note(GET_NOTES)
@@ -77,9 +77,8 @@ function getCommand(context: CliContext): CliCommand {
           one.name,
           show(one, value),
           one.option.show(one.option.default),
-          one.option.unit,
         ]);
-        print(context, table(['setting', 'value', 'default', 'unit'], cells));
+        print(context, table(['setting', 'value', 'default'], cells));
       }
     });
 }

@@ -5,7 +5,7 @@ import { addClusterFlags, type ClusterFlags, cliError, withClient } from '../clu
 import type { CliCommand } from '../command.js';
 import { command } from '../command.js';
 import type { CliContext } from '../context.js';
-import { print, printJson } from '../context.js';
+import { print, printJson, printNotice } from '../context.js';
 import { followJob, waitLimitOf, warnWithoutWorker } from '../follow-job.js';
 import { readPayload, waitForInput } from '../read-payload.js';
 import { dateTime, duration, metadataEntry, oneOf, wholeNumber } from '../values.js';
@@ -43,7 +43,8 @@ UTF-8, the field is in base 64 and called "result_base64" or "data_base64".
 
 Submitting again with the same --id returns the existing job instead of creating a second one. If the command cannot tell whether
 the job was accepted, for example because --timeout passed, it exits with code 9 and prints the id of the job on standard error.
-Repeat the command with this id as --id.`;
+Repeat the command with this id as --id. Do so soon: an id contains the time of its creation, and the cluster creates no job for
+an id that is older than the cluster setting jobs.dedupe-window-ms.`;
 
 export function submitCommand(context: CliContext): CliCommand {
   const submit = command('submit', 'Submit a job.')
@@ -58,7 +59,7 @@ export function submitCommand(context: CliContext): CliCommand {
     .option('--start-before <DATE-TIME>', 'Let the job expire if it has not started by this time.', dateTime)
     .option(
       '-u, --unique <KEY>',
-      'If a job of the function with this key is waiting or running, return that job instead of creating one.',
+      'If the function has an unfinished job with this unique key, return that job instead of creating one.',
     )
     .option('--id <ULID>', 'Id for the job, a ULID. Default: a new id.')
     .option('--attempts <N>', 'Maximum number of attempts, including the first one.', wholeNumber(1, 10_000))
@@ -83,10 +84,11 @@ export function submitCommand(context: CliContext): CliCommand {
     )
     .example(
       'gearmesh submit reverse "once" --unique once --json',
-      'Submit the job unless a job with this unique key is waiting or running',
+      'Submit the job unless an unfinished job has this unique key',
     )
     .action((name: string, payload: string | undefined, flags: SubmitFlags, self: CliCommand) => {
       if (flags.wait && flags.background) self.error('error: --wait and --background cannot be combined');
+      if (flags.delay && flags.at) self.error('error: --delay and --at cannot be combined');
       return submitJob(context, name, payload, flags);
     });
 }
@@ -107,6 +109,9 @@ async function submitJob(
       const done = await client.submit(name, payload, { ...options, signal: context.signal });
       if (!flags.json) {
         print(context, done.jobId);
+        if (done.disposition === 'coalesced') {
+          printNotice(context, 'no new job was created: this unfinished job has the same unique key');
+        }
         if (done.state === 'queued') await warnWithoutWorker(context, client, name, done.revision);
         return;
       }
@@ -140,6 +145,13 @@ async function submitJob(
       const isLost = error instanceof GearmeshError && error.outcome === 'UNKNOWN' && !accepted;
       if (!isLost || error.metadata.jobId === undefined) throw error;
       const { exit, message } = cliError(error);
+      if (error.reason === 'ID_TOO_OLD') {
+        throw new CliError(
+          exit,
+          message,
+          'to create a new job, submit without --id; if an earlier submission was accepted, the work is then done twice',
+        );
+      }
       throw unknownOutcome(exit === 'TIMEOUT' ? 'UNKNOWN' : exit, message, error.metadata.jobId);
     }
   });

@@ -65,6 +65,7 @@ export function workCommand(context: CliContext): CliCommand {
     json: false,
     timeout: 'Longest time to wait until a node accepts this worker, e.g. 10s. Default: no limit.',
   })
+    .showHelpAfterError('(usage: gearmesh work [options] <function> -- <command> [arguments of the command])')
     .note(NOTES)
     .example('gearmesh work reverse -- rev', 'Reverse each payload')
     .example('gearmesh work checksum --concurrency 4 -- sha256sum', 'Run up to four jobs at the same time')
@@ -105,7 +106,7 @@ async function runWorker(
   });
   worker.on('job', (report) => {
     if (flags.quiet || report.type === 'started') return;
-    const why = report.error === undefined ? '' : `: ${report.error.message.split('\n')[0]}`;
+    const why = report.error === undefined ? '' : `: ${causeOf(report.error).message.split('\n')[0]}`;
     printNotice(context, `${report.jobId} attempt ${report.attempt} ${report.type}${why}`);
   });
   worker.on('session', (report) => {
@@ -119,12 +120,17 @@ async function runWorker(
   try {
     await Promise.race([worker.start(), aborted(context.signal), startTimeout(flags.timeout)]);
     await aborted(context.signal);
-    printNotice(context, 'finishing running jobs');
+    printNotice(context, 'stopping; running jobs may finish first');
   } finally {
     await worker.stop();
     killCommands();
     process.removeListener('exit', killCommands);
   }
+}
+
+/** The SDK reports a failed command as a failure of its output stream. Returns the error of the command in that case. */
+function causeOf(error: Error): Error {
+  return error.name === 'PayloadStreamError' && error.cause instanceof Error ? error.cause : error;
 }
 
 /** Rejects with a CliError after `timeoutMs`. Stays pending if `timeoutMs` is undefined. */

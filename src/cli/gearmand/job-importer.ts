@@ -55,7 +55,7 @@ export interface JobImporterOptions {
   readonly instance: string;
   readonly functions: readonly string[];
   readonly jobList: JobList;
-  /** Ids of jobs that an earlier import may have submitted, by `jobPartOfId`. */
+  /** Ids of jobs that an earlier import may have submitted. The key is `jobPartOfId(id)`. */
   readonly importedJobs: ReadonlyMap<string, string>;
   /** Continue when the queues are empty. */
   readonly follow: boolean;
@@ -88,7 +88,8 @@ export interface ImportCounts {
  *                          └──▶ foreground: run here ──ended──▶ WORK_COMPLETE or WORK_FAIL
  *
  * A single connection keeps the order in which the gearmand assigns jobs: high before normal before low priority, oldest first.
- * To keep this order in the cluster, a job with a large payload is never submitted concurrently with other jobs of its function.
+ * To keep this order in the cluster, a background job with a large payload waits until the earlier background jobs of its
+ * function are submitted. All later jobs of the function wait for that large submission.
  */
 export class JobImporter {
   readonly counts: ImportCounts = {

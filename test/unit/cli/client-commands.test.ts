@@ -243,7 +243,8 @@ test.each([
 test.each([
   [['queues', 'purge', 'f'], 'f: 1 job deleted\n'],
   [['queues', 'drop', 'f'], 'f: deleted, with 1 ended job\n'],
-  [['jobs', 'cancel', '--function', 'f'], '1 job\n'],
+  [['jobs', 'cancel', '--function', 'f'], '1 job cancelled or asked to stop\n'],
+  [['jobs', 'retry', '--function', 'f'], '1 job queued again\n'],
 ])('the command %j reports one job in the singular', async (args, out) => {
   fixture.node.purgeQueue = fixture.node.dropQueue = async () => ({ revision: 1, value: 1 });
   expect(await gearmesh([...args, ...at()])).toMatchObject({ code: 0, out });
@@ -305,6 +306,59 @@ test('gearmesh jobs watch prints the result of a job that was submitted earlier'
   fixture.node.watchJob = async () => ({ close: () => {} });
   const late = await gearmesh(['jobs', 'watch', JOB_ID, '--timeout', '200ms', ...at()]);
   expect(late).toMatchObject({ code: 5, err: expect.stringContaining('time') });
+});
+
+test.each([
+  ['jobs cancel', 'WRONG_STATE', 7, 'cannot be cancelled: it has already ended'],
+  ['jobs retry', 'WRONG_STATE', 7, 'cannot be retried: its state must be failed, cancelled or expired'],
+  ['jobs delete', 'WRONG_STATE', 7, 'cannot be deleted before it has ended'],
+  ['jobs delete', 'NOT_FOUND', 3, 'not found'],
+  ['schedules delete', 'NOT_FOUND', 3, 'not found'],
+] as const)('gearmesh %s explains the error %s and names the id', async (words, reason, code, text) => {
+  const reject = () => Promise.reject(new GearmeshError(reason));
+  Object.assign(fixture.node, {
+    cancelJob: reject,
+    retryJob: reject,
+    deleteJob: reject,
+    deleteSchedule: reject,
+  });
+  const done = await gearmesh([...words.split(' '), JOB_ID, ...at()]);
+  expect(done).toMatchObject({ code, err: expect.stringContaining(`${JOB_ID} ${text}`) });
+});
+
+describe('gearmesh submit', () => {
+  test.each(['--background', '--wait'])(
+    '%s does not advise repeating an id that is too old',
+    async (flag) => {
+      fixture.node.submitAnswer = () => Promise.reject(new GearmeshError('ID_TOO_OLD'));
+      const { code, err } = await gearmesh(['submit', 'f', 'x', flag, '--id', JOB_ID, ...at()]);
+      expect(code).toBe(9);
+      expect(err).toContain('submit without --id');
+      expect(err).not.toContain('repeat with');
+    },
+  );
+
+  test('reports that it created no job if the unique key is in use', async () => {
+    fixture.node.submitAnswer = async () => [
+      { jobId: JOB_ID, seq: 1, disposition: 'coalesced', state: 'running', revision: 1, error: null },
+    ];
+    const done = await gearmesh(['submit', 'f', 'x', '--unique', 'k', ...at()]);
+    expect(done).toEqual({ code: 0, out: `${JOB_ID}\n`, err: expect.stringContaining('no new job') });
+  });
+
+  test('names the flags --delay and --at if both are given', async () => {
+    const done = await gearmesh([
+      'submit',
+      'f',
+      'x',
+      '--delay',
+      '1h',
+      '--at',
+      '2030-01-31T12:00:00Z',
+      ...at(),
+    ]);
+    expect(done).toMatchObject({ code: 2, err: expect.stringContaining('--delay and --at') });
+  });
 });
 
 describe('a submission without a response', () => {

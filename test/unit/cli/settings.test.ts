@@ -17,7 +17,7 @@ const settings = (...args: string[]) =>
 const changes = () => fixture.node.calls.filter(([verb]) => verb === 'changeSettings');
 
 describe('gearmesh cluster settings get', () => {
-  test('shows every replicated setting with value, default and unit', async () => {
+  test('shows every replicated setting with its value and default', async () => {
     Object.assign(fixture.node.settingsNow, {
       retentionMs: 600_000,
       jitterPermille: 300,
@@ -27,9 +27,9 @@ describe('gearmesh cluster settings get', () => {
     expect(code).toBe(0);
     const rows = out.trimEnd().split('\n');
     expect(rows.map((row) => row.split(' ')[0])).toEqual(['setting', ...REPLICATED.map(({ name }) => name)]);
-    expect(rows).toContainEqual(expect.stringMatching(/^jobs\.retention-ms +10m +1d +ms$/));
-    expect(rows).toContainEqual(expect.stringMatching(/^retry\.jitter-permille +300 +200 +permille$/));
-    expect(rows).toContainEqual(expect.stringMatching(/^limits\.blob-bytes-max +1MiB +64MiB +bytes$/));
+    expect(rows).toContainEqual(expect.stringMatching(/^jobs\.retention-ms +10m +1d$/));
+    expect(rows).toContainEqual(expect.stringMatching(/^retry\.jitter-permille +300 +200$/));
+    expect(rows).toContainEqual(expect.stringMatching(/^limits\.blob-bytes-max +1MiB +64MiB$/));
     expect(out).not.toContain('unknown');
   });
 
