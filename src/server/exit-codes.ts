@@ -15,7 +15,7 @@ export const EXIT_CODES = {
   UNKNOWN: {
     code: 9,
     meaning:
-      'outcome unknown: the change may have been applied; a submission can be repeated safely with the same --id',
+      'outcome unknown: the change may have been applied; repeat a submission with the same --id, unless the id is reported as too old',
   },
   DEFECT: { code: 70, meaning: 'internal error: a defect in Gearmesh' },
   INTERRUPTED: { code: 130, meaning: 'stopped by Ctrl-C or SIGTERM before the command was done' },

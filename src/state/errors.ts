@@ -81,9 +81,9 @@ export const ERRORS = {
     remedy: 'send the call to another node',
   },
   CANCELLED: {
-    message: 'the caller cancelled the call, or its deadline passed',
+    message: 'the caller cancelled the call or sent nothing for too long, or the deadline passed',
     retryable: true,
-    remedy: 'call again with a longer deadline',
+    remedy: 'call again; if the deadline passed, use a longer one',
   },
   UNAUTHENTICATED: {
     message: 'the caller is not authenticated',

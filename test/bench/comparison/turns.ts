@@ -19,7 +19,7 @@ const MIB = 1024 * 1024;
 const OTHERS_SHARE = 0.5;
 const SYNC_SECONDS = 2;
 /**
- * Duration of the warm-up as a multiple of `--seconds`. Servers run for weeks, so the compilation of their code in the first
+ * Duration of the first load of the warm-up, as a multiple of `--seconds`. Servers run for weeks, so the compilation of their code in the first
  * seconds must not count.
  */
 const WARM_LOADS = 4;

@@ -31,14 +31,14 @@ async function syncedBy(work: () => Promise<void>): Promise<string[]> {
   return [...opened];
 }
 
-it('makeDirectory() syncs every new level, from the top', () =>
+it('makeDirectory() syncs the parent of every new directory, from the top', () =>
   inTemporaryDirectory(async (path) => {
     const synced = await syncedBy(() => realDisk().makeDirectory(`${path}/a/b/c`));
     expect(synced.slice(-3)).toEqual([path, `${path}/a`, `${path}/a/b`]);
     expect((await fs.stat(`${path}/a/b/c`)).mode & 0o777).toBe(0o700);
   }));
 
-it('makeDirectory() also syncs the name of an existing directory, because the process that created it may have been killed', () =>
+it('makeDirectory() syncs the parent even if the directory exists, because its creator may have been killed before that sync', () =>
   inTemporaryDirectory(async (path) => {
     await fs.mkdir(`${path}/a`);
     expect(await syncedBy(() => realDisk().makeDirectory(`${path}/a`))).toEqual([path]);

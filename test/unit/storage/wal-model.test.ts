@@ -1,6 +1,6 @@
 /**
  * Compares the log with a model, with a power failure at any operation of the disk. After the next start, the data of
- * resolved calls is complete. Data of a pending call is complete, partial from its beginning, or missing. Nothing else is
+ * resolved calls is complete. Of a pending call, the log has all entries, only the first ones, or none. Nothing else is
  * found, and all entries found can be read at any time.
  */
 import fc from 'fast-check';

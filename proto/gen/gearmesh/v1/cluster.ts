@@ -92,7 +92,7 @@ export interface Cluster {
   term: number;
   /** Members of the cluster, in ascending order of their names. */
   nodes: Node[];
-  /** Nodes whose replicated states differ, and the part of the state in which they differ. Empty: no difference was found. */
+  /** Text that names the nodes whose state hashes differ, and the log index of these hashes. Empty: no difference was found. */
   hashDisagreement: string;
   /** Name of the node that sent this response. */
   answeredBy: string;
@@ -118,7 +118,10 @@ export interface Node {
   role: NodeRole;
   /** True if the answering node has a connection to this node. */
   reachable: boolean;
-  /** Time of the latest change of `reachable`. */
+  /**
+   * Time since which this node has been reachable. Absent while it is unreachable. For the answering node itself: the
+   * newest time in the log.
+   */
   reachableSince:
     | Timestamp
     | undefined;

@@ -266,8 +266,8 @@ export interface Welcome {
   /** Name of the cluster. */
   cluster: string;
   /**
-   * Longest time between two frames of the node. The interval also applies to the frames of a worker that set no
-   * `heartbeat_interval` in `hello`. After three intervals without a frame, the connection is considered lost.
+   * Longest time between two frames of the node. A worker that set no `heartbeat_interval` in `hello` must also send a
+   * frame at least this often. After three intervals without a frame, the connection is considered lost.
    */
   heartbeatInterval:
     | Duration
