@@ -82,7 +82,8 @@ export const CONSENSUS: readonly Mutant[] = [
   {
     name: "old leader's append accepted",
     rule: 'messages from a leader of an earlier term are ignored',
-    faults: ['one-way-partition', 'message-delay'],
+    // During a transfer, a delayed append of the old leader can reach its successor after the election has begun.
+    faults: ['transfer', 'message-delay'],
     edits: [
       {
         text: 'else if (m.term < this.term) {',
