@@ -24,7 +24,8 @@ function encode40Bits(value: number): string {
 const TOLERATED_SKEW_MS = 1_000;
 
 /**
- * Generates job ids: ULIDs in ascending order, unless `observe` sets the time back. The time in an id is an estimate of the cluster's time.
+ * Generates job ids: ULIDs in ascending order, unless `observe` sets the time back. The time in an id is an estimate of the
+ * cluster's time.
  *
  * The random part has 80 bits. The first id of a millisecond gets 79 random bits and a leading 0. Each further id in that
  * millisecond adds 1 to the random part. Ids of one generator are therefore unique. Ids of two generators can only be equal if
