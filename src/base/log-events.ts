@@ -70,7 +70,7 @@ export const LOG_EVENTS = {
   'state.diverged': 'the states of two nodes differ at the same log index',
   'state.set_aside':
     'the state of this node differs from the majority: its data is set aside and rebuilt from the other nodes',
-  'state.readmission_pending': 'a peer could not add this node to the cluster again yet',
+  'state.readmission_pending': 'the request to add this node back to the cluster failed; retrying',
 
   'snapshot.taken': 'snapshot taken',
   'snapshot.disk_full': 'the disk is full: a snapshot could not be stored',

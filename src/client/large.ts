@@ -38,7 +38,9 @@ export type UseBlob<R> = (opened: Opened, blob: Blob, until: number) => Promise<
 
 /**
  * Uploads a source and sends the call that uses the upload, both to the same node. After a temporary error, repeats both at
- * another node. Rejects with GearmeshError, whose `outcome` refers to the call, not to the upload.
+ * another node if the source can be read again.
+ *
+ * Rejects with GearmeshError, whose `outcome` refers to the call, not to the upload.
  */
 export async function uploadAndUse<R>(
   cursor: Cursor,
@@ -127,8 +129,8 @@ export class LargePayloads {
   }
 
   /**
-   * Uploads a payload and submits its job. If the SDK chooses the id, it does so after the upload, which may take
-   * longer than an id stays valid.
+   * Uploads a payload and submits its job. If the SDK chooses the id, it does so only after the upload, because an id could
+   * expire during a long upload.
    */
   submit(spec: JobSpec, ownId: boolean, source: Source, transfer: TransferOptions): Promise<SubmitResult> {
     let job: JobSpec = { ...spec, payload: NO_BYTES };

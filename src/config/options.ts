@@ -201,7 +201,7 @@ export const OPTIONS = {
     section: 'Peers',
     min: 32 * MiB,
     max: 4 * GiB,
-    help: 'Size of the queue of log entries and job events for each peer. When the queue is full, further messages are dropped and sent again later.',
+    help: 'Size of the queue of log entries and job events for each peer. When the queue is full, further messages are dropped. Log entries are sent again later; watchers can miss data chunks and progress reports.',
   }),
   'peer-bulk-queue-bytes': bytes(8 * MiB, {
     section: 'Peers',

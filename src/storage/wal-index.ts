@@ -24,7 +24,7 @@ interface Place {
   /** Offset in the segment of the write batch that contains entry `first`. */
   readonly position: number;
   /**
-   * Disk space in bytes from the start of the first segment that was added to the index up to `position`. Includes segments that
+   * Bytes of disk space before this place: `position`, plus the sizes of all earlier segments that were added to the index. Includes segments that
    * were released later. Never decreases from place to place.
    */
   readonly before: number;

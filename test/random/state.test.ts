@@ -558,7 +558,7 @@ describe('random histories', () => {
     expect(firings).toBeGreaterThan(RUNS / 5);
     expect(dropped).toBeGreaterThan(RUNS / 5);
     expect(spills).toBeGreaterThan(RUNS);
-    // Pages of jobs share the array `NO_MORE` in place of fields that are all 0, so no command may have written to it.
+    // Many pages of jobs share `NO_MORE`, an array of zeros. Checks that no command has written to it.
     for (let at = 0; at < JOBS_PER_PAGE * M_FIELDS; at++) expect(Object.is(NO_MORE[at], 0)).toBe(true);
   }, 600_000);
 });

@@ -174,8 +174,8 @@ export class Snapshots {
     const { core, clock, store, consensus, wal, keepLogBytes } = this.#parts;
     const began = clock.monotonicMs();
     await this.#receiver.idle;
-    // The directory format must allow the snapshot's feature level. At the first level, nothing is awaited between this check and
-    // `beginSnapshot`, so no entry can raise the level in between.
+    // Above feature level 1, the format of the data directory must be raised first. At level 1 the `await` is skipped on purpose:
+    // while it waits, an entry could raise the level, and the snapshot would no longer match the format.
     if (core.level > FIRST_LEVEL) await this.#parts.allowLevel(core.level);
     const cursor = core.beginSnapshot();
     const mark: SnapshotMark = {

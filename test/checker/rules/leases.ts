@@ -107,7 +107,7 @@ export function leaseOverlap(history: JobHistory, { tokens }: JobHistories): Vio
     // If the newer lease was observed before the outcome was reported, the rule `fence` reports the violation.
     if (newer === undefined || newerLeaseBefore(history, settle) !== undefined) continue;
     if (tokens.grantedBefore(newer.token) < firstReport(history, settle)) {
-      const text = `two leases of ${history.job} were live at the same time: ${describeEvent(settle)} was accepted, but ${describeEvent(newer)} had been granted before, because a larger token had already been observed`;
+      const text = `two leases of ${history.job} were live at the same time: ${describeEvent(settle)} was accepted, but ${describeEvent(newer)} was granted before that outcome was reported. Evidence: tokens only grow, and a larger token had already been observed by then`;
       found.push(violation('lease-overlap', text, settle, newer));
     } else if (isFinal(history, settle)) {
       const text = `${describeEvent(settle)} ended ${history.job}, but there is a lease with a larger token. Either both leases were live at the same time, or the job was assigned again after its end: ${describeEvent(newer)}`;

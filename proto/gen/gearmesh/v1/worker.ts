@@ -158,8 +158,8 @@ export interface ResumeSession {
   secret: Uint8Array;
   /**
    * Lease tokens of the jobs that are still running on this worker, and of outcomes that the cluster has not answered
-   * yet. All other leases of the session end. If the cluster knows that the worker acknowledged such a job, the attempt
-   * fails with WORKER_LOST. Otherwise the job returns to its queue, and the attempt does not count.
+   * yet. Each lease that is not listed ends. If the cluster knows that the worker acknowledged the job of that lease, the
+   * attempt fails with WORKER_LOST. Otherwise the job returns to its queue, and the attempt does not count.
    */
   heldTokens: number[];
 }
@@ -207,7 +207,7 @@ export interface JobOutcome {
   retryAfter:
     | Duration
     | undefined;
-  /** RELEASE: reason in plain text, for operators. Up to 4 KiB. */
+  /** RELEASE: reason in plain text, up to 4 KiB. This version does not show it anywhere. */
   reason: string;
   /**
    * COMPLETE, FAIL: number of data chunks that this lease sent. Clients that follow the job get the event ENDED only after
@@ -229,7 +229,7 @@ export interface FunctionsChanged {
 
 /** End of a session. */
 export interface Goodbye {
-  /** Reason in plain text, for operators. Up to 4 KiB. */
+  /** Reason in plain text. This version ignores it. */
   reason: string;
 }
 
@@ -259,7 +259,10 @@ export interface ServeFrame {
 export interface Welcome {
   /** Id of the session. */
   sessionId: number;
-  /** Secret that authenticates the worker when it resumes the session. Changes with each stream. Do not log or share it. */
+  /**
+   * Secret that authenticates the worker when it resumes the session. Use the secret of the latest `welcome`.
+   * Do not log or share it.
+   */
   secret: Uint8Array;
   /** Name of the node. */
   node: string;
@@ -523,7 +526,7 @@ export interface ReleaseJobRequest {
   jobId: string;
   /** Lease token of the job. Required. */
   leaseToken: number;
-  /** Reason in plain text, for operators. Up to 4 KiB. */
+  /** Reason in plain text, up to 4 KiB. This version does not show it anywhere. */
   reason: string;
 }
 
