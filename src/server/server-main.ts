@@ -8,6 +8,7 @@ import { paceCollector } from './collector.js';
 import { openFilesMax } from './connection-limiter.js';
 import { heapFlags } from './engine-flags.js';
 import { EXIT_CODES } from './exit-codes.js';
+import { disableFastApiCalls } from './fast-calls.js';
 import type { ServerMemory } from './memory/server-memory.js';
 import { aborted, type ProcessContext } from './process-context.js';
 import { remedyOf } from './start-errors.js';
@@ -25,6 +26,7 @@ export async function runServer(memory: ServerMemory, context: ProcessContext): 
     format: config.values['log-format'],
     node: config.id,
   });
+  disableFastApiCalls();
   paceCollector(memory.plan?.slackBytes);
   if (memory.plan !== null) log.info('process.memory', divisionOf(memory, context));
   for (const warning of config.warnings) log.warn('config.warning', {}, warning);

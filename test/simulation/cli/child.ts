@@ -1,4 +1,5 @@
 // A child process of the pool. It runs one plan at a time for its parent, and exits when the parent ends.
+import { disableFastApiCalls } from '../../../src/server/fast-calls.js';
 import { runPlan } from '../../simulator/run.js';
 import type { FromChild, ToChild } from './messages.js';
 
@@ -17,6 +18,7 @@ async function run({ plan }: ToChild): Promise<void> {
   });
 }
 
+disableFastApiCalls();
 process.on('message', (message: ToChild) => {
   run(message).catch((error: unknown) => {
     send({ type: 'broken', error: error instanceof Error ? (error.stack ?? error.message) : String(error) });
