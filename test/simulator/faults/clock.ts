@@ -40,11 +40,12 @@ export function clockFaults(context: FaultContext): Fault[] {
       node.setClock(-node.clockErrorMs);
     };
     context.runAfter(ms, correct);
-    // If this node restarts while another node is down, the cluster can no longer determine which clock is wrong. In that case
-    // the clock is corrected early.
+    // If this node restarts while another node is down or paused, the cluster can no longer determine which clock is wrong. In
+    // that case the clock is corrected early.
     const processNumber = node.processNumber;
     const isAmbiguous = (): boolean =>
-      node.processNumber !== processNumber && cluster.nodes.some((other) => other !== node && !other.up);
+      node.processNumber !== processNumber &&
+      cluster.nodes.some((other) => other !== node && (!other.up || other.paused));
     context.whenTrue(() => wrongNode !== node || isAmbiguous(), correct);
     world.note(`${node.name} wall clock is off by ${node.clockErrorMs} ms`);
     return true;
