@@ -36,7 +36,18 @@ interface Reading {
   readonly base: Base;
   /** Maximum error, milliseconds. */
   readonly error: number;
-  /** Monotonic ms at which the reading was added. */
+  /** Monotonic ms at which the request was sent, and at which the reading was added. */
+  readonly sentMs: number;
+  readonly atMs: number;
+}
+
+/** A change of a wall clock by more than `limitMs`. */
+interface Jump {
+  /** Name of the peer; null for the local clock. */
+  readonly name: string | null;
+  /** Base after the jump. */
+  readonly base: Base;
+  /** Monotonic ms at which this node noticed the jump. */
   readonly atMs: number;
 }
 
@@ -71,6 +82,7 @@ export interface ClocksParts {
 export class Clocks {
   readonly #parts: ClocksParts;
   readonly #readings = new Map<string, Reading[]>();
+  #lastJump: Jump | null = null;
   /** Base of the local clock at the last call of `judge`. */
   #judged: Base;
   /** Base of the local clock when it was last within the limit; null if it never was. */
@@ -105,7 +117,9 @@ export class Clocks {
   addReading(name: string, sentMs: number, wall: number): void {
     const now = this.#parts.clock.monotonicMs();
     const error = (now - sentMs) / 2 + WALL_RESOLUTION_MS;
-    const reading: Reading = { base: wall - (now + sentMs) / 2, error, atMs: now };
+    const reading: Reading = { base: wall - (now + sentMs) / 2, error, sentMs, atMs: now };
+    const previous = this.#readings.get(name)?.at(-1);
+    if (previous !== undefined) this.#noteJump(name, previous.base, reading.base);
     // Drop earlier readings that contradict the new one: a clock was set in between.
     const before = (this.#readings.get(name) ?? []).filter(
       (one) => Math.abs(one.base - reading.base) <= one.error + error + JUMP_MS,
@@ -134,6 +148,7 @@ export class Clocks {
     const { limitMs } = this.#parts;
     const others = this.#parts.cluster.otherVoters;
     const own = this.#own();
+    this.#noteJump(null, this.#judged, own);
     this.#judged = own;
     const known: { name: string; base: Base }[] = [];
     for (const name of others ?? []) {
@@ -188,9 +203,25 @@ export class Clocks {
     const oldest = this.#parts.clock.monotonicMs() - READING_AGE_MAX_MS;
     let best: Reading | null = null;
     for (const one of this.#readings.get(name) ?? []) {
-      if (one.atMs >= oldest && (best === null || one.error < best.error)) best = one;
+      if (one.atMs < oldest || this.#confirmsLaterJump(name, one)) continue;
+      if (best === null || one.error < best.error) best = one;
     }
     return best;
+  }
+
+  #noteJump(name: string | null, before: Base, base: Base): void {
+    const { clock, limitMs } = this.#parts;
+    if (Math.abs(base - before) > limitMs) this.#lastJump = { name, base, atMs: clock.monotonicMs() };
+  }
+
+  /**
+   * True if another clock jumped to the time of this reading after the reading was requested. The peer's clock may have been
+   * corrected in between, so the two clocks must not count as a majority until the peer's clock was read again.
+   */
+  #confirmsLaterJump(name: string, reading: Reading): boolean {
+    const jump = this.#lastJump;
+    if (jump === null || jump.name === name || reading.sentMs >= jump.atMs) return false;
+    return Math.abs(reading.base - jump.base) <= this.#parts.limitMs;
   }
 
   #own(): Base {

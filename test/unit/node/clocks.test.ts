@@ -178,6 +178,23 @@ describe("the voters' clocks", () => {
     expect(clocks.wallMs()).toBe(clock.wallMs());
   });
 
+  it.each(['this node', 'n3'])(
+    'form no majority from an old reading of a wrong clock and a later jump of the clock of %s',
+    async (second) => {
+      peers.set('n2', 3_600_000);
+      await exchange(3);
+      peers.set('n2', null);
+      if (second === 'n3') peers.set('n3', 3_600_000);
+      else clock.wallOffsetMs = 3_600_000;
+      await exchange(2);
+      expect(Math.abs(clocks.wallMs() - world.clock(0).wallMs())).toBeLessThan(10);
+      // A new reading shows that both clocks are ahead at the same time.
+      peers.set('n2', 3_600_000);
+      await exchange(1);
+      expect(Math.abs(clocks.wallMs() - world.clock(3_600_000).wallMs())).toBeLessThan(10);
+    },
+  );
+
   it('have no effect while they differ by less than the limit', async () => {
     peers.set('n2', 1_900);
     peers.set('n3', 1_900);
