@@ -9,6 +9,7 @@ const SECTIONS = [
   ['Replication', /^gearmesh_(raft|state_hash|proposal|batch|entries)_/],
   ['Disk', /^gearmesh_(wal|snapshots?|disk|spill|spilled|blobs?)(_|$)/],
   ['Peers', /^gearmesh_peer_/],
+  ['Security', /^gearmesh_(tls|access|plain)_/],
   ['The node', /./],
 ];
 

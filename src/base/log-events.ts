@@ -107,6 +107,24 @@ export const LOG_EVENTS = {
   'peer.frame_too_long': 'a frame exceeds the size limit and was not sent',
   'peer.listener_failed': 'the peer listener reported an error',
 
+  'tls.loaded': 'new certificates are in use',
+  'tls.reload_failed': 'the certificate files cannot be used; the previous certificates stay in use',
+  'tls.expiring': 'a certificate expires soon or has expired',
+  'tls.unsuitable': 'clients or other nodes will reject a certificate of this node',
+  'tls.ca_removed': 'a CA was removed: closing the connections that may depend on it',
+  'tls.handshake_failed': 'closed connections without a successful TLS handshake',
+  'tls.plain_refused': 'plain-text client on a TLS port',
+  'tls.peer_plain': 'connected to a peer without TLS, which --insecure permits',
+
+  'access.mode': 'access mode of this node',
+  'access.refused': 'rejected a call because of its credential or a missing permission',
+  'access.would_refuse': 'executed a call that only --insecure permits',
+  'access.audit': 'audit record of a change that this node received',
+  'access.admin_tokens_loaded': 'new administrator tokens are in use',
+  'access.admin_tokens_failed': 'the file with the administrator tokens cannot be used',
+  'access.keys_loaded': 'new keys of the JWT issuer are in use',
+  'access.keys_failed': 'the keys of the JWT issuer cannot be read; the previous keys stay in use',
+
   'call.encoding_failed': 'a call failed because it could not be encoded; other calls are not affected',
 
   'grpc.listening': 'the gRPC port is open',

@@ -1,21 +1,7 @@
-/** Decodes configuration files and finds white space that YAML does not accept. */
+/** Finds invalid characters in configuration files, and white space that YAML does not accept. */
 
 /** Replacement for bytes that are invalid in the encoding of the file. */
 const UNREADABLE = '\ufffd';
-
-/**
- * Decodes UTF-8 and UTF-16, with or without a byte-order mark. Every file with settings begins with an ASCII character, so a file
- * without a mark is UTF-16 if its first or second byte is zero. Line ends become `\n`.
- */
-export function decodeText(bytes: Uint8Array): string {
-  return new TextDecoder(encodingOf(bytes)).decode(bytes).replaceAll(/\r\n?/g, '\n');
-}
-
-function encodingOf([first, second]: Uint8Array): 'utf-8' | 'utf-16le' | 'utf-16be' {
-  if ((first === 0xff && second === 0xfe) || (first !== 0 && second === 0)) return 'utf-16le';
-  if ((first === 0xfe && second === 0xff) || (first === 0 && second !== undefined)) return 'utf-16be';
-  return 'utf-8';
-}
 
 /** Returns a warning with the line of the first character that could not be decoded; null if there is none. */
 export function unreadableCharacter(text: string): string | null {

@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { parseDocument } from 'yaml';
-import { decodeText, misplacedSpace, unreadableCharacter } from './file-text.js';
+import { decodeText } from '../base/decode-text.js';
+import { misplacedSpace, unreadableCharacter } from './file-text.js';
 import type { Option } from './option.js';
 import { environmentNameOf, flagOf } from './options.js';
 import { suggestion } from './similar.js';
@@ -45,6 +46,11 @@ const OTHER_ENVIRONMENT = new Set([
   'GEARMESH_CONFIG',
   'GEARMESH_ENDPOINT',
   'GEARMESH_NAMESPACE',
+  'GEARMESH_TOKEN',
+  'GEARMESH_TOKEN_FILE',
+  'GEARMESH_TLS_CA',
+  'GEARMESH_CLIENT_CERT',
+  'GEARMESH_CLIENT_KEY',
   'GEARMESH_JOB_ID',
   'GEARMESH_FUNCTION',
   'GEARMESH_ATTEMPT',

@@ -3,6 +3,8 @@
 export type Section =
   | 'Node'
   | 'Addresses'
+  | 'TLS'
+  | 'Access'
   | 'Cluster'
   | 'Storage'
   | 'Peers'

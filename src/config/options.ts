@@ -2,6 +2,7 @@ import { SETTING_BOUNDS } from '../state/setting-bounds.js';
 import { DEFAULT_SETTINGS, type Settings } from '../state/types.js';
 import type { Option } from './option.js';
 import { address, bytes, choice, count, ms, name, onOff, optionalAddress, peers, text } from './option.js';
+import { SECURITY_OPTIONS } from './security-options.js';
 
 const MiB = 2 ** 20;
 const GiB = 2 ** 30;
@@ -73,8 +74,10 @@ export const OPTIONS = {
   }),
   insecure: onOff(false, {
     section: 'Addresses',
-    help: 'Allow listen addresses other than loopback, without encryption and authentication. For trusted networks only.',
+    help: 'Allow listen addresses other than loopback, without encryption and authentication. For trusted networks only. A node with certificates then also accepts plain text. It counts unauthorised calls but executes them, unless access control is enforced for the whole cluster ("gearmesh access enforce").',
   }),
+
+  ...SECURITY_OPTIONS,
 
   peers: peers({
     section: 'Cluster',

@@ -1,4 +1,5 @@
 import type { Settings } from '../state/types.js';
+import { checkExposure } from './exposure.js';
 import type { SourceKind, Sources } from './load.js';
 import { ConfigError, loadValues } from './load.js';
 import type { Address, PeerEntry } from './option.js';
@@ -97,25 +98,8 @@ function peerList(values: Values, problems: string[]): readonly PeerEntry[] {
   return list;
 }
 
-function isLoopback(host: string): boolean {
-  return host === 'localhost' || host === '::1' || /^127(\.\d{1,3}){3}$/.test(host);
-}
-
 function isWildcard(host: string): boolean {
   return host === '0.0.0.0' || /^[0:]+$/.test(host);
-}
-
-function checkExposure(values: Values, problems: string[]): void {
-  if (values.insecure) return;
-  for (const key of ['listen-grpc', 'listen-peer', 'listen-http', 'listen-gearman'] as const) {
-    const address = values[key];
-    if (address === null || isLoopback(address.host)) continue;
-    problems.push(
-      `${key} = "${showAddress(address)}" is open to other machines, and this version has no encryption and no ` +
-        'authentication: listen on 127.0.0.1, or allow the address on a trusted network with --insecure ' +
-        '(GEARMESH_INSECURE=true, or "insecure: true" in the file)',
-    );
-  }
 }
 
 function checkTimes(values: Values, problems: string[]): void {

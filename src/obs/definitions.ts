@@ -9,6 +9,7 @@ import {
   total,
   traffic,
 } from './scraped-metric.js';
+import { SECURITY_METRICS } from './security-metrics.js';
 import type { StateReading } from './source.js';
 
 const PHASES = ['starting', 'forming', 'catching-up', 'ready', 'draining', 'stopped'];
@@ -395,4 +396,5 @@ export const SCRAPED_METRICS: readonly ScrapedMetric[] = [
   ...peers,
   ...gearman,
   ...listeners,
+  ...SECURITY_METRICS,
 ];

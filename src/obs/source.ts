@@ -26,6 +26,28 @@ export interface MetricsSource {
   /** Number of client connections refused because too many were open, by listener. */
   refusedConnections(): readonly { readonly listener: string; readonly count: number }[];
   limits(): readonly LimitReading[];
+  security(): SecurityReading;
+}
+
+export interface SecurityReading {
+  readonly ports: readonly PortReading[];
+  /** End of the validity of each file of certificates, milliseconds since 1970-01-01 UTC. */
+  readonly expiries: readonly { readonly setting: string; readonly wall: number }[];
+  readonly mode: string;
+  readonly refusals: readonly {
+    readonly code: string;
+    readonly refused: number;
+    readonly wouldRefuse: number;
+  }[];
+}
+
+/** See `PortCounts` in `src/front/types.ts`. */
+export interface PortReading {
+  readonly port: string;
+  readonly plain: number;
+  readonly handshakes: number;
+  readonly failedHandshakes: number;
+  readonly waiting: number;
 }
 
 /** Values of the replicated state on this node, and of its log and disk. */

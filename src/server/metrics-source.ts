@@ -11,7 +11,7 @@ export function metricsSource(
   node: GearmeshNode,
   transport: NetworkTransport,
   clock: Clock,
-  listeners: Pick<MetricsSource, 'gearmanConnections' | 'refusedConnections'>,
+  listeners: Pick<MetricsSource, 'gearmanConnections' | 'refusedConnections' | 'security'>,
 ): MetricsSource {
   return {
     node: config.id,

@@ -59,6 +59,10 @@ export async function runServer(memory: ServerMemory, context: ProcessContext): 
   };
   try {
     const server = await startServer(config, deps);
+    // Without certificates, SIGHUP keeps its default effect and ends the process.
+    if (config.values['tls-cert'] !== '' || config.values['tls-peer-ca'] !== '') {
+      process.on('SIGHUP', () => void server.reload());
+    }
     void server.node.ready.then(() => {
       const ignored = differentSettings(config.givenSettings, server.node.settings());
       if (ignored.length === 0) return;

@@ -1,3 +1,4 @@
+import type { Gate } from '../access/types.js';
 import type { Clock } from '../base/clock.js';
 import type { Log } from '../base/log.js';
 import type { Random } from '../base/random.js';
@@ -5,6 +6,7 @@ import { type ServerConfig, showAddress } from '../config/index.js';
 import { createGearmanServer, type GearmanServer } from '../edges/gearman/index.js';
 import { createGrpcServer } from '../edges/grpc/index.js';
 import { createHttpServer } from '../edges/http/index.js';
+import type { FrontPort } from '../front/types.js';
 import { type GearmeshNode, startNode } from '../node/index.js';
 import { createMetrics, type NodeMetrics } from '../obs/index.js';
 import { createTransport, DEFAULT_PEER_LIMITS, type NetworkTransport } from '../peer/index.js';
@@ -12,6 +14,7 @@ import type { Disk } from '../storage/index.js';
 import { ClientPorts, checkFree } from './client-ports.js';
 import { ConnectionLimiter, reservedFiles } from './connection-limiter.js';
 import { metricsSource } from './metrics-source.js';
+import { openSecurity } from './security.js';
 
 /** Services that a node uses: those of the machine in a server, simulated ones in tests. */
 export interface ServerDependencies {
@@ -30,6 +33,8 @@ export interface ServerDependencies {
 
 export interface RunningServer {
   readonly node: GearmeshNode;
+  /** Reads the certificate files again. */
+  reload(): Promise<void>;
   /** Orderly stop: rejects new calls, hands over leadership and workers, finishes running calls, then closes everything. */
   stop(): Promise<void>;
 }
@@ -38,12 +43,15 @@ export interface RunningServer {
 export async function startServer(config: ServerConfig, deps: ServerDependencies): Promise<RunningServer> {
   const { clock, log, openFilesMax: filesMax } = deps;
   const { values } = config;
+  const security = await openSecurity(config, clock, log);
+  const { front } = security;
   const connections = new ConnectionLimiter({ filesMax, clock, log });
   const { unauthenticatedMax } = DEFAULT_PEER_LIMITS;
   const transport = createTransport({
     clock,
     random: deps.random,
     listen: values['listen-peer'],
+    front: front.peer,
     name: config.id,
     log,
     limits: {
@@ -66,17 +74,32 @@ export async function startServer(config: ServerConfig, deps: ServerDependencies
     for (const address of [values['listen-grpc'], values['listen-gearman']]) {
       if (address !== null) await checkFree(address);
     }
-    const node = await wireNode(config, deps, transport, metrics, ports);
+    const node = await wireNode(config, deps, transport, metrics, ports, security.checksCallers);
     opened.push(() => node.halt());
-    const gearman = wireGearman(config, deps, node, metrics, connections);
+    const gate = security.gateOf(node);
+    const gearman = wireGearman(
+      config,
+      deps,
+      { api: node, gate, front: front.gearman },
+      metrics,
+      connections,
+    );
     metrics.attach(
       metricsSource(config, node, transport, clock, {
         gearmanConnections: () => gearman?.connections ?? 0,
         refusedConnections: () => connections.refused,
+        security: () => ({
+          ports: front.counts(),
+          expiries: front.expiries(),
+          mode: gate.mode,
+          refusals: gate.counts(),
+        }),
       }),
     );
     const http = createHttpServer({
       api: node,
+      gate,
+      front: front.http,
       listen: values['listen-http'],
       limitConnections: (server) => connections.limit('http', server),
       log,
@@ -87,6 +110,8 @@ export async function startServer(config: ServerConfig, deps: ServerDependencies
     opened.push(() => http.close());
     const grpc = createGrpcServer({
       api: node,
+      gate,
+      front: front.grpc,
       listen: showAddress(values['listen-grpc']),
       limitConnections: (server) => connections.limit('grpc', server),
       log,
@@ -99,6 +124,7 @@ export async function startServer(config: ServerConfig, deps: ServerDependencies
     if (gearman !== null) ports.add({ from: ['serving'], listen: () => gearman.listen() });
     return {
       node,
+      reload: () => front.reload(),
       async stop() {
         await ports.stop();
         await grpc.drain('the node is stopping');
@@ -108,11 +134,13 @@ export async function startServer(config: ServerConfig, deps: ServerDependencies
         await grpc.close();
         await http.close();
         metrics.close();
+        security.close();
       },
     };
   } catch (error) {
     for (const close of opened.reverse()) await close();
     metrics.close();
+    security.close();
     throw error;
   }
 }
@@ -120,7 +148,7 @@ export async function startServer(config: ServerConfig, deps: ServerDependencies
 function wireGearman(
   config: ServerConfig,
   deps: ServerDependencies,
-  node: GearmeshNode,
+  edge: { readonly api: GearmeshNode; readonly gate: Gate; readonly front: FrontPort },
   metrics: NodeMetrics,
   connections: ConnectionLimiter,
 ): GearmanServer | null {
@@ -128,7 +156,7 @@ function wireGearman(
   const listen = values['listen-gearman'];
   if (listen === null) return null;
   return createGearmanServer({
-    api: node,
+    ...edge,
     host: listen.host,
     port: listen.port,
     log: deps.log,
@@ -147,6 +175,7 @@ function wireNode(
   transport: NetworkTransport,
   metrics: NodeMetrics,
   ports: ClientPorts,
+  checksCallers: boolean,
 ): Promise<GearmeshNode> {
   const { values, advertise } = config;
   return startNode({
@@ -165,6 +194,7 @@ function wireNode(
       peer: showAddress(advertise.peer),
     },
     settings: config.settings,
+    checksCallers,
     timings: {
       electionTimeoutMs: values['election-timeout-ms'],
       heartbeatMs: values['heartbeat-ms'],

@@ -88,13 +88,13 @@ export const ERRORS = {
   UNAUTHENTICATED: {
     message: 'the caller is not authenticated',
     retryable: false,
-    remedy: 'send valid credentials (this version has no authentication and does not return this error)',
+    remedy: 'send a valid token or client certificate; the message names the problem',
   },
   PERMISSION_DENIED: {
     message: 'permission denied',
     retryable: false,
     remedy:
-      'ask an operator for the permission (this version has no permissions and does not return this error)',
+      'ask an administrator for the role that the message names; "gearmesh access whoami" shows the present grants',
   },
   INTERNAL: {
     message: 'internal error: a defect in Gearmesh',

@@ -24,9 +24,12 @@ import type {
   SessionView,
   Settings,
 } from '../../state/types.js';
+import type { AccessApi } from './access.js';
+import type { CallOptions, ChangeResult, JobReadOptions, ReadOptions } from './call-options.js';
 import type { DiskSpace } from './disk-space.js';
 
 export type { QueueName, QueuePage } from '../../state/interface.js';
+export type * from './call-options.js';
 
 /** The interface between a node and its edges (gRPC, Gearman, HTTP). Promises reject only with `GearmeshError`. */
 export interface NodeApi {
@@ -41,6 +44,7 @@ export interface NodeApi {
    * `nowhere`: every node rejects both.
    */
   readonly diskSpace: DiskSpace;
+  readonly access: AccessApi;
   /** Server time, wall ms: the newest time stamp in the log, or the clock of this node if that is later. */
   wallMs(): number;
   settings(): Settings;
@@ -56,7 +60,7 @@ export interface NodeApi {
    */
   stopWaiting(seq: number): void;
 
-  getJob(namespace: string, id: string, read: ReadOptions): Promise<JobView>;
+  getJob(namespace: string, id: string, read: JobReadOptions): Promise<JobView>;
   /** Returns the job with this seq, or the first unfinished job with this unique key, of any function. Null if none exists. */
   findJob(namespace: string, by: JobReference, read: ReadOptions): Promise<JobView | null>;
   listJobs(query: JobQuery, read: ReadOptions): Promise<JobPage>;
@@ -195,21 +199,11 @@ export interface BlobWriter {
   abort(): void;
 }
 
-export interface CallOptions {
-  readonly signal?: AbortSignal;
-}
-
 /** Identifies a job by something other than its id. */
 export type JobReference = { readonly seq: number } | { readonly uniqueKey: string };
 
 export interface SubmitOptions extends CallOptions {
   readonly allOrNothing: boolean;
-}
-
-export interface ReadOptions extends CallOptions {
-  readonly consistency: 'linearizable' | 'eventual';
-  /** Log index that the node must have applied before it reads; 0: no condition. */
-  readonly minRevision: number;
 }
 
 export interface SubmitResult {
@@ -220,12 +214,6 @@ export interface SubmitResult {
   readonly state: JobState;
   readonly revision: number;
   readonly error: GearmeshError | null;
-}
-
-export interface ChangeResult {
-  readonly revision: number;
-  /** Number of affected jobs, for calls that affect several. */
-  readonly value: number;
 }
 
 export interface ExtendResult {

@@ -106,6 +106,12 @@ export function sourceOf(
     refusedFrames: () => 6,
     gearmanConnections: () => 7,
     refusedConnections: () => [{ listener: 'grpc', count: 3 }],
+    security: () => ({
+      ports: [{ port: 'grpc', plain: 2, handshakes: 40, failedHandshakes: 1, waiting: 5 }],
+      expiries: [{ setting: 'tls-cert', wall: 1_900_000_000_000 }],
+      mode: 'count',
+      refusals: [{ code: 'PERMISSION_DENIED', refused: 4, wouldRefuse: 7 }],
+    }),
     limits: () => [
       { name: 'jobsMax', value: 20_000_000, used: 1 },
       { name: 'payloadBytesMax', value: 262_144, used: null },

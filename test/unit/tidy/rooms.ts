@@ -14,6 +14,8 @@ export interface Room {
 }
 
 const CONTRACT = 'type node/contract';
+/** What an edge knows about TLS and access control. */
+const SECURITY = ['type front/types', 'type access/types', 'type access/permissions'];
 
 export const ROOMS: Readonly<Record<string, Room>> = {
   'src/base': {
@@ -38,9 +40,14 @@ export const ROOMS: Readonly<Record<string, Room>> = {
     imports: ['base', 'type consensus/types', 'type state/stores'],
     packages: ['node:*'],
   },
+  'src/front': {
+    purpose: 'TLS for all ports: certificates, their reload, the budget of handshakes',
+    imports: ['base'],
+    packages: ['node:*'],
+  },
   'src/peer': {
     purpose: 'frames and connections between nodes',
-    imports: ['base', 'consensus'],
+    imports: ['base', 'consensus', 'type front/types'],
     packages: ['node:*', 'ws', 'msgpackr'],
   },
   'src/node': {
@@ -132,6 +139,25 @@ export const ROOMS: Readonly<Record<string, Room>> = {
     ],
     packages: ['node:*'],
   },
+  'src/access': {
+    purpose: 'identifies callers, and checks each call of `NodeApi` against their grants',
+    imports: [
+      'base',
+      'state/errors',
+      'state/types',
+      'state/access/types',
+      'state/access/names',
+      'state/access/token-text',
+      'type state/interface',
+      CONTRACT,
+    ],
+    packages: ['node:crypto'],
+  },
+  'src/access/credentials': {
+    purpose: 'credentials from outside the cluster: the file of administrator tokens, and JWTs',
+    imports: ['base', 'state/errors', 'state/access/names', 'type access/types'],
+    packages: ['node:*', 'jose'],
+  },
   'src/edges/grpc': {
     purpose: 'gRPC: decode, check, call one method of `NodeApi`, encode',
     imports: [
@@ -141,18 +167,21 @@ export const ROOMS: Readonly<Record<string, Room>> = {
       'state/limits',
       'state/setting-bounds',
       'state/types',
+      'state/access/types',
+      'state/access/names',
       CONTRACT,
+      ...SECURITY,
     ],
     packages: ['node:*', '@grpc/grpc-js', '@bufbuild/protobuf'],
   },
   'src/edges/gearman': {
     purpose: "Gearman's packets and text commands, answered through `NodeApi`",
-    imports: ['base', 'state/errors', 'state/types', CONTRACT],
+    imports: ['base', 'state/errors', 'state/types', CONTRACT, ...SECURITY],
     packages: ['node:*'],
   },
   'src/edges/http': {
     purpose: 'metrics and probes',
-    imports: ['base', CONTRACT],
+    imports: ['base', 'state/errors', CONTRACT, ...SECURITY],
     packages: ['node:*'],
   },
   'src/config': {
@@ -167,7 +196,18 @@ export const ROOMS: Readonly<Record<string, Room>> = {
   },
   'src/server': {
     purpose: 'the server process: memory, file descriptors, listeners; it connects all rooms',
-    imports: ['base', 'config', 'obs', 'storage', 'peer', 'node', 'edges/*'],
+    imports: [
+      'base',
+      'config',
+      'obs',
+      'storage',
+      'front',
+      'peer',
+      'node',
+      'access',
+      'access/credentials',
+      'edges/*',
+    ],
     packages: ['node:*'],
   },
   'src/client': {
@@ -183,8 +223,19 @@ export const ROOMS: Readonly<Record<string, Room>> = {
   'src/cli': {
     purpose:
       'the command `gearmesh`; except for `server`, `dev` and `demo`, it uses the cluster only as a client',
-    imports: ['base', 'state/errors', 'state/types', 'config', 'client', 'worker', 'server', 'edges/gearman'],
-    packages: ['node:*', 'commander'],
+    imports: [
+      'base',
+      'state/errors',
+      'state/types',
+      'state/access/audit-hash',
+      'front/identity',
+      'config',
+      'client',
+      'worker',
+      'server',
+      'edges/gearman',
+    ],
+    packages: ['node:*', 'commander', '@peculiar/x509', 'reflect-metadata'],
   },
   cmd: { purpose: 'the entry point', imports: ['cli'], packages: ['node:*'] },
   proto: {
@@ -199,7 +250,17 @@ export const ROOMS: Readonly<Record<string, Room>> = {
   },
   'test/simulator': {
     purpose: 'simulates whole clusters in virtual time, with faults; a seed determines the run',
-    imports: ['base', 'state', 'type consensus', 'storage', 'peer', 'node', 'node/snapshots', 'checker'],
+    imports: [
+      'base',
+      'state',
+      'type consensus',
+      'storage',
+      'peer',
+      'node',
+      'node/snapshots',
+      'access',
+      'checker',
+    ],
     packages: ['node:*'],
   },
 };

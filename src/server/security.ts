@@ -1,0 +1,76 @@
+import { openAdminTokenFile } from '../access/credentials/admin-token-file.js';
+import { openOidc } from '../access/credentials/oidc.js';
+import { createGate } from '../access/gate.js';
+import type { Gate } from '../access/types.js';
+import type { Clock } from '../base/clock.js';
+import type { Log } from '../base/log.js';
+import { hasCredentials } from '../config/exposure.js';
+import type { ServerConfig } from '../config/index.js';
+import { openFront } from '../front/front.js';
+import type { Front } from '../front/types.js';
+import type { GearmeshNode } from '../node/index.js';
+
+/** Certificates and credentials of a node. */
+export interface Security {
+  readonly front: Front;
+  /** True if the configuration alone makes the node reject unauthorised calls. */
+  readonly checksCallers: boolean;
+  /** Creates the access checks for the calls of this node. */
+  gateOf(node: GearmeshNode): Gate;
+  close(): void;
+}
+
+/** Reads the certificates, tokens and keys that the configuration names. Rejects if a file cannot be used. */
+export async function openSecurity(config: ServerConfig, clock: Clock, log: Log): Promise<Security> {
+  const { values, advertise } = config;
+  const { insecure } = values;
+  const opened: { close(): void }[] = [];
+  const keep = <T extends { close(): void }>(part: T): T => {
+    opened.push(part);
+    return part;
+  };
+  const close = (): void => {
+    for (const part of opened.splice(0)) part.close();
+  };
+  try {
+    const files = {
+      cert: values['tls-cert'],
+      key: values['tls-key'],
+      clientCa: values['tls-client-ca'],
+      peerCa: values['tls-peer-ca'],
+      peerCert: values['tls-peer-cert'],
+      peerKey: values['tls-peer-key'],
+    };
+    const hosts = { grpc: advertise.grpc.host, peer: advertise.peer.host };
+    const front = keep(
+      await openFront({ files, insecure, gearmanPlain: values['gearman-plain'], hosts, clock, log }),
+    );
+    const path = values['admin-token-file'];
+    const adminTokens = path === '' ? null : keep(await openAdminTokenFile({ path, clock, log }));
+    const oidc = {
+      issuer: values['oidc-issuer'],
+      audience: values['oidc-audience'],
+      jwks: values['oidc-jwks'],
+      groupsClaim: values['oidc-groups-claim'],
+      caFile: values['oidc-ca'],
+      tokenFile: values['oidc-token-file'],
+    };
+    const jwts = oidc.issuer === '' ? null : keep(await openOidc({ ...oidc, clock, log }));
+    const rules = {
+      insecure,
+      isConfigured: hasCredentials(values) || (insecure && files.cert !== ''),
+      adminTokens,
+      jwts,
+      gearmanPrincipal: values['gearman-principal'],
+    };
+    return {
+      front,
+      checksCallers: rules.isConfigured && !insecure,
+      gateOf: (node) => keep(createGate({ ...rules, api: node, source: node.accessSource, clock, log })),
+      close,
+    };
+  } catch (error) {
+    close();
+    throw error;
+  }
+}
