@@ -8,6 +8,9 @@ import { guardBytes } from './guard.js';
 import type { Sockets } from './link.js';
 import { CHANNELS, type Channel, type Hello } from './types.js';
 
+/** First byte of a TLS connection. */
+const TLS_HANDSHAKE = 0x16;
+
 /** Peer whose hello was accepted and whose other channels are not all connected yet. */
 interface PendingPeer {
   readonly token: string;
@@ -59,10 +62,11 @@ export class Acceptor {
     this.#http.on('connection', (socket: Socket) => this.#onConnection(socket));
     this.#http.on('request', (request, response) => this.#onRequest(request, response));
     this.#http.on('upgrade', (request, socket, head) => this.#onUpgrade(request, socket as Socket, head));
-    this.#http.on('clientError', (_error, socket) => {
-      if (socket.writable) this.#badRequest(socket as Socket, 'the request is not valid HTTP');
+    this.#http.on('clientError', (error, socket) => {
+      if (socket.writable) this.#badRequest(socket as Socket, this.#describeInvalid(error));
       else socket.destroy();
     });
+    context.front.attach(this.#http);
   }
 
   get port(): number {
@@ -84,8 +88,15 @@ export class Acceptor {
   close(): Promise<void> {
     return new Promise((resolve) => {
       this.#http.close(() => resolve());
-      for (const socket of this.#waiting.keys()) socket.destroy();
+      this.dropWaiting();
     });
+  }
+
+  /** Closes all connections that do not belong to an established link. */
+  dropWaiting(): void {
+    this.#context.front.dropPending();
+    this.#pendingPeers.clear();
+    for (const socket of this.#waiting.keys()) socket.destroy();
   }
 
   /** Closes the connections of peers whose hello was accepted and whose channels are not all connected yet. */
@@ -131,7 +142,17 @@ export class Acceptor {
     socket.destroy();
   }
 
-  /** Responds with status 400. If the client does not read the response, the handshake timeout closes the connection. */
+  #describeInvalid({ rawPacket }: Error & { rawPacket?: Buffer }): string {
+    // The second byte is the major version of all TLS records.
+    return !this.#context.front.hasTls && rawPacket?.[0] === TLS_HANDSHAKE && rawPacket[1] === 3
+      ? 'the other side uses TLS, but this node has no --tls-peer-ca; a node with --insecure retries in plain text'
+      : 'the request is not valid HTTP';
+  }
+
+  /**
+   * Responds with status 400. If the client does not read the response, the handshake timeout closes the connection. A node that
+   * dials with TLS recognises a node without TLS by this response.
+   */
   #badRequest(socket: Socket, reason: string): void {
     this.#context.reportDropped(remoteOf(socket), reason);
     socket.end('HTTP/1.1 400 Bad Request\r\nConnection: close\r\nContent-Length: 0\r\n\r\n', () =>
@@ -179,7 +200,30 @@ export class Acceptor {
     }
   }
 
+  /**
+   * Returns true if the connection may act as the node `name`, and closes it otherwise. Rule: the host for the check of the
+   * certificate comes from this node's own list, because the other side can write any host into its hello.
+   */
+  #authenticate(channel: ChannelSocket, name: string): boolean {
+    const { front, log } = this.#context;
+    if (!channel.isEncrypted && !front.requiresTls) return true;
+    const host = this.#context.hostOf(name);
+    const refusal =
+      host === undefined
+        ? "the name is not in this node's list of peers"
+        : front.checkHost(channel.socket, host);
+    if (refusal === null) return true;
+    log.warn('peer.refused', { peer: name, remote: remoteOf(channel.socket), refusal });
+    // One text for all reasons, so that a stranger learns neither names nor hosts.
+    channel.close(
+      CLOSE.refused,
+      "the certificate of this node is not accepted for its name and host; the peer's log has the reason",
+    );
+    return false;
+  }
+
   #onHello(control: ChannelSocket, hello: Hello): void {
+    if (!this.#authenticate(control, hello.name)) return;
     const refusal = this.#admit(hello);
     if (refusal !== null) {
       this.#context.log.warn('peer.refused', { peer: hello.name, remote: remoteOf(control.socket), refusal });
@@ -200,6 +244,11 @@ export class Acceptor {
       this.#refuse(socket, CLOSE.malformed, 'the join token matches no pending connection');
       return;
     }
+    if (socket.isEncrypted !== pending.sockets.control?.isEncrypted) {
+      this.#refuse(socket, CLOSE.malformed, 'the channels of a link must all use TLS or all use plain text');
+      return;
+    }
+    if (!this.#authenticate(socket, pending.hello.name)) return;
     pending.sockets[socket.channel] = socket;
     socket.onFrame = (frame) => this.#rejectEarlyFrame(pending, socket.channel, frame);
     socket.onEnd = (end) => this.#abandon(pending, end.code, end.text);

@@ -64,6 +64,10 @@ export class ChannelSocket {
     });
   }
 
+  get isEncrypted(): boolean {
+    return 'encrypted' in this.socket;
+  }
+
   /** Bytes accepted by `send` and not yet passed to the operating system. */
   get queued(): number {
     return this.#ws.bufferedAmount;

@@ -1,6 +1,7 @@
 import type { Clock } from '../base/clock.js';
 import type { Log } from '../base/log.js';
 import type { Random } from '../base/random.js';
+import type { PeerFront } from '../front/types.js';
 import type { PeerLimits } from './limits.js';
 import type { Hello, PeerHandler } from './types.js';
 
@@ -11,7 +12,10 @@ export interface PeerContext {
   readonly random: Random;
   readonly limits: PeerLimits;
   readonly log: Log;
+  readonly front: PeerFront;
   readonly handler: PeerHandler;
+  /** Returns the host of a node in this node's own list of peers; undefined if the list lacks the name. */
+  hostOf(name: string): string | undefined;
   /** Returns this node's current hello. */
   ownHello(): Hello;
   /** Reports a connection that was closed because of invalid or missing data. */
@@ -20,5 +24,5 @@ export interface PeerContext {
 
 /** Start of the URL path of a channel's WebSocket. The name of the channel is appended. */
 export const CHANNEL_PATH = '/gearmesh/peer/v1/';
-/** Path that returns status 200 for a plain GET while the process works. Used by `probe`. */
+/** Path that returns status 200 for a GET request while the process works. Used by `probe`. */
 export const ALIVE_PATH = '/gearmesh/peer/v1/alive';

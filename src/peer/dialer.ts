@@ -1,10 +1,11 @@
-import { get } from 'node:http';
+import type { Socket } from 'node:net';
 import WebSocket from 'ws';
 import { type ChannelEnd, ChannelSocket, CLOSE } from './channel-socket.js';
 import { encodeFrame, type WireFrame } from './codec.js';
-import { ALIVE_PATH, CHANNEL_PATH, type PeerContext } from './context.js';
+import { CHANNEL_PATH, type PeerContext } from './context.js';
 import { guardBytes } from './guard.js';
 import type { Sockets } from './link.js';
+import { codeOf, connectTls, isPlainAnswer, isTlsFailure, reasonOf } from './outgoing.js';
 import { CHANNELS, type Channel, type Hello, type LostReason, type PeerAddress } from './types.js';
 
 export type DialResult =
@@ -16,24 +17,36 @@ export type DialResult =
  * token from the listener. A `ready` frame on any channel means that all channels are connected. Until then, both nodes send only
  * frames of the handshake.
  *
- * `done` is called once, not before the constructor has returned, and not after `abort`.
+ * With TLS, no frame is sent on a channel before the peer's certificate was checked against the host of `address`.
+ *
+ * `done` is called once, not before the constructor has returned, and not after `abort`. `onAlive` is called whenever the peer has
+ * answered a TLS handshake.
  */
 export class Dial {
   readonly #context: PeerContext;
   readonly #address: PeerAddress;
   readonly #done: (result: DialResult) => void;
+  readonly #onAlive: () => void;
   readonly #websockets: WebSocket[] = [];
   readonly #sockets: Partial<Record<Channel, ChannelSocket>> = {};
   readonly #removeGuards: (() => void)[] = [];
   readonly #cancelTimeout: () => void;
   #hello: Hello | null = null;
   #token = '';
+  #usesTls: boolean;
   #isEnded = false;
 
-  constructor(context: PeerContext, address: PeerAddress, done: (result: DialResult) => void) {
+  constructor(
+    context: PeerContext,
+    address: PeerAddress,
+    onAlive: () => void,
+    done: (result: DialResult) => void,
+  ) {
     this.#context = context;
     this.#address = address;
     this.#done = done;
+    this.#onAlive = onAlive;
+    this.#usesTls = context.front.hasTls;
     const ms = context.limits.handshakeTimeoutMs;
     const timer = context.clock.setTimer(ms, () => this.#fail('timeout', `no response within ${ms} ms`));
     this.#cancelTimeout = () => timer.cancel();
@@ -47,10 +60,16 @@ export class Dial {
   }
 
   #open(channel: Channel): void {
-    const { clock, limits } = this.#context;
+    const { clock, limits, front } = this.#context;
+    let tls: Socket | null = null;
+    const createConnection = (): Socket => {
+      tls = connectTls(front, this.#address, this.#onAlive);
+      return tls;
+    };
     let ws: WebSocket;
     try {
       ws = new WebSocket(`ws://${authority(this.#address)}${CHANNEL_PATH}${channel}`, {
+        createConnection: this.#usesTls ? createConnection : undefined,
         perMessageDeflate: false,
         maxPayload: limits.frameBytesMax[channel],
         skipUTF8Validation: true,
@@ -65,8 +84,7 @@ export class Dial {
       return;
     }
     this.#websockets.push(ws);
-    const onEarlyError = (error: Error) =>
-      this.#fail(reasonOf(error), `${channel}: ${error.message || codeOf(error)}`);
+    const onEarlyError = (error: Error) => this.#onOpenFailed(channel, tls, error);
     ws.on('error', onEarlyError);
     ws.once('upgrade', (response) => {
       ws.off('error', onEarlyError);
@@ -84,6 +102,26 @@ export class Dial {
       socket.onEnd = (end) => this.#onEnd(channel, end);
       ws.once('open', () => socket.send(encodeFrame(this.#firstFrame(channel))));
     });
+  }
+
+  /** Handles an error before the WebSocket of a channel is open. `tls`: its socket; null in plain text. */
+  #onOpenFailed(channel: Channel, tls: Socket | null, error: Error): void {
+    if (this.#isEnded) return;
+    const { front } = this.#context;
+    if (tls === null || !isTlsFailure(tls, error)) {
+      this.#fail(reasonOf(error), `${channel}: ${error.message || codeOf(error)}${hintFor(tls, error)}`);
+    } else if (channel !== 'control' || !isPlainAnswer(error)) {
+      this.#fail('rejected', `${channel}: ${front.explain(error)}`);
+    } else if (front.requiresTls) {
+      this.#fail(
+        'rejected',
+        'the peer does not use TLS; give it certificates and --tls-peer-ca, or start this node with --insecure',
+      );
+    } else {
+      // Rule: only an answer that is not TLS leads to plain text. A certificate error or a closed connection never does.
+      this.#usesTls = false;
+      this.#open('control');
+    }
   }
 
   #firstFrame(channel: Channel): WireFrame {
@@ -158,43 +196,14 @@ export class Dial {
   }
 }
 
-export type AliveResult = 'alive' | 'refused' | 'timeout' | 'closed';
-
-/** Checks if the process behind a peer's listener responds. Closes the connection afterwards. */
-export function checkAlive(
-  context: PeerContext,
-  address: PeerAddress,
-  timeoutMs: number,
-): Promise<AliveResult> {
-  return new Promise((resolve) => {
-    const request = get({
-      host: address.host,
-      port: address.port,
-      path: ALIVE_PATH,
-      agent: false,
-      headers: { connection: 'close' },
-    });
-    const finish = (result: AliveResult) => {
-      timer.cancel();
-      resolve(result);
-      request.destroy();
-    };
-    const timer = context.clock.setTimer(timeoutMs, () => finish('timeout'));
-    request.on('response', (response) => finish(response.statusCode === 200 ? 'alive' : 'closed'));
-    request.on('error', (error) => finish(reasonOf(error) === 'refused' ? 'refused' : 'closed'));
-  });
+/** Names the likely cause if the peer ended the connection without a reason; otherwise returns ''. */
+function hintFor(tls: Socket | null, error: Error): string {
+  if (!['ECONNRESET', 'EPIPE'].includes(codeOf(error))) return '';
+  return tls === null
+    ? '; if the peer is running, it may require TLS: give this node certificates and --tls-peer-ca'
+    : "; if the peer is running, it may have rejected the certificate of this node: see the peer's log";
 }
 
 export function authority(address: { readonly host: string; readonly port: number }): string {
   return address.host.includes(':') ? `[${address.host}]:${address.port}` : `${address.host}:${address.port}`;
-}
-
-function reasonOf(error: Error): LostReason {
-  const code = codeOf(error);
-  if (code === 'ECONNREFUSED') return 'refused';
-  return code === 'ETIMEDOUT' ? 'timeout' : 'closed';
-}
-
-function codeOf(error: Error): string {
-  return 'code' in error && typeof error.code === 'string' ? error.code : error.name;
 }

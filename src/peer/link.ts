@@ -63,6 +63,11 @@ export class Link {
     return !this.#isEnded;
   }
 
+  /** The three connections are all encrypted or all in plain text. */
+  get isEncrypted(): boolean {
+    return this.#sockets.control.isEncrypted;
+  }
+
   queued(channel: Channel): number {
     return this.#sockets[channel].queued;
   }

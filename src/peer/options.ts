@@ -1,6 +1,7 @@
 import type { Clock } from '../base/clock.js';
 import type { Log } from '../base/log.js';
 import type { Random } from '../base/random.js';
+import type { PeerFront } from '../front/types.js';
 import type { PeerLimits } from './limits.js';
 import type { Channel, Transport } from './types.js';
 
@@ -13,6 +14,8 @@ export interface TransportOptions {
   readonly random?: Random;
   /** Port 0 selects a free port, see `NetworkTransport.port`. */
   readonly listen: { readonly host: string; readonly port: number };
+  /** TLS for the connections that this node accepts and opens. */
+  readonly front: PeerFront;
   /** Name of this node. Of two nodes, the one whose name sorts first dials the other. */
   readonly name: string;
   readonly log: Log;

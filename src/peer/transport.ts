@@ -3,12 +3,15 @@ import type { Clock, Timer } from '../base/clock.js';
 import { invariant } from '../base/invariant.js';
 import type { Log } from '../base/log.js';
 import { type Random, systemRandom } from '../base/random.js';
+import type { PeerFront } from '../front/types.js';
 import { Acceptor } from './acceptor.js';
+import { checkAlive } from './alive.js';
 import { CLOSE } from './channel-socket.js';
 import type { PeerContext } from './context.js';
-import { authority, checkAlive, Dial, type DialResult } from './dialer.js';
+import { authority, Dial, type DialResult } from './dialer.js';
 import { DEFAULT_PEER_LIMITS, type PeerLimits } from './limits.js';
 import { Link, type Sockets, type Tally } from './link.js';
+import { LinkRenewal } from './link-renewal.js';
 import type { NetworkTransport, PeerTraffic, TransportOptions } from './options.js';
 import {
   CHANNELS,
@@ -31,7 +34,7 @@ interface Peer {
   failures: number;
   /** Text of the last failure that was logged as a warning. A repetition is logged at debug level. */
   lastLoggedText: string;
-  probes: ((connected: boolean) => void)[];
+  probes: ((isAlive: boolean) => void)[];
 }
 
 /** Minimum interval between two log lines about dropped connections, in milliseconds. */
@@ -45,6 +48,8 @@ export class PeerTransport implements NetworkTransport {
   readonly #limits: PeerLimits;
   readonly #name: string;
   readonly #listen: { readonly host: string; readonly port: number };
+  readonly #front: PeerFront;
+  readonly #renewal: LinkRenewal;
   readonly #peers = new Map<string, Peer>();
   readonly #links = new Map<string, Link>();
   readonly #tallies = new Map<string, Record<Channel, Tally>>();
@@ -63,6 +68,13 @@ export class PeerTransport implements NetworkTransport {
     this.#log = options.log;
     this.#name = options.name;
     this.#listen = options.listen;
+    this.#front = options.front;
+    this.#renewal = new LinkRenewal({
+      clock: this.#clock,
+      ownName: this.#name,
+      peers: this.#peers,
+      links: this.#links,
+    });
     this.#limits = { ...DEFAULT_PEER_LIMITS, ...options.limits };
     for (const channel of CHANNELS) {
       const frame = this.#limits.frameBytesMax[channel];
@@ -95,7 +107,9 @@ export class PeerTransport implements NetworkTransport {
       random: this.#random,
       limits: this.#limits,
       log: this.#log,
+      front: this.#front,
       handler,
+      hostOf: (name) => this.#peers.get(name)?.address.host,
       ownHello: () => {
         invariant(this.#hello !== null, 'setHello is called before the first connection');
         return this.#hello;
@@ -109,6 +123,7 @@ export class PeerTransport implements NetworkTransport {
     );
     await this.#acceptor.listen(this.#listen.host, this.#listen.port);
     this.#context = context;
+    this.#front.onCaRemoved(() => this.#onCaRemoved());
     for (const [name, peer] of this.#peers) this.#dial(name, peer);
   }
 
@@ -128,6 +143,18 @@ export class PeerTransport implements NetworkTransport {
     this.#acceptor?.endPendingPeers(reason);
     for (const peer of this.#peers.values()) this.#stopDialing(peer);
     for (const link of [...this.#links.values()]) link.end(CLOSE.goingAway, 'closed', reason);
+  }
+
+  /** Connection attempts start again at once, because their certificates may have been checked against the removed CA. */
+  #onCaRemoved(): void {
+    if (this.#closed) return;
+    this.#acceptor?.dropWaiting();
+    for (const [name, peer] of this.#peers) {
+      peer.dial?.abort();
+      peer.dial = null;
+      this.#dial(name, peer);
+    }
+    this.#renewal.start();
   }
 
   setPeers(peers: readonly PeerAddress[]): void {
@@ -214,6 +241,7 @@ export class PeerTransport implements NetworkTransport {
   async close(): Promise<void> {
     if (this.#closed) return;
     this.#closed = true;
+    this.#renewal.stop();
     for (const peer of this.#peers.values()) this.#stopDialing(peer);
     for (const link of [...this.#links.values()])
       link.end(CLOSE.goingAway, 'closed', 'the node is shutting down');
@@ -248,6 +276,7 @@ export class PeerTransport implements NetworkTransport {
     const peer = this.#peers.get(link.name);
     if (peer !== undefined) peer.lastLoggedText = '';
     this.#log.info('peer.connected', { peer: link.name, address: hello.peer, version: hello.version });
+    if (this.#front.hasTls && !link.isEncrypted) this.#log.warn('tls.peer_plain', { peer: link.name });
     context.handler.connected(link.name, hello);
     if (peer !== undefined) settleProbes(peer, link.up);
   }
@@ -285,7 +314,8 @@ export class PeerTransport implements NetworkTransport {
       return;
     peer.backoff?.cancel();
     peer.backoff = null;
-    peer.dial = new Dial(context, peer.address, (result) => {
+    const onAlive = (): void => settleProbes(peer, true);
+    peer.dial = new Dial(context, peer.address, onAlive, (result) => {
       peer.dial = null;
       this.#onDialEnd(context, name, peer, result);
     });
@@ -330,10 +360,10 @@ export class PeerTransport implements NetworkTransport {
   #probeByDial(name: string, peer: Peer, timeoutMs: number): Promise<boolean> {
     return new Promise((resolve) => {
       const timer = this.#clock.setTimer(timeoutMs, () => answer(false));
-      const answer = (connected: boolean) => {
+      const answer = (isAlive: boolean) => {
         timer.cancel();
         peer.probes = peer.probes.filter((probe) => probe !== answer);
-        resolve(connected);
+        resolve(isAlive);
       };
       peer.probes.push(answer);
       this.#dial(name, peer);
@@ -352,8 +382,8 @@ export class PeerTransport implements NetworkTransport {
   }
 }
 
-function settleProbes(peer: Peer, connected: boolean): void {
-  for (const answer of peer.probes.splice(0)) answer(connected);
+function settleProbes(peer: Peer, isAlive: boolean): void {
+  for (const answer of peer.probes.splice(0)) answer(isAlive);
 }
 
 function newTally(): Tally {

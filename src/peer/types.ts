@@ -168,7 +168,8 @@ export interface Transport {
   listen(handler: PeerHandler): Promise<void>;
   /**
    * Replaces the set of peers that this node connects to, and ends the connections to peers that are no longer in it. This
-   * node's own name is ignored. The set does not limit which nodes may connect: `PeerHandler.hello` decides that.
+   * node's own name is ignored. With TLS, a node can connect only if it is in the set and its certificate is valid for its host
+   * in the set. In plain text, only `PeerHandler.hello` decides which nodes may connect.
    */
   setPeers(peers: readonly PeerAddress[]): void;
   /**
@@ -190,7 +191,10 @@ export interface Transport {
   queued(to: string, channel: Channel): number;
   isConnected(name: string): boolean;
   hello(name: string): Hello | null;
-  /** Checks at once, without waiting for a backoff, if the peer responds. Resolves to true if it does within `timeoutMs`. */
+  /**
+   * Checks at once, without waiting for a backoff, if the peer responds. Resolves to true if it does within `timeoutMs`. An answer
+   * to a TLS handshake counts as a response, even if the handshake fails.
+   */
   probe(name: string, timeoutMs: number): Promise<boolean>;
   close(): Promise<void>;
 }

@@ -1,9 +1,12 @@
 import { connect, type Socket } from 'node:net';
 import WebSocket from 'ws';
+import type { Clock } from '../../../src/base/clock.js';
 import { systemClock } from '../../../src/base/system-clock.js';
+import { plainPort } from '../../../src/front/plain-port.js';
+import type { PeerFront } from '../../../src/front/types.js';
 import { decodeFrame, encodeFrame, type WireFrame } from '../../../src/peer/codec.js';
 import { createTransport, type NetworkTransport, type PeerLimits } from '../../../src/peer/index.js';
-import type { Hello, LostReason, PeerFrame } from '../../../src/peer/types.js';
+import type { Channel, Hello, LostReason, PeerFrame } from '../../../src/peer/types.js';
 import { type LogLine, logTo } from '../../support/log.js';
 
 export type Seen =
@@ -58,6 +61,14 @@ export function helloOf(name: string, more: Partial<Hello> = {}): Hello {
   };
 }
 
+export interface NodeSetup {
+  readonly port?: number;
+  readonly limits?: Partial<PeerLimits>;
+  readonly hello?: Partial<Hello>;
+  readonly front?: PeerFront;
+  readonly clock?: Clock;
+}
+
 export class TestNode {
   readonly name: string;
   readonly transport: NetworkTransport;
@@ -67,10 +78,12 @@ export class TestNode {
   judge: (hello: Hello) => string | null = () => null;
   onFrame: (frame: PeerFrame) => void = () => {};
 
-  constructor(name: string, port = 0, limits: Partial<PeerLimits> = {}, hello: Partial<Hello> = {}) {
+  constructor(name: string, setup: NodeSetup) {
+    const { port = 0, limits = {}, hello = {}, front = plainPort(), clock = systemClock } = setup;
     this.name = name;
     this.transport = createTransport({
-      clock: systemClock,
+      clock,
+      front,
       listen: { host: '127.0.0.1', port },
       name,
       log: logTo((line) => this.log.add(line)),
@@ -110,15 +123,17 @@ export class TestNode {
   }
 }
 
-/** A peer that the test controls. It opens three plain WebSockets and performs the handshake of the dialing side. */
+/** A peer that the test controls. It opens three WebSockets and performs the handshake of the dialing side. */
 export class ScriptedPeer {
   readonly frames = new EventList<WireFrame>();
   readonly sockets: Record<'control' | 'data' | 'bulk', WebSocket>;
   readonly closed: Record<'control' | 'data' | 'bulk', Promise<string>>;
 
-  constructor(port: number) {
-    const open = (channel: string) => {
-      const ws = new WebSocket(`ws://127.0.0.1:${port}/gearmesh/peer/v1/${channel}`);
+  /** `fronts` open the connections. A channel without one uses plain text. */
+  constructor(port: number, fronts: Partial<Record<Channel, PeerFront>> = {}) {
+    const open = (channel: Channel) => {
+      const createConnection = () => (fronts[channel] ?? plainPort()).connect('127.0.0.1', port);
+      const ws = new WebSocket(`ws://127.0.0.1:${port}/gearmesh/peer/v1/${channel}`, { createConnection });
       ws.on('error', () => {});
       ws.on('message', (data) =>
         this.frames.add(decodeFrame(data as Buffer, { frameValuesMax: 100_000, frameDepthMax: 32 })),
@@ -160,11 +175,8 @@ export class ScriptedPeer {
 export class Fixture {
   readonly #closers: (() => Promise<void> | void)[] = [];
 
-  async node(
-    name: string,
-    o: { port?: number; limits?: Partial<PeerLimits>; hello?: Partial<Hello> } = {},
-  ): Promise<TestNode> {
-    const node = await new TestNode(name, o.port, o.limits, o.hello).listen();
+  async node(name: string, setup: NodeSetup = {}): Promise<TestNode> {
+    const node = await new TestNode(name, setup).listen();
     this.onClose(() => node.transport.close());
     return node;
   }

@@ -1,0 +1,36 @@
+import { get } from 'node:http';
+import { ALIVE_PATH, type PeerContext } from './context.js';
+import { connectTls, reasonOf } from './outgoing.js';
+import type { PeerAddress } from './types.js';
+
+type AliveResult = 'alive' | 'refused' | 'timeout' | 'closed';
+
+/**
+ * Checks if the process behind a peer's listener responds. Closes the connection afterwards. With TLS, any answer to the
+ * handshake counts, so the result takes no more round trips than in plain text and does not depend on certificates.
+ */
+export function checkAlive(
+  { front, clock }: PeerContext,
+  address: PeerAddress,
+  timeoutMs: number,
+): Promise<AliveResult> {
+  return new Promise((resolve) => {
+    const request = get({
+      host: address.host,
+      port: address.port,
+      path: ALIVE_PATH,
+      headers: { connection: 'close' },
+      ...(front.hasTls
+        ? { createConnection: () => connectTls(front, address, () => resolve('alive')) }
+        : { agent: false }),
+    });
+    const finish = (result: AliveResult) => {
+      timer.cancel();
+      resolve(result);
+      request.destroy();
+    };
+    const timer = clock.setTimer(timeoutMs, () => finish('timeout'));
+    request.on('response', (response) => finish(response.statusCode === 200 ? 'alive' : 'closed'));
+    request.on('error', (error) => finish(reasonOf(error) === 'refused' ? 'refused' : 'closed'));
+  });
+}
