@@ -1,3 +1,5 @@
+import { isIP, isIPv4 } from 'node:net';
+
 /** Address forms of gRPC, e.g. `dns:///n1:7730` or `unix:/run/gearmesh.sock`. */
 const GRPC_TARGET = /^(dns|ipv4|ipv6|unix):(?!\d+$)./i;
 const HOST_AND_PORT = /^(\[[0-9a-f:.%]+\]|[^\s:/@[\]]+):(\d{1,5})$/i;
@@ -21,6 +23,23 @@ export function addressProblem(endpoint: string): string | null {
   const port = Number(HOST_AND_PORT.exec(endpoint)?.[2] ?? 0);
   if (port >= 1 && port <= 65_535) return null;
   return `'${endpoint}' is not host:port${advice(endpoint)}`;
+}
+
+/** Returns the hosts of a valid endpoint, without brackets. Only the forms `ipv4:` and `ipv6:` can have several. */
+export function hostsOf(endpoint: string): string[] {
+  const scheme = GRPC_TARGET.exec(endpoint)?.[1];
+  if (scheme === 'unix') return ['localhost'];
+  const list = scheme === undefined ? endpoint : endpoint.replace(/^\w+:(\/\/[^/]*\/)?/, '');
+  return list
+    .split(',')
+    .map((one) => (isIP(one) === 0 ? one.replace(/:\d+$/, '').replace(/^\[|\]$/g, '') : one));
+}
+
+/** True if connections to a valid endpoint stay on this machine. */
+export function isLoopback(endpoint: string): boolean {
+  return hostsOf(endpoint).every(
+    (host) => host === 'localhost' || host === '::1' || (isIPv4(host) && host.startsWith('127.')),
+  );
 }
 
 function advice(endpoint: string): string {

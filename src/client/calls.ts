@@ -1,14 +1,16 @@
 import {
   type ClientDuplexStream,
   type ClientReadableStream,
+  connectivityState,
   type Client as GrpcClient,
-  Metadata,
   type ServiceError,
 } from '@grpc/grpc-js';
+import { ConnectError } from './connect-error.js';
 import type { Cursor } from './endpoints.js';
 import { AbortedError, type GearmeshError, timedOut } from './errors.js';
 import { FullDisks } from './full-disks.js';
-import { countLongCall } from './link.js';
+import { countLongCall, metadataFor } from './link.js';
+import { Renewal } from './renewal.js';
 import { errorOfCall, isRetryable } from './status.js';
 import { timerMs } from './timers.js';
 import type { CallOptions } from './types.js';
@@ -49,6 +51,7 @@ export async function unary<Q, R>(
   const bytes = method.requestSerialize(request); // outside the loop: an encoding error must not count as a lost connection
   const until = performance.now() + (options.timeoutMs ?? calls.timeoutMs);
   const full = new FullDisks(cursor.endpoints);
+  const renewal = new Renewal(cursor);
   let inDoubt = false;
   const withOutcome = (error: GearmeshError): GearmeshError => {
     if (retrySafety === 'read') return error.certain();
@@ -57,7 +60,7 @@ export async function unary<Q, R>(
   for (let tries = 0; ; tries++) {
     let endpoint = -1;
     try {
-      const opened = await cursor.open(until, tries, signal);
+      const opened = await renewal.open(until, tries, signal);
       endpoint = opened.endpoint;
       const answer = await callOnce(opened.client, method, bytes, until, signal);
       cursor.succeeded(endpoint);
@@ -66,9 +69,9 @@ export async function unary<Q, R>(
       const error = thrown as GearmeshError;
       const unknown = error.outcome === 'UNKNOWN';
       inDoubt ||= unknown;
-      const isTemporary = isRetryable(error) || full.mayFitElsewhere(error, endpoint);
-      const canRetry = endpoint >= 0 && isTemporary && (retrySafety !== 'once' || !unknown);
-      if (!canRetry) throw withOutcome(error);
+      if (endpoint < 0 || (retrySafety === 'once' && unknown)) throw withOutcome(error);
+      if (renewal.shouldRepeat(error)) continue;
+      if (!isRetryable(error) && !full.mayFitElsewhere(error, endpoint)) throw withOutcome(error);
       cursor.failed(endpoint);
       if (performance.now() >= until) throw withOutcome(error);
     }
@@ -87,6 +90,9 @@ export function callOnce<Q, R>(
   until: number,
   signal: AbortSignal | undefined,
 ): Promise<R> {
+  if (client.getChannel().getConnectivityState(false) === connectivityState.SHUTDOWN) {
+    return Promise.reject(new ConnectError('the connection was closed before the call', false));
+  }
   return new Promise((resolve, reject) => {
     const onAbort = (): void => call.cancel();
     const call = client.makeUnaryRequest(
@@ -94,7 +100,7 @@ export function callOnce<Q, R>(
       identity,
       method.responseDeserialize,
       request,
-      new Metadata(),
+      metadataFor(client),
       { deadline: Date.now() + timerMs(Math.max(0, until - performance.now())) },
       (error: ServiceError | null, value?: R) => {
         signal?.removeEventListener('abort', onAbort);
@@ -122,7 +128,7 @@ export function serverStream<Q, R>(
     identity,
     method.responseDeserialize,
     method.requestSerialize(request),
-    new Metadata(),
+    metadataFor(client),
   );
   countLongCall(client, stream);
   return stream;
@@ -133,6 +139,6 @@ export function duplex<Q, R>(client: GrpcClient, method: Method<Q, R>): ClientDu
     method.path,
     method.requestSerialize,
     method.responseDeserialize,
-    new Metadata(),
+    metadataFor(client),
   );
 }

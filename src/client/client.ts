@@ -1,10 +1,11 @@
-import { credentials } from '@grpc/grpc-js';
 import { JobView } from '../../proto/gen/gearmesh/v1/common.js';
 import { JobOrder, JobServiceService, type JobSpec } from '../../proto/gen/gearmesh/v1/job.js';
+import { Access } from './access.js';
 import { endpointList } from './addresses.js';
 import { type Calls, unary } from './calls.js';
 import { Cluster } from './cluster.js';
 import { fromJob, toConsistency, toDuration, toSpec, toState } from './convert.js';
+import { Credentials } from './credentials.js';
 import { Cursor, EndpointPool } from './endpoints.js';
 import { AbortedError, closedError, GearmeshError } from './errors.js';
 import { LargePayloads, PAYLOAD_BYTES_MAX } from './large.js';
@@ -99,6 +100,7 @@ export class Client {
   readonly queues: Queues;
   readonly schedules: Schedules;
   readonly cluster: Cluster;
+  readonly access: Access;
   readonly #pool: EndpointPool;
   readonly #calls: Calls;
   readonly #ids = new JobIdGenerator();
@@ -117,7 +119,7 @@ export class Client {
     this.#timeoutMs = positive('timeoutMs', options.timeoutMs ?? TIMEOUT_MS);
     this.#pool = new EndpointPool({
       endpoints,
-      credentials: options.credentials ?? credentials.createInsecure(),
+      credentials: new Credentials(options, endpoints),
       channelOptions: options.channelOptions ?? {},
       connectTimeoutMs: positive('connectTimeoutMs', options.connectTimeoutMs ?? CONNECT_TIMEOUT_MS),
       refusedMs: positiveIfSet('refusedMs', options.refusedMs),
@@ -140,6 +142,7 @@ export class Client {
     this.queues = new Queues(this.#calls, this.namespace);
     this.schedules = new Schedules(this.#calls, this.#ids, this.namespace);
     this.cluster = new Cluster(this.#calls);
+    this.access = new Access(this.#calls, this.namespace);
   }
 
   /**
@@ -368,16 +371,16 @@ export class Client {
 
   /** Sends the payload in the message, or uploads it first if it exceeds the cluster's limit for messages. */
   #submitBytes(spec: JobSpec, ownId: boolean, options: CallOptions): Promise<SubmitResult> {
-    const large = (): Promise<SubmitResult> =>
-      this.#submitLarge(spec, ownId, bytesSource(spec.payload), options);
-    if (spec.payload.length > this.#large.inlineBytesMax) return large();
+    if (spec.payload.length > this.#large.inlineBytesMax)
+      return this.#submitLarge(spec, ownId, bytesSource(spec.payload), options);
     const { timeoutMs, signal } = options;
     if (this.#closed) return Promise.reject(closedError('NOT_APPLIED'));
     if (signal?.aborted) return Promise.reject(new AbortedError(signal, 'NOT_APPLIED'));
     const until = performance.now() + (timeoutMs ?? this.#timeoutMs);
     return new Promise((resolve, reject) => {
       const job = new SingleJob(spec, until, ownId, resolve, (error) => {
-        if (this.#large.learnInlineLimit(error)) resolve(large());
+        if (this.#large.learnInlineLimit(error))
+          resolve(this.#submitLarge(spec, ownId, bytesSource(spec.payload), options));
         else reject(error);
       });
       const lane = this.#lane();

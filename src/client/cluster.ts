@@ -95,6 +95,7 @@ export class Cluster {
     const { signal, timeoutMs, confirm = false } = options;
     const method = ClusterServiceService.recoverNode;
     const began = performance.now();
+    await this.#calls.cursor.pool.updateCredentials();
     const { client } = await this.#calls.cursor.open(began + (timeoutMs ?? this.#calls.timeoutMs), 0, signal);
     const request = method.requestSerialize({ node, confirm });
     const { asOf, ...found } = await callOnce(
@@ -114,6 +115,7 @@ export class Cluster {
   async replace(node: string, options: ReplaceOptions = {}): Promise<{ readonly revision: string }> {
     const { signal, onProgress } = options;
     const until = performance.now() + (options.timeoutMs ?? this.#calls.timeoutMs);
+    await this.#calls.cursor.pool.updateCredentials();
     const { client } = await this.#calls.cursor.open(until, 0, signal);
     return new Promise((resolve, reject) => {
       const stream = serverStream(client, ClusterServiceService.replaceNode, { node });

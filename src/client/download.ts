@@ -8,6 +8,7 @@ import {
 import { serverStream } from './calls.js';
 import type { Cursor } from './endpoints.js';
 import { AbortedError, GearmeshError, timedOut } from './errors.js';
+import { Renewal } from './renewal.js';
 import { type CallStatus, errorOfCall, isRetryable } from './status.js';
 import { timerMs } from './timers.js';
 
@@ -37,11 +38,12 @@ export async function* download(
 ): AsyncGenerator<Uint8Array, void, undefined> {
   const hash = createHash('sha256');
   let sha256 = Buffer.alloc(0);
+  const renewal = new Renewal(o.cursor);
   let offset = 0;
   let until = performance.now() + o.idleMs;
   for (let tries = 0; ; tries++) {
-    let opened = await o.cursor.open(until, tries, o.signal);
-    while (!opened.link.hasRoom(opened.client)) opened = await o.cursor.open(until, tries, o.signal);
+    let opened = await renewal.open(until, tries, o.signal);
+    while (!opened.link.hasRoom(opened.client)) opened = await renewal.open(until, tries, o.signal);
     const { client, endpoint } = opened;
     const part = target.part === 'payload' ? PayloadPart.PAYLOAD : PayloadPart.RESULT;
     const stream = serverStream(client, PayloadServiceService.downloadPayload, { ...target, part, offset });
@@ -54,6 +56,7 @@ export async function* download(
         yield message.data;
         until = performance.now() + o.idleMs;
         tries = 0;
+        renewal.accepted();
       }
       o.cursor.succeeded(endpoint);
       break;
@@ -62,6 +65,7 @@ export async function* download(
       if (performance.now() >= until) throw error;
       // The node ended the stream because the reader was slow. The download continues at the same node.
       if (isSlowReader(error)) continue;
+      if (renewal.shouldRepeat(error)) continue;
       if (!isRetryable(error)) throw error;
       o.cursor.failed(endpoint);
     } finally {

@@ -1,8 +1,9 @@
 import type { Client } from '@grpc/grpc-js';
 import { backoffMs, delay, settledWithin } from './backoff.js';
-import { ConnectError, combineRefusals } from './connect-error.js';
+import { ConnectError, combineRefusals, isTlsError, isTlsMismatch } from './connect-error.js';
+import type { Credentials } from './credentials.js';
 import { AbortedError, closedError, type GearmeshError, timedOut } from './errors.js';
-import { Link, type PoolOptions } from './link.js';
+import { hasOldCertificates, Link, type PoolOptions } from './link.js';
 
 /**
  * Links to all endpoints. A lane is a group of calls with its own connection to each endpoint, so that uploads, for
@@ -11,12 +12,14 @@ import { Link, type PoolOptions } from './link.js';
 export class EndpointPool {
   readonly addresses: readonly string[];
   readonly refusedMs: number;
+  readonly credentials: Credentials;
   readonly #options: PoolOptions;
   readonly #links = new Map<string, Link>();
   #closed = false;
 
   constructor(options: PoolOptions) {
     this.#options = options;
+    this.credentials = options.credentials;
     this.addresses = options.endpoints;
     this.refusedMs = options.refusedMs ?? Number.POSITIVE_INFINITY;
   }
@@ -35,7 +38,26 @@ export class EndpointPool {
     return link;
   }
 
+  /** True if a new call could use another credential than the calls on `opened`. */
+  isOutdated({ client, credentialsVersion }: Opened): boolean {
+    return credentialsVersion !== this.credentials.version || hasOldCertificates(client);
+  }
+
+  /** Makes all later calls use the current certificates. */
+  retireOutdated(): void {
+    for (const link of this.#links.values()) link.retireOutdated();
+  }
+
+  /** Gets the latest credentials for a call that cannot be repeated after UNAUTHENTICATED. Never rejects. */
+  async updateCredentials(): Promise<void> {
+    // The credentials are fixed, or the first connection will get them.
+    if (this.credentials.version === 0) return;
+    await this.credentials.update();
+    this.retireOutdated();
+  }
+
   close(): void {
+    this.credentials.close();
     this.#closed = true;
     for (const link of this.#links.values()) link.close();
     this.#links.clear();
@@ -47,6 +69,8 @@ export interface Opened {
   /** Index of the endpoint in the pool. */
   readonly endpoint: number;
   readonly link: Link;
+  /** `Credentials.version` at the time when the client was returned. */
+  readonly credentialsVersion: number;
 }
 
 /** Longest time for which the first call waits for the address of the leader, milliseconds. */
@@ -87,6 +111,10 @@ export class Cursor {
     this.#lane = lane;
     this.#leader = route.leader;
     this.#at = (route.first + shift) % pool.addresses.length;
+  }
+
+  get pool(): EndpointPool {
+    return this.#pool;
   }
 
   get endpoint(): number {
@@ -136,14 +164,14 @@ export class Cursor {
   /**
    * Returns a connected client. Tries the endpoints in turn, with an increasing backoff after each round. Rejects
    * with GearmeshError when `until` has passed, and earlier with CONNECTION_FAILED if every endpoint has refused
-   * connections for `refusedMs`.
+   * connections for `refusedMs`, or if all have failed and most of them because of TLS. CREDENTIALS_FAILED is not retried.
    *
    * @param until deadline by `performance.now()`
    * @param tries consecutive failures of this caller. They cause a backoff even if other callers succeed.
    */
   async open(until: number, tries: number, signal?: AbortSignal): Promise<Opened> {
     await this.#preferLeader(until, tries, signal);
-    const refusals = new Map<number, GearmeshError>();
+    const failures = new Map<number, ConnectError>();
     const refusedUntil = performance.now() + this.#pool.refusedMs;
     for (;;) {
       const delayMs = backoffMs(Math.max(this.#failures, tries), this.#pool.addresses.length);
@@ -151,7 +179,7 @@ export class Cursor {
       if (signal?.aborted) throw new AbortedError(signal, 'NOT_APPLIED');
       if (this.#pool.closed) throw closedError('NOT_APPLIED');
       if (performance.now() >= until) {
-        throw this.#lastError ?? timedOut('connecting', 'NOT_APPLIED');
+        throw this.#lastError ?? this.#pool.credentials.lateError() ?? timedOut('connecting', 'NOT_APPLIED');
       }
       const endpoint = this.#at;
       try {
@@ -160,19 +188,19 @@ export class Cursor {
           link.connected ?? (await settledWithin(link.open(), until - performance.now(), signal));
         if (client !== null) {
           this.#lastError = undefined;
-          return { client, endpoint, link };
+          return { client, endpoint, link, credentialsVersion: this.#pool.credentials.version };
         }
         // The deadline passed or the call was aborted while connecting. After a missed deadline, later calls start at the next
         // endpoint.
         if (!signal?.aborted) this.failed(endpoint);
       } catch (error) {
-        this.#lastError = error as GearmeshError;
+        if (!(error instanceof ConnectError)) throw error;
         this.failed(endpoint);
-        if (error instanceof ConnectError && error.isRefusal) refusals.set(endpoint, error);
-        else refusals.delete(endpoint);
-        if (refusals.size === this.#pool.addresses.length && performance.now() >= refusedUntil) {
-          throw combineRefusals([...refusals.values()]);
-        }
+        const errors = [...failures.set(endpoint, error).values()];
+        this.#lastError = errors.find(isTlsError) ?? error;
+        if (errors.length < this.endpoints) continue;
+        const isRefused = errors.every(({ isRefusal }) => isRefusal) && performance.now() >= refusedUntil;
+        if (isRefused || isTlsMismatch(errors)) throw combineRefusals(errors);
       }
     }
   }

@@ -19,6 +19,8 @@ export type Reason =
   | 'INTERNAL'
   /** No endpoint could be reached. Nothing was sent. */
   | 'CONNECTION_FAILED'
+  /** The function in the option `token` or `tls` failed, took too long, or returned an invalid value. */
+  | 'CREDENTIALS_FAILED'
   /** The connection was lost before the answer arrived. */
   | 'CONNECTION_LOST'
   /** The time limit of the call has passed. */

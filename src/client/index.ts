@@ -18,6 +18,8 @@
  *
  * @module gearmesh/client
  */
+export type { Access } from './access.js';
+export type * from './access-types.js';
 export {
   type CancelOptions,
   Client,
@@ -56,6 +58,7 @@ export type { JobResult } from './result.js';
 export type { Run } from './run.js';
 export type { RunEvent } from './run-events.js';
 export type { GetScheduleOptions, ListSchedulesOptions, Schedules } from './schedules.js';
+export type * from './security-options.js';
 export type { ClusterSettings } from './settings.js';
 export { PayloadStreamError } from './source.js';
 export type * from './types.js';

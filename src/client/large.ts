@@ -6,6 +6,7 @@ import { collect, type DownloadTarget, download } from './download.js';
 import type { Cursor, Opened } from './endpoints.js';
 import { GearmeshError } from './errors.js';
 import { FullDisks } from './full-disks.js';
+import { Renewal } from './renewal.js';
 import type { Source } from './source.js';
 import { errorOfStatus, isRetryable } from './status.js';
 import type { SubmitResult } from './types.js';
@@ -62,13 +63,15 @@ async function tryNodes<R>(
   use: UseBlob<R>,
 ): Promise<R> {
   const full = new FullDisks(cursor.endpoints);
+  const renewal = new Renewal(cursor);
+  if (!source.repeatable) await cursor.pool.updateCredentials();
   let inDoubt = false;
   let until = performance.now() + timeoutMs;
   const onProgress = (): void => {
     until = performance.now() + timeoutMs;
   };
   for (let tries = 0; ; tries++) {
-    const opened = await cursor.open(until, tries, signal).catch((error: GearmeshError) => {
+    const opened = await renewal.open(until, tries, signal).catch((error: GearmeshError) => {
       throw inDoubt ? error.inDoubt() : error;
     });
     let isUploaded = false;
@@ -86,6 +89,7 @@ async function tryNodes<R>(
     } catch (thrown) {
       const error = thrown as GearmeshError;
       inDoubt ||= isUploaded && error.outcome === 'UNKNOWN';
+      if (source.repeatable && renewal.shouldRepeat(error)) continue;
       const canRetry =
         (isUploadRetryable(error, source) ||
           (source.repeatable && full.mayFitElsewhere(error, opened.endpoint))) &&

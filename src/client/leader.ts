@@ -3,6 +3,8 @@ import { ClusterServiceService } from '../../proto/gen/gearmesh/v1/cluster.js';
 import { Consistency } from '../../proto/gen/gearmesh/v1/common.js';
 import { callOnce } from './calls.js';
 import type { EndpointPool, LeaderHint, Route } from './endpoints.js';
+import type { GearmeshError } from './errors.js';
+import { isAccessError } from './status.js';
 import type { EndpointOrder } from './types.js';
 
 /** Returns the order in which a client or worker uses its endpoints. */
@@ -42,6 +44,8 @@ class LeaderLocator implements LeaderHint {
   /** Endpoint that failed recently, or could not be reached. Not used until `#avoidedUntil`. */
   #avoided = -1;
   #avoidedUntil = 0;
+  /** Version of the credentials for which a node has refused the lookup; -1: none. */
+  #refusedVersion = -1;
 
   constructor(pool: EndpointPool) {
     this.#pool = pool;
@@ -49,6 +53,7 @@ class LeaderLocator implements LeaderHint {
 
   /** Index in the pool; -1 if unknown. Starts a lookup in the background when the value is due for a check. */
   get endpoint(): number {
+    if (this.#isRefused) return -1;
     if (this.#refreshing === null && performance.now() >= this.#refreshedAt + this.#refreshMs)
       void this.#refresh();
     return this.#endpoint;
@@ -64,6 +69,11 @@ class LeaderLocator implements LeaderHint {
     this.#refreshMs = RETRY_MS;
     this.#refreshedAt = performance.now();
     this.#avoid(endpoint);
+  }
+
+  /** True if lookups have stopped until the credentials change. Nodes log and count each refusal. */
+  get #isRefused(): boolean {
+    return this.#refusedVersion === this.#pool.credentials.version;
   }
 
   #avoid(endpoint: number): void {
@@ -84,7 +94,7 @@ class LeaderLocator implements LeaderHint {
   async #locate(): Promise<boolean> {
     const { length } = this.#pool.addresses;
     const first = this.#endpoint < 0 ? this.#avoided + 1 : this.#endpoint;
-    for (let i = 0; i < length && !this.#pool.closed; i++) {
+    for (let i = 0; i < length && !this.#pool.closed && !this.#isRefused; i++) {
       const at = await this.#leaderAccordingTo((first + i) % length);
       if (at < 0 || (at === this.#avoided && performance.now() < this.#avoidedUntil)) continue;
       if (await this.#canConnect(at)) {
@@ -114,16 +124,19 @@ class LeaderLocator implements LeaderHint {
     const request = { consistency: Consistency.EVENTUAL, minRevision: '' };
     const method = ClusterServiceService.getCluster;
     const until = performance.now() + ANSWER_MS_MAX;
+    let version = -1;
     try {
       const client = await this.#pool.link(endpoint, LANE).open();
+      version = this.#pool.credentials.version;
       const bytes = method.requestSerialize(request);
       const { answeredBy, leader, nodes } = await callOnce(client, method, bytes, until, undefined);
       this.#endpointsByNode.set(answeredBy, endpoint);
       if (leader === '') return -1;
       const address = nodes.find((node) => node.name === leader)?.grpcAddress ?? '';
       return this.#endpointsByNode.get(leader) ?? this.#pool.addresses.indexOf(address);
-    } catch {
-      return -1; // the node may be unreachable or may deny the call
+    } catch (error) {
+      if (isAccessError(error as GearmeshError)) this.#refusedVersion = version;
+      return -1;
     }
   }
 }

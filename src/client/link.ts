@@ -1,12 +1,16 @@
 import type { EventEmitter } from 'node:events';
-import { type ChannelCredentials, type ChannelOptions, Client, connectivityState } from '@grpc/grpc-js';
-import { ConnectError, connectFailureOf } from './connect-error.js';
+import { type ChannelOptions, Client, connectivityState, Metadata } from '@grpc/grpc-js';
+import { isLoopback } from './addresses.js';
+import { ConnectError, type ConnectFailure, connectFailureOf } from './connect-error.js';
+import type { Credentials } from './credentials.js';
+import { closedError } from './errors.js';
 import { timerMs } from './timers.js';
+import { TlsSettings } from './tls.js';
 
 export interface PoolOptions {
   /** `host:port` of the endpoints, in the order in which they are tried. */
   readonly endpoints: readonly string[];
-  readonly credentials: ChannelCredentials;
+  readonly credentials: Credentials;
   /** Channel options that override those of the SDK. */
   readonly channelOptions: ChannelOptions;
   /** Time limit for connecting to an endpoint, milliseconds. */
@@ -38,23 +42,54 @@ const CHANNEL_OPTIONS: ChannelOptions = {
   'grpc.service_config_disable_resolution': 1,
 };
 
-const LOOPBACK = /^(localhost|127\.[\d.]+|\[::1\])(:\d+)?$/;
-
 /**
  * Returns 1 if the connection may use a proxy. Only `grpc_proxy` is respected: `http_proxy` and `https_proxy` are meant for web
  * traffic, and would send the connections to the cluster through the web proxy too.
  */
 function usesProxy(address: string): 0 | 1 {
-  return (process.env.grpc_proxy ?? '') === '' || LOOPBACK.test(address) ? 0 : 1;
+  return (process.env.grpc_proxy ?? '') === '' || isLoopback(address) ? 0 : 1;
 }
 
-/** Number of open long-running calls on each connection. */
-const longCalls = new WeakMap<Client, number>();
+/** State of one connection of a link. */
+interface Usage {
+  readonly credentials: Credentials;
+  /** Certificates with which the connection was opened. */
+  readonly tls: TlsSettings | null;
+  /** Number of open long-running calls. */
+  longCalls: number;
+  /** True if the link no longer offers the connection. */
+  isRetired: boolean;
+}
+
+const usages = new WeakMap<Client, Usage>();
+
+/** Returns the headers for a call on this connection. */
+export function metadataFor(client: Client): Metadata {
+  return usages.get(client)?.credentials.metadata() ?? new Metadata();
+}
+
+/** True if the certificates have changed since the connection was opened. */
+export function hasOldCertificates(client: Client): boolean {
+  const { tls, credentials } = usages.get(client)!;
+  return tls !== credentials.tls;
+}
 
 /** Counts a long-running call until it ends. Call this in the same turn of the event loop as `hasRoom`. */
 export function countLongCall(client: Client, call: EventEmitter): void {
-  longCalls.set(client, (longCalls.get(client) ?? 0) + 1);
-  call.once('status', () => longCalls.set(client, longCalls.get(client)! - 1));
+  const usage = usages.get(client);
+  if (usage === undefined) return;
+  usage.longCalls++;
+  call.once('status', () => {
+    usage.longCalls--;
+    if (usage.isRetired) closeIfUnused(client, usage);
+  });
+}
+
+/** Waits for the end of the turn, because the call that uses an upload follows it on the same connection. Open calls continue. */
+function closeIfUnused(client: Client, usage: Usage): void {
+  setImmediate(() => {
+    if (usage.longCalls === 0) client.close();
+  });
 }
 
 /**
@@ -67,6 +102,9 @@ export class Link {
   readonly #longCallsMax: number;
   readonly #clients: Client[] = [];
   #opening: Promise<Client> | null = null;
+  /** Connection that is being opened. It is not in `#clients`. */
+  #connecting: Client | null = null;
+  #closed = false;
 
   constructor(address: string, options: PoolOptions) {
     this.address = address;
@@ -88,10 +126,10 @@ export class Link {
    * other callers share the connection.
    */
   hasRoom(client: Client): boolean {
-    return (longCalls.get(client) ?? 0) < this.#longCallsMax;
+    return usages.get(client)!.longCalls < this.#longCallsMax;
   }
 
-  /** Returns a connected client. Rejects with CONNECTION_FAILED; then nothing was sent. */
+  /** Returns a connected client. Rejects with CONNECTION_FAILED, CREDENTIALS_FAILED or CLOSED; then nothing was sent. */
   open(): Promise<Client> {
     const client = this.connected;
     if (client !== null) return Promise.resolve(client);
@@ -101,32 +139,86 @@ export class Link {
     return this.#opening;
   }
 
+  /** Stops offering the connections that were opened with other certificates. Each closes when its calls have ended. */
+  retireOutdated(): void {
+    for (const client of this.#clients.filter(hasOldCertificates)) {
+      this.#clients.splice(this.#clients.indexOf(client), 1);
+      const usage = usages.get(client)!;
+      usage.isRetired = true;
+      closeIfUnused(client, usage);
+    }
+  }
+
   close(): void {
+    this.#closed = true;
+    this.#connecting?.close();
     for (const client of this.#clients.splice(0)) client.close();
   }
 
-  #make(): Client {
-    const client = new Client(this.address, this.#options.credentials, {
-      ...CHANNEL_OPTIONS,
-      'grpc.enable_http_proxy': usesProxy(this.address),
-      ...this.#options.channelOptions,
-    });
+  async #dial(): Promise<Client> {
+    const { credentials } = this.#options;
+    if (credentials.isRenewable) {
+      await credentials.update();
+      this.retireOutdated();
+    }
+    const unused = this.#clients.findIndex((one) => this.hasRoom(one));
+    let client = unused < 0 ? this.#make(credentials) : this.#clients.splice(unused, 1)[0]!;
+    let failure = await this.#connect(client);
+    // A proxy drops connections too while its node is down, and a port may accept both TLS and plain text. TLS is therefore the
+    // cause only if plain text fails before and after an answer in TLS.
+    if (failure?.kind === 'dropped' && !credentials.isEncrypted && (await this.#offersTls())) {
+      client = this.#make(credentials);
+      failure = await this.#connect(client);
+      if (failure?.kind === 'dropped')
+        failure = { kind: 'refused', why: 'the port requires TLS', tls: 'required' };
+    }
+    if (this.#closed) throw closedError('NOT_APPLIED');
+    this.#connecting = null;
+    if (failure !== null) {
+      throw new ConnectError(
+        `cannot connect to ${this.address}: ${failure.why}`,
+        failure.kind !== 'silent',
+        failure.tls,
+      );
+    }
     this.#clients.push(client);
     return client;
   }
 
-  async #dial(): Promise<Client> {
-    const client = this.#clients.find((one) => this.hasRoom(one)) ?? this.#make();
+  /** True if the endpoint answers a TLS handshake. Sends no call and no credential. */
+  async #offersTls(): Promise<boolean> {
+    const client = this.#make(TlsSettings.of({}));
+    const failure = await this.#connect(client);
+    client.close();
+    return failure === null || (failure.tls !== undefined && failure.tls !== 'not-offered');
+  }
+
+  #make(source: Credentials | TlsSettings): Client {
+    if (this.#closed) throw closedError('NOT_APPLIED');
+    const { credentials, channelOptions } = this.#options;
+    const transport = source.transport(this.address, {
+      ...CHANNEL_OPTIONS,
+      'grpc.enable_http_proxy': usesProxy(this.address),
+      ...channelOptions,
+    });
+    const client = new Client(this.address, transport.credentials, transport.options);
+    usages.set(client, { credentials, tls: credentials.tls, longCalls: 0, isRetired: false });
+    return client;
+  }
+
+  /** Returns null when the client is connected. Otherwise closes the client. */
+  async #connect(client: Client): Promise<ConnectFailure | null> {
+    this.#connecting = client;
     const channel = client.getChannel();
     const { connectTimeoutMs } = this.#options;
     const until = Date.now() + timerMs(connectTimeoutMs);
-    let refusal: string | null = null;
+    let failure: ConnectFailure = { kind: 'silent', why: `no answer within ${connectTimeoutMs} ms` };
     for (;;) {
       const state = channel.getConnectivityState(true);
-      if (state === connectivityState.READY) return client;
+      if (state === connectivityState.READY) return null;
       if (state === connectivityState.SHUTDOWN) break;
       if (state === connectivityState.TRANSIENT_FAILURE) {
-        refusal = await connectFailureOf(client);
+        failure = await connectFailureOf(client);
         break;
       }
       const changed = await new Promise<boolean>((resolve) => {
@@ -135,10 +227,7 @@ export class Link {
       if (!changed) break;
     }
     // The next attempt needs a new channel, because a failed one waits for its own backoff.
-    const at = this.#clients.indexOf(client);
-    if (at >= 0) this.#clients.splice(at, 1);
     client.close();
-    const why = refusal ?? `no answer within ${connectTimeoutMs} ms`;
-    throw new ConnectError(`cannot connect to ${this.address}: ${why}`, refusal !== null);
+    return failure;
   }
 }

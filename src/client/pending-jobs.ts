@@ -1,6 +1,6 @@
 import type { JobSpec, SubmitResult as WireResult } from '../../proto/gen/gearmesh/v1/job.js';
 import { fromSubmitResult } from './convert.js';
-import type { GearmeshError, Outcome } from './errors.js';
+import { type GearmeshError, type Outcome, timedOut } from './errors.js';
 import type { SubmitResult } from './types.js';
 
 /** Estimated size of a job in a frame without its function, payload, unique key and metadata, bytes. */
@@ -129,4 +129,25 @@ export class GroupedJob extends PendingJob {
 export interface Batch {
   readonly jobs: PendingJob[];
   readonly atomic: boolean;
+}
+
+export function sizeOf(batch: Batch): number {
+  let bytes = 0;
+  for (const job of batch.jobs) bytes += job.bytes;
+  return bytes;
+}
+
+export function markInDoubt(batch: Batch): void {
+  for (const job of batch.jobs) job.inDoubt = true;
+}
+
+/** Rejects the jobs whose deadline has passed. Returns the next deadline, or Infinity. */
+export function expire(batch: Batch, now: number, inFlight: boolean, cause?: GearmeshError): number {
+  let next = Infinity;
+  for (const job of batch.jobs) {
+    if (job.settled) continue;
+    if (job.until <= now) job.fail(timedOut('the submission', job.outcome(inFlight), cause));
+    else if (job.until < next) next = job.until;
+  }
+  return next;
 }

@@ -7,6 +7,7 @@ import {
   type JobSpec,
 } from '../../proto/gen/gearmesh/v1/job.js';
 import { serverStream } from './calls.js';
+import { isTlsError } from './connect-error.js';
 import { timestampMs, toConsistency } from './convert.js';
 import type { Cursor, Opened } from './endpoints.js';
 import {
@@ -23,11 +24,12 @@ import {
 import { FullDisks } from './full-disks.js';
 import type { LargePayloads } from './large.js';
 import type { PayloadStream } from './payload.js';
+import { Renewal } from './renewal.js';
 import { JobResult } from './result.js';
 import { EventBuffer, type RunEvent } from './run-events.js';
 import { EventReader } from './run-reader.js';
 import { bytesSource, type Source, toBytesOrSource } from './source.js';
-import { type CallStatus, errorOfCall, isRetryable } from './status.js';
+import { type CallStatus, errorOfCall, isAccessError, isRetryable } from './status.js';
 import { timerMs } from './timers.js';
 import type { Change, ReadOptions, SubmitResult } from './types.js';
 import type { JobIdGenerator } from './ulid.js';
@@ -158,13 +160,15 @@ export class Run implements AsyncIterable<RunEvent> {
   async #follow(): Promise<void> {
     const { timeoutMs } = this.#start;
     await this.#preparePayload();
+    if (this.#source?.repeatable === false) await this.#host.cursor.pool.updateCredentials();
+    const renewal = new Renewal(this.#host.cursor);
     const full = new FullDisks(this.#host.cursor.endpoints);
     let until = performance.now() + timeoutMs;
     let tries = 0;
     while (!this.#settled) {
       let opened: Opened | null = null;
       try {
-        opened = await this.#host.cursor.open(until, tries, this.#stop.signal);
+        opened = await renewal.open(until, tries, this.#stop.signal);
         if (this.#settled) return;
         if (!opened.link.hasRoom(opened.client)) continue;
         const { error, hasEvents } = await this.#attempt(opened, until, (extended) => {
@@ -174,6 +178,7 @@ export class Run implements AsyncIterable<RunEvent> {
         if (hasEvents) {
           until = performance.now() + timeoutMs;
           tries = 0;
+          renewal.accepted();
         }
         const sent = !this.#accepted && this.#sends > 0;
         if (sent && error.outcome === 'UNKNOWN') this.#inDoubt = true;
@@ -182,6 +187,7 @@ export class Run implements AsyncIterable<RunEvent> {
           continue;
         }
         if (this.#switchToUpload(error)) continue;
+        if ((this.#accepted || this.#source?.repeatable !== false) && renewal.shouldRepeat(error)) continue;
         const canRetry = this.#isRetryable(error) || this.#mayFitElsewhere(full, error, opened.endpoint);
         if (!canRetry || performance.now() >= until) this.#fail(this.#finalError(error));
         else {
@@ -354,7 +360,9 @@ export class Run implements AsyncIterable<RunEvent> {
 
   #fail(error: GearmeshError): void {
     if (this.#settled) return;
-    const known = this.#inDoubt ? error.inDoubt() : error;
+    // A submitted job continues although its caller can no longer follow it.
+    const isCutOff = (isAccessError(error) || isTlsError(error)) && this.#outcome() === 'UNKNOWN';
+    const known = this.#inDoubt || isCutOff ? error.inDoubt() : error;
     const final = this.#start.spec === null ? known : known.withId('jobId', this.#jobId);
     this.#settle(() => this.#reject(final));
     this.#buffer.end(final);

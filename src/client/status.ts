@@ -37,6 +37,11 @@ export function isRetryable(error: GearmeshError): boolean {
   return TEMPORARY_REASONS.has(error.reason) || error.code === 'UNAVAILABLE';
 }
 
+/** True if the caller has no valid credential or lacks a permission. */
+export function isAccessError(error: GearmeshError): boolean {
+  return error.code === 'UNAUTHENTICATED' || error.code === 'PERMISSION_DENIED';
+}
+
 /** Converts the final status of a failed call to an error. Assumes that the call may have reached the server. */
 export function errorOfCall(status: CallStatus): GearmeshError {
   const trailer = status.metadata.get(TRAILER)[0];

@@ -7,10 +7,11 @@ import {
 import { duplex } from './calls.js';
 import { timestampMs } from './convert.js';
 import type { Cursor, Opened } from './endpoints.js';
-import { closedError, GearmeshError, timedOut } from './errors.js';
+import { closedError, GearmeshError } from './errors.js';
 import { FullDisks, isDiskFull } from './full-disks.js';
-import type { Batch, PendingJob } from './pending-jobs.js';
-import { type CallStatus, errorOfCall, errorOfStatus, isRetryable } from './status.js';
+import { type Batch, expire, markInDoubt, type PendingJob, sizeOf } from './pending-jobs.js';
+import { Renewal } from './renewal.js';
+import { type CallStatus, errorOfCall, errorOfStatus, isAccessError, isRetryable } from './status.js';
 import { timerMs } from './timers.js';
 import type { JobIdGenerator } from './ulid.js';
 
@@ -44,6 +45,7 @@ type Stream = ClientDuplexStream<SubmitFrame, SubmitFrameResult>;
  */
 export class Submitter {
   readonly #cursor: Cursor;
+  readonly #renewal: Renewal;
   readonly #ids: JobIdGenerator;
   readonly #namespace: string;
   /** Jobs to send or to send again. An atomic batch is a separate entry. */
@@ -73,6 +75,7 @@ export class Submitter {
 
   constructor(cursor: Cursor, ids: JobIdGenerator, namespace: string) {
     this.#cursor = cursor;
+    this.#renewal = new Renewal(cursor);
     this.#ids = ids;
     this.#namespace = namespace;
     this.#fullDisks = new FullDisks(cursor.endpoints);
@@ -232,7 +235,7 @@ export class Submitter {
       // Tries to connect until the latest deadline of any job. `#checkDeadlines` rejects the jobs with earlier deadlines.
       const until = this.#latestDeadline();
       try {
-        opened = await this.#cursor.open(until, 0);
+        opened = await this.#renewal.open(until, 0);
       } catch (thrown) {
         const error = thrown as GearmeshError;
         const isLate = error.reason === 'TIMED_OUT' || isRetryable(error);
@@ -259,7 +262,9 @@ export class Submitter {
     this.#stream = stream;
     this.#endpoint = endpoint;
     this.#blocked = false;
+    let isAdmitted = false;
     stream.on('data', (result: SubmitFrameResult) => {
+      isAdmitted = true;
       if (this.#stream === stream) this.#handleResult(result);
     });
     stream.on('drain', () => {
@@ -270,8 +275,9 @@ export class Submitter {
     stream.on('error', () => {}); // the 'status' event always follows, with the same error
     stream.on('status', (status: CallStatus) => {
       if (this.#stream !== stream) return;
-      if (status.code === 0) this.#leaveStream(null);
-      else this.#leaveStream(errorOfCall(status));
+      const error = status.code === 0 ? null : errorOfCall(status);
+      // If access ends in the middle of a stream, unanswered frames may have been applied.
+      this.#leaveStream(error !== null && isAdmitted && isAccessError(error) ? error.inDoubt() : error);
     });
   }
 
@@ -283,7 +289,7 @@ export class Submitter {
     this.#inFlight.delete(result.frameId);
     const { jobs, atomic } = frame.batch;
     this.#inFlightJobs -= jobs.length;
-    if (error !== null && isRetryable(error)) {
+    if (error !== null && this.#mayResend(error)) {
       if (error.outcome === 'UNKNOWN') markInDoubt(frame.batch);
       this.#leaveStream(error, frame.batch);
       return;
@@ -314,6 +320,10 @@ export class Submitter {
     );
   }
 
+  #mayResend(error: GearmeshError): boolean {
+    return isRetryable(error) || this.#renewal.canResolve(error);
+  }
+
   #settle(jobs: PendingJob[], atomic: boolean, result: SubmitFrameResult): void {
     let retries: PendingJob[] | null = null;
     let cause: GearmeshError | null = null;
@@ -330,7 +340,7 @@ export class Submitter {
               outcome: 'UNKNOWN',
             })
           : errorOfStatus(answer.error);
-      if (isRetryable(error)) {
+      if (this.#mayResend(error)) {
         job.inDoubt ||= error.outcome === 'UNKNOWN';
         cause = error;
         retries ??= [];
@@ -348,6 +358,7 @@ export class Submitter {
       return;
     }
     this.#cursor.succeeded(this.#endpoint);
+    this.#renewal.accepted();
     if (resent === null) return;
     this.#queue.splice(this.#refusedForDisk, 0, resent);
     this.#queuedJobs += resent.jobs.length;
@@ -367,25 +378,30 @@ export class Submitter {
 
   /**
    * Closes the stream and sends all unanswered batches to the next endpoint. After a permanent error, the affected batches fail
-   * instead. `first` is a batch that was answered but must be sent again, before the others.
+   * instead. `first` is a batch that was answered but must be sent again, before the others. After UNAUTHENTICATED, the
+   * batches are sent to the same endpoint with the next credential.
    */
   #leaveStream(error: GearmeshError | null, first: Batch | null = null): void {
     const stream = this.#stream;
     this.#stream = null;
     stream?.cancel();
-    this.#cursor.failed(this.#endpoint);
-    const final = error !== null && !isRetryable(error);
+    const renews = error !== null && (first !== null || this.load > 0) && this.#renewal.shouldRepeat(error);
+    if (!renews) this.#cursor.failed(this.#endpoint);
+    const final = error !== null && !renews && !isRetryable(error);
+    if (final && first !== null) for (const job of first.jobs) job.fail(error);
+    // The outcome in the error describes the unanswered batches only if the node has refused the stream itself.
+    const isRefused = first === null && (final || renews);
     // The server ends the stream if a message exceeds its size limit. Only the oversized batches fail then.
     const tooLarge = final && error.code === 'RESOURCE_EXHAUSTED' && this.#oversized();
     const resent: Batch[] = first === null ? [] : [first];
     this.#queuedJobs += first?.jobs.length ?? 0;
     for (const { batch } of this.#inFlight.values()) {
       if (final && (!tooLarge || sizeOf(batch) > FRAME_BYTES_MAX)) {
-        for (const job of batch.jobs) job.fail(error);
+        for (const job of batch.jobs) job.fail(isRefused ? error : error.inDoubt());
         continue;
       }
       // The batch may have been applied before the stream ended.
-      markInDoubt(batch);
+      if (!isRefused || tooLarge || error?.outcome === 'UNKNOWN') markInDoubt(batch);
       resent.push(batch);
       this.#queuedJobs += batch.jobs.length;
     }
@@ -424,7 +440,7 @@ export class Submitter {
 
   /** Rejects jobs whose deadline has passed, leaves an endpoint that does not answer, and restarts the timer. */
   #checkDeadlines(): void {
-    const cause = this.#cursor.lastError;
+    const cause = this.#cursor.lastError ?? this.#cursor.pool.credentials.lateError() ?? undefined;
     const now = performance.now();
     let next = Infinity;
     let stalled = false;
@@ -457,25 +473,4 @@ export class Submitter {
     this.#drainWaiters = [];
     for (const resolve of waiting) resolve();
   }
-}
-
-function sizeOf(batch: Batch): number {
-  let bytes = 0;
-  for (const job of batch.jobs) bytes += job.bytes;
-  return bytes;
-}
-
-function markInDoubt(batch: Batch): void {
-  for (const job of batch.jobs) job.inDoubt = true;
-}
-
-/** Rejects the jobs whose deadline has passed. Returns the next deadline, or Infinity. */
-function expire(batch: Batch, now: number, inFlight: boolean, cause?: GearmeshError): number {
-  let next = Infinity;
-  for (const job of batch.jobs) {
-    if (job.settled) continue;
-    if (job.until <= now) job.fail(timedOut('the submission', job.outcome(inFlight), cause));
-    else if (job.until < next) next = job.until;
-  }
-  return next;
 }

@@ -1,4 +1,5 @@
-import type { ChannelCredentials, ChannelOptions } from '@grpc/grpc-js';
+import type { ChannelOptions } from '@grpc/grpc-js';
+import type { SecurityOptions } from './security-options.js';
 
 /** Rank of a job among the waiting jobs of its function. */
 export type Priority = 'high' | 'normal' | 'low';
@@ -97,7 +98,7 @@ export interface SubmitOptions extends JobOptions, CallOptions {}
 export type EndpointOrder = 'listed' | 'random' | 'leader';
 
 /** Options of `Client`. Its constructor throws RangeError for a number that is not positive. */
-export interface ClientOptions {
+export interface ClientOptions extends SecurityOptions {
   /**
    * `host:port` of one or more nodes, as a list or separated by commas. Name several, so that the client survives the loss of
    * a node. The constructor throws TypeError for an invalid address.
@@ -105,8 +106,6 @@ export interface ClientOptions {
   readonly endpoints: string | readonly string[];
   /** Namespace of all calls. Default `default`. */
   readonly namespace?: string;
-  /** Credentials from `credentials` of @grpc/grpc-js. Default: no encryption. */
-  readonly credentials?: ChannelCredentials;
   /** Number of HTTP/2 connections for submissions. Jobs keep their order only within one connection. Default 1. */
   readonly connections?: number;
   /**

@@ -1,9 +1,4 @@
-import {
-  type ClientWritableStream,
-  type Client as GrpcClient,
-  Metadata,
-  type ServiceError,
-} from '@grpc/grpc-js';
+import type { ClientWritableStream, Client as GrpcClient, ServiceError } from '@grpc/grpc-js';
 import type { Blob } from '../../proto/gen/gearmesh/v1/common.js';
 import {
   PayloadServiceService,
@@ -11,7 +6,7 @@ import {
   type UploadPayloadResponse,
 } from '../../proto/gen/gearmesh/v1/payloads.js';
 import { AbortedError, GearmeshError, timedOut } from './errors.js';
-import { countLongCall } from './link.js';
+import { countLongCall, metadataFor } from './link.js';
 import { PayloadStreamError, type Source, type SourceReader } from './source.js';
 import { errorOfCall, isRetryable } from './status.js';
 import { timerMs } from './timers.js';
@@ -127,7 +122,7 @@ class UploadCall {
       method.path,
       method.requestSerialize,
       method.responseDeserialize,
-      new Metadata(),
+      metadataFor(client),
       (error: ServiceError | null, value?: UploadPayloadResponse) => {
         if (error !== null) return this.#fail(errorOfCall(error));
         this.#ended();

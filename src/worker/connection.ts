@@ -1,9 +1,13 @@
 import type { ServeFrame, Welcome, WorkFrame } from '../../proto/gen/gearmesh/v1/worker.js';
+import { delay } from '../client/backoff.js';
+import { TlsMismatchError } from '../client/connect-error.js';
 import { fromDuration, timestampMs } from '../client/convert.js';
 import type { Cursor, EndpointPool, Opened } from '../client/endpoints.js';
 import { GearmeshError } from '../client/errors.js';
-import { isRetryable } from '../client/status.js';
+import { Renewal } from '../client/renewal.js';
+import { isAccessError, isRetryable } from '../client/status.js';
 import { timerMs } from '../client/timers.js';
+import { awaitNextCredential } from './expiry.js';
 import { refusesFunctions } from './functions.js';
 import { WorkStream } from './stream.js';
 
@@ -18,6 +22,8 @@ const GRACE_MS = 10_000;
 const LEADER_CHECK_MS = 2_000;
 /** Time for which connecting may fail with temporary errors before an error is reported, milliseconds. */
 const REPORT_MS = 5_000;
+/** Longest pause after every endpoint has refused the worker, milliseconds. It is shortened at random, by up to half. */
+const REFUSED_PAUSE_MS = 5_000;
 
 /** Session with the cluster, as confirmed by the latest welcome, the first message that a node sends on a stream. */
 export interface Session {
@@ -35,7 +41,7 @@ export interface ConnectionEvents {
   drain(): void;
   /** The stream has ended. The connection will open another one. */
   detached(error: GearmeshError, endpoint: string): void;
-  /** The session no longer exists in the cluster. Its leases are lost. */
+  /** The cluster has closed the session. Its leases are lost. */
   sessionLost(): void;
   /**
    * The cluster rejected the functions of the worker. Returns true if the worker has removed and reported some of
@@ -49,7 +55,7 @@ export interface ConnectionEvents {
 }
 
 /** Codes of errors that a retry cannot resolve. */
-const FINAL = new Set(['INVALID_ARGUMENT', 'UNAUTHENTICATED', 'PERMISSION_DENIED', 'UNIMPLEMENTED']);
+const FINAL = new Set(['INVALID_ARGUMENT', 'UNIMPLEMENTED']);
 
 /**
  * Connection of a worker: one stream to one node. After a loss, it resumes the session at the next endpoint: first
@@ -67,6 +73,8 @@ export class Connection {
   #welcomed = false;
   #finishing = false;
   #isPinned = false;
+  /** Number of refusals because of access since the last welcome. */
+  #refusals = 0;
   #graceMs = GRACE_MS;
   #graceTimer: NodeJS.Timeout | null = null;
   /** Time of the cluster in the latest welcome, milliseconds since 1970-01-01 UTC. */
@@ -97,16 +105,23 @@ export class Connection {
 
   /** Opens streams until `close` is called or, after `finish`, until the current stream has ended. */
   async run(): Promise<void> {
+    const renewal = new Renewal(this.#cursor);
     let tries = 0;
+    /** True if the node ended an open session because of its credential, and the next credential is still awaited. */
+    let wasExpelled = false;
     // Temporary errors, such as a missing leader, are reported only if they last.
     let reportAt = performance.now() + REPORT_MS;
     while (!this.#stop.signal.aborted) {
       let opened: Opened;
       try {
-        opened = await this.#cursor.open(performance.now() + REPORT_MS, tries, this.#stop.signal);
+        // The first results of the credential functions may take longer than `REPORT_MS`.
+        const { credentials } = this.#pool;
+        if (credentials.isRenewable && credentials.version === 0) await credentials.refresh();
+        opened = await renewal.open(performance.now() + REPORT_MS, tries, this.#stop.signal);
       } catch (error) {
         if (this.#finishing) return;
-        this.#events.failed(error as GearmeshError, false);
+        await this.#openFailed(error as GearmeshError, wasExpelled);
+        wasExpelled = false;
         continue;
       }
       if (this.#finishing) return;
@@ -114,6 +129,10 @@ export class Connection {
       const { error, welcomed, isNextChosen } = await this.#attach(opened);
       if (this.#stop.signal.aborted || this.#finishing) return;
       tries = welcomed && performance.now() - began >= STABLE_MS ? 0 : tries + 1;
+      if (welcomed) renewal.accepted();
+      const renews = renewal.shouldRepeat(error);
+      wasExpelled = renews && welcomed;
+      if (renews) continue;
       if (error.reason === 'SESSION_UNKNOWN' && this.#session !== null) {
         this.#session = null;
         this.#cancelGrace();
@@ -122,6 +141,10 @@ export class Connection {
       }
       const refused = refusesFunctions(error);
       if (refused && this.#events.functionsRefused(error)) continue;
+      if (isAccessError(error)) {
+        await this.#refused(error, welcomed);
+        continue;
+      }
       const final = refused || FINAL.has(error.code);
       const now = performance.now();
       const isTemporary = welcomed || (isRetryable(error) && now < reportAt);
@@ -156,8 +179,32 @@ export class Connection {
   close(): void {
     this.#finishing = true;
     this.#stop.abort();
+    this.#pool.credentials.close();
     this.#cancelGrace();
     this.#stream?.leave(null);
+  }
+
+  async #openFailed(error: GearmeshError, wasAttached: boolean): Promise<void> {
+    if (isAccessError(error)) return this.#refused(error, wasAttached);
+    const final = error instanceof TlsMismatchError;
+    this.#events.failed(error, final);
+    if (final) await this.#pause();
+  }
+
+  /**
+   * Handles a missing credential or permission. Tries the other endpoints, whose settings may differ, and pauses after each round.
+   * Reports one error per round. A node closes an attached session when it withdraws the access.
+   */
+  async #refused(error: GearmeshError, wasAttached: boolean): Promise<void> {
+    const { endpoint, endpoints } = this.#cursor;
+    if (wasAttached) this.#events.sessionLost();
+    if (this.#refusals++ % endpoints === 0) this.#events.failed(error, true);
+    this.#cursor.failed(endpoint);
+    if (this.#refusals % endpoints === 0) await this.#pause();
+  }
+
+  #pause(): Promise<void> {
+    return delay(REFUSED_PAUSE_MS * (1 - Math.random() / 2), this.#stop.signal);
   }
 
   /** Runs one stream to its end. `isNextChosen` is true if the next endpoint has already been selected. */
@@ -167,6 +214,18 @@ export class Connection {
     return new Promise((resolve) => {
       let isNextChosen = false;
       let leaderCheck: NodeJS.Timeout | undefined;
+      let expiry: AbortController | undefined;
+      const renew = async (): Promise<void> => {
+        expiry?.abort();
+        expiry = new AbortController();
+        const report = (error: GearmeshError): void => this.#events.failed(error, false);
+        if (!(await awaitNextCredential(this.#pool, opened, report, expiry.signal)) || this.#finishing)
+          return;
+        isNextChosen = true;
+        stream.leave(
+          new GearmeshError('UNAVAILABLE', 'CONNECTION_LOST', 'reconnecting with the next credential'),
+        );
+      };
       const stream = new WorkStream(opened.client, this.#events.hello(resuming), {
         welcome: (welcome) => {
           this.#welcomed = true;
@@ -182,13 +241,16 @@ export class Connection {
         },
         frame: (frame) => {
           this.#events.frame(frame);
-          if (frame.redirect !== undefined || frame.drain !== undefined) {
+          if (frame.redirect?.endpoints.length === 0 && frame.drain === undefined) void renew();
+          else if (frame.redirect !== undefined || frame.drain !== undefined) {
+            void this.#pool.updateCredentials();
             isNextChosen = this.#move(frame, opened.endpoint);
           }
         },
         drain: () => this.#events.drain(),
         ended: (reported) => {
           clearInterval(leaderCheck);
+          expiry?.abort();
           const welcomed = this.#welcomed;
           this.#stream = null;
           this.#welcomed = false;
@@ -207,6 +269,7 @@ export class Connection {
 
   #welcome(welcome: Welcome, endpoint: number): void {
     this.#cancelGrace();
+    this.#refusals = 0;
     this.#cursor.succeeded(endpoint);
     this.#session = { id: welcome.sessionId, secret: welcome.secret };
     this.#graceMs = fromDuration(welcome.sessionGrace) ?? GRACE_MS;

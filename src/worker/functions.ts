@@ -13,8 +13,9 @@ interface Handled {
 
 const LIMITS = new Set(['limits.functions-per-session-max', 'limits.functions-max']);
 
-/** True if the cluster rejected the functions of a worker: there are too many, or one is invalid. */
+/** True if the cluster rejected the functions of a worker: there are too many, or one is invalid or not permitted. */
 export function refusesFunctions(error: GearmeshError): boolean {
+  if (error.reason === 'PERMISSION_DENIED') return error.metadata.function !== undefined;
   if (error.reason === 'LIMIT_REACHED') return LIMITS.has(error.metadata.limit ?? '');
   return error.violations.some(({ field }) => /^(hello|functions_changed)\.functions\b/.test(field));
 }
@@ -58,13 +59,14 @@ export class Functions {
 
   /**
    * Removes the most recently added functions, those with the highest update number, and returns their names. Removes nothing if
-   * no function would be left.
+   * no function would be left, or if the error denies the permission for an earlier function.
    */
-  withdraw(): string[] {
+  withdraw({ reason, metadata }: GearmeshError): string[] {
     const updates = Array.from(this.#all.values(), ({ update }) => update);
     const last = Math.max(...updates);
     if (updates.every((update) => update === last)) return [];
     const names = Array.from(this.#all.keys()).filter((name) => this.#all.get(name)!.update === last);
+    if (reason === 'PERMISSION_DENIED' && !names.includes(metadata.function ?? '')) return [];
     for (const name of names) this.#all.delete(name);
     return names;
   }

@@ -18,7 +18,7 @@ interface Unanswered {
 export interface OutcomesHost {
   /** The cluster has answered an outcome. */
   settled(report: JobReport): void;
-  /** Outcomes were rejected with a temporary error. They must be sent again, to another node. */
+  /** Outcomes were rejected with a temporary error or because of the credential. They must be sent again, on another stream. */
   reconnect(error: GearmeshError): void;
 }
 
@@ -63,7 +63,7 @@ export class Outcomes {
       const entry = this.#unanswered.get(result.leaseToken);
       if (entry === undefined) continue;
       const refusal = result.error === undefined ? null : errorOfStatus(result.error);
-      if (refusal !== null && isRetryable(refusal)) {
+      if (refusal !== null && (isRetryable(refusal) || refusal.code === 'UNAUTHENTICATED')) {
         temporary = refusal;
         continue;
       }

@@ -1,10 +1,11 @@
-import type { ChannelCredentials, ChannelOptions } from '@grpc/grpc-js';
+import type { ChannelOptions } from '@grpc/grpc-js';
 import type { PayloadInput, PayloadStream } from '../client/payload.js';
+import type { SecurityOptions } from '../client/security-options.js';
 import type { EndpointOrder } from '../client/types.js';
 import type { Job, JobContext } from './job.js';
 
 /** Options of `Worker`. Its constructor throws RangeError for a number outside its range. */
-export interface WorkerOptions {
+export interface WorkerOptions extends SecurityOptions {
   /**
    * `host:port` of one or more nodes, as a list or separated by commas. Name several, so that the worker survives the
    * loss of a node. The constructor throws TypeError for an invalid address.
@@ -16,8 +17,6 @@ export interface WorkerOptions {
   readonly namespace?: string;
   /** Name of the worker in the history of jobs. Default: host name and process id. */
   readonly name?: string;
-  /** Credentials from `credentials` of @grpc/grpc-js. Default: no encryption. */
-  readonly credentials?: ChannelCredentials;
   /** Choice of the endpoint. Default `random`. */
   readonly order?: EndpointOrder;
   /** Time limit for connecting to one endpoint, milliseconds. Then the next endpoint is tried. Default 1,000. */
@@ -100,7 +99,8 @@ export interface WorkerEvents {
   session: [SessionReport];
   /**
    * A problem that needs attention, such as an unreachable cluster. The worker continues. Without a listener, the error becomes a
-   * process warning, unless the previous error had the same reason.
+   * process warning, unless the previous error had the same reason. If the worker loses its access, the signals of its running jobs
+   * are aborted, and it tries again every few seconds.
    */
   error: [Error];
 }

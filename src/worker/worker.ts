@@ -1,6 +1,5 @@
 import { EventEmitter } from 'node:events';
 import { hostname } from 'node:os';
-import { credentials } from '@grpc/grpc-js';
 import {
   type Assignment,
   type CancelRequest,
@@ -13,6 +12,7 @@ import {
 } from '../../proto/gen/gearmesh/v1/worker.js';
 import { endpointList, positive } from '../client/client.js';
 import { timestampMs, toDuration } from '../client/convert.js';
+import { Credentials } from '../client/credentials.js';
 import { Cursor, EndpointPool } from '../client/endpoints.js';
 import { closedError, GearmeshError } from '../client/errors.js';
 import { INLINE_BYTES, PAYLOAD_BYTES_MAX } from '../client/large.js';
@@ -125,7 +125,7 @@ export class Worker extends EventEmitter<WorkerEvents> {
     this.#blockedMsMax = blockedMs(options.blockedMsMax ?? BLOCKED_MS_MAX);
     this.#pool = new EndpointPool({
       endpoints,
-      credentials: options.credentials ?? credentials.createInsecure(),
+      credentials: new Credentials(options, endpoints),
       channelOptions: options.channelOptions ?? {},
       connectTimeoutMs: positive('connectTimeoutMs', options.connectTimeoutMs ?? CONNECT_TIMEOUT_MS),
     });
@@ -177,7 +177,7 @@ export class Worker extends EventEmitter<WorkerEvents> {
   /**
    * Connects and starts to accept jobs. Resolves when the first session is open, however long that takes. Rejects if the cluster
    * permanently rejects the worker, e.g. for a missing permission or too many functions, or if the worker is stopped before a
-   * session is open.
+   * session is open. Also rejects if the TLS settings do not fit the nodes, or if a function in `token` or `tls` fails.
    *
    * While no node can be reached, the worker emits `error` events, or a process warning if there is no listener.
    */
@@ -296,9 +296,9 @@ export class Worker extends EventEmitter<WorkerEvents> {
     this.#schedule();
   }
 
-  /** Removes the functions that were added last and reports them. Returns false if no function would be left. */
+  /** Removes the functions that were added last and reports them. Returns false if none was removed. */
   #functionsRefused(error: GearmeshError): boolean {
-    const names = this.#functions.withdraw();
+    const names = this.#functions.withdraw(error);
     if (names.length === 0) return false;
     this.#changed = true;
     const { code, reason, metadata, violations } = error;

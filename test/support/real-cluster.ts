@@ -5,7 +5,13 @@ import { closeSync, mkdtempSync, openSync, readdirSync, readFileSync, rmSync } f
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { portError } from '../../src/cli/dev-ports.js';
-import { Client, type ClusterInfo, type EndpointOrder } from '../../src/client/index.js';
+import {
+  Client,
+  type ClusterInfo,
+  type EndpointOrder,
+  type SecurityOptions,
+} from '../../src/client/index.js';
+import { httpGet, type TestCredentials } from './http-get.js';
 import { ENTRY } from './root.js';
 
 const READY_MS = 30_000;
@@ -56,6 +62,10 @@ export class RealNode {
   readonly logFile: string;
   /** Entry file of the program that the next `start` runs. */
   program: string;
+  /** Additional flags for the next `start`. At first, the option `flags` of the cluster. */
+  flags: readonly string[];
+  /** Credentials for `text`, and for the calls of the cluster to this node alone. */
+  credentials: TestCredentials = {};
   readonly #command: (program: string) => readonly string[];
   readonly #environment: Readonly<Record<string, string>>;
   #process: ChildProcess | null = null;
@@ -69,6 +79,7 @@ export class RealNode {
     directory: string;
     logFile: string;
     program: string;
+    flags?: readonly string[];
     command: (program: string) => readonly string[];
     environment: Readonly<Record<string, string>>;
   }) {
@@ -80,6 +91,7 @@ export class RealNode {
     this.directory = o.directory;
     this.logFile = o.logFile;
     this.program = o.program;
+    this.flags = o.flags ?? [];
     this.#command = o.command;
     this.#environment = o.environment;
   }
@@ -97,7 +109,7 @@ export class RealNode {
     if (this.running) throw new Error(`${this.name} is already running`);
     const log = openSync(this.logFile, 'a');
     const [program, ...args] = this.#command(this.program);
-    this.#process = spawn(program!, args, {
+    this.#process = spawn(program!, [...args, ...this.flags], {
       stdio: ['ignore', log, log],
       env: { ...process.env, ...this.#environment },
     });
@@ -157,7 +169,7 @@ export class RealNode {
     });
   }
 
-  /** Returns the HTTP status of a request, 0 if the node does not answer. */
+  /** Returns the HTTP status of a plain-text request, 0 if the node does not answer. */
   async probe(path: string): Promise<number> {
     try {
       return (await fetch(`http://${this.http}${path}`, { signal: AbortSignal.timeout(1_000) })).status;
@@ -167,7 +179,7 @@ export class RealNode {
   }
 
   async text(path: string): Promise<string> {
-    return (await fetch(`http://${this.http}${path}`, { signal: AbortSignal.timeout(5_000) })).text();
+    return (await httpGet(this.http, path, this.credentials)).body;
   }
 }
 
@@ -175,6 +187,8 @@ export class RealNode {
 export class RealCluster {
   readonly nodes: readonly RealNode[];
   readonly directory: string;
+  #credentials: TestCredentials = {};
+  readonly #cleanups: (() => void)[] = [];
 
   private constructor(nodes: readonly RealNode[], directory: string) {
     this.nodes = nodes;
@@ -183,13 +197,7 @@ export class RealCluster {
 
   static async start(options: RealClusterOptions = {}): Promise<RealCluster> {
     const cluster = await RealCluster.prepare(options);
-    for (const node of cluster.nodes) node.start();
-    try {
-      await cluster.ready();
-    } catch (error) {
-      await cluster.remove();
-      throw error;
-    }
+    await cluster.launch();
     return cluster;
   }
 
@@ -214,7 +222,6 @@ export class RealCluster {
         gearman,
       );
       flags.push('--peers', peers);
-      flags.push(...(options.flags ?? []));
       const before = [
         ...(options.wrap?.(name, directory) ?? []),
         process.execPath,
@@ -229,11 +236,39 @@ export class RealCluster {
         directory: data,
         logFile: join(directory, `${name}.log`),
         program: options.program ?? ENTRY,
+        flags: options.flags,
         command: (program) => [...before, program, 'server', ...flags],
         environment: { ...options.environment, ...options.environmentOf?.(name, directory) },
       });
     });
     return new RealCluster(nodes, directory);
+  }
+
+  /** Starts all nodes and waits until they are ready. Removes the cluster if that fails. */
+  async launch(): Promise<void> {
+    for (const node of this.nodes) node.start();
+    try {
+      await this.ready();
+    } catch (error) {
+      await this.remove();
+      throw error;
+    }
+  }
+
+  /** Default credentials of `client`. They can be added to the options of a worker. */
+  get credentials(): TestCredentials {
+    return this.#credentials;
+  }
+
+  /** Sets the credentials for later clients, and those of every node. */
+  useCredentials(credentials: TestCredentials): void {
+    this.#credentials = credentials;
+    for (const node of this.nodes) node.credentials = credentials;
+  }
+
+  /** Registers an action for `remove`. */
+  onRemove(cleanup: () => void): void {
+    this.#cleanups.push(cleanup);
   }
 
   get endpoints(): string[] {
@@ -255,11 +290,14 @@ export class RealCluster {
       timeoutMs?: number;
       order?: EndpointOrder;
       namespace?: string;
+      /** Replaces the credentials of the cluster. */
+      as?: SecurityOptions;
     } = {},
   ): Client {
     const { only, first, connections = 1, timeoutMs } = options;
     const endpoints = only === undefined ? this.endpointsFrom(first) : [this.node(only).grpc];
     return new Client({
+      ...(options.as ?? (only === undefined ? this : this.node(only)).credentials),
       endpoints,
       connections,
       order: options.order ?? (first === undefined ? 'random' : 'listed'),
@@ -297,7 +335,7 @@ export class RealCluster {
   /** Returns one node's view of the cluster. Default: that of the first running node. */
   async info(name?: string): Promise<ClusterInfo> {
     const asked = name === undefined ? this.nodes.find((node) => node.running)! : this.node(name);
-    const client = new Client({ endpoints: asked.grpc });
+    const client = this.client({ only: asked.name });
     try {
       return await client.cluster.get({ consistency: 'eventual', timeoutMs: 2_000 });
     } finally {
@@ -359,6 +397,7 @@ export class RealCluster {
       await node.end('SIGKILL');
     }
     rmSync(this.directory, { recursive: true, force: true });
+    for (const cleanup of this.#cleanups.splice(0)) cleanup();
   }
 }
 

@@ -85,14 +85,16 @@ describe('a client that prefers the leader', () => {
     expect(taken).toEqual([[2, '']]);
   });
 
-  test('uses any node if it has no permission to look up the leader', async () => {
+  test('uses any node and stops asking if it has no permission to look up the leader', async () => {
     for (const node of nodes) {
       node.unary.set('getCluster', () => {
         throw refusal(status.PERMISSION_DENIED, 'PERMISSION_DENIED');
       });
     }
     await client.submit('f', 'a');
+    await new Promise((resolve) => setTimeout(resolve, 150)); // a further lookup would now be due
     await client.submit('f', 'b');
+    expect(lookups()).toBe(1);
     expect(taken.map(([, text]) => text)).toEqual(['a', 'b']);
     expect(taken[0]![0]).toBe(taken[1]![0]);
   });

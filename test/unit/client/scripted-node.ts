@@ -5,6 +5,7 @@ import {
   Server,
   ServerCredentials,
   type ServerDuplexStream,
+  ServerInterceptingCall,
   type ServerReadableStream,
   type ServerUnaryCall,
   type ServerWritableStream,
@@ -12,6 +13,7 @@ import {
   status,
   type UntypedHandleCall,
 } from '@grpc/grpc-js';
+import { AccessServiceService } from '../../../proto/gen/gearmesh/v1/access.js';
 import { ClusterServiceService } from '../../../proto/gen/gearmesh/v1/cluster.js';
 import { JobState } from '../../../proto/gen/gearmesh/v1/common.js';
 import {
@@ -167,15 +169,18 @@ export class ScriptedNode {
   readonly unary = new Map<string, Handler>();
   /** Methods of all received unary calls. */
   readonly calls: string[] = [];
-  #server: Server;
+  /** Header `authorization` of all received calls and streams; '' if absent. */
+  readonly headers: string[] = [];
+  readonly #credentials: ServerCredentials;
+  #server!: Server;
   #port = 0;
 
-  private constructor() {
-    this.#server = new Server();
+  private constructor(credentials: ServerCredentials) {
+    this.#credentials = credentials;
   }
 
-  static async start(): Promise<ScriptedNode> {
-    const node = new ScriptedNode();
+  static async start(credentials = ServerCredentials.createInsecure()): Promise<ScriptedNode> {
+    const node = new ScriptedNode(credentials);
     await node.#listen();
     return node;
   }
@@ -191,12 +196,20 @@ export class ScriptedNode {
 
   /** Starts the server again on the same port. */
   async restart(): Promise<void> {
-    this.#server = new Server();
     await this.#listen();
   }
 
   async #listen(): Promise<void> {
-    const server = this.#server;
+    const onReceiveMetadata = (metadata: Metadata, next: (metadata: Metadata) => void): void => {
+      this.headers.push(metadata.get('authorization').join());
+      next(metadata);
+    };
+    const server = new Server({
+      interceptors: [
+        (_, call) => new ServerInterceptingCall(call, { start: (next) => next({ onReceiveMetadata }) }),
+      ],
+    });
+    this.#server = server;
     const methods: Record<string, UntypedHandleCall> = {
       submitStream: ((call: ServerDuplexStream<SubmitFrame, SubmitFrameResult>) =>
         this.submits.push(new ScriptedStream(call))) as UntypedHandleCall,
@@ -217,6 +230,7 @@ export class ScriptedNode {
       WorkerServiceService,
       PayloadServiceService,
       ClusterServiceService,
+      AccessServiceService,
     ];
     for (const service of services) {
       const handlers: Record<string, UntypedHandleCall> = {};
@@ -224,7 +238,7 @@ export class ScriptedNode {
       server.addService(service, handlers);
     }
     this.#port = await new Promise<number>((resolve, reject) => {
-      server.bindAsync(`127.0.0.1:${this.#port}`, ServerCredentials.createInsecure(), (error, port) =>
+      server.bindAsync(`127.0.0.1:${this.#port}`, this.#credentials, (error, port) =>
         error === null ? resolve(port) : reject(error),
       );
     });
@@ -296,6 +310,8 @@ export function refusal(
 
 export const noLeader = (): Status =>
   refusal(status.UNAVAILABLE, 'NO_LEADER', { metadata: { outcome: 'NOT_APPLIED' } });
+
+export const unauthenticated = (): Status => refusal(status.UNAUTHENTICATED, 'UNAUTHENTICATED');
 
 function toServiceError(error: Status): Error & { code: number; details: string; metadata: Metadata } {
   const metadata = new Metadata();

@@ -1,0 +1,187 @@
+import {
+  type AccessGrant,
+  AccessMode,
+  AccessServiceService,
+  ApiToken,
+  type CreateTokenResponse,
+  Role as WireRole,
+} from '../../proto/gen/gearmesh/v1/access.js';
+import type { Consistency } from '../../proto/gen/gearmesh/v1/common.js';
+import type {
+  AuditRecord,
+  CallerInfo,
+  CreateTokenOptions,
+  Grant,
+  GrantInfo,
+  IssuedToken,
+  ListAuditOptions,
+  ListGrantsOptions,
+  Role,
+  RotateTokenOptions,
+  TokenInfo,
+  Withdrawal,
+} from './access-types.js';
+import { type Calls, unary } from './calls.js';
+import { fromTimestamp, toConsistency, toDuration } from './convert.js';
+import type { CallOptions, Change, ReadOptions } from './types.js';
+
+const PAGE_SIZE = 1_000;
+
+const ROLES: readonly (readonly [Role, WireRole])[] = [
+  ['viewer', WireRole.VIEWER],
+  ['submitter', WireRole.SUBMITTER],
+  ['worker', WireRole.WORKER],
+  ['operator', WireRole.OPERATOR],
+  ['admin', WireRole.ADMIN],
+];
+
+const MODES: Readonly<Partial<Record<AccessMode, CallerInfo['mode']>>> = {
+  [AccessMode.OFF]: 'off',
+  [AccessMode.COUNT]: 'count',
+  [AccessMode.ENFORCE]: 'enforce',
+};
+
+/**
+ * API tokens, grants and the audit log. Available as `client.access`. Except for `whoAmI`, the calls need the role `admin`.
+ * Changes reject with WRONG_STATE below feature level 3.
+ *
+ * @example
+ * const { secret } = await admin.access.createToken('billing');
+ * await admin.access.grant({ principal: 'token:billing', role: 'submitter', function: 'invoice.*' });
+ */
+export class Access {
+  readonly #calls: Calls;
+  readonly #namespace: string;
+
+  constructor(calls: Calls, namespace: string) {
+    this.#calls = calls;
+    this.#namespace = namespace;
+  }
+
+  /**
+   * Creates an API token without grants. Rejects with ID_REUSED if the name is taken. Not retried when the outcome is unknown: if
+   * the token then exists, rotate it to get a secret.
+   */
+  async createToken(name: string, options: CreateTokenOptions = {}): Promise<IssuedToken> {
+    const request = { name, lifetime: toDuration(options.lifetimeMs) };
+    return fromIssued(await unary(this.#calls, AccessServiceService.createToken, request, options, 'once'));
+  }
+
+  /** Gives a token a new secret. The token keeps its grants. Rejects with NOT_FOUND. Not retried when the outcome is unknown. */
+  async rotateToken(name: string, options: RotateTokenOptions = {}): Promise<IssuedToken> {
+    const request = {
+      name,
+      lifetime: toDuration(options.lifetimeMs),
+      overlap: toDuration(options.overlapMs),
+    };
+    return fromIssued(await unary(this.#calls, AccessServiceService.rotateToken, request, options, 'once'));
+  }
+
+  /** Deletes a token and its grants, and ends its open streams. Rejects with NOT_FOUND. */
+  revokeToken(name: string, options: CallOptions = {}): Promise<Withdrawal> {
+    return unary(this.#calls, AccessServiceService.revokeToken, { name }, options, 'repeatable');
+  }
+
+  /** Returns all tokens, ascending by name. */
+  async listTokens(options: ReadOptions = {}): Promise<TokenInfo[]> {
+    const pages = await allPages((pageToken) =>
+      unary(this.#calls, AccessServiceService.listTokens, { ...toRead(options), pageToken }, options, 'read'),
+    );
+    return pages.flatMap(({ tokens }) => tokens.map(fromToken));
+  }
+
+  /** Adds a grant. `added` is false if it existed. Rejects with NOT_FOUND if the principal is an unknown token. */
+  grant(grant: Grant, options: CallOptions = {}): Promise<Change & { readonly added: boolean }> {
+    const request = { grant: this.#toGrant(grant) };
+    return unary(this.#calls, AccessServiceService.grant, request, options, 'repeatable');
+  }
+
+  /** Removes the grant with exactly these patterns, and ends the streams that depend on it. Rejects with NOT_FOUND. */
+  ungrant(grant: Grant | GrantInfo, options: CallOptions = {}): Promise<Withdrawal> {
+    const request = { grant: this.#toGrant(grant) };
+    return unary(this.#calls, AccessServiceService.ungrant, request, options, 'repeatable');
+  }
+
+  /** Returns the grants of all namespaces, ascending by principal, role, namespace and function. */
+  async listGrants(options: ListGrantsOptions = {}): Promise<GrantInfo[]> {
+    const request = { ...toRead(options), principal: options.principal ?? '' };
+    const pages = await allPages((pageToken) =>
+      unary(this.#calls, AccessServiceService.listGrants, { ...request, pageToken }, options, 'read'),
+    );
+    return pages.flatMap(({ grants }) => grants.map(fromGrant));
+  }
+
+  /** Sets whether nodes that run with `--insecure` reject unauthorised calls too. */
+  setEnforced(enforced: boolean, options: CallOptions = {}): Promise<Change> {
+    return unary(this.#calls, AccessServiceService.setEnforced, { enforced }, options, 'repeatable');
+  }
+
+  /** Returns the identity and the grants of this client. Needs no role. */
+  async whoAmI(options: CallOptions = {}): Promise<CallerInfo> {
+    const caller = await unary(this.#calls, AccessServiceService.whoAmI, {}, options, 'read');
+    return {
+      ...caller,
+      expiresAt: fromTimestamp(caller.expiresAt),
+      grants: caller.grants.map(fromGrant),
+      mode: MODES[caller.mode] ?? 'unknown',
+    };
+  }
+
+  /** Iterates over the stored audit records, oldest first. Pages are fetched on demand; `timeoutMs` applies to each page. */
+  async *listAudit(options: ListAuditOptions = {}): AsyncGenerator<AuditRecord, void, undefined> {
+    let { after = 0 } = options;
+    for (;;) {
+      const request = { ...toRead(options, options.pageSize), after };
+      const { records } = await unary(this.#calls, AccessServiceService.listAudit, request, options, 'read');
+      if (records.length === 0) return;
+      for (const { previousHash, recordHash, ...record } of records) {
+        after = record.number;
+        const recordedAt = fromTimestamp(record.recordedAt) ?? new Date(0);
+        yield { ...record, recordedAt, previous: previousHash, hash: recordHash };
+      }
+    }
+  }
+
+  #toGrant(grant: Grant | GrantInfo): AccessGrant {
+    return {
+      principal: grant.principal,
+      role: ROLES.find(([name]) => name === grant.role)?.[1] ?? WireRole.UNSPECIFIED,
+      namespace: grant.namespace ?? (grant.role === 'admin' ? '*' : this.#namespace),
+      function: grant.function ?? '*',
+    };
+  }
+}
+
+function toRead(
+  options: ReadOptions,
+  pageSize = PAGE_SIZE,
+): { consistency: Consistency; minRevision: string; pageSize: number } {
+  return { consistency: toConsistency(options), minRevision: options.minRevision ?? '', pageSize };
+}
+
+async function allPages<P extends { nextPageToken: string }>(
+  read: (pageToken: string) => Promise<P>,
+): Promise<P[]> {
+  const pages = [await read('')];
+  while (pages.at(-1)!.nextPageToken !== '') pages.push(await read(pages.at(-1)!.nextPageToken));
+  return pages;
+}
+
+function fromGrant(grant: AccessGrant): GrantInfo {
+  return { ...grant, role: ROLES.find(([, wire]) => wire === grant.role)?.[0] ?? 'unknown' };
+}
+
+function fromToken(token: ApiToken): TokenInfo {
+  return {
+    name: token.name,
+    id: token.id,
+    createdAt: fromTimestamp(token.createdAt),
+    expiresAt: fromTimestamp(token.expiresAt),
+    lastUsedAt: fromTimestamp(token.lastUsedAt),
+    previousExpiresAt: fromTimestamp(token.previousExpiresAt),
+  };
+}
+
+function fromIssued({ secret, token = ApiToken.create(), revision }: CreateTokenResponse): IssuedToken {
+  return { secret, token: fromToken(token), revision };
+}

@@ -1,0 +1,86 @@
+import { randomBytes } from 'node:crypto';
+import type { CreateTokenOptions, Grant } from '../../src/client/index.js';
+import { type TestCa, TestCertificates } from './certificates.js';
+import { RealCluster, type RealClusterOptions, type RealNode } from './real-cluster.js';
+
+/** A grant without its principal. */
+type Permit = Omit<Grant, 'principal'>;
+
+/** A `RealCluster` with TLS on all ports, mutual TLS between the nodes, a CA for clients, and an administrator token. */
+export class SecureCluster {
+  /** Its clients and requests use TLS and the administrator token, except after `around`. */
+  readonly cluster: RealCluster;
+  readonly certificates: TestCertificates;
+  /** Issues the certificates of nodes and clients. */
+  readonly ca: TestCa;
+  /** Value for the option `tls` of the SDK, without a client certificate. */
+  readonly tls: { readonly ca: string };
+  readonly adminToken = randomBytes(32).toString('hex');
+  readonly adminTokenFile: string;
+
+  private constructor(cluster: RealCluster, certificates: TestCertificates, ca: TestCa) {
+    this.cluster = cluster;
+    this.certificates = certificates;
+    this.ca = ca;
+    this.tls = { ca: ca.cert };
+    this.adminTokenFile = certificates.write('admin.token', `${this.adminToken}\n`);
+    cluster.onRemove(() => certificates.remove());
+  }
+
+  /** Starts the nodes. `options.flags` are added to the flags for security. */
+  static async start(options: RealClusterOptions = {}): Promise<SecureCluster> {
+    const secure = await SecureCluster.prepare(options);
+    await secure.cluster.launch();
+    return secure;
+  }
+
+  /** Prepares the nodes without starting their processes. */
+  static async prepare(options: RealClusterOptions = {}): Promise<SecureCluster> {
+    const secure = await SecureCluster.around(await RealCluster.prepare(options));
+    for (const node of secure.cluster.nodes) node.flags = [...(await secure.flagsFor(node)), ...node.flags];
+    secure.cluster.useCredentials({ tls: secure.tls, token: secure.adminToken });
+    return secure;
+  }
+
+  /** Creates a CA and a token for a plain-text cluster. For a rollout, set `flags` and `credentials` of one node after another. */
+  static async around(cluster: RealCluster): Promise<SecureCluster> {
+    const certificates = new TestCertificates();
+    return new SecureCluster(cluster, certificates, await certificates.ca());
+  }
+
+  /** Issues a certificate for the node and returns its flags for security. A further call renews the certificate in place. */
+  async flagsFor(node: RealNode, spec: Parameters<TestCa['node']>[1] = {}): Promise<string[]> {
+    const listening = [node.grpc, node.peer].map((address) => address.replace(/:\d+$/, ''));
+    const hosts = [...new Set(['localhost', '127.0.0.1', ...listening])];
+    const { cert, key } = await this.ca.node(node.name, { hosts, ...spec });
+    return Object.entries({
+      '--tls-cert': this.certificates.write(`${node.name}.crt`, cert),
+      '--tls-key': this.certificates.write(`${node.name}.key`, key),
+      '--tls-peer-ca': this.ca.certFile,
+      '--tls-client-ca': this.ca.certFile,
+      '--admin-token-file': this.adminTokenFile,
+    }).flat();
+  }
+
+  /** Creates the API token `token:NAME` with grants, and returns its secret. */
+  async token(name: string, permits: readonly Permit[], options?: CreateTokenOptions): Promise<string> {
+    const admin = this.cluster.client();
+    const { secret } = await admin.access.createToken(name, options).finally(() => admin.close());
+    await this.grant(`token:${name}`, permits);
+    return secret;
+  }
+
+  async grant(principal: string, permits: readonly Permit[]): Promise<void> {
+    const admin = this.cluster.client();
+    try {
+      for (const permit of permits) await admin.access.grant({ ...permit, principal });
+    } finally {
+      await admin.close();
+    }
+  }
+
+  /** Kills the nodes, and removes their data and the certificates. `cluster.remove` does the same. */
+  remove(): Promise<void> {
+    return this.cluster.remove();
+  }
+}
