@@ -1,0 +1,90 @@
+import type { Socket } from 'node:net';
+import type { HandshakeBudget, HandshakeQueue } from './budget.js';
+
+/**
+ * Largest number of handshakes in progress with one remote host at one port. It limits the answers that can arrive at once. A
+ * limit for the whole port would let a few stalled clients block all others.
+ */
+const STARTED_MAX = 32;
+
+/** Pending connections of one remote host, oldest first. */
+class HostQueue implements HandshakeQueue {
+  readonly host: string;
+  readonly all = new Set<Socket>();
+  /** The value starts the handshake. */
+  readonly waiting = new Map<Socket, () => void>();
+  readonly started = new Set<Socket>();
+
+  constructor(host: string) {
+    this.host = host;
+  }
+
+  startNext(): boolean {
+    const [next] = this.waiting;
+    if (next === undefined || this.started.size >= STARTED_MAX) return false;
+    const [socket, start] = next;
+    this.waiting.delete(socket);
+    this.started.add(socket);
+    start();
+    return true;
+  }
+}
+
+/** Connections of one port before the end of their handshakes. Remote hosts take turns, so that none can crowd out the others. */
+export class PendingConnections {
+  readonly #budget: HandshakeBudget;
+  readonly #hosts = new Map<string, HostQueue>();
+  readonly #queueOf = new Map<Socket, HostQueue>();
+
+  constructor(budget: HandshakeBudget) {
+    this.#budget = budget;
+  }
+
+  get waiting(): number {
+    return [...this.#hosts.values()].reduce((sum, queue) => sum + queue.waiting.size, 0);
+  }
+
+  get started(): Socket[] {
+    return [...this.#hosts.values()].flatMap((queue) => [...queue.started]);
+  }
+
+  has(socket: Socket): boolean {
+    return this.#queueOf.has(socket);
+  }
+
+  add(socket: Socket): void {
+    const host = socket.remoteAddress ?? '';
+    const queue = this.#hosts.get(host) ?? new HostQueue(host);
+    this.#hosts.set(host, queue);
+    this.#queueOf.set(socket, queue);
+    queue.all.add(socket);
+  }
+
+  /** Calls `start` when the budget allows the handshake, unless the socket is removed before. */
+  enqueue(socket: Socket, start: () => void): void {
+    const queue = this.#queueOf.get(socket);
+    if (queue === undefined) return;
+    queue.waiting.set(socket, start);
+    this.#budget.request(queue);
+  }
+
+  remove(socket: Socket): void {
+    const queue = this.#queueOf.get(socket);
+    if (queue === undefined) return;
+    for (const each of [this.#queueOf, queue.all, queue.waiting, queue.started]) each.delete(socket);
+    if (queue.all.size === 0) this.#hosts.delete(queue.host);
+    if (queue.waiting.size > 0) this.#budget.request(queue);
+    else this.#budget.withdraw(queue);
+  }
+
+  /**
+   * Returns the connection to close if `max` are pending: the oldest one of the host with the most connections. Started handshakes
+   * are spared if possible, because otherwise none would end during an overload.
+   */
+  surplus(max: number): Socket | undefined {
+    if (this.#queueOf.size < max) return undefined;
+    const { all, started } = [...this.#hosts.values()].reduce((a, b) => (b.all.size > a.all.size ? b : a));
+    for (const socket of all) if (!started.has(socket)) return socket;
+    return all.values().next().value;
+  }
+}
