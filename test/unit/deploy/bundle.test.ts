@@ -2,7 +2,7 @@ import { spawnSync } from 'node:child_process';
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { ROOT } from '../../support/root.js';
 import { script } from './scripts.js';
 
@@ -80,9 +80,26 @@ describe('the bundle', () => {
     expect(check.stdout).toContain('settings are valid');
   });
 
+  it('creates certificates, and loads the packages for that only then', () => {
+    const folder = mkdtempSync(join(tmpdir(), 'gearmesh-bundle-certs-'));
+    onTestFinished(() => rmSync(folder, { recursive: true }));
+    const probe = "data:text/javascript,process.on('exit',()=>console.log(typeof Reflect.getMetadata))";
+    const certs = (...args: string[]): string =>
+      node('--import', probe, join(out, 'gearmesh.mjs'), 'certs', ...args).stdout;
+    expect(certs('create', folder, '--client', 'billing')).toMatch(/billing\.crt.*\nfunction\n$/s);
+    expect(certs('show', join(folder, 'billing.crt'))).toMatch(/cert:billing.*\nundefined\n$/s);
+  });
+
   it('contains the licences of its packages, including the Raft port', () => {
     const text = readFileSync(join(out, 'THIRD-PARTY-LICENSES'), 'utf8');
-    for (const name of ['@coaty/consensus.raft', '@grpc/grpc-js', 'commander', 'ws', 'yaml']) {
+    for (const name of [
+      '@coaty/consensus.raft',
+      '@grpc/grpc-js',
+      '@peculiar/x509',
+      'commander',
+      'ws',
+      'yaml',
+    ]) {
       expect(text).toContain(`\n${name} `);
     }
     expect(text).toContain('The etcd Authors');
