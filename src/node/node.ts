@@ -2,21 +2,24 @@ import { type Hello, type PeerFrame, PROTOCOL } from '../peer/types.js';
 import { GearmeshError } from '../state/errors.js';
 import { FIRST_LEVEL } from '../state/levels.js';
 import { type DataDirectory, openDataDirectory } from '../storage/index.js';
+import { ReplicaAccess } from './calls/access-source.js';
 import { NodeCalls } from './calls/calls.js';
 import { LeasePolls } from './calls/lease-polls.js';
 import { QueueBoard } from './calls/queue-board.js';
-import type { Running } from './calls/running.js';
+import { hasState, type Running } from './calls/running.js';
 import { ClusterRecovery } from './cluster/cluster-recovery.js';
 import { ClusterFormation, checkHello, type FormationPromise } from './cluster/formation.js';
 import { undoRecovery } from './cluster/recovered-disk.js';
 import { SelfReplacement } from './cluster/self-replacement.js';
+import type { AccessSource } from './contract/access.js';
 import type { NodeApi } from './contract/interface.js';
-import { type Member, readFormation } from './contract/members.js';
+import { type Member, peerAddresses, readFormation } from './contract/members.js';
 import type { NodeOptions } from './contract/options.js';
 import { watchDisk } from './disk-watch.js';
 import { type Booted, boot, FORMATION_NOTE } from './engine/boot.js';
 import { Engine } from './engine/engine.js';
 import { SpillScheduler } from './engine/spill-scheduler.js';
+import { closeFiles, endWork } from './node-close.js';
 import { NodeDrain } from './node-drain.js';
 import { supportedLevel } from './replication/feature-levels.js';
 import { PeerRequests, type RequestContext } from './replication/peer-requests.js';
@@ -33,6 +36,14 @@ export class GearmeshNode extends NodeCalls {
   protected readonly recovery: ClusterRecovery;
   readonly #ready: Promise<void>;
   readonly #selfReplacement: SelfReplacement;
+  readonly #access = new ReplicaAccess({
+    clock: this.options.clock,
+    running: () => this.running,
+    requireServing: () => this.requireServing(),
+  });
+  readonly accessSource: AccessSource = this.#access;
+  /** True from the start of an engine until its state can serve calls. */
+  #isLoading = false;
   #directory: DataDirectory;
   #markReady: () => void = () => {};
   #formation: ClusterFormation | null = null;
@@ -175,6 +186,8 @@ export class GearmeshNode extends NodeCalls {
       incarnationEnded: () => {
         if (this.#phase === 'ready') this.#phase = 'catching-up';
         this.running?.polls.resync();
+        // An installed snapshot can be read only after this callback.
+        if (engine.installing) clock.defer(() => this.#stateChanged());
       },
       installed: () => this.#directory.writeNote(FORMATION_NOTE, null),
       allowLevel: (level) => this.#allowLevel(level),
@@ -190,6 +203,7 @@ export class GearmeshNode extends NodeCalls {
       jobAssigned: (session) => this.running?.polls.assigned(session),
       hasWaitingPolls: () => this.running?.polls.hasWaitingCalls === true,
       entriesApplied: () => {
+        this.#stateChanged();
         this.running?.polls.deliver();
         spillScheduler.check();
       },
@@ -202,7 +216,9 @@ export class GearmeshNode extends NodeCalls {
     const queues = new QueueBoard({ clock, core: () => this.requireServing().booted.core });
     this.running = { booted, engine, polls, queues };
     engine.liveData.onWakeWorkers = (fn) => this.wakeListener(fn);
-    this.options.reached?.('serving');
+    if (booted.core.appliedIndex === 0) this.options.reached?.('forming');
+    this.#isLoading = true;
+    this.#stateChanged();
     membersChanged(engine.members);
     for (const peer of engine.members) {
       if (peer.name !== this.name && this.options.transport.isConnected(peer.name))
@@ -222,6 +238,14 @@ export class GearmeshNode extends NodeCalls {
     });
   }
 
+  /** Called after entries were applied, and after the state was replaced or dropped. */
+  #stateChanged(): void {
+    this.#access.check();
+    if (!this.#isLoading || this.running === null || !hasState(this.running)) return;
+    this.#isLoading = false;
+    this.options.reached?.('serving');
+  }
+
   /** Rule: a replica whose state differs from the majority's stops serving at once, and gets a new copy of the state. */
   #stateDiverged(index: number): void {
     this.#restartEmpty(() => this.#selfReplacement.setAside(index));
@@ -232,6 +256,7 @@ export class GearmeshNode extends NodeCalls {
     const running = this.running;
     if (running === null || this.#phase === 'draining' || this.#isStopped()) return;
     this.running = null;
+    this.#stateChanged();
     this.#phase = 'catching-up';
     this.#launch(async () => {
       await endWork(running);
@@ -269,6 +294,7 @@ export class GearmeshNode extends NodeCalls {
       hello: (name) => (options.transport.isConnected(name) ? options.transport.hello(name) : null),
       ownPeerAddress: options.advertised.peer,
       supports: supportedLevel(options.featureLevelMax),
+      checksCallers: options.checksCallers === true,
       remains: () => this.recovery.remains(),
     });
     this.#formation = formation;
@@ -392,6 +418,8 @@ export class GearmeshNode extends NodeCalls {
         return this.requireServing().engine.answerLeaderLost(body);
       case 'supports':
         return supportedLevel(this.options.featureLevelMax);
+      case 'checks-callers':
+        return this.options.checksCallers === true;
       case 'raise':
         return this.raiseLevel({ signal: context.signal });
       case 'form.decided':
@@ -413,18 +441,7 @@ export class GearmeshNode extends NodeCalls {
   }
 
   #membersChanged(members: readonly Member[]): void {
-    const { peers, transport } = this.options;
-    const known = new Map(peers.map((peer) => [peer.name, peer]));
-    for (const member of members) {
-      if (known.has(member.name)) continue;
-      const at = member.peer.lastIndexOf(':');
-      known.set(member.name, {
-        name: member.name,
-        host: member.peer.slice(0, at),
-        port: Number(member.peer.slice(at + 1)),
-      });
-    }
-    transport.setPeers([...known.values()]);
+    this.options.transport.setPeers(peerAddresses(this.options.peers, members));
     this.#updateHello();
   }
 
@@ -434,24 +451,13 @@ export class GearmeshNode extends NodeCalls {
 
   /** Returns the running parts for reads and for finishing work, even during a drain. Throws if the node does not serve. */
   protected requireServing(): Running {
-    if (this.running === null || this.#phase === 'stopped') {
-      throw this.#phase === 'stopped'
-        ? new GearmeshError('SHUTTING_DOWN')
-        : new GearmeshError('NO_LEADER', {
-            message:
-              this.clusterId === ''
-                ? 'this node does not belong to a cluster yet'
-                : 'this node is loading its state',
-            retryAfterMs: 500,
-          });
-    }
-    if (this.running.engine.installing) {
-      throw new GearmeshError('NO_LEADER', {
-        message: 'this node is receiving a snapshot from another node',
-        retryAfterMs: 500,
-      });
-    }
-    return this.running;
+    const { running } = this;
+    if (this.#phase === 'stopped') throw new GearmeshError('SHUTTING_DOWN');
+    if (running !== null && hasState(running)) return running;
+    let message = 'this node is loading its state';
+    if (this.clusterId === '') message = 'this node does not belong to a cluster yet';
+    else if (running?.engine.installing) message = 'this node is receiving a snapshot from another node';
+    throw new GearmeshError('NO_LEADER', { message, retryAfterMs: 500 });
   }
 
   #isStopped(): boolean {
@@ -481,19 +487,4 @@ function field(body: unknown, name: string): string {
   if (typeof body !== 'object' || body === null) return '';
   const value = (body as Record<string, unknown>)[name];
   return typeof value === 'string' ? value : '';
-}
-
-/** Stops the engine, and ends all calls, watches and worker sessions of this node with SHUTTING_DOWN. */
-async function endWork(running: Running): Promise<void> {
-  await running.engine.stop();
-  running.engine.jobWatchers.failAll(new GearmeshError('SHUTTING_DOWN'));
-  running.engine.sessions.endAll(new GearmeshError('SHUTTING_DOWN'));
-  running.polls.close();
-  running.queues.close();
-}
-
-async function closeFiles({ wal, store, spill }: Booted): Promise<void> {
-  await wal.close();
-  await store.close();
-  await spill.close();
 }

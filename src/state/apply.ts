@@ -8,7 +8,9 @@ import {
   readCount,
   UnknownCommandError,
 } from './codec.js';
+import { access } from './commands/access.js';
 import { acks } from './commands/acks.js';
+import { actor } from './commands/actor.js';
 import { cancel } from './commands/cancel.js';
 import { credit } from './commands/credit.js';
 import { deleteJob } from './commands/delete.js';
@@ -83,6 +85,8 @@ const COMMANDS: readonly (Command | undefined)[] = table({
   waiters,
   start: startReserved,
   level: raiseLevel,
+  actor,
+  access,
   leaseWithin,
   dropUnused,
 });
@@ -156,6 +160,8 @@ function applyBatch(state: State, reader: ByteReader): void {
     const command = COMMANDS[commandNumber];
     if (command === undefined) throw new UnknownCommandError('command', commandNumber);
     command(state, reader);
+    // An actor applies only to the next command of its batch.
+    if (commandNumber !== COMMAND.actor || left === 1) state.auditedCall = null;
     matchAll(state);
   }
   if (reader.left > 0) throw new MalformedBytesError(`${reader.left} bytes after the last command`);

@@ -2,6 +2,9 @@ import { crc32 } from 'node:zlib';
 import { ByteWriter } from '../base/bytes.js';
 import { invariant } from '../base/invariant.js';
 import { isUlid, ULID_BYTES, ulidToBytes } from '../base/ulid.js';
+import { type AuditedCall, writeAuditedCall } from './access/audited-call.js';
+import { type AccessChange, writeChange } from './access/changes.js';
+import { writeFunctions, writeId, writeNumbers, writeSecret } from './batch-fields.js';
 import { writeClaim, writeOutcome } from './batch-outcome.js';
 import { writeSubmission } from './bodies.js';
 import {
@@ -125,7 +128,7 @@ class Builder implements BatchBuilder {
     this.#begin(COMMAND.acks);
     this.#out.f64(session);
     this.#out.f64(epoch);
-    this.#numbers(tokens);
+    writeNumbers(this.#out, tokens);
   }
 
   progress(
@@ -157,18 +160,18 @@ class Builder implements BatchBuilder {
     this.#begin(COMMAND.sessionOpen);
     this.#out.string(o.namespace);
     this.#out.string(o.name);
-    this.#secret(o.secretDigest);
+    writeSecret(this.#out, o.secretDigest);
     this.#out.u8((o.resumable ? 1 : 0) | (o.reserves === true ? 2 : 0));
     this.#out.f64(o.credit);
-    this.#functions(o.functions);
+    writeFunctions(this.#out, o.functions);
     return this.#reservePositions(1);
   }
 
   sessionAttach(session: number, secretDigest: Uint8Array, held: readonly number[]): number {
     this.#begin(COMMAND.sessionAttach);
     this.#out.f64(session);
-    this.#secret(secretDigest);
-    this.#numbers(held);
+    writeSecret(this.#out, secretDigest);
+    writeNumbers(this.#out, held);
     return this.#reservePositions(1);
   }
 
@@ -188,7 +191,7 @@ class Builder implements BatchBuilder {
     this.#begin(COMMAND.sessionFunctions);
     this.#out.f64(session);
     this.#out.f64(epoch);
-    this.#functions(functions);
+    writeFunctions(this.#out, functions);
     return this.#reservePositions(1);
   }
 
@@ -209,7 +212,7 @@ class Builder implements BatchBuilder {
     this.#out.string(o.requestId);
     this.#out.f64(o.max);
     this.#out.f64(o.durationMs);
-    this.#functions(o.functions);
+    writeFunctions(this.#out, o.functions);
     return this.#reservePositions(1);
   }
 
@@ -221,13 +224,13 @@ class Builder implements BatchBuilder {
   leaseExtend(tokens: readonly number[], durationMs: number): number {
     this.#begin(COMMAND.leaseExtend);
     this.#out.f64(durationMs);
-    this.#numbers(tokens);
+    writeNumbers(this.#out, tokens);
     return this.#reservePositions(tokens.length);
   }
 
   cancel(namespace: string, jobId: string, reason: string, graceMs: number): number {
     this.#begin(COMMAND.cancel);
-    this.#job(namespace, jobId);
+    writeId(this.#out, namespace, jobId);
     this.#out.string(reason);
     this.#out.f64(graceMs);
     return this.#reservePositions(1);
@@ -235,13 +238,13 @@ class Builder implements BatchBuilder {
 
   retry(namespace: string, jobId: string): number {
     this.#begin(COMMAND.retry);
-    this.#job(namespace, jobId);
+    writeId(this.#out, namespace, jobId);
     return this.#reservePositions(1);
   }
 
   delete(namespace: string, jobId: string): number {
     this.#begin(COMMAND.delete);
-    this.#job(namespace, jobId);
+    writeId(this.#out, namespace, jobId);
     return this.#reservePositions(1);
   }
 
@@ -303,7 +306,7 @@ class Builder implements BatchBuilder {
 
   start(tokens: readonly number[]): void {
     this.#begin(COMMAND.start);
-    this.#numbers(tokens);
+    writeNumbers(this.#out, tokens);
   }
 
   waiters(changes: ReadonlyMap<number, number>): void {
@@ -318,6 +321,17 @@ class Builder implements BatchBuilder {
   level(level: number): void {
     this.#begin(COMMAND.level);
     this.#out.u32(level);
+  }
+
+  actor(call: AuditedCall): void {
+    this.#begin(COMMAND.actor);
+    writeAuditedCall(this.#out, call);
+  }
+
+  access(change: AccessChange): number {
+    this.#begin(COMMAND.access);
+    writeChange(this.#out, change);
+    return this.#reservePositions(1);
   }
 
   nodeDown(incarnation: number): void {
@@ -342,7 +356,7 @@ class Builder implements BatchBuilder {
 
   scheduleDelete(namespace: string, scheduleId: string): number {
     this.#begin(COMMAND.scheduleDelete);
-    this.#job(namespace, scheduleId);
+    writeId(this.#out, namespace, scheduleId);
     return this.#reservePositions(1);
   }
 
@@ -462,33 +476,6 @@ class Builder implements BatchBuilder {
       this.#namesCrc = crc32(`${namespace}\u0000${fn}`);
     }
     return this.#namesCrc;
-  }
-
-  #functions(functions: readonly FunctionSpec[]): void {
-    this.#out.u32(functions.length);
-    for (const fn of functions) {
-      this.#out.string(fn.name);
-      this.#out.u32(fn.concurrency);
-      this.#out.f64(fn.runTimeoutMs);
-    }
-  }
-
-  #numbers(values: readonly number[]): void {
-    this.#out.u32(values.length);
-    for (const value of values) this.#out.f64(value);
-  }
-
-  #secret(digest: Uint8Array): void {
-    invariant(digest.length === 16, 'a secret digest has 16 bytes', { length: digest.length });
-    this.#out.raw(digest);
-  }
-
-  /** Writes the namespace and the id of a job or schedule. A text that is not a ULID is written as id 0, which is never used. */
-  #job(namespace: string, jobId: string): void {
-    this.#out.string(namespace);
-    if (isUlid(jobId)) ulidToBytes(jobId, id);
-    else id.fill(0);
-    this.#out.raw(id);
   }
 }
 

@@ -52,6 +52,9 @@ export const COMMAND = {
   waiters: 29,
   start: 30,
   level: 31,
+  /** `actor` and `access` need feature level 3. */
+  actor: 32,
+  access: 33,
   /** A `leaseRequest` with a limit in bytes before its other fields. Needs feature level 2. */
   leaseWithin: 55,
   dropUnused: 56,

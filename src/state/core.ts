@@ -1,4 +1,6 @@
 import { isUlid, ULID_BYTES, ulidToBytes } from '../base/ulid.js';
+import type { AccessView } from './access/access-state.js';
+import { ACCESS_LEVEL, type Scope } from './access/types.js';
 import { advanceTo, applyEntry } from './apply.js';
 import { findJob, findTombstone } from './commands/job-id.js';
 import { liveJobs, uniqueHolder } from './commands/submit.js';
@@ -14,6 +16,7 @@ import type {
   ScheduleQuery,
   SnapshotCursor,
 } from './interface.js';
+import { holderOf } from './jobs/leases.js';
 import { findRecord, recordOf } from './jobs/record.js';
 import { FIRST_LEVEL } from './levels.js';
 import { assignmentBytes } from './matching/assignment-bytes.js';
@@ -63,6 +66,8 @@ export interface CoreOptions {
   readonly clusterName: string;
   /** Feature level of a new cluster. Default: 1. */
   readonly level?: number | undefined;
+  /** True if a new cluster begins with the flag `enforced`. Ignored below `ACCESS_LEVEL`. */
+  readonly enforced?: boolean | undefined;
 }
 
 const idBytes = Buffer.alloc(ULID_BYTES);
@@ -86,6 +91,7 @@ class StateMachine implements Core {
     this.#options = options;
     this.#state = this.#fresh();
     this.#state.start();
+    this.#state.access.setEnforced(options.enforced === true && this.level >= ACCESS_LEVEL);
   }
 
   get appliedIndex(): number {
@@ -106,6 +112,14 @@ class StateMachine implements Core {
 
   get level(): number {
     return this.#state.level;
+  }
+
+  get access(): AccessView {
+    return this.#state.access;
+  }
+
+  get lastToken(): number {
+    return this.#state.lastToken;
   }
 
   get members(): Uint8Array {
@@ -192,16 +206,30 @@ class StateMachine implements Core {
     return this.#state.tokens.get(token);
   }
 
+  isForeignLease(session: number, token: number): boolean {
+    const seq = this.seqOfToken(token);
+    return seq === 0 ? token > this.lastToken : holderOf(this.#state, seq) !== session;
+  }
+
+  scopeOfJob(seq: number): Scope | null {
+    return findRecord(this.#state, seq)?.fn.scope ?? null;
+  }
+
+  scopeOfSchedule(id: string): Scope | null {
+    const content = isUlid(id) ? this.#state.schedules.byId(jobId(id))?.content : undefined;
+    return content === undefined ? null : { namespace: content.namespace, fn: content.function };
+  }
+
   seqToSettle(namespace: string, id: string, token: number): number {
     const seq = this.seqOfToken(token) || this.seqOf(namespace, id);
     return seq !== 0 || !isUlid(id) ? seq : findTombstone(this.#state, jobId(id));
   }
 
-  seqOfUnique(namespace: string, uniqueKey: string): number {
+  seqOfUnique(namespace: string, uniqueKey: string, among?: (fn: string) => boolean): number {
     for (const fn of this.#state.functions.all()) {
       if (fn.namespace !== namespace || fn.live === 0) continue;
       const seq = uniqueHolder(this.#state, fn, uniqueKey);
-      if (seq !== 0) return seq;
+      if (seq !== 0 && among?.(fn.name) !== false) return seq;
     }
     return 0;
   }

@@ -1,4 +1,5 @@
 import type { ByteReader, ByteWriter } from '../base/bytes.js';
+import type { Scope } from './access/types.js';
 import { F_FIELDS, F_ORDER, SUCCEEDED } from './jobs/fields.js';
 import { JobList, type JobTable } from './jobs/table.js';
 import type { ClassPlace } from './matching/class.js';
@@ -58,6 +59,7 @@ export class FunctionState {
   readonly firstWaiting = new Float64Array(12);
   /** Classes of the sessions that support this function. Node-local; the order has no meaning. */
   readonly classes: ClassPlace[] = [];
+  #scope: Scope | null = null;
 
   constructor(
     readonly id: number,
@@ -120,6 +122,12 @@ export class FunctionState {
 
   headOrder(priority: PriorityRank, jobs: JobTable): number {
     return orderOf(jobs, this.head(priority, jobs));
+  }
+
+  /** Always the same object, so that an access check allocates nothing. */
+  get scope(): Scope {
+    this.#scope ??= { namespace: this.namespace, fn: this.name };
+    return this.#scope;
   }
 }
 

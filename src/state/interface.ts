@@ -1,3 +1,7 @@
+import type { AccessView } from './access/access-state.js';
+import type { AuditedCall } from './access/audited-call.js';
+import type { AccessChange } from './access/changes.js';
+import type { Scope } from './access/types.js';
 import type { QueueCounters } from './tally.js';
 import type {
   AssignedJob,
@@ -129,6 +133,10 @@ export interface BatchBuilder {
   waiters(changes: ReadonlyMap<number, number>): void;
   /** Raises the feature level. Not answered. */
   level(level: number): void;
+  /** Names the caller of the next command, which must have one answer. Needs feature level 3. Not answered. */
+  actor(call: AuditedCall): void;
+  /** Answer: `value` is 1 if the state changed. Needs feature level 3 and, except for `token.used`, an actor. */
+  access(change: AccessChange): number;
   nodeDown(incarnation: number): void;
   nodeStalled(incarnation: number, stalled: boolean): void;
   /**
@@ -277,6 +285,10 @@ export interface Core {
   readonly settings: Settings;
   /** Feature level of the cluster. */
   readonly level: number;
+  /** A restore replaces this object. */
+  readonly access: AccessView;
+  /** Highest lease token so far. */
+  readonly lastToken: number;
 
   /** Applies an entry made by `encodeEntry`. Throws UnknownCommandError for an unknown version or command: the node must stop. */
   apply(index: number, entry: Uint8Array, effects: Effects): void;
@@ -314,10 +326,16 @@ export interface Core {
   endedJob(seq: number): { readonly id: string; readonly state: JobState; readonly revision: number } | null;
   /** Seq of the job, 0 if there is none. Cheaper than `findJob`. */
   seqOf(namespace: string, id: string): number;
-  /** Seq of a live job with this unique key, of any function; 0: none. The cost grows with the number of functions. */
-  seqOfUnique(namespace: string, uniqueKey: string): number;
+  /** Seq of a live job with this unique key, of any function that `among` accepts; 0: none. Visits all functions. */
+  seqOfUnique(namespace: string, uniqueKey: string, among?: (fn: string) => boolean): number;
   /** Seq of the running or reserved job with this lease, 0 if there is none. */
   seqOfToken(token: number): number;
+  /** True if another session holds this lease, or may get it because the token has not been issued yet. */
+  isForeignLease(session: number, token: number): boolean;
+  /** Null if the job has no record. Does not decode the payload. */
+  scopeOfJob(seq: number): Scope | null;
+  /** Searches all namespaces. Null if no schedule has this id. */
+  scopeOfSchedule(id: string): Scope | null;
   /**
    * Seq of the job that an outcome belongs to: the job with this lease, else the job with this id. Also finds a job whose record
    * is gone (dedupe window), because a worker may repeat its outcome. 0: unknown job, or id ''.

@@ -10,8 +10,9 @@
  *   - Above `retainedJobsMax`, the function with the most ended jobs loses its oldest one. Level 1 deletes the oldest of all.
  *   - A change of settings is refused if `initialBackoffMs` would exceed `maxBackoffMs`.
  *   - A purge closes its queue until the waiting jobs are removed.
+ * - 3: the commands `actor` and `access`, with the pages `enforced`, `tokens/N`, `grants/N`, `audit/N` and `audit-end`.
  */
 export const FIRST_LEVEL = 1;
 
 /** Highest feature level that this version supports. */
-export const SUPPORTED_LEVEL = 2;
+export const SUPPORTED_LEVEL = 3;

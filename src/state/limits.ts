@@ -8,6 +8,8 @@ type OtherLimit =
   | 'allOrNothingBytesMax'
   | 'slowReaderMs'
   | 'messageBytesMax'
+  | 'tokensMax'
+  | 'grantsMax'
   | 'queueJobsMax';
 export type Limit = keyof Settings | OtherLimit;
 
@@ -17,10 +19,15 @@ export function limitName(limit: Limit): string {
   return Object.hasOwn(DEFAULT_SETTINGS, limit) ? `limits.${name}` : name;
 }
 
-/** Limits on the size of a single call. A retry of the same call would be refused again. */
-const NOT_RETRYABLE: ReadonlySet<Limit> = new Set(['functionsPerSessionMax', 'allOrNothingBytesMax']);
+/** Limits on the size of a single call, and on tables that only an administrator can shrink. A retry would be refused again. */
+const NOT_RETRYABLE: ReadonlySet<Limit> = new Set([
+  'functionsPerSessionMax',
+  'allOrNothingBytesMax',
+  'tokensMax',
+  'grantsMax',
+]);
 
-/** Creates the error for a reached limit. `retryAfterMs`: suggested delay before a retry; ignored for limits of a single call. */
+/** Creates the error for a reached limit. `retryAfterMs`: suggested delay before a retry; ignored if a retry cannot succeed. */
 export function limitReached(limit: Limit, value: number, message = '', retryAfterMs = 1_000): GearmeshError {
   const name = limitName(limit);
   return new GearmeshError('LIMIT_REACHED', {

@@ -38,6 +38,7 @@ export function startNewCluster(state: State, members: Uint8Array): void {
   for (const node of state.nodes.all()) if (node.up) startWaiterGrace(state, node);
   state.nodes.clear();
   if (state.lostData?.ids === true) state.dedupe.refuseBefore(state.wall + 1);
+  if (state.lostData?.access === true) state.access.lockDown();
   state.lostData = null;
   state.restoreEpoch = epoch;
   state.lastJob = numberBase(state.partition, epoch);

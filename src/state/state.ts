@@ -1,4 +1,6 @@
 import { ByteReader, type ByteWriter, MalformedBytesError } from '../base/bytes.js';
+import { AccessState } from './access/access-state.js';
+import type { AuditedCall } from './access/audited-call.js';
 import { BlobTable } from './blob-table.js';
 import { ForeignStateError, NewerStateError } from './codec.js';
 import { Dedupe } from './dedupe.js';
@@ -80,6 +82,7 @@ export class State {
   readonly nodes = new NodeTable(this.pages);
   readonly runners = new RunnerTable(this.pages);
   readonly dedupe = new Dedupe(this.pages);
+  readonly access = new AccessState(this.pages);
 
   // Derived from the records, rebuilt on restore.
   readonly ids = new HashIndex(10);
@@ -114,6 +117,8 @@ export class State {
   position = 0;
   /** Node whose batch is being applied. The batch itself may retire it. */
   origin!: NodeState;
+  /** Caller of the command being applied; null if no `actor` precedes the command. */
+  auditedCall: AuditedCall | null = null;
   /** Work that the current entry may still do for sweeps and due timers. A step is about one job, session or timer. */
   stepsLeft = 0;
   /** Number of waiting jobs that the current entry may still take from queues and assign. */

@@ -1,4 +1,5 @@
 import type { Calendar } from '../base/calendar.js';
+import type { AuditRecord } from './access/types.js';
 
 /** Types of the input and output of the state machine. Times: `*Us` is the elapsed clock in µs, `*Wall` the wall clock in ms. */
 
@@ -107,6 +108,7 @@ export type Refusal =
   | 'WRONG_STATE'
   | 'LIMIT_REACHED'
   | 'INVALID_FIELD'
+  | 'PERMISSION_DENIED'
   | 'BLOB_UNCOUNTED';
 
 export interface FunctionSpec {
@@ -392,6 +394,8 @@ export interface Effects {
   blobTaken(ref: BlobRef): void;
   /** No job refers to this blob any more. The blob can be deleted. */
   blobReleased(id: string): void;
+  /** A record was added to the audit log. Called only for batches whose answers this node needs. */
+  audited?(record: AuditRecord): void;
 }
 
 /** Data that the state lost because pages of its snapshot were damaged. */
@@ -403,6 +407,9 @@ export interface LostData {
   ids: boolean;
   /** True if the page with the nodes of the old cluster was lost. */
   nodes: boolean;
+  /** True if a page of tokens or grants was lost. `startNewCluster` then deletes all of them and sets `enforced`. */
+  access: boolean;
+  auditRecordsMax: number;
 }
 
 /** Replicated settings: operators change them with a command, and every apply reads them. */

@@ -15,6 +15,7 @@ import {
 } from '../../src/state/index.js';
 import { JOBS_PER_PAGE, M_FIELDS } from '../../src/state/jobs/fields.js';
 import { NO_MORE } from '../../src/state/jobs/page.js';
+import { accessContent, randomAccessChange } from '../unit/state/access-fixture.js';
 import { CoreChecker } from '../unit/state/core-checker.js';
 import {
   asFunction,
@@ -74,7 +75,7 @@ interface Step {
 }
 
 const step: fc.Arbitrary<Step> = fc.record({
-  kind: fc.nat(47),
+  kind: fc.nat(54),
   a: fc.nat(1000),
   b: fc.nat(1000),
   c: fc.nat(1000),
@@ -461,7 +462,9 @@ class History {
         return;
       }
       default:
-        this.#snapshot(s);
+        if (s.kind >= 53) this.#snapshot(s);
+        else if (fixture.core.level >= 3) randomAccessChange(fixture, s.a, s.b, s.c);
+        else if (s.a % 2 === 0) fixture.do((b) => b.level(fixture.core.level + 1));
     }
   }
 
@@ -511,6 +514,7 @@ class History {
   compare(): void {
     expect(this.follower.pageHashes()).toEqual(this.fixture.core.pageHashes());
     expect(this.follower.stateHash()).toBe(this.fixture.core.stateHash());
+    expect(accessContent(this.follower)).toEqual(accessContent(this.fixture.core));
     const ids = (core: Core): string[] => Array.from(core.blobs(), ({ id }) => id).sort();
     expect(ids(this.follower)).toEqual(ids(this.fixture.core));
     expect(this.follower.counts().blobBytes).toBe(this.fixture.core.counts().blobBytes);
@@ -542,6 +546,7 @@ describe('random histories', () => {
     let firings = 0;
     let dropped = 0;
     let spills = 0;
+    let accessChanges = 0;
     fc.assert(
       fc.property(fc.array(step, { minLength: 50, maxLength: 250, size: 'max' }), (steps) => {
         const history = new History();
@@ -551,12 +556,14 @@ describe('random histories', () => {
         firings += history.fixture.core.counts().firings.created;
         dropped += history.waiting.dropped;
         spills += history.spills;
+        accessChanges += history.fixture.core.access.changes;
       }),
       { numRuns: RUNS, endOnFailure: true, ...(SEED === undefined ? {} : { seed: Number(SEED) }) },
     );
     expect(restores).toBeGreaterThan(RUNS / 5);
     expect(firings).toBeGreaterThan(RUNS / 5);
     expect(dropped).toBeGreaterThan(RUNS / 5);
+    expect(accessChanges).toBeGreaterThan(RUNS / 5);
     expect(spills).toBeGreaterThan(RUNS);
     // Many pages of jobs share `NO_MORE`, an array of zeros. Checks that no command has written to it.
     for (let at = 0; at < JOBS_PER_PAGE * M_FIELDS; at++) expect(Object.is(NO_MORE[at], 0)).toBe(true);

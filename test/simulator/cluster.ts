@@ -77,6 +77,8 @@ export class SimNode {
   #started = false;
   /** Highest feature level that the program on this machine supports, to simulate an older version; 0: the newest. */
   featureLevelMax = 0;
+  /** See `NodeOptions.checksCallers`. */
+  checksCallers = false;
   /** Initial settings for this process; null: those in the options of the cluster. */
   settings: Partial<Settings> | null = null;
   /** Cluster name with which this process is started. */
@@ -159,6 +161,7 @@ export class SimNode {
       drainMs: options.drainMs ?? 1_000,
       blobUploadsMax: options.blobUploadsMax ?? 64,
       featureLevelMax: this.featureLevelMax,
+      checksCallers: this.checksCallers,
       upgradeSettleMs: options.upgradeSettleMs ?? 2_000,
       log,
       observer: {

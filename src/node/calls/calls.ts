@@ -1,7 +1,6 @@
 import { UlidSource } from '../../base/ulid.js';
 import { GearmeshError } from '../../state/errors.js';
 import type {
-  BatchBuilder,
   JobPage,
   JobQuery,
   QueuePage,
@@ -10,7 +9,6 @@ import type {
   ScheduleQuery,
 } from '../../state/interface.js';
 import { limitReached } from '../../state/limits.js';
-import { levelOfSetting } from '../../state/settings.js';
 import type {
   BlobRef,
   JobSpec,
@@ -25,6 +23,7 @@ import type {
 } from '../../state/types.js';
 import { DEFAULT_SETTINGS } from '../../state/types.js';
 import type { ClusterRecovery } from '../cluster/cluster-recovery.js';
+import type { AccessApi } from '../contract/access.js';
 import { queueError } from '../contract/answers.js';
 import type { DiskSpace } from '../contract/disk-space.js';
 import type {
@@ -58,6 +57,8 @@ import type { NodeOptions } from '../contract/options.js';
 import type { Booted } from '../engine/boot.js';
 import type { Engine } from '../engine/engine.js';
 import type { PeerRequests } from '../replication/peer-requests.js';
+import { AccessCalls } from './access-calls.js';
+import { type AuditedCommand, auditedChange, logRequest } from './audit.js';
 import { CallTimes } from './call-times.js';
 import { clusterView } from './cluster-view.js';
 import { type CallParts, change, submit, waitForState } from './job-calls.js';
@@ -66,6 +67,7 @@ import { extendLeases, reportProgress, sendData, settleOne } from './lease-calls
 import type { Running } from './running.js';
 import { createSchedule } from './schedule-calls.js';
 import { attachSession, openSession } from './session-calls.js';
+import { changeSettings } from './settings-calls.js';
 
 /** Maximum number of records that one call may scan in a list of jobs or schedules. */
 const LIST_BUDGET = 20_000;
@@ -79,6 +81,7 @@ function callParts(booted: Booted, engine: Engine): CallParts {
 
 /** Implements the calls of the edges. Each call reads the state, or proposes a command and waits for its answer. */
 export abstract class NodeCalls implements NodeApi {
+  readonly access: AccessApi;
   protected readonly options: NodeOptions;
   protected readonly ulids: UlidSource;
   readonly #times: CallTimes;
@@ -93,6 +96,11 @@ export abstract class NodeCalls implements NodeApi {
   constructor(options: NodeOptions) {
     this.options = options;
     this.ulids = new UlidSource(options.random);
+    this.access = new AccessCalls({
+      random: options.random,
+      requireServing: () => this.requireServing(),
+      requireOpen: () => this.requireOpen(),
+    });
     this.#times = new CallTimes(options.observer);
     this.#leaderCalls = new LeaderCalls({
       options,
@@ -163,7 +171,7 @@ export abstract class NodeCalls implements NodeApi {
     const { booted, engine } = this.requireServing();
     await waitForState(engine.reads, read);
     const { core } = booted;
-    const job = core.job('seq' in by ? by.seq : core.seqOfUnique(namespace, by.uniqueKey));
+    const job = core.job('seq' in by ? by.seq : core.seqOfUnique(namespace, by.uniqueKey, by.among));
     return job !== null && job.namespace === namespace ? job : null;
   }
 
@@ -241,7 +249,12 @@ export abstract class NodeCalls implements NodeApi {
   }
 
   async pauseQueue(namespace: string, fn: string, paused: boolean, call: CallOptions): Promise<ChangeResult> {
-    return this.changeQueue(namespace, fn, call, (builder) => builder.pause(namespace, fn, paused));
+    return this.#changeQueue(namespace, fn, call, {
+      action: paused ? 'queue.pause' : 'queue.resume',
+      target: {},
+      repeatable: true,
+      encode: (builder) => builder.pause(namespace, fn, paused),
+    });
   }
 
   async purgeQueue(
@@ -250,7 +263,12 @@ export abstract class NodeCalls implements NodeApi {
     states: readonly JobState[],
     call: CallOptions,
   ): Promise<ChangeResult> {
-    return this.changeQueue(namespace, fn, call, (builder) => builder.purge(namespace, fn, states), false);
+    return this.#changeQueue(namespace, fn, call, {
+      action: 'queue.purge',
+      target: { states: [...new Set(states)].join(',') },
+      repeatable: false,
+      encode: (builder) => builder.purge(namespace, fn, states),
+    });
   }
 
   async limitQueue(
@@ -259,16 +277,45 @@ export abstract class NodeCalls implements NodeApi {
     jobsMax: readonly [number, number, number],
     call: CallOptions,
   ): Promise<ChangeResult> {
-    return this.changeQueue(namespace, fn, call, (builder) => builder.queueLimits(namespace, fn, jobsMax));
+    return this.#changeQueue(namespace, fn, call, {
+      action: 'queue.limit',
+      target: { high: jobsMax[0], normal: jobsMax[1], low: jobsMax[2] },
+      repeatable: true,
+      encode: (builder) => builder.queueLimits(namespace, fn, jobsMax),
+    });
   }
 
   async createQueue(namespace: string, fn: string, call: CallOptions): Promise<ChangeResult> {
-    return this.changeQueue(namespace, fn, call, (builder) => builder.queueCreate(namespace, fn));
+    return this.#changeQueue(namespace, fn, call, {
+      action: 'queue.create',
+      target: {},
+      repeatable: true,
+      encode: (builder) => builder.queueCreate(namespace, fn),
+    });
   }
 
   async dropQueue(namespace: string, fn: string, call: CallOptions): Promise<ChangeResult> {
-    const encode = (builder: BatchBuilder) => builder.queueDrop(namespace, fn);
-    return this.changeQueue(namespace, fn, call, encode, false);
+    return this.#changeQueue(namespace, fn, call, {
+      action: 'queue.drop',
+      target: {},
+      repeatable: false,
+      encode: (builder) => builder.queueDrop(namespace, fn),
+    });
+  }
+
+  async #changeQueue(
+    namespace: string,
+    fn: string,
+    call: CallOptions,
+    command: Omit<AuditedCommand, 'bytes'>,
+  ): Promise<ChangeResult> {
+    const bytes = 64 + (namespace.length + fn.length) * 3;
+    const target = { namespace, function: fn, ...command.target };
+    try {
+      return await auditedChange(this.requireOpen(), call, { ...command, bytes, target });
+    } catch (error) {
+      throw queueError(error, fn);
+    }
   }
 
   async listSessions(namespace: string, read: ReadOptions): Promise<readonly SessionView[]> {
@@ -366,56 +413,18 @@ export abstract class NodeCalls implements NodeApi {
   }
 
   recoverNode(name: string, confirm: boolean, call: CallOptions): Promise<Recovery> {
+    if (confirm) logRequest(this.options.log, call, { action: 'cluster.recover', target: { node: name } });
     return this.recovery.recover(name, confirm, call);
   }
 
   async changeSettings(changes: Partial<Settings>, call: CallOptions): Promise<ChangeResult> {
-    for (const key of Object.keys(changes) as (keyof Settings)[]) {
-      this.#needsLevel(
-        levelOfSetting(key),
-        `the setting ${key.replace(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`)}`,
-      );
-    }
-    return change(
-      this.requireOpen().engine.proposals,
-      1_024,
-      (builder) => builder.settings(changes),
-      call,
-      true,
-    );
+    return changeSettings(this.requireOpen(), changes, call);
   }
 
   async readSettings(read: ReadOptions): Promise<Settings> {
     const { booted, engine } = this.requireServing();
     await waitForState(engine.reads, read);
     return booted.core.settings;
-  }
-
-  /** Throws if the cluster's feature level is too low for this feature. The error names the members that prevent a raise. */
-  #needsLevel(needed: number, feature: string): void {
-    const { booted, engine } = this.requireOpen();
-    if (booted.core.level >= needed) return;
-    const { level, next, waitsFor } = engine.duties.levels.view();
-    let why = waitsFor.length === 0 ? 'run gearmesh cluster upgrade' : `waiting for ${waitsFor.join(', ')}`;
-    if (next === level) why = 'no node supports a higher level, check feature-level-max';
-    throw new GearmeshError('WRONG_STATE', {
-      message: `${feature} needs feature level ${needed}, the cluster uses level ${level}: ${why}`,
-    });
-  }
-
-  private async changeQueue(
-    namespace: string,
-    fn: string,
-    call: CallOptions,
-    encode: (builder: BatchBuilder) => void,
-    repeatable = true,
-  ): Promise<ChangeResult> {
-    const bytes = 64 + (namespace.length + fn.length) * 3;
-    try {
-      return await change(this.requireOpen().engine.proposals, bytes, encode, call, repeatable);
-    } catch (error) {
-      throw queueError(error, fn);
-    }
   }
 
   async createSchedule(namespace: string, spec: ScheduleSpec, call: CallOptions): Promise<ScheduleResult> {
@@ -445,12 +454,13 @@ export abstract class NodeCalls implements NodeApi {
   }
 
   async deleteSchedule(namespace: string, id: string, call: CallOptions): Promise<ChangeResult> {
-    return change(
-      this.requireOpen().engine.proposals,
-      128 + namespace.length * 3,
-      (builder) => builder.scheduleDelete(namespace, id),
-      call,
-    );
+    return auditedChange(this.requireOpen(), call, {
+      action: 'schedule.delete',
+      target: { id, namespace },
+      bytes: 128 + namespace.length * 3,
+      repeatable: false,
+      encode: (builder) => builder.scheduleDelete(namespace, id),
+    });
   }
 
   get diskSpace(): DiskSpace {

@@ -1,9 +1,11 @@
+import { ACCESS_LEVEL } from '../../state/access/types.js';
 import { GearmeshError } from '../../state/errors.js';
 import { replaceMember } from '../cluster/membership.js';
 import type { CallOptions, LeadershipResult, LevelResult } from '../contract/interface.js';
 import type { NodeOptions } from '../contract/options.js';
 import type { KnownStatus } from '../contract/status.js';
 import type { PeerRequests } from '../replication/peer-requests.js';
+import { auditRequest } from './audit.js';
 import type { Running } from './running.js';
 
 /** Time limit for a transfer of the leadership or a raise of the feature level, milliseconds. */
@@ -36,6 +38,7 @@ export class LeaderCalls {
 
   async transfer(to: string, call: CallOptions): Promise<LeadershipResult> {
     const { options } = this.#parts;
+    auditRequest(this.#parts.running(), options.log, call, { action: 'cluster.transfer', target: { to } });
     await this.waitForLeader(call);
     const { engine } = this.#parts.requireServing();
     if (engine.leaderName !== options.name) {
@@ -67,6 +70,10 @@ export class LeaderCalls {
     progress: (line: string) => void,
   ): Promise<{ readonly revision: number }> {
     const { options } = this.#parts;
+    auditRequest(this.#parts.running(), options.log, call, {
+      action: 'cluster.replace',
+      target: { node: name },
+    });
     await this.waitForLeader(call);
     const { booted, engine } = this.#parts.requireServing();
     if (engine.leaderName !== options.name) {
@@ -98,6 +105,19 @@ export class LeaderCalls {
 
   /** Raises the feature level to the highest one that every member supports, without waiting for `upgradeSettleMs`. */
   async raiseLevel(call: CallOptions): Promise<LevelResult> {
+    const { options, running } = this.#parts;
+    const before = running()?.booted.core.level ?? 0;
+    const operation = { action: 'cluster.upgrade', target: { from_level: before } };
+    auditRequest(running(), options.log, call, operation);
+    const result = await this.#raiseLevel(call);
+    // The raise that enables the audit log can be recorded only afterwards.
+    if (before < ACCESS_LEVEL && result.level >= ACCESS_LEVEL) {
+      auditRequest(running(), options.log, call, operation, result.level);
+    }
+    return result;
+  }
+
+  async #raiseLevel(call: CallOptions): Promise<LevelResult> {
     const { options } = this.#parts;
     await this.waitForLeader(call);
     const { booted, engine } = this.#parts.requireServing();

@@ -3,7 +3,7 @@ import { GearmeshError } from '../../state/errors.js';
 import type { Core } from '../../state/interface.js';
 import type { Assignment, CallOptions, LeaseRequest } from '../contract/interface.js';
 import type { ProposalQueue } from '../proposals/proposal-queue.js';
-import { deadlineOf } from '../serving/sessions.js';
+import { deadlineOf } from '../serving/local-session.js';
 import { change } from './job-calls.js';
 
 /** One waiting call. A repeated request adds another waiting call for the same session. */
@@ -54,10 +54,15 @@ export class LeasePolls {
       true,
       // The caller has given up, so its session must not take jobs that arrive later.
       (session) => {
-        if (!this.#waiting.has(session)) void this.#stop(session);
+        if (!this.#waiting.has(session) && this.#isRequested(session, o)) void this.#stop(session);
       },
     );
     const session = opened.value;
+    if (!this.#isRequested(session, o)) {
+      throw new GearmeshError('ID_REUSED', {
+        message: 'request_id is in use by a request for other functions: use a new id for each new request',
+      });
+    }
     const held = this.#assignments(session);
     if (held.length > 0) return this.#limitBytes(session, held, o.bytesMax);
     if (o.waitMs > 0 && !this.#closed && call.signal?.aborted !== true) {
@@ -122,6 +127,15 @@ export class LeasePolls {
     this.#closed = true;
     for (const session of this.#waiting.keys()) this.#assigned.add(session);
     this.deliver();
+  }
+
+  /**
+   * False if the session has a function that the request does not name. An earlier request with the same id opened such a session,
+   * and its jobs may belong to another caller.
+   */
+  #isRequested(session: number, o: LeaseRequest): boolean {
+    const requested = new Set(o.functions.map(({ name }) => name));
+    return this.#parts.core.session(session)?.functions.every(({ name }) => requested.has(name)) ?? true;
   }
 
   #join(poll: Poll): void {

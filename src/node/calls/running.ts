@@ -7,3 +7,8 @@ export interface Running extends RunningEngine {
   readonly polls: LeasePolls;
   readonly queues: QueueBoard;
 }
+
+/** True if calls may use the state. A state that is partly replayed or restored may contain revoked tokens. */
+export function hasState({ booted, engine }: Running): boolean {
+  return !engine.installing && booted.core.appliedIndex >= booted.servesFrom;
+}

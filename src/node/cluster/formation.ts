@@ -4,6 +4,7 @@ import type { LogEvent } from '../../base/log-events.js';
 import type { Random } from '../../base/random.js';
 import { isDiskId, raftIdFromDiskId } from '../../consensus/index.js';
 import type { Hello, PeerAddress } from '../../peer/types.js';
+import { ACCESS_LEVEL } from '../../state/access/types.js';
 import { FIRST_LEVEL, SUPPORTED_LEVEL } from '../../state/levels.js';
 import type { Settings } from '../../state/types.js';
 import type { Formation, Member } from '../contract/members.js';
@@ -56,6 +57,8 @@ export interface FormationParts {
   readonly ownPeerAddress: string;
   /** Highest feature level that this node supports. */
   readonly supports: number;
+  /** See `NodeOptions.checksCallers`. */
+  readonly checksCallers?: boolean;
   /** Returns a text for the log that describes what can be recovered from the data that was set aside. */
   readonly remains?: () => Promise<string>;
 }
@@ -237,10 +240,11 @@ export class ClusterFormation {
       if (this.#isAlone()) this.#log('info', 'formation.founder_waiting', { founder });
       return;
     }
-    const level = await this.#commonLevel([...others.hellos.keys()]);
-    const formation = this.#proposal(before, others, level);
-    await this.#serially(() => this.#promise(formation));
     const listed = [...others.hellos.keys()];
+    const level = await this.#commonLevel(listed);
+    const enforced = level >= ACCESS_LEVEL && (await this.#allCheckCallers(listed));
+    const formation = this.#proposal(before, others, level, enforced);
+    await this.#serially(() => this.#promise(formation));
     await Promise.all(
       listed.map((peer) =>
         requests.request(peer, 'form.prepare', formation, REQUEST_MS).then(
@@ -286,10 +290,19 @@ export class ClusterFormation {
     return Math.min(supports, ...(await Promise.all(levels)));
   }
 
+  /** True if this node and these peers check their callers. The peers must support `ACCESS_LEVEL`. */
+  async #allCheckCallers(peers: readonly string[]): Promise<boolean> {
+    const { requests, checksCallers } = this.#parts;
+    if (checksCallers !== true) return false;
+    const answers = peers.map((peer) => requests.request(peer, 'checks-callers', null, REQUEST_MS));
+    return (await Promise.all(answers)).every((answer) => answer === true);
+  }
+
   /**
-   * Returns the formation to propose. The previous proposal is reused if the disks are the same and its level is at most `level`.
+   * Returns the formation to propose. The previous proposal is reused if the disks and `enforced` are the same and its level is
+   * at most `level`.
    */
-  #proposal(before: FormationPromise | null, others: Others, level: number): Formation {
+  #proposal(before: FormationPromise | null, others: Others, level: number, enforced: boolean): Formation {
     const { name, memory, peers, random, settings, clusterName, ownPeerAddress } = this.#parts;
     const members: Member[] = [this.#member(name, memory.diskId, ownPeerAddress)];
     for (const peer of peers) {
@@ -302,6 +315,7 @@ export class ClusterFormation {
     if (
       own !== undefined &&
       own.level <= level &&
+      (own.enforced === true) === enforced &&
       own.members.length === members.length &&
       own.members.every((member, i) => member.diskId === members[i]!.diskId)
     ) {
@@ -313,6 +327,7 @@ export class ClusterFormation {
       members,
       settings,
       level,
+      ...(enforced ? { enforced } : {}),
       attempt: (own?.attempt ?? 0) + 1,
     };
   }

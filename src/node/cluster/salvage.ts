@@ -88,6 +88,7 @@ export async function salvage(options: NodeOptions, folders: DataFolders): Promi
       repeatsFrom: core.lostData === null ? null : snapshotWall,
       lostBlobs,
     });
+    losses.push(...accessLosses(core, log.isGone || found.lostEntries > 0));
     return {
       remains: { ...found, losses },
       core,
@@ -165,6 +166,25 @@ function lossesOf(
       more.lostBlobs === 1 ? 'it' : 'them',
     ];
     losses.push(`${blobs} outside the log would be missing until another node has ${it}`);
+  }
+  return losses;
+}
+
+/** Describes the losses of tokens, grants and audit records. */
+function accessLosses({ access, lostData }: Core, areEntriesLost: boolean): string[] {
+  const losses: string[] = [];
+  if (lostData?.access === true) {
+    losses.push(
+      'all API tokens and grants would be lost with damaged pages, and access control would be enforced: create them again ' +
+        'with a token from admin-token-file',
+    );
+  } else if (areEntriesLost && (access.hasTokens || access.grants.size > 0)) {
+    losses.push('tokens and grants that the lost log entries withdrew would be valid again');
+  }
+  if (lostData !== null && lostData.auditRecordsMax > 0) {
+    losses.push(
+      `up to ${formatNumber(lostData.auditRecordsMax)} audit records would be lost with damaged pages`,
+    );
   }
   return losses;
 }

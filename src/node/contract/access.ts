@@ -1,5 +1,7 @@
-import type { AccessTables, AuditRecord, Grant, TokenView } from '../../state/access/types.js';
+import type { AccessTables, AuditRecord, Grant, Scope, TokenView } from '../../state/access/types.js';
 import type { CallOptions, ChangeResult, ReadOptions } from './call-options.js';
+
+export type { Scope };
 
 /**
  * Calls that manage access. A change needs `ACCESS_LEVEL` and an actor. It is refused unless the actor is an administrator at the
@@ -46,15 +48,9 @@ export interface Withdrawal {
   readonly revision: number;
 }
 
-/** The function to which a job, a lease or a schedule belongs. */
-export interface Scope {
-  readonly namespace: string;
-  readonly fn: string;
-}
-
 /** What the access checks read from a node. Except for `catchUp`, all members use the local replica and never throw. */
 export interface AccessSource {
-  /** Null while the node has no state. */
+  /** Null while the node has no state, replays its log after a start, or installs a snapshot. It then serves no state. */
   readonly tables: AccessTables | null;
   /**
    * Increases whenever `tables` may have changed: with an access command, a snapshot, or a restart of the replica. It increases
@@ -68,8 +64,12 @@ export interface AccessSource {
   scopeOfJob(namespace: string, id: string): Scope | null;
   /** Null unless the lease is running. */
   scopeOfLease(token: number): Scope | null;
+  /** Highest lease token so far. A lease up to this token that is not running has ended; a higher one may begin at any time. */
+  readonly lastLeaseToken: number;
   /** The functions that the session offers, and those of the jobs that it holds. Null if the session is unknown. */
   scopesOfSession(session: number): readonly Scope[] | null;
+  /** '' if the session is unknown. */
+  namespaceOfSession(session: number): string;
   /** Records the use of an API token. Proposes a command only if the state has no use in the current hour. */
   tokenUsed(name: string): void;
 }

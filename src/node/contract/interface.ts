@@ -199,8 +199,10 @@ export interface BlobWriter {
   abort(): void;
 }
 
-/** Identifies a job by something other than its id. */
-export type JobReference = { readonly seq: number } | { readonly uniqueKey: string };
+/** Identifies a job by something other than its id. `among` selects the functions to search; default: all. */
+export type JobReference =
+  | { readonly seq: number }
+  | { readonly uniqueKey: string; readonly among?: (fn: string) => boolean };
 
 export interface SubmitOptions extends CallOptions {
   readonly allOrNothing: boolean;

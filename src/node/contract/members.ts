@@ -1,6 +1,6 @@
 import { raftIdFromDiskId } from '../../consensus/index.js';
 import type { Membership, RaftId } from '../../consensus/types.js';
-import type { Transport } from '../../peer/types.js';
+import type { PeerAddress, Transport } from '../../peer/types.js';
 import { FIRST_LEVEL } from '../../state/levels.js';
 import type { Settings } from '../../state/types.js';
 
@@ -21,6 +21,8 @@ export interface Formation {
   readonly settings: Partial<Settings>;
   /** Feature level with which the cluster begins. */
   readonly level: number;
+  /** Present if the cluster begins with the flag `enforced`. */
+  readonly enforced?: true;
   /**
    * Number of this proposal of the founder, the node that forms the cluster. A higher number replaces a lower one. 0 if an
    * existing cluster sends the formation to a new disk.
@@ -58,7 +60,10 @@ function readMembers(value: unknown): Member[] | null {
 /** Reads a formation from a peer or from disk; null if it is invalid. */
 export function readFormation(value: unknown): Formation | null {
   if (typeof value !== 'object' || value === null) return null;
-  const { clusterId, clusterName, members, settings, level, attempt } = value as Record<string, unknown>;
+  const { clusterId, clusterName, members, settings, level, enforced, attempt } = value as Record<
+    string,
+    unknown
+  >;
   if (typeof clusterId !== 'string' || typeof clusterName !== 'string') return null;
   const list = readMembers(members);
   if (list === null || list.length === 0) return null;
@@ -72,6 +77,7 @@ export function readFormation(value: unknown): Formation | null {
     members: list,
     settings: seeds as Partial<Settings>,
     level: Number.isSafeInteger(level) ? (level as number) : FIRST_LEVEL,
+    ...(enforced === true ? { enforced } : {}),
     attempt: typeof attempt === 'number' && Number.isSafeInteger(attempt) ? attempt : 0,
   };
 }
@@ -118,4 +124,19 @@ export function otherVoters(
     if (name !== null) others.push(name);
   }
   return others;
+}
+
+/** The configured peers, and the addresses of all other members. */
+export function peerAddresses(peers: readonly PeerAddress[], members: readonly Member[]): PeerAddress[] {
+  const known = new Map(peers.map((peer) => [peer.name, peer]));
+  for (const member of members) {
+    if (known.has(member.name)) continue;
+    const at = member.peer.lastIndexOf(':');
+    known.set(member.name, {
+      name: member.name,
+      host: member.peer.slice(0, at).replace(/^\[(.*)\]$/, '$1'),
+      port: Number(member.peer.slice(at + 1)),
+    });
+  }
+  return [...known.values()];
 }

@@ -97,6 +97,8 @@ export interface NodeOptions {
   readonly featureLevelMax: number;
   /** Time for which every member must support a higher feature level before the leader raises it, milliseconds. */
   readonly upgradeSettleMs: number;
+  /** True if this node rejects callers without permission. If all founding nodes do, the cluster begins with `enforced`. */
+  readonly checksCallers?: boolean;
   /** Maximum number of concurrent blob uploads from callers to this node. */
   readonly blobUploadsMax: number;
   readonly log: Log;

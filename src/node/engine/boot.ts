@@ -57,6 +57,8 @@ export interface Booted {
   /** Members from the state. A node that was just added has no state yet, so it gets them from its formation note. */
   readonly members: readonly Member[];
   readonly appliedTerm: number;
+  /** Log index that the node must apply before it serves calls: the stored commit index, or the first state on a new disk. */
+  readonly servesFrom: number;
 }
 
 /** Restores state and log of a node that belongs to a cluster. Throws DamagedDiskError only if data is damaged or missing. */
@@ -79,6 +81,7 @@ export async function boot(options: NodeOptions, directory: DataDirectory): Prom
     settings: formation?.settings ?? {},
     clusterName: options.clusterName,
     level: formation?.level,
+    enforced: formation?.enforced,
   });
   // The snapshot is restored before the log is opened, because opening the log changes its files. If a newer version wrote the
   // snapshot, restoring fails, and the log stays unchanged.
@@ -185,6 +188,7 @@ export async function boot(options: NodeOptions, directory: DataDirectory): Prom
     membership: mark.membership,
     members,
     appliedTerm: mark.term,
+    servesFrom: Math.max(commit, FIRST_STATE.index),
   };
 }
 

@@ -22,7 +22,7 @@ import { StateHashes } from '../replication/state-hashes.js';
 import { JobWatchers } from '../serving/job-watchers.js';
 import { LiveData } from '../serving/live-data.js';
 import { LocalEffects } from '../serving/local-effects.js';
-import { Sessions, sessionContinues } from '../serving/sessions.js';
+import { Sessions } from '../serving/sessions.js';
 import { WaitingClients } from '../serving/waiting-clients.js';
 import { Snapshots } from '../snapshots/snapshots.js';
 import { NO_MEMBERS } from './boot.js';
@@ -151,6 +151,7 @@ export class Engine {
       proposeNodeUp: () => this.#registration.propose(),
     });
     this.#effects = new LocalEffects({
+      log,
       proposals: this.proposals,
       sessions: this.sessions,
       jobWatchers: this.jobWatchers,
@@ -486,7 +487,7 @@ export class Engine {
   #restartIncarnation(applied: 'none' | 'unknown'): void {
     this.proposals.retire(applied);
     this.waiters.reportAgain();
-    this.sessions.endAll(sessionContinues('the session lost its node'));
+    this.sessions.disconnectAll();
     this.#parts.incarnationEnded();
     this.#registration.registerAgain();
   }

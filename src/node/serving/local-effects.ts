@@ -1,3 +1,5 @@
+import type { Log } from '../../base/log.js';
+import type { AuditRecord } from '../../state/access/types.js';
 import type {
   BlobRef,
   CommandResult,
@@ -14,6 +16,7 @@ import type { LiveData } from './live-data.js';
 import type { Sessions } from './sessions.js';
 
 export interface LocalEffectsParts {
+  readonly log: Log;
   readonly proposals: ProposalQueue;
   readonly sessions: Sessions;
   readonly jobWatchers: JobWatchers;
@@ -119,5 +122,9 @@ export class LocalEffects implements Effects {
 
   blobReleased(id: string): void {
     this.#parts.blobs.released(id);
+  }
+
+  audited(record: AuditRecord): void {
+    this.#parts.log.info('access.audit', record);
   }
 }

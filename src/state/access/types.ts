@@ -28,6 +28,12 @@ export interface Grant {
   readonly fn: string;
 }
 
+/** The function to which a job, a lease or a schedule belongs. */
+export interface Scope {
+  readonly namespace: string;
+  readonly fn: string;
+}
+
 /** What the state stores about the text `gm_ID_SECRET` of an API token. A rotation gives the token a new key. */
 export interface TokenKey {
   /** The part ID: 16 hexadecimal digits. Not secret. */

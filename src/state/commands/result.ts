@@ -1,10 +1,12 @@
 import type { State } from '../state.js';
 import type { CommandResult, Refusal, Settings } from '../types.js';
+import { audit } from './actor.js';
 
 const EMPTY_RESULT: CommandResult = { refusal: null, limit: '', limitValue: 0, value: 0, epoch: 0, seq: 0 };
 
-/** Reports the result of a command as the next answer of the current batch. */
+/** Reports the result of a command as the next answer of the current batch. Audits a command that has an actor. */
 export function answer(state: State, result: Partial<CommandResult>): void {
+  if (state.auditedCall !== null) audit(state, state.auditedCall, result.refusal ?? 'OK');
   const position = state.position++;
   if (state.wantsAnswers) state.effects.command(position, { ...EMPTY_RESULT, ...result });
 }

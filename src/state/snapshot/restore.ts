@@ -1,4 +1,5 @@
 import { ByteReader, MalformedBytesError } from '../../base/bytes.js';
+import { RECORDS_PER_PAGE } from '../access/audit-log.js';
 import { NewerStateError } from '../codec.js';
 import type { Restorer } from '../interface.js';
 import { readBodies } from '../jobs/body-pages.js';
@@ -41,12 +42,22 @@ class StateRestorer implements Restorer {
     if (kind === 'meta' || kind === 'functions') {
       throw new MalformedBytesError(`page ${key} is damaged, and nothing can be restored without it`);
     }
-    this.#state.lostData ??= { jobsMax: 0, schedulesMax: 0, ids: false, nodes: false };
+    this.#state.lostData ??= {
+      jobsMax: 0,
+      schedulesMax: 0,
+      ids: false,
+      nodes: false,
+      access: false,
+      auditRecordsMax: 0,
+    };
     const { lostData } = this.#state;
     if (kind === 'jobs') lostData.jobsMax += JOBS_PER_PAGE;
     else if (kind === 'schedules') lostData.schedulesMax += SCHEDULES_PER_PAGE;
     else if (kind === 'nodes') lostData.nodes = true;
     else if (kind === 'dedupe' || kind === 'ended') lostData.ids = true;
+    else if (kind === 'tokens' || kind === 'grants') lostData.access = true;
+    else if (kind === 'audit') lostData.auditRecordsMax += RECORDS_PER_PAGE;
+    else if (kind === 'enforced') this.#state.access.setEnforced(true);
   }
 
   page(key: string, bytes: Uint8Array): void {
@@ -88,6 +99,9 @@ class StateRestorer implements Restorer {
         this.#state.schedules.restorePayload(number, reader, version);
         return;
       }
+      case 'tokens':
+      case 'grants':
+      case 'audit':
       case 'functions':
       case 'labels':
       case 'schedules':
@@ -105,6 +119,8 @@ class StateRestorer implements Restorer {
         this.#singlePages.set(kind, Uint8Array.from(bytes));
         return;
       }
+      case 'enforced':
+      case 'audit-end':
       case 'nodes':
       case 'dedupe':
         this.#singlePages.set(kind, Uint8Array.from(bytes));
@@ -140,6 +156,7 @@ class StateRestorer implements Restorer {
         state.pages.restore(state.dedupe, version);
       });
     }
+    this.#readAccessPages();
     this.#readNumberedPages('functions', (number, reader, version) =>
       state.functions.restore(number, reader, version),
     );
@@ -181,6 +198,21 @@ class StateRestorer implements Restorer {
     this.#releaseEarlyBodies();
     jobs.releaseAll();
     schedules.releaseAll();
+  }
+
+  #readAccessPages(): void {
+    const { access } = this.#state;
+    if (this.#singlePages.has('enforced')) {
+      this.#readSinglePage('enforced', (_, version) => access.setEnforced(true, version));
+    }
+    if (this.#singlePages.has('audit-end')) {
+      this.#readSinglePage('audit-end', (reader, version) => access.audit.restoreEnd(reader, version));
+    }
+    for (const kind of ['tokens', 'grants', 'audit'] as const) {
+      this.#readNumberedPages(kind, (number, reader, version) =>
+        access[kind].restore(number, reader, version),
+      );
+    }
   }
 
   #releaseEarlyBodies(): void {

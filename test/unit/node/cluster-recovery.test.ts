@@ -2,6 +2,7 @@ import { describe, expect, it } from 'vitest';
 import type { Recovery } from '../../../src/node/index.js';
 import type { SimNode } from '../../simulator/cluster.js';
 import type { MemoryDisk } from '../../simulator/memory-disk.js';
+import { actorOf, grantOf } from '../state/access-fixture.js';
 import { BlobFixture, content } from './blob-fixture.js';
 import { jobSpec } from './parts.js';
 import { SimFixture } from './sim-fixture.js';
@@ -101,6 +102,36 @@ describe('a cluster in which the data of every node is damaged', () => {
     expect(done).toMatchObject({ jobs: shown.jobs, clusterId: n1.node!.clusterId });
     expect(asideOf(n1.disk)).toEqual(aside);
     expect(await workAll(fixture, n1)).toEqual(payloads(0, shown.jobs));
+  });
+
+  it.each([
+    { damaged: 'job number 0.', tokens: 1, enforced: false, loss: 'up to 256 jobs' },
+    { damaged: 'token.create', tokens: 1, enforced: false, loss: 'up to 256 audit records' },
+    { damaged: 'token:ci\u0002', tokens: 0, enforced: true, loss: 'all API tokens and grants would be lost' },
+  ])('keeps $tokens tokens and grants if it reports "$loss"', async ({ damaged, tokens, enforced, loss }) => {
+    const fixture = await SimFixture.started(30, { nodes: 1 });
+    const only = fixture.leader;
+    const call = { actor: actorOf('admin') };
+    await submitMany(fixture, 0, 1);
+    await fixture.settled(only.node!.access.createToken('ci', 0, call));
+    await fixture.settled(only.node!.access.grant(grantOf('token:ci', 'worker'), call));
+    await fixture.settled(only.node!.engine!.snapshots.take());
+    await killAll(fixture);
+    const { disk } = only;
+    const pack = disk
+      .paths()
+      .find((path) => path.includes('/pack-') && disk.contentOf(path).includes(damaged))!;
+    disk.flipBit(pack, disk.contentOf(pack).indexOf(damaged));
+    await startDamaged(fixture);
+    const { losses } = await fixture.settled(only.node!.recoverNode('n1', true, call), 60_000);
+    expect(losses.join()).toContain(loss);
+    const { access } = fixture.core(only);
+    expect([access.tokens.all().length, access.grants.size, access.enforced]).toEqual([
+      tokens,
+      tokens,
+      enforced,
+    ]);
+    expect(fixture.lines.join()).toContain('"action":"cluster.recover","target":"node=n1"');
   });
 
   it('continues without a damaged page of jobs, and keeps each job of the other pages exactly once', async () => {

@@ -3,6 +3,7 @@ import { SILENT_LOG } from '../../../src/base/log.js';
 import { ClusterFormation, checkHello, type FormationPromise } from '../../../src/node/cluster/formation.js';
 import type { Formation } from '../../../src/node/contract/members.js';
 import type { Hello, PeerAddress } from '../../../src/peer/types.js';
+import { SUPPORTED_LEVEL } from '../../../src/state/levels.js';
 import type { World } from '../../simulator/world.js';
 import { newWorld, pass } from './parts.js';
 
@@ -293,8 +294,8 @@ describe('a hello message', () => {
   });
 
   it('is refused by a node that does not support the feature level', () => {
-    expect(checkHello(own, { ...hello('n2', 'id'), featureLevel: 3 })).toBe(
-      'n1 supports feature levels up to 2, not 3: update n1',
+    expect(checkHello(own, { ...hello('n2', 'id'), featureLevel: SUPPORTED_LEVEL + 1 })).toBe(
+      `n1 supports feature levels up to ${SUPPORTED_LEVEL}, not ${SUPPORTED_LEVEL + 1}: update n1`,
     );
     expect(checkHello(own, { ...hello('n2', 'id'), featureLevel: 0 })).toBeNull();
   });

@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { SUPPORTED_LEVEL } from '../../../src/state/levels.js';
 import type { SimNode } from '../../simulator/cluster.js';
 import { SimFixture } from './sim-fixture.js';
 
@@ -29,7 +30,7 @@ describe('the feature level of a cluster', () => {
   }
 
   it('begins with the highest level that all founders support', async () => {
-    expect(levels(await started(1, ['n1', 'n2', 'n3']))).toEqual([2, 2, 2]);
+    expect(levels(await started(1, ['n1', 'n2', 'n3']))).toEqual(Array(3).fill(SUPPORTED_LEVEL));
     expect(levels(await started(2, ['n1', 'n2']))).toEqual([1, 1, 1]);
     expect(levels(await started(3, ['n2', 'n3']))).toEqual([1, 1, 1]);
   });
@@ -41,14 +42,19 @@ describe('the feature level of a cluster', () => {
     await fixture.pass(2 * SETTLE_MS);
     expect(levels(fixture)).toEqual([1, 1, 1]);
     const view = fixture.leader.node!.engine!.duties.levels.view();
-    expect(view).toMatchObject({ level: 1, next: 2, inMs: null, waitsFor: ['n3 (supports level 1)'] });
+    expect(view).toMatchObject({
+      level: 1,
+      next: SUPPORTED_LEVEL,
+      inMs: null,
+      waitsFor: ['n3 (supports level 1)'],
+    });
     await restart(fixture, fixture.cluster.nodes[2]!);
     const since = fixture.world.now;
     await fixture.pass(1_500);
     const { inMs } = fixture.follower.node!.engine!.duties.levels.view();
     expect(inMs).toBeGreaterThan(0);
     expect(inMs).toBeLessThan(SETTLE_MS);
-    await fixture.until(() => levels(fixture).every((level) => level === 2));
+    await fixture.until(() => levels(fixture).every((level) => level === SUPPORTED_LEVEL));
     expect(fixture.world.now - since).toBeGreaterThan(SETTLE_MS * 0.8);
     await fixture.until(() => fixture.agree());
     expect(fixture.cluster.diverged).toEqual([]);
@@ -64,7 +70,7 @@ describe('the feature level of a cluster', () => {
     const asked = fixture.settled(fixture.cluster.nodes[0]!.node!.raiseLevel({}));
     await expect(asked).rejects.toMatchObject({
       code: 'WRONG_STATE',
-      message: 'the cluster stays at feature level 1: level 2 is waiting for n3 (not connected)',
+      message: `the cluster stays at feature level 1: level ${SUPPORTED_LEVEL} is waiting for n3 (not connected)`,
     });
     void last.start();
     await fixture.until(() => fixture.cluster.allReady(), 30_000);
@@ -80,7 +86,7 @@ describe('the feature level of a cluster', () => {
     await fixture.settled(fixture.leader.node!.transferLeadership(target.name, {}));
     await fixture.pass(SETTLE_MS * 0.7);
     expect(levels(fixture)).toEqual([1, 1, 1]);
-    await fixture.until(() => levels(fixture).every((level) => level === 2));
+    await fixture.until(() => levels(fixture).every((level) => level === SUPPORTED_LEVEL));
   });
 
   it('is raised at once on request, through any node', async () => {
@@ -89,9 +95,9 @@ describe('the feature level of a cluster', () => {
     await fixture.pass(1_000);
     expect(levels(fixture)).toEqual([1, 1, 1]);
     const answer = await fixture.settled(fixture.follower.node!.raiseLevel({}));
-    expect(answer.level).toBe(2);
-    await fixture.until(() => levels(fixture).every((level) => level === 2));
-    expect((await fixture.settled(fixture.follower.node!.raiseLevel({}))).level).toBe(2);
+    expect(answer.level).toBe(SUPPORTED_LEVEL);
+    await fixture.until(() => levels(fixture).every((level) => level === SUPPORTED_LEVEL));
+    expect((await fixture.settled(fixture.follower.node!.raiseLevel({}))).level).toBe(SUPPORTED_LEVEL);
   });
 
   it('rejects a call that needs a higher level, and names the node that prevents it', async () => {
@@ -137,7 +143,7 @@ describe('the feature level of a cluster', () => {
       };
     }
     await fixture.settled(fixture.leader.node!.raiseLevel({}));
-    await fixture.until(() => levels(fixture).every((level) => level === 2));
+    await fixture.until(() => levels(fixture).every((level) => level === SUPPORTED_LEVEL));
     for (const node of fixture.cluster.nodes) await fixture.settled(node.node!.engine!.snapshots.take());
     expect(snapshots.size).toBe(3);
     expect(formats()).toEqual(['2', '2', '2']);

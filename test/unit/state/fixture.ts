@@ -1,5 +1,6 @@
 import { type CalendarFields, parseCalendar } from '../../../src/base/calendar.js';
 import { ulidFromBytes } from '../../../src/base/ulid.js';
+import type { AuditRecord } from '../../../src/state/access/types.js';
 import {
   type BatchBuilder,
   type BlobCount,
@@ -173,6 +174,9 @@ export class RecordedEffects implements Effects {
   blobReleased(id: string): void {
     this.lines.push(`blob released ${id}`);
   }
+  audited(record: AuditRecord): void {
+    this.lines.push(`audited ${record.number} ${record.hash}`);
+  }
 
   /** Returns the lines that start with this text. */
   of(start: string): string[] {
@@ -216,13 +220,14 @@ export class CoreFixture {
     return effects;
   }
 
-  /** Creates another replica from a snapshot of this one. */
-  replica(): CoreFixture {
+  /** Creates another replica from a snapshot of this one, without the pages whose keys match `damaged`. */
+  replica(damaged?: RegExp): CoreFixture {
     const other = new CoreFixture();
     const restorer = other.core.beginRestore();
     const cursor = this.core.beginSnapshot();
     for (let page = cursor.next(() => false); page !== null; page = cursor.next(() => false)) {
-      restorer.page(page.key, page.bytes!);
+      if (damaged?.test(page.key)) restorer.skipDamagedPage(page.key);
+      else restorer.page(page.key, page.bytes!);
     }
     restorer.finish();
     other.elapsedUs = this.elapsedUs;

@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { MalformedBytesError } from '../../../src/base/bytes.js';
 import { type Core, createCore, type SnapshotCursor } from '../../../src/state/index.js';
+import { SUPPORTED_LEVEL } from '../../../src/state/levels.js';
 import { CoreFixture, complete, MapPayloads } from './fixture.js';
 
 interface Page {
@@ -166,11 +167,11 @@ describe('snapshots', () => {
     for (const at of [8, 12]) {
       const changed = pages.map(({ key, version, bytes }) => {
         const copy = Buffer.from(bytes!);
-        if (key === 'meta') copy.writeUInt32LE(3, at);
+        if (key === 'meta') copy.writeUInt32LE(at === 8 ? 3 : SUPPORTED_LEVEL + 1, at);
         return { key, version, bytes: copy };
       });
       expect(() => restored(changed)).toThrow(
-        at === 8 ? 'format 3 was written by a newer' : 'level 3 was written by a newer',
+        at === 8 ? 'format 3 was written by a newer' : `level ${SUPPORTED_LEVEL + 1} was written by a newer`,
       );
     }
   });

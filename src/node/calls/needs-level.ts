@@ -1,0 +1,13 @@
+import { GearmeshError } from '../../state/errors.js';
+import type { Running } from './running.js';
+
+/** Throws if the cluster's feature level is too low for this feature. The error names the members that prevent a raise. */
+export function needsLevel({ booted, engine }: Running, needed: number, feature: string): void {
+  if (booted.core.level >= needed) return;
+  const { level, next, waitsFor } = engine.duties.levels.view();
+  let why = waitsFor.length === 0 ? 'run gearmesh cluster upgrade' : `waiting for ${waitsFor.join(', ')}`;
+  if (next === level) why = 'no node supports a higher level, check feature-level-max';
+  throw new GearmeshError('WRONG_STATE', {
+    message: `${feature} needs feature level ${needed}, the cluster uses level ${level}: ${why}`,
+  });
+}

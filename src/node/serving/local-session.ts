@@ -1,0 +1,367 @@
+import type { Clock } from '../../base/clock.js';
+import { GearmeshError } from '../../state/errors.js';
+import type { Core } from '../../state/interface.js';
+import type { FunctionSpec, LeaseLostReason, Outcome } from '../../state/types.js';
+import { type BlobReferences, proposeWithBlobs } from '../blobs/references.js';
+import { leaseError, refusalError } from '../contract/answers.js';
+import type {
+  Assignment,
+  OutcomeResult,
+  SessionOutcome,
+  SessionPort,
+  WorkerSession,
+} from '../contract/interface.js';
+import type { NodeObserver } from '../contract/options.js';
+import { outcomeBytes, resultBlob, splitOutcomes } from '../contract/outcome-parts.js';
+import type { ProposalQueue } from '../proposals/proposal-queue.js';
+import type { LiveData } from './live-data.js';
+import type { StartReports } from './start-reports.js';
+
+/** Age of a lease at which the worker's acknowledgement is written to the log. Most leases end earlier and need no entry. */
+const ACK_AFTER_MS = 1_000;
+/** Minimum interval between two log entries for the progress of one job. Watchers get every report directly. */
+const CHECKPOINT_MS = 1_000;
+
+export interface SessionsParts {
+  readonly core: Core;
+  readonly clock: Clock;
+  readonly proposals: ProposalQueue;
+  readonly liveData: LiveData;
+  readonly observer: NodeObserver;
+  readonly blobs: BlobReferences;
+}
+
+/** Leases that were assigned at the same time. */
+interface Unacknowledged {
+  readonly tokens: number[];
+  /** Monotonic ms at which the leases were assigned. */
+  readonly sinceMs: number;
+}
+
+/** True if this accepted outcome ended its job, or if the job no longer exists. */
+export function hasEnded(core: Core, outcome: Outcome): boolean {
+  if (outcome.kind === 'complete') return true;
+  const state = core.stateOf(outcome.seq);
+  return state === null || state === 'failed' || state === 'cancelled' || state === 'expired';
+}
+
+/**
+ * A session whose worker is connected to this node. Turns messages of the worker into commands, and applied changes into
+ * messages. Lease tokens can be guessed, so a message about the lease of another session has no effect.
+ */
+export class LocalSession implements WorkerSession {
+  readonly id: number;
+  readonly epoch: number;
+  readonly secret: Uint8Array;
+  readonly graceMs: number;
+  readonly lostTokens: readonly number[];
+  readonly namespace: string;
+  readonly port: SessionPort;
+  readonly #parts: SessionsParts;
+  /** Starts of reserved jobs; null if the session does not reserve jobs. */
+  readonly #starts: StartReports | null;
+  readonly #onEnd: (session: LocalSession) => void;
+  #open = true;
+  /** The worker was asked to move to another node, or will be after a delay. */
+  isRedirected = false;
+  /** Jobs assigned in the entries that are being applied. */
+  readonly newAssignments: { readonly seq: number; readonly token: number }[] = [];
+  /** Highest lease token that the worker has confirmed. It has received all assignments up to this one. */
+  #ackedUpTo = 0;
+  /** Leases that still need an acknowledgement in the log, grouped by the time of their assignment, oldest first. */
+  #unacknowledged: Unacknowledged[] = [];
+  /** Monotonic ms at which progress was last written to the log. The key is the lease token. */
+  readonly #checkpoints = new Map<number, number>();
+  /** Maps a lease token to the submission time of its job (elapsed µs). Used to measure the time from submission to end. */
+  readonly #created = new Map<number, number>();
+
+  constructor(
+    parts: SessionsParts,
+    o: {
+      id: number;
+      epoch: number;
+      secret: Uint8Array;
+      namespace: string;
+      port: SessionPort;
+      lostTokens: readonly number[];
+      heldTokens: readonly number[];
+    },
+    starts: StartReports,
+    onEnd: (session: LocalSession) => void,
+  ) {
+    this.#parts = parts;
+    this.#starts = parts.core.session(o.id)?.reserves === true ? starts : null;
+    this.id = o.id;
+    this.epoch = o.epoch;
+    this.secret = o.secret;
+    this.graceMs = parts.core.settings.sessionGraceMs;
+    this.namespace = o.namespace;
+    this.port = o.port;
+    this.lostTokens = o.lostTokens;
+    this.#onEnd = onEnd;
+    if (o.heldTokens.length > 0) {
+      this.#ackedUpTo = Math.max(...o.heldTokens);
+      this.#unacknowledged.push({ tokens: [...o.heldTokens], sinceMs: parts.clock.monotonicMs() });
+    }
+  }
+
+  settle(outcomes: readonly SessionOutcome[], credit: number, startNow = false): Promise<OutcomeResult[]> {
+    if (outcomes.every((one) => resultBlob(one) === null)) return this.#settleAll(outcomes, credit, startNow);
+    let remaining = credit;
+    return proposeWithBlobs<OutcomeResult>(this.#parts.blobs, {
+      refs: outcomes.map(resultBlob),
+      field: 'result_blob',
+      propose: (positions) => {
+        // The credit is a total, so only the first of these proposals needs it.
+        const granted = remaining;
+        remaining = 0;
+        return this.#settleAll(
+          positions.map((position) => outcomes[position]!),
+          granted,
+          startNow,
+        );
+      },
+      refused: (position, error) => ({ token: outcomes[position]!.token, revision: 0, error }),
+    });
+  }
+
+  #settleAll(
+    outcomes: readonly SessionOutcome[],
+    credit: number,
+    startNow: boolean,
+  ): Promise<OutcomeResult[]> {
+    if (outcomes.length <= 1) return this.#settlePart(outcomes, credit, startNow);
+    const parts = splitOutcomes(outcomes);
+    // The credit must be applied after all outcomes of the call, so it is proposed with the last part.
+    const last = parts.length - 1;
+    const results = parts.map((part, i) => this.#settlePart(part, i === last ? credit : 0, startNow));
+    return Promise.all(results).then((all) => all.flat());
+  }
+
+  #settlePart(
+    outcomes: readonly SessionOutcome[],
+    credit: number,
+    startNow: boolean,
+  ): Promise<OutcomeResult[]> {
+    const { core, proposals } = this.#parts;
+    return new Promise((resolve, reject) => {
+      if (!this.#open) {
+        reject(sessionContinues('the session is no longer attached here'));
+        return;
+      }
+      const placed: Outcome[] = [];
+      let bytes = 64;
+      for (const outcome of outcomes) {
+        if (core.isForeignLease(this.id, outcome.token)) {
+          // No lease has the token 0, so the answer is LEASE_LOST.
+          placed.push({ ...outcome, seq: 0, token: 0 });
+        } else {
+          this.#starts?.remove(outcome.token);
+          const seq = core.seqToSettle(this.namespace, outcome.jobId, outcome.token);
+          placed.push({ ...outcome, seq });
+        }
+        bytes += outcomeBytes(outcome);
+      }
+      const results = new Array<OutcomeResult>(outcomes.length);
+      proposals.propose({
+        bytes,
+        repeatable: false,
+        encode: (builder) => {
+          builder.outcomes(this.id, this.epoch, credit, placed, startNow);
+        },
+        outcome: (position, _, refusal, revision) => {
+          const error = refusal === null ? null : leaseError(refusal, placed[position]!, core.settings);
+          results[position] = { token: outcomes[position]!.token, revision, error };
+        },
+        done: () => {
+          // Read after the batch, when the jobs have the states that result from the outcomes.
+          for (let i = 0; i < results.length; i++) {
+            const { token, error } = results[i]!;
+            this.#settled(token, error === null && hasEnded(core, placed[i]!));
+          }
+          resolve(results);
+        },
+        failed: reject,
+      });
+    });
+  }
+
+  credit(total: number): void {
+    this.#propose(48, (builder) => builder.credit(this.id, this.epoch, total));
+  }
+
+  ack(tokens: readonly number[]): void {
+    for (const token of tokens) if (token > this.#ackedUpTo) this.#ackedUpTo = token;
+  }
+
+  start(token: number): void {
+    const { core, observer } = this.#parts;
+    if (core.isForeignLease(this.id, token)) return;
+    this.#starts?.add(token);
+    if (this.#created.has(token)) observer.started(core.waitedUs(token));
+  }
+
+  progress(token: number, numerator: number, denominator: number, message: string): void {
+    const seq = this.#parts.core.seqOfToken(token);
+    if (seq === 0 || this.#parts.core.isForeignLease(this.id, token)) return;
+    this.#parts.liveData.progress(seq, token, numerator, denominator, message);
+    const now = this.#parts.clock.monotonicMs();
+    const last = this.#checkpoints.get(token);
+    if (last !== undefined && now - last < CHECKPOINT_MS) return;
+    this.#checkpoints.set(token, now);
+    this.#propose(
+      64 + message.length * 3,
+      (builder) => builder.progress(this.id, this.epoch, token, numerator, denominator, message),
+      false,
+    );
+  }
+
+  data(token: number, first: number, chunks: readonly Uint8Array[]): void {
+    const seq = this.#parts.core.seqOfToken(token);
+    if (seq === 0 || this.#parts.core.isForeignLease(this.id, token)) return;
+    this.#parts.liveData.data(seq, token, first, chunks);
+  }
+
+  changeFunctions(functions: readonly FunctionSpec[]): Promise<void> {
+    return new Promise((resolve, reject) => {
+      this.#parts.proposals.propose({
+        bytes: 64 + functions.length * 300,
+        repeatable: true,
+        encode: (builder) => {
+          builder.sessionFunctions(this.id, this.epoch, functions);
+        },
+        command: (_, result) => {
+          if (result.refusal !== null) reject(refusalError(result.refusal, result.limit, result.limitValue));
+        },
+        done: () => resolve(),
+        failed: reject,
+      });
+    });
+  }
+
+  detach(): void {
+    if (!this.#open) return;
+    this.#end();
+    // Report pending starts before the detach: the jobs that the worker has just started are lost with it, and their attempts
+    // must count.
+    this.#starts?.reportNow(this.#parts.core.heldTokens(this.id));
+    this.#acknowledgeUntil(Number.POSITIVE_INFINITY);
+    this.#propose(48, (builder) => builder.sessionDetach(this.id, this.epoch));
+  }
+
+  close(): Promise<void> {
+    if (!this.#open) return Promise.resolve();
+    this.#end();
+    return new Promise((resolve, reject) => {
+      this.#parts.proposals.propose({
+        bytes: 48,
+        repeatable: true,
+        isAlwaysAccepted: true,
+        encode: (builder) => builder.sessionClose(this.id, this.epoch),
+        done: () => resolve(),
+        failed: reject,
+      });
+    });
+  }
+
+  lost(token: number, reason: LeaseLostReason): void {
+    this.#created.delete(token);
+    this.port.leasesLost([{ token, reason }]);
+  }
+
+  /** The state machine ended the session or its connection (attached elsewhere, closed, expired). The worker gets the reason. */
+  ended(error: GearmeshError | null): void {
+    if (!this.#open) return;
+    this.#end();
+    this.port.closed(error);
+  }
+
+  /** Sends the jobs assigned in this turn. Leases that ended in the same turn are left out. */
+  deliver(): void {
+    const { core, observer } = this.#parts;
+    const jobs: Assignment[] = [];
+    const tokens: number[] = [];
+    for (const { seq, token } of this.newAssignments) {
+      const job = core.assignedJob(seq);
+      if (job === null || job.token !== token) continue;
+      const isStarted = job.state === 'running';
+      jobs.push({ token, attempt: job.attempt, deadlineWall: isStarted ? deadlineOf(job) : 0, job });
+      this.#created.set(token, job.createdUs);
+      if (!isStarted) continue;
+      // A reserved job is acknowledged by its start.
+      tokens.push(token);
+      observer.started(core.waitedUs(token));
+    }
+    this.newAssignments.length = 0;
+    if (jobs.length === 0) return;
+    if (tokens.length > 0) this.#unacknowledged.push({ tokens, sinceMs: this.#parts.clock.monotonicMs() });
+    this.port.assigned(jobs);
+  }
+
+  /** Acknowledges older leases in the log. Must be called about once a second. */
+  acknowledge(): void {
+    const { core, clock } = this.#parts;
+    this.#acknowledgeUntil(clock.monotonicMs() - ACK_AFTER_MS);
+    for (const token of this.#checkpoints.keys()) {
+      if (core.seqOfToken(token) === 0) this.#checkpoints.delete(token);
+    }
+  }
+
+  /** Acknowledges in the log the leases that were assigned up to this time (monotonic ms) and confirmed by the worker. */
+  #acknowledgeUntil(before: number): void {
+    const { core } = this.#parts;
+    const held: number[] = [];
+    const remaining: number[] = [];
+    while (this.#unacknowledged.length > 0 && this.#unacknowledged[0]!.sinceMs <= before) {
+      for (const token of this.#unacknowledged.shift()!.tokens) {
+        if (core.seqOfToken(token) === 0) continue;
+        (token <= this.#ackedUpTo ? held : remaining).push(token);
+      }
+    }
+    if (remaining.length > 0) this.#unacknowledged.unshift({ tokens: remaining, sinceMs: before });
+    if (held.length > 0)
+      this.#propose(48 + held.length * 8, (builder) => builder.acks(this.id, this.epoch, held));
+  }
+
+  #settled(token: number, ended: boolean): void {
+    const created = this.#created.get(token);
+    if (created === undefined) return;
+    this.#created.delete(token);
+    const { core, observer } = this.#parts;
+    if (ended) observer.ended(Math.max(0, core.elapsedUs - created));
+  }
+
+  #end(): void {
+    this.#open = false;
+    this.#onEnd(this);
+  }
+
+  /** Proposes a command without waiting for its answer. If this node fails first, its NodeDown detaches the session. */
+  #propose(
+    bytes: number,
+    encode: (builder: Parameters<Parameters<ProposalQueue['propose']>[0]['encode']>[0]) => void,
+    isAlwaysAccepted = true,
+  ): void {
+    this.#parts.proposals.propose({
+      bytes,
+      repeatable: false,
+      hasCaller: false,
+      isAlwaysAccepted,
+      encode,
+      done: nothing,
+      failed: nothing,
+    });
+  }
+}
+
+function nothing(): void {}
+
+/** The error for a connection that ends while its session continues: the worker keeps its jobs and can resume. */
+export function sessionContinues(why: string): GearmeshError {
+  return new GearmeshError('NO_LEADER', { message: `${why}: resume the session at any node` });
+}
+
+/** End of the run timeout in wall ms; 0 if the job has no run timeout. */
+export function deadlineOf(job: { runTimeoutMs: number; startedWall: number }): number {
+  return job.runTimeoutMs > 0 ? job.startedWall + job.runTimeoutMs : 0;
+}

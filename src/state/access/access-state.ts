@@ -1,0 +1,77 @@
+import { type Pages, PlainPage } from '../snapshot/page.js';
+import { AuditLog } from './audit-log.js';
+import { Grants } from './grants.js';
+import { ApiTokens } from './tokens.js';
+import type { AccessTables, Grant, TokenKey } from './types.js';
+
+/** The parts of `AccessState` that a node may read. */
+export interface AccessView extends AccessTables {
+  /** Number of changes that were applied to this object, without uses of tokens. Node-local. */
+  readonly changes: number;
+  readonly tokens: Pick<ApiTokens, 'get' | 'all'>;
+  readonly grants: Pick<Grants, 'size' | 'all'>;
+  readonly audit: Pick<AuditLog, 'list'>;
+}
+
+/** Exists while the flag `enforced` is set. The page has no content, so damage to it cannot clear the flag. */
+class EnforcedPage extends PlainPage {
+  constructor() {
+    super('enforced');
+  }
+
+  override encode(): void {}
+}
+
+/** Tokens, grants, the flag `enforced` and the audit log. Parts that are not in use have no pages. */
+export class AccessState implements AccessView {
+  readonly tokens: ApiTokens;
+  readonly grants: Grants;
+  readonly audit: AuditLog;
+  changes = 0;
+  readonly #pages: Pages;
+  #enforced: EnforcedPage | null = null;
+
+  constructor(pages: Pages) {
+    this.#pages = pages;
+    this.tokens = new ApiTokens(pages);
+    this.grants = new Grants(pages);
+    this.audit = new AuditLog(pages);
+  }
+
+  get enforced(): boolean {
+    return this.#enforced !== null;
+  }
+
+  get hasTokens(): boolean {
+    return this.tokens.size > 0;
+  }
+
+  key(id: string): TokenKey | null {
+    return this.tokens.key(id);
+  }
+
+  grantsOf(principal: string): readonly Grant[] {
+    return this.grants.of(principal);
+  }
+
+  /** `version`: version of the page, if it comes from a snapshot. */
+  setEnforced(enforced: boolean, version = this.#pages.index): void {
+    if (enforced && this.#enforced === null) {
+      this.#enforced = new EnforcedPage();
+      this.#pages.restore(this.#enforced, version);
+    } else if (!enforced && this.#enforced !== null) {
+      this.#pages.drop(this.#enforced);
+      this.#enforced = null;
+    }
+  }
+
+  /**
+   * Deletes all tokens and grants and sets `enforced`, after a page of tokens or grants was lost. The remaining ones cannot be
+   * trusted, because the replay of the log refuses the revocations of an administrator whose token or grant is missing.
+   */
+  lockDown(): void {
+    for (const { name } of this.tokens.all()) this.tokens.delete(name);
+    for (const grant of this.grants.all()) this.grants.delete(grant);
+    this.setEnforced(true);
+  }
+}
