@@ -76,7 +76,7 @@ export interface Caller {
    */
   require(permission: Permission, scope?: Scope): void;
   /** As `require`, but a replica that lacks the grant first catches up. Returns no promise if the permission exists. */
-  admit(permission: Permission): void | Promise<void>;
+  admit(permission: Permission, scope?: Scope): void | Promise<void>;
   /**
    * Registers a stream or a connection. Calls `end` once, when `require(permission)` no longer passes. Sessions of the caller are
    * closed before that. Returns the function that cancels the registration.

@@ -1,0 +1,170 @@
+import type { Scope } from '../node/contract/access.js';
+import type {
+  CallOptions,
+  ChangeResult,
+  JobReadOptions,
+  JobReference,
+  ReadOptions,
+  SubmitOptions,
+  SubmitResult,
+} from '../node/contract/interface.js';
+import { matches } from '../state/access/names.js';
+import { GearmeshError } from '../state/errors.js';
+import type { JobPage, JobQuery } from '../state/interface.js';
+import type { JobSpec, JobView } from '../state/types.js';
+import type { Guard } from './guard.js';
+import type { Permission } from './permissions.js';
+import { errorOf, firstRefusal, notFound, type Refusal, sendPermitted } from './refusals.js';
+
+/** A job, a schedule or a queue. */
+interface OfFunction {
+  readonly namespace: string;
+  readonly function: string;
+}
+
+function scopeOf(object: OfFunction): Scope {
+  return { namespace: object.namespace, fn: object.function };
+}
+
+/** Returns the result of a read, or throws if the caller may not read it. The read must have checked the permission itself. */
+export function readable<T extends OfFunction>(
+  { judge }: Guard,
+  permission: Permission,
+  object: T,
+  missing: Refusal,
+): T {
+  // The mode `count` has already counted a caller that has the permission nowhere.
+  const isCounted = judge.mode === 'count' && !judge.checked.somewhere(permission);
+  if (!isCounted) judge.enforce(judge.checkObject(permission, scopeOf(object), missing));
+  return object;
+}
+
+/** Returns the jobs or schedules that the caller may read. */
+export function onlyReadable<T extends OfFunction>({ judge }: Guard, objects: readonly (T | null)[]): T[] {
+  const rights = judge.effective;
+  return objects.filter(
+    (one): one is T => one !== null && rights.allows('readJobs', one.namespace, one.function),
+  );
+}
+
+export function offerBlobs(guard: Guard, job: JobView): JobView {
+  guard.offerBlob(job.payloadBlob, 'readPayload', job);
+  guard.offerBlob(job.resultBlob, 'readJobs', job);
+  return job;
+}
+
+/** A job of a foreign function gets its own error. The whole call fails if the caller may submit no job at all. */
+export function submit(
+  guard: Guard,
+  namespace: string,
+  specs: readonly JobSpec[],
+  options: SubmitOptions,
+): Promise<SubmitResult[]> {
+  const { judge, node } = guard;
+  const check = (jobs = specs): Refusal | null => {
+    const rights = judge.checked;
+    if (rights.everywhere('submit')) return null;
+    return firstRefusal(jobs, (spec) => judge.checkFunction(rights, 'submit', namespace, spec.function));
+  };
+  const send = (jobs = specs): Promise<SubmitResult[]> => node.submit(namespace, jobs, options);
+  return guard.change(check, options, send, async (refusal) => {
+    const error = errorOf(refusal);
+    if (!judge.checked.somewhere('submit')) throw error;
+    if (options.allOrNothing) return specs.map((spec) => refusedJob(spec, error));
+    const sendAny = async (jobs: JobSpec[]): Promise<SubmitResult[]> => (jobs.length === 0 ? [] : send(jobs));
+    return sendPermitted(specs, (spec) => check([spec]), sendAny, refusedJob);
+  });
+}
+
+function refusedJob({ id }: JobSpec, error: GearmeshError): SubmitResult {
+  return { jobId: id, seq: 0, disposition: 'created', state: 'queued', revision: 0, error };
+}
+
+export function getJob(guard: Guard, namespace: string, id: string, read: JobReadOptions): Promise<JobView> {
+  const permission = read.payloadOnly === true ? 'readPayload' : 'readJobs';
+  return guard.read(
+    permission,
+    read,
+    () => guard.node.getJob(namespace, id, read),
+    (job) => offerBlobs(guard, readable(guard, permission, job, notFound('job', id))),
+  );
+}
+
+export function findJob(
+  guard: Guard,
+  namespace: string,
+  by: JobReference,
+  read: ReadOptions,
+): Promise<JobView | null> {
+  const { judge, node } = guard;
+  const among = (fn: string): boolean => judge.effective.allows('readJobs', namespace, fn);
+  return guard.read(
+    'readJobs',
+    read,
+    () =>
+      node.findJob(
+        namespace,
+        'seq' in by || judge.effective.everywhere('readJobs') ? by : { ...by, among },
+        read,
+      ),
+    (job) => (job !== null && among(job.function) ? offerBlobs(guard, job) : null),
+  );
+}
+
+export function listJobs(guard: Guard, query: JobQuery, read: ReadOptions): Promise<JobPage> {
+  const show = ({ jobs, next }: JobPage): JobPage => {
+    // The number of empty pages would reveal the number of jobs of a foreign function or namespace.
+    const canMatch = guard.judge.effective
+      .grantsWith('readJobs')
+      .some(
+        ({ namespace, fn }) =>
+          matches(namespace, query.namespace) && (query.function === '' || matches(fn, query.function)),
+      );
+    return {
+      jobs: onlyReadable(guard, jobs).map((job) => offerBlobs(guard, job)),
+      next: canMatch ? next : 0,
+    };
+  };
+  return guard.read('readJobs', read, () => guard.node.listJobs(query, read), show);
+}
+
+/** Runs a change of a job. An unknown id is not passed on, because its job may exist when the change is applied. */
+export function changeJob(
+  guard: Guard,
+  permission: Permission,
+  { namespace, id }: { readonly namespace: string; readonly id: string },
+  call: CallOptions,
+  act: () => Promise<ChangeResult>,
+): Promise<ChangeResult> {
+  const { judge } = guard;
+  const check = (): Refusal | null =>
+    judge.checked.everywhere(permission)
+      ? null
+      : judge.checkObject(permission, judge.parts.source.scopeOfJob(namespace, id), notFound('job', id));
+  return guard.change(check, call, act);
+}
+
+export async function deleteSchedule(
+  guard: Guard,
+  namespace: string,
+  id: string,
+  call: CallOptions,
+): Promise<ChangeResult> {
+  const { judge, node } = guard;
+  let scope: Scope | null = null;
+  if (!judge.effective.somewhere('cancel')) await guard.admit('cancel', call);
+  if (judge.checked.somewhere('cancel') && !judge.checked.everywhere('cancel')) {
+    try {
+      scope = scopeOf(
+        await node.getSchedule(namespace, id, { ...call, consistency: 'linearizable', minRevision: 0 }),
+      );
+    } catch (error) {
+      if (!(error instanceof GearmeshError && error.code === 'NOT_FOUND')) throw error;
+    }
+  }
+  return guard.audited(
+    () => judge.checkObject('cancel', scope, notFound('schedule', id)),
+    call,
+    (audited) => node.deleteSchedule(namespace, id, audited),
+  );
+}
