@@ -18,7 +18,10 @@ data-dir: /var/lib/gearmesh
 listen-grpc: 10.0.0.1:7730
 listen-peer: 10.0.0.1:7731
 listen-http: 10.0.0.1:7732
-insecure: true
+tls-cert: /etc/gearmesh/n1.crt
+tls-key: /etc/gearmesh/n1.key
+tls-peer-ca: /etc/gearmesh/ca.crt
+admin-token-file: /etc/gearmesh/admin.token
 peers:
   n1: 10.0.0.1:7731
   n2: 10.0.0.2:7731

@@ -251,6 +251,35 @@ describe('the configuration of a server', () => {
     },
   );
 
+  test.each(['listen-grpc', 'listen-http', 'listen-gearman'])(
+    'opens %s to other machines only with a certificate and a credential, and names what is missing',
+    (key) => {
+      const open = { [key]: '10.0.0.1:7799' };
+      const tls = { 'tls-cert': 'n1.crt', 'tls-key': 'n1.key' };
+      const admin = { 'admin-token-file': 'admin.token' };
+      expect(problems(() => load({ ...open, ...tls }))[0]).toContain('needs a way to authenticate callers');
+      expect(problems(() => load({ ...open, ...admin }))[0]).toContain(
+        'needs a certificate (--tls-cert, --tls-key):',
+      );
+      expect(load({ ...open, ...tls, ...admin }).values.insecure).toBe(false);
+    },
+  );
+
+  test('opens the peer port to other machines only with mutual TLS', () => {
+    const flags = { 'listen-peer': '10.0.0.1:7731', 'tls-cert': 'n1.crt', 'tls-key': 'n1.key' };
+    expect(problems(() => load(flags))[0]).toContain('needs mutual TLS');
+    expect(load({ ...flags, 'tls-peer-ca': 'ca.crt' }).values.insecure).toBe(false);
+  });
+
+  test.each([
+    [{ 'tls-cert': 'n1.crt' }, 'tls-cert: set tls-key too'],
+    [{ 'tls-client-ca': 'ca.crt' }, 'tls-client-ca: set tls-cert too'],
+    [{ 'tls-peer-ca': 'ca.crt' }, 'tls-peer-ca: set tls-cert or tls-peer-cert too'],
+    [{ 'oidc-issuer': 'https://issuer.example' }, 'oidc-issuer: set oidc-audience too'],
+  ])('rejects the incomplete options %o, even with --insecure', (flags, problem) => {
+    expect(problems(() => load({ ...flags, insecure: true }))).toEqual([problem]);
+  });
+
   test('does not advertise a wildcard address', () => {
     const found = problems(() => load({ 'listen-peer': '0.0.0.0:7731', insecure: true }));
     expect(found).toEqual([expect.stringContaining('advertise-peer = "0.0.0.0:7731"')]);
