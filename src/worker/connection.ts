@@ -108,7 +108,7 @@ export class Connection {
     const renewal = new Renewal(this.#cursor);
     let tries = 0;
     /** True if the node ended an open session because of its credential, and the next credential is still awaited. */
-    let wasExpelled = false;
+    let wasAttached = false;
     // Temporary errors, such as a missing leader, are reported only if they last.
     let reportAt = performance.now() + REPORT_MS;
     while (!this.#stop.signal.aborted) {
@@ -120,8 +120,8 @@ export class Connection {
         opened = await renewal.open(performance.now() + REPORT_MS, tries, this.#stop.signal);
       } catch (error) {
         if (this.#finishing) return;
-        await this.#openFailed(error as GearmeshError, wasExpelled);
-        wasExpelled = false;
+        await this.#openFailed(error as GearmeshError, wasAttached);
+        wasAttached = false;
         continue;
       }
       if (this.#finishing) return;
@@ -131,7 +131,7 @@ export class Connection {
       tries = welcomed && performance.now() - began >= STABLE_MS ? 0 : tries + 1;
       if (welcomed) renewal.accepted();
       const renews = renewal.shouldRepeat(error);
-      wasExpelled = renews && welcomed;
+      wasAttached = renews && welcomed;
       if (renews) continue;
       if (error.reason === 'SESSION_UNKNOWN' && this.#session !== null) {
         this.#session = null;

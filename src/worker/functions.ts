@@ -2,6 +2,7 @@ import type { WorkerFunction } from '../../proto/gen/gearmesh/v1/worker.js';
 import { positive } from '../client/client.js';
 import { toDuration } from '../client/convert.js';
 import type { GearmeshError } from '../client/errors.js';
+import { isAccessError } from '../client/status.js';
 import type { HandleOptions, Handler } from './types.js';
 
 interface Handled {
@@ -15,7 +16,7 @@ const LIMITS = new Set(['limits.functions-per-session-max', 'limits.functions-ma
 
 /** True if the cluster rejected the functions of a worker: there are too many, or one is invalid or not permitted. */
 export function refusesFunctions(error: GearmeshError): boolean {
-  if (error.reason === 'PERMISSION_DENIED') return error.metadata.function !== undefined;
+  if (isAccessError(error)) return error.metadata.function !== undefined;
   if (error.reason === 'LIMIT_REACHED') return LIMITS.has(error.metadata.limit ?? '');
   return error.violations.some(({ field }) => /^(hello|functions_changed)\.functions\b/.test(field));
 }
@@ -61,12 +62,12 @@ export class Functions {
    * Removes the most recently added functions, those with the highest update number, and returns their names. Removes nothing if
    * no function would be left, or if the error denies the permission for an earlier function.
    */
-  withdraw({ reason, metadata }: GearmeshError): string[] {
+  withdraw(error: GearmeshError): string[] {
     const updates = Array.from(this.#all.values(), ({ update }) => update);
     const last = Math.max(...updates);
     if (updates.every((update) => update === last)) return [];
     const names = Array.from(this.#all.keys()).filter((name) => this.#all.get(name)!.update === last);
-    if (reason === 'PERMISSION_DENIED' && !names.includes(metadata.function ?? '')) return [];
+    if (isAccessError(error) && !names.includes(error.metadata.function ?? '')) return [];
     for (const name of names) this.#all.delete(name);
     return names;
   }

@@ -140,7 +140,7 @@ test('a client replaces its expired certificate', async () => {
   expect((await client.submit('late')).disposition).toBe('created');
 });
 
-/** Runs a job that calls `renew` and ends when the session is resumed. Then takes the permission of the old credential away. */
+/** Runs a job that calls `renew` and waits until the session is resumed. Before it ends, the old credential loses its grant. */
 async function expectRenewal(principal: string, options: SecurityOptions, renew: () => void): Promise<void> {
   const worker = workerOf(options);
   const sessions: string[] = [];
