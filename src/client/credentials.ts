@@ -29,7 +29,7 @@ export class Credentials {
   #version = 0;
   #refreshing: Promise<void> | null = null;
 
-  /** Throws TypeError for invalid options. `endpoints` are all addresses to which the token can be sent, also after a redirect. */
+  /** Throws TypeError for invalid options. `endpoints` are all addresses that can get the token, also after a redirect. */
   constructor(options: SecurityOptions, endpoints: readonly string[]) {
     const { token, tls = false } = options;
     if (tls !== false && options.credentials !== undefined)

@@ -192,8 +192,8 @@ export class Connection {
   }
 
   /**
-   * Handles a missing credential or permission. Tries the other endpoints, whose settings may differ, and pauses after each round.
-   * Reports one error per round. A node closes an attached session when it withdraws the access.
+   * Handles a missing credential or permission. Tries the other endpoints, whose settings may differ, and pauses after each
+   * round. Reports one error per round. A node closes an attached session when it withdraws the access.
    */
   async #refused(error: GearmeshError, wasAttached: boolean): Promise<void> {
     const { endpoint, endpoints } = this.#cursor;

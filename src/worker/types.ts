@@ -99,8 +99,8 @@ export interface WorkerEvents {
   session: [SessionReport];
   /**
    * A problem that needs attention, such as an unreachable cluster. The worker continues. Without a listener, the error becomes a
-   * process warning, unless the previous error had the same reason. If the worker loses its access, the signals of its running jobs
-   * are aborted, and it tries again every few seconds.
+   * process warning, unless the previous error had the same reason. If the worker loses its access, the signals of its running
+   * jobs are aborted, and it tries again every few seconds.
    */
   error: [Error];
 }

@@ -42,7 +42,7 @@ export class SecureCluster {
     return secure;
   }
 
-  /** Creates a CA and a token for a plain-text cluster. For a rollout, set `flags` and `credentials` of one node after another. */
+  /** Creates a CA and a token for a plain-text cluster. For a rollout, set `flags` and `credentials` node by node. */
   static async around(cluster: RealCluster): Promise<SecureCluster> {
     const certificates = new TestCertificates();
     return new SecureCluster(cluster, certificates, await certificates.ca());
