@@ -5,6 +5,9 @@ import type { PeerAddress } from './types.js';
 
 type AliveResult = 'alive' | 'refused' | 'timeout' | 'closed';
 
+/** A node that requires TLS answers a request in plain text with status 426. */
+const ALIVE_STATUS: ReadonlySet<number> = new Set([200, 426]);
+
 /**
  * Checks if the process behind a peer's listener responds. Closes the connection afterwards. With TLS, any answer to the
  * handshake counts, so the result takes no more round trips than in plain text and does not depend on certificates.
@@ -30,7 +33,9 @@ export function checkAlive(
       request.destroy();
     };
     const timer = clock.setTimer(timeoutMs, () => finish('timeout'));
-    request.on('response', (response) => finish(response.statusCode === 200 ? 'alive' : 'closed'));
+    request.on('response', (response) =>
+      finish(ALIVE_STATUS.has(response.statusCode ?? 0) ? 'alive' : 'closed'),
+    );
     request.on('error', (error) => finish(reasonOf(error) === 'refused' ? 'refused' : 'closed'));
   });
 }

@@ -196,12 +196,16 @@ export class Dial {
   }
 }
 
-/** Names the likely cause if the peer ended the connection without a reason; otherwise returns ''. */
+/** Returns an addition to the message of an error that TLS can have caused indirectly; otherwise ''. */
 function hintFor(tls: Socket | null, error: Error): string {
-  if (!['ECONNRESET', 'EPIPE'].includes(codeOf(error))) return '';
-  return tls === null
-    ? '; if the peer is running, it may require TLS: give this node certificates and --tls-peer-ca'
-    : "; if the peer is running, it may have rejected the certificate of this node: see the peer's log";
+  // `ws` reports the HTTP status only in its message.
+  if (tls === null && error.message.endsWith('response: 426')) {
+    return '; the peer requires TLS: give this node certificates and --tls-peer-ca';
+  }
+  if (tls !== null && ['ECONNRESET', 'EPIPE'].includes(codeOf(error))) {
+    return "; if the peer is running, it may have rejected the certificate of this node: see the peer's log";
+  }
+  return '';
 }
 
 export function authority(address: { readonly host: string; readonly port: number }): string {

@@ -232,13 +232,14 @@ describe('nodes with and without TLS', () => {
     introduce(a, b);
     expect(await logged(a, 'peer.unreachable')).toContain('the peer does not use TLS');
     expect(await logged(b, 'peer.dropped')).toContain('the other side uses TLS');
+    expect(await b.transport.probe('a', WAIT_MS)).toBe(true);
     expect(b.seen.all).toEqual([]);
   });
 
   it('both explain the mismatch if the listener requires TLS', async () => {
     const [a, b] = [await fixture.node('a'), await tlsNode('b')];
     introduce(a, b);
-    expect(await logged(a, 'peer.unreachable')).toMatch(/requires? TLS/);
+    expect(await logged(a, 'peer.unreachable')).toContain('the peer requires TLS');
     expect(await logged(b, 'tls.plain_refused')).toContain('--tls-peer-ca');
     expect(b.seen.all).toEqual([]);
   });
