@@ -5,11 +5,12 @@ import type {
   UntypedHandleCall,
   UntypedServiceImplementation,
 } from '@grpc/grpc-js';
+import { depsOfCallers } from './admission.js';
 import {
   type ClientStreamHandler,
   type DuplexHandler,
-  type Encode,
   MalformedMessage,
+  type ServedMethod,
   type StreamHandler,
   serveClientStream,
   serveDuplex,
@@ -18,6 +19,7 @@ import {
   type UnaryHandler,
 } from './call.js';
 import type { Deps } from './deps.js';
+import type { MethodPermissions } from './method-permissions.js';
 
 interface Shape<Q, A> {
   readonly requestDeserialize: (bytes: Buffer) => Q;
@@ -39,25 +41,40 @@ export type Handlers<S> = { readonly [name in keyof S]: HandlerFor<S[name]> };
 
 type AnyMethod = MethodDefinition<unknown, unknown>;
 
+export interface ServiceHost {
+  readonly server: Server;
+  readonly deps: Deps;
+  readonly permissions: MethodPermissions;
+}
+
 /**
  * Adds a service to the server. Answers are encoded before grpc-js gets them. A request that cannot be decoded is passed on as
- * `MalformedMessage`, so that the client gets INVALID_FIELD with details instead of a generic error of grpc-js.
+ * `MalformedMessage`, so that the client gets INVALID_FIELD with details instead of a generic error of grpc-js. Throws if a
+ * method has no permission.
  */
 export function addService<S extends object>(
-  server: Server,
-  deps: Deps,
+  { server, deps, permissions }: ServiceHost,
   service: S,
   handlers: Handlers<S>,
 ): void {
   const definition: Record<string, AnyMethod> = {};
   const implementation: Record<string, UntypedHandleCall> = {};
+  const depsOfCaller = depsOfCallers(deps);
   for (const [name, method] of Object.entries(service) as [keyof S & string, AnyMethod][]) {
     definition[name] = {
       ...method,
       requestDeserialize: decodeOrMalformed(method),
       responseSerialize: (bytes) => bytes as Buffer,
     };
-    implementation[name] = serve(deps, method, handlers[name]);
+    const permission = permissions.get(method.path);
+    if (permission === undefined) throw new Error(`${method.path} is missing in method-permissions.ts`);
+    const served: ServedMethod<unknown> = {
+      method: method.path.slice(1),
+      encode: method.responseSerialize,
+      permission,
+      depsOf: permission === 'open' ? () => deps : depsOfCaller,
+    };
+    implementation[name] = serve(served, method, handlers[name]);
   }
   server.addService(definition as ServiceDefinition, implementation as UntypedServiceImplementation);
 }
@@ -72,18 +89,16 @@ function decodeOrMalformed(method: AnyMethod): (bytes: Buffer) => unknown {
   };
 }
 
-function serve(deps: Deps, method: AnyMethod, handler: unknown): UntypedHandleCall {
-  const name = method.path.slice(1);
-  const encode = method.responseSerialize as Encode<unknown>;
+function serve(served: ServedMethod<unknown>, method: AnyMethod, handler: unknown): UntypedHandleCall {
   if (method.requestStream && !method.responseStream) {
     const take = handler as ClientStreamHandler<unknown, unknown>;
-    return serveClientStream(deps, name, encode, take) as UntypedHandleCall;
+    return serveClientStream(served, take) as UntypedHandleCall;
   }
   if (method.requestStream) {
-    return serveDuplex(deps, name, encode, handler as DuplexHandler<unknown, unknown>) as UntypedHandleCall;
+    return serveDuplex(served, handler as DuplexHandler<unknown, unknown>) as UntypedHandleCall;
   }
   if (method.responseStream) {
-    return serveStream(deps, name, encode, handler as StreamHandler<unknown, unknown>) as UntypedHandleCall;
+    return serveStream(served, handler as StreamHandler<unknown, unknown>) as UntypedHandleCall;
   }
-  return serveUnary(deps, name, encode, handler as UnaryHandler<unknown, unknown>) as UntypedHandleCall;
+  return serveUnary(served, handler as UnaryHandler<unknown, unknown>) as UntypedHandleCall;
 }

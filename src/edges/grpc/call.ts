@@ -1,6 +1,7 @@
 import { setMaxListeners } from 'node:events';
 import {
   type Deadline,
+  type Metadata,
   type ServerDuplexStream,
   type ServerReadableStream,
   type ServerUnaryCall,
@@ -10,8 +11,10 @@ import {
 } from '@grpc/grpc-js';
 import type { Timer } from '../../base/clock.js';
 import { GearmeshError } from '../../state/errors.js';
+import { checkAgain, holdPermission } from './call-permission.js';
 import type { Deps } from './deps.js';
-import { type CallStatus, toCallStatus } from './errors.js';
+import { type CallStatus, reportCallError } from './errors.js';
+import type { MethodPermission } from './method-permissions.js';
 
 /** Takes the place of a request message that could not be decoded. The call then ends with `error`. */
 export class MalformedMessage {
@@ -82,15 +85,15 @@ export class Call {
     return true;
   }
 
-  /** Counts an error, logs it if it is unexpected, and returns the status for the client. */
+  /** As `reportCallError`. A cancellation shortly before the deadline gets the status DEADLINE_EXCEEDED. */
   reportError(error: unknown): CallStatus {
     const isLate = this.#isDeadlineNear && error instanceof GearmeshError && error.code === 'CANCELLED';
-    const callStatus = toCallStatus(error, isLate ? status.DEADLINE_EXCEEDED : undefined);
-    this.#deps.metrics?.error(callStatus.reason);
-    if (callStatus.code === status.INTERNAL) {
-      this.#deps.log.error('grpc.call_failed', { method: this.method, err: error });
-    }
-    return callStatus;
+    return reportCallError(this.#deps, this.method, error, isLate ? status.DEADLINE_EXCEEDED : undefined);
+  }
+
+  /** Aborts `signal`, so that the handler stops. */
+  abort(): void {
+    this.#abortController.abort();
   }
 
   #setTimer(): void {
@@ -108,21 +111,36 @@ export class Call {
   }
 }
 
-export type Encode<A> = (answer: A) => Buffer;
+type Encode<A> = (answer: A) => Buffer;
+
+export interface ServedMethod<A> {
+  /** For example `gearmesh.v1.JobService/SubmitJob`. */
+  readonly method: string;
+  readonly encode: Encode<A>;
+  readonly permission: MethodPermission;
+  /** Returns the dependencies for the caller of a call. */
+  readonly depsOf: (metadata: Metadata) => Deps;
+}
+
+/** Throws unless the handler may start. The permission is checked again, because a request can arrive long after its headers. */
+function checkStart(deps: Deps, permission: MethodPermission): void {
+  if (deps.draining.aborted) throw shuttingDownError();
+  checkAgain(deps, permission);
+}
+
 export type UnaryHandler<Q, A> = (deps: Deps, request: Q, call: Call) => A | Promise<A>;
 
 /** Serves a unary method. The answer is encoded at once, because its bytes may be views that are valid only in this turn. */
 export function serveUnary<Q, A>(
-  deps: Deps,
-  method: string,
-  encode: Encode<A>,
+  { method, encode, permission, depsOf }: ServedMethod<A>,
   handler: UnaryHandler<Q, A>,
 ): (call: ServerUnaryCall<Q | MalformedMessage, Buffer>, answer: sendUnaryData<Buffer>) => void {
   return (grpc, answer) => {
+    const deps = depsOf(grpc.metadata);
     const call = new Call(deps, method, grpc);
     const run = async (): Promise<void> => {
       try {
-        if (deps.draining.aborted) throw shuttingDownError();
+        checkStart(deps, permission);
         if (grpc.request instanceof MalformedMessage) throw grpc.request.error;
         const bytes = encode(await handler(deps, grpc.request, call));
         if (call.finish(status.OK)) answer(null, bytes);
@@ -208,17 +226,17 @@ export type StreamHandler<Q, A> = (deps: Deps, request: Q, out: ResponseStream<A
 
 /** Serves a method with one request and a stream of answers. The handler ends the stream, or throws an error that ends it. */
 export function serveStream<Q, A>(
-  deps: Deps,
-  method: string,
-  encode: Encode<A>,
+  { method, encode, permission, depsOf }: ServedMethod<A>,
   handler: StreamHandler<Q, A>,
 ): (call: ServerWritableStream<Q | MalformedMessage, Buffer>) => void {
   return (grpc) => {
+    const deps = depsOf(grpc.metadata);
     const out = new ResponseStream<A>(deps, method, encode, grpc);
     const run = async (): Promise<void> => {
       try {
-        if (deps.draining.aborted) throw shuttingDownError();
+        checkStart(deps, permission);
         if (grpc.request instanceof MalformedMessage) throw grpc.request.error;
+        holdPermission(deps, permission, out, (error) => out.fail(error));
         await handler(deps, grpc.request, out);
       } catch (error) {
         out.fail(error);
@@ -273,15 +291,19 @@ export type DuplexHandler<Q, A> = (deps: Deps, duplex: Duplex<Q, A>) => void;
 
 /** Serves a method with a stream in both directions. The handler ends the stream. */
 export function serveDuplex<Q, A>(
-  deps: Deps,
-  method: string,
-  encode: Encode<A>,
+  { method, encode, permission, depsOf }: ServedMethod<A>,
   handler: DuplexHandler<Q, A>,
 ): (call: ServerDuplexStream<Q | MalformedMessage, Buffer>) => void {
   return (grpc) => {
+    const deps = depsOf(grpc.metadata);
     const duplex = new Duplex<Q, A>(deps, method, encode, grpc);
-    if (deps.draining.aborted) duplex.fail(shuttingDownError());
-    else handler(deps, duplex);
+    try {
+      checkStart(deps, permission);
+      holdPermission(deps, permission, duplex, (error) => duplex.fail(error));
+      handler(deps, duplex);
+    } catch (error) {
+      duplex.fail(error);
+    }
   };
 }
 
@@ -319,21 +341,27 @@ export type ClientStreamHandler<Q, A> = (deps: Deps, requests: RequestStream<Q>)
 
 /** Serves a method with a stream of requests and one answer. If the answer comes early, the remaining requests are not read. */
 export function serveClientStream<Q, A>(
-  deps: Deps,
-  method: string,
-  encode: Encode<A>,
+  { method, encode, permission, depsOf }: ServedMethod<A>,
   handler: ClientStreamHandler<Q, A>,
 ): (call: ServerReadableStream<Q | MalformedMessage, Buffer>, answer: sendUnaryData<Buffer>) => void {
   return (grpc, answer) => {
+    const deps = depsOf(grpc.metadata);
     const requests = new RequestStream<Q>(deps, method, grpc);
+    const fail = (error: unknown): void => {
+      const callStatus = requests.reportError(error);
+      if (requests.finish(callStatus.code)) answer(callStatus);
+    };
     const run = async (): Promise<void> => {
       try {
-        if (deps.draining.aborted) throw shuttingDownError();
+        checkStart(deps, permission);
+        holdPermission(deps, permission, requests, (error) => {
+          fail(error);
+          requests.abort();
+        });
         const bytes = encode(await handler(deps, requests));
         if (requests.finish(status.OK)) answer(null, bytes);
       } catch (error) {
-        const callStatus = requests.reportError(error);
-        if (requests.finish(callStatus.code)) answer(callStatus);
+        fail(error);
       }
     };
     void run();

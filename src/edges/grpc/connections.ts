@@ -8,17 +8,11 @@ import { systemClock } from '../../base/system-clock.js';
 import { keepAlive } from './keepalive.js';
 import type { ApiLimits } from './limits.js';
 import { allowLongDeadlines } from './long-deadlines.js';
+import { trySendShutdownNotice } from './shutdown-notice.js';
 import { type ConnectionFlow, newFlow, UploadWindows } from './upload-windows.js';
 
 const UPLOAD_PATH = PayloadServiceService.uploadPayload.path;
 const WORK_PATH = WorkerServiceService.work.path;
-
-/**
- * HTTP/2 GOAWAY frame with the highest possible stream id. According to RFC 9113, section 6.8, a graceful shutdown begins with
- * it: the client opens no further streams on this connection, and streams that it has already opened are served. Node.js can only
- * send the final GOAWAY, which rejects streams that the client has opened but the server has not received yet.
- */
-const GOAWAY = Buffer.from([0, 0, 8, 7, 0, 0, 0, 0, 0, 0x7f, 0xff, 0xff, 0xff, 0, 0, 0, 0]);
 
 interface Connection {
   readonly session: ServerHttp2Session;
@@ -36,6 +30,8 @@ export interface ConnectionsParts {
   readonly server: Server;
   readonly clock: Clock;
   readonly limits: ApiLimits;
+  /** Called for each connection before its first call. */
+  readonly onSession: (session: ServerHttp2Session, socket: Socket) => void;
 }
 
 /** HTTP/2 connections of the gRPC port: handshake, keepalive, flow control, idle timeout, and graceful shutdown. */
@@ -50,13 +46,16 @@ export class Connections {
   #idleTimer: Timer;
   #onEmpty: (() => void) | null = null;
 
-  constructor({ server, clock, limits }: ConnectionsParts) {
+  constructor({ server, clock, limits, onSession }: ConnectionsParts) {
     this.#clock = clock;
     this.#limits = limits;
     this.#windows = new UploadWindows(limits);
     this.#injector = server.createConnectionInjector(ServerCredentials.createInsecure());
     const http2 = http2ServerOf(server);
-    http2.on('session', (session) => this.#sessionOpened(session));
+    http2.on('session', (session) => {
+      onSession(session, this.#accepting!.socket);
+      this.#sessionOpened(session);
+    });
     allowLongDeadlines(http2);
     this.#idleTimer = this.#scheduleIdleCheck();
   }
@@ -159,8 +158,8 @@ function retire({ session, socket, isReady }: Connection): Promise<void> {
     };
     const begin = (): void => {
       if (!session.closed && !session.destroyed) {
-        socket.write(GOAWAY);
-        // The answer to the ping arrives after everything that the client sent before it received the GOAWAY.
+        trySendShutdownNotice(socket);
+        // The answer to the ping arrives after everything that the client sent before it received the ping.
         if (session.ping(end)) return;
       }
       end();

@@ -1,3 +1,4 @@
+import type { Caller } from '../../access/types.js';
 import type { Clock } from '../../base/clock.js';
 import type { Log } from '../../base/log.js';
 import type { NodeApi } from '../../node/contract/interface.js';
@@ -14,7 +15,10 @@ export interface ApiMetrics {
 
 /** Dependencies of the handlers. */
 export interface Deps {
+  /** The node, with the access checks of `caller`. */
   readonly api: NodeApi;
+  /** Null only for the server itself and for open methods. */
+  readonly caller: Caller | null;
   readonly clock: Clock;
   readonly log: Log;
   readonly limits: ApiLimits;

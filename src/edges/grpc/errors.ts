@@ -170,6 +170,14 @@ export function toCallStatus(thrown: unknown, code?: status): CallStatus {
   return { code: made.code, details: made.message, metadata, reason: reasonOf(thrown) };
 }
 
+/** Counts the error of a call, logs it if it is unexpected, and returns the status for the client. */
+export function reportCallError(deps: Deps, method: string, error: unknown, code?: status): CallStatus {
+  const callStatus = toCallStatus(error, code);
+  deps.metrics?.error(callStatus.reason);
+  if (callStatus.code === status.INTERNAL) deps.log.error('grpc.call_failed', { method, err: error });
+  return callStatus;
+}
+
 /**
  * Returns a status with details for an error that comes from grpc-js itself, not from a handler: a message over the limit,
  * invalid compression, or a deadline.

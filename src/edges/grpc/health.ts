@@ -20,6 +20,7 @@ const CLUSTER_SERVICE = 'gearmesh.v1.ClusterService';
 const SERVICES_WITH_LITTLE_DISK_USE: ReadonlySet<string> = new Set([
   'gearmesh.v1.WorkerService',
   'gearmesh.v1.QueueService',
+  'gearmesh.v1.AccessService',
 ]);
 
 /**

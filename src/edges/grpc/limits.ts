@@ -122,4 +122,7 @@ export const SCHEDULES_PAGE_DEFAULT = 100;
 export const SCHEDULES_PAGE_MAX = 1_000;
 export const QUEUES_PAGE_DEFAULT = 1_000;
 export const QUEUES_PAGE_MAX = 10_000;
+export const ACCESS_PAGE_DEFAULT = 100;
+export const ACCESS_PAGE_MAX = 1_000;
+export const TOKEN_LIFETIME_MS_MAX = 3_650 * DAY;
 export const WATCHED_FUNCTIONS_MAX = 1_000;

@@ -1,12 +1,14 @@
 import { createServer, type Server, type Socket } from 'node:net';
 import type { Clock, Timer } from '../../base/clock.js';
 import type { Log } from '../../base/log.js';
+import type { FrontPort } from '../../front/types.js';
 import type { ApiLimits } from './limits.js';
 
 /** Minimum interval between log messages about dropped connections, milliseconds. */
 const LOG_INTERVAL_MS = 10_000;
 
 export interface ListenerParts {
+  readonly front: FrontPort;
   readonly clock: Clock;
   readonly log: Log;
   readonly limits: ApiLimits;
@@ -14,11 +16,6 @@ export interface ListenerParts {
   readonly limitConnections: ((server: Server) => void) | undefined;
   /** Serves a connection. Calls `onReady` once the client has completed the HTTP/2 handshake. */
   readonly serve: (socket: Socket, onReady: () => void) => void;
-}
-
-interface Handshake {
-  readonly socket: Socket;
-  readonly timer: Timer;
 }
 
 /**
@@ -30,8 +27,8 @@ interface Handshake {
 export class Listener {
   readonly #parts: ListenerParts;
   readonly #server: Server;
-  /** Connections that are still in the HTTP/2 handshake, oldest first. The key is the remote address. */
-  readonly #handshakes = new Map<string, Handshake>();
+  /** Connections that are still in the HTTP/2 handshake, oldest first, each with its timeout. */
+  readonly #handshakes = new Map<Socket, Timer>();
   /** Number of connections that were dropped since the last log message. */
   #dropped = 0;
   #loggedMs = Number.NEGATIVE_INFINITY;
@@ -40,6 +37,8 @@ export class Listener {
     this.#parts = parts;
     this.#server = createServer({ noDelay: true }, (socket) => this.#connected(socket));
     this.#server.maxConnections = parts.limits.connectionsMax;
+    // In this order, the limit also counts connections that are in the TLS handshake.
+    parts.front.attach(this.#server);
     parts.limitConnections?.(this.#server);
   }
 
@@ -57,39 +56,35 @@ export class Listener {
     });
   }
 
-  /** Stops accepting connections. Open connections stay. */
+  /** Stops accepting connections. Connections that are already served stay open. */
   close(): void {
     this.#server.close();
+    this.#parts.front.dropPending();
   }
 
   #connected(socket: Socket): void {
     const { clock, limits, serve } = this.#parts;
-    const remote = `${socket.remoteAddress}:${socket.remotePort}`;
     if (this.#handshakes.size >= limits.handshakesMax) {
       const oldest = this.#handshakes.keys().next().value;
       if (oldest !== undefined)
         this.#drop(oldest, `${limits.handshakesMax} connections have not completed the HTTP/2 handshake`);
     }
     const timer = clock.setTimer(limits.handshakeMs, () =>
-      this.#drop(remote, `no HTTP/2 handshake within ${limits.handshakeMs} ms`),
+      this.#drop(socket, `no HTTP/2 handshake within ${limits.handshakeMs} ms`),
     );
-    this.#handshakes.set(remote, { socket, timer });
-    socket.once('close', () => this.#endHandshake(remote));
-    serve(socket, () => this.#endHandshake(remote));
+    this.#handshakes.set(socket, timer);
+    socket.once('close', () => this.#endHandshake(socket));
+    serve(socket, () => this.#endHandshake(socket));
   }
 
-  #endHandshake(remote: string): void {
-    const handshake = this.#handshakes.get(remote);
-    if (handshake === undefined) return;
-    this.#handshakes.delete(remote);
-    handshake.timer.cancel();
+  #endHandshake(socket: Socket): void {
+    this.#handshakes.get(socket)?.cancel();
+    this.#handshakes.delete(socket);
   }
 
-  #drop(remote: string, why: string): void {
-    const handshake = this.#handshakes.get(remote);
-    if (handshake === undefined) return;
-    this.#endHandshake(remote);
-    handshake.socket.destroy();
+  #drop(socket: Socket, why: string): void {
+    this.#endHandshake(socket);
+    socket.destroy();
     this.#logDrop(why);
   }
 

@@ -7,7 +7,7 @@ import {
   type UploadPayloadResponse,
 } from '../../../proto/gen/gearmesh/v1/payloads.js';
 import type { Timer } from '../../base/clock.js';
-import type { BlobWriter } from '../../node/contract/interface.js';
+import type { BlobWriter, JobReadOptions } from '../../node/contract/interface.js';
 import { GearmeshError } from '../../state/errors.js';
 import { limitReached } from '../../state/limits.js';
 import type { BlobRef, JobView } from '../../state/types.js';
@@ -118,10 +118,12 @@ async function downloadPayload(
     checker.add('part', 'must be PAYLOAD or RESULT');
   }
   checker.throwIfInvalid();
-  const job = await findJob(deps, namespace, id, out.signal, (found) => checkPart(found, part, leaseToken));
-  const ref = part === PayloadPart.PAYLOAD ? job.payloadBlob : job.resultBlob;
+  const payloadOnly = part === PayloadPart.PAYLOAD;
+  const read: JobReadOptions = { consistency: 'eventual', minRevision: 0, signal: out.signal, payloadOnly };
+  const job = await findJob(deps, namespace, id, read, (found) => checkPart(found, part, leaseToken));
+  const ref = payloadOnly ? job.payloadBlob : job.resultBlob;
   // Copied, because a view of the payload is valid only in this turn.
-  const inline = Buffer.from(part === PayloadPart.PAYLOAD ? job.payload : job.result);
+  const inline = Buffer.from(payloadOnly ? job.payload : job.result);
   const size = ref?.size ?? inline.length;
   if (offset > size) throw invalid('offset', `is ${offset}, but the size is ${size} bytes`);
   const sha256 = ref?.digest ?? NO_BYTES;
@@ -156,16 +158,16 @@ async function findJob(
   deps: Deps,
   namespace: string,
   id: string,
-  signal: AbortSignal,
+  read: JobReadOptions,
   check: (job: JobView) => GearmeshError | null,
 ): Promise<JobView> {
   try {
-    const job = await deps.api.getJob(namespace, id, { consistency: 'eventual', minRevision: 0, signal });
+    const job = await deps.api.getJob(namespace, id, read);
     if (check(job) === null) return job;
   } catch (error) {
     if (!(error instanceof GearmeshError && error.code === 'NOT_FOUND')) throw error;
   }
-  const job = await deps.api.getJob(namespace, id, { consistency: 'linearizable', minRevision: 0, signal });
+  const job = await deps.api.getJob(namespace, id, { ...read, consistency: 'linearizable' });
   const error = check(job);
   if (error !== null) throw error;
   return job;

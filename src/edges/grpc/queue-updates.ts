@@ -45,7 +45,10 @@ export class WatchedQueues {
   }
 }
 
-/** Encoded updates for a reading. Freed together with the reading. */
+/**
+ * Encoded updates for a reading. Freed together with the reading. Callers share a reading only if they may see all queues: the
+ * others get reduced readings of their own.
+ */
 interface EncodedUpdates {
   /** Cached results of `encodeUpdates`. The key combines the number of the client's previous reading and `WatchedQueues.key`. */
   readonly updates: Map<string, Promise<readonly Buffer[]>>;

@@ -1,6 +1,5 @@
 import { setMaxListeners } from 'node:events';
 import {
-  getChannelzHandlers,
   getChannelzServiceDefinition,
   type MethodDefinition,
   Server,
@@ -8,6 +7,7 @@ import {
   type ServerInterceptor,
   status,
 } from '@grpc/grpc-js';
+import { AccessServiceService } from '../../../proto/gen/gearmesh/v1/access.js';
 import { ClusterServiceService } from '../../../proto/gen/gearmesh/v1/cluster.js';
 import { JobServiceService } from '../../../proto/gen/gearmesh/v1/job.js';
 import { PayloadServiceService } from '../../../proto/gen/gearmesh/v1/payloads.js';
@@ -17,11 +17,16 @@ import { WorkerServiceService } from '../../../proto/gen/gearmesh/v1/worker.js';
 import { HealthService } from '../../../proto/gen/grpc/health/v1/health.js';
 import { ServerReflectionService } from '../../../proto/gen/grpc/reflection/v1/reflection.js';
 import { ServerReflectionService as ServerReflectionServiceAlpha } from '../../../proto/gen/grpc/reflection/v1alpha/reflection.js';
+import type { Gate } from '../../access/types.js';
 import type { Clock } from '../../base/clock.js';
 import type { Log } from '../../base/log.js';
 import { systemClock } from '../../base/system-clock.js';
+import type { FrontPort } from '../../front/types.js';
 import type { NodeApi } from '../../node/contract/interface.js';
-import { addService } from './add-service.js';
+import { accessHandlers } from './access.js';
+import { addService, type ServiceHost } from './add-service.js';
+import { Admission } from './admission.js';
+import { channelzHandlers } from './channelz.js';
 import { clusterHandlers } from './cluster.js';
 import { Connections } from './connections.js';
 import type { ApiMetrics, Deps } from './deps.js';
@@ -31,13 +36,17 @@ import { jobHandlers } from './jobs.js';
 import { workerHandlers } from './leases.js';
 import { type ApiLimits, DEFAULT_API_LIMITS } from './limits.js';
 import { Listener, type ListenerParts } from './listener.js';
+import { methodPermissions } from './method-permissions.js';
 import { payloadHandlers } from './payloads.js';
 import { queueHandlers } from './queues.js';
 import { Reflection } from './reflection.js';
 import { scheduleHandlers } from './schedules.js';
 
 export interface GrpcServerOptions {
+  /** The node without access checks, for the health status. All other methods use the node through `gate`. */
   readonly api: NodeApi;
+  readonly gate: Gate;
+  readonly front: FrontPort;
   /** Address to listen on, `host:port`. Port 0 selects a free port. */
   readonly listen: string;
   readonly log: Log;
@@ -63,46 +72,41 @@ export interface GrpcServer {
 
 /** Creates the gRPC server of a node. */
 export function createGrpcServer(options: GrpcServerOptions): GrpcServer {
+  const { gate, front } = options;
   const limits = { ...DEFAULT_API_LIMITS, ...options.limits };
   const draining = new AbortController();
   // Each open stream has a listener until it ends. 0 disables the warning about many listeners.
   setMaxListeners(0, draining.signal);
   const deps: Deps = {
     api: options.api,
+    caller: null,
     clock: options.clock ?? systemClock,
     log: options.log,
     limits,
     metrics: options.metrics ?? null,
     draining: draining.signal,
   };
+  // grpc-js reads the proto of channelz from a file. This throws if the file is missing.
+  const permissions = methodPermissions();
+  const admission = new Admission(deps, permissions);
   const server = new Server({
     'grpc.max_receive_message_length': limits.messageBytesMax,
     // No limit here: pages and frames limit the size of answers.
     'grpc.max_send_message_length': -1,
     'grpc.max_concurrent_streams': limits.streamsPerConnectionMax,
-    interceptors: [addErrorDetails(deps)],
+    interceptors: [addErrorDetails(deps), admission.intercept],
   });
-
-  addService(server, deps, JobServiceService, jobHandlers);
-  addService(server, deps, WorkerServiceService, workerHandlers);
-  addService(server, deps, PayloadServiceService, payloadHandlers);
-  addService(server, deps, QueueServiceService, queueHandlers);
-  addService(server, deps, ClusterServiceService, clusterHandlers);
-  const channelz = getChannelzServiceDefinition();
-  addService(server, deps, ScheduleServiceService, scheduleHandlers);
   const health = new Health(deps, SERVICES.map(serviceName));
-  // The health and reflection services also work during the shutdown.
-  const depsDuringShutdown: Deps = { ...deps, draining: new AbortController().signal };
-  addService(server, depsDuringShutdown, HealthService, health.handlers);
-  const reflection = new Reflection([...SERVICES, channelz].map(serviceName));
-  const reflectionHandlers = { serverReflectionInfo: reflection.serve };
-  addService(server, depsDuringShutdown, ServerReflectionService, reflectionHandlers);
-  addService(server, depsDuringShutdown, ServerReflectionServiceAlpha, reflectionHandlers);
-  // grpc-js reads the proto of channelz from a file. This throws if the file is missing.
-  server.addService(channelz, getChannelzHandlers());
+  addServices({ server, deps, permissions }, health);
 
-  const connections = new Connections({ server, clock: deps.clock, limits });
+  const connections = new Connections({
+    server,
+    clock: deps.clock,
+    limits,
+    onSession: (session, socket) => admission.watch(session, gate.connect('grpc', front.remoteOf(socket))),
+  });
   const listener = new Listener({
+    front,
     clock: deps.clock,
     log: deps.log,
     limits,
@@ -138,6 +142,25 @@ export function createGrpcServer(options: GrpcServerOptions): GrpcServer {
   };
 }
 
+function addServices(host: ServiceHost, health: Health): void {
+  addService(host, JobServiceService, jobHandlers);
+  addService(host, WorkerServiceService, workerHandlers);
+  addService(host, PayloadServiceService, payloadHandlers);
+  addService(host, QueueServiceService, queueHandlers);
+  addService(host, ClusterServiceService, clusterHandlers);
+  addService(host, ScheduleServiceService, scheduleHandlers);
+  addService(host, AccessServiceService, accessHandlers);
+  // The standard services also work during the shutdown.
+  const standard: ServiceHost = { ...host, deps: { ...host.deps, draining: new AbortController().signal } };
+  addService(standard, HealthService, health.handlers);
+  const channelz = getChannelzServiceDefinition();
+  addService(standard, channelz, channelzHandlers());
+  const reflection = new Reflection([...SERVICES, channelz].map(serviceName));
+  const reflectionHandlers = { serverReflectionInfo: reflection.serve };
+  addService(standard, ServerReflectionService, reflectionHandlers);
+  addService(standard, ServerReflectionServiceAlpha, reflectionHandlers);
+}
+
 const SERVICES = [
   JobServiceService,
   WorkerServiceService,
@@ -145,6 +168,7 @@ const SERVICES = [
   QueueServiceService,
   ClusterServiceService,
   ScheduleServiceService,
+  AccessServiceService,
   HealthService,
   ServerReflectionService,
   ServerReflectionServiceAlpha,

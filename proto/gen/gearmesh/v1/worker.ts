@@ -386,7 +386,10 @@ export interface Drain {
 
 /** Request to connect to another node. */
 export interface Redirect {
-  /** Addresses of other nodes, `host:port`. Empty: any other node that the worker knows. */
+  /**
+   * Addresses of other nodes, `host:port`. Empty: any node that the worker knows. A node also sends an empty list 30 s
+   * before the credential of the stream expires. The worker then resumes its session with its next credential.
+   */
   endpoints: string[];
   /** Reason in plain text. */
   reason: string;

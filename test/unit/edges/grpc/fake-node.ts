@@ -29,6 +29,7 @@ import {
   type SessionView,
 } from '../../../../src/state/types.js';
 import { readingOf } from '../../../support/queue-readings.js';
+import { FakeAccess } from './fake-access.js';
 import { FakeBlobs } from './fake-blobs.js';
 
 export const JOB_ID = '01ARZ3NDEKTSV4RRFFQ69G5FAV';
@@ -249,6 +250,7 @@ export class FakeNode implements NodeApi {
   readonly clusterName = 'test';
   readonly clusterId = 'cid';
   readonly version = '1';
+  readonly access = new FakeAccess();
   phase: NodeApi['phase'] = 'ready';
   diskSpace: NodeApi['diskSpace'] = 'here';
   readonly calls: unknown[][] = [];

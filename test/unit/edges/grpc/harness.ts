@@ -17,14 +17,22 @@ import { HealthClient } from '../../../../proto/gen/grpc/health/v1/health.js';
 import { ServerReflectionClient } from '../../../../proto/gen/grpc/reflection/v1/reflection.js';
 import { SILENT_LOG } from '../../../../src/base/log.js';
 import { createGrpcServer, type GrpcServerOptions } from '../../../../src/edges/grpc/index.js';
+import { plainPort } from '../../../../src/front/plain-port.js';
+import { MemoryAccessSource, testGate } from '../../../support/access.js';
+import { type CallerOptions, GrpcCaller } from '../../../support/grpc-caller.js';
 import { FakeNode } from './fake-node.js';
 
 /** Starts a gRPC server with a fake node, and creates clients for all its services, over the loopback interface. */
 export async function startGrpcFixture(options: Partial<GrpcServerOptions> = {}) {
   const node = new FakeNode();
   const counted: string[] = [];
+  const source = new MemoryAccessSource();
+  const gate = testGate(options.api ?? node, { source });
+  const callers: GrpcCaller[] = [];
   const server = createGrpcServer({
     api: node,
+    gate,
+    front: plainPort(),
     listen: '127.0.0.1:0',
     log: SILENT_LOG,
     metrics: {
@@ -50,10 +58,17 @@ export async function startGrpcFixture(options: Partial<GrpcServerOptions> = {})
     node,
     server,
     counted,
+    source,
     ...clients,
+    /** Creates a client with its own connection and credentials. */
+    caller(credential: CallerOptions = {}): GrpcCaller {
+      callers.push(new GrpcCaller(server.address, credential));
+      return callers.at(-1)!;
+    },
     async stop() {
-      for (const client of Object.values(clients)) client.close();
+      for (const client of [...Object.values(clients), ...callers]) client.close();
       await server.close();
+      gate.close();
     },
   };
 }

@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
+import { AccessServiceService } from '../../../../proto/gen/gearmesh/v1/access.js';
 import { ClusterServiceService } from '../../../../proto/gen/gearmesh/v1/cluster.js';
 import { JobServiceService } from '../../../../proto/gen/gearmesh/v1/job.js';
 import { QueueServiceService } from '../../../../proto/gen/gearmesh/v1/queue.js';
@@ -20,6 +21,7 @@ const SERVICES = [
   QueueServiceService,
   ScheduleServiceService,
   ClusterServiceService,
+  AccessServiceService,
 ];
 const known = SERVICES.flatMap((service) => Object.values(service).map(({ path }) => path));
 const retried = config.methodConfig.flatMap(({ name }) =>
@@ -49,6 +51,12 @@ const NOT_RETRIED = [
   'RaiseFeatureLevel',
   'CreateSchedule',
   'DeleteSchedule',
+  'CreateToken',
+  'RotateToken',
+  'RevokeToken',
+  'Grant',
+  'Ungrant',
+  'SetEnforced',
 ];
 
 test('the published service config retries exactly the methods that can be repeated safely', () => {

@@ -1,0 +1,28 @@
+/** Checks that an admitted call still has its permission. */
+import { GearmeshError } from '../../state/errors.js';
+import type { Deps } from './deps.js';
+import type { MethodPermission } from './method-permissions.js';
+
+/** Permissions of the streams that change the state. Their unanswered requests may be applied after the stream has ended. */
+const CHANGING: ReadonlySet<MethodPermission> = new Set(['submit', 'work', 'administer']);
+
+/** Throws if the caller has lost the permission. A call that the mode `count` has admitted is not counted again. */
+export function checkAgain({ caller }: Deps, permission: MethodPermission): void {
+  if (permission !== 'open' && !caller!.may(permission)) caller!.require(permission);
+}
+
+/** Calls `end` if the caller loses the permission while the stream is open. */
+export function holdPermission(
+  { caller }: Deps,
+  permission: MethodPermission,
+  stream: { onEnd(fn: () => void): void },
+  end: (error: GearmeshError) => void,
+): void {
+  if (permission === 'open') return;
+  const outcome = CHANGING.has(permission) ? 'UNKNOWN' : 'NOT_APPLIED';
+  stream.onEnd(
+    caller!.hold(permission, ({ code, message, metadata }) =>
+      end(new GearmeshError(code, { message, metadata, outcome })),
+    ),
+  );
+}
