@@ -1,0 +1,314 @@
+/**
+ * Goal: each gRPC method serves exactly the documented roles, and only for their functions. The expectations do not use the
+ * tables of the product. The methods come from the protos, so a new method fails until it has a row.
+ */
+import type { JsonObject } from '@bufbuild/protobuf';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { GrpcCaller, METHODS } from '../support/grpc-caller.js';
+import { SecureCluster } from '../support/secure-cluster.js';
+
+const LIMITED_ROLES = ['viewer', 'submitter', 'worker', 'operator'] as const;
+type Role = (typeof LIMITED_ROLES)[number];
+
+/** Namespace and prefix of the functions. Limited callers have a grant only for the first place. */
+const PLACES = {
+  'own function': ['shop', 'own.'],
+  'foreign function': ['shop', 'foreign.'],
+  'other namespace': ['bank', 'own.'],
+} as const;
+type Place = keyof typeof PLACES;
+
+/** A function that no other call has used. */
+type Target = { readonly namespace: string; readonly function: string };
+
+interface Row {
+  /** Callers that are served in addition to administrators. */
+  readonly roles: readonly Role[] | 'everybody' | 'authenticated';
+  /** Result for one of these roles outside its functions. Absent: the method concerns no function. */
+  readonly outside?: 'PERMISSION_DENIED' | 'NOT_FOUND' | 'LEASE_LOST' | 'NOT_LISTED';
+  /** True: the grant must cover all namespaces and functions. */
+  readonly isClusterWide?: boolean;
+  /** Creates the objects that the request needs, as administrator, and returns the request. Default: an empty request. */
+  readonly request?: (target: Target) => JsonObject | Promise<JsonObject>;
+  /** Result for a permitted caller. Default `OK`. */
+  readonly served?: string;
+}
+
+interface Subject {
+  readonly caller: GrpcCaller;
+  /** `stranger`: no valid credential. `none`: no grant. */
+  readonly role: Role | 'admin' | 'stranger' | 'none';
+  readonly hasAllFunctions: boolean;
+}
+
+let secure: SecureCluster;
+let admin: GrpcCaller;
+const subjects = new Map<string, Subject>();
+let targets = 0;
+
+beforeAll(async () => {
+  secure = await SecureCluster.start({ nodes: 1 });
+  const add = (name: string, role: Subject['role'], token?: string, hasAllFunctions = false): GrpcCaller => {
+    const caller = new GrpcCaller(secure.cluster.endpoints[0]!, secure.tls);
+    caller.token = token;
+    subjects.set(name, { caller, role, hasAllFunctions });
+    return caller;
+  };
+  const valid = await secure.token('root', [{ role: 'admin', namespace: '*', function: '*' }]);
+  add('no credential', 'stranger');
+  add('wrong token', 'stranger', `${valid.slice(0, -10)}${'0'.repeat(10)}`);
+  add('token without grants', 'none', await secure.token('none', []));
+  for (const role of LIMITED_ROLES) {
+    add(role, role, await secure.token(role, [{ role, namespace: 'shop', function: 'own.*' }]));
+    add(
+      `${role} of all functions`,
+      role,
+      await secure.token(`all-${role}`, [{ role, namespace: '*', function: '*' }]),
+      true,
+    );
+  }
+  add('admin', 'admin', valid);
+  admin = new GrpcCaller(secure.cluster.endpoints[0]!, { ...secure.tls, token: secure.adminToken });
+});
+
+afterAll(async () => {
+  for (const { caller } of subjects.values()) caller.close();
+  admin?.close();
+  await secure?.remove();
+});
+
+const submission = ({ namespace, function: fn }: Target): JsonObject => ({
+  namespace,
+  job: { function: fn, payload: 'AAAA' },
+});
+const batch = ({ namespace, function: fn }: Target): JsonObject => ({ namespace, jobs: [{ function: fn }] });
+const yearly = (target: Target): JsonObject => ({
+  ...submission(target),
+  calendar: { minute: '0', hour: '0', dayOfMonth: '1', month: '1' },
+});
+const poll = ({ namespace, function: fn }: Target): JsonObject => ({
+  namespace,
+  workerName: 'w',
+  functions: [fn],
+});
+
+async function job(target: Target): Promise<JsonObject> {
+  const { jobId } = await admin.call('JobService/SubmitJob', submission(target));
+  return { namespace: target.namespace, jobId: jobId! };
+}
+
+async function cancelledJob(target: Target): Promise<JsonObject> {
+  const name = await job(target);
+  await admin.call('JobService/CancelJob', name);
+  return name;
+}
+
+async function lease(target: Target): Promise<{ leaseToken: string }> {
+  const name = await job(target);
+  const { assignments } = await admin.call<{ assignments: [{ leaseToken: string }] }>(
+    'WorkerService/LeaseJobs',
+    poll(target),
+  );
+  return { ...name, leaseToken: assignments[0].leaseToken };
+}
+
+async function result(target: Target): Promise<JsonObject> {
+  const held = await lease(target);
+  await admin.call('WorkerService/CompleteJob', { ...held, result: 'AAAA' });
+  return { ...held, leaseToken: 0, part: 'PAYLOAD_PART_RESULT' };
+}
+
+async function queue(target: Target): Promise<JsonObject> {
+  await admin.call('QueueService/PauseQueue', target);
+  return target;
+}
+
+async function schedule(target: Target): Promise<JsonObject> {
+  const { scheduleId } = await admin.call('ScheduleService/CreateSchedule', yearly(target));
+  return { namespace: target.namespace, scheduleId: scheduleId! };
+}
+
+async function token({ function: name }: Target): Promise<JsonObject> {
+  await admin.call('AccessService/CreateToken', { name });
+  return { name };
+}
+
+const newGrant = (target: Target): JsonObject => ({
+  grant: { principal: 'cert:app', role: 'ROLE_VIEWER', ...target },
+});
+
+const READERS = ['viewer', 'submitter', 'operator'] as const;
+const SUBMIT: Row = { roles: ['submitter'], outside: 'PERMISSION_DENIED' };
+const READ: Row = { roles: READERS, outside: 'NOT_FOUND' };
+const LIST: Row = { roles: READERS, outside: 'NOT_LISTED' };
+const CANCEL: Row = { roles: ['submitter', 'operator'], outside: 'NOT_FOUND' };
+const OPERATE: Row = { roles: ['operator'], outside: 'NOT_FOUND' };
+const TAKE: Row = { roles: ['worker'], outside: 'PERMISSION_DENIED' };
+const LEASE: Row = { roles: ['worker'], outside: 'LEASE_LOST' };
+const STATUS: Row = { roles: ['viewer', 'operator'], isClusterWide: true };
+const ADMIN: Row = { roles: [] };
+const REFLECTION: Row = { roles: 'authenticated', request: () => ({ listServices: '*' }) };
+
+/** A text after the name of the method distinguishes further rows of this method. */
+const ROWS: Readonly<Record<string, Row>> = {
+  'JobService/SubmitJob': { ...SUBMIT, request: submission },
+  'JobService/SubmitJobs': { ...SUBMIT, request: batch },
+  'JobService/SubmitStream': { ...SUBMIT, request: batch },
+  'JobService/RunJob': { ...SUBMIT, request: submission },
+  'JobService/WatchJob': { ...READ, request: job },
+  'JobService/GetJob': { ...READ, request: job },
+  'JobService/ListJobs': {
+    ...LIST,
+    request: (t) =>
+      job(t).then(() => ({ namespace: t.namespace, order: 'JOB_ORDER_NEWEST_FIRST', pageSize: 5 })),
+  },
+  'JobService/CancelJob': { ...CANCEL, request: job },
+  'JobService/RetryJob': { ...OPERATE, request: cancelledJob },
+  'JobService/DeleteJob': { ...OPERATE, request: cancelledJob },
+  'WorkerService/Work': {
+    ...TAKE,
+    request: (t) => ({ hello: { ...poll(t), functions: [{ name: t.function }] } }),
+  },
+  'WorkerService/LeaseJobs': { ...TAKE, request: poll },
+  'WorkerService/ExtendLeases': {
+    ...LEASE,
+    request: async (t) => ({ leaseTokens: [(await lease(t)).leaseToken] }),
+  },
+  'WorkerService/CompleteJob': { ...LEASE, request: lease },
+  'WorkerService/FailJob': {
+    ...LEASE,
+    request: async (t) => ({ ...(await lease(t)), error: { code: 'E', message: 'm' } }),
+  },
+  'WorkerService/ReleaseJob': { ...LEASE, request: lease },
+  'WorkerService/ReportProgress': {
+    ...LEASE,
+    request: async (t) => ({ leaseToken: (await lease(t)).leaseToken, progress: { message: 'm' } }),
+  },
+  'WorkerService/SendData': {
+    ...LEASE,
+    request: async (t) => ({ leaseToken: (await lease(t)).leaseToken, first: 1, chunks: ['AAAA'] }),
+  },
+  'PayloadService/UploadPayload': { roles: ['submitter', 'worker'], request: () => ({ data: 'AAAA' }) },
+  'PayloadService/DownloadPayload': {
+    ...READ,
+    roles: LIMITED_ROLES,
+    request: async (t) => ({ ...(await job(t)), part: 'PAYLOAD_PART_PAYLOAD' }),
+  },
+  'PayloadService/DownloadPayload of a result': { ...READ, request: result },
+  'QueueService/ListQueues': { ...LIST, request: (t) => queue(t).then(() => ({ allNamespaces: true })) },
+  'QueueService/GetQueue': { ...READ, request: queue },
+  'QueueService/PauseQueue': { ...OPERATE, request: queue },
+  'QueueService/ResumeQueue': { ...OPERATE, request: queue },
+  'QueueService/PurgeQueue': {
+    ...OPERATE,
+    request: async (t) => ({ ...(await queue(t)), states: ['JOB_STATE_QUEUED'] }),
+  },
+  'QueueService/SetQueueLimits': { ...OPERATE, request: queue },
+  'QueueService/DropQueue': { ...OPERATE, request: queue },
+  'QueueService/WatchQueues': {
+    ...LIST,
+    request: (t) => queue(t).then(() => ({ allNamespaces: true, functions: [t.function] })),
+  },
+  'ScheduleService/CreateSchedule': { ...SUBMIT, request: yearly },
+  'ScheduleService/GetSchedule': { ...READ, request: schedule },
+  'ScheduleService/ListSchedules': {
+    ...LIST,
+    request: (t) => schedule(t).then(() => ({ allNamespaces: true })),
+  },
+  'ScheduleService/DeleteSchedule': { ...CANCEL, request: schedule },
+  'ClusterService/GetCluster': STATUS,
+  'ClusterService/GetSettings': STATUS,
+  'ClusterService/ChangeSettings': { ...ADMIN, request: () => ({ settings: { maxAttempts: 7 } }) },
+  'ClusterService/TransferLeadership': { ...ADMIN, request: () => ({ node: 'n1' }) },
+  'ClusterService/RaiseFeatureLevel': ADMIN,
+  'ClusterService/ReplaceNode': { ...ADMIN, request: () => ({ node: 'n9' }), served: 'NOT_FOUND' },
+  'ClusterService/RecoverNode': { ...ADMIN, request: () => ({ node: 'n1' }), served: 'WRONG_STATE' },
+  'AccessService/CreateToken': { ...ADMIN, request: (t) => ({ name: t.function }) },
+  'AccessService/RotateToken': { ...ADMIN, request: token },
+  'AccessService/RevokeToken': { ...ADMIN, request: token },
+  'AccessService/ListTokens': ADMIN,
+  'AccessService/Grant': { ...ADMIN, request: newGrant },
+  'AccessService/Ungrant': {
+    ...ADMIN,
+    request: (t) => admin.call('AccessService/Grant', newGrant(t)).then(() => newGrant(t)),
+  },
+  'AccessService/ListGrants': ADMIN,
+  'AccessService/SetEnforced': { ...ADMIN, request: () => ({ enforced: true }) },
+  'AccessService/WhoAmI': { roles: 'authenticated' },
+  'AccessService/ListAudit': ADMIN,
+  'grpc.health.v1.Health/Check': { roles: 'everybody' },
+  'grpc.health.v1.Health/List': { roles: 'everybody' },
+  'grpc.health.v1.Health/Watch': { roles: 'everybody' },
+  'grpc.reflection.v1.ServerReflection/ServerReflectionInfo': REFLECTION,
+  'grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo': REFLECTION,
+  'grpc.channelz.v1.Channelz/GetTopChannels': STATUS,
+  'grpc.channelz.v1.Channelz/GetServers': STATUS,
+  'grpc.channelz.v1.Channelz/GetServer': { ...STATUS, served: 'NOT_FOUND' },
+  'grpc.channelz.v1.Channelz/GetServerSockets': { ...STATUS, served: 'NOT_FOUND' },
+  'grpc.channelz.v1.Channelz/GetChannel': { ...STATUS, served: 'NOT_FOUND' },
+  'grpc.channelz.v1.Channelz/GetSubchannel': { ...STATUS, served: 'NOT_FOUND' },
+  'grpc.channelz.v1.Channelz/GetSocket': { ...STATUS, served: 'NOT_FOUND' },
+};
+
+function expectedResult(
+  { roles, outside, isClusterWide, served = 'OK' }: Row,
+  { role, hasAllFunctions }: Subject,
+  place: Place,
+): string {
+  if (roles === 'everybody' || role === 'admin') return served;
+  if (role === 'stranger') return 'UNAUTHENTICATED';
+  if (roles === 'authenticated') return served;
+  if (role === 'none' || !roles.includes(role)) return 'PERMISSION_DENIED';
+  if (hasAllFunctions) return served;
+  if (isClusterWide) return 'PERMISSION_DENIED';
+  return place === 'own function' ? served : outside!;
+}
+
+async function prepare(row: Row, place: Place): Promise<{ target: Target; request: JsonObject }> {
+  const [namespace, prefix] = PLACES[place];
+  const target = { namespace, function: `${prefix}${++targets}` };
+  return { target, request: (await row.request?.(target)) ?? {} };
+}
+
+/** Returns `OK`, `NOT_LISTED`, or the reason of the error of the call or of an item in its first response. */
+async function resultOf(
+  method: string,
+  row: Row,
+  caller: GrpcCaller,
+  { target, request }: { target: Target; request: JsonObject },
+): Promise<string> {
+  const { stream, first, ended } = caller.open(method, request);
+  if (METHODS.get(method)!.methodKind === 'client_streaming') stream.end();
+  const response = await first;
+  if (response === null) return (await ended).code;
+  if (METHODS.get(method)!.proto.serverStreaming) stream.cancel();
+  const text = JSON.stringify(response);
+  if (row.outside === 'NOT_LISTED' && !text.includes(`"${target.function}"`)) return 'NOT_LISTED';
+  return /"reason":"(\w+)"/.exec(text)?.[1] ?? 'OK';
+}
+
+const methodOf = (title: string): string => title.split(' ')[0]!;
+
+test('each method of the protos has a row', () => {
+  expect(new Set(Object.keys(ROWS).map(methodOf))).toEqual(new Set(METHODS.keys()));
+});
+
+test.each(Object.entries(ROWS))('%s', async (title, row) => {
+  const places = Object.keys(PLACES).slice(0, row.outside === undefined ? 1 : undefined) as Place[];
+  const expected: Record<string, string> = {};
+  const actual: Record<string, string> = {};
+  const isRead = /\/(Get|List|Watch|Download)/.test(title);
+  const checkPlace = async (place: Place): Promise<void> => {
+    const shared = await prepare(row, place);
+    const checkSubject = async ([name, subject]: [string, Subject]): Promise<void> => {
+      const cell = `${name}, ${place}`;
+      expected[cell] = expectedResult(row, subject, place);
+      // A permitted change may use up its object.
+      const prepared = expected[cell] === 'OK' && !isRead ? await prepare(row, place) : shared;
+      actual[cell] = await resultOf(methodOf(title), row, subject.caller, prepared);
+    };
+    await Promise.all([...subjects].map(checkSubject));
+  };
+  await Promise.all(places.map(checkPlace));
+  expect(actual).toEqual(expected);
+});
