@@ -78,7 +78,7 @@ export const SECURITY_METRICS: readonly ScrapedMetric[] = [
   ),
   perCode(
     'gearmesh_access_would_refuse_total',
-    'Calls that this node executed only because it runs with --insecure.',
+    'Access checks that failed, and whose calls this node executed only because it runs with --insecure. A call can have two checks.',
     'wouldRefuse',
   ),
 ];

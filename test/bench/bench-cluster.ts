@@ -27,7 +27,7 @@ export async function withClients<T>(
 ): Promise<T> {
   const clients = Array.from(
     { length: CONNECTIONS },
-    (_, i) => new Client(placed(cluster.endpoints, i, places)),
+    (_, i) => new Client({ ...placed(cluster.endpoints, i, places), ...cluster.credentials }),
   );
   try {
     return await work(clients);
@@ -126,7 +126,7 @@ async function waitingOf(one: Client, functions: readonly string[]): Promise<num
 }
 
 async function withClient<T>(cluster: RealCluster, call: (one: Client) => Promise<T>): Promise<T> {
-  const one = new Client({ endpoints: cluster.endpoints });
+  const one = cluster.client();
   try {
     return await call(one);
   } finally {

@@ -1,5 +1,7 @@
 import { rmSync } from 'node:fs';
 import { RealCluster, type RealClusterOptions } from '../support/real-cluster.js';
+import { SecureCluster } from '../support/secure-cluster.js';
+import { FUNCTION } from './bench-cluster.js';
 
 const started = new Set<RealCluster>();
 /**
@@ -7,14 +9,43 @@ const started = new Set<RealCluster>();
  * With the default of one day, no job would reach the end of its retention during the benchmark.
  */
 const RETENTION_MS = 500;
+const TOKEN_LIFETIME_MS = 86_400_000;
 /** Exit code for each signal: 128 plus the number of the signal. */
 const SIGNALS = { SIGHUP: 129, SIGINT: 130, SIGTERM: 143 } as const;
 
 /** Starts a cluster that ends with this process, unless the process is killed by SIGKILL. */
 export async function startCluster(options: RealClusterOptions = {}): Promise<RealCluster> {
+  return await launch(await RealCluster.prepare(withRetention(options)));
+}
+
+/**
+ * As `startCluster`, with TLS and access control. Its clients use an API token that expires and that may submit and run only
+ * `FUNCTION`, so that every job is checked. The role `operator` lets them find the leader and purge the queue.
+ */
+export async function startSecureCluster(options: RealClusterOptions = {}): Promise<RealCluster> {
+  const secure = await SecureCluster.prepare(withRetention(options));
+  process.on('exit', () => secure.certificates.remove());
+  const cluster = await launch(secure.cluster);
+  const own = { namespace: 'default', function: FUNCTION };
+  const token = await secure.token(
+    'bench',
+    [
+      { role: 'submitter', ...own },
+      { role: 'worker', ...own },
+      { role: 'operator', namespace: '*', function: '*' },
+    ],
+    { lifetimeMs: TOKEN_LIFETIME_MS },
+  );
+  cluster.useCredentials({ tls: secure.tls, token });
+  return cluster;
+}
+
+function withRetention(options: RealClusterOptions): RealClusterOptions {
+  return { ...options, flags: ['--jobs-retention-ms', String(RETENTION_MS), ...(options.flags ?? [])] };
+}
+
+async function launch(cluster: RealCluster): Promise<RealCluster> {
   if (started.size === 0) removeAtExit();
-  const flags = ['--jobs-retention-ms', String(RETENTION_MS), ...(options.flags ?? [])];
-  const cluster = await RealCluster.prepare({ ...options, flags });
   started.add(cluster);
   for (const node of cluster.nodes) node.start();
   await cluster.ready();

@@ -72,6 +72,7 @@ export const LIMITS: Readonly<Record<string, readonly Limit[]>> = {
     { figure: 'install', unit: ' s', most: 30 },
     { figure: 'start', unit: ' s', most: 3 },
   ],
+  W14: ['submitCpu', 'cycleCpu'].map((figure) => ({ figure, unit: ' × plain text', most: 1.1 })),
 };
 
 /** Returns whether the figures are within the limit, and the value of the limit. */

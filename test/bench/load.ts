@@ -85,8 +85,8 @@ export class Workers {
     functions = [FUNCTION],
     places = 'leader',
   }: WorkersOptions): Promise<void> {
-    const { endpoints } = this.#cluster;
-    const config: WorkConfig = { endpoints, places, functions, sessions, credits };
+    const { endpoints, credentials } = this.#cluster;
+    const config: WorkConfig = { endpoints, credentials, places, functions, sessions, credits };
     await this.#ask({ kind: 'open', config });
   }
 

@@ -16,6 +16,7 @@ import { startsByTurns } from './workloads/gearman-starts.js';
 import { growth } from './workloads/growth.js';
 import { pauses } from './workloads/pauses.js';
 import { payloads } from './workloads/payloads.js';
+import { secureCost } from './workloads/secure.js';
 import { startup } from './workloads/startup.js';
 import { watched } from './workloads/watched.js';
 
@@ -33,6 +34,7 @@ const ONCE: readonly (readonly [readonly string[], (context: Context) => Promise
   [['W11'], startup],
   [['W12'], watched],
   [['W13'], startsByTurns],
+  [['W14'], secureCost],
 ];
 /** Workloads that the function `turns` runs on one shared cluster. */
 const IN_TURNS: readonly string[] = [...TURN, 'W3f', 'W10a', 'W10b', 'W10c', 'syncs'];

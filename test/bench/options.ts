@@ -44,6 +44,7 @@ systems run the same workloads in turn.
   W11  npm ci, and npm start until ready, in a copy of this repository
   W12  submissions while clients watch all queues of 10,000 functions; lists of 40,000 functions
   W13  time from submission to start with Gearman workers that use all nodes in turn; also for gearmand, if installed
+  W14  CPU per job in W1 and W2 with TLS and access control, relative to plain text
   syncs  calls of fdatasync and fsync per accepted job, counted by strace, if installed
   floor  cost of plain gRPC, ws and fdatasync with the message sizes of W1
 `;
@@ -69,7 +70,7 @@ const WORKLOADS = [
     'W8',
     'W9',
   ],
-  ...['W10', 'W10a', 'W10b', 'W10c', 'W11', 'W12', 'W13', 'syncs', 'floor'],
+  ...['W10', 'W10a', 'W10b', 'W10c', 'W11', 'W12', 'W13', 'W14', 'syncs', 'floor'],
 ] as const;
 /** Workloads that run only if selected by name, because they take minutes. */
 const LONG: readonly string[] = ['W7d'];

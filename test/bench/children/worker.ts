@@ -1,4 +1,5 @@
 import { Worker } from '../../../src/worker/index.js';
+import type { TestCredentials } from '../../support/http-get.js';
 import { type Places, placed } from '../places.js';
 
 /**
@@ -10,6 +11,7 @@ import { type Places, placed } from '../places.js';
 /** The workers to start. */
 export interface WorkConfig {
   readonly endpoints: readonly string[];
+  readonly credentials: TestCredentials;
   readonly places: Places;
   /** Each worker offers all of these functions. */
   readonly functions: readonly string[];
@@ -34,10 +36,18 @@ process.on('message', (request: WorkRequest) => {
 });
 process.on('disconnect', () => process.exit(0));
 
-async function open({ endpoints, places, functions, sessions, credits }: WorkConfig): Promise<void> {
+async function open({
+  endpoints,
+  credentials,
+  places,
+  functions,
+  sessions,
+  credits,
+}: WorkConfig): Promise<void> {
   for (let i = 0; i < sessions; i++) {
     const worker = new Worker({
       ...placed(endpoints, i, places),
+      ...credentials,
       concurrency: credits,
       name: `bench-${i}`,
     });
