@@ -1,12 +1,20 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
+import type { Permission } from '../../access/permissions.js';
+import type { Gate } from '../../access/types.js';
 import type { Clock } from '../../base/clock.js';
 import type { Log } from '../../base/log.js';
+import type { FrontPort } from '../../front/types.js';
 import type { NodeApi } from '../../node/contract/interface.js';
+import { type Answer, textAnswer } from './answer.js';
 import { Probes, type Verdict } from './probes.js';
+import { RequestAccess, TLS_REQUIRED } from './request-access.js';
 
 export interface HttpOptions {
+  /** The node without access checks, for the probes only. */
   readonly api: NodeApi;
+  readonly gate: Gate;
+  readonly front: FrontPort;
   readonly metrics: { readonly contentType: string; text(): Promise<string> };
   readonly clock: Clock;
   /** Port 0 selects a free port, see `HttpServer.port`. */
@@ -20,6 +28,7 @@ export interface HttpOptions {
 /** Limits that protect the server from slow and hostile clients. */
 export interface HttpLimits {
   readonly connectionsMax: number;
+  /** Limit of all headers of a request together. A JWT with many groups must fit. */
   readonly headerBytesMax: number;
   /** Time limit for receiving the headers of a request. */
   readonly headersTimeoutMs: number;
@@ -39,7 +48,7 @@ export interface HttpLimits {
 
 const DEFAULT_HTTP_LIMITS: HttpLimits = {
   connectionsMax: 256,
-  headerBytesMax: 8_192,
+  headerBytesMax: 32_768,
   headersTimeoutMs: 5_000,
   requestTimeoutMs: 10_000,
   keepAliveMs: 15_000,
@@ -56,16 +65,11 @@ export interface HttpServer {
   close(): Promise<void>;
 }
 
-interface Answer {
-  readonly status: number;
-  readonly contentType: string;
-  readonly body: string;
-  readonly headers?: Readonly<Record<string, string>>;
-}
-
 interface Route {
   readonly help: string;
-  answer(asJson: boolean): Promise<Answer>;
+  /** Permission that the caller needs. `open`: the route answers every request, also in plain text at a port with TLS. */
+  readonly rule: Permission | 'open';
+  answer(request: IncomingMessage, asJson: boolean): Promise<Answer>;
 }
 
 const METHODS = 'GET, HEAD';
@@ -79,6 +83,7 @@ class NodeHttpServer implements HttpServer {
   readonly #options: HttpOptions;
   readonly #limits: HttpLimits;
   readonly #probes: Probes;
+  readonly #access: RequestAccess;
   readonly #routes: ReadonlyMap<string, Route>;
   readonly #server: Server;
   /** Last rendering of the metrics. `atMs` is the time of its completion, Infinity while it is running. */
@@ -90,26 +95,15 @@ class NodeHttpServer implements HttpServer {
     this.#options = options;
     this.#limits = { ...DEFAULT_HTTP_LIMITS, ...options.limits };
     this.#probes = new Probes(options.api, options.clock);
+    this.#access = new RequestAccess(options.gate, options.front);
     this.#routes = new Map<string, Route>([
-      ['/metrics', { help: "metrics in Prometheus' text format", answer: () => this.#metrics() }],
       [
-        '/livez',
-        {
-          help: 'whether the process is running',
-          answer: async (asJson) => verdictAnswer(this.#probes.live(), asJson),
-        },
+        '/metrics',
+        { help: "metrics in Prometheus' text format", rule: 'readCluster', answer: () => this.#metrics() },
       ],
-      [
-        '/readyz',
-        { help: 'whether the node should receive traffic', answer: (asJson) => this.#readyz(asJson) },
-      ],
-      [
-        '/startupz',
-        {
-          help: 'whether the node has started',
-          answer: async (asJson) => verdictAnswer(this.#probes.started(), asJson),
-        },
-      ],
+      ['/livez', this.#probeRoute('whether the process is running', () => this.#probes.live())],
+      ['/readyz', this.#probeRoute('whether the node should receive traffic', () => this.#readyz())],
+      ['/startupz', this.#probeRoute('whether the node has started', () => this.#probes.started())],
     ]);
     const limits = this.#limits;
     this.#server = createServer(
@@ -125,6 +119,7 @@ class NodeHttpServer implements HttpServer {
       },
     );
     this.#server.maxConnections = limits.connectionsMax;
+    options.front.attach(this.#server);
     options.limitConnections?.(this.#server);
     this.#server.setTimeout(limits.idleTimeoutMs, (socket) => socket.destroy());
   }
@@ -157,6 +152,7 @@ class NodeHttpServer implements HttpServer {
         timer.cancel();
         resolve();
       });
+      this.#options.front.dropPending();
       this.#server.closeIdleConnections();
     });
   }
@@ -171,10 +167,11 @@ class NodeHttpServer implements HttpServer {
     try {
       answer = await this.#answer(request);
     } catch (error) {
-      this.#options.log.error('http.request_failed', { err: error, path: request.url });
+      this.#options.log.error('http.request_failed', { err: error, path: request.url?.split('?', 1)[0] });
       answer = textAnswer(500, 'internal error: a defect in Gearmesh; see the log of the node\n');
     }
     if (response.destroyed) return;
+    if (this.#access.isExhausted(request)) response.setHeader('connection', 'close');
     response.writeHead(answer.status, {
       'content-type': answer.contentType,
       'content-length': Buffer.byteLength(answer.body),
@@ -188,14 +185,25 @@ class NodeHttpServer implements HttpServer {
   async #answer(request: IncomingMessage): Promise<Answer> {
     const [path = '/', query = ''] = (request.url ?? '/').split('?', 2);
     const route = this.#routes.get(path);
-    if (route === undefined) return this.#notFound();
+    if (route === undefined) return this.#access.lacksTls(request) ? TLS_REQUIRED : this.#notFound();
+    const refusal = route.rule === 'open' ? null : await this.#access.refusal(request, route.rule);
+    if (refusal !== null) return refusal;
     if (request.method !== 'GET' && request.method !== 'HEAD') {
-      return {
-        ...textAnswer(405, `${path} supports only ${METHODS}\n`),
-        headers: { allow: METHODS, connection: 'close' },
-      };
+      return textAnswer(405, `${path} supports only ${METHODS}\n`, { allow: METHODS, connection: 'close' });
     }
-    return route.answer(wantsJson(request, query));
+    return route.answer(request, wantsJson(request, query));
+  }
+
+  /** Every caller gets the result of a probe and the phase. The reason and the names of nodes need `readCluster`. */
+  #probeRoute(help: string, probe: () => Verdict | Promise<Verdict>): Route {
+    return {
+      help,
+      rule: 'open',
+      answer: async (request, asJson) => {
+        const hasDetails = await this.#access.may(request, 'readCluster');
+        return verdictAnswer(await probe(), hasDetails, asJson);
+      },
+    };
   }
 
   #notFound(): Answer {
@@ -218,7 +226,7 @@ class NodeHttpServer implements HttpServer {
     return { status: 200, contentType: metrics.contentType, body: await this.#rendered.text };
   }
 
-  async #readyz(asJson: boolean): Promise<Answer> {
+  async #readyz(): Promise<Verdict> {
     const verdict = await this.#probes.ready();
     if (this.#ready !== verdict.ok) {
       this.#ready = verdict.ok;
@@ -226,7 +234,7 @@ class NodeHttpServer implements HttpServer {
       if (verdict.ok) this.#options.log.info('node.ready', fields);
       else this.#options.log.warn('node.not_ready', fields);
     }
-    return verdictAnswer(verdict, asJson);
+    return verdict;
   }
 }
 
@@ -241,14 +249,18 @@ function wantsJson(request: IncomingMessage, query: string): boolean {
   return first === 'application/json';
 }
 
-function verdictAnswer(verdict: Verdict, asJson: boolean): Answer {
-  const status = verdict.ok ? 200 : 503;
-  if (asJson) return { status, contentType: 'application/json', body: `${JSON.stringify(verdict)}\n` };
+function verdictAnswer(verdict: Verdict, hasDetails: boolean, asJson: boolean): Answer {
+  const { ok, phase } = verdict;
+  const status = ok ? 200 : 503;
+  if (asJson) {
+    const body = `${JSON.stringify(hasDetails ? verdict : { ok, phase })}\n`;
+    return { status, contentType: 'application/json', body };
+  }
+  const result = ok ? 'ok' : 'not ok';
+  if (!hasDetails) return textAnswer(status, `${result}\nphase: ${phase}\n`);
   const leader = verdict.leader === undefined ? '' : `leader: ${verdict.leader || 'none'}\n`;
-  const summary = `${verdict.ok ? 'ok' : 'not ok'}: ${verdict.reason}\n`;
-  return textAnswer(status, `${summary}node: ${verdict.node}\nphase: ${verdict.phase}\n${leader}`);
-}
-
-function textAnswer(status: number, body: string): Answer {
-  return { status, contentType: 'text/plain; charset=utf-8', body };
+  return textAnswer(
+    status,
+    `${result}: ${verdict.reason}\nnode: ${verdict.node}\nphase: ${phase}\n${leader}`,
+  );
 }

@@ -4,8 +4,10 @@ import { afterEach, describe, expect, it } from 'vitest';
 import type { Clock } from '../../../../src/base/clock.js';
 import { systemClock } from '../../../../src/base/system-clock.js';
 import { createHttpServer, type HttpLimits, type HttpServer } from '../../../../src/edges/http/index.js';
+import { plainPort } from '../../../../src/front/plain-port.js';
 import type { ClusterView, NodeApi } from '../../../../src/node/contract/interface.js';
 import { GearmeshError } from '../../../../src/state/errors.js';
+import { testGate } from '../../../support/access.js';
 import { logTo } from '../../../support/log.js';
 import { ManualClock } from '../grpc/manual-clock.js';
 
@@ -61,6 +63,8 @@ async function start(limits: Partial<HttpLimits> = {}, manualClock?: ManualClock
   const lines: string[] = [];
   const server = createHttpServer({
     api: api as NodeApi,
+    gate: testGate(api as NodeApi),
+    front: plainPort(),
     metrics: {
       contentType: 'text/plain; version=0.0.4; charset=utf-8',
       text: () => {
@@ -261,7 +265,7 @@ describe('slow and hostile clients', () => {
     const { server } = await start();
     for (const bytes of [
       randomBytes(2_000),
-      `GET /livez HTTP/1.1\r\nHost: x\r\nX: ${'x'.repeat(20_000)}\r\n\r\n`,
+      `GET /livez HTTP/1.1\r\nHost: x\r\nX: ${'x'.repeat(40_000)}\r\n\r\n`,
       'GET /livez HTTP/1.1\r\nHost: x\r\nContent-Length: 99999999999999999999\r\n\r\n',
     ]) {
       const { socket, end } = await connectTo(server);
