@@ -1,10 +1,10 @@
-import { type ChildProcess, spawn } from 'node:child_process';
+import type { ChildProcess } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
-import { once } from 'node:events';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { Worker } from '../../src/worker/index.js';
 import { RawGearman } from '../support/gearman.js';
-import { type GearmanClient, gearmanClients, gearmanTools } from '../support/gearman-clients.js';
+import { type GearmanClient, gearmanClients } from '../support/gearman-clients.js';
+import { type Done, RUN_MS, run, start, stopAll, TOOLS, title } from '../support/gearman-programs.js';
 import { RealCluster, until } from '../support/real-cluster.js';
 import { REQUIRED } from '../support/required.js';
 
@@ -12,33 +12,17 @@ import { REQUIRED } from '../support/required.js';
  * Goal: third-party clients and workers for gearmand need only another host and port. They work at any node, with each
  * other and with gRPC, and an accepted background job survives the loss of the leader.
  */
-const RUN_MS = 30_000;
-const TOOLS: GearmanClient = {
-  name: 'gearman-tools',
-  command: ['gearman'],
-  environment: {},
-  missing: gearmanTools(),
-};
 const CLIENTS = gearmanClients();
 const php = CLIENTS.find(({ name }) => name.startsWith('PHP'))!;
 const perl = CLIENTS.find(({ name }) => name.startsWith('Perl'))!;
 
 let cluster: RealCluster;
-let running: ChildProcess[] = [];
 
 beforeAll(async () => {
   cluster = await RealCluster.start();
 });
 
-afterEach(async () => {
-  for (const one of running) {
-    if (one.exitCode !== null || one.signalCode !== null) continue;
-    const gone = once(one, 'exit');
-    one.kill('SIGKILL');
-    await gone;
-  }
-  running = [];
-});
+afterEach(stopAll);
 
 afterAll(async () => {
   await cluster?.remove();
@@ -46,42 +30,6 @@ afterAll(async () => {
 
 const at = (node: 1 | 2 | 3): string => cluster.node(`n${node}`).gearman;
 const newFunction = (): string => `reverse-${randomUUID()}`;
-const title = ({ name, missing }: GearmanClient): string =>
-  missing === '' ? name : `${name} (skipped: ${missing})`;
-
-interface Done {
-  readonly stdout: string;
-  readonly stderr: string;
-  readonly code: number | null;
-}
-
-function start(client: GearmanClient, ...args: string[]): ChildProcess {
-  const [program, ...first] = client.command;
-  const child = spawn(program!, [...first, ...args], {
-    env: { ...process.env, ...client.environment },
-    stdio: ['pipe', 'pipe', 'pipe'],
-  });
-  child.stdin!.on('error', () => {});
-  running.push(child);
-  return child;
-}
-
-async function run(client: GearmanClient, args: readonly string[], input = ''): Promise<Done> {
-  const child = start(client, ...args);
-  let stdout = '';
-  let stderr = '';
-  child.stdout!.on('data', (bytes: Buffer) => {
-    stdout += bytes.toString();
-  });
-  child.stderr!.on('data', (bytes: Buffer) => {
-    stderr += bytes.toString();
-  });
-  child.stdin!.end(input);
-  const timer = setTimeout(() => child.kill('SIGKILL'), RUN_MS);
-  const [code] = (await once(child, 'close')) as [number | null];
-  clearTimeout(timer);
-  return { stdout, stderr, code };
-}
 
 /** Runs `gearman` at a node. */
 function tool(node: 1 | 2 | 3, args: readonly string[], input = ''): Promise<Done> {

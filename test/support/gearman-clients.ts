@@ -98,8 +98,8 @@ const UNTESTED = [
   ['Ruby', 'the tests have no Gearman client in Ruby'],
 ] as const;
 
-/** Returns all clients, including those that are not available. */
-export function gearmanClients(): GearmanClient[] {
+/** Returns the clients that Debian's packages provide. */
+export function debianClients(): [php: GearmanClient, perl: GearmanClient] {
   return [
     installed(
       'PHP (php-gearman)',
@@ -113,6 +113,13 @@ export function gearmanClients(): GearmanClient[] {
       works('perl', '-MGearman::Client', '-MGearman::Worker', '-e', '1'),
       'libgearman-client-perl is not installed',
     ),
+  ];
+}
+
+/** Returns all clients, including those that are not available. */
+export function gearmanClients(): GearmanClient[] {
+  return [
+    ...debianClients(),
     python(),
     ...npm(),
     ...UNTESTED.map(([name, why]) => installed(name, [name], false, why)),

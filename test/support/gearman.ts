@@ -1,5 +1,6 @@
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
+import { type ConnectionOptions, connect as connectTls } from 'node:tls';
 import {
   argumentsOf,
   HEADER_BYTES,
@@ -58,10 +59,11 @@ export class RawGearman {
     socket.on('error', ended);
   }
 
-  static async open(address: string): Promise<RawGearman> {
+  /** Opens a connection, in plain text unless `tls` is given. */
+  static async open(address: string, tls?: ConnectionOptions): Promise<RawGearman> {
     const [host, port] = address.split(':') as [string, string];
-    const socket = connect(Number(port), host);
-    await once(socket, 'connect');
+    const socket = tls === undefined ? connect(Number(port), host) : connectTls(Number(port), host, tls);
+    await once(socket, tls === undefined ? 'connect' : 'secureConnect');
     return new RawGearman(socket);
   }
 

@@ -1,15 +1,27 @@
+import type { Permission } from '../../access/permissions.js';
 import { nextTurn } from '../../base/clock.js';
 import { gearmanHandle, seqOfHandle } from '../../base/gearman-handle.js';
 import type { CallOptions, QueueName, QueuePage, ReadOptions } from '../../node/contract/interface.js';
 import { GearmeshError } from '../../state/errors.js';
 import type { JobState, JobView, QueueView } from '../../state/types.js';
-import { type Deps, timeoutSignal } from './deps.js';
-import { wireError } from './errors.js';
+import { type ConnectionInfo, checkFunction, type Deps, timeoutSignal } from './deps.js';
+import { errorLine, wireError } from './errors.js';
 import { NAMESPACE, UNNAMED_PREFIX } from './limits.js';
 import { functionName, uniqueIdOf } from './submissions.js';
 import { hexBytes, latin1, nameInLine } from './text.js';
 
-type Command = (deps: Deps, args: readonly string[]) => string | Promise<string>;
+interface Command {
+  /** Permission that the caller needs for at least one function. `deps.api` checks the individual functions. */
+  readonly rule: Permission;
+  run(deps: Deps, args: readonly string[], from: ConnectionInfo): string | Promise<string>;
+}
+
+/** One line of the text protocol. */
+export interface TextRequest {
+  readonly rule: Permission;
+  /** Executes the command. Call it only after `rule` has passed. Never rejects. */
+  answer(deps: Deps, from: ConnectionInfo): Promise<string>;
+}
 
 const OK = 'OK\r\n';
 const UNFINISHED: readonly JobState[] = ['scheduled', 'queued', 'running'];
@@ -32,47 +44,52 @@ export function errorOf(answer: string): string | null {
   return answer.slice(4).split(/\s/, 1)[0]!;
 }
 
-function err(code: string, text: string): string {
-  return `ERR ${code} ${latin1(text.replace(/\s+/g, '+'))}\r\n`;
-}
-
 /** The key is the name of the command in lower case, which may have several words. The longest matching name is used. */
-const COMMANDS: ReadonlyMap<string, Command> = new Map<string, Command>([
-  ['version', (deps) => `OK ${deps.api.version}\n`],
-  ['getpid', () => `OK ${process.pid}\n`],
-  ['verbose', () => 'OK NOTICE\n'],
-  ['status', status],
-  ['prioritystatus', priorityStatus],
-  ['workers', workers],
-  ['show jobs', showJobs],
-  ['show unique jobs', showUniqueJobs],
-  ['cancel job', cancelJob],
-  ['shutdown', shutdown],
-  ['shutdown graceful', shutdown],
-  ['maxqueue', maxQueue],
-  ['create function', createFunction],
-  ['drop function', dropFunction],
+export const COMMANDS: ReadonlyMap<string, Command> = new Map<string, Command>([
+  ['version', { rule: 'connect', run: (deps) => `OK ${deps.api.version}\n` }],
+  ['getpid', { rule: 'readCluster', run: () => `OK ${process.pid}\n` }],
+  ['verbose', { rule: 'connect', run: () => 'OK NOTICE\n' }],
+  ['status', { rule: 'readQueues', run: status }],
+  ['prioritystatus', { rule: 'readQueues', run: priorityStatus }],
+  ['workers', { rule: 'readWorkers', run: workers }],
+  ['show jobs', { rule: 'readJobs', run: showJobs }],
+  ['show unique jobs', { rule: 'readJobs', run: showUniqueJobs }],
+  ['cancel job', { rule: 'cancel', run: cancelJob }],
+  ['shutdown', { rule: 'administer', run: shutdown }],
+  ['shutdown graceful', { rule: 'administer', run: shutdown }],
+  ['maxqueue', { rule: 'operate', run: maxQueue }],
+  ['create function', { rule: 'operate', run: createFunction }],
+  ['drop function', { rule: 'operate', run: dropFunction }],
 ]);
 /** Number of words in the longest key of `COMMANDS`. */
 const WORDS_MAX = 3;
 
-/** Answers one line of the text protocol. In the line and in the answer, each character stands for one byte. */
-export async function admin(deps: Deps, line: string): Promise<string> {
+/** Parses one line of the text protocol. In the line and in the answer, each character stands for one byte. */
+export function textRequest(line: string): TextRequest {
   const words = line.split(/[ \t]+/).filter((word) => word !== '');
   for (let count = Math.min(WORDS_MAX, words.length); count > 0; count--) {
     const command = COMMANDS.get(words.slice(0, count).join(' ').toLowerCase());
     if (command === undefined) continue;
-    try {
-      return await command(deps, words.slice(count));
-    } catch (error) {
-      const { code, text } = wireError(error);
-      return err(code, text);
-    }
+    return {
+      rule: command.rule,
+      async answer(deps, from) {
+        try {
+          return await command.run(deps, words.slice(count), from);
+        } catch (error) {
+          const { code, text } = wireError(error);
+          return errorLine(code, text);
+        }
+      },
+    };
   }
-  const first = (words[0] ?? '').toLowerCase();
-  if (['cancel', 'create', 'drop'].includes(first)) return err('INVALID_ARGUMENTS', 'arguments are missing');
+  return { rule: 'connect', answer: async () => unknownCommand((words[0] ?? '').toLowerCase()) };
+}
+
+function unknownCommand(first: string): string {
+  if (['cancel', 'create', 'drop'].includes(first))
+    return errorLine('INVALID_ARGUMENTS', 'arguments are missing');
   if (first === 'show') return 'ERR UNKNOWN_SHOW_ARGUMENTS\r\n';
-  return err('UNKNOWN_COMMAND', 'Unknown server command');
+  return errorLine('UNKNOWN_COMMAND', 'Unknown server command');
 }
 
 /** Runs a linearizable read. Fails after `readWaitMs` without a leader. */
@@ -131,14 +148,23 @@ async function priorityStatus(deps: Deps): Promise<string> {
   );
 }
 
-/** Lists all connections of this node, then the workers of the other nodes and the gRPC workers. */
-async function workers(deps: Deps): Promise<string> {
+/**
+ * Lists the connections of this node, then the workers of the other nodes and the gRPC workers. The caller sees its own
+ * connection, and other workers with those functions for which it may list workers. Connections without a function are visible
+ * only with the permission `readCluster`.
+ */
+async function workers(deps: Deps, _args: readonly string[], from: ConnectionInfo): Promise<string> {
+  const { caller } = deps;
   const sessions = await readState(deps, (read) => deps.api.listSessions(NAMESPACE, read));
   let out = '';
+  const seesAll = caller.may('readCluster');
+  const isVisible = (fn: string): boolean => caller.may('readWorkers', { namespace: NAMESPACE, fn });
   const shown = new Set<number>();
   for (const { number, address, clientId, functions, session } of deps.connections()) {
     shown.add(session);
-    out += workerLine(number, address, clientId, Array.from(functions));
+    const isComplete = seesAll || number === from.number;
+    const names = Array.from(functions).filter((fn) => isComplete || isVisible(fn));
+    if (isComplete || names.length > 0) out += workerLine(number, address, clientId, names);
   }
   for (const { id, node, name, state, functions } of sessions) {
     if (state !== 'attached' || shown.has(id)) continue;
@@ -208,7 +234,7 @@ async function showUniqueJobs(deps: Deps): Promise<string> {
 }
 
 async function cancelJob(deps: Deps, [handle]: readonly string[]): Promise<string> {
-  if (handle === undefined) return err('INVALID_ARGUMENTS', 'the handle is missing');
+  if (handle === undefined) return errorLine('INVALID_ARGUMENTS', 'the handle is missing');
   const seq = seqOfHandle(deps.api.clusterName, handle);
   const job = seq === 0 ? null : await readState(deps, (read) => deps.api.findJob(NAMESPACE, { seq }, read));
   if (job !== null && UNFINISHED.includes(job.state)) {
@@ -226,10 +252,11 @@ async function cancelJob(deps: Deps, [handle]: readonly string[]): Promise<strin
 
 /** Returns the function name that is the only argument of a command, or the error line for invalid arguments. */
 function functionArgument(args: readonly string[]): { readonly name: string } | { readonly refused: string } {
-  if (args.length !== 1) return { refused: err('INVALID_ARGUMENTS', 'expected exactly one function name') };
+  if (args.length !== 1)
+    return { refused: errorLine('INVALID_ARGUMENTS', 'expected exactly one function name') };
   // The lists show a name with control characters in its `hex:` form. That form is accepted here.
   const name = hexBytes(args[0]!) === null ? functionName(Buffer.from(args[0]!, 'latin1')) : args[0]!;
-  return typeof name === 'string' ? { name } : { refused: err('INVALID_ARGUMENTS', name.text) };
+  return typeof name === 'string' ? { name } : { refused: errorLine('INVALID_ARGUMENTS', name.text) };
 }
 
 /**
@@ -240,13 +267,15 @@ async function maxQueue(deps: Deps, [fn, ...numbers]: readonly string[]): Promis
   const named = functionArgument(fn === undefined ? [] : [fn]);
   if ('refused' in named) return named.refused;
   if (numbers.length > 3)
-    return err('INVALID_ARGUMENTS', 'expected at most three limits: high, normal and low');
+    return errorLine('INVALID_ARGUMENTS', 'expected at most three limits: high, normal and low');
   if (numbers.some((number) => !/^[+-]?\d{1,15}$/.test(number))) {
-    return err('INVALID_ARGUMENTS', 'a limit must be a whole number');
+    return errorLine('INVALID_ARGUMENTS', 'a limit must be a whole number');
   }
   const limits = numbers.map((number) => Math.max(0, Number(number)));
   const [high = 0] = limits;
   const [normal, low] = limits.length === 1 ? [high, high] : [limits[1] ?? 0, limits[2] ?? 0];
+  // The function need not exist, so the NOT_FOUND of `limitQueue` for an invisible function would mislead.
+  await checkFunction(deps, 'operate', named.name);
   await changeState(deps, (call) => deps.api.limitQueue(NAMESPACE, named.name, [high, normal, low], call));
   return OK;
 }
@@ -274,7 +303,10 @@ async function dropFunction(deps: Deps, args: readonly string[]): Promise<string
 
 function shutdown(deps: Deps): string {
   if (deps.shutdown === null)
-    return err('NOT_ALLOWED', 'the shutdown command is disabled; start the node with --gearman-shutdown');
+    return errorLine(
+      'NOT_ALLOWED',
+      'the shutdown command is disabled; start the node with --gearman-shutdown',
+    );
   deps.shutdown();
   return OK;
 }

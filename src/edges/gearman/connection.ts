@@ -1,20 +1,20 @@
 import type { Socket } from 'node:net';
 import type { Timer } from '../../base/clock.js';
-import { gearmanHandle } from '../../base/gearman-handle.js';
-import { GearmeshError } from '../../state/errors.js';
-import { admin, errorOf } from './admin.js';
-import { Answers } from './answers.js';
+import { errorOf, textRequest } from './admin.js';
+import { type Answer, Answers } from './answers.js';
+import { ConnectionAccess } from './connection-access.js';
 import { Decoder, type DecoderEvents, type LargeBody } from './decoder.js';
-import { type Deps, timeoutSignal } from './deps.js';
-import { errorPacket, type WireError, wireError } from './errors.js';
-import { GearmanJobWatcher } from './job-watcher.js';
+import type { Deps } from './deps.js';
+import { errorLine, errorPacket, isAccessError, type WireError, wireError } from './errors.js';
 import { isLarge, type LargePort, largeBody, mayBeBlob } from './large-packets.js';
-import { ARGUMENTS_BYTES_MAX, NAMESPACE } from './limits.js';
+import { ARGUMENTS_BYTES_MAX } from './limits.js';
 import { type Outgoing, OutQueue } from './out-queue.js';
-import { argumentsOf, PACKET_TYPE, packetTypeName, response } from './packets.js';
-import { PendingSubmissions, type SubmissionSlot } from './pending-submissions.js';
+import { ruleOfPacket } from './packet-rules.js';
+import { argumentsOf, PACKET_TYPE, packetTypeName, TYPE_MAX } from './packets.js';
 import { REQUESTS, type RequestContext } from './requests.js';
-import { argumentCount, jobSpec, SUBMIT_KINDS, type SubmitKind, scheduleSpec } from './submissions.js';
+import { sentBytes } from './sent-bytes.js';
+import { SUBMIT_KINDS } from './submissions.js';
+import { Submitter, type SubmitterPort } from './submitter.js';
 import { Upload } from './upload.js';
 import { GearmanWorker, type WorkerPort } from './worker.js';
 import type { WakeableConnection } from './worker-wakeups.js';
@@ -25,7 +25,9 @@ export interface ConnectionEvents {
 }
 
 /** One connection. It can act as client, worker and administrator at the same time. */
-export class Connection implements DecoderEvents, RequestContext, WorkerPort, LargePort, WakeableConnection {
+export class Connection
+  implements DecoderEvents, RequestContext, SubmitterPort, WorkerPort, LargePort, WakeableConnection
+{
   readonly number: number;
   readonly address: string;
   readonly deps: Deps;
@@ -33,20 +35,28 @@ export class Connection implements DecoderEvents, RequestContext, WorkerPort, La
   clientId = '';
   exceptions: boolean;
   lastReadMs = 0;
+  readonly #access: ConnectionAccess;
+  /** 1 for each packet type whose rule has passed. One check is enough, because losing the permission ends the connection. */
+  readonly #admitted = new Uint8Array(TYPE_MAX + 1);
   readonly #socket: Socket;
   readonly #events: ConnectionEvents;
   readonly #decoder: Decoder;
   readonly #out: OutQueue;
   readonly #uploads = new Set<Upload>();
-  readonly #watches = new Set<{ close(): void }>();
   #worker: GearmanWorker | null = null;
-  readonly #submissions = new PendingSubmissions();
+  #submitter: Submitter | null = null;
+  /** True if the latest request was a text command. An error that ends the connection has the same form. */
+  #usesText = false;
   #isReadingStopped = false;
   #slowTimer: Timer | null = null;
+  #unauthenticatedTimer: Timer | null = null;
+  /** True once a refused request ends the connection. The decoder then stays paused. */
+  #isRejected = false;
   #isEnded = false;
 
   constructor(deps: Deps, socket: Socket, number: number, events: ConnectionEvents) {
     this.deps = deps;
+    this.#access = new ConnectionAccess(deps.caller, (error) => this.reject(wireError(error)));
     this.exceptions = deps.exceptions;
     this.number = number;
     this.address = socket.remoteAddress ?? '-';
@@ -58,11 +68,11 @@ export class Connection implements DecoderEvents, RequestContext, WorkerPort, La
       slowReaderMs: deps.limits.slowReaderMs,
       read: (blob, signal) => deps.api.readBlob(blob, 0, { signal }),
       failed: (reason) => this.#drop(reason),
-      dequeued: () => this.#updateReading(),
+      dequeued: () => this.updateReading(),
     });
     this.answers = new Answers(
       (out) => this.send(out),
-      () => this.#updateReading(),
+      () => this.updateReading(),
     );
     this.#decoder = new Decoder(this, {
       lineBytesMax: deps.limits.lineBytesMax,
@@ -70,10 +80,15 @@ export class Connection implements DecoderEvents, RequestContext, WorkerPort, La
       argumentsBytesMax: ARGUMENTS_BYTES_MAX,
     });
     socket.on('data', (bytes: Buffer) => this.#read(bytes));
-    socket.on('drain', () => this.#updateReading());
+    socket.on('drain', () => this.updateReading());
     socket.on('end', () => this.#clientEnded());
     socket.on('error', () => {});
     socket.on('close', () => this.#closed());
+  }
+
+  get submitter(): Submitter {
+    this.#submitter ??= new Submitter(this.deps, this);
+    return this.#submitter;
   }
 
   get worker(): GearmanWorker {
@@ -98,7 +113,20 @@ export class Connection implements DecoderEvents, RequestContext, WorkerPort, La
     return this.#worker?.functions ?? [];
   }
 
+  /** Checks the caller after `unauthenticatedMs`, so that a silent client without a credential cannot keep the connection. */
+  limitUnauthenticatedTime(): void {
+    const { clock, limits } = this.deps;
+    this.#unauthenticatedTimer = clock.setTimer(limits.unauthenticatedMs, () => {
+      this.#access.check('connect')?.catch((error: unknown) => this.reject(wireError(error)));
+    });
+  }
+
   // Events of the decoder.
+
+  header(type: number): void {
+    this.#usesText = false;
+    if (this.#admitted[type] === 0) this.#admit(type);
+  }
 
   packet(type: number, body: Buffer): void {
     if (isLarge(type, body, this.deps.api.settings().payloadBytesMax)) {
@@ -108,11 +136,11 @@ export class Connection implements DecoderEvents, RequestContext, WorkerPort, La
     this.deps.metrics?.gearmanPacket(packetTypeName(type));
     const kind = SUBMIT_KINDS.get(type);
     if (kind !== undefined) {
-      this.#submit(kind, body);
+      this.submitter.submit(kind, body);
       return;
     }
     if (type === PACKET_TYPE.SUBMIT_JOB_SCHED) {
-      this.#schedule(body);
+      this.submitter.schedule(body);
       return;
     }
     const request = REQUESTS.get(type);
@@ -128,13 +156,8 @@ export class Connection implements DecoderEvents, RequestContext, WorkerPort, La
 
   text(line: string): void {
     this.deps.metrics?.gearmanPacket('text');
-    this.answers.whenFirst((answer) => {
-      admin(this.deps, line).then((text) => {
-        const code = errorOf(text);
-        if (code !== null) this.deps.metrics?.gearmanError(code);
-        answer(Buffer.from(text, 'latin1'));
-      });
-    });
+    this.#usesText = true;
+    this.answers.whenFirst((answer) => void this.#answerText(line, answer));
   }
 
   responseMagic(type: number): void {
@@ -173,17 +196,17 @@ export class Connection implements DecoderEvents, RequestContext, WorkerPort, La
     if (this.#isEnded || (out instanceof Uint8Array && out.length === 0)) return;
     this.#out.send(out);
     if (this.#out.waitingBytes > this.deps.limits.outBytesMax) this.close('the client does not read');
-    else if (!this.#isReadingStopped) this.#updateReading();
+    else if (!this.#isReadingStopped) this.updateReading();
   }
 
   /** Sends an error as the answer to a request. */
   refuse(error: WireError): void {
-    this.answers.slot()(this.#error(error));
+    this.answers.slot()(this.countedError(error));
   }
 
   /** Sends an error at once, without waiting for earlier answers. Used for packets that get no answer when they succeed. */
   error(error: WireError): void {
-    this.send(this.#error(error));
+    this.send(this.countedError(error));
   }
 
   close(reason: string): void {
@@ -192,34 +215,92 @@ export class Connection implements DecoderEvents, RequestContext, WorkerPort, La
     this.#finish();
   }
 
-  closeWithError(error: unknown): void {
-    this.close(wireError(error).text);
+  /** Sends the error at once and closes the connection. Pending answers are not sent. */
+  reject(error: WireError): void {
+    if (this.#isEnded) return;
+    if (this.#usesText) this.send(this.#countedLine(errorLine(error.code, error.text)));
+    else this.error(error);
+    // The gate logs access errors, at a limited rate.
+    if (isAccessError(error)) this.#finish(this.deps.limits.refusedCloseMs);
+    else this.close(error.text);
   }
 
-  #error(error: WireError): Buffer {
+  continueAfter(check: Promise<void>, passed: () => void): void {
+    this.#pauseFor(check, passed, (error) => this.#rejectInOrder(error));
+  }
+
+  countedError(error: WireError): Buffer {
     this.deps.metrics?.gearmanError(error.code);
     return errorPacket(error);
+  }
+
+  #countedLine(text: string): Buffer {
+    const code = errorOf(text);
+    if (code !== null) this.deps.metrics?.gearmanError(code);
+    return Buffer.from(text, 'latin1');
+  }
+
+  /** Checks the rule of a packet before its body is read. */
+  #admit(type: number): void {
+    const rule = ruleOfPacket(type);
+    const check = this.#access.check(rule);
+    const passed = (): void => {
+      this.#admitted[type] = 1;
+    };
+    const failed = (error: WireError): void => {
+      this.deps.metrics?.gearmanPacket(packetTypeName(type));
+      // A worker sends its functions once per connection. On an open connection it would wait for jobs forever.
+      if (rule === 'work' || error.code === 'UNAUTHENTICATED') this.#rejectInOrder(error);
+      else this.#decoder.skipBody(() => this.refuse(error));
+    };
+    if (check === null) passed();
+    else this.#pauseFor(check, passed, failed);
+  }
+
+  /** Decodes nothing until the check has a result, so that the requests keep their order. */
+  #pauseFor(check: Promise<void>, passed: () => void, failed: (error: WireError) => void): void {
+    this.#decoder.pause();
+    void check
+      .then(() => null, wireError)
+      .then((error) => {
+        if (this.#isEnded) return;
+        if (error === null) passed();
+        else failed(error);
+        if (this.#isRejected) return;
+        this.#decoder.resume();
+        this.#endOfRead();
+        if (this.#socket.readableEnded) this.#clientEnded();
+      });
+  }
+
+  /** Calls `reject` once the earlier requests are answered. */
+  #rejectInOrder(error: WireError): void {
+    this.#isRejected = true;
+    this.answers.whenFirst(() => this.reject(error));
+  }
+
+  async #answerText(line: string, answer: Answer): Promise<void> {
+    const request = textRequest(line);
+    const check = this.#access.check(request.rule);
+    const error = check === null ? null : await check.then(() => null, wireError);
+    if (error === null) answer(this.#countedLine(await request.answer(this.deps, this)));
+    else if (error.code === 'UNAUTHENTICATED') this.reject(error);
+    else answer(this.#countedLine(errorLine(error.code, error.text)));
   }
 
   #read(bytes: Buffer): void {
     if (this.#isEnded) return;
     this.lastReadMs = this.deps.clock.monotonicMs();
     this.#decoder.push(bytes);
-    this.#worker?.endOfRead();
-    this.#submitPending();
-    this.#updateReading();
+    this.#endOfRead();
   }
 
-  #submit(kind: SubmitKind, body: Buffer): void {
-    const answer = this.answers.slot();
-    const args = argumentsOf(body, argumentCount(kind));
-    if (args === null) {
-      answer(this.#error({ code: 'INVALID_PACKET', text: 'arguments are missing' }));
-      return;
-    }
-    const spec = jobSpec(this.deps, kind, args, null);
-    if ('code' in spec) answer(this.#error(spec));
-    else this.#submissions.add(spec, answer);
+  #endOfRead(): void {
+    // The Perl client, which needs separate TLS records, never has two unanswered requests.
+    if (this.answers.waiting > 1) this.#out.joinPackets();
+    this.#worker?.endOfRead();
+    this.#submitter?.flush();
+    this.updateReading();
   }
 
   /**
@@ -236,9 +317,9 @@ export class Connection implements DecoderEvents, RequestContext, WorkerPort, La
     large.end();
   }
 
-  upload(size: number): Upload {
-    const upload = new Upload(this.deps, size, {
-      drained: () => this.#updateReading(),
+  upload(size: number, permitted: Promise<void> | null): Upload {
+    const upload = new Upload(this.deps, size, permitted, {
+      drained: () => this.updateReading(),
       timedOut: (reason) => this.#drop(reason),
       ended: () => this.#uploads.delete(upload),
     });
@@ -246,121 +327,16 @@ export class Connection implements DecoderEvents, RequestContext, WorkerPort, La
     return upload;
   }
 
-  submissionSlot(): SubmissionSlot {
-    const answer = this.answers.slot();
-    const changed = (): void => {
-      this.#submitPending();
-      this.#updateReading();
-    };
-    return this.#submissions.reserve(answer, changed, (error) => answer(this.#error(error)));
-  }
-
-  #submitPending(): void {
-    const submissions = this.#submissions.takeComplete();
-    if (submissions.length === 0) return;
-    const { api, clock, limits } = this.deps;
-    const timeout = timeoutSignal(clock, limits.submitWaitMs);
-    const specs = submissions.map(({ spec }) => spec!);
-    api.submit(NAMESPACE, specs, { allOrNothing: false, signal: timeout.signal }).then(
-      (results) => {
-        timeout.cancel();
-        results.forEach(({ error, seq, jobId, revision, disposition }, i) => {
-          const { answer, spec, upload } = submissions[i]!;
-          // The blob of a coalesced or refused job is not needed. If the outcome is unknown, a job may refer to the blob. The
-          // node deletes the blob later if no job does.
-          if (error === null ? disposition !== 'created' : error.outcome !== 'UNKNOWN') upload?.discard();
-          if (error !== null) answer(this.#error(wireError(error)));
-          else if (!spec!.foreground) answer(this.#created(seq));
-          else answer(this.#created(seq), () => this.#watch(seq, jobId, revision));
-        });
-      },
-      (error: unknown) => {
-        timeout.cancel();
-        for (const { answer, upload } of submissions) {
-          if (error instanceof GearmeshError && error.outcome !== 'UNKNOWN') upload?.discard();
-          answer(this.#error(wireError(error)));
-        }
-      },
-    );
-  }
-
-  /** Creates a schedule. Its handle looks like the handle of a job, but the client gets no events for it. */
-  #schedule(body: Buffer): void {
-    const answer = this.answers.slot();
-    const spec = scheduleSpec(this.deps, body);
-    if ('code' in spec) {
-      answer(this.#error(spec));
-      return;
-    }
-    const { api, clock, limits } = this.deps;
-    const timeout = timeoutSignal(clock, limits.submitWaitMs);
-    api
-      .createSchedule(NAMESPACE, spec, { signal: timeout.signal })
-      .then(
-        ({ seq }) => answer(this.#created(seq)),
-        (error: unknown) => answer(this.#error(wireError(error))),
-      )
-      .finally(() => timeout.cancel());
-  }
-
-  #created(seq: number): Buffer {
-    return response(PACKET_TYPE.JOB_CREATED, [gearmanHandle(this.deps.api.clusterName, seq)]);
-  }
-
-  /** Sends the events of a job to the client. Called after JOB_CREATED was sent. */
-  #watch(seq: number, jobId: string, minRevision: number): void {
-    const { api } = this.deps;
-    if (this.#isEnded) {
-      api.stopWaiting(seq);
-      return;
-    }
-    let closeWatch = (): void => {};
-    let isClosed = false;
-    const watch = {
-      close: (): void => {
-        if (isClosed) return;
-        isClosed = true;
-        this.#watches.delete(watch);
-        api.stopWaiting(seq);
-        closeWatch();
-      },
-    };
-    this.#watches.add(watch);
-    const connection = this;
-    const watcher = new GearmanJobWatcher(api.clusterName, seq, {
-      get exceptions() {
-        return connection.exceptions;
-      },
-      send: (out) => this.send(out),
-      ended: () => watch.close(),
-      unavailable: (error) => this.closeWithError(error),
-    });
-    api.watchJob(NAMESPACE, jobId, watcher, { consistency: 'eventual', minRevision }).then(
-      (found) => {
-        closeWatch = () => found.close();
-        if (isClosed) found.close();
-      },
-      (error: unknown) => {
-        if (isClosed) return;
-        const { code } = wireError(error);
-        if (code !== 'JOB_NOT_FOUND') this.closeWithError(error);
-        else {
-          watcher.fail();
-          watch.close();
-        }
-      },
-    );
-  }
-
-  /** Stops reading while too many answers, bytes or submissions are pending, and resumes afterwards. */
-  #updateReading(): void {
+  /** Stops reading while an access check or too many answers, bytes or submissions are pending, and resumes afterwards. */
+  updateReading(): void {
     // An ended connection needs only the timer that destroys its socket.
     if (this.#isEnded) return;
     const { limits, clock } = this.deps;
     const isFull =
       this.answers.waiting > limits.answersWaitingMax ||
       this.#out.waitingBytes > limits.outBytesSoftMax ||
-      this.#submissions.held > limits.submissionsHeldMax ||
+      this.#decoder.isPaused ||
+      (this.#submitter?.held ?? 0) > limits.submissionsHeldMax ||
       this.#isStoring();
     if (isFull === this.#isReadingStopped) return;
     this.#isReadingStopped = isFull;
@@ -395,6 +371,8 @@ export class Connection implements DecoderEvents, RequestContext, WorkerPort, La
    * middle of a payload.
    */
   #clientEnded(): void {
+    // `#pauseFor` calls this method again after the remaining requests.
+    if (this.#decoder.isPaused) return;
     for (const upload of this.#uploads) {
       if (!upload.open) continue;
       this.#finish();
@@ -403,13 +381,19 @@ export class Connection implements DecoderEvents, RequestContext, WorkerPort, La
     this.answers.whenFirst(() => this.#finish());
   }
 
-  #finish(): void {
+  /** Releases jobs and watches at once. Closes the socket `delayMs` after the pending packets were passed to it. */
+  #finish(delayMs = 0): void {
     if (this.#isEnded) return;
-    this.#out.end(() => {
+    const { clock, limits } = this.deps;
+    const end = (): void => {
       this.#socket.end();
       // Destroys the socket if the client does not read its last answer.
+      this.#slowTimer = clock.setTimer(limits.slowReaderMs, () => this.#socket.destroy());
+    };
+    this.#out.end(() => {
       this.#slowTimer?.cancel();
-      this.#slowTimer = this.deps.clock.setTimer(this.deps.limits.slowReaderMs, () => this.#socket.destroy());
+      if (delayMs === 0) end();
+      else this.#slowTimer = clock.setTimer(delayMs, end);
     });
     // Keeps reading, because the socket reports the client's end only while it is read.
     this.#socket.resume();
@@ -436,18 +420,11 @@ export class Connection implements DecoderEvents, RequestContext, WorkerPort, La
   #releaseAll(): void {
     if (this.#isEnded) return;
     this.#isEnded = true;
-    for (const watch of [...this.#watches]) watch.close();
+    this.#decoder.pause();
+    this.#unauthenticatedTimer?.cancel();
+    this.#access.release();
+    this.#submitter?.end();
     for (const upload of [...this.#uploads]) upload.abort();
     this.#worker?.end();
   }
-}
-
-/**
- * Returns the number of bytes that a socket has passed to the kernel, or 0 if it is closed. The public counters of a socket do
- * not show the progress within one write, which may have many megabytes. This function therefore reads the counters of the
- * internal handle, as Node.js does for `socket.setTimeout`.
- */
-function sentBytes(socket: Socket): number {
-  const { _handle: handle } = socket as { _handle?: { bytesWritten: number; writeQueueSize: number } | null };
-  return handle ? handle.bytesWritten - handle.writeQueueSize : 0;
 }

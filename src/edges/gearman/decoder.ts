@@ -1,7 +1,9 @@
 import { HEADER_BYTES, REQUEST_MAGIC, RESPONSE_MAGIC, TYPE_MAX } from './packets.js';
 
-/** Events of a decoder. They are called in the order of the bytes, within the call of `push` that received them. */
+/** Events of a decoder. They are called in the order of the bytes, within a call of `push` or `resume`. */
 export interface DecoderEvents {
+  /** The header of a request is complete. No byte of its body has been decoded. */
+  header?(type: number): void;
   /** A complete packet with a type from 1 to 42. The callee owns `body`. */
   packet(type: number, body: Buffer): void;
   /**
@@ -69,6 +71,8 @@ export class Decoder {
   #receiver: LargeBody | null = null;
   #parts: Buffer[] = [];
   #partsBytes = 0;
+  /** Bytes that are not decoded because of `pause`. Null unless the decoder is paused. */
+  #unread: Buffer[] | null = null;
 
   constructor(events: DecoderEvents, limits: DecoderLimits) {
     this.#events = events;
@@ -85,9 +89,35 @@ export class Decoder {
     return this.#headerBytes + this.#partsBytes + this.#head.length;
   }
 
+  get isPaused(): boolean {
+    return this.#unread !== null;
+  }
+
+  /** Stops decoding after the current event. The decoder keeps further bytes, so the caller must stop reading. */
+  pause(): void {
+    this.#unread ??= [];
+  }
+
+  resume(): void {
+    const unread = this.#unread ?? [];
+    this.#unread = null;
+    for (const bytes of unread) this.push(bytes);
+  }
+
+  /** Skips the body of the packet at whose header the decoder was paused. Calls `done` at the end of the body. */
+  skipBody(done: () => void): void {
+    this.#receiver = { chunk() {}, end: done };
+    this.#state = 'streamed';
+    if (this.#remaining === 0) this.#streamEnded();
+  }
+
   push(bytes: Buffer): void {
     let at = 0;
     while (at < bytes.length || (this.#state === 'body' && this.#remaining === 0)) {
+      if (this.#unread !== null) {
+        this.#unread.push(bytes.subarray(at));
+        return;
+      }
       switch (this.#state) {
         case 'between':
           this.#state = bytes[at] === 0 ? 'header' : 'line';
@@ -135,6 +165,7 @@ export class Decoder {
       if (this.#remaining === 0) this.#skipEnded();
     } else {
       this.#state = this.#size > this.#limits.bodyBytesMax ? 'head' : 'body';
+      this.#events.header?.(this.#type);
     }
     return at + taken;
   }

@@ -1,7 +1,9 @@
+import type { Permission } from '../../access/permissions.js';
+import type { Caller } from '../../access/types.js';
 import type { Clock } from '../../base/clock.js';
 import type { Log } from '../../base/log.js';
 import type { NodeApi } from '../../node/contract/interface.js';
-import type { GearmanLimits } from './limits.js';
+import { type GearmanLimits, NAMESPACE } from './limits.js';
 import type { TurnWrites } from './turn-writes.js';
 
 export interface GearmanMetrics {
@@ -29,9 +31,8 @@ export interface EvictableUpload {
   evict(): void;
 }
 
-/** Dependencies shared by all parts of the Gearman server. */
-export interface Deps {
-  readonly api: NodeApi;
+/** Dependencies that all connections share. They contain no `NodeApi`, so that no call can bypass the access checks. */
+export interface SharedDeps {
   readonly clock: Clock;
   readonly log: Log;
   readonly limits: GearmanLimits;
@@ -47,6 +48,20 @@ export interface Deps {
   readonly writes: TurnWrites;
   readonly connections: () => Iterable<ConnectionInfo>;
   readonly reports: ProgressReports;
+}
+
+/** Dependencies of the requests of one connection. */
+export interface Deps extends SharedDeps {
+  readonly caller: Caller;
+  /** The same as `caller.api`. */
+  readonly api: NodeApi;
+}
+
+/** Checks a permission for one function. Returns null if the caller has it; otherwise a promise, which rejects on refusal. */
+export function checkFunction({ caller }: Deps, permission: Permission, fn: string): Promise<void> | null {
+  const scope = { namespace: NAMESPACE, fn };
+  if (caller.may(permission, scope)) return null;
+  return Promise.resolve().then(() => caller.admit(permission, scope));
 }
 
 /**

@@ -1,5 +1,6 @@
 import { type ErrorCode, GearmeshError } from '../../state/errors.js';
 import { PACKET_TYPE, response } from './packets.js';
+import { latin1 } from './text.js';
 
 /** Codes of ERROR packets. */
 export type WireCode =
@@ -14,6 +15,8 @@ export type WireCode =
   | 'NO_LEADER'
   | 'OUTCOME_UNKNOWN'
   | 'SERVER_SHUTTING_DOWN'
+  | 'UNAUTHENTICATED'
+  | 'PERMISSION_DENIED'
   | 'UNKNOWN_ERROR';
 
 const CODES: { readonly [code in ErrorCode]: WireCode } = {
@@ -31,8 +34,8 @@ const CODES: { readonly [code in ErrorCode]: WireCode } = {
   OUTCOME_UNKNOWN: 'OUTCOME_UNKNOWN',
   SHUTTING_DOWN: 'SERVER_SHUTTING_DOWN',
   CANCELLED: 'NO_LEADER',
-  UNAUTHENTICATED: 'UNKNOWN_ERROR',
-  PERMISSION_DENIED: 'UNKNOWN_ERROR',
+  UNAUTHENTICATED: 'UNAUTHENTICATED',
+  PERMISSION_DENIED: 'PERMISSION_DENIED',
   INTERNAL: 'UNKNOWN_ERROR',
 };
 
@@ -49,4 +52,14 @@ export function wireError(error: unknown): WireError {
 
 export function errorPacket({ code, text }: WireError): Buffer {
   return response(PACKET_TYPE.ERROR, [code, text]);
+}
+
+/** Builds an error of the text protocol, with one character for each byte. */
+export function errorLine(code: string, text: string): string {
+  return `ERR ${code} ${latin1(text.replace(/\s+/g, '+'))}\r\n`;
+}
+
+/** True if the access checks have caused the error. */
+export function isAccessError({ code }: WireError): boolean {
+  return code === 'UNAUTHENTICATED' || code === 'PERMISSION_DENIED';
 }

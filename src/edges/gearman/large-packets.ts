@@ -1,24 +1,24 @@
 import type { BlobRef } from '../../state/types.js';
 import type { LargeBody } from './decoder.js';
-import type { Deps } from './deps.js';
+import { checkFunction, type Deps } from './deps.js';
 import { type WireError, wireError } from './errors.js';
 import type { HeldJob } from './held-job.js';
 import { WARNING_BYTES_MAX } from './limits.js';
 import { argumentsOf, PACKET_TYPE } from './packets.js';
-import type { SubmissionSlot } from './pending-submissions.js';
 import { argumentCount, jobSpec, SUBMIT_KINDS, type SubmitKind } from './submissions.js';
+import type { Submitter } from './submitter.js';
 import type { Upload } from './upload.js';
 import type { GearmanWorker } from './worker.js';
 
 /** The parts of a connection that the receivers of large packets use. */
 export interface LargePort {
   readonly deps: Deps;
+  readonly submitter: Submitter;
   readonly worker: GearmanWorker;
   /** Sends an error as the answer to a request. */
   refuse(error: WireError): void;
-  submissionSlot(): SubmissionSlot;
-  /** Starts an upload of `size` bytes. */
-  upload(size: number): Upload;
+  /** Starts an upload of `size` bytes. For `permitted`, see `Upload`. */
+  upload(size: number, permitted: Promise<void> | null): Upload;
 }
 
 const NOTHING = Buffer.alloc(0);
@@ -92,9 +92,9 @@ function submission(port: LargePort, kind: SubmitKind, size: number, head: Buffe
     port.refuse(checked);
     return DISCARDED;
   }
-  const slot = port.submissionSlot();
+  const slot = port.submitter.slot();
   return uploadBody(
-    port.upload(payloadBytes),
+    port.upload(payloadBytes, checkFunction(port.deps, 'submit', checked.function)),
     first,
     (blob, upload) => {
       const spec = jobSpec(port.deps, kind, args, blob);
@@ -146,7 +146,7 @@ function complete(port: LargePort, handle: string, size: number): LargeBody | nu
   const { worker } = port;
   let held: HeldJob | null = null;
   const body = uploadBody(
-    port.upload(size),
+    port.upload(size, null),
     NOTHING,
     (blob, upload) => worker.resultStored(held, blob, upload),
     (error) => worker.resultNotStored(held, error),

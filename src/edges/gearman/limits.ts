@@ -38,6 +38,13 @@ export interface GearmanLimits {
   readonly wokenGrabMs: number;
   /** Largest number of jobs that `show jobs` and `show unique jobs` list. */
   readonly showJobsMax: number;
+  /** Time after which a connection is closed if its caller is not authenticated and sends no request, milliseconds. */
+  readonly unauthenticatedMs: number;
+  /**
+   * Time between an access error and the end of its connection, milliseconds. A worker that retries without a delay waits for
+   * this time before it connects again.
+   */
+  readonly refusedCloseMs: number;
 }
 
 export const DEFAULT_GEARMAN_LIMITS: GearmanLimits = {
@@ -56,6 +63,8 @@ export const DEFAULT_GEARMAN_LIMITS: GearmanLimits = {
   reserveMs: 10,
   wokenGrabMs: 100,
   showJobsMax: 100_000,
+  unauthenticatedMs: 10_000,
+  refusedCloseMs: 1_000,
 };
 
 /** Largest function name, bytes. Clients may rely on this value. */

@@ -1,4 +1,5 @@
 import type { Socket } from 'node:net';
+import { TLSSocket } from 'node:tls';
 import type { Clock, Timer } from '../../base/clock.js';
 import type { BlobRef } from '../../state/types.js';
 import type { TurnWrites } from './turn-writes.js';
@@ -51,11 +52,26 @@ export class OutQueue {
   /** Pieces that the socket has passed to the kernel. */
   #piecesWritten = 0;
   #onRoom: (() => void) | null = null;
+  /**
+   * True while each packet gets a TLS record of its own. The Perl client reads one packet whenever its TCP socket is readable, so
+   * it never sees a second packet in the same record.
+   */
+  #separatesPackets: boolean;
   #isEnded = false;
 
   constructor(socket: Socket, options: OutQueueOptions) {
     this.#socket = socket;
     this.#options = options;
+    this.#separatesPackets = socket instanceof TLSSocket;
+    // A stream without `_writev` does not join its buffered writes.
+    if (this.#separatesPackets) socket._writev = undefined;
+  }
+
+  /** Lets packets share a TLS record from now on, which is much faster for many small packets. */
+  joinPackets(): void {
+    if (!this.#separatesPackets) return;
+    this.#separatesPackets = false;
+    this.#socket._writev = TLSSocket.prototype._writev;
   }
 
   /** Bytes that wait here or in the socket. Unread bytes of blobs do not count. */
@@ -111,7 +127,7 @@ export class OutQueue {
     this.#turnBytes = 0;
     if (written.length === 1) {
       this.#socket.write(written[0]!);
-    } else if (bytes <= JOINED_BYTES) {
+    } else if (bytes <= JOINED_BYTES && !this.#separatesPackets) {
       this.#socket.write(Buffer.concat(written, bytes));
     } else {
       this.#socket.cork();

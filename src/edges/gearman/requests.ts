@@ -2,7 +2,7 @@ import { seqOfHandle } from '../../base/gearman-handle.js';
 import type { JobReference } from '../../node/contract/interface.js';
 import type { JobView } from '../../state/types.js';
 import type { Answer, Answers } from './answers.js';
-import { type Deps, timeoutSignal } from './deps.js';
+import { checkFunction, type Deps, timeoutSignal } from './deps.js';
 import { errorPacket, type WireError, wireError } from './errors.js';
 import type { GrabKind } from './held-job.js';
 import { CLIENT_ID_BYTES_MAX, NAMESPACE } from './limits.js';
@@ -19,6 +19,8 @@ export interface RequestContext {
   clientId: string;
   exceptions: boolean;
   refuse(error: WireError): void;
+  /** Handles no further request until `check` has passed, and calls `passed` first. A failed check ends the connection. */
+  continueAfter(check: Promise<void>, passed: () => void): void;
   /**
    * Calls `done` once the cluster has applied the functions of this connection's worker, at once if it already has.
    */
@@ -106,10 +108,19 @@ function timeoutMs(bytes: Buffer): number {
   return ms <= 0 ? 0 : Math.min(Math.max(ms, TIMEOUT_MS_MIN), TIMEOUT_MS_MAX);
 }
 
+/**
+ * The permission is checked before the next request. Otherwise a GRAB_JOB could start a job of another function, and the refusal
+ * would interrupt that job.
+ */
 function canDo(from: RequestContext, bytes: Buffer, ms: number): void {
   const name = functionName(withoutNul(bytes));
-  if (typeof name === 'string') from.worker.canDo(name, ms);
-  else from.refuse(name);
+  if (typeof name !== 'string') {
+    from.refuse(name);
+    return;
+  }
+  const check = checkFunction(from.deps, 'work', name);
+  if (check === null) from.worker.canDo(name, ms);
+  else from.continueAfter(check, () => from.worker.canDo(name, ms));
 }
 
 /**

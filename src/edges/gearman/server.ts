@@ -1,15 +1,20 @@
 import { createServer, type Server, type Socket } from 'node:net';
+import type { Gate } from '../../access/types.js';
 import type { Clock } from '../../base/clock.js';
 import type { Log } from '../../base/log.js';
+import type { FrontPort } from '../../front/types.js';
 import type { NodeApi } from '../../node/contract/interface.js';
 import { Connection } from './connection.js';
-import { type Deps, type GearmanMetrics, ProgressReports } from './deps.js';
+import { type GearmanMetrics, ProgressReports, type SharedDeps } from './deps.js';
 import { DEFAULT_GEARMAN_LIMITS, type GearmanLimits } from './limits.js';
 import { TurnWrites } from './turn-writes.js';
 import { WorkerWakeups } from './worker-wakeups.js';
 
 export interface GearmanServerOptions {
-  readonly api: NodeApi;
+  /** The node without access checks. Requests use the `NodeApi` that `gate` provides for their caller. */
+  readonly api: Pick<NodeApi, 'onWakeWorkers'>;
+  readonly gate: Gate;
+  readonly front: FrontPort;
   readonly host: string;
   /** 0 selects a free port. */
   readonly port: number;
@@ -47,11 +52,10 @@ const CLOSE_TIMEOUT_MS = 500;
 
 /** Creates the Gearman listener of a node. It serves clients, workers and administrators on one port. */
 export function createGearmanServer(options: GearmanServerOptions): GearmanServer {
-  const { api, clock, log } = options;
+  const { api, gate, front, clock, log } = options;
   const limits = { ...DEFAULT_GEARMAN_LIMITS, ...options.limits };
   const connections = new Set<Connection>();
-  const deps: Deps = {
-    api,
+  const shared: SharedDeps = {
     clock,
     log,
     limits,
@@ -68,15 +72,26 @@ export function createGearmanServer(options: GearmanServerOptions): GearmanServe
   api.onWakeWorkers((fn) => wakeups.wakeAll(fn));
   let lastNumber = 0;
   const accept = (socket: Socket): void => {
-    socket.setKeepAlive(true, KEEP_ALIVE_MS);
-    const connection = new Connection(deps, socket, ++lastNumber, {
-      closed: (closed) => connections.delete(closed),
+    const caller = gate.connect('gearman', front.remoteOf(socket)).caller();
+    const connection = new Connection({ ...shared, caller, api: caller.api }, socket, ++lastNumber, {
+      closed: (ended) => connections.delete(ended),
     });
     connections.add(connection);
+    if (gate.mode === 'enforce') connection.limitUnauthenticatedTime();
   };
-  const server = createServer({ noDelay: true, allowHalfOpen: true }, accept);
+  const server = createServer(
+    { noDelay: true, allowHalfOpen: true, keepAlive: true, keepAliveInitialDelay: KEEP_ALIVE_MS },
+    accept,
+  );
   server.maxConnections = limits.connectionsMax;
+  front.attach(server);
   options.limitConnections?.(server);
+  /** Resolves once the listener and all of its connections are closed. */
+  let closed = Promise.resolve();
+  const drain = (): void => {
+    if (server.listening) closed = new Promise((resolve) => server.close(() => resolve()));
+    front.dropPending();
+  };
   let port = options.port;
   return {
     get port() {
@@ -98,15 +113,9 @@ export function createGearmanServer(options: GearmanServerOptions): GearmanServe
         });
       });
     },
-    drain() {
-      if (server.listening) server.close();
-    },
+    drain,
     async close() {
-      const closed = new Promise<void>((resolve) => {
-        if (server.listening) server.close(() => resolve());
-        else if (connections.size === 0) resolve();
-        else server.once('close', () => resolve());
-      });
+      drain();
       for (const connection of connections) connection.close('the node is stopping');
       const timeout = clock.setTimer(CLOSE_TIMEOUT_MS, () => {
         for (const connection of connections) connection.destroy();

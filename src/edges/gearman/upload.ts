@@ -37,12 +37,12 @@ export class Upload implements EvictableUpload {
   #idleTimer: Timer | null = null;
   #state: 'open' | 'received' | 'closed' = 'open';
 
-  /** `size` is the length of the blob, bytes. */
-  constructor(deps: Deps, size: number, events: UploadEvents) {
+  /** `size` is the length of the blob, bytes. Unless `permitted` is null, nothing is stored before it has resolved. */
+  constructor(deps: Deps, size: number, permitted: Promise<void> | null, events: UploadEvents) {
     this.#deps = deps;
     this.#events = events;
     this.#receivedMs = deps.clock.monotonicMs();
-    this.#writer = this.#create(size);
+    this.#writer = permitted === null ? this.#create(size) : permitted.then(() => this.#create(size));
     this.#written = this.#writer.then(() => {});
     this.#written.catch(() => {});
     this.#watchIdle(deps.limits.slowWriterMs);

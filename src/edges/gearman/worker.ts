@@ -4,8 +4,7 @@ import type { GearmeshError } from '../../state/errors.js';
 import type { BlobRef, FunctionSpec, JobError, LeaseLostReason } from '../../state/types.js';
 import type { Answer } from './answers.js';
 import type { Deps } from './deps.js';
-import type { WireError } from './errors.js';
-import { wireError } from './errors.js';
+import { isAccessError, type WireError, wireError } from './errors.js';
 import { GrabQueue } from './grab-queue.js';
 import { assignPacket, type GrabKind, type HeldJob, heldJob, type PendingOutcome } from './held-job.js';
 import { LazySession } from './lazy-session.js';
@@ -22,6 +21,8 @@ export interface WorkerPort {
   error(error: WireError): void;
   /** Closes the connection. The worker must connect to another node, or again to this one. */
   close(reason: string): void;
+  /** Sends the error and closes the connection. */
+  reject(error: WireError): void;
 }
 
 const NOTHING = Buffer.alloc(0);
@@ -311,7 +312,8 @@ export class GearmanWorker implements SessionPort {
 
   closed(error: GearmeshError | null): void {
     this.#isEnded = true;
-    this.#port.close(error?.message ?? 'the session has ended');
+    if (error !== null && isAccessError(wireError(error))) this.#port.reject(wireError(error));
+    else this.#port.close(error?.message ?? 'the session has ended');
   }
 
   #open(functions: readonly FunctionSpec[]): void {
@@ -325,10 +327,7 @@ export class GearmanWorker implements SessionPort {
 
   /** The cluster refused the worker or its functions. The worker may connect again. */
   #refused(error: unknown): void {
-    if (this.#isEnded) return;
-    const reported = wireError(error);
-    this.#port.error(reported);
-    this.#port.close(reported.text);
+    if (!this.#isEnded) this.#port.reject(wireError(error));
   }
 
   #grant(): number {

@@ -1,5 +1,7 @@
 # Client and worker with Perl's Gearman modules, for gearman-clients.test.ts. Arguments:
 #   work SERVERS FUNCTION | call SERVERS FUNCTION PAYLOAD [UNIQUE] | background SERVERS FUNCTION PAYLOAD
+#   | several SERVERS FUNCTION COUNT
+# With the variables TLS_CA, TLS_CERT and TLS_KEY, which name PEM files, it uses TLS.
 use strict;
 use warnings;
 use Gearman::Client;
@@ -8,6 +10,10 @@ use Gearman::Worker;
 
 my ($verb, $servers, $function, $payload, $unique) = @ARGV;
 my @servers = split /,/, $servers;
+if ($ENV{TLS_CA}) {
+    my %tls = (use_ssl => 1, ca_file => $ENV{TLS_CA}, cert_file => $ENV{TLS_CERT}, key_file => $ENV{TLS_KEY});
+    @servers = map { my ($host, $port) = split /:/; +{ host => $host, port => $port, %tls } } @servers;
+}
 $| = 1;
 
 if ($verb eq 'work') {
@@ -34,6 +40,10 @@ if ($verb eq 'call') {
     $tasks->wait(timeout => 20);
     print STDERR join(', ', @seen), "\n";
     print $result // 'NOTHING';
+} elsif ($verb eq 'several') {
+    my $tasks = $client->new_task_set;
+    $tasks->add_task($function, $_, { on_complete => sub { print ${ $_[0] } } }) for 1 .. $payload;
+    $tasks->wait(timeout => 20);
 } elsif ($verb eq 'background') {
     print $client->dispatch_background($function, \$payload, {});
 }

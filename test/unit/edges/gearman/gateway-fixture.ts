@@ -1,6 +1,10 @@
+import type { ConnectionOptions } from 'node:tls';
+import type { GateOptions } from '../../../../src/access/gate.js';
 import { SILENT_LOG } from '../../../../src/base/log.js';
 import { createGearmanServer, type GearmanServer } from '../../../../src/edges/gearman/index.js';
+import { plainPort } from '../../../../src/front/plain-port.js';
 import type { SubmitResult } from '../../../../src/node/contract/interface.js';
+import { testGate } from '../../../support/access.js';
 import { RawGearman } from '../../../support/gearman.js';
 import { FakeNode } from '../grpc/fake-node.js';
 import { ManualClock } from '../grpc/manual-clock.js';
@@ -12,10 +16,15 @@ export class GatewayFixture {
   readonly opened: RawGearman[] = [];
   readonly server: GearmanServer;
 
-  constructor(options: Partial<Parameters<typeof createGearmanServer>[0]> = {}) {
+  constructor(
+    options: Partial<Parameters<typeof createGearmanServer>[0]> = {},
+    access: Partial<GateOptions> = {},
+  ) {
     const { node, clock } = this;
     this.server = createGearmanServer({
       api: node,
+      gate: testGate(node, access),
+      front: plainPort(),
       clock,
       log: SILENT_LOG,
       host: '127.0.0.1',
@@ -24,8 +33,8 @@ export class GatewayFixture {
     });
   }
 
-  async open(): Promise<RawGearman> {
-    const raw = await RawGearman.open(`127.0.0.1:${this.server.port}`);
+  async open(tls?: ConnectionOptions): Promise<RawGearman> {
+    const raw = await RawGearman.open(`127.0.0.1:${this.server.port}`, tls);
     this.opened.push(raw);
     return raw;
   }

@@ -6,9 +6,11 @@ import { gearmanHandle, seqOfHandle } from '../../../../src/base/gearman-handle.
 import { SILENT_LOG } from '../../../../src/base/log.js';
 import { createGearmanServer, type GearmanServer } from '../../../../src/edges/gearman/index.js';
 import { PACKET_TYPE, packet, REQUEST_MAGIC } from '../../../../src/edges/gearman/packets.js';
+import { plainPort } from '../../../../src/front/plain-port.js';
 import type { SubmitResult } from '../../../../src/node/contract/interface.js';
 import { GearmeshError } from '../../../../src/state/errors.js';
 import type { SessionView } from '../../../../src/state/types.js';
+import { testGate } from '../../../support/access.js';
 import { argsOf, RawGearman } from '../../../support/gearman.js';
 import { assignment, FakeNode, type FakeSession, JOB_ID, jobView, reservation } from '../grpc/fake-node.js';
 import { ManualClock } from '../grpc/manual-clock.js';
@@ -33,6 +35,8 @@ async function startGateway(options: Partial<Parameters<typeof createGearmanServ
   const counted: string[] = [];
   server = createGearmanServer({
     api: node,
+    gate: testGate(node),
+    front: plainPort(),
     clock,
     log: SILENT_LOG,
     host: '127.0.0.1',

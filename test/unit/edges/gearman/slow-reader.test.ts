@@ -4,13 +4,13 @@
  * progress.
  */
 import { once } from 'node:events';
-import { mkdtemp, rm } from 'node:fs/promises';
 import { connect, createServer, type Socket } from 'node:net';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { connect as connectTls } from 'node:tls';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { DEFAULT_GEARMAN_LIMITS } from '../../../../src/edges/gearman/limits.js';
 import { PACKET_TYPE, packet, REQUEST_MAGIC } from '../../../../src/edges/gearman/packets.js';
+import { openTestFront, TestCertificates } from '../../../support/certificates.js';
 import { GatewayFixture } from './gateway-fixture.js';
 
 const ANSWER_BYTES = 12 << 20;
@@ -18,21 +18,26 @@ const PART_BYTES = 2 << 20;
 const { slowReaderMs } = DEFAULT_GEARMAN_LIMITS;
 
 /** Requests a long answer and waits for its first bytes. `accepted` is the gateway's end of the connection. */
-async function requestLongAnswer() {
-  const folder = await mkdtemp(join(tmpdir(), 'gearmesh-'));
-  const path = join(folder, 'socket');
+async function requestLongAnswer(isTls: boolean) {
+  const certificates = new TestCertificates();
+  const ca = await certificates.ca();
+  const { certFile, keyFile } = await ca.node('n1');
+  const front = await openTestFront(isTls ? { cert: certFile, key: keyFile } : {});
+  const path = join(certificates.folder, 'socket');
   const listener = createServer().listen(path);
   const fixture = new GatewayFixture({
+    front: front.gearman,
     limitConnections: (server) => listener.on('connection', (socket) => server.emit('connection', socket)),
   });
   fixture.node.settingsNow.payloadBytesMax = ANSWER_BYTES;
-  const client = connect(path);
+  const client = isTls ? connectTls({ path, ca: ca.cert }) : connect(path);
   const [accepted] = (await once(listener, 'connection')) as [Socket];
-  onTestFinished(async () => {
+  onTestFinished(() => {
     client.destroy();
     accepted.destroy();
     listener.close();
-    await rm(folder, { recursive: true, force: true });
+    front.close();
+    certificates.remove();
   });
   client.write(packet(REQUEST_MAGIC, PACKET_TYPE.ECHO_REQ, [Buffer.alloc(ANSWER_BYTES)]));
   await once(client, 'readable');
@@ -47,20 +52,22 @@ async function readPart(client: Socket): Promise<void> {
   }
 }
 
-describe('a client with a long answer', () => {
+describe.each([false, true])('a client with a long answer (TLS: %s)', (isTls) => {
   it('stays connected while it reads slowly', async () => {
-    const { client, accepted, clock } = await requestLongAnswer();
+    const { client, accepted, clock } = await requestLongAnswer(isTls);
     for (let part = 0; part < 4; part++) {
       await readPart(client);
       clock.advance(slowReaderMs);
       expect(accepted.destroyed).toBe(false);
     }
+    await readPart(client);
+    expect(accepted.destroyed).toBe(false);
   });
 
   it('is disconnected when it stops reading', async () => {
-    const { client, accepted, clock } = await requestLongAnswer();
+    const { client, accepted, clock } = await requestLongAnswer(isTls);
     await readPart(client);
     clock.advance(2 * slowReaderMs);
-    expect(accepted.destroyed).toBe(true);
+    await expect.poll(() => accepted.destroyed, { timeout: 30_000 }).toBe(true);
   });
 });
