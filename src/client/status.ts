@@ -21,8 +21,11 @@ const CONNECTION_LOST_CODES = new Set<number>([
   grpcStatus.UNKNOWN,
 ]);
 
-/** Message of grpc-js for a call that the server did not process because it was closing the connection. */
-const REFUSED_MESSAGE = 'Stream refused by server';
+/**
+ * Messages of grpc-js for a call that the server did not process because it was closing the connection. The second one occurs
+ * if the request was still being written.
+ */
+const REFUSED = /^Stream refused by server$|^Write error: .*\bNGHTTP2_REFUSED_STREAM$/;
 
 /** Reasons of temporary errors, which a retry at another node may avoid. */
 const TEMPORARY_REASONS = new Set<Reason>([
@@ -52,7 +55,7 @@ export function errorOfCall(status: CallStatus): GearmeshError {
   const code = codeName(status.code);
   if (CONNECTION_LOST_CODES.has(status.code)) {
     return new GearmeshError('UNAVAILABLE', 'CONNECTION_LOST', `the connection was lost: ${status.details}`, {
-      outcome: status.details === REFUSED_MESSAGE ? 'NOT_APPLIED' : 'UNKNOWN',
+      outcome: REFUSED.test(status.details) ? 'NOT_APPLIED' : 'UNKNOWN',
     });
   }
   if (status.code === grpcStatus.DEADLINE_EXCEEDED) {

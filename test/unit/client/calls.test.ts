@@ -2,7 +2,7 @@
 import { once } from 'node:events';
 import { constants, createServer } from 'node:http2';
 import type { AddressInfo } from 'node:net';
-import { status } from '@grpc/grpc-js';
+import { Metadata, status } from '@grpc/grpc-js';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { Job, JobState, type JobView } from '../../../proto/gen/gearmesh/v1/common.js';
 import type { ListJobsRequest } from '../../../proto/gen/gearmesh/v1/job.js';
@@ -13,6 +13,7 @@ import {
   type SetQueueLimitsRequest,
 } from '../../../proto/gen/gearmesh/v1/queue.js';
 import { Client } from '../../../src/client/index.js';
+import { errorOfCall } from '../../../src/client/status.js';
 import { noLeader, refusal, ScriptedNode } from './scripted-node.js';
 
 let a: ScriptedNode;
@@ -171,6 +172,14 @@ test('a signal aborts a call', async () => {
 test('the constructor rejects an empty list of endpoints and an invalid number', () => {
   expect(() => new Client({ endpoints: [] })).toThrow(TypeError);
   expect(() => new Client({ endpoints: 'x:1', timeoutMs: 0 })).toThrow(RangeError);
+});
+
+test.each([
+  ['NGHTTP2_REFUSED_STREAM', 'NOT_APPLIED'],
+  ['NGHTTP2_INTERNAL_ERROR', 'UNKNOWN'],
+])('a call that ends with %s while its request is written has the outcome %s', (code, outcome) => {
+  const details = `Write error: Stream closed with error code ${code}`;
+  expect(errorOfCall({ code: status.UNAVAILABLE, details, metadata: new Metadata() }).outcome).toBe(outcome);
 });
 
 test('a call that a node refused without processing it is sent to the next node, even if it is not repeatable', async () => {
