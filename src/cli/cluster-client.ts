@@ -1,22 +1,28 @@
-import { addressProblem } from '../client/addresses.js';
 import type { Client, GearmeshError, Reason } from '../client/index.js';
 import type { ExitName } from '../server/exit-codes.js';
 import type { ErrorCode } from '../state/errors.js';
 import { CliError } from './cli-error.js';
 import { clusterTrouble, reportTrouble } from './cluster-trouble.js';
 import type { CliCommand } from './command.js';
+import {
+  type Connection,
+  type ConnectionFlags,
+  connectionOf,
+  DEFAULT_ENDPOINT,
+  endpointList,
+} from './connection.js';
 import type { CliContext } from './context.js';
+import { addCredentialFlags } from './credentials.js';
+import { securityHint } from './security-hints.js';
 import { duration } from './values.js';
 
 /** Flags of all commands that connect to a cluster. */
-export interface ClusterFlags {
-  readonly endpoint?: readonly string[];
+export interface ClusterFlags extends ConnectionFlags {
   readonly namespace?: string;
   readonly timeout?: number;
   readonly json?: boolean;
 }
 
-const DEFAULT_ENDPOINT = '127.0.0.1:7730';
 /**
  * A command without --timeout fails once all nodes have refused connections for this many milliseconds. That is long enough for a
  * node to restart.
@@ -42,24 +48,7 @@ export function addClusterFlags(
   }
   command.option('--timeout <DURATION>', o.timeout ?? 'Longest time to wait, e.g. 10s.', duration);
   if (o.json !== false) command.option('--json', 'Print JSON.');
-  return command;
-}
-
-function endpointList(text: string): string[] {
-  return text
-    .split(',')
-    .map((part) => part.trim())
-    .filter((part) => part !== '');
-}
-
-/** Returns the addresses of --endpoint, of GEARMESH_ENDPOINT, or the default. Throws CliError for an invalid address. */
-export function endpointsOf(context: CliContext, flags: ClusterFlags): readonly string[] {
-  const given = endpointList(context.environment.GEARMESH_ENDPOINT ?? '');
-  const isFlag = flags.endpoint !== undefined && flags.endpoint.length > 0;
-  const endpoints = isFlag ? flags.endpoint : given.length > 0 ? given : [DEFAULT_ENDPOINT];
-  const problem = endpoints.map(addressProblem).find((found) => found !== null);
-  if (problem === undefined) return endpoints;
-  throw new CliError('USAGE', `${isFlag ? '--endpoint' : 'GEARMESH_ENDPOINT'}: ${problem}`);
+  return addCredentialFlags(command);
 }
 
 export function namespaceOf(context: CliContext, flags: ClusterFlags): string {
@@ -77,14 +66,14 @@ export async function withClient<T>(
   { isRepair = false } = {},
 ): Promise<T> {
   const sdk = await import('../client/index.js');
-  const endpoints = endpointsOf(context, flags);
+  const connection = connectionOf(context, flags);
   const client = new sdk.Client({
-    endpoints,
+    ...connection,
     namespace: namespaceOf(context, flags),
     order: 'listed',
     ...(flags.timeout === undefined ? { refusedMs: REFUSED_MS } : { timeoutMs: flags.timeout }),
   });
-  const stopReporting = isRepair ? () => {} : reportTrouble(context, endpoints);
+  const stopReporting = isRepair ? () => {} : reportTrouble(context, connection);
   try {
     return await use(client);
   } catch (error) {
@@ -92,7 +81,7 @@ export async function withClient<T>(
     const known = error instanceof sdk.GearmeshError ? cliError(error) : error;
     if (isRepair || !(known instanceof CliError)) throw known;
     const isCertain = error instanceof sdk.GearmeshError && error.outcome === 'NOT_APPLIED';
-    throw await explainFailure(known, endpoints, isCertain);
+    throw await explainFailure(known, connection, isCertain);
   } finally {
     stopReporting();
     await client.close();
@@ -105,12 +94,12 @@ export async function withClient<T>(
  */
 async function explainFailure(
   error: CliError,
-  endpoints: readonly string[],
+  connection: Connection,
   isCertain: boolean,
 ): Promise<CliError> {
   const { exit, message, hint } = error;
   if (exit !== 'TIMEOUT' && exit !== 'UNAVAILABLE' && exit !== 'UNKNOWN') return error;
-  const trouble = await clusterTrouble(endpoints);
+  const trouble = await clusterTrouble(connection);
   // Two messages about the same connection can differ after the first ": ", for example in a timestamp.
   const subject = trouble?.match(/^cannot connect to \S+: /)?.[0];
   if (trouble === null || message.includes(subject ?? trouble)) return error;
@@ -142,6 +131,7 @@ export const EXIT_OF_REASON = {
   PERMISSION_DENIED: 'PERMISSION',
   INTERNAL: 'DEFECT',
   CONNECTION_FAILED: 'UNAVAILABLE',
+  CREDENTIALS_FAILED: 'USAGE',
   CONNECTION_LOST: 'UNAVAILABLE',
   TIMED_OUT: 'TIMEOUT',
   ABORTED: 'INTERRUPTED',
@@ -164,7 +154,14 @@ export function cliError(thrown: GearmeshError): CliError {
   const fields = error.violations
     .map((v) => `${v.field}: ${v.description}`)
     .filter((line) => !error.message.includes(line));
-  return new CliError(exit, error.message, [...fields, hintFor(error)].filter((l) => l !== '').join('\n  '));
+  // The message of a TLS problem ends with a cure in terms of the options of the SDK.
+  const message =
+    error.metadata.tls === undefined ? error.message : (error.metadata.problem ?? error.message);
+  return new CliError(
+    exit,
+    message,
+    [...fields, securityHint(error) ?? hintFor(error)].filter((l) => l !== '').join('\n  '),
+  );
 }
 
 /** Returns the connection error that caused a call to time out; null for other errors. */

@@ -1,24 +1,30 @@
-import { setTimeout as sleep } from 'node:timers/promises';
-import type { ClusterInfo } from '../client/index.js';
-import { CliError } from './cli-error.js';
+import type { CallerInfo, Client, GearmeshError } from '../client/index.js';
+import { ADMIN } from '../state/access/types.js';
+import { counted } from './plural.js';
 
-/** Waits until the cluster has a leader, and returns its status. Throws CliError if it has no leader after `timeoutMs`. */
-export async function readClusterStatus(
-  endpoints: readonly string[],
-  timeoutMs: number,
-): Promise<ClusterInfo> {
-  const { Client } = await import('../client/index.js');
-  const client = new Client({ endpoints, order: 'listed', timeoutMs });
-  const deadline = performance.now() + timeoutMs;
-  try {
-    for (;;) {
-      const info = await client.cluster.get();
-      if (info.leader !== '') return info;
-      if (performance.now() >= deadline)
-        throw new CliError('UNAVAILABLE', 'the cluster elected no leader in time');
-      await sleep(20);
-    }
-  } finally {
-    await client.close();
-  }
+/**
+ * Returns how many nodes are reachable, e.g. "1 of 3 nodes reachable", if the cluster has no leader. Returns null if it has a
+ * leader, or if the caller may not read its status. The grants are checked first, because nodes log and count every denied call.
+ */
+export async function leaderlessStatus(client: Client, signal?: AbortSignal): Promise<string | null> {
+  const isPermitted = await client.access.whoAmI({ signal }).then(mayReadStatus, (error: GearmeshError) => {
+    // Release 0.1.0 has no access control.
+    if (error.code === 'UNIMPLEMENTED') return true;
+    throw error;
+  });
+  if (!isPermitted) return null;
+  const { leader, nodes, answeredBy } = await client.cluster.get({ consistency: 'eventual', signal });
+  if (leader !== '') return null;
+  const reachable = nodes.filter((node) => node.reachable || node.name === answeredBy);
+  return `${reachable.length} of ${counted(nodes.length, 'node')} reachable`;
+}
+
+function mayReadStatus({ principal, mode, grants }: CallerInfo): boolean {
+  if (mode === 'off' || principal === ADMIN) return true;
+  // The node executes the call, and counts all other calls of this caller too.
+  if (mode === 'count' && grants.length === 0) return true;
+  return grants.some(
+    ({ role, namespace, function: fn }) =>
+      ['viewer', 'operator', 'admin'].includes(role) && namespace === '*' && fn === '*',
+  );
 }

@@ -2,6 +2,7 @@ import { once } from 'node:events';
 import type { Readable, Writable } from 'node:stream';
 import { stripVTControlCharacters } from 'node:util';
 import type { ProcessContext } from '../server/process-context.js';
+import { printable, printableLines } from './printable.js';
 import type { ProcessStart } from './replace-process.js';
 
 /** Environment of a command: streams, variables and the process. Tests pass their own. */
@@ -27,12 +28,12 @@ export function print(context: CliContext, line: string): void {
 
 /** Writes a message for people to standard error. Scripts read only standard output. */
 export function printNotice(context: CliContext, line: string): void {
-  context.stderr.write(`${line}\n`);
+  context.stderr.write(`${printableLines(line)}\n`);
 }
 
 /** Writes a line of JSON to standard output. */
 export function printJson(context: CliContext, value: unknown): void {
-  print(context, JSON.stringify(value));
+  print(context, printable(JSON.stringify(value)));
 }
 
 /** Writes chunks to standard output with backpressure. Resolves with the last byte; undefined if there was none. */
@@ -69,6 +70,14 @@ export function table(head: readonly string[], rows: readonly (readonly (string 
     .join('\n');
 }
 
+/** Formats a table of text from the cluster, with control characters escaped. */
+export function textTable(head: readonly string[], rows: readonly (readonly string[])[]): string {
+  return table(
+    head,
+    rows.map((row) => row.map(printable)),
+  );
+}
+
 /** Returns the width without control sequences for colours. */
 function widthOf(cell: string): number {
   return stripVTControlCharacters(cell).length;
@@ -82,5 +91,6 @@ export function fieldsText(shape: object): string {
     .map(
       ([key, value]) => `${key.padEnd(width)}  ${typeof value === 'object' ? JSON.stringify(value) : value}`,
     )
+    .map(printableLines)
     .join('\n');
 }

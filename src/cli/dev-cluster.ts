@@ -54,6 +54,7 @@ interface Running {
 }
 
 const READY_TIMEOUT_MS = 60_000;
+const LEADER_TIMEOUT_MS = 10_000;
 const STOP_TIMEOUT_MS = 30_000;
 const RESTART_DELAY_MS = 500;
 const HOST = '127.0.0.1';
@@ -90,6 +91,27 @@ export class DevCluster {
 
   get endpoints(): string[] {
     return this.nodes.map((n) => n.grpc);
+  }
+
+  /**
+   * Waits for a leader and returns its name. Reads the readiness probes, which need neither TLS nor a credential. Returns null if
+   * the nodes check their callers: their probes then omit the leader.
+   */
+  async leader(): Promise<string | null> {
+    const deadline = performance.now() + LEADER_TIMEOUT_MS;
+    while (performance.now() < deadline) {
+      for (const { http } of this.nodes) {
+        const verdict = await fetch(`http://${http}/readyz?format=json`, {
+          signal: AbortSignal.timeout(2_000),
+        })
+          .then((answer) => answer.json() as Promise<{ readonly ok: boolean; readonly leader?: string }>)
+          .catch(() => null);
+        if (verdict?.leader) return verdict.leader;
+        if (verdict?.ok && verdict.leader === undefined) return null;
+      }
+      await sleep(25, undefined, { signal: this.#options.signal });
+    }
+    throw new CliError('UNAVAILABLE', 'the cluster elected no leader in time');
   }
 
   /** Stops the nodes one after the other with SIGTERM. Kills a node that takes longer than `STOP_TIMEOUT_MS`. */

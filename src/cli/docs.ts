@@ -1,9 +1,13 @@
 import { PassThrough } from 'node:stream';
 import type { Argument, Option } from 'commander';
 import { EXIT_CODES } from '../server/exit-codes.js';
-import type { CliCommand } from './command.js';
+import { addClusterFlags } from './cluster-client.js';
+import { type CliCommand, command } from './command.js';
 import type { CliContext } from './context.js';
 import { program } from './program.js';
+
+/** Rows of the flags that the page describes only once. */
+const COMMON_ROWS = addClusterFlags(command('', '')).options.map(optionRow);
 
 const HEAD = `# The command \`gearmesh\`
 
@@ -28,6 +32,19 @@ the description of its \`--timeout\` names them.
 In the tables below, \`<DURATION>\` is a number with a unit, for example \`500ms\`, \`30s\`, \`10min\`, \`2h\` or \`7d\`; a number without a
 unit is in milliseconds. \`<DATE-TIME>\` is a date and time, for example \`2030-01-31T12:00:00Z\`. [glossary.md](glossary.md) explains
 terms such as lease, learner and feature level.
+
+## Common flags
+
+The section of each command names the common flags that it accepts. Every command with \`--endpoint\` also accepts the last four.
+
+| flag | meaning |
+|---|---|
+${COMMON_ROWS.join('\n')}
+
+No flag accepts a token itself. A command uses the first of these credentials: \`--token-file\`, \`--tls-cert\`, \`GEARMESH_TOKEN\`,
+\`GEARMESH_TOKEN_FILE\`, \`GEARMESH_CLIENT_CERT\`. Without TLS, it sends a token only to loopback addresses. It reads the files again
+for each connection and after a rejected credential, so they can be renewed while it runs. An unusable file causes exit code 2, a
+TLS problem exit code 4, and a rejected credential or a missing role exit code 6. See [security.md](security.md).
 
 ## Exit codes
 
@@ -55,20 +72,27 @@ export function cliPage(): string {
 function sections(each: CliCommand, parent: string): string[] {
   const name = `${parent} ${each.name()}`;
   const children = each.commands as readonly CliCommand[];
-  if (children.length > 0) return children.flatMap((c) => sections(c, name));
+  const below = children.flatMap((c) => sections(c, name));
+  // A command with subcommands and without flags is only a group.
+  if (children.length > 0 && each.options.length === 0) return below;
   const parts = [`## \`${name}\``, each.description()];
   parts.push(`\`\`\`\n${name} ${each.usage()}\n\`\`\``);
   if (each.notes !== '') parts.push(each.notes);
-  const rows = [...each.registeredArguments.map(argumentRow), ...options(each).map(optionRow)];
+  const common = options(each).filter((option) => COMMON_ROWS.includes(optionRow(option)));
+  const own = options(each).filter((option) => !common.includes(option));
+  const rows = [...each.registeredArguments.map(argumentRow), ...own.map(optionRow)];
   if (rows.length > 0) parts.push(`| argument or flag | meaning |\n|---|---|\n${rows.join('\n')}`);
+  if (common.length > 0) {
+    parts.push(`[Common flags](#common-flags): ${common.map(({ long }) => `\`${long}\``).join(', ')}.`);
+  }
   if (each.name() === 'server')
     parts.push('All settings are also flags: see [configuration.md](configuration.md).');
   const examples = each.examples.map((e) => `# ${e.description}\n${e.line}`);
   parts.push(`\`\`\`sh\n${examples.join('\n')}\n\`\`\``);
-  return [parts.join('\n\n')];
+  return [parts.join('\n\n'), ...below];
 }
 
-/** Returns the options without the settings of the server, which have a help group and are described in docs/configuration.md. */
+/** Returns the options without a help group. Settings of the server and credentials have one, and are described elsewhere. */
 function options(each: CliCommand): readonly Option[] {
   return each.options.filter((o) => o.helpGroupHeading === undefined);
 }

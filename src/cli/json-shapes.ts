@@ -1,11 +1,15 @@
 import type {
   BlobInfo,
+  CallerInfo,
   ClusterInfo,
+  GrantInfo,
   JobErrorInfo,
   JobInfo,
   QueueInfo,
   RecoveryInfo,
   ScheduleInfo,
+  TokenInfo,
+  Withdrawal,
 } from '../client/index.js';
 
 /** Output of `--json`. Scripts rely on it: fields may be added, but never renamed or removed. Times are ISO 8601. */
@@ -197,5 +201,43 @@ export function recoveryJson(info: RecoveryInfo): object {
     revision: info.revision === '' ? null : info.revision,
     grpc: info.grpcAddress,
     others: info.others,
+  };
+}
+
+export function tokenJson(token: TokenInfo): object {
+  return {
+    name: token.name,
+    id: token.id,
+    created_at: iso(token.createdAt),
+    expires_at: iso(token.expiresAt),
+    last_used_at: iso(token.lastUsedAt),
+    previous_expires_at: iso(token.previousExpiresAt),
+  };
+}
+
+export function grantJson({ principal, role, namespace, function: fn }: GrantInfo): object {
+  return { principal, role, namespace, function: fn };
+}
+
+export function withdrawalJson({ schedules, revision }: Withdrawal): object {
+  return {
+    schedules: schedules.map(({ scheduleId: id, namespace, function: fn }) => ({
+      id,
+      namespace,
+      function: fn,
+    })),
+    revision,
+  };
+}
+
+export function callerJson(caller: CallerInfo): object {
+  return {
+    principal: caller.principal,
+    groups: caller.groups,
+    credential: caller.credential,
+    expires_at: iso(caller.expiresAt),
+    grants: caller.grants.map(grantJson),
+    mode: caller.mode,
+    enforced: caller.enforced,
   };
 }

@@ -1,7 +1,9 @@
 import { version } from '../server/version.js';
 import type { CliCommand } from './command.js';
 import { command } from './command.js';
+import { accessCommand } from './commands/access.js';
 import { benchCommand } from './commands/bench.js';
+import { certsCommand } from './commands/certs.js';
 import { clusterCommand } from './commands/cluster.js';
 import { completionCommand } from './commands/completion.js';
 import { demoCommand } from './commands/demo.js';
@@ -14,8 +16,12 @@ import { serverCommand } from './commands/server.js';
 import { statusCommand } from './commands/status.js';
 import { submitCommand } from './commands/submit.js';
 import { versionCommand } from './commands/version.js';
+import { whoamiCommand } from './commands/whoami.js';
 import { workCommand } from './commands/work.js';
 import type { CliContext } from './context.js';
+
+const NO_TOKEN_FLAG =
+  "error: unknown option '--token': use --token-file FILE, or the variable GEARMESH_TOKEN\n";
 
 /** Returns the command `gearmesh` with all subcommands. */
 export function program(context: CliContext): CliCommand {
@@ -36,6 +42,9 @@ export function program(context: CliContext): CliCommand {
   root.addCommand(queuesCommand(context));
   root.addCommand(schedulesCommand(context));
   root.addCommand(clusterCommand(context));
+  root.addCommand(accessCommand(context));
+  root.addCommand(whoamiCommand(context, 'gearmesh whoami'));
+  root.addCommand(certsCommand(context));
   root.addCommand(importCommand(context));
   root.addCommand(benchCommand(context));
   root.addCommand(completionCommand(context, () => root));
@@ -50,6 +59,8 @@ function prepare(each: CliCommand, context: CliContext): void {
   each.configureOutput({
     writeOut: (text) => context.stdout.write(text),
     writeErr: (text) => context.stderr.write(text),
+    // Commander's message for "--token=SECRET" contains the secret.
+    outputError: (text, write) => write(/unknown option '--token[=']/.test(text) ? NO_TOKEN_FLAG : text),
     getOutHasColors: () => false,
     getErrHasColors: () => false,
   });

@@ -20,6 +20,16 @@ export function duration(text: string): number {
   );
 }
 
+/** Returns milliseconds, or 0 for "never". The unit is required, because "90" would be 90 ms. */
+export function lifetime(text: string): number {
+  if (text === 'never') return 0;
+  const value = parseMs(text) ?? 0;
+  if (value > 0 && value <= duration('3650d') && /\D$/.test(text)) return value;
+  throw new InvalidArgumentError(
+    'Expected "never", or a positive duration with a unit, e.g. 90d, of at most 3650d.',
+  );
+}
+
 export function dateTime(text: string): Date {
   const value = new Date(text);
   if (!Number.isNaN(value.getTime())) return value;

@@ -13,6 +13,7 @@ import { Gearmand, gearmandMissing } from '../support/gearmand.js';
 import { startWorker } from '../support/jobs.js';
 import { freePorts, RealCluster } from '../support/real-cluster.js';
 import { ENTRY, ROOT } from '../support/root.js';
+import { SecureCluster } from '../support/secure-cluster.js';
 import { ShellLine, type ShellResult } from '../support/shell.js';
 import { codeBlocks, commandExamples, shellCommands } from '../support/shell-examples.js';
 
@@ -76,6 +77,8 @@ interface Expected {
 /** Null if gearmand is not installed. */
 let gearmand: Gearmand | null = null;
 let cluster: RealCluster;
+/** Cluster for the examples of access control, which run as its administrator. */
+let secure: SecureCluster;
 let client: Client;
 let worker: Worker;
 let directory: string;
@@ -208,6 +211,29 @@ const COMMANDS: Readonly<Record<string, Expected>> = {
   },
   'gearmesh cluster recover n1': {},
   'gearmesh cluster recover n1 --yes': {},
+  'gearmesh access secret secrets/admin.token': { stdout: /^wrote an administrator token/ },
+  'gearmesh access token create shop --role submitter': { stdout: /^gm_\S+$/ },
+  'gearmesh access token create mailer --role worker --function mail --out mailer.token': { stdout: /^$/ },
+  'gearmesh access token rotate mailer --out mailer.token': { stdout: /^$/ },
+  'gearmesh access token revoke shop': { stdout: /^token:shop is revoked$/ },
+  'gearmesh access token list': { stdout: /^mailer /m },
+  'gearmesh access token list --json': { stdout: /^\{"tokens":\[\{"name":"mailer"/ },
+  "gearmesh access grant cert:billing worker --function 'invoice-*'": { stdout: /now has the role worker/ },
+  "gearmesh access grant group:support viewer -n '*'": { stdout: /in all namespaces$/ },
+  "gearmesh access ungrant cert:billing worker --function 'invoice-*'": { stdout: /no longer has/ },
+  'gearmesh access grants': { stdout: /token:mailer +worker +default +mail/ },
+  'gearmesh access grants group:support --json': { stdout: /^\{"grants":\[\{"principal":"group:support"/ },
+  'gearmesh access enforce on': { stdout: /^all nodes reject/ },
+  'gearmesh access whoami': { stdout: /^principal +admin/ },
+  'gearmesh access audit --json > audit.jsonl': {},
+  'gearmesh access audit --after 2 --follow': { until: /^3 .*token\.create/ },
+  'gearmesh access audit verify audit.jsonl': { stdout: /^verified records 1 to \d+/ },
+  'gearmesh whoami': { stdout: /^principal +admin/ },
+  'gearmesh certs create pki --node n1=n1.example.org --node n2=n2.example.org --client billing': {
+    stdout: /cert:billing/,
+  },
+  'gearmesh certs create pki --node n1=n1.example.org --days 90 --renew': { stdout: /n1\.crt/ },
+  'gearmesh certs show pki/billing.crt': { stdout: /principal +cert:billing/ },
   'gearmesh import gearmand --from 10.0.0.9:4730': { before: fillGearmand, stdout: /^3 jobs imported/ },
   'gearmesh import gearmand --from 10.0.0.9:4730 --dry-run': {
     before: fillGearmand,
@@ -271,7 +297,13 @@ async function run(line: string, cwd: string, expected: Expected): Promise<void>
   const instead = other === undefined ? line : other[1](line);
   if (instead === '') return;
   const id = await expected.before?.();
-  const shell = new ShellLine(localize(instead, id), { cwd, environment: await environment() });
+  const variables = await environment();
+  if (/^gearmesh (access|whoami)/.test(line)) {
+    variables.GEARMESH_ENDPOINT = secure.cluster.endpoints.join(',');
+    variables.GEARMESH_TLS_CA = secure.ca.certFile;
+    variables.GEARMESH_TOKEN_FILE = secure.adminTokenFile;
+  }
+  const shell = new ShellLine(localize(instead, id), { cwd, environment: variables });
   let done: ShellResult;
   if (expected.until === undefined) {
     done = await shell.ended;
@@ -291,6 +323,7 @@ async function run(line: string, cwd: string, expected: Expected): Promise<void>
 
 beforeAll(async () => {
   cluster = await RealCluster.start();
+  secure = await SecureCluster.start({ nodes: 1 });
   client = cluster.client();
   if (gearmandMissing() === '') gearmand = await Gearmand.start();
   worker = await startWorker(cluster, 'reverse');
@@ -309,6 +342,7 @@ afterAll(async () => {
   await client.close();
   await gearmand?.stop();
   await cluster.remove();
+  await secure.remove();
   rmSync(directory, { recursive: true, force: true });
 });
 

@@ -51,6 +51,11 @@ export class CliProcess {
     });
   }
 
+  /** Standard output so far. */
+  get stdout(): string {
+    return this.#stdout;
+  }
+
   #notify(): void {
     const watchers = this.#watchers;
     this.#watchers = [];

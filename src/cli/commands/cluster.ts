@@ -4,6 +4,7 @@ import type { CliCommand } from '../command.js';
 import { command } from '../command.js';
 import type { CliContext } from '../context.js';
 import { print, printJson, printNotice, table } from '../context.js';
+import { credentialFlagsText } from '../credentials.js';
 import { clusterJson, recoveryJson } from '../json-shapes.js';
 import { settingsCommand } from './settings.js';
 import { canRestartCommand, upgradeCommand } from './upgrade.js';
@@ -194,9 +195,10 @@ function recoverCommand(context: CliContext): CliCommand {
 
 function recoveryText(info: RecoveryInfo, flags: ClusterFlags): string {
   const { node, summary, losses, clusterId } = info;
+  const credentials = credentialFlagsText(flags);
   if (clusterId !== '') {
     const replace = info.others.map(
-      (name) => `gearmesh cluster replace ${name} --endpoint ${info.grpcAddress}`,
+      (name) => `gearmesh cluster replace ${name} --endpoint ${info.grpcAddress}${credentials}`,
     );
     const next = replace.length === 0 ? [] : ['add the other nodes again with:', ...replace];
     return [`the cluster continues on ${node} with ${summary}`, ...next].join('\n');
@@ -206,6 +208,6 @@ function recoveryText(info: RecoveryInfo, flags: ClusterFlags): string {
     `the data of ${node} would restore ${summary}`,
     ...losses.map((loss) => `- ${loss}`),
     'nothing was changed; to continue the cluster from this data, run:',
-    `gearmesh cluster recover ${node}${endpoints} --yes`,
+    `gearmesh cluster recover ${node}${endpoints}${credentials} --yes`,
   ].join('\n');
 }

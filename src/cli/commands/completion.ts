@@ -22,6 +22,10 @@ interface Entry {
   readonly path: string;
   readonly commands: readonly { readonly name: string; readonly summary: string }[];
   readonly flags: readonly Flag[];
+  /** Fixed values of the arguments. */
+  readonly choices: readonly string[];
+  /** True if an argument is a file or a folder. */
+  readonly takesPath: boolean;
 }
 
 interface Flag {
@@ -50,6 +54,10 @@ function entries(each: CliCommand, path: string): Entry[] {
     path,
     commands: children.map((c) => ({ name: c.name(), summary: firstSentence(c.description()) })),
     flags,
+    choices: each.registeredArguments.flatMap((argument) => argument.argChoices ?? []),
+    takesPath: each.registeredArguments.some((argument) =>
+      ['file', 'dir', 'source'].includes(argument.name()),
+    ),
   };
   return [own, ...children.flatMap((c) => entries(c, `${path} ${c.name()}`.trim()))];
 }
@@ -64,10 +72,13 @@ function completionScript(shell: Shell, root: CliCommand): string {
   return shell === 'bash' ? bash(all) : `autoload -U +X bashcompinit && bashcompinit\n${bash(all)}`;
 }
 
-/** Returns a script that completes commands and flags, without their values. zsh runs it through its bash emulation. */
+/** Returns a script that completes commands, fixed arguments and the names of flags. zsh runs it through its bash emulation. */
 function bash(all: readonly Entry[]): string {
   const cases = all.map((entry) => {
-    const words = [...entry.commands, ...entry.flags].map((w) => w.name).join(' ');
+    const words = [...entry.commands, ...entry.flags]
+      .map((w) => w.name)
+      .concat(entry.choices)
+      .join(' ');
     return `    '${entry.path}') words='${words}' ;;`;
   });
   const paths = all.filter((e) => e.path !== '').map((e) => `'${e.path}'`);
@@ -104,6 +115,9 @@ function fish(all: readonly Entry[]): string {
     const names = entry.commands.map((c) => c.name);
     if (names.length > 0) conditions.push(`not __fish_seen_subcommand_from ${names.join(' ')}`);
     const when = conditions.length === 0 ? '' : ` -n ${quote(conditions.join('; and '))}`;
+    if (entry.takesPath) lines.push(`complete -c gearmesh${when} -F`);
+    if (entry.choices.length > 0)
+      lines.push(`complete -c gearmesh${when} -a ${quote(entry.choices.join(' '))}`);
     for (const { name, summary } of entry.commands) {
       lines.push(`complete -c gearmesh${when} -a ${name} -d ${quote(summary)}`);
     }

@@ -3,9 +3,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Client } from '../../client/index.js';
+import { environmentNameOf } from '../../config/index.js';
+import { SECURITY_OPTIONS } from '../../config/security-options.js';
 import { memoryPerNode } from '../../server/memory/server-memory.js';
 import { CliError } from '../cli-error.js';
-import { readClusterStatus } from '../cluster-status.js';
 import type { CliCommand } from '../command.js';
 import { command } from '../command.js';
 import type { CliContext } from '../context.js';
@@ -53,7 +54,7 @@ async function demo(context: CliContext, flags: DemoFlags): Promise<void> {
       directory,
       clusterName: 'demo',
       entry: context.entry,
-      environment: context.environment,
+      environment: withoutSecurity(context.environment),
       serverFlags: [],
       memoryBytes: memoryPerNode(NODES, context.environment),
       restart: false,
@@ -74,11 +75,17 @@ async function demo(context: CliContext, flags: DemoFlags): Promise<void> {
   }
 }
 
+/** Removes the settings for TLS and access control, because the clients of the demonstration have no credentials. */
+function withoutSecurity(environment: CliContext['environment']): CliContext['environment'] {
+  const names = Object.keys(SECURITY_OPTIONS).map(environmentNameOf);
+  return Object.fromEntries(Object.entries(environment).filter(([name]) => !names.includes(name)));
+}
+
 async function runDemo(context: CliContext, cluster: DevCluster, jobs: number): Promise<void> {
   const { Client } = await import('../../client/index.js');
   const { Worker } = await import('../../worker/index.js');
   const { endpoints } = cluster;
-  const { leader } = await readClusterStatus(endpoints, 10_000);
+  const leader = (await cluster.leader())!;
   print(context, `Three nodes are running: ${endpoints.join(', ')}. The leader is ${leader}.`);
 
   const worker = new Worker({ endpoints, name: 'demo', concurrency: 64 });

@@ -3,13 +3,13 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { memoryPerNode } from '../../server/memory/server-memory.js';
 import { aborted } from '../../server/process-context.js';
-import { readClusterStatus } from '../cluster-status.js';
 import type { CliCommand } from '../command.js';
 import { command } from '../command.js';
 import type { CliContext } from '../context.js';
 import { print, printJson, printNotice, table } from '../context.js';
 import type { DevNode } from '../dev-cluster.js';
 import { DevCluster } from '../dev-cluster.js';
+import { type DevSecurity, devSecurity } from '../dev-security.js';
 import { wholeNumber } from '../values.js';
 
 interface DevFlags {
@@ -28,7 +28,8 @@ If this command is killed, its nodes stop too.
 
 With --json the command prints one line when the cluster is ready:
 {"ready":true,"cluster":"…","nodes":[{"id","pid","grpc","peer","http","gearman","data_dir","args"},…],"leader":"…"}
-"args" is the complete command line that restarts the node, beginning with the path of Node.js.`;
+"args" is the complete command line that restarts the node, beginning with the path of Node.js. "leader" is null if the nodes
+check their callers, for example because of --admin-token-file.`;
 
 export function devCommand(context: CliContext): CliCommand {
   return command('dev', 'Run a cluster of several nodes on this machine, for development and tests.')
@@ -72,16 +73,17 @@ async function dev(context: CliContext, flags: DevFlags, serverFlags: readonly s
     const abandon = (): void => cluster.kill();
     process.once('exit', abandon);
     try {
-      const status = await readClusterStatus(cluster.endpoints, 10_000);
+      const leader = await cluster.leader();
       if (flags.json) {
         printJson(context, {
           ready: true,
           cluster: flags.clusterName,
           nodes: cluster.nodes,
-          leader: status.leader,
+          leader,
         });
       } else {
-        print(context, welcome(flags, cluster.nodes, status.leader, temporary ? null : directory));
+        const security = devSecurity(serverFlags, context.environment);
+        print(context, welcome(flags, cluster.nodes, leader, temporary ? null : directory, security));
       }
       await aborted(context.signal);
       printNotice(context, 'stopping');
@@ -100,17 +102,19 @@ async function dev(context: CliContext, flags: DevFlags, serverFlags: readonly s
 function welcome(
   flags: DevFlags,
   nodes: readonly DevNode[],
-  leader: string,
+  leader: string | null,
   directory: string | null,
+  { scheme, clientFlags, unset }: DevSecurity,
 ): string {
   const rows = nodes.map((n) => [
     n.id,
-    n.id === leader ? 'leader' : 'follower',
+    leader === null ? 'voter' : n.id === leader ? 'leader' : 'follower',
     n.pid,
     n.grpc,
-    `http://${n.http}/metrics`,
+    `${scheme}://${n.http}/metrics`,
   ]);
-  const at = flags.basePort === 7730 ? '' : ` --endpoint ${nodes[0]!.grpc}`;
+  const at = (flags.basePort === 7730 ? '' : ` --endpoint ${nodes[0]!.grpc}`) + clientFlags;
+  const first = unset.length === 0 ? '' : `  unset ${unset.join(' ')}\n`;
   const data =
     directory === null
       ? 'Its data is in a temporary directory and is deleted at the end (--data-dir keeps it).'
@@ -122,7 +126,7 @@ ${table(['node', 'role', 'pid', 'gRPC', 'metrics'], rows)}
 
 In another terminal, try:
 
-  npx gearmesh work reverse${at} -- rev
+${first}  npx gearmesh work reverse${at} -- rev
   npx gearmesh submit reverse 'Hello World!' --wait${at}
   npx gearmesh status${at}
 

@@ -1,11 +1,12 @@
 import type { GearmeshError, QueueInfo } from '../../client/index.js';
 import { addClusterFlags, type ClusterFlags, withClient } from '../cluster-client.js';
+import { leaderlessStatus } from '../cluster-status.js';
 import type { CliCommand } from '../command.js';
 import { command } from '../command.js';
 import type { CliContext } from '../context.js';
 import { print, printJson } from '../context.js';
 import { explainJob, type Reason } from '../explain.js';
-import { counted } from '../plural.js';
+import { printable } from '../printable.js';
 import { isTerminal, timeText } from '../terminal.js';
 
 const NOTES = `With --json: {"job_id","function","state","reasons":[{"code","text"},…]}. The codes are NO_LEADER, NOT_DUE, BACKOFF,
@@ -28,8 +29,8 @@ export function explainCommand(context: CliContext): CliCommand {
     .action((id: string, flags: ClusterFlags) =>
       withClient(context, flags, async (client) => {
         const { signal } = context;
-        const { leader, nodes, answeredBy } = await client.cluster.get({ consistency: 'eventual', signal });
-        const read = { consistency: leader === '' ? 'eventual' : 'linearizable', signal } as const;
+        const leaderless = await leaderlessStatus(client, signal);
+        const read = { consistency: leaderless !== null ? 'eventual' : 'linearizable', signal } as const;
         const job = await client.get(id, read);
         // A function without a queue has neither workers nor a limit.
         const queue = await client.queues
@@ -39,9 +40,8 @@ export function explainCommand(context: CliContext): CliCommand {
             throw error;
           });
         const reasons: Reason[] = explainJob(job, queue, (moment) => sentenceTime(context, moment));
-        if (leader === '') {
-          const reachable = nodes.filter((node) => node.reachable || node.name === answeredBy).length;
-          const text = `the cluster has no leader (${reachable} of ${counted(nodes.length, 'node')} reachable): no jobs start`;
+        if (leaderless !== null) {
+          const text = `the cluster has no leader (${leaderless}): no jobs start`;
           reasons.unshift({ code: 'NO_LEADER', text });
         }
         if (flags.json) {
@@ -49,7 +49,7 @@ export function explainCommand(context: CliContext): CliCommand {
           return;
         }
         print(context, `job ${job.id} (function ${job.function}): ${job.state}`);
-        for (const { text } of reasons) print(context, `- ${text}`);
+        for (const { text } of reasons) print(context, `- ${printable(text)}`);
       }),
     );
 }

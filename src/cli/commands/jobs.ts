@@ -8,6 +8,7 @@ import type { CliContext } from '../context.js';
 import { fieldsText, print, printChunks, printJson, printNotice, table } from '../context.js';
 import { followJob, waitLimitOf } from '../follow-job.js';
 import { jobJson } from '../json-shapes.js';
+import { printable } from '../printable.js';
 import { stateText, timeText } from '../terminal.js';
 import { oneOf, someOf, wholeNumber } from '../values.js';
 import { cancelCommand, deleteCommand, retryCommand } from './job-changes.js';
@@ -94,7 +95,9 @@ function jobTable(context: CliContext, jobs: readonly JobInfo[]): string {
     job.priority,
     job.attempt,
     timeText(context, job.createdAt),
-    job.error === undefined ? '' : `${job.error.code} ${job.error.message}`.split('\n')[0]!.slice(0, 60),
+    job.error === undefined
+      ? ''
+      : printable(`${job.error.code} ${job.error.message}`.split('\n')[0]!.slice(0, 60)),
   ]);
   return table(['id', 'function', 'state', 'priority', 'attempt', 'created', 'error'], rows);
 }

@@ -6,11 +6,13 @@ import { timerMs } from '../../client/timers.js';
 import { aborted } from '../../server/process-context.js';
 import type { Job, JobContext } from '../../worker/index.js';
 import { CliError } from '../cli-error.js';
-import { addClusterFlags, type ClusterFlags, endpointsOf, namespaceOf } from '../cluster-client.js';
+import { addClusterFlags, type ClusterFlags, cliError, namespaceOf } from '../cluster-client.js';
 import type { CliCommand } from '../command.js';
 import { command } from '../command.js';
+import { connectionOf } from '../connection.js';
 import type { CliContext } from '../context.js';
 import { printNotice } from '../context.js';
+import { withoutIdentity } from '../credentials.js';
 import { type CommandResult, killCommands, type RunningCommand, runCommand } from '../run-command.js';
 import { duration, wholeNumber } from '../values.js';
 
@@ -41,7 +43,11 @@ last 4 KiB of its standard error become the error message of the job.
 
 The command has these environment variables: GEARMESH_JOB_ID, GEARMESH_FUNCTION, GEARMESH_NAMESPACE, GEARMESH_ATTEMPT and
 GEARMESH_LEASE_TOKEN. The lease token is a number that increases with each lease in the cluster: other systems can use it to reject
-writes of an older attempt.
+writes of an older attempt. The command does not inherit GEARMESH_TOKEN, GEARMESH_TOKEN_FILE, GEARMESH_CLIENT_CERT and
+GEARMESH_CLIENT_KEY. It runs as the same user as the worker, so it can still read the same files.
+
+A worker that is rejected at its start ends with exit code 6. A worker that loses its permission later prints the reason and keeps
+trying: it continues when its credential file is replaced or its role is granted again.
 
 If the job is cancelled, exceeds its run timeout or loses its lease, the command and its children get SIGTERM, and SIGKILL after
 --kill-grace. Processes that the command leaves running when it exits are stopped in the same way; the job does not wait for them.
@@ -87,9 +93,10 @@ async function runWorker(
   if (!isExecutable(commandLine[0]!, context.environment.PATH ?? '')) {
     throw new CliError('USAGE', `command not found: ${commandLine[0]}`);
   }
-  const { NonRetryableError, Worker } = await import('../../worker/index.js');
+  const { reportSessions } = await import('../session-reports.js');
+  const { GearmeshError, NonRetryableError, Worker } = await import('../../worker/index.js');
   const worker = new Worker({
-    endpoints: endpointsOf(context, flags),
+    ...connectionOf(context, flags),
     namespace: namespaceOf(context, flags),
     name: flags.name ?? hostname(),
     concurrency: flags.concurrency,
@@ -109,11 +116,7 @@ async function runWorker(
     const why = report.error === undefined ? '' : `: ${causeOf(report.error).message.split('\n')[0]}`;
     printNotice(context, `${report.jobId} attempt ${report.attempt} ${report.type}${why}`);
   });
-  worker.on('session', (report) => {
-    const why = report.error === undefined ? '' : `: ${report.error.message}`;
-    printNotice(context, `session ${report.type}${report.node === '' ? '' : ` at ${report.node}`}${why}`);
-  });
-  worker.on('error', (error) => printNotice(context, `gearmesh: ${error.message}`));
+  reportSessions(context, worker);
 
   process.once('exit', killCommands);
   printNotice(context, `working on ${fn}: ${commandLine.join(' ')} (Ctrl-C stops)`);
@@ -121,6 +124,8 @@ async function runWorker(
     await Promise.race([worker.start(), aborted(context.signal), startTimeout(flags.timeout)]);
     await aborted(context.signal);
     printNotice(context, 'stopping; running jobs may finish first');
+  } catch (error) {
+    throw error instanceof GearmeshError ? cliError(error) : error;
   } finally {
     await worker.stop();
     killCommands();
@@ -157,7 +162,7 @@ function runFor(
     args: commandLine.slice(1),
     input: job.stream(),
     environment: {
-      ...context.environment,
+      ...withoutIdentity(context.environment),
       GEARMESH_JOB_ID: job.id,
       GEARMESH_FUNCTION: job.function,
       GEARMESH_NAMESPACE: job.namespace,

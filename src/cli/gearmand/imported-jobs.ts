@@ -16,7 +16,7 @@ export async function findImportedJobs(
 ): Promise<Map<string, string>> {
   const found = new Map<string, string>();
   if (lost.size === 0) {
-    await client.cluster.get({ signal });
+    await client.queues.list({ signal });
     return found;
   }
   for (const name of functions) {

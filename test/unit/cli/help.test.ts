@@ -1,3 +1,4 @@
+import { execFileSync } from 'node:child_process';
 import { describe, expect, test } from 'vitest';
 import type { CliCommand } from '../../../src/cli/command.js';
 import { cliPage } from '../../../src/cli/docs.js';
@@ -56,6 +57,24 @@ test('the list of commands is complete', () => {
     'cluster settings',
     'cluster settings get',
     'cluster settings set',
+    'access',
+    'access secret',
+    'access token',
+    'access token create',
+    'access token rotate',
+    'access token revoke',
+    'access token list',
+    'access grant',
+    'access ungrant',
+    'access grants',
+    'access enforce',
+    'access whoami',
+    'access audit',
+    'access audit verify',
+    'whoami',
+    'certs',
+    'certs create',
+    'certs show',
     'import',
     'import gearmand',
     'bench',
@@ -147,6 +166,23 @@ test.each(['bash', 'zsh', 'fish'])('the completion for %s contains commands and 
   const { code, out } = await gearmesh(['completion', shell]);
   expect(code).toBe(0);
   for (const word of ['transfer', 'purge', 'snapshot-log-bytes', 'unique']) expect(out).toContain(word);
+});
+
+test('docs/cli.md describes common flags once, and a command that has a subcommand', () => {
+  const page = cliPage();
+  for (const text of ['| `--token-file <FILE>`', '| `-e, --endpoint', '## `gearmesh access audit`']) {
+    expect(page.split(text), text).toHaveLength(2);
+  }
+});
+
+test.each([
+  ['access token ro', 'rotate'],
+  ['access token rotate a --tok', '--token-file'],
+  ['access grant token:a sub', 'submitter'],
+])('bash completes "%s" to %s', async (words, expected) => {
+  const { out } = await gearmesh(['completion', 'bash']);
+  const ask = `COMP_WORDS=(gearmesh ${words}); COMP_CWORD=${words.split(' ').length}; _gearmesh; echo "\${COMPREPLY[@]}"`;
+  expect(execFileSync('bash', { input: out + ask, encoding: 'utf8' })).toBe(`${expected}\n`);
 });
 
 test('docs/cli.md shows defaults as users write them, and no empty ones', () => {
