@@ -97,14 +97,15 @@ describe('access in a cluster', () => {
 
   it('rule: lasting revocation - a node that installs a snapshot does not repeat its access change', async () => {
     const fixture = await SimFixture.started(9, { snapshotLogBytes: 8 * 1024, keepLogBytes: 1024 });
+    await fixture.until(() => fixture.agree());
     const { leader, follower: away } = fixture;
     const grant = grantOf('cert:a', 'worker');
     const source = away.node!.accessSource;
     const seen: unknown[] = [];
     source.onChange(() => seen.push(source.tables?.enforced));
+    for (const other of fixture.others(away)) fixture.cluster.network.cut(other.name, away.name);
     const unanswered = away.node!.access.grant(grant, ADMIN).catch((error: unknown) => error);
     await fixture.until(() => fixture.core(leader).access.grants.size === 1);
-    for (const other of fixture.others(away)) fixture.cluster.network.cut(other.name, away.name);
     await fixture.settled(leader.node!.access.ungrant(grant, ADMIN));
     await fixture.settled(leader.node!.access.setEnforced(true, ADMIN));
     for (let i = 0; i < 100; i++) await fixture.submit(leader, { payload: Buffer.alloc(4_000) });
