@@ -74,7 +74,7 @@ export const OPTIONS = {
   }),
   insecure: onOff(false, {
     section: 'Addresses',
-    help: 'Allow listen addresses other than loopback, without encryption and authentication. For trusted networks only. A node with certificates then also accepts plain text. It counts unauthorised calls but executes them, unless access control is enforced for the whole cluster ("gearmesh access enforce").',
+    help: 'Allow listen addresses other than loopback, without encryption and authentication. For trusted networks only. A node with certificates then also accepts plain text. A node with credentials counts unauthorised calls but executes them, unless access control is enforced for the whole cluster ("gearmesh access enforce").',
   }),
 
   ...SECURITY_OPTIONS,

@@ -58,7 +58,7 @@ export async function openSecurity(config: ServerConfig, clock: Clock, log: Log)
     const jwts = oidc.issuer === '' ? null : keep(await openOidc({ ...oidc, clock, log }));
     const rules = {
       insecure,
-      isConfigured: hasCredentials(values) || (insecure && files.cert !== ''),
+      isConfigured: hasCredentials(values),
       adminTokens,
       jwts,
       gearmanPrincipal: values['gearman-principal'],
