@@ -15,7 +15,7 @@ import { freePorts, RealCluster } from '../support/real-cluster.js';
 import { ENTRY, ROOT } from '../support/root.js';
 import { SecureCluster } from '../support/secure-cluster.js';
 import { ShellLine, type ShellResult } from '../support/shell.js';
-import { codeBlocks, commandExamples, shellCommands } from '../support/shell-examples.js';
+import { codeBlocks, commandExamples, section, shellCommands } from '../support/shell-examples.js';
 
 /**
  * Goal: every published example works as printed. This test runs the examples of `--help` and docs/cli.md, all commands and
@@ -359,7 +359,8 @@ describe('the examples of the command line', () => {
 });
 
 describe('README.md', () => {
-  const lines = shellCommands(README);
+  // security.test.ts runs the omitted section.
+  const lines = shellCommands(README.replace(section(README, 'A secure cluster'), ''));
 
   it('contains exactly the commands for which this test has an expectation', () => {
     expect(new Set(Object.keys(README_COMMANDS))).toEqual(new Set(lines));

@@ -55,3 +55,10 @@ export function shellCommands(markdown: string): string[] {
   }
   return [...new Set(commands)];
 }
+
+/** Returns the section of a Markdown page that has this second-level heading. */
+export function section(markdown: string, heading: string): string {
+  const found = markdown.split(/^(?=## )/m).find((part) => part.startsWith(`## ${heading}\n`));
+  if (found === undefined) throw new Error(`the page has no section "${heading}"`);
+  return found;
+}

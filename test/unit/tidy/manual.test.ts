@@ -4,7 +4,9 @@ import { describe, expect, test } from 'vitest';
 import { repository } from './source.js';
 
 const all = repository();
-const pages = all.filter(({ path }) => /^(docs\/[\w-]+|README|CONTRIBUTING|CHANGELOG)\.md$/.test(path));
+const pages = all.filter(({ path }) =>
+  /^(docs\/[\w-]+|README|CONTRIBUTING|CHANGELOG|SECURITY)\.md$/.test(path),
+);
 const paths = new Set(all.map(({ path }) => path));
 for (const { path } of all) {
   for (let folder = posix.dirname(path); folder !== '.'; folder = posix.dirname(folder)) paths.add(folder);
@@ -52,4 +54,12 @@ describe.each(pages.map(({ path, text }) => [path, text] as const))('%s', (path,
     });
     expect(dead).toEqual([]);
   });
+});
+
+test('docs/security.md quotes only messages that the code contains', () => {
+  const { text } = pages.find(({ path }) => path === 'docs/security.md')!;
+  const firstCells = text.slice(text.indexOf('\n## Messages')).match(/^\| `[^|]+/gm)!;
+  const quoted = firstCells.flatMap((cell) => [...cell.matchAll(/`([^`]+)`/g)].map((match) => match[1]!));
+  const code = all.filter(({ path }) => path.startsWith('src/'));
+  expect(quoted.filter((message) => !code.some((file) => file.text.includes(message)))).toEqual([]);
 });

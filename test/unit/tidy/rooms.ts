@@ -248,8 +248,8 @@ export const ROOMS: Readonly<Record<string, Room>> = {
   },
   'test/checker': {
     purpose: 'checks the history of clients and workers against the guarantees',
-    imports: ['base'],
-    packages: [],
+    imports: ['base', 'type state/access/types'],
+    packages: ['node:crypto'],
   },
   'test/simulator': {
     purpose: 'simulates whole clusters in virtual time, with faults; a seed determines the run',
@@ -261,6 +261,7 @@ export const ROOMS: Readonly<Record<string, Room>> = {
       'peer',
       'node',
       'node/snapshots',
+      CONTRACT,
       'access',
       'checker',
     ],
