@@ -1,6 +1,5 @@
 import { ByteReader, ByteWriter, MalformedBytesError } from '../base/bytes.js';
 import type { Calendar } from '../base/calendar.js';
-import type { BatchHead, NodeUp } from './interface.js';
 
 /**
  * Format of an entry and of a batch:
@@ -81,6 +80,24 @@ export const SPEC_FLAG = {
 
 /** Kinds of outcomes. `completeBlob`: the result is a blob. */
 export const OUTCOME = { complete: 1, fail: 2, release: 3, completeBlob: 4 } as const;
+
+/**
+ * First command of an incarnation of a node. It is sent alone, in a batch that has no batch number. A repetition with the same
+ * nonce is answered with the same incarnation.
+ */
+export interface NodeUp {
+  readonly name: string;
+  readonly nonce: number;
+  readonly grpc: string;
+  readonly http: string;
+  readonly version: string;
+}
+
+export interface BatchHead {
+  readonly incarnation: number;
+  readonly number: number;
+  readonly nodeUp: boolean;
+}
 
 /** The log contains something that this version cannot apply. The node must stop and be updated. */
 export class UnknownCommandError extends Error {

@@ -153,24 +153,6 @@ export interface BatchBuilder {
   finish(incarnation: number, batchNumber: number): Buffer;
 }
 
-/**
- * First command of an incarnation of a node. It is sent alone, in a batch that has no batch number. A repetition with the same
- * nonce is answered with the same incarnation.
- */
-export interface NodeUp {
-  readonly name: string;
-  readonly nonce: number;
-  readonly grpc: string;
-  readonly http: string;
-  readonly version: string;
-}
-
-export interface BatchHead {
-  readonly incarnation: number;
-  readonly number: number;
-  readonly nodeUp: boolean;
-}
-
 /** A running snapshot of the state at `index`. Entries can be applied meanwhile. */
 export interface SnapshotCursor {
   readonly index: number;
