@@ -4,6 +4,7 @@ import { isLoopback } from './addresses.js';
 import { ConnectError, type ConnectFailure, connectFailureOf } from './connect-error.js';
 import type { Credentials } from './credentials.js';
 import { closedError } from './errors.js';
+import { Handshakes } from './handshakes.js';
 import { timerMs } from './timers.js';
 import { TlsSettings } from './tls.js';
 
@@ -26,6 +27,12 @@ export interface PoolOptions {
  * error. The remaining 100 are reserved for short calls.
  */
 const LONG_CALLS_MAX = 900;
+
+/**
+ * Time for which a TLS connection that the server has accepted stays open after `connectTimeoutMs`, milliseconds. A busy node
+ * queues handshakes. If each attempt began at the end of that queue, hardly any would succeed.
+ */
+const HANDSHAKE_MS = 10_000;
 
 /** Options of all connections. */
 const CHANNEL_OPTIONS: ChannelOptions = {
@@ -55,6 +62,8 @@ interface Usage {
   readonly credentials: Credentials;
   /** Certificates with which the connection was opened. */
   readonly tls: TlsSettings | null;
+  /** Null without TLS. */
+  readonly handshakes: Handshakes | null;
   /** Number of open long-running calls. */
   longCalls: number;
   /** True if the link no longer offers the connection. */
@@ -101,7 +110,10 @@ export class Link {
   readonly #options: PoolOptions;
   readonly #longCallsMax: number;
   readonly #clients: Client[] = [];
+  #dialing: Promise<Client> | null = null;
+  /** Result for the present callers of `open`. It settles like `#dialing`, unless `#endWait` rejects it earlier. */
   #opening: Promise<Client> | null = null;
+  #endWait: ((error: Error) => void) | null = null;
   /** Connection that is being opened. It is not in `#clients`. */
   #connecting: Client | null = null;
   #closed = false;
@@ -133,7 +145,13 @@ export class Link {
   open(): Promise<Client> {
     const client = this.connected;
     if (client !== null) return Promise.resolve(client);
-    this.#opening ??= this.#dial().finally(() => {
+    this.#opening ??= new Promise<Client>((resolve, reject) => {
+      this.#endWait = reject;
+      this.#dialing ??= this.#dial().finally(() => {
+        this.#dialing = null;
+      });
+      this.#dialing.then(resolve, reject);
+    }).finally(() => {
       this.#opening = null;
     });
     return this.#opening;
@@ -174,15 +192,13 @@ export class Link {
     }
     if (this.#closed) throw closedError('NOT_APPLIED');
     this.#connecting = null;
-    if (failure !== null) {
-      throw new ConnectError(
-        `cannot connect to ${this.address}: ${failure.why}`,
-        failure.kind !== 'silent',
-        failure.tls,
-      );
-    }
+    if (failure !== null) throw this.#errorOf(failure);
     this.#clients.push(client);
     return client;
+  }
+
+  #errorOf({ why, kind, tls }: ConnectFailure): ConnectError {
+    return new ConnectError(`cannot connect to ${this.address}: ${why}`, kind !== 'silent', tls);
   }
 
   /** True if the endpoint answers a TLS handshake. Sends no call and no credential. */
@@ -201,8 +217,13 @@ export class Link {
       'grpc.enable_http_proxy': usesProxy(this.address),
       ...channelOptions,
     });
-    const client = new Client(this.address, transport.credentials, transport.options);
-    usages.set(client, { credentials, tls: credentials.tls, longCalls: 0, isRetired: false });
+    const handshakes = transport.credentials._isSecure() ? new Handshakes(transport.credentials) : null;
+    const client = new Client(
+      this.address,
+      handshakes?.credentials ?? transport.credentials,
+      transport.options,
+    );
+    usages.set(client, { credentials, tls: credentials.tls, handshakes, longCalls: 0, isRetired: false });
     return client;
   }
 
@@ -210,8 +231,9 @@ export class Link {
   async #connect(client: Client): Promise<ConnectFailure | null> {
     this.#connecting = client;
     const channel = client.getChannel();
-    const { connectTimeoutMs } = this.#options;
-    const until = Date.now() + timerMs(connectTimeoutMs);
+    const { connectTimeoutMs, credentials } = this.#options;
+    let until = Date.now() + timerMs(connectTimeoutMs);
+    const handshakeUntil = until + HANDSHAKE_MS;
     let failure: ConnectFailure = { kind: 'silent', why: `no answer within ${connectTimeoutMs} ms` };
     for (;;) {
       const state = channel.getConnectivityState(true);
@@ -224,7 +246,12 @@ export class Link {
       const changed = await new Promise<boolean>((resolve) => {
         channel.watchConnectivityState(state, until, (error) => resolve(error === undefined));
       });
-      if (!changed) break;
+      if (changed) continue;
+      const mayBeQueued = credentials.isEncrypted && usages.get(client)!.handshakes?.hasBegun;
+      if (!mayBeQueued || Date.now() >= handshakeUntil) break;
+      // The callers continue with the next endpoint. If they return, they wait for the same connection.
+      this.#endWait?.(this.#errorOf(failure));
+      until = Math.min(handshakeUntil, Date.now() + timerMs(connectTimeoutMs));
     }
     // The next attempt needs a new channel, because a failed one waits for its own backoff.
     client.close();

@@ -1,11 +1,13 @@
 /** The option `tls`: validation, verification of the node, and errors that name cause and cure. */
 import { once } from 'node:events';
-import { type AddressInfo, createServer } from 'node:net';
+import { type AddressInfo, createConnection, createServer, type Socket } from 'node:net';
 import { credentials, ServerCredentials } from '@grpc/grpc-js';
 import { afterAll, expect, onTestFinished, test } from 'vitest';
 import { Job, JobState } from '../../../proto/gen/gearmesh/v1/common.js';
 import { JobEventKind } from '../../../proto/gen/gearmesh/v1/job.js';
+import { Credentials } from '../../../src/client/credentials.js';
 import { Client, type ClientOptions, type TlsOptions } from '../../../src/client/index.js';
+import { Link } from '../../../src/client/link.js';
 import { Worker } from '../../../src/worker/index.js';
 import { EXPIRED, type TestCertificate, TestCertificates } from '../../support/certificates.js';
 import { ScriptedNode, unauthenticated } from './scripted-node.js';
@@ -136,4 +138,40 @@ test('a change of the certificate does not interrupt the streams of the old conn
   watch.send({ kind: JobEventKind.ENDED, jobId: 'j', state: JobState.SUCCEEDED });
   await run.result;
   expect(node.watches.size).toBe(0);
+});
+
+/** Creates a link to a port that accepts connections and does not answer, like a node with a queue of handshakes. */
+async function linkToBusyPort(): Promise<{ link: Link; sockets: Socket[] }> {
+  const sockets: Socket[] = [];
+  const server = createServer((socket) => sockets.push(socket.on('error', () => {})));
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  const endpoints = [`127.0.0.1:${(server.address() as AddressInfo).port}`];
+  const options = { endpoints, channelOptions: {}, connectTimeoutMs: 100 };
+  const link = new Link(endpoints[0]!, { ...options, credentials: new Credentials({ tls }, endpoints) });
+  onTestFinished(() => {
+    link.close();
+    server.close();
+    for (const socket of sockets) socket.destroy();
+  });
+  // On a busy machine, an attempt may end before it has sent its first message.
+  while (!sockets.at(-1)?.readableLength)
+    await expect(link.open()).rejects.toThrow('no answer within 100 ms');
+  return { link, sockets };
+}
+
+test('a handshake that outlasts connectTimeoutMs keeps its connection for later attempts', async () => {
+  const [host, port] = (await serve(good)).address.split(':');
+  const { link, sockets } = await linkToBusyPort();
+  const queued = sockets.at(-1)!;
+  await expect(link.open()).rejects.toThrow('no answer');
+  expect(sockets.at(-1) === queued).toBe(true);
+  queued.pipe(createConnection(Number(port), host).on('error', () => {})).pipe(queued);
+  await expect.poll(() => link.open().then(() => true), { timeout: 30_000 }).toBe(true);
+});
+
+test('closing a link closes a connection that waits for its handshake', async () => {
+  const { link, sockets } = await linkToBusyPort();
+  const queued = sockets.at(-1)!.resume();
+  link.close();
+  await expect.poll(() => queued.destroyed, { timeout: 30_000 }).toBe(true);
 });
