@@ -813,15 +813,14 @@ describe('gearman', () => {
     await statusIs(2, fn, 0, 0, 1_000);
     const client = await at(1);
     const handle = await client.submit('SUBMIT_JOB', fn, '', 'x');
-    const woken = await Promise.race(
-      workers.map((one) =>
-        one.expect('NOOP').then(
-          () => one,
-          () => new Promise<RawGearman>(() => {}),
-        ),
-      ),
+    // If the first woken worker misses its reservation, the job goes to another one.
+    const { woken, job } = await Promise.any(
+      workers.map(async (one) => {
+        await one.expect('NOOP');
+        return { woken: one, job: await one.work() };
+      }),
     );
-    expect(argsOf(await woken.send('GRAB_JOB').next(), 3)[0]).toBe(handle);
+    expect(job.handle).toBe(handle);
     woken.send('WORK_COMPLETE', handle, 'r');
     expect(await client.expect('WORK_COMPLETE')).toBe(`${handle}\0r`);
     for (const worker of workers) worker.end();
