@@ -57,6 +57,7 @@ import {
   findJob,
   getJob,
   listJobs,
+  listSchedules,
   onlyReadable,
   readable,
   submit,
@@ -332,12 +333,7 @@ export class GuardedApi implements NodeApi {
   }
 
   listSchedules(query: ScheduleQuery, read: ReadOptions): Promise<SchedulePage> {
-    return this.#guard.read(
-      'readJobs',
-      read,
-      () => this.#node.listSchedules(query, read),
-      ({ schedules, next }) => ({ schedules: onlyReadable(this.#guard, schedules), next }),
-    );
+    return listSchedules(this.#guard, query, read);
   }
 
   deleteSchedule(namespace: string, id: string, call: CallOptions): Promise<ChangeResult> {

@@ -10,7 +10,7 @@ import type {
 } from '../node/contract/interface.js';
 import { matches } from '../state/access/names.js';
 import { GearmeshError } from '../state/errors.js';
-import type { JobPage, JobQuery } from '../state/interface.js';
+import type { JobPage, JobQuery, SchedulePage, ScheduleQuery } from '../state/interface.js';
 import type { JobSpec, JobView } from '../state/types.js';
 import type { Guard } from './guard.js';
 import type { Permission } from './permissions.js';
@@ -111,21 +111,33 @@ export function findJob(
   );
 }
 
+/**
+ * False for a list of a foreign function or namespace. It gets no further page, because the number of empty pages would reveal
+ * the number of its items. The namespace null and the function '' mean all.
+ */
+function canMatch({ judge }: Guard, namespace: string | null, fn: string): boolean {
+  return judge.effective
+    .grantsWith('readJobs')
+    .some(
+      (grant) =>
+        (namespace === null || matches(grant.namespace, namespace)) && (fn === '' || matches(grant.fn, fn)),
+    );
+}
+
 export function listJobs(guard: Guard, query: JobQuery, read: ReadOptions): Promise<JobPage> {
-  const show = ({ jobs, next }: JobPage): JobPage => {
-    // The number of empty pages would reveal the number of jobs of a foreign function or namespace.
-    const canMatch = guard.judge.effective
-      .grantsWith('readJobs')
-      .some(
-        ({ namespace, fn }) =>
-          matches(namespace, query.namespace) && (query.function === '' || matches(fn, query.function)),
-      );
-    return {
-      jobs: onlyReadable(guard, jobs).map((job) => offerBlobs(guard, job)),
-      next: canMatch ? next : 0,
-    };
-  };
+  const show = ({ jobs, next }: JobPage): JobPage => ({
+    jobs: onlyReadable(guard, jobs).map((job) => offerBlobs(guard, job)),
+    next: canMatch(guard, query.namespace, query.function) ? next : 0,
+  });
   return guard.read('readJobs', read, () => guard.node.listJobs(query, read), show);
+}
+
+export function listSchedules(guard: Guard, query: ScheduleQuery, read: ReadOptions): Promise<SchedulePage> {
+  const show = ({ schedules, next }: SchedulePage): SchedulePage => ({
+    schedules: onlyReadable(guard, schedules),
+    next: canMatch(guard, query.namespace, '') ? next : 0,
+  });
+  return guard.read('readJobs', read, () => guard.node.listSchedules(query, read), show);
 }
 
 /** Runs a change of a job. An unknown id is not passed on, because its job may exist when the change is applied. */

@@ -17,7 +17,9 @@ const FOREIGN_REQUEST: Refusal = {
 export function leaseJobs(guard: Guard, o: LeaseRequest, call: CallOptions): Promise<readonly Assignment[]> {
   const { judge, node, activities } = guard;
   const check: Check = () => judge.checkOffer(o.namespace, o.functions);
-  const lease = (options: CallOptions): Promise<readonly Assignment[]> => node.leaseJobs(o, options);
+  const mayWork = (fn: string): boolean => judge.effective.allows('work', o.namespace, fn);
+  const lease = (options: CallOptions): Promise<readonly Assignment[]> =>
+    node.leaseJobs(o, { ...options, mayWork });
   return guard.change(check, call, async () => {
     const jobs = await (o.waitMs === 0 ? lease(call) : activities.during(check, call, lease));
     const refusal = check();

@@ -50,8 +50,8 @@ export function attachSession(guard: Guard, o: AttachSession, port: SessionPort)
 }
 
 /**
- * Stands between a session and its port, and closes the session when the caller loses one of its functions. Lease tokens need no
- * check here, because the node lets a session act only on its own leases.
+ * Stands between a session and its port, and closes the session when the caller loses one of its functions. The session's own
+ * leases need no check. For any other lease, the node calls `mayUseLease`.
  */
 class GuardedSession implements WorkerSession, SessionPort, Activity {
   readonly #guard: Guard;
@@ -205,6 +205,12 @@ class GuardedSession implements WorkerSession, SessionPort, Activity {
   closed(error: GearmeshError | null): void {
     this.#leave();
     if (this.#error === null) this.#port.closed(error);
+  }
+
+  mayUseLease(token: number): boolean {
+    const { judge } = this.#guard;
+    const refusal = judge.checkLease(token);
+    return refusal === null || !judge.record(refusal);
   }
 
   #settle(outcomes: readonly SessionOutcome[], credit: number, startNow?: boolean): Promise<OutcomeResult[]> {

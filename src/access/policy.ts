@@ -124,6 +124,7 @@ export class Policy {
     if (this.#enforced) mode = 'enforce';
     if (mode === this.#mode) return;
     if (mode === 'off' && this.#mode === null) log.debug('access.mode', { mode }, mode);
+    else if (this.#mode === 'enforce') log.warn('access.mode', { mode }, mode);
     else log.info('access.mode', { mode }, mode);
     this.#mode = mode;
   }

@@ -206,6 +206,10 @@ class StateMachine implements Core {
     return this.#state.tokens.get(token);
   }
 
+  sessionOfRequest(namespace: string, requestId: string): number {
+    return this.#state.sessions.byRequest(namespace, requestId)?.id ?? 0;
+  }
+
   isForeignLease(session: number, token: number): boolean {
     const seq = this.seqOfToken(token);
     return seq === 0 ? token > this.lastToken : holderOf(this.#state, seq) !== session;

@@ -312,6 +312,8 @@ export interface Core {
   seqOfUnique(namespace: string, uniqueKey: string, among?: (fn: string) => boolean): number;
   /** Seq of the running or reserved job with this lease, 0 if there is none. */
   seqOfToken(token: number): number;
+  /** Id of the session that the lease request with this id opened, 0 if there is none. */
+  sessionOfRequest(namespace: string, requestId: string): number;
   /** True if another session holds this lease, or may get it because the token has not been issued yet. */
   isForeignLease(session: number, token: number): boolean;
   /** Null if the job has no record. Does not decode the payload. */

@@ -22,8 +22,11 @@ export interface ReplicaAccessParts {
 export class ReplicaAccess implements AccessSource {
   readonly #parts: ReplicaAccessParts;
   #revision = 0;
-  /** The tables, and the number of their changes, for which `#revision` stands. */
-  #tables: AccessView | null = null;
+  /**
+   * The tables, and the number of their changes, for which `#revision` stands. The tables refer to the whole state, which must be
+   * freed when a snapshot replaces it, so they are held weakly.
+   */
+  #tables: WeakSet<AccessView> | null = null;
   #changes = 0;
   /** Revision at the last call of `check`. */
   #checked = 0;
@@ -48,8 +51,9 @@ export class ReplicaAccess implements AccessSource {
   get revision(): number {
     const { tables } = this;
     const changes = tables?.changes ?? 0;
-    if (tables !== this.#tables || changes !== this.#changes) {
-      this.#tables = tables;
+    const isSame = tables === null ? this.#tables === null : this.#tables?.has(tables) === true;
+    if (!isSame || changes !== this.#changes) {
+      this.#tables = tables === null ? null : new WeakSet([tables]);
       this.#changes = changes;
       this.#revision++;
     }

@@ -37,6 +37,8 @@ export class LeasePolls {
 
   async lease(o: LeaseRequest, call: CallOptions): Promise<readonly Assignment[]> {
     const { core, clock, proposals } = this.#parts;
+    // The command would move an existing session to this node.
+    this.#requirePermitted(core.sessionOfRequest(o.namespace, o.requestId), o, call);
     const opened = await change(
       proposals,
       256 + o.functions.reduce((sum, fn) => sum + fn.name.length * 3 + 16, o.worker.length * 3),
@@ -54,15 +56,12 @@ export class LeasePolls {
       true,
       // The caller has given up, so its session must not take jobs that arrive later.
       (session) => {
-        if (!this.#waiting.has(session) && this.#isRequested(session, o)) void this.#stop(session);
+        if (!this.#waiting.has(session) && this.#isPermitted(session, o, call)) void this.#stop(session);
       },
     );
     const session = opened.value;
-    if (!this.#isRequested(session, o)) {
-      throw new GearmeshError('ID_REUSED', {
-        message: 'request_id is in use by a request for other functions: use a new id for each new request',
-      });
-    }
+    // The replica may not have had the session at the first check.
+    this.#requirePermitted(session, o, call);
     const held = this.#assignments(session);
     if (held.length > 0) return this.#limitBytes(session, held, o.bytesMax);
     if (o.waitMs > 0 && !this.#closed && call.signal?.aborted !== true) {
@@ -130,12 +129,21 @@ export class LeasePolls {
   }
 
   /**
-   * False if the session has a function that the request does not name. An earlier request with the same id opened such a session,
-   * and its jobs may belong to another caller.
+   * False if the session has a function that the request does not name and the caller may not work. Another caller opened such
+   * a session with the same request id.
    */
-  #isRequested(session: number, o: LeaseRequest): boolean {
+  #isPermitted(session: number, o: LeaseRequest, call: CallOptions): boolean {
+    const known = this.#parts.core.session(session);
+    if (known === null) return true;
     const requested = new Set(o.functions.map(({ name }) => name));
-    return this.#parts.core.session(session)?.functions.every(({ name }) => requested.has(name)) ?? true;
+    return known.functions.every(({ name }) => requested.has(name) || call.mayWork?.(name) === true);
+  }
+
+  #requirePermitted(session: number, o: LeaseRequest, call: CallOptions): void {
+    if (this.#isPermitted(session, o, call)) return;
+    throw new GearmeshError('ID_REUSED', {
+      message: 'request_id is in use by a request for other functions: use a new id for each new request',
+    });
   }
 
   #join(poll: Poll): void {

@@ -4,6 +4,8 @@ export interface CallOptions {
   readonly signal?: AbortSignal;
   /** The caller, for the audit log. Only `src/access` sets it. A change without an actor is not audited. */
   readonly actor?: Actor;
+  /** For `leaseJobs`: whether the caller may work a function that only an earlier request with the same id named. Default: no. */
+  readonly mayWork?: (fn: string) => boolean;
 }
 
 export interface ReadOptions extends CallOptions {

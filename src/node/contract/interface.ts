@@ -343,6 +343,8 @@ export interface SessionPort {
   drain(reason: string): void;
   /** The session has ended. */
   closed(error: GearmeshError | null): void;
+  /** Whether the worker may use a lease of another session, or one that has not begun on this node. Default: no. */
+  mayUseLease?(token: number): boolean;
 }
 
 export interface Assignment {

@@ -47,7 +47,7 @@ export function hasEnded(core: Core, outcome: Outcome): boolean {
 
 /**
  * A session whose worker is connected to this node. Turns messages of the worker into commands, and applied changes into
- * messages. Lease tokens can be guessed, so a message about the lease of another session has no effect.
+ * messages. Lease tokens can be guessed, so a message about the lease of another session needs the consent of the port.
  */
 export class LocalSession implements WorkerSession {
   readonly id: number;
@@ -152,7 +152,7 @@ export class LocalSession implements WorkerSession {
       const placed: Outcome[] = [];
       let bytes = 64;
       for (const outcome of outcomes) {
-        if (core.isForeignLease(this.id, outcome.token)) {
+        if (this.#isForbidden(outcome.token)) {
           // No lease has the token 0, so the answer is LEASE_LOST.
           placed.push({ ...outcome, seq: 0, token: 0 });
         } else {
@@ -196,14 +196,14 @@ export class LocalSession implements WorkerSession {
 
   start(token: number): void {
     const { core, observer } = this.#parts;
-    if (core.isForeignLease(this.id, token)) return;
+    if (this.#isForbidden(token)) return;
     this.#starts?.add(token);
     if (this.#created.has(token)) observer.started(core.waitedUs(token));
   }
 
   progress(token: number, numerator: number, denominator: number, message: string): void {
     const seq = this.#parts.core.seqOfToken(token);
-    if (seq === 0 || this.#parts.core.isForeignLease(this.id, token)) return;
+    if (seq === 0 || this.#isForbidden(token)) return;
     this.#parts.liveData.progress(seq, token, numerator, denominator, message);
     const now = this.#parts.clock.monotonicMs();
     const last = this.#checkpoints.get(token);
@@ -218,7 +218,7 @@ export class LocalSession implements WorkerSession {
 
   data(token: number, first: number, chunks: readonly Uint8Array[]): void {
     const seq = this.#parts.core.seqOfToken(token);
-    if (seq === 0 || this.#parts.core.isForeignLease(this.id, token)) return;
+    if (seq === 0 || this.#isForbidden(token)) return;
     this.#parts.liveData.data(seq, token, first, chunks);
   }
 
@@ -321,6 +321,10 @@ export class LocalSession implements WorkerSession {
     if (remaining.length > 0) this.#unacknowledged.unshift({ tokens: remaining, sinceMs: before });
     if (held.length > 0)
       this.#propose(48 + held.length * 8, (builder) => builder.acks(this.id, this.epoch, held));
+  }
+
+  #isForbidden(token: number): boolean {
+    return this.#parts.core.isForeignLease(this.id, token) && this.port.mayUseLease?.(token) !== true;
   }
 
   #settled(token: number, ended: boolean): void {

@@ -19,9 +19,12 @@ const COALESCED = 2;
 
 /**
  * Creates a schedule, unless one with the same id exists, or one of the same function with the same unique key. So a client that
- * sends the command at each start creates only one schedule.
+ * sends the command at each start creates only one schedule. Only a creation is audited, so that such a client does not displace
+ * other audit records.
  */
 export function scheduleCreate(state: State, reader: ByteReader): void {
+  const { auditedCall } = state;
+  state.auditedCall = null;
   const namespace = reader.string();
   const name = reader.string();
   const calendar = readCalendar(reader);
@@ -50,6 +53,7 @@ export function scheduleCreate(state: State, reader: ByteReader): void {
     refuseLimit(state, 'schedulesMax');
   } else {
     const schedule = create(state, namespace, name, calendar, next);
+    state.auditedCall = auditedCall;
     answer(state, { value: CREATED, seq: schedule.seq });
   }
 }

@@ -4,7 +4,7 @@ import type { State } from '../state.js';
 import { answer, refuse } from './result.js';
 import { digestWith, rememberId } from './schedule-create.js';
 
-/** Deletes a schedule. The jobs that it created are not changed. */
+/** Deletes a schedule. The jobs that it created are not changed. A refusal is not audited. */
 export function scheduleDelete(state: State, reader: ByteReader): void {
   const namespace = reader.string();
   const schedule = state.schedules.byId({
@@ -14,6 +14,7 @@ export function scheduleDelete(state: State, reader: ByteReader): void {
     d: reader.u32(),
   });
   if (schedule === null || schedule.content.namespace !== namespace) {
+    state.auditedCall = null;
     refuse(state, 'NOT_FOUND');
     return;
   }

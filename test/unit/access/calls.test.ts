@@ -137,6 +137,19 @@ it('lists and searches contain only visible jobs, schedules and workers', async 
   expect(await f.settled(api.listSessions('default', LATEST))).toMatchObject([{ functions: offer('mail') }]);
 });
 
+it('the schedules of a foreign namespace have no further page', async () => {
+  const { api } = await f.caller('view', ['viewer', '*']);
+  const node = f.leader.node!;
+  for (const namespace of ['default', 'other', 'default', 'other']) {
+    await f.settled(node.createSchedule(namespace, { calendar, job: specOf(node, 'mail') }, {}));
+  }
+  const page = (namespace: string | null) =>
+    f.settled(api.listSchedules({ ...JOBS, namespace, pageSize: 1 }, LATEST));
+  expect(await page('other')).toEqual({ schedules: [], next: 0 });
+  expect((await page('default')).next).toBeGreaterThan(0);
+  expect((await page(null)).next).toBeGreaterThan(0);
+});
+
 it('the position of a page of queues is never an invisible name', async () => {
   const { api } = await f.caller('view', ['viewer', 'm*']);
   for (const fn of ['a', 'b', 'c', 'm1', 'm2', 'm3', 'x', 'y', 'z']) await f.job(fn);

@@ -159,6 +159,26 @@ describe('access in a cluster', () => {
     expect(await auditLines(fixture)).toHaveLength(1);
   });
 
+  it('audits only the schedule commands that create or delete a schedule', async () => {
+    const fixture = await SimFixture.started(6, { nodes: 1 });
+    const node = fixture.leader.node!;
+    const create = (id: string, uniqueKey: string) => {
+      const spec = scheduleOf(id);
+      return fixture.settled(node.createSchedule('ns', { ...spec, job: { ...spec.job, uniqueKey } }, ADMIN));
+    };
+    const { id } = await create(node.newJobId(), 'k');
+    expect((await create(id, 'k')).disposition).toBe('same-id');
+    expect((await create(node.newJobId(), 'k')).disposition).toBe('coalesced');
+    await expect(create(id, 'other')).rejects.toMatchObject({ code: 'ID_REUSED' });
+    const remove = () => fixture.settled(node.deleteSchedule('ns', id, ADMIN));
+    await remove();
+    await expect(remove()).rejects.toMatchObject({ code: 'NOT_FOUND' });
+    expect(node.booted!.core.access.audit.list(0, 10)).toMatchObject([
+      { action: 'schedule.create', outcome: 'OK' },
+      { action: 'schedule.delete', outcome: 'OK' },
+    ]);
+  });
+
   it('rule: remaining schedules - a withdrawal lists the existing schedules that the principal created', async () => {
     const fixture = await SimFixture.started(6, { nodes: 1 });
     const node = fixture.leader.node!;

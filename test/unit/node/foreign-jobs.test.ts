@@ -71,11 +71,15 @@ describe('the jobs of another caller', () => {
       waitMs: 0,
       durationMs: 9_000,
     };
-    const lease = (fn: string) =>
-      fixture.settled(node.leaseJobs({ ...request, functions: [asFunction(fn)] }, {}));
-    const [first] = await lease('f');
-    await expect(lease('g')).rejects.toMatchObject({ code: 'ID_REUSED' });
-    expect(await lease('f')).toMatchObject([{ token: first!.token }]);
+    const send = (fn: string) => node.leaseJobs({ ...request, functions: [asFunction(fn)] }, {});
+    const [[first], concurrent] = await fixture.settled(
+      Promise.all([send('f'), send('g').catch((error: unknown) => error)]),
+    );
+    expect(concurrent).toMatchObject({ code: 'ID_REUSED' });
+    const propose = vi.spyOn(node.engine!.proposals, 'propose');
+    await expect(fixture.settled(send('g'))).rejects.toMatchObject({ code: 'ID_REUSED' });
+    expect(propose).not.toHaveBeenCalled();
+    expect(await fixture.settled(send('f'))).toMatchObject([{ token: first!.token }]);
   });
 
   it('are not joined by a submission to another function with the same id or unique key', async () => {
