@@ -1,4 +1,4 @@
-import { Client } from '../../src/client/index.js';
+import type { Client, SecurityOptions } from '../../src/client/index.js';
 import { Worker } from '../../src/worker/index.js';
 import { type RealCluster, until } from './real-cluster.js';
 
@@ -29,8 +29,12 @@ export async function submitMany(
 }
 
 /** Starts a worker that reverses the text of the payload. */
-export async function startWorker(cluster: RealCluster, fn: string): Promise<Worker> {
-  const worker = new Worker({ endpoints: cluster.endpoints, concurrency: 64 });
+export async function startWorker(
+  cluster: RealCluster,
+  fn: string,
+  credentials: SecurityOptions = cluster.credentials,
+): Promise<Worker> {
+  const worker = new Worker({ ...credentials, endpoints: cluster.endpoints, concurrency: 64 });
   worker.handle(fn, (job) => [...job.text()].reverse().join(''));
   await worker.start();
   return worker;
@@ -39,7 +43,7 @@ export async function startWorker(cluster: RealCluster, fn: string): Promise<Wor
 /** Waits for the queues to drain. Then checks that every running node reports all of these jobs as succeeded. */
 export async function expectAllDone(cluster: RealCluster, ids: readonly string[]): Promise<void> {
   for (const node of cluster.nodes.filter((one) => one.running)) {
-    const client = new Client({ endpoints: node.grpc });
+    const client = cluster.client({ only: node.name });
     try {
       // The queues are cheap to poll. The jobs themselves are read only once.
       await until(DONE_MS, async () => {

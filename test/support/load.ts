@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from 'node:timers/promises';
 import { type Client, GearmeshError, type JobOptions } from '../../src/client/index.js';
 import { JobIdGenerator } from '../../src/client/ulid.js';
 import type { RealCluster } from './real-cluster.js';
@@ -22,15 +23,20 @@ export class Load {
   #watchers: (() => void)[] = [];
   #stopped = false;
 
-  /** Each client keeps `inFlight` submissions pending. */
-  constructor(clients: readonly Client[], fn: string, inFlight: number, options: JobOptions = {}) {
+  /** Each client keeps `inFlight` submissions pending. `pauseMs` is the time between an answer and the next submission. */
+  constructor(
+    clients: readonly Client[],
+    fn: string,
+    inFlight: number,
+    { pauseMs = 0, ...options }: JobOptions & { readonly pauseMs?: number } = {},
+  ) {
     this.#options = { resultRetentionMs: RETENTION_MS, ...options };
     for (const client of clients) {
-      for (let i = 0; i < inFlight; i++) this.#loops.push(this.#loop(client, fn));
+      for (let i = 0; i < inFlight; i++) this.#loops.push(this.#loop(client, fn, pauseMs));
     }
   }
 
-  async #loop(client: Client, fn: string): Promise<void> {
+  async #loop(client: Client, fn: string, pauseMs: number): Promise<void> {
     while (!this.#stopped) {
       const begin = performance.now();
       const id = this.#ids.next();
@@ -48,6 +54,7 @@ export class Load {
         if (!this.#stopped) this.failures.push(error as Error);
         this.refused.set(id, error as Error);
       }
+      if (pauseMs > 0) await sleep(pauseMs);
     }
   }
 

@@ -9,13 +9,29 @@ import {
 import { type CompleteJobRequest, WorkerServiceClient } from '../../proto/gen/gearmesh/v1/worker.js';
 import type { GearmeshError } from '../../src/client/index.js';
 import { errorOfCall } from '../../src/client/status.js';
+import { TlsSettings } from '../../src/client/tls.js';
+import type { TestCredentials } from './http-get.js';
+
+/** Returns the arguments for the constructor of a gRPC client. */
+export function channelOf(endpoint: string, { tls }: TestCredentials): ConstructorParameters<typeof Client> {
+  if (tls === undefined) return [endpoint, credentials.createInsecure()];
+  const transport = TlsSettings.of(tls).transport(endpoint, {});
+  return [endpoint, transport.credentials, transport.options];
+}
+
+export function headersOf({ token }: TestCredentials): Metadata {
+  const headers = new Metadata();
+  if (token !== undefined) headers.set('authorization', `Bearer ${token}`);
+  return headers;
+}
 
 /** Calls CompleteJob with a plain gRPC client. Resolves with the revision. Rejects with a GearmeshError. */
 export async function completeJob(
   endpoint: string,
   o: { jobId: string; leaseToken: number; result: string },
+  caller: TestCredentials = {},
 ): Promise<string> {
-  const client = new WorkerServiceClient(endpoint, credentials.createInsecure());
+  const client = new WorkerServiceClient(...channelOf(endpoint, caller));
   const request: CompleteJobRequest = {
     namespace: '',
     jobId: o.jobId,
@@ -27,7 +43,7 @@ export async function completeJob(
   };
   try {
     return await new Promise<string>((resolve, reject) => {
-      client.completeJob(request, (error: ServiceError | null, answer) => {
+      client.completeJob(request, headersOf(caller), (error: ServiceError | null, answer) => {
         if (error === null) resolve(answer!.revision);
         else reject(errorOfCall(error));
       });

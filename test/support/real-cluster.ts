@@ -58,6 +58,8 @@ export class RealNode {
   readonly peer: string;
   readonly http: string;
   readonly gearman: string;
+  /** Peer address that the other nodes use. */
+  readonly advertisedPeer: string;
   readonly directory: string;
   readonly logFile: string;
   /** Entry file of the program that the next `start` runs. */
@@ -76,6 +78,7 @@ export class RealNode {
     peer: string;
     http: string;
     gearman: string;
+    advertisedPeer?: string;
     directory: string;
     logFile: string;
     program: string;
@@ -88,6 +91,7 @@ export class RealNode {
     this.peer = o.peer;
     this.http = o.http;
     this.gearman = o.gearman;
+    this.advertisedPeer = o.advertisedPeer ?? o.peer;
     this.directory = o.directory;
     this.logFile = o.logFile;
     this.program = o.program;
@@ -207,7 +211,7 @@ export class RealCluster {
     const directory = mkdtempSync(join(tmpdir(), 'gearmesh-test-'));
     const places = options.addresses ?? (await freePlaces(count, options.gearmanPort));
     const peers = places.map(({ peer, advertisedPeer = peer }, i) => `n${i + 1}=${advertisedPeer}`).join(',');
-    const nodes = places.map(({ grpc, peer, http, gearman }, i) => {
+    const nodes = places.map(({ grpc, peer, http, gearman, advertisedPeer }, i) => {
       const name = `n${i + 1}`;
       const data = join(directory, name);
       const flags = ['--id', name, '--data-dir', data, '--cluster-name', 'test'];
@@ -233,6 +237,7 @@ export class RealCluster {
         peer,
         http,
         gearman,
+        advertisedPeer,
         directory: data,
         logFile: join(directory, `${name}.log`),
         program: options.program ?? ENTRY,

@@ -1,7 +1,11 @@
-import { randomBytes } from 'node:crypto';
+import { randomBytes, X509Certificate } from 'node:crypto';
+import { once } from 'node:events';
+import { connect } from 'node:tls';
 import type { CreateTokenOptions, Grant } from '../../src/client/index.js';
-import { type TestCa, TestCertificates } from './certificates.js';
+import { type TestCa, type TestCertificate, TestCertificates } from './certificates.js';
 import { RealCluster, type RealClusterOptions, type RealNode } from './real-cluster.js';
+
+const HANDSHAKE_MS = 5_000;
 
 /** A grant without its principal. */
 type Permit = Omit<Grant, 'principal'>;
@@ -48,11 +52,24 @@ export class SecureCluster {
     return new SecureCluster(cluster, certificates, await certificates.ca());
   }
 
+  /** Flags with which a `gearmesh` command connects as the administrator. */
+  get adminFlags(): string[] {
+    return ['--tls-ca', this.ca.certFile, '--token-file', this.adminTokenFile];
+  }
+
   /** Issues a certificate for the node and returns its flags for security. A further call renews the certificate in place. */
   async flagsFor(node: RealNode, spec: Parameters<TestCa['node']>[1] = {}): Promise<string[]> {
-    const listening = [node.grpc, node.peer].map((address) => address.replace(/:\d+$/, ''));
-    const hosts = [...new Set(['localhost', '127.0.0.1', ...listening])];
-    const { cert, key } = await this.ca.node(node.name, { hosts, ...spec });
+    return this.install(node, await this.issue(node, spec));
+  }
+
+  /** Issues a certificate for all hosts of the node. */
+  issue(node: RealNode, spec: Parameters<TestCa['node']>[1] = {}): Promise<TestCertificate> {
+    const own = [node.grpc, node.peer, node.advertisedPeer].map((address) => address.replace(/:\d+$/, ''));
+    return this.ca.node(node.name, { hosts: [...new Set(['localhost', '127.0.0.1', ...own])], ...spec });
+  }
+
+  /** Writes the certificate and the key to the files of the node, and returns its flags for security. */
+  install(node: RealNode, { cert, key }: TestCertificate): string[] {
     return Object.entries({
       '--tls-cert': this.certificates.write(`${node.name}.crt`, cert),
       '--tls-key': this.certificates.write(`${node.name}.key`, key),
@@ -82,5 +99,18 @@ export class SecureCluster {
   /** Kills the nodes, and removes their data and the certificates. `cluster.remove` does the same. */
   remove(): Promise<void> {
     return this.cluster.remove();
+  }
+}
+
+/** True if the port presents this certificate to a new connection. Rejects if the handshake fails. */
+export async function presents(address: string, { cert }: TestCertificate): Promise<boolean> {
+  const [host, port] = address.split(':');
+  // The comparison of the fingerprints replaces the verification.
+  const socket = connect({ host, port: Number(port), rejectUnauthorized: false });
+  try {
+    await once(socket, 'secureConnect', { signal: AbortSignal.timeout(HANDSHAKE_MS) });
+    return socket.getPeerCertificate().fingerprint256 === new X509Certificate(cert).fingerprint256;
+  } finally {
+    socket.destroy();
   }
 }
