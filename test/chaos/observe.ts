@@ -1,4 +1,4 @@
-import { Client, type JobInfo } from '../../src/client/index.js';
+import type { JobInfo } from '../../src/client/index.js';
 import { FUNCTIONS, jobOf, type Observations, seenOf } from './load/observations.js';
 import type { Stage } from './stage.js';
 
@@ -8,7 +8,7 @@ const CALL_MS = 30_000;
 /** Records the final state of the jobs on each node. A submitted job that a node does not have is recorded as absent. */
 export async function observe(stage: Pick<Stage, 'cluster'>, observations: Observations): Promise<void> {
   for (const node of stage.cluster.nodes) {
-    const client = new Client({ endpoints: node.grpc, timeoutMs: CALL_MS });
+    const client = stage.cluster.client({ only: node.name, timeoutMs: CALL_MS });
     const left = new Set(observations.submitted.keys());
     try {
       for (const fn of FUNCTIONS) {

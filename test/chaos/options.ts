@@ -1,5 +1,5 @@
 import { parseArgs } from 'node:util';
-import { ALL_FAULTS, type FaultKind, faultsOf, GROUPS } from './faults/kinds.js';
+import { ALL_FAULTS, type FaultKind, faultsOf, GROUPS, SECURITY_FAULTS } from './faults/kinds.js';
 
 export const HELP = `Runs a cluster of real processes under load and faults, and checks the history that clients and workers observed.
 
@@ -8,6 +8,7 @@ export const HELP = `Runs a cluster of real processes under load and faults, and
     npm run chaos -- --faults kill,pause,partition       only these faults: kinds or groups, see below
     npm run chaos -- --seed 7                            the same faults in the same order
     npm run chaos -- --network proxy                     inject network faults by proxies, not by packet filters
+    npm run chaos -- --plain                             without TLS and access control, and without the group security
     npm run chaos -- --json                              print the summary as one line of JSON
     npm run chaos -- --keep                              keep data, logs and history, and print their path
     npm run chaos -- --judge DIR/history.jsonl           only check a history that was kept
@@ -44,6 +45,8 @@ export interface Options {
   readonly help: boolean;
   readonly json: boolean;
   readonly keep: boolean;
+  /** True to run without TLS and access control. */
+  readonly plain: boolean;
   /** Path of a history to check; '': run a cluster. */
   readonly judge: string;
   /** Duration of the faults. */
@@ -80,14 +83,19 @@ export function readOptions(args: readonly string[], drawSeed: () => number): Op
   if (nodes === 3 && namedFaults.includes('kill-two')) {
     throw new UsageError('--faults kill-two: this fault needs five nodes; use --nodes 5');
   }
+  const excluded: readonly string[] = values.plain ? ['security', ...SECURITY_FAULTS] : [];
+  const conflict = words.find((word) => excluded.includes(word));
+  if (conflict !== undefined)
+    throw new UsageError(`--faults ${conflict}: needs TLS and access control; remove --plain`);
   return {
     help: values.help,
     json: values.json,
     keep: values.keep,
+    plain: values.plain,
     judge: values.judge ?? '',
     minutes: number('minutes', values.minutes, 0.1, 24 * 60),
     nodes,
-    faults: faults.filter((kind) => nodes === 5 || kind !== 'kill-two'),
+    faults: faults.filter((kind) => !excluded.includes(kind) && (nodes === 5 || kind !== 'kill-two')),
     namedFaults,
     seed: values.seed === undefined ? drawSeed() : number('seed', values.seed, 0, 2 ** 32 - 1),
     rate: number('rate', values.rate, 1, 2_000),
@@ -103,6 +111,7 @@ function parsed(args: readonly string[]) {
         help: { type: 'boolean', short: 'h', default: false },
         json: { type: 'boolean', default: false },
         keep: { type: 'boolean', default: false },
+        plain: { type: 'boolean', default: false },
         judge: { type: 'string' },
         minutes: { type: 'string', default: '5' },
         nodes: { type: 'string', default: '3' },

@@ -37,6 +37,7 @@ export async function run(
     machine,
     volumes,
     clocks,
+    plain: options.plain,
     random: random.fork(),
     now,
     log,
@@ -57,6 +58,7 @@ export async function run(
     const load = new Load(stage.cluster, observations, random.fork(), {
       rate: options.rate,
       hasGearman: machine.gearman,
+      security: stage.security,
     });
     let failed: Error | null = null;
     load.start().catch((error: Error) => {

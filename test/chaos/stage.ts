@@ -8,6 +8,7 @@ import { ROOT } from '../support/root.js';
 import type { Conditions, Network } from './links/conditions.js';
 import { packetNetwork, proxyNetwork } from './links/network.js';
 import { type Machine, mountVolume } from './machine.js';
+import { Security } from './security.js';
 import { SETTINGS } from './settings.js';
 
 const VOLUME_BYTES = 2 * 2 ** 30;
@@ -26,6 +27,8 @@ export class Stage {
   readonly cluster: RealCluster;
   readonly network: Network;
   readonly machine: Machine;
+  /** Null in a run without TLS and access control. */
+  readonly security: Security | null;
   /** Milliseconds since the start of the run. All times in the history use this clock. */
   readonly now: () => number;
   /** Violated guarantees that the history does not show. */
@@ -49,11 +52,12 @@ export class Stage {
     cluster: RealCluster,
     network: Network,
     machine: Machine,
-    o: { volumes: boolean; now: () => number; log: (line: string) => void },
+    o: { security: Security | null; volumes: boolean; now: () => number; log: (line: string) => void },
   ) {
     this.cluster = cluster;
     this.network = network;
     this.machine = machine;
+    this.security = o.security;
     this.now = o.now;
     this.#log = o.log;
     this.#volumes = o.volumes;
@@ -67,6 +71,8 @@ export class Stage {
     volumes: boolean;
     /** True if clocks will be changed. */
     clocks: boolean;
+    /** True to run without TLS and access control. */
+    plain: boolean;
     random: SeededRandom;
     now: () => number;
     log: (line: string) => void;
@@ -77,7 +83,7 @@ export class Stage {
     const cluster = await RealCluster.prepare({
       addresses: network.addresses,
       wrap: (name) => network.wrap(name),
-      flags: [...SETTINGS.flags, ...network.flags],
+      flags: [...SETTINGS.flags, ...(o.plain ? network.plainFlags : [])],
       nodeFlags: ['--import', PRELOAD],
       environmentOf: (name, directory) => ({
         CHAOS_SLOW_SYNC: join(directory, `${name}.slow`),
@@ -85,7 +91,8 @@ export class Stage {
         ...clockEnvironment(o.clocks ? o.machine.faketime : '', join(directory, `${name}.clock`)),
       }),
     });
-    const stage = new Stage(cluster, network.network, o.machine, o);
+    const security = o.plain ? null : await Security.prepare(cluster);
+    const stage = new Stage(cluster, network.network, o.machine, { ...o, security });
     try {
       await stage.#start();
       return stage;
@@ -108,6 +115,7 @@ export class Stage {
       node.start();
     }
     await this.cluster.ready();
+    await until(READY_MS, () => this.security?.admitLoad().then(() => true) ?? true);
     this.#updateSpans();
     this.#watch = setInterval(() => this.#checkProcesses(), CHECK_MS);
   }
@@ -166,6 +174,10 @@ export class Stage {
     this.#updateSpans();
   }
 
+  isDown(node: RealNode): boolean {
+    return this.#down.has(node);
+  }
+
   /** Starts the node if necessary and waits until it is ready. After a timeout, reports a finding and returns false. */
   async ensureReady(node: RealNode): Promise<boolean> {
     if (!node.running) node.start();
@@ -211,8 +223,14 @@ export class Stage {
     return grow([], 0);
   }
 
+  /** False after the run was interrupted or has ended. Nodes may then stay down. */
+  get isWatching(): boolean {
+    return this.#watch !== null;
+  }
+
   stopWatching(): void {
     if (this.#watch !== null) clearInterval(this.#watch);
+    this.#watch = null;
   }
 
   /**
@@ -227,6 +245,7 @@ export class Stage {
       await node.end('SIGKILL');
     }
     await this.network.close();
+    this.security?.secure.certificates.remove();
     for (const node of this.#mounted) this.#unmount(node, o.keep);
     if (!o.keep) rmSync(this.cluster.directory, { recursive: true, force: true });
   }

@@ -12,6 +12,8 @@ export interface Summary {
   readonly seed: number;
   readonly nodes: number;
   readonly network: string;
+  /** True if the cluster ran without TLS and access control. */
+  readonly plain: boolean;
   /** Duration of the faults and of the whole run, in seconds. */
   readonly faultSeconds: number;
   readonly seconds: number;
@@ -55,6 +57,7 @@ export function summaryOf(o: {
     seed: options.seed,
     nodes: options.nodes,
     network: stage.network.name,
+    plain: options.plain,
     faultSeconds: Math.round((to - from) / 1_000),
     seconds: Math.round(o.end / 1_000),
     faults: Object.fromEntries(schedule.counts),
@@ -125,6 +128,7 @@ export function formatSummary(summary: Summary, violations: readonly string[], u
     '',
     `${summary.nodes} nodes, ${summary.faultSeconds} s of faults, ${summary.seconds} s in total, --seed ${summary.seed}`,
     `network: ${summary.network}`,
+    `security: ${summary.plain ? 'none (--plain)' : 'TLS and access control'}`,
     '',
     '  fault      injected  effective',
     ...rows,

@@ -19,9 +19,9 @@ export interface Fault {
   /**
    * A lane is a sequence of faults, of which at most one is active. Faults of the lane `nodes` stop nodes, cut connections or
    * damage a disk. Because they do not overlap, a majority of the disks is always intact. Faults of the lane `beside` are milder,
-   * and run at the same time as those of the lane `nodes`.
+   * and run at the same time as those of the lane `nodes`. So do the faults of the lane `security`, which change credentials.
    */
-  readonly lane: 'nodes' | 'beside';
+  readonly lane: 'nodes' | 'beside' | 'security';
   /** Reason why the fault is not possible on this machine; '' if it is possible. */
   unavailableReason(machine: Machine): string;
   /** Injects the fault. Returns null if it cannot be applied at the moment. */

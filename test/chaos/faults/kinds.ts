@@ -1,3 +1,6 @@
+/** Faults that need TLS and access control. */
+export const SECURITY_FAULTS = ['revoke-token', 'rotate-token', 'renew-cert'] as const;
+
 /** All faults, by the names that `--faults` and the summary use. docs/reliability.md describes them. */
 export const ALL_FAULTS = [
   'kill',
@@ -17,6 +20,7 @@ export const ALL_FAULTS = [
   'full-disk',
   'bit-flip',
   'wipe',
+  ...SECURITY_FAULTS,
 ] as const;
 export type FaultKind = (typeof ALL_FAULTS)[number];
 
@@ -27,6 +31,7 @@ export const GROUPS: Readonly<Record<string, readonly FaultKind[]>> = {
   network: ['cut-one', 'cut-one-way', 'cut-halves', 'cut-leader', 'delay', 'loss'],
   disk: ['slow-disk', 'full-disk', 'bit-flip', 'wipe'],
   membership: ['wipe', 'transfer'],
+  security: SECURITY_FAULTS,
 };
 
 /** Returns the selected kinds in the order of `ALL_FAULTS`, or an error message if a name is unknown. */
@@ -36,7 +41,7 @@ export function faultsOf(words: readonly string[]): FaultKind[] | string {
     const kind = ALL_FAULTS.find((one) => one === word);
     const kinds = GROUPS[word] ?? (kind === undefined ? [] : [kind]);
     if (kinds.length === 0) {
-      return `--faults ${word}: unknown fault; use any of ${[...ALL_FAULTS, 'partition', 'network', 'disk', 'membership'].join(', ')}`;
+      return `--faults ${word}: unknown fault; use any of ${[...new Set([...ALL_FAULTS, ...Object.keys(GROUPS)])].join(', ')}`;
     }
     for (const one of kinds) wanted.add(one);
   }

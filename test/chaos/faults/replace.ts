@@ -15,12 +15,13 @@ const RETRY_MS = 500;
  */
 export async function replace(stage: Stage, node: RealNode): Promise<boolean> {
   const end = stage.now() + TIMEOUT_MS;
+  const credentials = stage.security?.secure.adminFlags ?? [];
   let last = '';
   while (stage.now() < end) {
     const endpoints = stage.cluster.nodes.filter((one) => one !== node).map((one) => one.grpc);
     const child = spawn(
       process.execPath,
-      [ENTRY, 'cluster', 'replace', node.name, '--endpoint', endpoints.join(',')],
+      [ENTRY, 'cluster', 'replace', node.name, '--endpoint', endpoints.join(','), ...credentials],
       { stdio: ['ignore', 'pipe', 'pipe'] },
     );
     const timeout = setTimeout(() => child.kill('SIGKILL'), COMMAND_TIMEOUT_MS);

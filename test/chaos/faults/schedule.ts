@@ -4,6 +4,7 @@ import { type Options, UsageError } from '../options.js';
 import type { Stage } from '../stage.js';
 import { Stoppable } from '../stoppable.js';
 import { CLOCK } from './clock.js';
+import { CREDENTIAL_FAULTS } from './credentials.js';
 import { DISK_FAULTS } from './disk.js';
 import { type Fault, shuffled } from './fault.js';
 import { KILLS } from './kill.js';
@@ -20,9 +21,12 @@ const FAULTS: readonly Fault[] = [
   ...NETWORK_FAULTS,
   CLOCK,
   ...DISK_FAULTS,
+  ...CREDENTIAL_FAULTS,
 ];
 /** Time between two faults of a lane, so that some faults hit a healthy cluster. */
 const REST_MS = [200, 2_500] as const;
+/** The same for the lane `security`. It is longer, because a withdrawn token ends the sessions of all SDK workers. */
+const SECURITY_REST_MS = [4_000, 12_000] as const;
 
 /** Throws a `UsageError` if `--faults` names a kind that this machine cannot inject. */
 export function checkNamedFaults({ namedFaults }: Options, machine: Machine): void {
@@ -41,8 +45,9 @@ export interface Count {
 }
 
 /**
- * Injects faults in two parallel lanes, in each lane one after the other. A lane goes through all its kinds in a random order,
+ * Injects faults in three parallel lanes, in each lane one after the other. A lane goes through all its kinds in a random order,
  * then again in a new order. The seed determines the order and the durations. The exact times also depend on the machine.
+ * The lane `security` keeps the order of `ALL_FAULTS`, so that even a short run has a revocation.
  */
 export class FaultSchedule {
   readonly counts = new Map<FaultKind, Count>();
@@ -81,7 +86,7 @@ export class FaultSchedule {
   /** Injects faults for `ms` milliseconds or until `end` is called. Resolves once all faults have healed. */
   async run(ms: number): Promise<void> {
     const timer = setTimeout(() => this.end(), ms);
-    await Promise.all([this.#lane('nodes'), this.#lane('beside')]);
+    await Promise.all([this.#lane('nodes'), this.#lane('beside'), this.#lane('security')]);
     clearTimeout(timer);
   }
 
@@ -92,9 +97,10 @@ export class FaultSchedule {
   async #lane(lane: Fault['lane']): Promise<void> {
     const random = this.#random.fork();
     const faults = this.#usable.filter((fault) => fault.lane === lane);
+    const [restMinMs, restMaxMs] = lane === 'security' ? SECURITY_REST_MS : REST_MS;
     while (faults.length > 0 && !this.#isEnded) {
-      for (const fault of shuffled(faults, random)) {
-        await this.#stopSignal.sleep(random.between(...REST_MS));
+      for (const fault of lane === 'security' ? faults : shuffled(faults, random)) {
+        await this.#stopSignal.sleep(random.between(restMinMs, restMaxMs));
         if (this.#isEnded) return;
         await this.#inject(fault, random.fork());
       }

@@ -18,8 +18,8 @@ export interface NodeNetwork {
   readonly wrap: (name: string) => readonly string[];
   /** Local address for the node's connections; '' if none has to be set. */
   readonly dialFrom: (name: string) => string;
-  /** Flags for every node. */
-  readonly flags: readonly string[];
+  /** Flags for every node of a cluster without TLS. */
+  readonly plainFlags: readonly string[];
 }
 
 /** Creates a network namespace for each node, in which a filter drops packets. Proxies add delays. */
@@ -63,7 +63,7 @@ export async function packetNetwork(names: readonly string[], random: SeededRand
     addresses,
     wrap: (name) => ['nsenter', `--net=/run/netns/${namespaceOf(name)}`],
     dialFrom: () => '',
-    flags: ['--insecure'],
+    plainFlags: ['--insecure'],
   };
 }
 
@@ -104,6 +104,6 @@ export async function proxyNetwork(names: readonly string[], random: SeededRando
     addresses,
     wrap: () => [],
     dialFrom: sourceOf,
-    flags: [],
+    plainFlags: [],
   };
 }

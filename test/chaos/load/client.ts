@@ -7,6 +7,7 @@ import {
 } from '../../../src/client/index.js';
 import { JobIdGenerator } from '../../../src/client/ulid.js';
 import type { SeededRandom } from '../../simulator/random.js';
+import { type CredentialSource, sdkOptions } from '../security.js';
 import { Stoppable } from '../stoppable.js';
 import { FUNCTIONS, type Observations, payloadOf, recordedText, seenOf, submitted } from './observations.js';
 import { follow } from './watch.js';
@@ -43,6 +44,7 @@ export interface ClientPlace {
   /** Node that the client uses; '': any. */
   readonly node: string;
   readonly endpoints: readonly string[];
+  readonly credentials: CredentialSource;
   /** gRPC addresses of all nodes, for reads and watches on any of them. */
   readonly nodes: readonly { readonly name: string; readonly grpc: string }[];
 }
@@ -69,9 +71,10 @@ export class LoadClient {
     this.#place = place;
     this.#observations = observations;
     this.#random = random;
-    this.#client = new Client({ endpoints: place.endpoints, timeoutMs: CALL_MS });
+    const options = { ...sdkOptions(place.credentials), timeoutMs: CALL_MS };
+    this.#client = new Client({ ...options, endpoints: place.endpoints });
     this.#readers = new Map(
-      place.nodes.map(({ name, grpc }) => [name, new Client({ endpoints: grpc, timeoutMs: CALL_MS })]),
+      place.nodes.map(({ name, grpc }) => [name, new Client({ ...options, endpoints: grpc })]),
     );
   }
 
@@ -285,6 +288,7 @@ export class LoadClient {
     const watch = `${this.#place.name}/watch/${this.#count++}`;
     await follow({
       endpoint: grpc,
+      credentials: this.#place.credentials(),
       node: name,
       job,
       watch,

@@ -1,5 +1,6 @@
 import type { SeededRandom } from '../../simulator/random.js';
 import type { RealCluster } from '../../support/real-cluster.js';
+import type { CredentialSource, Security } from '../security.js';
 import { LoadClient } from './client.js';
 import { GearmanClient, GearmanWorker } from './gearman.js';
 import type { Observations } from './observations.js';
@@ -29,10 +30,12 @@ export class Load {
     cluster: RealCluster,
     observations: Observations,
     random: SeededRandom,
-    o: { rate: number; hasGearman: boolean },
+    o: { rate: number; hasGearman: boolean; security?: Security | null },
   ) {
     this.#rate = o.rate;
     const { nodes } = cluster;
+    const ofClients: CredentialSource = () => o.security?.credentialsOf('clients') ?? {};
+    const ofWorkers: CredentialSource = () => o.security?.credentialsOf('workers') ?? {};
     const all = nodes.map((node) => node.grpc);
     const single = nodes.map(({ name, grpc }) => ({
       name: `client-${name}`,
@@ -41,10 +44,12 @@ export class Load {
       nodes,
     }));
     const any = nodes.map(({ name }) => ({ name: `client-any-${name}`, node: '', endpoints: all, nodes }));
-    this.#clients = [...single, ...any].map((place) => new LoadClient(place, observations, random.fork()));
+    this.#clients = [...single, ...any].map(
+      (place) => new LoadClient({ ...place, credentials: ofClients }, observations, random.fork()),
+    );
     this.#workers = Array.from(
       { length: WORKERS },
-      (_, i) => new LoadWorker(`worker-${i + 1}`, nodes, observations, random.fork()),
+      (_, i) => new LoadWorker(`worker-${i + 1}`, nodes, ofWorkers, observations, random.fork()),
     );
     this.#gearmanClients = nodes.map(
       (node) => new GearmanClient(`gearman-${node.name}`, node, observations, random.fork(), o.hasGearman),

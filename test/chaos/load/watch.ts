@@ -1,7 +1,9 @@
-import { Client, credentials, Metadata, type ServiceError } from '@grpc/grpc-js';
+import { Client, type ServiceError } from '@grpc/grpc-js';
 import { type JobEvent, JobEventKind, JobServiceService } from '../../../proto/gen/gearmesh/v1/job.js';
 import { fromState } from '../../../src/client/convert.js';
 import type { SeenState, Watched } from '../../checker/index.js';
+import type { TestCredentials } from '../../support/http-get.js';
+import { channelOf, headersOf } from '../../support/raw.js';
 import { type Observations, recordedText } from './observations.js';
 
 /** Time limit of a watch, in milliseconds. It is long because a fault may stop the node for some time. */
@@ -20,6 +22,7 @@ const ENDS: ReadonlySet<SeenState> = new Set(['succeeded', 'failed', 'cancelled'
 
 export interface WatchTarget {
   readonly endpoint: string;
+  readonly credentials: TestCredentials;
   readonly node: string;
   readonly job: string;
   readonly watch: string;
@@ -31,8 +34,16 @@ export interface WatchTarget {
  * Watches a job at one node as a plain gRPC client. The SDK is not used, because it would fail over to another node, and the
  * history attributes all events of the watch to this node.
  */
-export function follow({ endpoint, node, job, watch, observations, signal }: WatchTarget): Promise<void> {
-  const client = new Client(endpoint, credentials.createInsecure());
+export function follow({
+  endpoint,
+  credentials,
+  node,
+  job,
+  watch,
+  observations,
+  signal,
+}: WatchTarget): Promise<void> {
+  const client = new Client(...channelOf(endpoint, credentials));
   const { path, requestSerialize, responseDeserialize } = JobServiceService.watchJob;
   const request = { namespace: '', jobId: job, consistency: 0, minRevision: '' };
   const stream = client.makeServerStreamRequest(
@@ -40,7 +51,7 @@ export function follow({ endpoint, node, job, watch, observations, signal }: Wat
     requestSerialize,
     responseDeserialize,
     request,
-    new Metadata(),
+    headersOf(credentials),
     { deadline: Date.now() + WATCH_MS },
   );
   const note = (event: Watched['event'], seen: Watched['seen']): void => {

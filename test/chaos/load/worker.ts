@@ -9,6 +9,7 @@ import {
 } from '../../../src/worker/index.js';
 import type { SeededRandom } from '../../simulator/random.js';
 import { completeJob } from '../../support/raw.js';
+import { type CredentialSource, sdkOptions } from '../security.js';
 import { Stoppable } from '../stoppable.js';
 import { FUNCTIONS, jobOf, type Observations, recordedText } from './observations.js';
 import { ResettableProxy } from './resettable-proxy.js';
@@ -37,6 +38,7 @@ interface PendingOutcome {
 export class LoadWorker {
   readonly #name: string;
   readonly #nodes: readonly { readonly name: string; readonly grpc: string }[];
+  readonly #credentials: CredentialSource;
   readonly #observations: Observations;
   readonly #random: SeededRandom;
   readonly #stopSignal = new Stoppable();
@@ -47,11 +49,13 @@ export class LoadWorker {
   constructor(
     name: string,
     nodes: readonly { readonly name: string; readonly grpc: string }[],
+    credentials: CredentialSource,
     observations: Observations,
     random: SeededRandom,
   ) {
     this.#name = name;
     this.#nodes = nodes;
+    this.#credentials = credentials;
     this.#observations = observations;
     this.#random = random;
   }
@@ -75,6 +79,7 @@ export class LoadWorker {
     const worker = new WorkerRun(
       name,
       proxies,
+      this.#credentials,
       this.#observations,
       this.#random.fork(),
       () => this.#isReliable,
@@ -82,6 +87,7 @@ export class LoadWorker {
     void worker.start();
     for (;;) {
       await this.#stopSignal.sleep(this.#random.between(...UNTIL_EVENT_MS));
+      if (worker.isRefused) return worker.stop(0);
       if (this.#stopSignal.isEnded || this.#isReliable) break;
       // The worker loses all connections (50 %), dies (20 %), stops (20 %) or continues undisturbed (10 %).
       const dice = this.#random.below(10);
@@ -106,12 +112,15 @@ export class LoadWorker {
 
 /** One worker from its first connection to its end. */
 class WorkerRun {
+  /** True if the worker could not start, because its token was rotated and the new secret was not known yet. */
+  isRefused = false;
   readonly #name: string;
   readonly #proxies: readonly {
     readonly node: string;
     readonly grpc: string;
     readonly proxy: ResettableProxy;
   }[];
+  readonly #credentials: CredentialSource;
   readonly #observations: Observations;
   readonly #random: SeededRandom;
   readonly #isReliable: () => boolean;
@@ -123,26 +132,31 @@ class WorkerRun {
   /** Time at which the worker began to stop; 0 before that. The history uses it as the start time of each release. */
   #stopBeganAt = 0;
   #dead = false;
+  /** True from the rejection of the token until the next session. The SDK may then give up leases before they have ended. */
+  #hasLostAccess = false;
   /** Time at which the worker lost its connection; null while it is connected. */
   #disconnectedAt: number | null = null;
 
   constructor(
     name: string,
     proxies: readonly { readonly node: string; readonly grpc: string; readonly proxy: ResettableProxy }[],
+    credentials: CredentialSource,
     observations: Observations,
     random: SeededRandom,
     isReliable: () => boolean,
   ) {
     this.#name = name;
     this.#proxies = proxies;
+    this.#credentials = credentials;
     this.#observations = observations;
     this.#random = random;
     this.#isReliable = isReliable;
     const endpoints = proxies.map(({ proxy }) => proxy.address);
-    this.#worker = new Worker({ endpoints, concurrency: CONCURRENCY, name });
+    this.#worker = new Worker({ ...sdkOptions(credentials), endpoints, concurrency: CONCURRENCY, name });
     for (const fn of FUNCTIONS) this.#worker.handle(fn, (job, ctx) => this.#handle(job, ctx));
     this.#worker.on('job', (report) => this.#handleReport(report));
     this.#worker.on('session', (report) => {
+      this.#hasLostAccess = report.error instanceof GearmeshError && report.error.code === 'UNAUTHENTICATED';
       if (report.type === 'disconnected') {
         this.#disconnectedAt ??= this.#observations.now();
         this.#recordInterruption();
@@ -157,8 +171,10 @@ class WorkerRun {
 
   start(): Promise<void> {
     return this.#worker.start().catch((error: unknown) => {
-      // The worker was stopped before it connected to a node.
-      if (!(error instanceof GearmeshError) || error.reason !== 'CLOSED') throw error;
+      if (!(error instanceof GearmeshError)) throw error;
+      this.isRefused = error.code === 'UNAUTHENTICATED';
+      // CLOSED: the worker was stopped before it connected to a node.
+      if (!this.isRefused && error.reason !== 'CLOSED') throw error;
     });
   }
 
@@ -231,7 +247,10 @@ class WorkerRun {
   async #completeElsewhere(id: string, job: string, token: number, result: string): Promise<void> {
     const { node, grpc } = this.#random.pick(this.#proxies);
     const begin = this.#observations.now();
-    const failed = await within(4_000, completeJob(grpc, { jobId: id, leaseToken: token, result })).then(
+    const failed = await within(
+      4_000,
+      completeJob(grpc, { jobId: id, leaseToken: token, result }, this.#credentials()),
+    ).then(
       () => null,
       (error: unknown) => error,
     );
@@ -260,7 +279,7 @@ class WorkerRun {
       return;
     }
     if (pending === undefined) {
-      if (!isAssumed(report)) this.#recordLostLease(leaseToken);
+      if (!isAssumed(report) && !this.#hasLostAccess) this.#recordLostLease(leaseToken);
       return;
     }
     this.#recordOutcome(leaseToken, pending, report.type === 'lost' ? leaseLost(report) : null);
@@ -334,7 +353,7 @@ function abortedBy(ctx: JobContext): string {
 
 /** True if the worker only assumes that its lease has ended, because it had no contact with the cluster for too long. */
 function isAssumed(report: JobReport): boolean {
-  return report.error?.message.startsWith('no contact') === true;
+  return report.error?.message.includes('for longer than the cluster keeps a session') === true;
 }
 
 function leaseLost(report: JobReport): GearmeshError {

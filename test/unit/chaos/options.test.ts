@@ -43,6 +43,18 @@ describe('the command line of the chaos runs', () => {
     expect(() => read(...args)).toThrow(UsageError);
   });
 
+  it('runs with security and its faults, unless --plain is set', () => {
+    const [secure, plain] = [read(), read('--plain')];
+    expect([secure.plain, plain.plain]).toEqual([false, true]);
+    expect(secure.faults).toEqual([...plain.faults, 'revoke-token', 'rotate-token', 'renew-cert']);
+  });
+
+  it.each(['security', 'revoke-token'])('rejects --plain with --faults %s', (name) => {
+    expect(() => read('--plain', '--faults', `pause,${name}`)).toThrow(
+      `--faults ${name}: needs TLS and access control; remove --plain`,
+    );
+  });
+
   it('lists every kind of fault in its help', () => {
     for (const kind of ALL_FAULTS) expect(HELP).toContain(kind);
   });
