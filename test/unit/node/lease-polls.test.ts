@@ -25,6 +25,7 @@ describe('a call that leases jobs without a stream', () => {
     failing = false;
     answers = [];
     const core = {
+      sessionOfRequest: () => 0,
       heldTokens: () => held,
       seqOfToken: (token: number) => token,
       assignedJob: (seq: number) => job({ seq, token: seq, state: 'running', runTimeoutMs: 0 }),
