@@ -1,6 +1,7 @@
 # Image of a node. It adds only the bundled program to the base image of Node.js.
 #   docker build -f deploy/Dockerfile -t gearmesh .          (in the root of the repository)
 #   docker run -p 127.0.0.1:7730:7730 -v gearmesh:/data gearmesh server --insecure
+# The second command starts a node without TLS and authentication. deploy/compose.yaml starts a cluster with both.
 # scripts/check-image.mjs executes this file without a container engine. The script supports only the instructions used here.
 # Active LTS release of Node.js, the same as in .ci/node. .ci/run also runs the unit tests with it.
 ARG NODE_IMAGE=node:26-bookworm-slim
@@ -24,7 +25,8 @@ COPY --from=build /src/build/bundle /opt/gearmesh
 COPY --from=build --chown=10001:10001 /src/data /data
 # gRPC and HTTP listen on all addresses, because clients and probes connect from outside the container. The peer port is on
 # loopback by default, so that a single node needs no further settings; a cluster must set it. Addresses beyond loopback require
-# --insecure, because there is no encryption. The image does not set this flag: that is the operator's decision.
+# a certificate and a way to authenticate callers (docs/security.md), or --insecure. The image contains no key and no token: mount
+# a folder with files that the user 10001 can read.
 ENV NODE_ENV=production \
     GEARMESH_DATA_DIR=/data/gearmesh \
     GEARMESH_LISTEN_GRPC=0.0.0.0:7730 \
@@ -34,6 +36,7 @@ WORKDIR /data
 VOLUME /data
 # gRPC, other nodes, HTTP (metrics and probes), Gearman
 EXPOSE 7730 7731 7732 4730
+# The probes answer in plain text and without a credential, also at a port with TLS.
 HEALTHCHECK --interval=10s --timeout=5s --start-period=30s --retries=3 \
   CMD ["node", "-e", "fetch('http://127.0.0.1:' + process.env.GEARMESH_LISTEN_HTTP.split(':').pop() + '/livez').then((answer) => process.exit(answer.ok ? 0 : 1), () => process.exit(1))"]
 # The program is started without a shell, so that signals reach the node, and its exit code reaches the container runtime. The

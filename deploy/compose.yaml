@@ -1,51 +1,112 @@
-# Three nodes with Prometheus and Grafana, for tests on one machine:
+# Three nodes with TLS and access control, Prometheus and Grafana, for tests on one machine. In the root of the repository:
+#   gearmesh certs create deploy/secrets --node nodes=n0,n1,n2 --client prometheus
+#   gearmesh access secret deploy/secrets/admin.token
 #   docker compose -f deploy/compose.yaml up --build
+# To run commands as the administrator:
+#   export GEARMESH_TLS_CA=deploy/secrets/ca.crt GEARMESH_TOKEN_FILE=deploy/secrets/admin.token
 # gRPC: localhost:7730, :7740, :7750. Give clients all three addresses, so that they continue when a node stops.
 # Metrics and probes: localhost:7732, :7742, :7752. Prometheus: localhost:9090. Grafana: localhost:3000.
-# There is no encryption and no authentication. The ports are therefore published only on loopback, and no other containers
-# may use this network.
+# Prometheus and Grafana have no login, so the ports are published only on loopback.
 name: gearmesh
 
-x-node: &node
+x-program: &program
   image: gearmesh:0.2.0-dev
   build:
     context: ..
     dockerfile: deploy/Dockerfile
+  read_only: true
+  cap_drop: [ALL]
+  security_opt: ["no-new-privileges:true"]
+
+x-with-secrets: &with-secrets
+  depends_on:
+    copy-secrets: { condition: service_completed_successfully }
+
+# Commands in a container, for example with "docker compose exec", run as the administrator.
+x-administrator: &administrator
+  GEARMESH_TLS_CA: /run/gearmesh/ca.crt
+  GEARMESH_TOKEN_FILE: /run/gearmesh/admin.token
+
+x-node: &node
+  <<: [*program, *with-secrets]
   command:
     - server
     - --id-from-hostname
     - --peers-template=n{i}:7731
     - --replicas=3
     - --listen-peer=0.0.0.0:7731
-    - --insecure
+    - --tls-cert=/run/gearmesh/nodes.crt
+    - --tls-key=/run/gearmesh/nodes.key
+    - --tls-peer-ca=/run/gearmesh/ca.crt
+    - --tls-client-ca=/run/gearmesh/ca.crt
+    - --admin-token-file=/run/gearmesh/admin.token
+  environment: *administrator
   restart: unless-stopped
   # Longer than drain-timeout-ms (20 s), so that an orderly stop is never interrupted.
   stop_grace_period: 45s
   # The node divides this memory between jobs and heap. It needs at least 384m.
   mem_limit: 1g
-  read_only: true
-  cap_drop: [ALL]
-  security_opt: ["no-new-privileges:true"]
 
 services:
+  # Only their owner can read the keys and the token on the host, and the containers run as other users. This service gives
+  # each user a copy of the files that it needs. The key of the CA is not copied. After a change of the files:
+  #   docker compose -f deploy/compose.yaml run --rm copy-secrets
+  copy-secrets:
+    <<: *program
+    user: "0:0"
+    cap_add: [CHOWN, DAC_OVERRIDE, FOWNER]
+    network_mode: none
+    healthcheck: { disable: true }
+    entrypoint: [sh, -ec]
+    command:
+      - |
+        cd /from-host
+        install -C -o 10001 -m 400 ca.crt nodes.crt nodes.key admin.token /for-nodes
+        install -C -o 65534 -m 400 ca.crt prometheus.crt prometheus.key /for-prometheus
+    volumes:
+      # If this folder is missing, run the commands at the top. Docker must not create it, because it would belong to root.
+      - {
+          type: bind,
+          source: ./secrets,
+          target: /from-host,
+          read_only: true,
+          bind: { create_host_path: false },
+        }
+      - node-secrets:/for-nodes
+      - prometheus-secrets:/for-prometheus
+
   n0:
     <<: *node
     hostname: n0
-    volumes: ["n0:/data"]
+    volumes: ["n0:/data", "node-secrets:/run/gearmesh:ro"]
     ports: ["127.0.0.1:7730:7730", "127.0.0.1:7732:7732"]
   n1:
     <<: *node
     hostname: n1
-    volumes: ["n1:/data"]
+    volumes: ["n1:/data", "node-secrets:/run/gearmesh:ro"]
     ports: ["127.0.0.1:7740:7730", "127.0.0.1:7742:7732"]
   n2:
     <<: *node
     hostname: n2
-    volumes: ["n2:/data"]
+    volumes: ["n2:/data", "node-secrets:/run/gearmesh:ro"]
     ports: ["127.0.0.1:7750:7730", "127.0.0.1:7752:7732"]
 
+  # Permits Prometheus to read the metrics. With volumes of release 0.1.0, the command fails and is repeated until the feature
+  # level is raised: after an hour, or by "gearmesh cluster upgrade".
+  grant-prometheus:
+    <<: [*program, *with-secrets]
+    command: [access, grant, "cert:prometheus", viewer, "--namespace=*", --timeout=2min]
+    environment:
+      <<: *administrator
+      GEARMESH_ENDPOINT: n0:7730,n1:7730,n2:7730
+    restart: on-failure
+    healthcheck: { disable: true }
+    volumes: ["node-secrets:/run/gearmesh:ro"]
+
   prometheus:
+    <<: *with-secrets
     image: prom/prometheus:v3.5.0
+    user: "65534:65534"
     command:
       - --config.file=/etc/prometheus/prometheus.yml
       - --storage.tsdb.path=/prometheus
@@ -54,6 +115,7 @@ services:
     volumes:
       - ./prometheus.yml:/etc/prometheus/prometheus.yml:ro
       - ./prometheus-rules.yml:/etc/prometheus/prometheus-rules.yml:ro
+      - prometheus-secrets:/etc/prometheus/secrets:ro
       - prometheus:/prometheus
     ports: ["127.0.0.1:9090:9090"]
 
@@ -78,5 +140,7 @@ volumes:
   n0: {}
   n1: {}
   n2: {}
+  node-secrets: {}
+  prometheus-secrets: {}
   prometheus: {}
   grafana: {}

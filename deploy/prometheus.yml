@@ -13,6 +13,13 @@ scrape_configs:
   - job_name: gearmesh
     # Keeps the label "namespace" of the metrics, which is the namespace of jobs, even if the target has the same label.
     honor_labels: true
+    scheme: https
+    # The client certificate needs the role viewer for all namespaces. For an API token, set authorization.credentials_file
+    # instead of cert_file and key_file. The paths are relative to this file.
+    tls_config:
+      ca_file: secrets/ca.crt
+      cert_file: secrets/prometheus.crt
+      key_file: secrets/prometheus.key
     static_configs:
       - targets: ["n0:7732", "n1:7732", "n2:7732"]
     relabel_configs:

@@ -109,7 +109,7 @@ async function checkRunningNode(folder) {
   const refused = await finish(folder, [...image.entrypoint, ...image.cmd], environment);
   expect(
     refused.code !== 0 && refused.output.includes('--insecure'),
-    'the node does not start without --insecure',
+    'the node does not start without a certificate or --insecure',
   );
 
   const node = follow(folder.start([...image.entrypoint, ...image.cmd, '--insecure'], environment));

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
 import { loadServerConfig, OPTIONS } from '../../../src/config/index.js';
+import { compose, mountsOf, PREPARATIONS } from '../../support/compose.js';
 import { ROOT } from '../../support/root.js';
 import { parseDockerfile, textOf } from './scripts.js';
 
@@ -81,7 +82,7 @@ describe('deploy/Dockerfile', () => {
     expect(build.steps.map((step) => step.text)).toContain('npm ci --ignore-scripts');
   });
 
-  it('sets only existing settings, and listens on non-loopback addresses only with --insecure', () => {
+  it('sets only existing settings, and needs --insecure to listen beyond loopback without TLS', () => {
     const load = (insecure: boolean) =>
       loadServerConfig({ flags: { insecure }, environment: image.env }, 'host');
     expect(() => load(false)).toThrow('--insecure');
@@ -92,26 +93,9 @@ describe('deploy/Dockerfile', () => {
   });
 });
 
-interface Compose {
-  readonly services: Readonly<
-    Record<
-      string,
-      {
-        command: string[];
-        hostname?: string;
-        stop_grace_period?: string;
-        read_only?: boolean;
-        volumes: string[];
-        ports: string[];
-      }
-    >
-  >;
-  readonly volumes: Readonly<Record<string, unknown>>;
-}
-
 describe('deploy/compose.yaml', () => {
-  const compose = parse(textOf('deploy/compose.yaml'), { merge: true }) as Compose;
   const nodes = Object.entries(compose.services).filter(([, one]) => one.hostname !== undefined);
+  const certifiedHosts = /--node \w+=(\S+)/.exec(PREPARATIONS[0]!.join(' '))![1]!.split(',');
 
   it('starts three nodes with valid settings that list one another as peers', () => {
     expect(nodes.map(([name]) => name)).toEqual(['n0', 'n1', 'n2']);
@@ -127,6 +111,8 @@ describe('deploy/compose.yaml', () => {
       expect(Object.keys(flags).filter((key) => !(key in OPTIONS))).toEqual([]);
       const config = loadServerConfig({ flags, environment: image.env }, name);
       expect(config.id).toBe(name);
+      expect(config.values.insecure).toBe(false);
+      expect(certifiedHosts).toContain(config.advertise.peer.host);
       expect(config.peers).toEqual(['n0', 'n1', 'n2'].map((host) => ({ name: host, host, port: 7731 })));
       expect(config.advertise.grpc).toEqual({ host: name, port: 7730 });
       expect(Number.parseInt(stop_grace_period!, 10) * 1_000).toBeGreaterThan(
@@ -137,12 +123,13 @@ describe('deploy/compose.yaml', () => {
   });
 
   it('publishes ports only on loopback and mounts only existing files', () => {
-    for (const [name, { ports, volumes }] of Object.entries(compose.services)) {
+    for (const [name, service] of Object.entries(compose.services)) {
+      const { ports = [] } = service;
       expect(
         ports.filter((port) => !port.startsWith('127.0.0.1:')),
         name,
       ).toEqual([]);
-      for (const [source = ''] of volumes.map((volume) => volume.split(':'))) {
+      for (const { source } of mountsOf(service).filter((one) => one.source !== './secrets')) {
         const known = source.startsWith('.')
           ? existsSync(join(ROOT, 'deploy', source))
           : source in compose.volumes;
@@ -150,9 +137,30 @@ describe('deploy/compose.yaml', () => {
       }
     }
     const ports = Object.values(compose.services).flatMap((one) =>
-      one.ports.map((port) => port.split(':')[1]),
+      (one.ports ?? []).map((port) => port.split(':')[1]),
     );
     expect(new Set(ports).size).toBe(ports.length);
+  });
+
+  it('starts each service after its secrets were copied for its user', () => {
+    const { 'copy-secrets': copier, ...others } = compose.services;
+    const readers = Object.entries(others).flatMap(([name, service]) =>
+      mountsOf(copier!)
+        .filter(({ source }) => mountsOf(service).some((one) => one.source === source))
+        .map(({ target }) => ({ name, service, target })),
+    );
+    expect(readers.map(({ name }) => name)).toEqual(['n0', 'n1', 'n2', 'grant-prometheus', 'prometheus']);
+    for (const { service, target } of readers) {
+      const [uid] = (service.user ?? image.user).split(':');
+      expect(copier!.command[0]).toMatch(new RegExp(`-o ${uid} .* ${target}$`, 'm'));
+      expect(service.depends_on?.['copy-secrets']?.condition).toBe('service_completed_successfully');
+    }
+  });
+
+  it('keeps its secrets out of git and of the build context', () => {
+    expect(PREPARATIONS.map((args) => args[2])).toEqual(['deploy/secrets', 'deploy/secrets/admin.token']);
+    expect(textOf('.gitignore').split('\n')).toContain('secrets/');
+    expect(textOf('.dockerignore').split('\n')).toContain('**/secrets');
   });
 
   it('has all of its nodes scraped by Prometheus', () => {
@@ -172,7 +180,7 @@ describe('deploy/compose.yaml', () => {
     const { providers } = parse(textOf('deploy/grafana/provisioning/dashboards/gearmesh.yaml')) as {
       providers: { options: { path: string } }[];
     };
-    const mounted = compose.services.grafana!.volumes.map((volume) => volume.split(':')[1]);
+    const mounted = mountsOf(compose.services.grafana!).map(({ target }) => target);
     for (const { options } of providers) expect(mounted).toContain(options.path);
   });
 });
