@@ -2,12 +2,13 @@
 // with the manifests of earlier Gearmesh releases. Fails if no program can render the manifests. With --strict, as in CI, also
 // fails if Go is installed but a release of kustomize could not be built.
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { parse, parseAllDocuments } from 'yaml';
 import { parseDockerfile } from './dockerfile.mjs';
 import { render, renderers, shortcomings } from './kustomize.mjs';
 import { loadTs, root } from './load-ts.mjs';
 import { manifestFaults, upgradeFaults } from './manifest-rules.mjs';
+import { moveFaults } from './manifest-security.mjs';
 
 const print = (line) => process.stdout.write(`${line}\n`);
 let failed = false;
@@ -52,9 +53,12 @@ function readUnrendered(folder) {
 async function servedPaths(paths) {
   const { createHttpServer } = await loadTs('src/edges/http/index.ts');
   const { systemClock } = await loadTs('src/base/system-clock.ts');
+  const { plainPort } = await loadTs('src/front/plain-port.ts');
   const log = { info() {}, warn() {}, error() {} };
   const server = createHttpServer({
     api: { name: 'n', phase: 'starting' },
+    gate: { mode: 'off', connect: () => ({ caller: () => ({ admit() {} }) }) },
+    front: plainPort(),
     metrics: { contentType: 'text/plain', text: async () => '' },
     clock: systemClock,
     listen: { host: '127.0.0.1', port: 0 },
@@ -90,9 +94,13 @@ for (const version of readdirSync(releases).filter((name) => existsSync(join(rel
 }
 
 const overlays = join(root, 'k8s/overlays');
-const folders = [base, ...readdirSync(overlays).map((name) => join(overlays, name))];
+const kustomizations = readdirSync(overlays, { recursive: true }).filter(
+  (path) => basename(path) === 'kustomization.yaml',
+);
+const folders = [base, ...kustomizations.sort().map((path) => join(overlays, dirname(path)))];
 const { found, missing } = renderers(root);
 const contents = new Map();
+const steps = new Map();
 for (const renderer of found) {
   for (const folder of folders) {
     const name = folder.slice(root.length + 1);
@@ -107,12 +115,14 @@ for (const renderer of found) {
       if (content !== (contents.get(folder) ?? content))
         faults.push('the result differs from that of the other programs');
       contents.set(folder, content);
+      if (basename(dirname(folder)) === 'move-to-tls') steps.set(basename(folder), objects);
       report(`${name} rendered by ${renderer.name}`, faults);
     } catch (error) {
       report(`${name} rendered by ${renderer.name}`, [error.message]);
     }
   }
 }
+if (steps.size > 0) report('the steps of the move to TLS can follow one another', moveFaults(steps));
 for (const { name, why } of missing) print(`skipped: rendering by ${name}: ${why}`);
 const strict = process.argv.includes('--strict');
 report('the required releases of kustomize are available', shortcomings({ found, missing }, strict));

@@ -1,7 +1,9 @@
 // Rules for the objects of k8s/ after rendering. They need no Kubernetes cluster.
 import { isDeepStrictEqual } from 'node:util';
+import { securityFaults } from './manifest-security.mjs';
 
 const NAME = 'gearmesh';
+/** Namespace for objects that have none. */
 const NAMESPACE = 'some-namespace';
 /** Time that a stop needs in addition to the drain, for handing over leadership and closing connections. */
 const STOP_MARGIN_SECONDS = 10;
@@ -30,8 +32,8 @@ function flagsOf(args, environment, options, flagOf, fault) {
   return flags;
 }
 
-function environmentOf(container, imageEnvironment) {
-  const fields = { 'metadata.namespace': NAMESPACE };
+function environmentOf(container, imageEnvironment, namespace) {
+  const fields = { 'metadata.namespace': namespace };
   const own = (container.env ?? []).map((one) => [
     one.name,
     one.value ?? fields[one.valueFrom?.fieldRef?.fieldPath],
@@ -245,9 +247,10 @@ class Rules {
   /** Loads the settings of each pod and checks them. */
   settings(set, pod, container, ports) {
     const { config, image } = this.facts;
-    const environment = environmentOf(container, image.env);
+    const { namespace = NAMESPACE } = set.metadata;
+    const environment = environmentOf(container, image.env, namespace);
     const flags = flagsOf(container.args ?? [], environment, config.OPTIONS, config.flagOf, this.fault);
-    const suffix = `.${set.spec.serviceName}.${NAMESPACE}.svc`;
+    const suffix = `.${set.spec.serviceName}.${namespace}.svc`;
     const names = Array.from({ length: set.spec.replicas }, (_, i) => `${set.metadata.name}-${i}`);
     for (const name of names) {
       let loaded;
@@ -260,6 +263,9 @@ class Rules {
       const wrong = (message) => this.fault(`settings of ${name}: ${message}`);
       const { id, peers, advertise, values, warnings } = loaded;
       for (const warning of warnings) wrong(warning);
+      this.faults.push(
+        ...securityFaults({ objects: this.objects, namespace, pod, environment, values, advertise }),
+      );
       if (id !== name) wrong(`the id is ${id}`);
       const expected = names.map((host) => ({ name: host, host: host + suffix, port: ports.get('peer') }));
       if (!same(peers, expected))
@@ -290,7 +296,7 @@ class Rules {
  * that a node serves), `image` (the last stage of the Dockerfile) and `rules` (the rule file of Prometheus).
  */
 export function manifestFaults(objects, facts) {
-  return new Rules(objects, facts).check();
+  return [...new Set(new Rules(objects, facts).check())];
 }
 
 /** Returns the keys whose values differ between two objects, sorted. */

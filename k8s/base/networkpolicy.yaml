@@ -1,6 +1,5 @@
-# Restricts access to the nodes, because this version has neither encryption nor authentication. Only the nodes can reach the
-# peer port. All pods of this namespace can reach gRPC; an overlay can add other namespaces. All pods of the Kubernetes cluster
-# can reach metrics and probes.
+# Only the nodes can reach the peer port. All pods of this namespace can reach gRPC; an overlay can add other namespaces. All
+# pods of the Kubernetes cluster can reach the port for metrics and probes. Needs a network plugin that enforces policies.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:

@@ -1,4 +1,4 @@
-# The nodes do not use the Kubernetes API, so they get no token.
+# The nodes do not use the Kubernetes API, so they get no token. components/service-account-tokens mounts one explicitly.
 apiVersion: v1
 kind: ServiceAccount
 metadata:

@@ -12,7 +12,8 @@ spec:
     - name: grpc
       port: 7730
       targetPort: grpc
-      appProtocol: kubernetes.io/h2c
+      # HTTP/2 over TLS. Without this field, a service mesh infers plain text from the name of the port.
+      appProtocol: https
 ---
 # For the nodes themselves: gives each pod a name, such as gearmesh-0.gearmesh-peers.
 apiVersion: v1
@@ -35,4 +36,4 @@ spec:
     - name: grpc
       port: 7730
       targetPort: grpc
-      appProtocol: kubernetes.io/h2c
+      appProtocol: https

@@ -73,14 +73,29 @@ spec:
             - --listen-grpc=0.0.0.0:7730
             - --listen-peer=0.0.0.0:7731
             - --listen-http=0.0.0.0:7732
-            # Required because other pods must reach these listeners, and this version has no encryption and no
-            # authentication. networkpolicy.yaml restricts access instead, which needs a network plugin that enforces policies.
-            - --insecure
           env:
             - name: POD_NAMESPACE
               valueFrom:
                 fieldRef:
                   fieldPath: metadata.namespace
+            # Flags for Node.js. The server derives the size of its heap from the memory limit, so none are needed. Overlays
+            # may refer to this entry by its position.
+            - name: NODE_OPTIONS
+              value: ""
+            # Variables instead of arguments, so that a patch can change or remove each of them by its name.
+            - name: GEARMESH_TLS_CERT
+              value: /run/gearmesh/tls/tls.crt
+            - name: GEARMESH_TLS_KEY
+              value: /run/gearmesh/tls/tls.key
+            - name: GEARMESH_TLS_PEER_CA
+              value: /run/gearmesh/tls/ca.crt
+            - name: GEARMESH_ADMIN_TOKEN_FILE
+              value: /run/gearmesh/admin/token
+            # For commands in "kubectl exec". They call the node of their pod as the administrator.
+            - name: GEARMESH_TLS_CA
+              value: /run/gearmesh/tls/ca.crt
+            - name: GEARMESH_TOKEN_FILE
+              value: /run/gearmesh/admin/token
           ports:
             - name: grpc
               containerPort: 7730
@@ -90,6 +105,7 @@ spec:
               containerPort: 7732
           # Delays the stop until services send no new connections to this pod. The delay is part of the grace period above.
           lifecycle: { preStop: { exec: { command: [sleep, "5"] } } }
+          # The probes need neither TLS nor a credential.
           # Allows ten minutes for opening the data directory. A node that loads its state or waits for others counts as started.
           startupProbe:
             httpGet:
@@ -131,6 +147,29 @@ spec:
           volumeMounts:
             - name: data
               mountPath: /data
+            # Whole folders, because Kubernetes does not update a file that is mounted with subPath.
+            - name: gearmesh-tls
+              mountPath: /run/gearmesh/tls
+              readOnly: true
+            - name: gearmesh-admin
+              mountPath: /run/gearmesh/admin
+              readOnly: true
+      # The mode 288 is 0440. The files belong to root and to fsGroup.
+      volumes:
+        - name: gearmesh-tls
+          secret:
+            secretName: gearmesh-tls
+            defaultMode: 288
+            items:
+              - { key: tls.crt, path: tls.crt }
+              - { key: tls.key, path: tls.key }
+              - { key: ca.crt, path: ca.crt }
+        - name: gearmesh-admin
+          secret:
+            secretName: gearmesh-admin
+            defaultMode: 288
+            items:
+              - { key: token, path: token }
   volumeClaimTemplates:
     - metadata:
         name: data

@@ -1,4 +1,5 @@
 # Example of an overlay. Copy this folder, change the copy, and apply it: kubectl apply -k k8s/overlays/YOURS
+# It uses certificates from "gearmesh certs" in a plain Secret. Create the Secrets first: docs/kubernetes.md, "Install".
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: gearmesh
@@ -6,8 +7,9 @@ resources:
   - ../../base
   - namespace.yaml
 components:
-  # Remove this line if there is no Prometheus operator.
+  # Remove these two lines if there is no Prometheus operator.
   - ../../components/monitoring
+  - ../../components/monitoring-tls
 images:
   - name: gearmesh
     newName: images.example.com/gearmesh

@@ -1,65 +1,10 @@
 import { describe, expect, it } from 'vitest';
-import { parse, parseAllDocuments } from 'yaml';
-import * as config from '../../../src/config/index.js';
-import { parseDockerfile, type Stage, script, textOf } from './scripts.js';
+import { faults, faultsAfter, objects, replaceArgument, resourcesOf, set, type Tree } from './manifests.js';
+import { script } from './scripts.js';
 
-/** Parsed YAML of any form. */
-type Tree = { [key: string]: Tree } & Tree[] & (string | number | boolean | undefined);
-
-const { manifestFaults, upgradeFaults } = await script<{
+const { upgradeFaults } = await script<{
   upgradeFaults(released: readonly Tree[], objects: readonly Tree[]): string[];
-  manifestFaults(
-    objects: readonly Tree[],
-    facts: { config: typeof config; image: Stage; paths: ReadonlySet<string>; rules: unknown },
-  ): string[];
 }>('manifest-rules.mjs');
-const rules: unknown = parse(textOf('deploy/prometheus-rules.yml'));
-const image = (await parseDockerfile(textOf('deploy/Dockerfile'))).at(-1)!;
-
-const objectsIn = (path: string) => parseAllDocuments(textOf(path)).map((one) => one.toJS() as Tree);
-
-/** Returns the objects of the files in a kustomization. */
-function resourcesOf(folder: string): Tree[] {
-  const { resources } = parse(textOf(`${folder}/kustomization.yaml`)) as { resources: string[] };
-  return resources.flatMap((name) => objectsIn(`${folder}/${name}`));
-}
-
-function objects(): Tree[] {
-  return ['k8s/base', 'k8s/components/monitoring'].flatMap(resourcesOf);
-}
-
-function faults(list: readonly Tree[], paths = ['/metrics', '/livez', '/readyz', '/startupz']): string[] {
-  return manifestFaults(list, { config, image, paths: new Set(paths), rules });
-}
-
-/** Changes one object, given as `Kind/name`, or as `Kind` if its name is gearmesh. Returns the faults that the rules then find. */
-function faultsAfter(kind: string, change: (object: Tree) => void): string {
-  const list = objects();
-  const [wanted, name = 'gearmesh'] = kind.split('/');
-  const found = list.find((one) => String(one.kind) === wanted && String(one.metadata?.name) === name);
-  change(found!);
-  return faults(list).join('\n');
-}
-
-const container = (set: Tree): Tree => set.spec!.template!.spec!.containers![0]!;
-const replaceArgument = (set: Tree, from: string, to: string): void => {
-  const args = container(set).args as unknown as string[];
-  expect(args.some((word) => word.includes(from))).toBe(true);
-  args.forEach((word, i) => {
-    args[i] = word.replace(from, to);
-  });
-};
-/** Sets the value at a path of keys, e.g. `spec.replicas`. The value undefined deletes the key. */
-const set =
-  (path: string, value: unknown) =>
-  (object: Tree): void => {
-    const keys = path.split('.');
-    const last = keys.pop()!;
-    let at = object;
-    for (const key of keys) at = at[key]!;
-    if (value === undefined) delete at[last];
-    else (at as Record<string, unknown>)[last] = value;
-  };
 
 describe('the rules for k8s/', () => {
   it('find no faults in the base', () => {
@@ -124,9 +69,9 @@ describe('the rules for k8s/', () => {
       'must be at least 35',
     ],
     [
-      'ports that are open without --insecure',
+      'ports that are open without mutual TLS',
       'StatefulSet',
-      (s) => replaceArgument(s, '--insecure', '--insecure=false'),
+      (s) => replaceArgument(s, '--cluster-name=gearmesh', '--tls-peer-ca='),
       'is open to other machines',
     ],
     [
@@ -142,7 +87,7 @@ describe('the rules for k8s/', () => {
       (s) => replaceArgument(s, '--replicas=3', '--replicas=2'),
       'gearmesh-2: id =',
     ],
-    ['an unknown flag', 'StatefulSet', (s) => replaceArgument(s, '--insecure', '--insecur'), 'is not a flag'],
+    ['an unknown flag', 'StatefulSet', (s) => replaceArgument(s, '--replicas', '--replica'), 'is not a flag'],
     [
       'an invalid value',
       'StatefulSet',

@@ -1,0 +1,6 @@
+# Lets pods authenticate with a token of their service account: docs/kubernetes.md, "Service account tokens".
+apiVersion: kustomize.config.k8s.io/v1alpha1
+kind: Component
+patches:
+  - path: statefulset.yaml
+    target: { kind: StatefulSet, name: gearmesh }

@@ -1,0 +1,14 @@
+# Before the move: a cluster in plain text, as with release 0.1.0.
+# Copy the list of components to your own overlay: docs/kubernetes.md, "Move to TLS".
+apiVersion: kustomize.config.k8s.io/v1beta1
+kind: Kustomization
+namespace: gearmesh
+resources:
+  - ../../../base
+components:
+  - ../../../components/monitoring
+  - ../../../components/plain-text
+images:
+  - name: gearmesh
+    newName: images.example.com/gearmesh
+    newTag: YOUR-TAG

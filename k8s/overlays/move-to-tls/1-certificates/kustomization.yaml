@@ -1,0 +1,14 @@
+# Step 1: the nodes get certificates. Clients and Prometheus still use plain text.
+# Copy the list of components to your own overlay: docs/kubernetes.md, "Move to TLS".
+apiVersion: kustomize.config.k8s.io/v1beta1
+kind: Kustomization
+namespace: gearmesh
+resources:
+  - ../../../base
+components:
+  - ../../../components/monitoring
+  - ../../../components/accept-plain-text
+images:
+  - name: gearmesh
+    newName: images.example.com/gearmesh
+    newTag: YOUR-TAG
