@@ -31,6 +31,21 @@ spec:
         - record: job:gearmesh_schedules_skipped:max
           expr: max by (job) (gearmesh_schedule_firings_total{outcome="skipped"})
 
+        # Time at which Prometheus first saw the present certificate. The rule keeps its own value while the expiry is unchanged,
+        # so it does not depend on the retention. It must precede the next rule, whose previous value it reads.
+        - record: job_instance_setting:gearmesh_certificate_first_seen:time
+          expr: |
+            last_over_time(job_instance_setting:gearmesh_certificate_first_seen:time[1d])
+            and (
+              max by (job, instance, setting) (gearmesh_tls_certificate_expiry_timestamp_seconds)
+              == last_over_time(job_instance_setting:gearmesh_certificate_expiry:max[1d])
+            )
+            or
+            time() + 0 * max by (job, instance, setting) (gearmesh_tls_certificate_expiry_timestamp_seconds)
+
+        - record: job_instance_setting:gearmesh_certificate_expiry:max
+          expr: max by (job, instance, setting) (gearmesh_tls_certificate_expiry_timestamp_seconds)
+
         - alert: GearmeshNoLeader
           expr: job:gearmesh_nodes_up:sum unless on (job) max by (job) (gearmesh_raft_leader_known) == 1
           for: 1m
@@ -172,6 +187,33 @@ spec:
               The event loop of {{ $labels.instance }} is delayed by {{ $value | humanizeDuration }} (99th percentile). With
               longer delays the node misses heartbeats.
             runbook_url: docs/operations.md#a-node-is-overloaded
+
+        # Fires in the last 14 days, but only in the last fifth of the time between first use and expiry. A short-lived certificate
+        # that is renewed after two thirds of its validity therefore causes no alert.
+        - alert: GearmeshCertificateExpiring
+          expr: |
+            job_instance_setting:gearmesh_certificate_expiry:max - time()
+            < clamp_max((time() - job_instance_setting:gearmesh_certificate_first_seen:time) / 4, 14 * 86400)
+          for: 5m
+          labels:
+            severity: warning
+          annotations:
+            summary: A certificate of {{ $labels.instance }} in {{ $labels.job }} expires soon or has expired.
+            description: >-
+              Remaining validity of the file in {{ $labels.setting }}: {{ $value | humanizeDuration }}. New connections fail
+              after the expiry.
+            runbook_url: docs/operations.md#a-certificate-expires
+
+        - alert: GearmeshAccessNotEnforced
+          expr: count by (job) (gearmesh_access_mode{mode="count"} == 1)
+          for: 1d
+          labels:
+            severity: warning
+          annotations:
+            summary: Cluster {{ $labels.job }} has executed calls without enforcing access control for a day.
+            description: >-
+              The move to TLS and access control is incomplete. Number of nodes that only count unauthorised calls: {{ $value }}.
+            runbook_url: docs/operations.md#access-control-is-not-enforced
 
         # Every cluster has these metrics. Without one of them, an alert above could never fire.
         - alert: GearmeshMetricsMissing

@@ -3,6 +3,7 @@ import { RULES_PATH, readRules } from '../../support/alert-rules.js';
 import { promtool, testRules, whyNoPromtool } from '../../support/promtool.js';
 import { REQUIRED } from '../../support/required.js';
 import {
+  type InputSeries,
   type Life,
   life,
   type NodeState,
@@ -27,7 +28,7 @@ const HEALTHY_NODES = { n1: HEALTHY, n2: HEALTHY, n3: HEALTHY };
 /** Cluster of one node, for which no alert must fire. */
 const OTHER: ScrapedCluster = { job: 'gearmesh/other', nodes: { n1: HEALTHY } };
 
-const time = (scrape: number): string => `${scrape * SCRAPE_SECONDS}s`;
+const time = (scrape: number, seconds = SCRAPE_SECONDS): string => `${scrape * seconds}s`;
 
 /** Returns a copy of `whole` in which `part` replaces the states from scrape `from` on. */
 const except = (whole: Life, from: number, part: Life): Life => [
@@ -62,6 +63,10 @@ interface Case {
   readonly what: string;
   readonly alert: string;
   readonly clusters: readonly ScrapedCluster[];
+  /** Series in addition to those of the clusters. */
+  readonly more?: readonly InputSeries[];
+  /** Seconds between two scrapes, for a case that lasts many hours. */
+  readonly seconds?: number;
   /** Scrape at which the alert is expected, and the alerts that fire then. */
   readonly at: number;
   readonly fired: readonly Fired[];
@@ -70,14 +75,14 @@ interface Case {
 }
 
 /** Runs a case with promtool. Returns the differences from the expected alerts; '' if there are none. */
-function faultsOf({ alert, clusters, at, fired, ended }: Case): string {
+function faultsOf({ alert, clusters, more = [], seconds, at, fired, ended }: Case): string {
   const tests = [
-    { alertname: alert, eval_time: time(at), exp_alerts: fired.map((one) => expected(alert, one)) },
+    { alertname: alert, eval_time: time(at, seconds), exp_alerts: fired.map((one) => expected(alert, one)) },
   ];
-  if (ended !== undefined) tests.push({ alertname: alert, eval_time: time(ended), exp_alerts: [] });
+  if (ended !== undefined) tests.push({ alertname: alert, eval_time: time(ended, seconds), exp_alerts: [] });
   return testRules({
-    interval: time(1),
-    input_series: clusters.flatMap(scraped),
+    interval: time(1, seconds),
+    input_series: [...clusters.flatMap(scraped), ...more],
     alert_rule_test: tests,
   });
 }
@@ -120,6 +125,26 @@ const clustersWith = (
 ];
 
 const queue = '{namespace="default",function="resize"}';
+
+const EXPIRY = 'gearmesh_tls_certificate_expiry_timestamp_seconds';
+const NODE_EXPIRY = `${EXPIRY}{setting="tls-cert"}`;
+const DAY_SECONDS = 86_400;
+
+/** Returns the series of a certificate that Prometheus has seen for 300 days, and that expires in `days` days. */
+function oldCertificate(instance: string, days: number): InputSeries[] {
+  const labels = `{job="gearmesh",instance="${instance}",setting="tls-cert"}`;
+  return [
+    { series: EXPIRY + labels, values: `${days * DAY_SECONDS}x${HOUR}` },
+    {
+      series: `job_instance_setting:gearmesh_certificate_expiry:max${labels}`,
+      values: `${days * DAY_SECONDS}`,
+    },
+    {
+      series: `job_instance_setting:gearmesh_certificate_first_seen:time${labels}`,
+      values: `${-300 * DAY_SECONDS}`,
+    },
+  ];
+}
 
 const CASES: readonly Case[] = [
   {
@@ -284,6 +309,42 @@ const CASES: readonly Case[] = [
     ended: END + 1,
   },
   {
+    what: 'a long-lived certificate has less than 14 days left',
+    alert: 'GearmeshCertificateExpiring',
+    clusters: [],
+    more: [...oldCertificate('n1', 13), ...oldCertificate('n2', 15)],
+    at: 6 * MINUTE,
+    fired: [{ labels: { job: 'gearmesh', instance: 'n1', setting: 'tls-cert' }, value: '12d 23h 54m 0s' }],
+  },
+  {
+    what: 'a certificate for one hour is renewed late, and its node was down in between',
+    alert: 'GearmeshCertificateExpiring',
+    clusters: clustersWith(
+      { [NODE_EXPIRY]: (_, at) => (at < 58 * MINUTE ? 3_600 : 7_200) },
+      { n1: during('down') },
+    ),
+    at: 55 * MINUTE,
+    fired: [{ labels: { job: 'gearmesh', instance: 'n1', setting: 'tls-cert' }, value: '5m 0s' }],
+    ended: 59 * MINUTE,
+  },
+  {
+    what: 'a node has counted unauthorised calls for a day; a recent move and the mode off cause no alert',
+    alert: 'GearmeshAccessNotEnforced',
+    clusters: [],
+    more: [
+      { series: 'gearmesh_access_mode{job="gearmesh",mode="count"}', values: '1x25 0' },
+      {
+        series: 'gearmesh_access_mode{job="gearmesh/recent",mode="count"}',
+        values: '0 0 1x23 0',
+      },
+      { series: 'gearmesh_access_mode{job="gearmesh/plain",mode="off"}', values: '1x26' },
+    ],
+    seconds: 3_600,
+    at: 25,
+    fired: [{ labels: { job: 'gearmesh' }, value: '1' }],
+    ended: 26,
+  },
+  {
     what: 'a metric disappears from all nodes',
     alert: 'GearmeshMetricsMissing',
     clusters: clustersWith({ 'gearmesh_disk_low{}': (_, at) => (at >= BEGIN && at < END ? undefined : 0) }),
@@ -361,6 +422,13 @@ describe.skipIf(missing !== null)(`the alerts${missing === null ? '' : ` (skippe
     for (const at of [back + 1, back + 10 * MINUTE]) {
       expect(faultsOf({ alert: 'GearmeshSchedulesSkipped', what: '', clusters, at, fired: [] })).toBe('');
     }
+  });
+
+  it('do not fire for short-lived certificates that are renewed in time and replace a long-lived one', () => {
+    // Each certificate is valid for 9 minutes and is replaced after 6.
+    const expiry = (_: string, at: number): number =>
+      at < 6 * MINUTE ? 90 * DAY_SECONDS : (at - (at % (6 * MINUTE)) + 9 * MINUTE) * SCRAPE_SECONDS;
+    expect(anyFired(clustersWith({ [NODE_EXPIRY]: expiry }))).toBe('');
   });
 
   it('do not fire when the leader changes', () => {

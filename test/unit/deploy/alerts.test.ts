@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
 import { RULES_PATH, readRules } from '../../support/alert-rules.js';
+import { compose } from '../../support/compose.js';
 import { readQuery } from '../../support/promql.js';
 import { queryFaults } from '../../support/query-faults.js';
 import { textOf } from './scripts.js';
@@ -53,6 +54,9 @@ describe('the alert rules', () => {
         'gearmesh_peer_clock_offset_seconds',
         // Absent in release 0.1.0.
         'gearmesh_state_hash_disagreements_total',
+        'gearmesh_access_mode',
+        // Absent without TLS.
+        'gearmesh_tls_certificate_expiry_timestamp_seconds',
         // Absent until a job or a worker names a function.
         'gearmesh_queue_oldest_age_seconds',
         'gearmesh_queue_workers',
@@ -63,11 +67,8 @@ describe('the alert rules', () => {
   it('are loaded by Prometheus in the compose file', () => {
     const { rule_files } = parse(textOf('deploy/prometheus.yml')) as { rule_files: string[] };
     expect(rule_files.map((name) => `deploy/${name}`)).toEqual([RULES_PATH]);
-    const { services } = parse(textOf('deploy/compose.yaml'), { merge: true }) as {
-      services: { prometheus: { volumes: string[] } };
-    };
     const [name] = rule_files;
-    expect(services.prometheus.volumes).toContain(`./${name}:/etc/prometheus/${name}:ro`);
+    expect(compose.services.prometheus!.volumes).toContain(`./${name}:/etc/prometheus/${name}:ro`);
   });
 
   it('apply only to the scrape jobs of Gearmesh in deploy/ and k8s/', () => {

@@ -91,6 +91,8 @@ describe('the dashboard', () => {
     ['the event loop', 'gearmesh_event_loop_delay_seconds'],
     ['the disk', 'gearmesh_disk_low'],
     ['hashes', 'gearmesh_state_hash_agreement'],
+    ['unauthorised calls', 'gearmesh_access_would_refuse_total'],
+    ['plain text', 'gearmesh_plain_connections'],
     ['limits', 'gearmesh_limit_used'],
   ])('shows %s', (_what, metric) => {
     expect(dashboardMetrics()).toContain(metric);
