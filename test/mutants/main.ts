@@ -2,7 +2,7 @@ import { cpus } from 'node:os';
 import { parseArgs } from 'node:util';
 import { Pool } from '../simulation/cli/pool.js';
 import { table } from '../simulation/cli/tally.js';
-import { planOf, type SimPlan } from '../simulator/plan.js';
+import { planOf, type SimPlan, withoutAccess } from '../simulator/plan.js';
 import { bundle } from './build.js';
 import { type Find, type Hunted, hunt } from './hunt.js';
 import type { Mutant } from './mutant.js';
@@ -72,7 +72,10 @@ async function main(): Promise<number> {
   const chosen = selectMutants(flags.only);
   const [seeds, from, jobs] = [numberFlag('seeds'), numberFlag('from'), numberFlag('jobs')];
   if (chosen === null || seeds === null || from === null || jobs === null) return 2;
-  const plans = Array.from({ length: seeds }, (_, i) => ({ ...planOf(from + i), ...SHORT_RUN }));
+  const plans = Array.from({ length: seeds }, (_, i) => ({
+    ...withoutAccess(planOf(from + i)),
+    ...SHORT_RUN,
+  }));
   const results: { mutant: Mutant; hunted: Hunted }[] = [];
   for (const mutant of chosen) {
     const hunted = await run(mutant, plansFor(mutant, plans), jobs, mutant.whyNotInHistory === undefined);

@@ -21,7 +21,7 @@ export interface Mutant {
   readonly edits: readonly Edit[];
   /**
    * Kinds of faults to inject instead of those of the seed, for a bug that a random mix of faults exposes too rarely. The seed
-   * determines the rest of the plan.
+   * determines the rest of the plan. A run has access control only if this list has a fault of credentials.
    */
   readonly faults?: readonly FaultKind[];
   /**

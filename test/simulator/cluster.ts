@@ -109,6 +109,11 @@ export class SimNode {
     return this.#clock?.paused === true;
   }
 
+  /** The clock of the newest process; null before the first start. */
+  get clock(): SimClock | null {
+    return this.#clock;
+  }
+
   get clockErrorMs(): number {
     return this.#clockErrorMs;
   }

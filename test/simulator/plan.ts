@@ -1,11 +1,11 @@
 import { SeededRandom } from './random.js';
 
 /**
- * Kinds of faults. Duplicated frames are not among them: a connection is ordered and either delivers or loses a frame, as
+ * Faults of nodes. Duplicated frames are not among them: a connection is ordered and either delivers or loses a frame, as
  * with TCP. A frame arrives twice only if the product sends it again. That happens whenever a connection breaks with frames in
  * flight (`flap`, partitions) or frames are lost (`message-loss`).
  */
-export const FAULT_KINDS = [
+const CLUSTER_FAULTS = [
   /** A process is killed at a random event, possibly during a write. Written data survives. */
   'crash',
   /** A process is stopped gracefully and started again. */
@@ -55,6 +55,26 @@ export const FAULT_KINDS = [
   /** A node is stopped and returns with another version of the program, which supports other feature levels. */
   'upgrade',
 ] as const;
+
+/**
+ * Faults of credentials. A run has access control if its plan has one of them. Tokens need the newest feature level, so `upgrade`
+ * has no effect in such a run.
+ */
+export const ACCESS_FAULTS = [
+  /** The token of a client or worker is revoked. */
+  'revoke',
+  /** A token loses one of its grants. */
+  'ungrant',
+  /** A token gets a new key. The old key ends at once or after an overlap. */
+  'rotate',
+  /** A client or worker uses a key beyond its lifetime. */
+  'expire',
+  /** A second administrator loses its role while it changes access through a node that is cut off. */
+  'revoked-administrator',
+] as const;
+export type AccessFaultKind = (typeof ACCESS_FAULTS)[number];
+
+export const FAULT_KINDS = [...CLUSTER_FAULTS, ...ACCESS_FAULTS] as const;
 export type FaultKind = (typeof FAULT_KINDS)[number];
 
 /** Parameters of one simulated run. Plain data, which can be printed, reduced and run again. */
@@ -79,14 +99,23 @@ export function planOf(seed: number): SimPlan {
   const nodes = random.below(3) === 0 ? 5 : 3;
   // Some runs have a few kinds of faults, which strike often and together. Others have all kinds.
   const share = random.pick([250, 400, 600, 1_000]);
-  const faults = FAULT_KINDS.filter(() => random.chance(share));
+  const faults: FaultKind[] = CLUSTER_FAULTS.filter(() => random.chance(share));
+  if (faults.length === 0) faults.push('crash');
+  const clients = random.pick([3, 4, 6]);
+  const workers = random.pick([3, 5, 8]);
+  // Half of all runs have access control, but fewer of those that would test upgrades.
+  if (random.chance(faults.includes('upgrade') ? 350 : 700)) faults.push(...ACCESS_FAULTS);
   return {
     seed,
     nodes,
     chaosMs: CHAOS_MS,
     operations: OPERATIONS,
-    clients: random.pick([3, 4, 6]),
-    workers: random.pick([3, 5, 8]),
-    faults: faults.length > 0 ? faults : ['crash'],
+    clients,
+    workers,
+    faults,
   };
+}
+
+export function withoutAccess(plan: SimPlan): SimPlan {
+  return { ...plan, faults: CLUSTER_FAULTS.filter((kind) => plan.faults.includes(kind)) };
 }

@@ -1,17 +1,19 @@
 import { DEFAULT_TIMINGS } from '../../src/node/index.js';
 import { FIRST_LEVEL } from '../../src/state/levels.js';
 import { DEFAULT_SETTINGS, type Settings } from '../../src/state/types.js';
+import { checkAccess } from '../checker/access/check.js';
 import { check, type Guarantees, Recorder } from '../checker/index.js';
 import { SimCluster, type SimClusterOptions } from './cluster.js';
 import { Coverage } from './coverage.js';
 import { CoverageRecorder } from './coverage-recorder.js';
 import { DeadNodes } from './dead-nodes.js';
 import { Absence } from './faults/absence.js';
+import { AccessFaults } from './faults/access.js';
 import { FaultContext } from './faults/context.js';
 import { FaultScheduler } from './faults/scheduler.js';
 import { HealthyNodes } from './healthy-nodes.js';
 import { InvariantChecker } from './invariant-checker.js';
-import type { SimPlan } from './plan.js';
+import { ACCESS_FAULTS, type SimPlan } from './plan.js';
 import type { RunReport, SimViolation } from './report.js';
 import { checkAtRest, whyNotAtRest } from './rest.js';
 import { Workload } from './workload/index.js';
@@ -31,6 +33,8 @@ const CHECK_MS = 250;
  * plus `clockSkewMaxMs`, the largest error that the cluster accepts in a leader's clock.
  */
 const SMALL_ERRORS_MS = 1_000;
+/** Largest error of the time at which a key expires while no clock jumps, in milliseconds. */
+const EXPIRY_ERROR_MS = 250;
 
 export interface RunOptions extends Partial<Omit<SimClusterOptions, 'nodes'>> {
   readonly onLine?: (line: string) => void;
@@ -81,8 +85,11 @@ export async function runPlan(plan: SimPlan, options: RunOptions = {}): Promise<
     healthyNodes.check();
     faultContext.checkConditions();
   };
-  // A run with upgrades starts with the first version.
-  if (plan.faults.includes('upgrade')) {
+  const accessFaults = ACCESS_FAULTS.filter((kind) => plan.faults.includes(kind));
+  if (accessFaults.length > 0) {
+    for (const node of cluster.nodes) node.checksCallers = true;
+  } else if (plan.faults.includes('upgrade')) {
+    // A run with upgrades starts with the first version.
     for (const node of cluster.nodes) node.featureLevelMax = FIRST_LEVEL;
   }
   for (const node of cluster.nodes) node.boot();
@@ -91,10 +98,12 @@ export async function runPlan(plan: SimPlan, options: RunOptions = {}): Promise<
 
   const recorder = new Recorder(guaranteesOf(settings));
   const workload = new Workload(cluster, recorder, plan);
+  const access = accessFaults.length > 0 ? await workload.enableAccess() : null;
   workload.start();
   beforeFaults?.(cluster);
   const faults = new FaultScheduler(faultContext, plan);
   faults.start();
+  if (access !== null) new AccessFaults(faultContext, access).start(accessFaults);
   const isEnough = (): boolean => workload.operations >= plan.operations;
   await world.run(world.now + plan.chaosMs, () => false);
   await world.run(world.now + EXTENSION_MS, isEnough);
@@ -126,12 +135,16 @@ export async function runPlan(plan: SimPlan, options: RunOptions = {}): Promise<
   workload.stop();
   await checkAtRest(cluster, invariants);
 
+  // A node judges the expiry of a key by its own clock, even if that clock is far off.
+  const accessHistory = await access?.finish(plan.faults.includes('clock-jump') ? Infinity : EXPIRY_ERROR_MS);
   const history = recorder.history();
   for (const text of workload.errors) invariants.report('workload', `the workload itself failed: ${text}`);
   const observed = workload.violations.map(
     (text): SimViolation => ({ foundIn: 'history', rule: 'seen', text }),
   );
-  const checked = check(history).map(({ rule, text }): SimViolation => ({ foundIn: 'history', rule, text }));
+  const checked = [...check(history), ...(accessHistory ? checkAccess(accessHistory) : [])].map(
+    ({ rule, text }): SimViolation => ({ foundIn: 'history', rule, text }),
+  );
   for (const text of cluster.diverged) invariants.report('replicas-differ', text);
   coverage.reached('framesLost', cluster.network.lost);
   coverage.reached('connectionsLost', cluster.network.brokenConnections);

@@ -31,7 +31,7 @@ The seed determines the parameters of a run. These flags override them:
   --nodes N --clients N --workers N --operations N
   --chaos-ms MS     duration of the fault phase in virtual milliseconds
   --faults a,b      any of: ${wrapped(FAULT_KINDS)}
-                    or none
+                    or none. The kinds from "revoke" on turn access control on, which disables "upgrade"
 
 Exit code 0: no violations; 1: a violation, different results of two runs of a seed, or a kind of fault without any effect in
 200 seeds; 2: invalid arguments.

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { FAULT_KINDS, planOf, type SimPlan } from '../../simulator/plan.js';
+import { FAULT_KINDS, planOf, type SimPlan, withoutAccess } from '../../simulator/plan.js';
 import { ROOT } from '../../support/root.js';
 import type { Overrides } from './flags.js';
 
@@ -18,14 +18,17 @@ export function regressions(): Regression[] {
   return regressionsOf(readFileSync(join(ROOT, FILE), 'utf8'));
 }
 
-/** Parses regressions. Each entry has a seed and the plan fields that differ from the seed's plan. */
+/**
+ * Parses regressions. Each entry has a seed and the plan fields that differ from the seed's plan. `"access": false` removes the
+ * faults of credentials, and thus access control.
+ */
 export function regressionsOf(text: string): Regression[] {
   const list: unknown = JSON.parse(text);
   if (!Array.isArray(list)) throw new Error(`${FILE} must contain a list`);
   return list.map((one: unknown, i) => {
     const invalid = (what: string): Error => new Error(`${FILE}, entry ${i + 1}: ${what}`);
     if (typeof one !== 'object' || one === null) throw invalid('must be an object');
-    const { defect, seed, faults, ...rest } = one as Record<string, unknown>;
+    const { defect, seed, faults, access, ...rest } = one as Record<string, unknown>;
     if (typeof defect !== 'string' || defect === '') throw invalid('"defect" must describe the defect');
     if (!Number.isSafeInteger(seed)) throw invalid('"seed" must be a whole number');
     const overrides: Record<string, unknown> = {};
@@ -41,6 +44,8 @@ export function regressionsOf(text: string): Regression[] {
       if (unknown !== undefined) throw invalid(`unknown fault "${String(unknown)}"`);
       overrides.faults = faults;
     }
-    return { defect, plan: { ...planOf(seed as number), ...(overrides as Overrides) } };
+    if (access !== undefined && access !== false) throw invalid('"access" must be false or absent');
+    const plan = { ...planOf(seed as number), ...(overrides as Overrides) };
+    return { defect, plan: access === false ? withoutAccess(plan) : plan };
   });
 }

@@ -61,7 +61,13 @@ describe('the reader of regressions.json', () => {
     ]);
   });
 
+  it('removes the faults of credentials from an entry without access control', () => {
+    const text = JSON.stringify([{ defect: 'x', seed: 5, access: false, faults: [ONE, 'revoke'] }]);
+    expect(regressionsOf(text)[0]!.plan.faults).toEqual([ONE]);
+  });
+
   it.each([
+    ['[{"defect": "x", "seed": 1, "access": "no"}]', '"access"'],
     ['{}', 'must contain a list'],
     ['[{"seed": 1}]', '"defect"'],
     ['[{"defect": "x"}]', '"seed"'],

@@ -132,6 +132,7 @@ export async function settleByCall(
   const { jobId, ...rest } = outcome;
   let recorded: Settle | null = null;
   await context.call(
+    by,
     target,
     (node, call) => node.settle(NAMESPACE, jobId, { ...rest, seq: 0 } as Outcome, call),
     (reply) => {

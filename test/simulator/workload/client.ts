@@ -1,4 +1,4 @@
-import type { ChangeResult, GearmeshNode } from '../../../src/node/index.js';
+import type { ChangeResult, NodeApi } from '../../../src/node/index.js';
 import type { Change } from '../../checker/history.js';
 import type { SimNode } from '../cluster.js';
 import type { SeededRandom } from '../random.js';
@@ -67,7 +67,7 @@ export class SimClient {
         await this.#pipeline(target);
         return;
       case 'large': {
-        const blob = await upload(context, random, target);
+        const blob = await upload(context, name, random, target);
         if (blob !== null) await this.#submitter.submitUntilKnown([this.#specs.large(blob)], SEPARATELY);
         return;
       }
@@ -194,9 +194,9 @@ export class SimClient {
     type: Change['type'],
     target: SimNode,
     job: string,
-    work: (node: GearmeshNode, call: { signal?: AbortSignal }) => Promise<ChangeResult>,
+    work: (node: NodeApi, call: { signal?: AbortSignal }) => Promise<ChangeResult>,
   ) {
-    return this.#context.call(target, work, ({ node, begin, end, fate, error }) =>
+    return this.#context.call(this.#name, target, work, ({ node, begin, end, fate, error }) =>
       this.#context.record({ type, by: this.#name, node, begin, end, fate, error, job }),
     );
   }

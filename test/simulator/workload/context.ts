@@ -1,7 +1,8 @@
-import type { CallOptions, GearmeshNode } from '../../../src/node/index.js';
+import type { CallOptions, NodeApi } from '../../../src/node/index.js';
 import { GearmeshError } from '../../../src/state/errors.js';
 import type { Fate, HistoryEvent } from '../../checker/history.js';
 import type { Recorder } from '../../checker/recorder.js';
+import type { Gates, Login } from '../access/gates.js';
 import type { SimCluster, SimNode } from '../cluster.js';
 import type { SeededRandom } from '../random.js';
 import { EPOCH_WALL_MS, type World } from '../world.js';
@@ -42,6 +43,9 @@ export class WorkloadContext {
   readonly ledger = new Ledger();
   /** `finishing`: no new work begins, and workers no longer fail on purpose. */
   phase: 'active' | 'finishing' | 'ended' = 'active';
+  /** Null in a run without access control. */
+  gates: Gates | null = null;
+  /** Number of calls by clients and workers. */
   operations = 0;
   readonly errors: string[] = [];
   /** Violated guarantees that a history does not show. */
@@ -104,17 +108,18 @@ export class WorkloadContext {
 
   /**
    * Makes one call to a node. `onReply` is called exactly once: when the reply arrives, the connection breaks, the caller gives
-   * up, or the run ends.
+   * up, or the run ends. `by`: the name of a client or worker, the login of another caller, or null for a call on an open session.
    */
   call<T>(
+    by: string | Login | null,
     target: SimNode,
-    work: (node: GearmeshNode, call: CallOptions) => Promise<T>,
+    work: (node: NodeApi, call: CallOptions) => Promise<T>,
     onReply: (reply: Reply<T>) => void,
     ms = CALL_MS,
   ): Promise<Reply<T>> {
-    const { world } = this;
+    const { world, gates } = this;
     const begin = world.now;
-    this.operations += 1;
+    if (by === null || typeof by === 'string') this.operations += 1;
     return new Promise((resolve, reject) => {
       const aborting = new AbortController();
       // A paused process does not notice the timeout, so the caller has a second timer.
@@ -135,8 +140,9 @@ export class WorkloadContext {
         }
       };
       this.#pending.add(abandon);
+      const run = (api: NodeApi): Promise<T> => work(api, { signal: aborting.signal });
       target
-        .attached((node) => work(node, { signal: aborting.signal }))
+        .attached((node) => (gates === null || by === null ? run(node) : gates.enter(by, target, run)))
         .then(
           (value) => end('done', '', value, true),
           (error: unknown) => {

@@ -56,6 +56,7 @@ export function follow(context: WorkloadContext, target: SimNode, options: Watch
     };
     context
       .call(
+        by,
         target,
         (node, { signal }) => {
           const read = { consistency: 'linearizable', minRevision: 0, signal: signal! } as const;

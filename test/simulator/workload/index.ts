@@ -1,4 +1,7 @@
+import type { Role } from '../../../src/state/access/types.js';
 import type { Recorder } from '../../checker/recorder.js';
+import { ADMIN_RIGHT, type Right } from '../access/administrator.js';
+import { AccessControl } from '../access/control.js';
 import type { SimCluster } from '../cluster.js';
 import { SimClient } from './client.js';
 import { WorkloadContext } from './context.js';
@@ -8,6 +11,13 @@ import { Poller } from './poller.js';
 import { drawProfile } from './profile.js';
 import { ScheduleClient } from './schedule-client.js';
 import { SessionWorker } from './session-worker.js';
+import {
+  ALL_FUNCTIONS,
+  FUNCTIONS,
+  PURGED_FUNCTION,
+  RESERVED_FUNCTIONS,
+  SCHEDULED_FUNCTION,
+} from './specs.js';
 
 export interface WorkloadOptions {
   readonly clients: number;
@@ -34,7 +44,7 @@ export class Workload {
     this.#workers = Array.from({ length: options.workers }, (_, i) => {
       const name = `w${i}`;
       if (i % 4 === 3) return new Poller(context, name);
-      return new SessionWorker(context, name, { reserves: i % 4 === 2, offersAll: i === 0 });
+      return new SessionWorker(context, name, { reserves: reserves(i), offersAll: i === 0 });
     });
     this.#operator = new Operator(context);
     this.#scheduler = new ScheduleClient(context);
@@ -63,6 +73,28 @@ export class Workload {
   /** Violated guarantees that a history does not show. */
   get violations(): readonly string[] {
     return this.#context.violations;
+  }
+
+  /**
+   * Turns access control on and gives each user a token for its functions. Call it before `start`. A second role keeps the jobs
+   * visible after the fault `ungrant`: a node reports invisible jobs as missing, which the checker would take for a loss.
+   */
+  async enableAccess(): Promise<AccessControl> {
+    const users = new Map<string, readonly Right[]>([['operator', [ADMIN_RIGHT]]]);
+    const add = (user: string, roles: readonly Role[], functions: readonly string[]): void => {
+      users.set(
+        user,
+        roles.flatMap((role) => functions.map((fn) => ({ role, fn }))),
+      );
+    };
+    add('scheduler', ['submitter', 'viewer'], [SCHEDULED_FUNCTION]);
+    for (const i of this.#clients.keys())
+      add(`c${i}`, ['submitter', 'operator'], [...FUNCTIONS, PURGED_FUNCTION]);
+    for (const i of this.#workers.keys())
+      add(`w${i}`, ['worker', 'viewer'], reserves(i) ? RESERVED_FUNCTIONS : ALL_FUNCTIONS);
+    const access = new AccessControl(this.#context, users);
+    await access.start();
+    return access;
   }
 
   start(): void {
@@ -100,4 +132,9 @@ export class Workload {
     this.#operator.recordLatePurges();
     recordFinalStates(this.#context.cluster, this.#context, this.#scheduler);
   }
+}
+
+/** True if the worker with this index reserves jobs, as a Gearman worker does. */
+function reserves(index: number): boolean {
+  return index % 4 === 2;
 }

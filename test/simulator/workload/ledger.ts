@@ -4,6 +4,8 @@ import type { SeededRandom } from '../random.js';
 /** A submitted job as its clients know it. */
 export interface LedgerEntry {
   readonly spec: JobSpec;
+  /** Virtual time before which the job was not submitted. */
+  readonly createdAfter: number;
   /** True if any client got a reply that the job was accepted. */
   isAccepted: boolean;
   /** Revision in the reply that accepted the job; 0 before that reply. */
@@ -19,8 +21,8 @@ export class Ledger {
   /** Highest revision in any reply that accepted a job. */
   revision = 0;
 
-  add(spec: JobSpec): void {
-    this.submitted.set(spec.id, { spec, isAccepted: false, revision: 0 });
+  add(spec: JobSpec, createdAfter: number): void {
+    this.submitted.set(spec.id, { spec, createdAfter, isAccepted: false, revision: 0 });
   }
 
   /** Records a reply that accepted a job. `job`: the id in the reply. */

@@ -1,4 +1,4 @@
-import type { CallOptions, GearmeshNode } from '../../../src/node/index.js';
+import type { CallOptions, NodeApi } from '../../../src/node/index.js';
 import type { JobState, Settings } from '../../../src/state/types.js';
 import type { SeededRandom } from '../random.js';
 import { ignoreReply, type Reply, type WorkloadContext } from './context.js';
@@ -15,7 +15,7 @@ const ENDED: readonly JobState[] = ['succeeded', 'failed', 'cancelled', 'expired
 const WAITING: readonly JobState[] = ['scheduled', 'queued'];
 const READ = { consistency: 'linearizable', minRevision: 0 } as const;
 
-type Work = (node: GearmeshNode, call: CallOptions) => Promise<unknown>;
+type Work = (node: NodeApi, call: CallOptions) => Promise<unknown>;
 
 /** A purge without a reply. */
 interface Purge {
@@ -159,7 +159,7 @@ export class Operator {
   async #call(work: Work, onReply: (reply: Reply<unknown>) => void = ignoreReply): Promise<boolean> {
     const target = this.#context.pickNode(this.#random);
     if (target === null) return false;
-    return (await this.#context.call(target, work, onReply)).fate === 'done';
+    return (await this.#context.call('operator', target, work, onReply)).fate === 'done';
   }
 
   async #callUntilDone(work: Work): Promise<void> {

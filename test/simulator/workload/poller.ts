@@ -74,6 +74,7 @@ export class Poller {
       const target = context.pickNode(random);
       if (target !== null) {
         const { value } = await context.call(
+          this.#name,
           target,
           (node, call) => node.leaseJobs(request, call),
           (reply) => {
@@ -141,6 +142,7 @@ export class Poller {
     const target = this.#context.pickNode(this.#random);
     if (target === null) return true;
     const { value } = await this.#context.call(
+      this.#name,
       target,
       (node, call) => node.extendLeases([token], durationMs, call),
       ignoreReply,

@@ -46,6 +46,7 @@ export async function read(
   job: string,
 ): Promise<Reply<JobView>> {
   return context.call(
+    by,
     target,
     (node, { signal }) =>
       node.getJob(NAMESPACE, job, { consistency: 'linearizable', minRevision: 0, signal: signal! }),
@@ -63,6 +64,7 @@ export async function readLocal(
 ): Promise<void> {
   const { id } = entry.spec;
   const reply = await context.call(
+    by,
     target,
     (node, { signal }) =>
       node.getJob(NAMESPACE, id, { consistency: 'eventual', minRevision, signal: signal! }),
@@ -97,6 +99,7 @@ export async function list(
     budget: BUDGET,
   };
   const { value } = await context.call(
+    by,
     target,
     (node, { signal }) =>
       node.listJobs(query, { consistency: 'linearizable', minRevision: 0, signal: signal! }),

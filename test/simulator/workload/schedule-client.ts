@@ -112,6 +112,7 @@ export class ScheduleClient {
       const target = context.pickNode(this.#random);
       if (target !== null) {
         const reply = await context.call(
+          'scheduler',
           target,
           (node, call) => node.createSchedule(NAMESPACE, spec, call),
           ({ end, fate }) => {
@@ -131,6 +132,7 @@ export class ScheduleClient {
       const target = context.pickNode(this.#random);
       if (target !== null) {
         const work = context.call(
+          'scheduler',
           target,
           (node, call) => node.deleteSchedule(NAMESPACE, schedule.id, call),
           ignoreReply,
@@ -143,6 +145,7 @@ export class ScheduleClient {
     const target = context.pickNode(this.#random);
     if (target === null || context.phase === 'ended') return;
     await context.call(
+      'scheduler',
       target,
       (node, call) => node.getSchedule(NAMESPACE, schedule.id, { ...READ, ...call }),
       ({ fate }) => {

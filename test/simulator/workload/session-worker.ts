@@ -91,6 +91,7 @@ export class SessionWorker {
     const before = this.#session;
     const heldTokens = [...this.#held.keys()];
     const { value, error } = await context.call(
+      this.#name,
       target,
       async (node) => {
         const session =
@@ -157,7 +158,10 @@ export class SessionWorker {
     this.#context.world.after(this.#random.between(0, 3_000), () => {
       if (!connection.isOpen) return;
       const change = () => session.changeFunctions(this.#functions());
-      this.#context.runInBackground(this.#name, this.#context.call(connection.target, change, ignoreReply));
+      this.#context.runInBackground(
+        this.#name,
+        this.#context.call(null, connection.target, change, ignoreReply),
+      );
     });
   }
 
@@ -260,7 +264,7 @@ export class SessionWorker {
         return;
       case 'large': {
         const target = this.#connection?.target ?? null;
-        const blob = target?.up === true ? await upload(context, random, target) : null;
+        const blob = target?.up === true ? await upload(context, this.#name, random, target) : null;
         await this.#settle(outcomeOf('complete', this.#name, one, blob));
         return;
       }
@@ -293,6 +297,7 @@ export class SessionWorker {
     // Some workers request the next job together with the outcome, as PHP workers do.
     const startsNext = this.#options.reserves && this.#random.chance(500);
     await this.#context.call(
+      null,
       connection.target,
       () => session.settle([outcome], credit, startsNext),
       (reply) => {
@@ -333,7 +338,7 @@ export class SessionWorker {
     ) {
       this.#context.runInBackground(
         this.#name,
-        this.#context.call(connection.target, () => session.close(), ignoreReply),
+        this.#context.call(null, connection.target, () => session.close(), ignoreReply),
       );
       this.#endSession();
       return;

@@ -45,7 +45,7 @@ export class SpecSource {
   /** Creates a random specification and adds it to the ledger. `fields`: values that are not random. */
   next(fields: Partial<JobSpec> = {}): JobSpec {
     const spec = this.create(fields);
-    this.#context.ledger.add(spec);
+    this.#context.ledger.add(spec, this.#context.world.now);
     return spec;
   }
 

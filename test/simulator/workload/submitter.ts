@@ -86,6 +86,7 @@ export class Submitter {
     const first = this.#position;
     this.#position += specs.length;
     return this.#context.call(
+      this.#client,
       target,
       (node, { signal }) =>
         node.submit(NAMESPACE, specs, { allOrNothing: options.allOrNothing, signal: signal! }),

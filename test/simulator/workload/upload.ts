@@ -9,6 +9,7 @@ const PIECE_BYTES = 9_000;
 /** Uploads a random payload or result as a blob to one node. Returns null if the upload failed or was aborted. */
 export async function upload(
   context: WorkloadContext,
+  by: string,
   random: SeededRandom,
   target: SimNode,
 ): Promise<BlobRef | null> {
@@ -17,6 +18,7 @@ export async function upload(
   // Number of pieces after which the upload is aborted; -1: it is not aborted.
   const abortAtPiece = random.chance(80) ? random.below(4) : -1;
   const { value } = await context.call(
+    by,
     target,
     async (node, call) => {
       const writer = await node.createBlob(isSizeKnown ? bytes.length : -1, call);

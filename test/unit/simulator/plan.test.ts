@@ -25,3 +25,9 @@ it('every kind of fault is in many plans, and some plans have all kinds', () => 
     expect(PLANS.filter(({ faults }) => faults.includes(kind)).length, kind).toBeGreaterThan(200);
   expect(PLANS.some(({ faults }) => faults.length === FAULT_KINDS.length)).toBe(true);
 });
+
+it('about half of the plans have access control', () => {
+  const share = PLANS.filter(({ faults }) => faults.includes('revoke')).length / PLANS.length;
+  expect(share).toBeGreaterThan(0.44);
+  expect(share).toBeLessThan(0.56);
+});
