@@ -1,4 +1,4 @@
-import type { Http2Server, IncomingHttpHeaders, ServerHttp2Session, ServerHttp2Stream } from 'node:http2';
+import type { Http2Server, Http2Session, ServerHttp2Session, ServerHttp2Stream } from 'node:http2';
 import type { Socket } from 'node:net';
 import { type ConnectionInjector, type Server, ServerCredentials } from '@grpc/grpc-js';
 import { PayloadServiceService } from '../../../proto/gen/gearmesh/v1/payloads.js';
@@ -22,7 +22,7 @@ interface Connection {
   readonly flow: ConnectionFlow;
   /** True if a call began since the last check for idle connections. */
   hadCalls: boolean;
-  /** Number of open Work streams. */
+  /** Number of open Work streams that were admitted. */
   workStreams: number;
 }
 
@@ -40,7 +40,7 @@ export class Connections {
   readonly #limits: ApiLimits;
   readonly #injector: ConnectionInjector;
   readonly #windows: UploadWindows;
-  readonly #all = new Set<Connection>();
+  readonly #all = new Map<Http2Session, Connection>();
   /** Socket that is being passed to grpc-js, which creates the HTTP/2 session within the same call. */
   #accepting: { readonly socket: Socket; readonly onReady: () => void } | null = null;
   #idleTimer: Timer;
@@ -67,6 +67,26 @@ export class Connections {
     this.#accepting = null;
   }
 
+  /** Gives an upload its large window, and a Work stream its exemption from the keepalive timeout. */
+  callAdmitted(stream: ServerHttp2Stream, path: string): void {
+    if (path !== UPLOAD_PATH && path !== WORK_PATH) return;
+    // The call may have ended while it waited for its admission. A destroyed stream has no session.
+    const connection = stream.session && this.#all.get(stream.session);
+    if (connection === undefined || stream.writableEnded) return;
+    if (path === WORK_PATH) {
+      connection.workStreams++;
+      stream.once('close', () => connection.workStreams--);
+      return;
+    }
+    // An upload ends with its status, even if the client keeps the stream open.
+    const end = (): void => {
+      stream.off('finish', end).off('close', end);
+      this.#windows.uploadEnded(connection.flow);
+    };
+    stream.on('finish', end).on('close', end);
+    this.#windows.uploadBegan(connection.flow);
+  }
+
   /**
    * Asks all clients to make further calls on other connections. Resolves when the calls that they had already sent have arrived,
    * at the latest after `retireMs`. Running calls continue.
@@ -76,7 +96,7 @@ export class Connections {
     const late = new Promise<void>((resolve) => {
       timer = this.#clock.setTimer(this.#limits.retireMs, resolve);
     });
-    await Promise.race([Promise.all([...this.#all].map(retire)), late]);
+    await Promise.race([Promise.all([...this.#all.values()].map(retire)), late]);
     timer?.cancel();
     this.#closeAll();
     // Calls that arrived together with the answer to the last ping reach their handlers in this turn.
@@ -107,7 +127,7 @@ export class Connections {
       hadCalls: true,
       workStreams: 0,
     };
-    this.#all.add(connection);
+    this.#all.set(session, connection);
     // A connection with a Work stream stays open even if pings are not answered, because a job may be blocking the worker's event
     // loop. The heartbeats of the Work stream detect the loss of such a connection.
     keepAlive(session, systemClock, this.#limits, () => connection.workStreams > 0);
@@ -115,29 +135,24 @@ export class Connections {
       connection.isReady = true;
       onReady();
     });
-    session.on('stream', (stream, headers) => this.#callOpened(connection, stream, headers));
+    // A call is counted before grpc-js gets it, and thus before `callAdmitted`.
+    session.prependListener('stream', (stream: ServerHttp2Stream) => this.#callOpened(connection, stream));
     session.once('close', () => {
-      this.#all.delete(connection);
+      this.#all.delete(session);
       if (this.#all.size === 0) this.#onEmpty?.();
     });
   }
 
-  #callOpened(connection: Connection, stream: ServerHttp2Stream, headers: IncomingHttpHeaders): void {
-    const isUpload = headers[':path'] === UPLOAD_PATH;
+  #callOpened(connection: Connection, stream: ServerHttp2Stream): void {
     connection.hadCalls = true;
-    this.#windows.callBegan(connection.flow, isUpload);
-    const isWorker = headers[':path'] === WORK_PATH;
-    if (isWorker) connection.workStreams++;
-    stream.once('close', () => {
-      this.#windows.callEnded(connection.flow, isUpload);
-      if (isWorker) connection.workStreams--;
-    });
+    this.#windows.callBegan(connection.flow);
+    stream.once('close', () => this.#windows.callEnded(connection.flow));
   }
 
   #scheduleIdleCheck(): Timer {
     return this.#clock.setTimer(this.#limits.connectionIdleMs, () => {
       this.#idleTimer = this.#scheduleIdleCheck();
-      for (const connection of this.#all) {
+      for (const connection of this.#all.values()) {
         if (connection.flow.calls === 0 && !connection.hadCalls) void retire(connection);
         connection.hadCalls = false;
       }
@@ -145,7 +160,7 @@ export class Connections {
   }
 
   #closeAll(): void {
-    for (const { session } of this.#all) session.close();
+    for (const { session } of this.#all.values()) session.close();
   }
 }
 

@@ -22,16 +22,18 @@ export function keepAlive(
       else session.destroy();
     });
   };
+  const answered = (error: Error | null): void => {
+    timer.cancel();
+    if (error !== null) session.destroy();
+    else if (!session.destroyed) schedulePing();
+  };
   const ping = (): void => {
     // The event 'close', which cancels the timer, follows in a later turn.
     if (session.destroyed) return;
     awaitAnswer();
-    const sent = session.ping((error) => {
-      timer.cancel();
-      if (error !== null) session.destroy();
-      else if (!session.destroyed) schedulePing();
-    });
-    if (!sent) session.destroy();
+    // After GOAWAY, calls may run for a long time, but Node.js sends no pings. A client must also confirm empty SETTINGS.
+    if (session.closed) session.settings({}, answered);
+    else if (!session.ping(answered)) session.destroy();
   };
   schedulePing();
   session.once('close', () => timer.cancel());

@@ -2,6 +2,12 @@
 export interface ApiLimits {
   /** Largest request message, bytes. A larger one is rejected as soon as its length is known. */
   readonly messageBytesMax: number;
+  /** Largest request message of an open method, which needs no credential, bytes. */
+  readonly openMessageBytesMax: number;
+  /** Maximum number of concurrent calls of open methods on one connection, in the access mode `enforce`. */
+  readonly openCallsPerConnectionMax: number;
+  /** Time for a client to end its side of a rejected call, milliseconds. Then the stream is reset. */
+  readonly rejectedCallMs: number;
   /** Maximum number of jobs in one call of SubmitJobs or one frame of SubmitStream. */
   readonly jobsPerCallMax: number;
   /** Maximum number of unanswered frames of one SubmitStream. At the limit, the stream is not read. */
@@ -59,6 +65,9 @@ export interface ApiLimits {
 
 export const DEFAULT_API_LIMITS: ApiLimits = {
   messageBytesMax: 4 << 20,
+  openMessageBytesMax: 4 << 10,
+  openCallsPerConnectionMax: 100,
+  rejectedCallMs: 1_000,
   jobsPerCallMax: 10_000,
   submitFramesInFlightMax: 256,
   submitBytesInFlightMax: 8 << 20,

@@ -36,7 +36,7 @@ import { jobHandlers } from './jobs.js';
 import { workerHandlers } from './leases.js';
 import { type ApiLimits, DEFAULT_API_LIMITS } from './limits.js';
 import { Listener, type ListenerParts } from './listener.js';
-import { methodPermissions } from './method-permissions.js';
+import { type MethodPermissions, methodPermissions } from './method-permissions.js';
 import { payloadHandlers } from './payloads.js';
 import { queueHandlers } from './queues.js';
 import { Reflection } from './reflection.js';
@@ -88,13 +88,18 @@ export function createGrpcServer(options: GrpcServerOptions): GrpcServer {
   };
   // grpc-js reads the proto of channelz from a file. This throws if the file is missing.
   const permissions = methodPermissions();
-  const admission = new Admission(deps, permissions);
+  const admission: Admission = new Admission({
+    deps,
+    gate,
+    permissions,
+    onAdmitted: (stream, path) => connections.callAdmitted(stream, path),
+  });
   const server = new Server({
     'grpc.max_receive_message_length': limits.messageBytesMax,
     // No limit here: pages and frames limit the size of answers.
     'grpc.max_send_message_length': -1,
     'grpc.max_concurrent_streams': limits.streamsPerConnectionMax,
-    interceptors: [addErrorDetails(deps), admission.intercept],
+    interceptors: [addErrorDetails(deps, permissions), admission.intercept],
   });
   const health = new Health(deps, SERVICES.map(serviceName));
   addServices({ server, deps, permissions }, health);
@@ -180,7 +185,7 @@ function serviceName(service: object): string {
 }
 
 /** Adds details to the errors that grpc-js returns without running a handler. */
-function addErrorDetails(deps: Deps): ServerInterceptor {
+function addErrorDetails(deps: Deps, permissions: MethodPermissions): ServerInterceptor {
   return (method, call) => {
     const sendStatus = call.sendStatus.bind(call);
     let hasFailed = false;
@@ -196,7 +201,9 @@ function addErrorDetails(deps: Deps): ServerInterceptor {
       const described = describeLibraryError(
         original.code as status,
         original.details ?? '',
-        deps.limits.messageBytesMax,
+        permissions.get(method.path) === 'open'
+          ? deps.limits.openMessageBytesMax
+          : deps.limits.messageBytesMax,
       );
       deps.metrics?.error(described.reason);
       // Handlers count their calls. For a call with a single request, the handler starts only once the request has been read, so

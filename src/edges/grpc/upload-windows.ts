@@ -52,24 +52,30 @@ export class UploadWindows {
     this.#largeWindowsMax = Math.floor(uploadWindowsBytesMax / uploadWindowBytes);
   }
 
-  callBegan(flow: ConnectionFlow, isUpload: boolean): void {
+  callBegan(flow: ConnectionFlow): void {
     flow.calls++;
-    if (isUpload) flow.uploads++;
-    if (flow.wantedBytes !== DEFAULT_WINDOW_BYTES) {
-      this.#setLargeWindows(flow, flow.largeWindows + 1);
-      if (this.#largeWindows > this.#largeWindowsMax) this.#resize(flow, DEFAULT_WINDOW_BYTES);
-    } else if (isUpload && this.#largeWindows - flow.largeWindows + flow.calls <= this.#largeWindowsMax) {
-      this.#setLargeWindows(flow, flow.calls);
-      this.#resize(flow, this.#windowBytes);
-    }
+    if (flow.wantedBytes === DEFAULT_WINDOW_BYTES) return;
+    this.#setLargeWindows(flow, flow.largeWindows + 1);
+    if (this.#largeWindows > this.#largeWindowsMax) this.#resize(flow, DEFAULT_WINDOW_BYTES);
   }
 
-  callEnded(flow: ConnectionFlow, isUpload: boolean): void {
+  callEnded(flow: ConnectionFlow): void {
     flow.calls--;
-    if (isUpload) flow.uploads--;
-    if (flow.uploads === 0) this.#resize(flow, DEFAULT_WINDOW_BYTES);
-    const largeWindows = flow.uploads === 0 ? 0 : Math.min(flow.largeWindows, flow.calls);
-    if (largeWindows !== flow.largeWindows) this.#setLargeWindows(flow, largeWindows);
+    if (flow.largeWindows > flow.calls) this.#setLargeWindows(flow, flow.calls);
+  }
+
+  /** Marks a running call as an upload. */
+  uploadBegan(flow: ConnectionFlow): void {
+    flow.uploads++;
+    if (this.#largeWindows - flow.largeWindows + flow.calls > this.#largeWindowsMax) return;
+    this.#setLargeWindows(flow, flow.calls);
+    this.#resize(flow, this.#windowBytes);
+  }
+
+  uploadEnded(flow: ConnectionFlow): void {
+    if (--flow.uploads > 0) return;
+    this.#resize(flow, DEFAULT_WINDOW_BYTES);
+    this.#setLargeWindows(flow, 0);
   }
 
   #setLargeWindows(flow: ConnectionFlow, largeWindows: number): void {

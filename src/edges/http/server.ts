@@ -1,5 +1,5 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
-import type { AddressInfo } from 'node:net';
+import type { AddressInfo, Socket } from 'node:net';
 import type { Permission } from '../../access/permissions.js';
 import type { Gate } from '../../access/types.js';
 import type { Clock } from '../../base/clock.js';
@@ -28,6 +28,8 @@ export interface HttpOptions {
 /** Limits that protect the server from slow and hostile clients. */
 export interface HttpLimits {
   readonly connectionsMax: number;
+  /** A connection with more unanswered (pipelined) requests is closed, except in the access mode `off`. */
+  readonly unansweredMax: number;
   /** Limit of all headers of a request together. A JWT with many groups must fit. */
   readonly headerBytesMax: number;
   /** Time limit for receiving the headers of a request. */
@@ -48,6 +50,7 @@ export interface HttpLimits {
 
 const DEFAULT_HTTP_LIMITS: HttpLimits = {
   connectionsMax: 256,
+  unansweredMax: 32,
   headerBytesMax: 32_768,
   headersTimeoutMs: 5_000,
   requestTimeoutMs: 10_000,
@@ -86,6 +89,7 @@ class NodeHttpServer implements HttpServer {
   readonly #access: RequestAccess;
   readonly #routes: ReadonlyMap<string, Route>;
   readonly #server: Server;
+  readonly #unanswered = new WeakMap<Socket, number>();
   /** Last rendering of the metrics. `atMs` is the time of its completion, Infinity while it is running. */
   #rendered: { readonly text: Promise<string>; atMs: number } | null = null;
   /** Result of the latest readiness probe, kept so that only changes are logged. Null before the first probe. */
@@ -115,7 +119,8 @@ class NodeHttpServer implements HttpServer {
         connectionsCheckingInterval: limits.checkIntervalMs,
       },
       (request, response) => {
-        void this.#handle(request, response);
+        if (this.#tryCount(request.socket, response)) void this.#handle(request, response);
+        else request.socket.destroy();
       },
     );
     this.#server.maxConnections = limits.connectionsMax;
@@ -155,6 +160,19 @@ class NodeHttpServer implements HttpServer {
       this.#options.front.dropPending();
       this.#server.closeIdleConnections();
     });
+  }
+
+  /**
+   * Counts a request until it is answered. Returns false at the limit. Node.js stops reading a connection only when answers pile
+   * up, not while requests wait for their authentication.
+   */
+  #tryCount(socket: Socket, response: ServerResponse): boolean {
+    if (this.#options.gate.mode === 'off') return true;
+    const count = this.#unanswered.get(socket) ?? 0;
+    if (count >= this.#limits.unansweredMax) return false;
+    this.#unanswered.set(socket, count + 1);
+    response.once('finish', () => this.#unanswered.set(socket, this.#unanswered.get(socket)! - 1));
+    return true;
   }
 
   async #handle(request: IncomingMessage, response: ServerResponse): Promise<void> {

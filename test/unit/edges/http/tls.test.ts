@@ -83,6 +83,20 @@ describe('the HTTP server with TLS', () => {
     expect(seen).toEqual([...Array(7).fill('keep-alive'), 'close']);
   });
 
+  it('closes a connection with too many unanswered requests, but does not count answered ones', async () => {
+    const { open, verify } = await start({ unansweredMax: 2 });
+    const socket = open().on('error', () => {});
+    for (let i = 0; i < 4; i++) {
+      socket.write('HEAD /livez HTTP/1.1\r\nHost: x\r\n\r\n');
+      await once(socket, 'data');
+    }
+    verify.mockReturnValue(new Promise(() => {}));
+    for (let i = 0; i < 10; i++)
+      socket.write(`GET /metrics HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer eyJh.a${i}.c2ln\r\n\r\n`);
+    await new Promise((resolve) => socket.once('close', resolve));
+    expect(verify).toHaveBeenCalledTimes(2);
+  });
+
   it('returns 408 for an incomplete request', async () => {
     const socket = (await start({ headersTimeoutMs: 50, checkIntervalMs: 20 })).open();
     socket.write('GET /livez HTTP/1.1\r\nHo');

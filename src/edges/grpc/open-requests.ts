@@ -1,0 +1,36 @@
+import type { ServerHttp2Stream } from 'node:http2';
+import { type ServerInterceptingCallInterface, status } from '@grpc/grpc-js';
+
+type CallListener = Parameters<ServerInterceptingCallInterface['start']>[0];
+
+/** Size of the flag and the length in front of each gRPC message, bytes. */
+const PREFIX_BYTES = 5;
+
+/**
+ * Limits the request of a method that needs no credential and has a single request message. grpc-js has only one limit for all
+ * methods. Returns the listener with which to start the call.
+ */
+export function limitRequest(
+  call: ServerInterceptingCallInterface,
+  stream: ServerHttp2Stream,
+  listener: CallListener,
+  bytesMax: number,
+): CallListener {
+  // Limits the size after decompression. There is no public API for it.
+  Reflect.set(call, 'maxReceiveMessageSize', bytesMax);
+  let bytes = 0;
+  // Runs before the listener of grpc-js, which discards the data of a call that has a status.
+  stream.prependListener('data', (data: Buffer) => {
+    bytes += data.length;
+    if (bytes <= PREFIX_BYTES + bytesMax || stream.headersSent) return;
+    const details = `a request of this method may have at most ${bytesMax} bytes`;
+    call.sendStatus({ code: status.RESOURCE_EXHAUSTED, details });
+  });
+  return {
+    ...listener,
+    onReceiveHalfClose() {
+      // grpc-js would start the handler even if the call has ended, and would never cancel it.
+      if (!stream.headersSent && !stream.closed) listener.onReceiveHalfClose();
+    },
+  };
+}
