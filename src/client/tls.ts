@@ -54,10 +54,11 @@ export class TlsSettings {
   }
 }
 
+/** The common name does not count, because the name of a client may equal the host of a node. */
 function hostError(host: string, certificate: PeerCertificate): Error | undefined {
   const isValid =
     isIP(host) === 0
-      ? checkServerIdentity(host, certificate) === undefined
+      ? checkServerIdentity(host, { ...certificate, subject: {} } as PeerCertificate) === undefined
       : new X509Certificate(certificate.raw).checkIP(host.replace(/%.*/, '')) !== undefined;
   if (isValid) return undefined;
   return new Error(`${host} is not among its hosts: ${certificate.subjectaltname ?? 'none'}`);

@@ -56,6 +56,12 @@ test.each([
   ['untrusted', /certificate purpose/, await ca.node('n1', { usages: ['client'] }), tls],
   ['host', /127\.0\.0\.1 is not among its hosts: DNS:n1\.invalid.*tls\.serverName/, named, tls],
   ['host', /n2\.invalid is not among its hosts/, good, { ...tls, serverName: 'n2.invalid' }],
+  [
+    'host',
+    /n1 is not among its hosts/,
+    await ca.node('n1', { hosts: ['127.0.0.1'] }),
+    { ...tls, serverName: 'n1' },
+  ],
   ['expired', /has expired.*renew/, await ca.node('n1', EXPIRED), tls],
   ['not-offered', /does not use TLS.*remove the option tls/, null, tls],
   ['required', /requires TLS.*set the option tls/, good, false],
