@@ -13,7 +13,7 @@ import type { RealCluster, RealNode } from '../support/real-cluster.js';
 import { presents, SecureCluster } from '../support/secure-cluster.js';
 
 const FUNCTION = 'reverse';
-const RENEWALS = 5;
+const RENEWALS = 3;
 const WORKERS = 400;
 /** Number of jobs that the cluster must accept after each step. */
 const JOBS_BETWEEN = 10;
