@@ -13,6 +13,8 @@ interface Slot {
 const COMPACT_AFTER = 256;
 /** Placeholder for a slot whose answer has been sent. */
 const SENT_SLOT = {} as Slot;
+/** Placeholder for a slot whose answer is no longer needed. */
+const DISCARDED_SLOT: Slot = { out: Buffer.alloc(0), begin: null, sent: null };
 
 /** Fills a slot with an answer. Only the first call has an effect. `sent` is called once the answer was passed to the socket. */
 export type Answer = (out: Outgoing, sent?: () => void) => void;
@@ -47,6 +49,11 @@ export class Answers {
   whenFirst(begin: (answer: Answer) => void): void {
     this.#addSlot(begin);
     this.#flush();
+  }
+
+  /** Releases the slots whose computation has not started. The others stay, because their `sent` may have to clean up. */
+  discardUnstarted(): void {
+    this.#slots = this.#slots.map((slot) => (slot.begin === null ? slot : DISCARDED_SLOT));
   }
 
   #addSlot(begin: Slot['begin']): Answer {

@@ -5,7 +5,14 @@ import { type Answer, Answers } from './answers.js';
 import { ConnectionAccess } from './connection-access.js';
 import { Decoder, type DecoderEvents, type LargeBody } from './decoder.js';
 import type { Deps } from './deps.js';
-import { errorLine, errorPacket, isAccessError, type WireError, wireError } from './errors.js';
+import {
+  errorLine,
+  errorPacket,
+  isAccessError,
+  type WireError,
+  wireError,
+  withUnknownOutcome,
+} from './errors.js';
 import { isLarge, type LargePort, largeBody, mayBeBlob } from './large-packets.js';
 import { ARGUMENTS_BYTES_MAX } from './limits.js';
 import { type Outgoing, OutQueue } from './out-queue.js';
@@ -123,9 +130,9 @@ export class Connection
 
   // Events of the decoder.
 
-  header(type: number): void {
+  header(type: number, size: number): void {
     this.#usesText = false;
-    if (this.#admitted[type] === 0) this.#admit(type);
+    if (this.#admitted[type] === 0) this.#admit(type, size);
   }
 
   packet(type: number, body: Buffer): void {
@@ -157,7 +164,15 @@ export class Connection
   text(line: string): void {
     this.deps.metrics?.gearmanPacket('text');
     this.#usesText = true;
-    this.answers.whenFirst((answer) => void this.#answerText(line, answer));
+    const enqueue = (): void => this.answers.whenFirst((answer) => void this.#answerText(line, answer));
+    const failed = (error: WireError): void => {
+      if (error.code === 'UNAUTHENTICATED') this.#rejectInOrder(error);
+      else this.answers.slot()(this.#countedLine(errorLine(error.code, error.text)));
+    };
+    // A caller that may not connect is checked before its next line is decoded, because each queued line takes memory.
+    const check = this.deps.caller.may('connect') ? null : this.#access.check(textRequest(line).rule);
+    if (check === null) enqueue();
+    else this.#pauseFor(check, enqueue, failed);
   }
 
   responseMagic(type: number): void {
@@ -217,9 +232,17 @@ export class Connection
 
   /** Sends the error at once and closes the connection. Pending answers are not sent. */
   reject(error: WireError): void {
+    // The client takes the error for the answer to its oldest unanswered request.
+    const mayBeApplied = this.answers.waiting > 0 && (this.#submitter !== null || this.#usesText);
+    this.#endWith(error, mayBeApplied ? withUnknownOutcome(error) : error);
+  }
+
+  /** Sends `reported` and closes the connection because of `error`. */
+  #endWith(error: WireError, reported: WireError = error): void {
     if (this.#isEnded) return;
-    if (this.#usesText) this.send(this.#countedLine(errorLine(error.code, error.text)));
-    else this.error(error);
+    if (this.#usesText) this.send(this.#countedLine(errorLine(reported.code, reported.text)));
+    else this.error(reported);
+    this.answers.discardUnstarted();
     // The gate logs access errors, at a limited rate.
     if (isAccessError(error)) this.#finish(this.deps.limits.refusedCloseMs);
     else this.close(error.text);
@@ -241,11 +264,11 @@ export class Connection
   }
 
   /** Checks the rule of a packet before its body is read. */
-  #admit(type: number): void {
-    const rule = ruleOfPacket(type);
+  #admit(type: number, size: number): void {
+    const rule = ruleOfPacket(type, size);
     const check = this.#access.check(rule);
     const passed = (): void => {
-      this.#admitted[type] = 1;
+      if (rule !== 'open') this.#admitted[type] = 1;
     };
     const failed = (error: WireError): void => {
       this.deps.metrics?.gearmanPacket(packetTypeName(type));
@@ -273,10 +296,10 @@ export class Connection
       });
   }
 
-  /** Calls `reject` once the earlier requests are answered. */
+  /** Sends the error and closes the connection once the earlier requests are answered. */
   #rejectInOrder(error: WireError): void {
     this.#isRejected = true;
-    this.answers.whenFirst(() => this.reject(error));
+    this.answers.whenFirst(() => this.#endWith(error));
   }
 
   async #answerText(line: string, answer: Answer): Promise<void> {
@@ -284,7 +307,7 @@ export class Connection
     const check = this.#access.check(request.rule);
     const error = check === null ? null : await check.then(() => null, wireError);
     if (error === null) answer(this.#countedLine(await request.answer(this.deps, this)));
-    else if (error.code === 'UNAUTHENTICATED') this.reject(error);
+    else if (error.code === 'UNAUTHENTICATED') this.#endWith(error);
     else answer(this.#countedLine(errorLine(error.code, error.text)));
   }
 
@@ -420,7 +443,7 @@ export class Connection
   #releaseAll(): void {
     if (this.#isEnded) return;
     this.#isEnded = true;
-    this.#decoder.pause();
+    this.#decoder.stop();
     this.#unauthenticatedTimer?.cancel();
     this.#access.release();
     this.#submitter?.end();

@@ -2,8 +2,8 @@ import { HEADER_BYTES, REQUEST_MAGIC, RESPONSE_MAGIC, TYPE_MAX } from './packets
 
 /** Events of a decoder. They are called in the order of the bytes, within a call of `push` or `resume`. */
 export interface DecoderEvents {
-  /** The header of a request is complete. No byte of its body has been decoded. */
-  header?(type: number): void;
+  /** The header of a request is complete. Its body has `size` bytes, none of which has been decoded. */
+  header?(type: number, size: number): void;
   /** A complete packet with a type from 1 to 42. The callee owns `body`. */
   packet(type: number, body: Buffer): void;
   /**
@@ -98,6 +98,12 @@ export class Decoder {
     this.#unread ??= [];
   }
 
+  /** Pauses for good, and releases the buffered bytes. */
+  stop(): void {
+    this.#unread = [];
+    this.#releaseParts();
+  }
+
   resume(): void {
     const unread = this.#unread ?? [];
     this.#unread = null;
@@ -165,7 +171,7 @@ export class Decoder {
       if (this.#remaining === 0) this.#skipEnded();
     } else {
       this.#state = this.#size > this.#limits.bodyBytesMax ? 'head' : 'body';
-      this.#events.header?.(this.#type);
+      this.#events.header?.(this.#type, this.#size);
     }
     return at + taken;
   }
@@ -275,9 +281,13 @@ export class Decoder {
 
   #break(reason: string): void {
     this.#state = 'broken';
+    this.#releaseParts();
+    this.#events.broken(reason);
+  }
+
+  #releaseParts(): void {
     this.#head = NOTHING;
     this.#parts = [];
     this.#partsBytes = 0;
-    this.#events.broken(reason);
   }
 }

@@ -63,3 +63,8 @@ export function errorLine(code: string, text: string): string {
 export function isAccessError({ code }: WireError): boolean {
   return code === 'UNAUTHENTICATED' || code === 'PERMISSION_DENIED';
 }
+
+/** Converts an error that takes the place of the answer to a change which may still be applied. */
+export function withUnknownOutcome({ code, text }: WireError): WireError {
+  return { code: 'OUTCOME_UNKNOWN', text: `unanswered requests may have been applied; ${code}: ${text}` };
+}

@@ -4,6 +4,9 @@ import { PACKET_TYPE, type PacketName } from './packets.js';
 /** Rule for packet types that are not requests. A caller that passes it gets the error INVALID_COMMAND. */
 const NO_REQUEST: Rule = 'connect';
 
+/** Largest body of an open request, bytes. A larger one needs a credential, because the node buffers it. */
+const OPEN_BODY_BYTES_MAX = 64;
+
 const RULES: { readonly [name in PacketName]: Rule } = {
   // The PHP extension sends OPTION_REQ when it connects, and hides the text of an error in the answer.
   OPTION_REQ: 'open',
@@ -56,6 +59,7 @@ const BY_TYPE: ReadonlyMap<number, Rule> = new Map(
   Object.entries(RULES).map(([name, rule]) => [PACKET_TYPE[name as PacketName], rule]),
 );
 
-export function ruleOfPacket(type: number): Rule {
-  return BY_TYPE.get(type) ?? NO_REQUEST;
+export function ruleOfPacket(type: number, bodyBytes: number): Rule {
+  const rule = BY_TYPE.get(type) ?? NO_REQUEST;
+  return rule === 'open' && bodyBytes > OPEN_BODY_BYTES_MAX ? 'connect' : rule;
 }

@@ -1,9 +1,11 @@
 /** Goal: access checks keep the order of requests, and a TLS connection behaves like a plain one. */
 import { once } from 'node:events';
 import type { Server } from 'node:net';
-import { afterAll, describe, expect, it, onTestFinished } from 'vitest';
+import { afterAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import type { GateOptions } from '../../../../src/access/gate.js';
+import { Answers } from '../../../../src/edges/gearman/answers.js';
 import { DEFAULT_GEARMAN_LIMITS } from '../../../../src/edges/gearman/limits.js';
+import { HEADER_BYTES, PACKET_TYPE, REQUEST_MAGIC } from '../../../../src/edges/gearman/packets.js';
 import type { Role } from '../../../../src/state/access/types.js';
 import { MemoryAccessSource } from '../../../support/access.js';
 import { EXPIRED, openTestFront, TestCertificates } from '../../../support/certificates.js';
@@ -101,6 +103,29 @@ describe('a refused request', () => {
     await worker.closed();
   });
 
+  it('without a credential queues none of the lines behind it', async () => {
+    const client = await (await start([])).fixture.open(ANONYMOUS);
+    const queued = vi.spyOn(Answers.prototype, 'whenFirst');
+    onTestFinished(() => queued.mockRestore());
+    client.socket.write('\n'.repeat(1_000));
+    expect(await client.textAnswer()).toMatch(/^ERR UNAUTHENTICATED /);
+    expect(queued.mock.calls.length).toBe(1);
+  });
+
+  it('for a long option is answered before its body arrives', async () => {
+    const { fixture } = await start([]);
+    const client = await fixture.open(ANONYMOUS);
+    await client.send('OPTION_REQ', 'exceptions').expect('OPTION_RES');
+    const header = Buffer.alloc(HEADER_BYTES);
+    header.writeUInt32BE(REQUEST_MAGIC);
+    header.writeUInt32BE(PACKET_TYPE.OPTION_REQ, 4);
+    header.writeUInt32BE(65, 8);
+    client.socket.end(header);
+    expect(await client.expect('ERROR')).toMatch(/^UNAUTHENTICATED/);
+    const known = await fixture.open(APP);
+    expect(await known.send('OPTION_REQ', 'x'.repeat(65)).expect('ERROR')).toMatch(/^UNKNOWN_OPTION/);
+  });
+
   it('names the problem of a certificate, and does not fall back to the Gearman principal', async () => {
     const { fixture, source } = await start([], { gearmanPrincipal: 'old' });
     source.grant('gearman:old', 'viewer');
@@ -130,6 +155,16 @@ describe('an open connection', () => {
     source.setEnforced(true);
     expect(await client.expect('ERROR')).toMatch(/^UNAUTHENTICATED/);
     expect(node.stoppedWaiting).toEqual([42]);
+  });
+
+  it('reports an unknown outcome if it loses its permission during a submission', async () => {
+    const { fixture, source, node } = await start([], { insecure: true });
+    node.submit = () => {
+      source.setEnforced(true);
+      return new Promise(() => {});
+    };
+    const client = (await fixture.open()).send('SUBMIT_JOB_BG', 'resize', '', 'x');
+    expect(await client.expect('ERROR')).toMatch(/^OUTCOME_UNKNOWN\0.*UNAUTHENTICATED: /);
   });
 
   it('ends when its certificate expires', async () => {

@@ -1,4 +1,5 @@
 /** Goal: calls without an accepted credential hold few resources, and do not disturb the admitted calls of their connection. */
+import { createHook } from 'node:async_hooks';
 import { once } from 'node:events';
 import {
   type ClientHttp2Session,
@@ -91,6 +92,41 @@ test('a large health request is rejected, also if it is compressed', async () =>
   message.writeUInt32BE(packed.length, 1);
   expect(await rejection(open(session, WATCH, { 'grpc-encoding': 'gzip' }).end(message))).toBe(error.code);
   expect(fixture.counted).toHaveLength(4);
+});
+
+test.each([
+  ['an open call', WATCH, {}, status.UNIMPLEMENTED],
+  ['a rejected call', UPLOAD, {}, status.UNAUTHENTICATED],
+  [
+    'a call that waits for its admission',
+    UPLOAD,
+    { authorization: `Bearer gm_${'0'.repeat(16)}_${'0'.repeat(64)}` },
+    status.UNAUTHENTICATED,
+  ],
+])('surplus messages of %s are not decompressed', async (_, path, headers, code) => {
+  const { fixture, session } = await start();
+  const roundTrip = (): Promise<void> => new Promise((resolve) => session.ping(() => resolve()));
+  fixture.source.catchUp = roundTrip;
+  let decompressors = 0;
+  const hook = createHook({
+    init(_id, type) {
+      if (type === 'ZLIB') decompressors++;
+    },
+  }).enable();
+  onTestFinished(() => void hook.disable());
+  const stream = open(session, path, { ...headers, 'grpc-encoding': 'gzip' });
+  const rejected = await rejection(stream.end(Buffer.alloc(4_000, Buffer.of(1, 0, 0, 0, 0))));
+  await roundTrip();
+  expect([decompressors, rejected]).toEqual([0, code]);
+});
+
+test('a health request may arrive byte by byte', async () => {
+  const stream = open((await start()).session, WATCH);
+  const rejected = rejection(stream);
+  for (const byte of [0, 0, 0, 0, 2, 10, 0])
+    await new Promise((resolve) => stream.write(Buffer.of(byte), resolve));
+  stream.end();
+  expect(await rejected).toBeNull();
 });
 
 test('the health calls of a connection are limited in the mode enforce only', async () => {
