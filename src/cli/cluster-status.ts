@@ -1,5 +1,6 @@
-import type { CallerInfo, Client, GearmeshError } from '../client/index.js';
+import type { CallerInfo, Client } from '../client/index.js';
 import { ADMIN } from '../state/access/types.js';
+import { readCaller } from './access/caller.js';
 import { counted } from './plural.js';
 
 /**
@@ -7,12 +8,8 @@ import { counted } from './plural.js';
  * leader, or if the caller may not read its status. The grants are checked first, because nodes log and count every denied call.
  */
 export async function leaderlessStatus(client: Client, signal?: AbortSignal): Promise<string | null> {
-  const isPermitted = await client.access.whoAmI({ signal }).then(mayReadStatus, (error: GearmeshError) => {
-    // Release 0.1.0 has no access control.
-    if (error.code === 'UNIMPLEMENTED') return true;
-    throw error;
-  });
-  if (!isPermitted) return null;
+  const caller = await readCaller(client, signal);
+  if (caller !== null && !mayReadStatus(caller)) return null;
   const { leader, nodes, answeredBy } = await client.cluster.get({ consistency: 'eventual', signal });
   if (leader !== '') return null;
   const reachable = nodes.filter((node) => node.reachable || node.name === answeredBy);

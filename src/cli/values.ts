@@ -20,6 +20,13 @@ export function duration(text: string): number {
   );
 }
 
+/** Returns milliseconds. Only 0 needs no unit. For long durations, where "24" is unlikely to mean 24 ms. */
+export function durationWithUnit(text: string): number {
+  const value = parseMs(text);
+  if (value === 0 || (value !== undefined && /[a-z]/i.test(text))) return value;
+  throw new InvalidArgumentError('Expected 0, or a duration with a unit (ms, s, m, h or d), e.g. 24h.');
+}
+
 /** Returns milliseconds, or 0 for "never". The unit is required, because "90" would be 90 ms. */
 export function lifetime(text: string): number {
   if (text === 'never') return 0;

@@ -1,7 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import {
   closeSync,
-  fchownSync,
   fsyncSync,
   mkdirSync,
   openSync,
@@ -12,7 +11,9 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { dirname } from 'node:path';
+import type { TokenInfo } from '../../client/index.js';
 import { CliError } from '../cli-error.js';
+import { inheritAccess, SECRET_MODE_MAX } from '../file-access.js';
 import { fileProblem, readTextFile } from '../text-file.js';
 
 /**
@@ -53,24 +54,32 @@ export function createSecretFile(path: string): SecretFile & { readonly descript
 
 /**
  * As `createSecretFile`, but a file with an API token is replaced in one step: its readers see either the old or the new token.
- * A symbolic link is followed.
+ * The file keeps its owner and group. A symbolic link is followed. The file of one of the `others` is never replaced.
  */
-export function replaceTokenFile(path: string): SecretFile {
+export function replaceTokenFile(path: string, others: readonly TokenInfo[]): SecretFile {
   const old = writing(path, () => statSync(path, { throwIfNoEntry: false }));
   if (old === undefined) return createSecretFile(path);
-  if (!old.isFile() || !/^(gm_\S+)?$/.test(readTextFile('--out', path).trim())) {
-    const hint = 'nothing was changed; choose the file of the token, or a new file';
+  const text = old.isFile() ? readTextFile('--out', path).trim() : null;
+  const hint = 'nothing was changed; choose the file of the token, or a new file';
+  if (text === null || !/^(gm_\S+)?$/.test(text)) {
     throw new CliError('CONFLICT', `${path} exists and is not a file with an API token`, hint);
   }
+  const other = others.find(({ id }) => text.startsWith(`gm_${id}_`));
+  if (other !== undefined)
+    throw new CliError('CONFLICT', `${path} contains the secret of token:${other.name}`, hint);
   const target = realpathSync(path);
   const temporary = `${target}.${randomBytes(4).toString('hex')}.new`;
   const file = createSecretFile(temporary);
+  try {
+    writing(path, () => inheritAccess(file.descriptor, old, SECRET_MODE_MAX));
+  } catch (error) {
+    file.close();
+    throw error;
+  }
   return {
     write: (secret) => {
       file.write(secret);
       try {
-        // The service that owns the file must still be able to read it.
-        if (process.geteuid?.() === 0) fchownSync(file.descriptor, old.uid, old.gid);
         renameSync(temporary, target);
       } catch (error) {
         const hint = `the new secret is in ${temporary}`;

@@ -1,9 +1,19 @@
 import { randomBytes } from 'node:crypto';
-import { existsSync, mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  closeSync,
+  existsSync,
+  mkdirSync,
+  openSync,
+  renameSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
 import { join } from 'node:path';
 import { expiryOf } from '../../front/identity.js';
 import { parseCertificates, parseKey } from '../../front/pem-file.js';
 import { CliError } from '../cli-error.js';
+import { inheritAccess, SECRET_MODE_MAX } from '../file-access.js';
 import { issue, type PemPair } from './issue.js';
 import { parseFile } from './read.js';
 import { CA_NAME, type Subject } from './subjects.js';
@@ -124,10 +134,20 @@ async function readCa(files: PairFiles, now: number): Promise<PemPair> {
 function writePair(folder: string, files: PairFiles, pair: PemPair, replaces: boolean): void {
   const suffix = replaces ? `.${randomBytes(4).toString('hex')}` : '';
   const paths = [files.key, files.cert];
+  const write = (path: string, text: string, mode: number): void => {
+    const old = statSync(path, { throwIfNoEntry: false });
+    const descriptor = openSync(path + suffix, 'wx', mode);
+    try {
+      if (old !== undefined) inheritAccess(descriptor, old, mode | SECRET_MODE_MAX);
+      writeFileSync(descriptor, text);
+    } finally {
+      closeSync(descriptor);
+    }
+  };
   try {
     mkdirSync(folder, { recursive: true });
-    writeFileSync(files.key + suffix, pair.key, { flag: 'wx', mode: 0o600 });
-    writeFileSync(files.cert + suffix, pair.cert, { flag: 'wx', mode: 0o644 });
+    write(files.key, pair.key, 0o600);
+    write(files.cert, pair.cert, 0o644);
     if (replaces) for (const path of paths) renameSync(path + suffix, path);
   } catch (error) {
     if (replaces) for (const path of paths) rmSync(path + suffix, { force: true });

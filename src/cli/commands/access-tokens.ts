@@ -1,5 +1,5 @@
 import { Option } from 'commander';
-import type { Client, GearmeshError, Grant, GrantInfo, IssuedToken } from '../../client/index.js';
+import type { Client, GearmeshError, Grant, GrantInfo, IssuedToken, TokenInfo } from '../../client/index.js';
 import { tokenNameProblem } from '../../state/access/names.js';
 import { ROLES, type Role } from '../../state/access/types.js';
 import {
@@ -17,7 +17,7 @@ import { type CliContext, print, printJson, printNotice, textTable } from '../co
 import { grantJson, tokenJson, withdrawalJson } from '../json-shapes.js';
 import { printable } from '../printable.js';
 import { timeText } from '../terminal.js';
-import { duration, lifetime } from '../values.js';
+import { duration, durationWithUnit, lifetime } from '../values.js';
 
 interface IssueFlags extends ClusterFlags {
   /** Lifetime, milliseconds; 0: no expiry. */
@@ -123,7 +123,7 @@ function rotateCommand(context: CliContext): CliCommand {
         '--overlap <DURATION>',
         'Longest time for which the old secret stays valid. Use 0 after a leak.',
       )
-        .argParser(duration)
+        .argParser(durationWithUnit)
         .default(duration('24h'), '24h'),
     )
     .option(
@@ -142,7 +142,10 @@ function rotateCommand(context: CliContext): CliCommand {
     )
     .action((name: string, flags: IssueFlags & { readonly overlap: number }) =>
       withClient(context, flags, async (client) => {
-        const file = flags.out === undefined ? null : replaceTokenFile(flags.out);
+        const file =
+          flags.out === undefined
+            ? null
+            : replaceTokenFile(flags.out, await otherTokens(context, client, name));
         const options = { lifetimeMs: flags.expires, overlapMs: flags.overlap, signal: context.signal };
         const issued = await issue(name, file, () => client.access.rotateToken(name, options));
         const until = flags.overlap === 0 ? undefined : issued.token.previousExpiresAt?.toISOString();
@@ -150,6 +153,10 @@ function rotateCommand(context: CliContext): CliCommand {
         printIssued(context, flags, issued, [note], { revision: issued.revision });
       }),
     );
+}
+
+async function otherTokens({ signal }: CliContext, client: Client, name: string): Promise<TokenInfo[]> {
+  return (await client.access.listTokens({ signal })).filter((token) => token.name !== name);
 }
 
 /** Makes the call that returns a secret, and stores the secret in the file. Closes the file. */

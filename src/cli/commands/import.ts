@@ -1,10 +1,12 @@
 import { version } from '../../server/version.js';
+import { readCaller } from '../access/caller.js';
 import { CliError } from '../cli-error.js';
-import { addClusterFlags, type ClusterFlags, withClient } from '../cluster-client.js';
+import { addClusterFlags, type ClusterFlags, namespaceOf, withClient } from '../cluster-client.js';
 import type { CliCommand } from '../command.js';
 import { command } from '../command.js';
 import type { CliContext } from '../context.js';
 import { print, printJson, printNotice, table } from '../context.js';
+import { requireSubmitPermission } from '../gearmand/submit-permission.js';
 import { counted } from '../plural.js';
 import { address } from '../values.js';
 
@@ -107,6 +109,7 @@ async function importGearmand(context: CliContext, flags: GearmandFlags): Promis
   await withClient(context, flags, async (client) => {
     // If the cluster is unreachable, this call fails before any job is taken from the gearmand.
     const importedJobs = await findImportedJobs(client, wanted, jobList.lost, context.signal);
+    requireSubmitPermission(await readCaller(client, context.signal), namespaceOf(context, flags), wanted);
     const total = rows.reduce((sum, one) => sum + one.total, 0);
     let reported = 0;
     const importer = new JobImporter({

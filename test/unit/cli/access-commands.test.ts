@@ -1,5 +1,9 @@
 /** Commands of access control against a real gRPC server with a fake node, for situations that a real node rarely produces. */
+
+import { once } from 'node:events';
 import {
+  chmodSync,
+  chownSync,
   lstatSync,
   mkdtempSync,
   readdirSync,
@@ -9,9 +13,10 @@ import {
   symlinkSync,
   writeFileSync,
 } from 'node:fs';
+import { type AddressInfo, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import type { Gate } from '../../../src/access/types.js';
 import { leaderlessStatus } from '../../../src/cli/cluster-status.js';
 import { clusterTrouble } from '../../../src/cli/cluster-trouble.js';
@@ -81,6 +86,7 @@ test.each([
   ['create a --function f', 2, 'require --role'],
   ['create a --expires 90', 2, '90d'],
   ['create a --expires 0d', 2, 'never'],
+  ['rotate a --overlap 24', 2, 'with a unit'],
   ['create a/b', 2, 'name of the token'],
   ['create a --out DIR/file', 7, 'already exists'],
   ['create a --out DIR/file/below', 1, 'cannot write'],
@@ -116,7 +122,7 @@ test.each(['create a --out DIR/new', 'rotate a --out DIR/old'])(
 
 test('"rotate" replaces the target of a link by a new private file', async () => {
   const path = join(folder, 'token');
-  writeFileSync(path, 'gm_old\r\n');
+  writeFileSync(path, 'gm_old\r\n', { mode: 0o600 });
   symlinkSync(path, join(folder, 'link'));
   const { ino } = statSync(path);
   const { out } = await access('token rotate a --out DIR/link --json');
@@ -126,6 +132,55 @@ test('"rotate" replaces the target of a link by a new private file', async () =>
   expect(statSync(path).ino).not.toBe(ino);
   expect(statSync(path).mode & 0o777).toBe(0o600);
   expect(lstatSync(join(folder, 'link')).isSymbolicLink()).toBe(true);
+});
+
+test('"rotate" does not replace the file of another token', async () => {
+  const id = '1'.repeat(16);
+  writeFileSync(join(folder, 'token'), `gm_${id}_${'2'.repeat(64)}\n`);
+  node.access.listTokens = async () => [{ ...ISSUED.token, name: 'b', id }];
+  expect(await access('token rotate a --out DIR/token')).toMatchObject({
+    code: 7,
+    err: expect.stringContaining('token:b'),
+  });
+  expect(node.access.rotateToken).not.toHaveBeenCalled();
+  expect(readdirSync(folder)).toEqual(['token']);
+  expect((await access('token rotate b --out DIR/token --overlap 0')).code).toBe(0);
+});
+
+test('"rotate" keeps the owner of the file and the read access of its group', async () => {
+  const path = join(folder, 'token');
+  writeFileSync(path, 'gm_old');
+  chmodSync(path, 0o664);
+  if (process.geteuid?.() === 0) chownSync(path, 1234, 2345);
+  const { uid, gid } = statSync(path);
+  await access('token rotate a --out DIR/token');
+  expect(statSync(path)).toMatchObject({ uid, gid, mode: 0o100640 });
+});
+
+test('"import gearmand" becomes a worker only if it may submit the jobs of all its functions', async () => {
+  let workers = 0;
+  const lists: Record<string, string> = { status: 'mail\t1\t0\t0\nresize\t1\t0\t0\n.\n', 'show jobs': '.\n' };
+  const gearmand = createServer((socket) => {
+    socket.on('error', () => {});
+    socket.once('data', (bytes: Buffer) => {
+      if (bytes[0] === 0) workers++;
+      socket.end(bytes[0] === 0 ? '' : (lists[String(bytes).trim()] ?? 'OK 1\n'));
+    });
+  }).listen(0, '127.0.0.1');
+  onTestFinished(() => void gearmand.close());
+  await once(gearmand, 'listening');
+  const line = ['import', 'gearmand', '--from', `127.0.0.1:${(gearmand.address() as AddressInfo).port}`];
+  const environment = { GEARMESH_ENDPOINT: fixture.server.address, GEARMESH_TOKEN: source.createToken('a') };
+  source.grant('token:a', 'viewer');
+  source.grant('token:a', 'submitter', 'shop');
+  source.grant('token:a', 'submitter', 'default', 'ma*');
+  const { err } = await gearmesh(line, { environment });
+  expect([workers, err]).toEqual([
+    0,
+    expect.stringContaining('may not submit jobs of the function "resize"'),
+  ]);
+  await gearmesh([...line, '--function', 'mail'], { environment });
+  expect(workers).toBe(1);
 });
 
 test('"audit --follow" prints each record once, and warns of a gap', async () => {

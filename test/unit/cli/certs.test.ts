@@ -1,6 +1,15 @@
 import { spawnSync } from 'node:child_process';
 import { X509Certificate } from 'node:crypto';
-import { existsSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import {
+  chmodSync,
+  chownSync,
+  existsSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { beforeEach, expect, test } from 'vitest';
@@ -85,6 +94,21 @@ test('the CA is reused, and files are replaced only with --renew', async () => {
   const renewed = new X509Certificate(read('n1.crt'));
   expect(renewed.verify(new X509Certificate(oldCa.cert).publicKey)).toBe(true);
   expect(Date.parse(renewed.validTo) - Date.parse(renewed.validFrom)).toBe(49 * 3_600_000);
+});
+
+test('--renew keeps the owner of the files and the read access of their group', async () => {
+  await create('--node n1');
+  const paths = ['n1.key', 'n1.crt'].map((name) => join(DIR, name));
+  for (const path of paths) {
+    chmodSync(path, 0o664);
+    if (process.geteuid?.() === 0) chownSync(path, 1234, 2345);
+  }
+  const { uid, gid } = statSync(paths[0]!);
+  await create('--node n1 --renew');
+  expect(paths.map((path) => statSync(path))).toMatchObject([
+    { uid, gid, mode: 0o100640 },
+    { uid, gid, mode: 0o100644 },
+  ]);
 });
 
 test('no certificate outlives its CA', async () => {
