@@ -23,7 +23,11 @@ export function testRules(test: Readonly<Record<string, unknown>>): string {
   const folder = mkdtempSync(join(tmpdir(), 'gearmesh-rules-'));
   try {
     const file = join(folder, 'test.yml');
-    const document = { rule_files: [join(ROOT, RULES_PATH)], evaluation_interval: test.interval, tests: [test] };
+    const document = {
+      rule_files: [join(ROOT, RULES_PATH)],
+      evaluation_interval: test.interval,
+      tests: [test],
+    };
     writeFileSync(file, stringify(document, { lineWidth: 0 }));
     return promtool('test', 'rules', file);
   } finally {
