@@ -1,4 +1,4 @@
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Client } from '../../../src/client/index.js';
@@ -25,7 +25,7 @@ export interface Observed {
 }
 
 /** Labels with a fixed set of values. Other labels contain names, for example of functions and nodes. */
-const FIXED_LABELS = new Set(['limit', 'outcome', 'phase', 'priority', 'quantile', 'role']);
+const FIXED_LABELS = new Set(['limit', 'mode', 'outcome', 'phase', 'priority', 'quantile', 'role']);
 
 /** Size of a payload that is stored as a blob. */
 const LARGE_BYTES = 600 * 1024;
@@ -33,23 +33,30 @@ const LARGE_BYTES = 600 * 1024;
 /** Flags that change the fields of a command's output. */
 const VARIANTS = new Set(['--dry-run', '--wait']);
 
+/** Commands that use no cluster. */
+const OFFLINE = new Set(['version', 'access secret', 'access audit verify', 'certs create', 'certs show']);
+
 /** Starts a node in this process, runs every command that has `--json` except `dev`, and stops the node. */
 export async function observe(): Promise<Observed> {
   const directory = mkdtempSync(join(tmpdir(), 'gearmesh-surface-'));
   const ports = await freePorts(3);
   const [grpc, peer, http] = ports.map((port) => `127.0.0.1:${port}`) as [string, string, string];
+  const samples = new Samples(grpc);
+  const tokenFile = join(directory, 'admin.token');
+  await samples.run('access secret', [tokenFile]);
   const stop = new AbortController();
   const node = gearmesh(
     [
-      ...['server', '--data-dir', directory, '--log-level', 'error', '--listen-gearman', ''],
+      ...['server', '--data-dir', join(directory, 'data'), '--log-level', 'error', '--listen-gearman', ''],
       ...['--listen-grpc', grpc, '--listen-peer', peer, '--listen-http', http],
+      // With --insecure, only the commands that manage access need the token.
+      ...['--admin-token-file', tokenFile, '--insecure'],
     ],
     { signal: stop.signal },
   );
   const client = new Client({ endpoints: grpc });
   const worker = new Worker({ endpoints: grpc, name: 'w' });
   try {
-    const samples = new Samples(grpc);
     await samples.run('version', []);
     await jobs(samples, client, worker);
     await queues(samples);
@@ -61,6 +68,7 @@ export async function observe(): Promise<Observed> {
     const labelValues = fixedLabels(await (await fetch(`http://${http}/metrics`)).text());
     await samples.run('bench', ['--jobs', '10']);
     await withStandIns(samples);
+    await security(samples, directory, tokenFile);
     return {
       json: samples.fields(),
       environment: await environment(grpc),
@@ -88,11 +96,12 @@ class Samples {
 
   /** Runs a command with `--json`, records its output, and returns it. */
   async run(command: string, more: readonly string[] = [], endpoint = this.#endpoint): Promise<unknown> {
-    const at = command === 'version' ? [] : ['--endpoint', endpoint];
+    const at = OFFLINE.has(command) ? [] : ['--endpoint', endpoint];
     const args = [...command.split(' '), ...more, ...at, '--json'];
     const { out, err } = await gearmesh(args);
     if (out === '') throw new Error(`gearmesh ${args.join(' ')} printed no JSON: ${err}`);
-    const value: unknown = JSON.parse(out);
+    // `access audit` prints one line for each record.
+    const value: unknown = JSON.parse(command === 'access audit' ? out.split('\n')[0]! : out);
     const variant = more.find((word) => VARIANTS.has(word));
     const name = `gearmesh ${command}${variant === undefined ? '' : ` ${variant}`}`;
     this.#byCommand.set(name, [...(this.#byCommand.get(name) ?? []), value]);
@@ -184,6 +193,28 @@ async function schedules(samples: Samples, client: Client): Promise<void> {
   await samples.run('schedules list');
   await samples.run('schedules get', [scheduleId]);
   await samples.run('schedules delete', [scheduleId]);
+}
+
+async function security(samples: Samples, directory: string, tokenFile: string): Promise<void> {
+  const admin = (command: string, ...more: string[]) =>
+    samples.run(`access ${command}`, [...more, '--token-file', tokenFile]);
+  const shopFile = join(directory, 'shop.token');
+  await admin('token create', 'shop', '--role', 'submitter');
+  await admin('token create', 'other', '--out', join(directory, 'other.token'));
+  await admin('token rotate', 'shop');
+  await admin('token rotate', 'shop', '--out', shopFile);
+  for (const command of ['whoami', 'access whoami']) await samples.run(command, ['--token-file', shopFile]);
+  await admin('grant', 'token:shop', 'viewer');
+  await admin('grants');
+  await admin('token list');
+  await admin('ungrant', 'token:shop', 'viewer');
+  await admin('token revoke', 'shop');
+  await admin('enforce', 'off');
+  const exported = join(directory, 'audit.jsonl');
+  writeFileSync(exported, JSON.stringify(await admin('audit')));
+  await samples.run('access audit verify', [exported]);
+  await samples.run('certs create', [join(directory, 'pki'), '--node', 'n1', '--client', 'shop']);
+  for (const file of ['n1.crt', 'shop.crt']) await samples.run('certs show', [join(directory, 'pki', file)]);
 }
 
 /** Runs the commands that need several nodes or a gearmand. */
