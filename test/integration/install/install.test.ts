@@ -173,7 +173,8 @@ describe.skipIf(!HAS_REGISTRY)('the package (tested only if an npm registry is r
       ),
     );
     expect([...tops]).toEqual([
-      ...['CHANGELOG.md', 'CONTRIBUTING.md', 'LICENSE', 'NOTICE', 'README.md', 'dist/THIRD-PARTY-LICENSES'],
+      ...['CHANGELOG.md', 'CONTRIBUTING.md', 'LICENSE', 'NOTICE', 'README.md', 'SECURITY.md'],
+      'dist/THIRD-PARTY-LICENSES',
       ...['dist/commonjs', 'dist/gearmesh.mjs', 'dist/proto', 'dist/src', 'docs', 'examples', 'package.json'],
       'proto',
     ]);
