@@ -123,6 +123,7 @@ export const STORAGE: readonly Mutant[] = [
   {
     name: 'segments deleted while still needed',
     rule: 'entries kept for lagging followers are not deleted',
+    faults: ['snapshot', 'partition', 'stop'],
     edits: [
       {
         text: 'await this.#flush(); const first = Math.min(keepFrom, this.#mark.index + 1);',
