@@ -1,3 +1,4 @@
+import { StorageError } from '../../../src/storage/index.js';
 import type { SimCluster, SimNode } from '../cluster.js';
 import type { Coverage } from '../coverage.js';
 import type { CoverageRecorder } from '../coverage-recorder.js';
@@ -225,8 +226,11 @@ export class FaultContext {
   #handleFatal(node: SimNode, error: Error): void {
     this.coverage.reached('fatalErrors');
     this.#fatalCounts.set(node, this.fatalCount(node) + 1);
-    if ((this.#fatalAllowedUntil.get(node) ?? 0) < this.world.now) this.onUnexpectedFatal(node, error);
-    else node.fatal = null;
+    // A running node can read a flipped bit before the fault restarts the node, for example while it takes a snapshot.
+    const isInjectedDamage =
+      this.damaged.has(node) && error instanceof StorageError && error.code === 'DAMAGED';
+    if (isInjectedDamage || (this.#fatalAllowedUntil.get(node) ?? 0) >= this.world.now) node.fatal = null;
+    else this.onUnexpectedFatal(node, error);
     this.world.after(RESTART_MS, () => {
       if (!this.damaged.has(node)) node.boot();
     });
