@@ -113,6 +113,8 @@ export class Snapshots {
     // newest one, because the files of older ones are deleted.
     const { core, store } = this.#parts;
     if (store.newest !== null && core.appliedIndex < store.newest.mark.index) return Promise.resolve();
+    // A new disk has no state yet. An empty snapshot would replace its formation note, which holds its only list of members.
+    if (core.appliedIndex === 0) return Promise.resolve();
     if (this.#sender.busy || this.#receiver.receiving || this.#full.isWaiting) return Promise.resolve();
     if (this.#taking !== null) return this.#taking;
     this.#parts.turns.begin();
