@@ -1,4 +1,4 @@
-# Base image for an agent. Build your own on it, with your programs and /etc/gearmesh/agent.yaml (docs/agent.md).
+# Base image for an agent. Build your own on it, with your programs and /etc/gearmesh/agent.yaml (docs/using/agent.md).
 #   docker build -f deploy/agent.Dockerfile -t gearmesh-agent .          (in the root of the repository)
 ARG NODE_IMAGE=node:26-bookworm-slim
 

@@ -1,6 +1,6 @@
-// Generates docs/cli.md from the definitions of the commands. With --check, fails if the page is out of date.
+// Generates docs/reference/cli.md from the definitions of the commands. With --check, fails if the page is out of date.
 import { loadTs } from './load-ts.mjs';
 import { writePage } from './page.mjs';
 
 const { cliPage } = await loadTs('src/cli/docs.ts');
-writePage('docs/cli.md', cliPage());
+writePage('docs/reference/cli.md', cliPage());

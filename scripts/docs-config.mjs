@@ -1,6 +1,6 @@
-// Generates docs/configuration.md from the table of settings. With --check, fails if the page is out of date.
+// Generates docs/reference/configuration.md from the table of settings. With --check, fails if the page is out of date.
 import { loadTs } from './load-ts.mjs';
 import { writePage } from './page.mjs';
 
 const { configurationPage } = await loadTs('src/config/docs.ts');
-writePage('docs/configuration.md', configurationPage());
+writePage('docs/reference/configuration.md', configurationPage());

@@ -1,4 +1,4 @@
-// Generates docs/log-events.md from the table of log events. With --check, fails if the page is out of date.
+// Generates docs/reference/log-events.md from the table of log events. With --check, fails if the page is out of date.
 import { loadTs } from './load-ts.mjs';
 import { writePage } from './page.mjs';
 
@@ -10,7 +10,7 @@ A node writes its log to standard error, one JSON object per line. Each object h
 the fields of the event. With \`--log-format text\`, the lines are plain text with the same content.
 
 \`event\` is the code of the event. Identify events by their codes: they are stable, while messages may be reworded.
-[operations.md](operations.md#when-something-breaks) describes what to do about the events that indicate a problem.
+[operations.md](../operating/operations.md#when-something-breaks) describes what to do about the events that indicate a problem.
 
 | event | message |
 |---|---|
@@ -18,4 +18,4 @@ the fields of the event. With \`--log-format text\`, the lines are plain text wi
 
 const { LOG_EVENTS } = await loadTs('src/base/log-events.ts');
 const rows = Object.entries(LOG_EVENTS).map(([event, message]) => `| \`${event}\` | ${message} |\n`);
-writePage('docs/log-events.md', HEAD + rows.join(''));
+writePage('docs/reference/log-events.md', HEAD + rows.join(''));

@@ -1,4 +1,4 @@
-// Generates docs/metrics.md from the definitions of the metrics. With --check, fails if the page is out of date.
+// Generates docs/reference/metrics.md from the definitions of the metrics. With --check, fails if the page is out of date.
 import { loadTs } from './load-ts.mjs';
 import { writePage } from './page.mjs';
 
@@ -18,7 +18,7 @@ const HEAD = `# Metrics
 <!-- Generated from src/obs by scripts/docs-metrics.mjs. Edit src/obs instead. -->
 
 Every node serves its metrics at \`http://HOST:7732/metrics\` (\`--listen-http\`), in the text format of Prometheus.
-[operations.md](operations.md#watching) describes which metrics to monitor. \`deploy/grafana\` contains a dashboard,
+[operations.md](../operating/operations.md#watching) describes which metrics to monitor. \`deploy/grafana\` contains a dashboard,
 \`deploy/prometheus.yml\` a scrape configuration, and \`deploy/prometheus-rules.yml\` the alerts.
 
 Counts of queues, jobs, schedules and worker sessions describe the whole cluster, unless their description names this node. They
@@ -48,4 +48,4 @@ const parts = SECTIONS.map(([title, pattern]) => {
     ? ''
     : `\n## ${title}\n\n| name | type | labels | description |\n|---|---|---|---|\n${own.map(row).join('\n')}\n`;
 });
-writePage('docs/metrics.md', HEAD + parts.join(''));
+writePage('docs/reference/metrics.md', HEAD + parts.join(''));

@@ -6,10 +6,10 @@ export interface Example {
   readonly description: string;
 }
 
-/** Command with examples, which are shown at the end of `--help` and in docs/cli.md. */
+/** Command with examples, which are shown at the end of `--help` and in docs/reference/cli.md. */
 export class CliCommand extends Command {
   readonly examples: Example[] = [];
-  /** Longer description for `--help` and docs/cli.md. */
+  /** Longer description for `--help` and docs/reference/cli.md. */
   notes = '';
 
   override createCommand(name?: string): CliCommand {

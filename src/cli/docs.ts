@@ -20,7 +20,7 @@ contains only the result of a command. Messages for people go to standard error.
 
 Commands find the cluster with \`--endpoint\` or \`GEARMESH_ENDPOINT\`; the default is \`127.0.0.1:7730\`. With the addresses of
 several nodes, separated by commas, a command still works when one of them is down. Commands use a proxy only if the environment
-variable \`grpc_proxy\` names one ([protocol.md](protocol.md#grpc-from-any-language)). The settings of \`gearmesh server\` are
+variable \`grpc_proxy\` names one ([grpc.md](../using/grpc.md#grpc-from-any-language)). The settings of \`gearmesh server\` are
 described in [configuration.md](configuration.md).
 
 If the cluster is unreachable or has no leader, a command prints that on standard error after a second and keeps trying. Without
@@ -44,7 +44,7 @@ ${COMMON_ROWS.join('\n')}
 No flag accepts a token itself. A command uses the first of these credentials: \`--token-file\`, \`--tls-cert\`, \`GEARMESH_TOKEN\`,
 \`GEARMESH_TOKEN_FILE\`, \`GEARMESH_CLIENT_CERT\`. Without TLS, it sends a token only to loopback addresses. It reads the files again
 for each connection and after a rejected credential, so they can be renewed while it runs. An unusable file causes exit code 2, a
-TLS problem exit code 4, and a rejected credential or a missing role exit code 6. See [security.md](security.md).
+TLS problem exit code 4, and a rejected credential or a missing role exit code 6. See [security.md](../operating/security.md).
 
 ## Exit codes
 
@@ -52,7 +52,7 @@ TLS problem exit code 4, and a rejected credential or a missing role exit code 6
 |---|---|
 `;
 
-/** Returns the page docs/cli.md. */
+/** Returns the page docs/reference/cli.md. */
 export function cliPage(): string {
   const nowhere: CliContext = {
     stdin: new PassThrough(),

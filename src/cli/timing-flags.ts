@@ -22,7 +22,10 @@ local times are read in the time zone of the schedule. If a day ends a period, t
 export function addTimeFlags(command: CliCommand): CliCommand {
   const every = new Option('--every <DURATION>', 'Fixed interval instead of --cron, at least 1s.');
   return command
-    .option('--cron <EXPRESSION>', "Cron expression in quotes, e.g. '30 2 * * MON-FRI' (docs/schedules.md).")
+    .option(
+      '--cron <EXPRESSION>',
+      "Cron expression in quotes, e.g. '30 2 * * MON-FRI' (docs/using/schedules.md).",
+    )
     .addOption(every.argParser(durationWithUnit).conflicts('cron'))
     .option('--zone <NAME>', 'IANA time zone, e.g. Europe/Berlin. Default for a new schedule: UTC.')
     .option(

@@ -1,4 +1,4 @@
-/** Why a call failed: a reason that the server sent (see docs/errors.md), or a reason of the SDK itself. */
+/** Why a call failed: a reason that the server sent (see docs/reference/errors.md), or a reason of the SDK itself. */
 export type Reason =
   | 'INVALID_FIELD'
   | 'PAYLOAD_TOO_LARGE'

@@ -1,7 +1,7 @@
 import type { PayloadInput } from './payload.js';
 import type { CallOptions, Change, JobOptions, Priority, RetryPolicy, SubmitResult } from './types.js';
 
-/** Times and policies of a schedule. Exactly one of `cron` and `everyMs` is required. docs/schedules.md has the details. */
+/** Times and policies of a schedule. Exactly one of `cron` and `everyMs` is required. docs/using/schedules.md has the details. */
 export interface Timing {
   /** Cron expression with five fields, or six with the second first, e.g. `30 2 * * MON-FRI`; or `@daily`, `@every 90s`. */
   readonly cron?: string;

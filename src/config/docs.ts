@@ -48,7 +48,7 @@ In Kubernetes, every pod of a StatefulSet can have the same arguments:
 \`--id-from-hostname --peers-template 'gearmesh-{i}.gearmesh-peers:7731' --replicas 3\`.
 `;
 
-/** Returns the page docs/configuration.md. */
+/** Returns the page docs/reference/configuration.md. */
 export function configurationPage(): string {
   const entries: readonly (readonly [string, Option<unknown>])[] = Object.entries(OPTIONS);
   const sections = [...new Set(entries.map(([, option]) => option.section))];

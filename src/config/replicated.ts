@@ -12,7 +12,7 @@ export interface ReplicatedOption {
   readonly option: Option<number>;
 }
 
-/** All replicated settings, in the order of docs/configuration.md. */
+/** All replicated settings, in the order of docs/reference/configuration.md. */
 export const REPLICATED: readonly ReplicatedOption[] = Object.keys(OPTIONS).flatMap((name) =>
   Object.entries(OPTION_OF_SETTING)
     .filter(([, key]) => key === name)

@@ -14,7 +14,8 @@ export function tool(name: string): string {
   const path =
     paths.get(name) ??
     ['/usr/bin', '/bin', '/usr/sbin', '/sbin'].map((folder) => `${folder}/${name}`).find(existsSync);
-  if (path === undefined) throw new Error(`${name} is not installed: see the requirements in docs/agent.md`);
+  if (path === undefined)
+    throw new Error(`${name} is not installed: see the requirements in docs/using/agent.md`);
   paths.set(name, path);
   return path;
 }

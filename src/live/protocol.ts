@@ -100,7 +100,7 @@ export interface Welcome {
 }
 
 export interface Failure {
-  /** A code of docs/errors.md. */
+  /** A code of docs/reference/errors.md. */
   readonly reason: string;
   readonly message: string;
   /** `UNKNOWN`: the action may have been applied. */

@@ -30,7 +30,7 @@ export interface NodeMetrics {
   attach(source: MetricsSource): void;
   /** Returns all metrics in the text format of Prometheus, version 0.0.4. */
   text(): Promise<string>;
-  /** Returns the descriptions of all metrics, for `docs/metrics.md`. */
+  /** Returns the descriptions of all metrics, for `docs/reference/metrics.md`. */
   table(): readonly MetricInfo[];
   close(): void;
 

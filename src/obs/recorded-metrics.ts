@@ -78,7 +78,7 @@ export const COUNTERS = {
   },
   errors: {
     name: 'gearmesh_errors_total',
-    help: 'Errors returned over gRPC, by reason (see docs/errors.md). Errors of single items count too, such as one rejected job in SubmitJobs.',
+    help: 'Errors returned over gRPC, by reason (see docs/reference/errors.md). Errors of single items count too, such as one rejected job in SubmitJobs.',
     labels: ['reason'],
   },
   httpCalls: {

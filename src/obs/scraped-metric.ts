@@ -4,7 +4,7 @@ import type { FunctionReading } from './fold.js';
 import type { Sample } from './instruments.js';
 import type { MetricsSource, StateReading, TrafficReading } from './source.js';
 
-/** Description of a metric: a row of `docs/metrics.md`. */
+/** Description of a metric: a row of `docs/reference/metrics.md`. */
 export interface MetricInfo {
   readonly name: string;
   readonly type: 'counter' | 'gauge' | 'histogram' | 'summary';

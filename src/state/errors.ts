@@ -1,6 +1,6 @@
 /**
  * All errors that Gearmesh returns to its callers. A code is mapped in one place for each interface: to a gRPC status
- * (`src/edges/grpc`), a Gearman error (`src/edges/gearman`) and an exit code (`src/cli`). `docs/errors.md` is generated from this
+ * (`src/edges/grpc`), a Gearman error (`src/edges/gearman`) and an exit code (`src/cli`). `docs/reference/errors.md` is generated from this
  * table.
  */
 export interface ErrorInfo {

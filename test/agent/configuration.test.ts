@@ -250,7 +250,7 @@ describe.skipIf(lacks())('the file (tested only as root)', () => {
       return value;
     });
     expect(keys).toEqual(expect.arrayContaining(['endpoints', 'run', 'memory', 'age']));
-    const manual = readFileSync(join(ROOT, 'docs/agent.md'), 'utf8');
+    const manual = readFileSync(join(ROOT, 'docs/using/agent.md'), 'utf8');
     expect(keys.filter((key) => !manual.includes(`\`${key}\``))).toEqual([]);
   });
 });

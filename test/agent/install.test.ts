@@ -1,4 +1,4 @@
-/** Goal: the tarball, the unit, the entry point of the image, and the examples work as docs/agent.md describes them. */
+/** Goal: the tarball, the unit, the entry point of the image, and the examples work as docs/using/agent.md describes them. */
 import { execFile, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { cpSync, mkdirSync, readdirSync, readFileSync } from 'node:fs';
@@ -13,7 +13,7 @@ import { eventually, Host, isAlive, lacks, sh, statusFields } from './host.js';
 
 const run = promisify(execFile);
 const source = (path: string): string => readFileSync(join(ROOT, path), 'utf8');
-const MANUAL = source('docs/agent.md');
+const MANUAL = source('docs/using/agent.md');
 const [INSTALL, ENABLE] = codeBlocks(MANUAL, 'sh')[0]!.trim().split('\n') as [string, string];
 /** Receives notifications as systemd does, and prints them. */
 const NOTIFIED = `import socket, sys

@@ -1,4 +1,4 @@
-/** Goal: third-party Gearman clients work with a secure node as docs/gearman.md states, and report its refusals. */
+/** Goal: third-party Gearman clients work with a secure node as docs/using/gearman.md states, and report its refusals. */
 import type { ChildProcess } from 'node:child_process';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { RawGearman } from '../support/gearman.js';

@@ -21,7 +21,7 @@ import { ROOT } from '../support/root.js';
  * Goal: the proto files are enough to write a client in another language. A Python client with grpcio and generated stubs submits
  * and watches jobs, processes them through the unary calls and through the stream, resumes a session at another node, reads a
  * queue, and understands errors. The errors include LEASE_LOST for an old token, and show whether the failed call was applied
- * (docs/guarantees.md, promises 2 and 5).
+ * (docs/using/guarantees.md, promises 2 and 5).
  */
 const FOLDER = join(ROOT, 'test/compat/python');
 const INSTALL_MS = 240_000;

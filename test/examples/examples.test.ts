@@ -18,7 +18,7 @@ import { ShellLine, type ShellResult } from '../support/shell.js';
 import { codeBlocks, commandExamples, section, shellCommands } from '../support/shell-examples.js';
 
 /**
- * Goal: every published example works as printed. This test runs the examples of `--help` and docs/cli.md, all commands and
+ * Goal: every published example works as printed. This test runs the examples of `--help` and docs/reference/cli.md, all commands and
  * programs of README.md, and everything in examples/ against a cluster of real nodes. The addresses and ids in the examples are
  * replaced by those of that cluster. The commands in `REPLACEMENTS` are changed or skipped.
  */
@@ -382,8 +382,8 @@ afterAll(async () => {
 describe('the examples of the command line', () => {
   const lines = commandExamples();
 
-  it('include those of docs/cli.md, and this test has an expectation for each', () => {
-    const page = shellCommands(readFileSync(join(ROOT, 'docs/cli.md'), 'utf8'));
+  it('include those of docs/reference/cli.md, and this test has an expectation for each', () => {
+    const page = shellCommands(readFileSync(join(ROOT, 'docs/reference/cli.md'), 'utf8'));
     expect(lines).toEqual(expect.arrayContaining(page));
     expect(new Set(Object.keys(COMMANDS))).toEqual(new Set(lines));
   });

@@ -17,7 +17,7 @@ let cluster: RealCluster;
 /** Inside the package, so that programs can import the package by its name. */
 let folder: string;
 
-const pageOf = (guide: string): string => readFileSync(join(ROOT, `docs/${guide}.md`), 'utf8');
+const pageOf = (guide: string): string => readFileSync(join(ROOT, `docs/using/${guide}.md`), 'utf8');
 const programOf = (guide: string): string =>
   codeBlocks(pageOf(guide), 'ts').join('\n').replaceAll('127.0.0.1:7730', cluster.endpoints[0]!);
 
@@ -49,7 +49,7 @@ afterAll(async () => {
   rmSync(folder, { recursive: true, force: true });
 });
 
-describe.each(GUIDES)('docs/%s.md', (guide) => {
+describe.each(GUIDES)('docs/using/%s.md', (guide) => {
   it('has only code blocks that this test runs', () => {
     expect(new Set(pageOf(guide).match(/^```\w+/gm))).toEqual(new Set(['```console', '```ts']));
   });

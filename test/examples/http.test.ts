@@ -1,4 +1,4 @@
-/** Goal: each command of docs/http.md prints what the page shows, and the page covers the whole API. */
+/** Goal: each command of docs/using/http.md prints what the page shows, and the page covers the whole API. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
@@ -9,7 +9,7 @@ import { ROOT } from '../support/root.js';
 import { ShellLine } from '../support/shell.js';
 import { codeBlocks } from '../support/shell-examples.js';
 
-const PAGE = readFileSync(join(ROOT, 'docs/http.md'), 'utf8');
+const PAGE = readFileSync(join(ROOT, 'docs/using/http.md'), 'utf8');
 
 /** Returns the pattern for comment lines that show an output. An ellipsis stands for any text. */
 function patternOf(comments: readonly string[]): RegExp {
@@ -17,7 +17,7 @@ function patternOf(comments: readonly string[]): RegExp {
   return new RegExp(`^${text.replace(/[^\w\s…]/g, '\\$&').replaceAll('…', '.+')}\n?$`);
 }
 
-it('each line of docs/http.md runs with curl, and the lines use every call', async () => {
+it('each line of docs/using/http.md runs with curl, and the lines use every call', async () => {
   const cluster = await RealCluster.start({ nodes: 1 });
   onTestFinished(() => cluster.remove());
   const node = cluster.node('n1');
@@ -43,7 +43,7 @@ it('each line of docs/http.md runs with curl, and the lines use every call', asy
     expect(metrics).toContain(`gearmesh_http_calls_total{path="${path}",status="20`);
 });
 
-it('docs/http.md names every call and option', () => {
+it('docs/using/http.md names every call and option', () => {
   const names = ROUTES.flatMap(({ method, path, options }) => [`${method} ${path}`, ...options]);
   expect(names.filter((name) => !PAGE.includes(`\`${name}\``))).toEqual([]);
 });

@@ -17,11 +17,11 @@ import { ShellLine } from '../support/shell.js';
 import { codeBlocks, section, shellCommands } from '../support/shell-examples.js';
 
 /**
- * Goal: a reader who follows README.md and docs/security.md gets a secure cluster. The commands run as printed, in a project that
+ * Goal: a reader who follows README.md and docs/operating/security.md gets a secure cluster. The commands run as printed, in a project that
  * has the package installed. Only the ports differ.
  */
 const read = (page: string): string => readFileSync(join(ROOT, page), 'utf8');
-const GUIDE = read('docs/security.md');
+const GUIDE = read('docs/operating/security.md');
 const LINES = shellCommands(`${section(read('README.md'), 'A secure cluster')}\n${GUIDE}`);
 
 /** One step for each command: a part of the command, its output, and its exit code. `running`: the command does not end. */

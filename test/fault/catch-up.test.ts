@@ -9,7 +9,7 @@ import { refusal } from '../support/raw.js';
 import { RealCluster, until } from '../support/real-cluster.js';
 
 /**
- * Goal: a node that was away or lost its disk becomes a full replica again (docs/guarantees.md, promises 1 and 3). It
+ * Goal: a node that was away or lost its disk becomes a full replica again (docs/using/guarantees.md, promises 1 and 3). It
  * catches up from a snapshot if the log entries that it needs are gone, and through `cluster replace` if it has a new
  * disk. A node cannot keep its identity on a new disk, nor return with an old disk that was replaced.
  */

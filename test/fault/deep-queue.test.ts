@@ -5,7 +5,7 @@ import { parseMetrics } from '../support/prometheus.js';
 import { RealCluster, type RealNode, until } from '../support/real-cluster.js';
 
 /**
- * Goal: a queue that does not fit in memory is as safe as any other (docs/guarantees.md, promise 1). Nodes return
+ * Goal: a queue that does not fit in memory is as safe as any other (docs/using/guarantees.md, promise 1). Nodes return
  * complete jobs from their disks, and so does a leader that was killed and has restored its state.
  */
 const MIB = 2 ** 20;

@@ -5,7 +5,7 @@ import { REQUIRED } from '../support/required.js';
 import { NO_STRACE, readTrace, straceTo, type Traced, whyNoStrace } from '../support/strace.js';
 
 /**
- * Goal: an acknowledged submission is on disk, after fdatasync, on a majority (docs/guarantees.md, promise 1). SIGKILL
+ * Goal: an acknowledged submission is on disk, after fdatasync, on a majority (docs/using/guarantees.md, promise 1). SIGKILL
  * does not affect the page cache, so the other tests cannot prove that data is synced. Here every node runs under strace.
  * For each submission, two nodes must have written its payload to their log and completed the fdatasync of that file
  * between the submission and its acknowledgement.

@@ -4,7 +4,7 @@ import { expectExplainedFailures, Load } from '../support/load.js';
 import { RealCluster } from '../support/real-cluster.js';
 
 /**
- * Goal: killing the leader loses no accepted job (docs/guarantees.md, promises 1 and 3). Jobs are submitted through all three
+ * Goal: killing the leader loses no accepted job (docs/using/guarantees.md, promises 1 and 3). Jobs are submitted through all three
  * nodes, and a worker processes them. Each node becomes leader and is killed, twice. Afterwards every acknowledged job is
  * completed, every node knows it, no job exists whose submission was reported as not applied, and the replicas have the same
  * state.

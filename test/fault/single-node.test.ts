@@ -4,7 +4,7 @@ import { expectExplainedFailures, Load } from '../support/load.js';
 import { RealCluster } from '../support/real-cluster.js';
 
 /**
- * Goal: a single node also keeps every acknowledged submission on disk (docs/guarantees.md, promise 1). It is its own
+ * Goal: a single node also keeps every acknowledged submission on disk (docs/using/guarantees.md, promise 1). It is its own
  * majority, and still has all acknowledged jobs after SIGKILL.
  */
 const KILLS = 3;

@@ -9,7 +9,7 @@ import { Load } from '../support/load.js';
 import { RealCluster, until } from '../support/real-cluster.js';
 
 /**
- * Goal: an orderly stop does not affect clients (docs/guarantees.md, promises 1, 5 and 6). Each node, including the
+ * Goal: an orderly stop does not affect clients (docs/using/guarantees.md, promises 1, 5 and 6). Each node, including the
  * leader, gets SIGTERM under load. It exits with 0, no submission fails, leadership is transferred before the stop, and
  * workers continue their jobs through another node.
  */

@@ -10,7 +10,7 @@ import { ROOT } from '../support/root.js';
 
 /**
  * Goal: jobs run at least once, a job has at most one valid lease, and calls with the token of an old lease are refused
- * with LEASE_LOST (docs/guarantees.md, promise 2). If a worker's node fails, the worker continues under the same lease
+ * with LEASE_LOST (docs/using/guarantees.md, promise 2). If a worker's node fails, the worker continues under the same lease
  * through another node. If a worker does not return, its jobs run elsewhere after the grace period, and its later results
  * are refused.
  */

@@ -7,7 +7,7 @@ import { CliProcess, gearmesh } from '../support/cli.js';
 import { freePorts, until } from '../support/real-cluster.js';
 
 /**
- * Goal: the command line works as documented in docs/cli.md: the output of `dev --json`, the format of `--json`, and exit codes
+ * Goal: the command line works as documented in docs/reference/cli.md: the output of `dev --json`, the format of `--json`, and exit codes
  * that distinguish the kinds of failure.
  */
 const HOST = /^127\.0\.0\.1:\d+$/;

@@ -1,4 +1,4 @@
-/** Goal: the plain HTTP API of a real node with access control, beyond the examples of docs/http.md. */
+/** Goal: the plain HTTP API of a real node with access control, beyond the examples of docs/using/http.md. */
 import { createHash, randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import type { IncomingMessage } from 'node:http';

@@ -4,7 +4,7 @@ import { RealCluster } from '../support/real-cluster.js';
 
 /**
  * Goal: an operator notices that a replicated setting given to a node has no effect in a running cluster. Such a value
- * counts only when the cluster forms (docs/configuration.md).
+ * counts only when the cluster forms (docs/reference/configuration.md).
  */
 const WARNING = 'config.ignored';
 

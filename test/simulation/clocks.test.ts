@@ -6,7 +6,7 @@ import { EPOCH_WALL_MS, World } from '../simulator/world.js';
 
 /**
  * A leader whose clock is wrong hands over leadership within seconds, and no delayed job starts early because of that clock
- * (docs/guarantees.md, "Assumptions"). The clocks of the majority differ from virtual time by at most 50 ms.
+ * (docs/using/guarantees.md, "Assumptions"). The clocks of the majority differ from virtual time by at most 50 ms.
  */
 
 /** A job may start this much early, because the clocks of the majority are not exact either. */

@@ -1,4 +1,4 @@
-# Makes the PodMonitor use TLS and the token in the Secret gearmesh-metrics: docs/kubernetes.md, "Metrics". List this component
+# Makes the PodMonitor use TLS and the token in the Secret gearmesh-metrics: docs/operating/kubernetes.md, "Metrics". List this component
 # after components/monitoring.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component

@@ -5,7 +5,7 @@
 - op: replace
   path: /spec/volumeClaimTemplates/0/spec/resources/requests/storage
   value: 100Gi
-# An additional setting. docs/configuration.md describes all settings.
+# An additional setting. docs/reference/configuration.md describes all settings.
 - op: add
   path: /spec/template/spec/containers/0/args/-
   value: --jobs-failed-retention-ms=14d

@@ -12,7 +12,7 @@ import { whoamiCommand } from './whoami.js';
 const SECRET_BYTES = 32;
 
 const NOTES = `Except for "secret", "whoami" and "audit verify", the commands need an administrator: pass the --admin-token-file of the
-nodes as --token-file, or use a credential with the role admin. docs/security.md describes all steps.`;
+nodes as --token-file, or use a credential with the role admin. docs/operating/security.md describes all steps.`;
 
 export function accessCommand(context: CliContext): CliCommand {
   return command('access', 'Manage tokens and roles, and read the audit log.')

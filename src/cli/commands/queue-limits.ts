@@ -31,7 +31,7 @@ interface LimitFlags extends RateFlags {
 }
 
 const RATE_NOTE = `A RATE is a number of starts in a window of 10ms to 1d, e.g. 10/s, 100/min or 500/15min. The value "none" removes a
-limit. Limits count the jobs of all workers at all nodes (docs/limits.md).`;
+limit. Limits count the jobs of all workers at all nodes (docs/using/limits.md).`;
 
 export function limitCommand(context: CliContext): CliCommand {
   const limit = command(

@@ -50,7 +50,7 @@ without a unit. "value" is null if the node that answers runs a version without 
 function getCommand(context: CliContext): CliCommand {
   const get = command('get', 'Show settings of the cluster.').argument(
     '[name]',
-    'Name of a setting, as in docs/configuration.md. Default: all settings, with their defaults.',
+    'Name of a setting, as in docs/reference/configuration.md. Default: all settings, with their defaults.',
   );
   return addClusterFlags(get, { namespace: false })
     .note(GET_NOTES)
@@ -112,13 +112,13 @@ function changesOf(args: readonly string[]): readonly Change[] {
 }
 
 const SET_NOTES = `The changes take effect together on all nodes. If one of them is invalid, none takes effect. Values have the same form
-as in docs/configuration.md, for example 10min or 64MiB. Exit code 7: a setting needs a higher feature level than the cluster has.
+as in docs/reference/configuration.md, for example 10min or 64MiB. Exit code 7: a setting needs a higher feature level than the cluster has.
 With --json: {"settings":[{"name","value","previous"},…],"revision"}.`;
 
 function setCommand(context: CliContext): CliCommand {
   const set = command('set', 'Change settings of the cluster.').argument(
     '<name=value...>',
-    'Names of settings, as in docs/configuration.md, with their new values.',
+    'Names of settings, as in docs/reference/configuration.md, with their new values.',
   );
   return addClusterFlags(set, { namespace: false })
     .note(SET_NOTES)

@@ -169,7 +169,7 @@ test('every setting is a flag of the server', async () => {
   for (const key of Object.keys(OPTIONS)) expect(out).toContain(`${flagOf(key)} `);
 });
 
-test('docs/cli.md contains every command and every exit code', () => {
+test('docs/reference/cli.md contains every command and every exit code', () => {
   const page = cliPage();
   for (const { path, command } of commands) {
     if (command.commands.length === 0) expect(page).toContain(`## \`gearmesh ${path.join(' ')}\``);
@@ -184,7 +184,7 @@ test.each(['bash', 'zsh', 'fish'])('the completion for %s contains commands and 
   for (const word of ['transfer', 'purge', 'snapshot-log-bytes', 'unique']) expect(out).toContain(word);
 });
 
-test('docs/cli.md describes common flags once, and a command that has a subcommand', () => {
+test('docs/reference/cli.md describes common flags once, and a command that has a subcommand', () => {
   const page = cliPage();
   for (const text of ['| `--token-file <FILE>`', '| `-e, --endpoint', '## `gearmesh access audit`']) {
     expect(page.split(text), text).toHaveLength(2);
@@ -201,7 +201,7 @@ test.each([
   expect(execFileSync('bash', { input: out + ask, encoding: 'utf8' })).toBe(`${expected}\n`);
 });
 
-test('docs/cli.md shows defaults as users write them, and no empty ones', () => {
+test('docs/reference/cli.md shows defaults as users write them, and no empty ones', () => {
   const page = cliPage();
   expect(page).toContain(
     '| `--kill-grace <DURATION>` | Time between SIGTERM and SIGKILL when a command is stopped. Default: `5s`. |',

@@ -7,7 +7,7 @@ import { queryFaults } from '../../support/query-faults.js';
 import { textOf } from './scripts.js';
 
 /** Goal: the alert rules match the metrics and the deployments, and the documentation lists each alert with its runbook. */
-const PAGE = 'docs/operations.md';
+const PAGE = 'docs/operating/operations.md';
 const { alerts, recordings } = readRules();
 const page = textOf(PAGE);
 

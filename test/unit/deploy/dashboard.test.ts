@@ -98,7 +98,7 @@ describe('the dashboard', () => {
     expect(dashboardMetrics()).toContain(metric);
   });
 
-  it.each(['docs/operations.md', RULES_PATH])('has a panel for every metric in %s', (path) => {
+  it.each(['docs/operating/operations.md', RULES_PATH])('has a panel for every metric in %s', (path) => {
     const shown = dashboard.panels.flatMap(({ targets = [] }) =>
       targets.flatMap(({ expr }) => metricsOf(expr)),
     );

@@ -59,8 +59,8 @@ describe('the rules for TLS and credentials in k8s/', () => {
   });
 });
 
-describe('the commands of docs/kubernetes.md', () => {
-  const page = textOf('docs/kubernetes.md').replaceAll('\\\n', '');
+describe('the commands of docs/operating/kubernetes.md', () => {
+  const page = textOf('docs/operating/kubernetes.md').replaceAll('\\\n', '');
 
   it('create a certificate for all hosts of the nodes', () => {
     const { hosts } = nodeSubject(/--node +"(.+)"/.exec(page)![1]!.replaceAll('$ns', 'some-namespace'))[0]!;

@@ -1,4 +1,4 @@
-/** Goal: the size limit of all-or-nothing submissions is exactly the documented one (docs/api.md). */
+/** Goal: the size limit of all-or-nothing submissions is exactly the documented one (docs/reference/api.md). */
 import { expect, it } from 'vitest';
 import type { JobSpec } from '../../../src/state/types.js';
 import { jobSpec } from './parts.js';

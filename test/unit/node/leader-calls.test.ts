@@ -6,7 +6,7 @@ import { SimFixture } from './sim-fixture.js';
 
 /**
  * Goal: calls that only the leader can execute have the same result through every node, and their outcome is
- * reported correctly (docs/guarantees.md, promise 5).
+ * reported correctly (docs/using/guarantees.md, promise 5).
  */
 function transfer(node: SimNode, to: string, signal?: AbortSignal) {
   return node.node!.transferLeadership(to, signal === undefined ? {} : { signal });

@@ -1,5 +1,5 @@
 /**
- * Goal: workers without a stream get correct answers at every node (docs/guarantees.md, promise 5). A node that is behind
+ * Goal: workers without a stream get correct answers at every node (docs/using/guarantees.md, promise 5). A node that is behind
  * does not report a valid lease as lost, and a granted lease is never reported as NOT_APPLIED.
  */
 import { describe, expect, it } from 'vitest';

@@ -1,10 +1,10 @@
-/** Goal: each claim in docs/comparison.md has a source: a test for Gearmesh, and a page for another product. */
+/** Goal: each claim in docs/reference/comparison.md has a source: a test for Gearmesh, and a page for another product. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { ROOT } from '../../support/root.js';
 
-const read = (path: string): string => readFileSync(join(ROOT, 'docs', path), 'utf8');
+const read = (path: string): string => readFileSync(join(ROOT, 'docs/reference', path), 'utf8');
 const page = read('comparison.md');
 const links = new Map(
   [...page.matchAll(/^\[([\w-]+)\]: (\S+)(?: "(.+)")?$/gm)].map(([, label, target, title]) => [
@@ -22,7 +22,7 @@ test.each(rows.filter(([, ours]) => !ours!.startsWith('no')))(
   '"%s" links to a test that exists',
   (_, ours) => {
     const { target, title } = links.get(labelOf(ours))!;
-    expect(target).toMatch(/^\.\.\/test\/.*\.test\.ts$/);
+    expect(target).toMatch(/^\.\.\/\.\.\/test\/.*\.test\.ts$/);
     expect([...read(target).matchAll(/\b(?:it|test)\('(.+)',/g)].map((match) => match[1])).toContain(title);
   },
 );

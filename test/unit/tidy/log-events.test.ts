@@ -19,7 +19,7 @@ test('the code logs every event of the table', () => {
 test('the manual names only events that exist', () => {
   const subjects = new Set(EVENTS.map((event) => event.split('.')[0]));
   const named = all
-    .filter(({ path }) => /^(docs\/|README).*\.md$/.test(path) && path !== 'docs/log-events.md')
+    .filter(({ path }) => /^(docs\/|README).*\.md$/.test(path) && path !== 'docs/reference/log-events.md')
     .flatMap(({ text }) => [...text.matchAll(/`([a-z]+\.[a-z_]+)`/g)].map((match) => match[1]!))
     .filter((word) => subjects.has(word.split('.')[0]!) && !/\.(ts|md|json|sh|yml|yaml|mjs)$/.test(word));
   expect(named.length).toBeGreaterThan(10);

@@ -5,7 +5,7 @@ import { paths as filePaths, repository } from './source.js';
 
 const all = repository();
 const pages = all.filter(({ path }) =>
-  /^(docs\/[\w-]+|README|CONTRIBUTING|CHANGELOG|SECURITY)\.md$/.test(path),
+  /^(docs\/[\w/-]+|README|CONTRIBUTING|CHANGELOG|SECURITY)\.md$/.test(path),
 );
 const paths = new Set(filePaths());
 for (const path of [...paths]) {
@@ -56,8 +56,8 @@ describe.each(pages.map(({ path, text }) => [path, text] as const))('%s', (path,
   });
 });
 
-test('docs/security.md quotes only messages that the code contains', () => {
-  const { text } = pages.find(({ path }) => path === 'docs/security.md')!;
+test('docs/operating/security.md quotes only messages that the code contains', () => {
+  const { text } = pages.find(({ path }) => path === 'docs/operating/security.md')!;
   const firstCells = text.slice(text.indexOf('\n## Messages')).match(/^\| `[^|]+/gm)!;
   const quoted = firstCells.flatMap((cell) => [...cell.matchAll(/`([^`]+)`/g)].map((match) => match[1]!));
   const code = all.filter(({ path }) => path.startsWith('src/'));

@@ -1,6 +1,6 @@
 /**
  * The rooms of the code: folders, each with its purpose and with what it may import. The files of a room may always import one
- * another. docs/code.md shows the rooms and their purposes.
+ * another. docs/internals/code.md shows the rooms and their purposes.
  */
 export interface Room {
   readonly purpose: string;

@@ -1,7 +1,7 @@
 import { type Finding, lineAt, type Source } from './source.js';
 
 /** Page and heading of the table that lists the rules and the tests that show them. */
-const PAGE = 'docs/architecture.md';
+const PAGE = 'docs/internals/architecture.md';
 const HEADING = '## Rules that are easy to get wrong\n';
 
 /** The title of a test that shows a rule: `rule: <name> - <behaviour>`. */

@@ -59,8 +59,8 @@ describe('the rule that imports follow the table of rooms', () => {
     expect(show(wrongImports([file(path, text)]))).toEqual([]);
   });
 
-  test('docs/code.md shows the table of rooms', () => {
-    const page = all.find(({ path }) => path === 'docs/code.md')!.text;
+  test('docs/internals/code.md shows the table of rooms', () => {
+    const page = all.find(({ path }) => path === 'docs/internals/code.md')!.text;
     const rows = Object.entries(ROOMS).map(([room, { purpose }]) => `| \`${room}\` | ${purpose} |`);
     expect(page).toContain(rows.join('\n'));
   });
@@ -162,7 +162,7 @@ describe('the limit of 500 lines per file', () => {
 describe('the table of rules that are easy to get wrong', () => {
   const table = (...rows: string[]): Source =>
     file(
-      'docs/architecture.md',
+      'docs/internals/architecture.md',
       [
         '## Rules that are easy to get wrong',
         '',
@@ -255,7 +255,7 @@ describe('generated files', () => {
 
   test('have scripts that check them', () => {
     expect(scripts).toEqual(expect.arrayContaining(['docs-config.mjs', 'docs-cli.mjs', 'proto.mjs']));
-    expect(existsSync(join(ROOT, 'docs/configuration.md'))).toBe(true);
+    expect(existsSync(join(ROOT, 'docs/reference/configuration.md'))).toBe(true);
   });
   test.each(scripts)(
     'are up to date: %s --check',
@@ -268,12 +268,12 @@ describe('generated files', () => {
   );
   test('are reported if they are out of date', () => {
     const code =
-      "process.argv.push('--check'); const { writePage } = await import('./scripts/page.mjs'); writePage('docs/configuration.md', 'old')";
+      "process.argv.push('--check'); const { writePage } = await import('./scripts/page.mjs'); writePage('docs/reference/configuration.md', 'old')";
     const done = spawnSync(process.execPath, ['--input-type=module', '-e', code], {
       cwd: ROOT,
       encoding: 'utf8',
     });
     expect(done.status).toBe(1);
-    expect(done.stderr).toContain('docs/configuration.md is out of date');
+    expect(done.stderr).toContain('docs/reference/configuration.md is out of date');
   });
 });

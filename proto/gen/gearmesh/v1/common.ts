@@ -24,13 +24,13 @@ export const protobufFileName = "gearmesh/v1/common.proto";
  *   * A duration that is absent or zero means the default that its comment names, unless the comment says otherwise.
  *   * Errors are `google.rpc.Status` messages, with details in the trailer `grpc-status-details-bin`: always an
  *     `ErrorInfo` with the domain `gearmesh`, a `BadRequest` if fields are invalid, and a `RetryInfo` if the server
- *     suggests a delay before a retry. docs/errors.md explains each reason.
+ *     suggests a delay before a retry. docs/reference/errors.md explains each reason.
  */
 
 /**
  * Priority of a job in the queue of its function. All queued jobs of a higher priority start before those of a lower
  * one. Within one priority, the jobs of a key start first in, first out, and so do the jobs without a key. Limits and
- * ordered keys can change this order: see docs/limits.md.
+ * ordered keys can change this order: see docs/using/limits.md.
  */
 export enum Priority {
   /** UNSPECIFIED - Same as PRIORITY_NORMAL. */

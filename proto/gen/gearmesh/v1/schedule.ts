@@ -180,7 +180,7 @@ export interface Schedule {
   skipped: number;
   /**
    * Reason for the latest rejection: the name of a limit, for example `limits.jobs-max`, or an error reason (see
-   * docs/errors.md). Empty if none was rejected.
+   * docs/reference/errors.md). Empty if none was rejected.
    */
   skippedBy: string;
   /** Handle of the schedule in the Gearman protocol. */

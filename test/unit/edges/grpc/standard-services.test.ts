@@ -164,14 +164,14 @@ test('a call of an unknown method is UNIMPLEMENTED without details', async () =>
   const unknown = { ...HealthService.check, path: '/gearmesh.v1.JobService/Nothing' };
   const error = await unary(fixture.health, unknown, { service: '' }).catch((thrown: unknown) => thrown);
   expect(error).toMatchObject({ code: status.UNIMPLEMENTED });
-  // docs/errors.md documents the missing details. Change the page if this fails.
+  // docs/reference/errors.md documents the missing details. Change the page if this fails.
   expect((error as ServiceError).metadata.get('grpc-status-details-bin')).toEqual([]);
   const seen = errorOfCall(error as ServiceError);
   expect(seen).toMatchObject({ code: 'UNIMPLEMENTED', outcome: 'NOT_APPLIED' });
 });
 
-test('docs/operations.md has the time without a leader after which the health status is NOT_SERVING', () => {
-  const page = readFileSync(join(ROOT, 'docs/operations.md'), 'utf8');
+test('docs/operating/operations.md has the time without a leader after which the health status is NOT_SERVING', () => {
+  const page = readFileSync(join(ROOT, 'docs/operating/operations.md'), 'utf8');
   const [, seconds] = /`NOT_SERVING`\s+after (\d+) s/.exec(page)!;
   expect(Number(seconds) * 1_000).toBe(DEFAULT_API_LIMITS.leaderlessMs);
 });
