@@ -15,7 +15,7 @@ import { getPriority } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { CliProcess } from '../support/cli.js';
-import { freePorts } from '../support/real-cluster.js';
+import { freePorts } from '../support/ports.js';
 import { ROOT } from '../support/root.js';
 import { Fixture } from './fixture.js';
 import { eventually, Host, isAlive, lacks, ONCE, procFile, sh, statusFields } from './host.js';

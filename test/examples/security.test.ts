@@ -10,7 +10,7 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { freeBasePort } from '../../src/cli/dev-ports.js';
+import { freeDevPort } from '../support/ports.js';
 import { until } from '../support/real-cluster.js';
 import { ENTRY, ROOT } from '../support/root.js';
 import { ShellLine } from '../support/shell.js';
@@ -86,7 +86,7 @@ function follow(from: number, to: number): void {
 }
 
 beforeAll(async () => {
-  basePort = (await freeBasePort(3, 22_730))!;
+  basePort = await freeDevPort(3);
   project = mkdtempSync(join(tmpdir(), 'gearmesh-security-'));
   mkdirSync(join(project, 'node_modules/.bin'), { recursive: true });
   symlinkSync(ROOT, join(project, 'node_modules/gearmesh'));

@@ -2,11 +2,11 @@
 import { readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { freeBasePort } from '../../src/cli/dev-ports.js';
 import { findImportedJobs } from '../../src/cli/gearmand/imported-jobs.js';
 import { run } from '../../src/cli/main.js';
 import { Client } from '../../src/client/index.js';
 import { CliProcess } from '../support/cli.js';
+import { freeDevPort } from '../support/ports.js';
 import { until } from '../support/real-cluster.js';
 import { SecureCluster } from '../support/secure-cluster.js';
 import { type CommandOutcome, gearmesh, testContext } from '../unit/cli/context.js';
@@ -223,7 +223,7 @@ test('"dev" starts nodes with TLS and access control, and suggests a command tha
     '--nodes',
     '1',
     '--base-port',
-    String(await freeBasePort(1, 24_730)),
+    String(await freeDevPort(1)),
     '--',
     ...flags,
   ]);

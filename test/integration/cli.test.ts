@@ -4,7 +4,8 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Client } from '../../src/client/index.js';
 import { CliProcess, gearmesh } from '../support/cli.js';
-import { freePorts, until } from '../support/real-cluster.js';
+import { freeDevPort } from '../support/ports.js';
+import { until } from '../support/real-cluster.js';
 
 /**
  * Goal: the command line works as documented in docs/reference/cli.md: the output of `dev --json`, the format of `--json`, and exit codes
@@ -38,9 +39,7 @@ let at: string[];
 
 beforeAll(async () => {
   directory = mkdtempSync(join(tmpdir(), 'gearmesh-cli-'));
-  // The ports of the other nodes follow the base port.
-  do basePort = (await freePorts(1))[0]!;
-  while (basePort > 65_000);
+  basePort = await freeDevPort(3);
   dev = new CliProcess(
     [
       ...['dev', '--nodes', '3', '--base-port', String(basePort)],

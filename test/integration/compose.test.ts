@@ -7,8 +7,9 @@ import { text as readAll } from 'node:stream/consumers';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { compose, mountsOf, PREPARATIONS, type Service } from '../support/compose.js';
 import { httpRequest } from '../support/http-request.js';
+import { freePorts } from '../support/ports.js';
 import { whyNoPromtool } from '../support/promtool.js';
-import { freePorts, until } from '../support/real-cluster.js';
+import { until } from '../support/real-cluster.js';
 import { ENTRY, ROOT } from '../support/root.js';
 
 /**

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { CliProcess, gearmesh } from '../support/cli.js';
-import { freePorts } from '../support/real-cluster.js';
+import { freePorts } from '../support/ports.js';
 
 /**
  * Goal: a server derives the sizes of its heap and its job memory from its memory limit. If the limit is too low, the server

@@ -7,8 +7,9 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { stringify } from 'yaml';
 import { RULES_PATH, readRules } from '../support/alert-rules.js';
 import { dashboardQueries, readDashboard } from '../support/dashboard.js';
+import { freePorts } from '../support/ports.js';
 import { whyNoPromtool } from '../support/promtool.js';
-import { freePorts, RealCluster, until } from '../support/real-cluster.js';
+import { RealCluster, until } from '../support/real-cluster.js';
 import { ROOT } from '../support/root.js';
 
 /**

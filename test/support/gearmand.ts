@@ -4,7 +4,8 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { isListening } from './listening.js';
-import { freePorts, until } from './real-cluster.js';
+import { freePorts } from './ports.js';
+import { until } from './real-cluster.js';
 
 const READY_MS = 10_000;
 /**

@@ -1,10 +1,8 @@
 import { type ChildProcess, spawn } from 'node:child_process';
-import { randomInt } from 'node:crypto';
 import { once } from 'node:events';
 import { closeSync, mkdtempSync, openSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { portError } from '../../src/cli/dev-ports.js';
 import {
   Client,
   type ClusterInfo,
@@ -12,6 +10,7 @@ import {
   type SecurityOptions,
 } from '../../src/client/index.js';
 import { httpGet, type TestCredentials } from './http-get.js';
+import { freePorts } from './ports.js';
 import { ENTRY } from './root.js';
 
 const READY_MS = 30_000;
@@ -436,9 +435,6 @@ export async function until(ms: number, condition: () => Promise<boolean> | bool
   }
 }
 
-/** The only port in the range of `freePorts` that `fetch` refuses (Fetch Standard, section 2.9, "Port blocking"). */
-const BLOCKED_PORT = 10_080;
-
 async function freePlaces(count: number, gearmanPort: number | undefined): Promise<NodeAddresses[]> {
   const ports = await freePorts(count * 4);
   const at = (i: number): string => `127.0.0.1:${ports[i]}`;
@@ -446,17 +442,4 @@ async function freePlaces(count: number, gearmanPort: number | undefined): Promi
     const gearman = i === 0 && gearmanPort !== undefined ? `127.0.0.1:${gearmanPort}` : at(i * 4 + 3);
     return { grpc: at(i * 4), peer: at(i * 4 + 1), http: at(i * 4 + 2), gearman };
   });
-}
-
-/**
- * Returns free ports. They are below the ephemeral range, so that no outgoing connection takes the port of a node during its
- * restart.
- */
-export async function freePorts(count: number): Promise<number[]> {
-  const ports = new Set<number>();
-  while (ports.size < count) {
-    const port = 10_000 + randomInt(22_000);
-    if (port !== BLOCKED_PORT && (await portError(port)) === null) ports.add(port);
-  }
-  return [...ports];
 }

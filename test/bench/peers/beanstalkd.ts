@@ -1,6 +1,6 @@
 import { mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { freePorts } from '../../support/real-cluster.js';
+import { freePorts } from '../../support/ports.js';
 import { Loads } from './loads.js';
 import type { Peer, RunningPeer } from './peer.js';
 import { dataFolder, missing, program, versionOf } from './programs.js';

@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { freePorts } from '../../support/real-cluster.js';
+import { freePorts } from '../../support/ports.js';
 import { client, clientMissing } from './clients.js';
 import { QUEUES } from './driver.js';
 import { Loads } from './loads.js';

@@ -1,6 +1,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { freePorts, until } from '../../support/real-cluster.js';
+import { freePorts } from '../../support/ports.js';
+import { until } from '../../support/real-cluster.js';
 import { type Places, used } from '../places.js';
 import { client, clientMissing, type JetStreamManager, type NatsConnection } from './clients.js';
 import { PAYLOAD_BYTES, QUEUES } from './driver.js';

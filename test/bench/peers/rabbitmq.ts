@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { freePorts } from '../../support/real-cluster.js';
+import { freePorts } from '../../support/ports.js';
 import { type Places, used } from '../places.js';
 import {
   type AmqpChannel,

@@ -4,13 +4,12 @@ import { cpSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, relative, sep } from 'node:path';
 import { createInterface } from 'node:readline';
-import { freeBasePort } from '../../../src/cli/dev-ports.js';
+import { freeDevPort } from '../../support/ports.js';
 import { ROOT } from '../../support/root.js';
 import type { Context } from '../context.js';
 import { spin } from '../gauge.js';
 
 const NODES = 3;
-const BASE_PORT = 20_000;
 /** Folders that are not copied: git's own data, and everything that is installed or built. */
 const NOT_COPIED = new Set(['.git', 'node_modules', 'dist', 'build']);
 
@@ -62,8 +61,7 @@ async function installed(directory: string): Promise<number> {
 }
 
 async function started(directory: string): Promise<number> {
-  const port = await freeBasePort(NODES, BASE_PORT);
-  if (port === null) throw new Error('no ports are free');
+  const port = await freeDevPort(NODES);
   const began = performance.now();
   const child = npm(directory, ['start', '--', '--base-port', String(port), '--json']);
   const exited = once(child, 'exit');

@@ -1,5 +1,6 @@
 import type { SeededRandom } from '../../simulator/random.js';
-import { freePorts, type NodeAddresses } from '../../support/real-cluster.js';
+import { freePorts } from '../../support/ports.js';
+import type { NodeAddresses } from '../../support/real-cluster.js';
 import { Conditions, type Network } from './conditions.js';
 import { addressIn, NODE_NET, namespaceOf, Packets, PROXY_NET, SOURCE_NET } from './packets.js';
 import { PeerProxies } from './proxy.js';

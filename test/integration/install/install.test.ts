@@ -18,12 +18,11 @@ import {
 import { tmpdir } from 'node:os';
 import { dirname, join, relative, sep } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { freeBasePort } from '../../../src/cli/dev-ports.js';
+import { freeDevPort } from '../../support/ports.js';
 import { ROOT } from '../../support/root.js';
 import { ShellLine } from '../../support/shell.js';
 
 const TSC = join(ROOT, 'node_modules/typescript/bin/tsc');
-const BASE_PORT = 22_730;
 /** `npm install` must add fewer packages than this: Gearmesh, the SDK's two dependencies, and their own dependencies. */
 const PACKAGES_MAX = 40;
 /** Installing from git takes longer, because npm installs the build tools and compiles the whole project. */
@@ -78,7 +77,7 @@ async function withServer(
   use: (endpoint: string) => void | Promise<void>,
   environment: Readonly<Record<string, string>> = {},
 ): Promise<void> {
-  const port = await freeBasePort(1, BASE_PORT);
+  const port = await freeDevPort(1);
   const server = new ShellLine(`${command} dev --nodes 1 --base-port ${port}`, { cwd, environment });
   try {
     await server.printed(/The cluster is ready/);

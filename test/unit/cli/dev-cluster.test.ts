@@ -1,5 +1,4 @@
 import { spawn } from 'node:child_process';
-import { randomInt } from 'node:crypto';
 import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
@@ -10,8 +9,8 @@ import { buildSync } from 'esbuild';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import type { DevClusterOptions } from '../../../src/cli/dev-cluster.js';
 import { DevCluster } from '../../../src/cli/dev-cluster.js';
-import { freeBasePort } from '../../../src/cli/dev-ports.js';
 import { ENGINE_FLAGS } from '../../../src/server/engine-flags.js';
+import { freeDevPort } from '../../support/ports.js';
 
 const FAKE = fileURLToPath(new URL('./fake-node.mjs', import.meta.url));
 const SOURCE = fileURLToPath(new URL('../../../src/cli/dev-cluster.ts', import.meta.url));
@@ -34,16 +33,9 @@ afterEach(async () => {
   rmSync(directory, { recursive: true, force: true });
 });
 
-/** Returns a free base port. It is below the ephemeral range, so the system does not assign it to another program. */
-async function freePort(): Promise<number> {
-  const base = await freeBasePort(2, 10_000 + randomInt(20_000));
-  if (base === null) throw new Error('no ports are free');
-  return base;
-}
-
 const options = async (more: Partial<DevClusterOptions> = {}): Promise<DevClusterOptions> => ({
   nodes: 2,
-  basePort: await freePort(),
+  basePort: await freeDevPort(2),
   directory,
   clusterName: 'test',
   entry: FAKE,
@@ -86,7 +78,7 @@ function isRunning(pid: number): boolean {
 }
 
 test('each node is a separate process with its own ports, data directory and command line', async () => {
-  const base = await freePort();
+  const base = await freeDevPort(2);
   const cluster = await start({ basePort: base, serverFlags: ['--log-level', 'warn'] });
   expect(cluster.nodes).toHaveLength(2);
   const [first, second] = cluster.nodes;

@@ -8,7 +8,7 @@ import { fileURLToPath } from 'node:url';
 import { buildSync } from 'esbuild';
 import { afterAll, beforeAll, describe, expect, it, test } from 'vitest';
 import { CliProcess } from '../../support/cli.js';
-import { freePorts } from '../../support/real-cluster.js';
+import { freePorts } from '../../support/ports.js';
 
 const SOURCE = fileURLToPath(new URL('../../../src/cli/replace-process.ts', import.meta.url));
 /**

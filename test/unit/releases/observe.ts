@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Client } from '../../../src/client/index.js';
 import { NonRetryableError, Worker } from '../../../src/worker/index.js';
-import { freePorts } from '../../support/real-cluster.js';
+import { freePorts } from '../../support/ports.js';
 import { gearmesh } from '../cli/context.js';
 import { type Fields, fieldsOf } from './fields.js';
 import { standInCluster, standInGearmand } from './stand-ins.js';
