@@ -25,8 +25,8 @@ COPY --from=build /src/build/bundle /opt/gearmesh
 COPY --from=build --chown=10001:10001 /src/data /data
 # gRPC and HTTP listen on all addresses, because clients and probes connect from outside the container. The peer port is on
 # loopback by default, so that a single node needs no further settings; a cluster must set it. Addresses beyond loopback require
-# a certificate and a way to authenticate callers (docs/operating/security.md), or --insecure. The image contains no key and no token: mount
-# a folder with files that the user 10001 can read.
+# a certificate and a way to authenticate callers (docs/operating/security.md), or --insecure. The image contains no key and no
+# token: mount a folder with files that the user 10001 can read.
 ENV NODE_ENV=production \
     GEARMESH_DATA_DIR=/data/gearmesh \
     GEARMESH_LISTEN_GRPC=0.0.0.0:7730 \

@@ -1,5 +1,5 @@
-// Generates the table of methods and roles in docs/operating/security.md from the protos and the tables of permissions. With --check, fails
-// if the page is out of date.
+// Generates the table of methods and roles in docs/reference/permissions.md from the protos and the tables of permissions. With
+// --check, fails if the page is out of date.
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fromBinary } from '@bufbuild/protobuf';
@@ -7,7 +7,7 @@ import { FileDescriptorSetSchema } from '@bufbuild/protobuf/wkt';
 import { loadTs, root } from './load-ts.mjs';
 import { writePage } from './page.mjs';
 
-const PAGE = 'docs/operating/security.md';
+const PAGE = 'docs/reference/permissions.md';
 const START = '<!-- Start of the table that scripts/docs-access.mjs generates. -->';
 const END = '<!-- End of the generated table. -->';
 const OWN_PACKAGE = 'gearmesh.v1';

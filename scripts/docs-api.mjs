@@ -1,5 +1,5 @@
-// Generates docs/reference/api.md from the protos and docs/reference/errors.md from the table of errors. With --check, fails if a page is out of
-// date.
+// Generates docs/reference/api.md from the protos and docs/reference/errors.md from the table of errors. With --check, fails if a
+// page is out of date.
 import { spawnSync } from 'node:child_process';
 import { join } from 'node:path';
 import { fromBinary } from '@bufbuild/protobuf';
@@ -149,7 +149,7 @@ function apiPage(files) {
     'The protos of the package `gearmesh.v1` are in `proto/gearmesh/v1`. A node also serves `grpc.health.v1`, server reflection (v1',
     'and v1alpha) and channelz. `proto/service_config.json` is a service config for clients in any language: it retries calls that are',
     'safe to repeat. [errors.md](errors.md) describes the errors. Except for the health checks, each method can also fail with',
-    'UNAUTHENTICATED or PERMISSION_DENIED. [security.md](../operating/security.md) lists the roles that may call it.',
+    'UNAUTHENTICATED or PERMISSION_DENIED. [permissions.md](permissions.md) lists the roles that may call it.',
     '',
   );
   for (const file of files) {

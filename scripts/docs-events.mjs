@@ -10,7 +10,7 @@ A node writes its log to standard error, one JSON object per line. Each object h
 the fields of the event. With \`--log-format text\`, the lines are plain text with the same content.
 
 \`event\` is the code of the event. Identify events by their codes: they are stable, while messages may be reworded.
-[operations.md](../operating/operations.md#when-something-breaks) describes what to do about the events that indicate a problem.
+[troubleshooting.md](../operating/troubleshooting.md) describes what to do about the events that indicate a problem.
 
 | event | message |
 |---|---|

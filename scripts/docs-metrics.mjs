@@ -18,7 +18,7 @@ const HEAD = `# Metrics
 <!-- Generated from src/obs by scripts/docs-metrics.mjs. Edit src/obs instead. -->
 
 Every node serves its metrics at \`http://HOST:7732/metrics\` (\`--listen-http\`), in the text format of Prometheus.
-[operations.md](../operating/operations.md#watching) describes which metrics to monitor. \`deploy/grafana\` contains a dashboard,
+[monitoring.md](../operating/monitoring.md) describes which metrics to monitor. \`deploy/grafana\` contains a dashboard,
 \`deploy/prometheus.yml\` a scrape configuration, and \`deploy/prometheus-rules.yml\` the alerts.
 
 Counts of queues, jobs, schedules and worker sessions describe the whole cluster, unless their description names this node. They

@@ -12,7 +12,7 @@ spec:
   podManagementPolicy: Parallel
   # With Parallel, Kubernetes replaces a pod even while another one is down. The partition prevents this: Kubernetes replaces
   # only pods whose number is not below the partition. To update the pods, lower the partition step by step:
-  # docs/operating/operations.md, "Upgrades". The value in this file must be at least the number of replicas.
+  # docs/operating/kubernetes.md#update-the-pods. The value in this file must be at least the number of replicas.
   updateStrategy:
     type: RollingUpdate
     rollingUpdate:

@@ -20,7 +20,7 @@ contains only the result of a command. Messages for people go to standard error.
 
 Commands find the cluster with \`--endpoint\` or \`GEARMESH_ENDPOINT\`; the default is \`127.0.0.1:7730\`. With the addresses of
 several nodes, separated by commas, a command still works when one of them is down. Commands use a proxy only if the environment
-variable \`grpc_proxy\` names one ([grpc.md](../using/grpc.md#grpc-from-any-language)). The settings of \`gearmesh server\` are
+variable \`grpc_proxy\` names one ([connecting.md](../using/connecting.md#connect-through-a-proxy)). The settings of \`gearmesh server\` are
 described in [configuration.md](configuration.md).
 
 If the cluster is unreachable or has no leader, a command prints that on standard error after a second and keeps trying. Without

@@ -1,6 +1,6 @@
 import type { CallOptions, Change, ReadOptions } from './types.js';
 
-/** A fixed set of permissions. docs/operating/security.md lists the calls of each role. */
+/** A fixed set of permissions. docs/reference/permissions.md lists the calls of each role. */
 export type Role = 'viewer' | 'submitter' | 'worker' | 'operator' | 'admin';
 
 /** A role of a principal for a set of functions. A pattern is a full name, or a prefix followed by `*`. */

@@ -46,7 +46,7 @@ export function checkExposure(values: Values, problems: string[]): void {
     if (missing.length === 0) continue;
     problems.push(
       `${key} = "${showAddress(values[key]!)}" is open to other machines and needs ${missing.join(' and ')}: see ` +
-        'docs/operating/security.md, listen on 127.0.0.1, or allow the address on a trusted network with --insecure ' +
+        'docs/operating/deployment.md, listen on 127.0.0.1, or allow the address on a trusted network with --insecure ' +
         '(GEARMESH_INSECURE=true, or "insecure: true" in the file)',
     );
   }

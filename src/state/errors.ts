@@ -1,7 +1,7 @@
 /**
  * All errors that Gearmesh returns to its callers. A code is mapped in one place for each interface: to a gRPC status
- * (`src/edges/grpc`), a Gearman error (`src/edges/gearman`) and an exit code (`src/cli`). `docs/reference/errors.md` is generated from this
- * table.
+ * (`src/edges/grpc`), a Gearman error (`src/edges/gearman`) and an exit code (`src/cli`). `docs/reference/errors.md` is generated
+ * from this table.
  */
 export interface ErrorInfo {
   /** Description of the error, for people. */

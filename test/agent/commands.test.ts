@@ -430,7 +430,7 @@ describe.skipIf(lacks())('commands (tested only as root)', () => {
     );
     expect(page).toContain(`gearmesh_agent_run_seconds_count{function="cat"} ${succeeded}\n`);
     expect(page).toContain('gearmesh_agent_connected 1\n');
-    const manual = readFileSync(join(ROOT, 'docs/using/agent.md'), 'utf8');
+    const manual = readFileSync(join(ROOT, 'docs/operating/agent-hosts.md'), 'utf8');
     expect(new Set(page.match(/(?<=# TYPE )\w+/g))).toEqual(new Set(manual.match(/gearmesh_agent_\w+/g)));
   });
 });

@@ -1,4 +1,7 @@
-/** `npm run docs:images`: runs the jobs of a shop on three nodes for some minutes, and writes the images of docs/operating/dashboard.md. */
+/**
+ * `npm run docs:images`: runs the jobs of a shop on three nodes for some minutes, and writes the images of
+ * docs/operating/dashboard.md.
+ */
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -6,8 +6,8 @@ import { RealCluster, until } from '../support/real-cluster.js';
 
 /**
  * Goal: the cluster has the behaviour on which real Gearman clients and workers depend, byte by byte, at three nodes.
- * Each title starts with the number of the point in the table of docs/using/gearman.md. Clients and workers use different nodes
- * on purpose.
+ * Each title starts with the number of the point in the table of docs/internals/reliability.md#gearman. Clients and workers use
+ * different nodes on purpose.
  */
 let cluster: RealCluster;
 let opened: RawGearman[] = [];

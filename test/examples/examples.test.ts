@@ -18,8 +18,8 @@ import { ShellLine, type ShellResult } from '../support/shell.js';
 import { codeBlocks, commandExamples, section, shellCommands } from '../support/shell-examples.js';
 
 /**
- * Goal: every published example works as printed. This test runs the examples of `--help` and docs/reference/cli.md, all commands and
- * programs of README.md, and everything in examples/ against a cluster of real nodes. The addresses and ids in the examples are
+ * Goal: every published example works as printed. This test runs the examples of `--help` and docs/reference/cli.md, all commands
+ * and programs of README.md, and everything in examples/ against a cluster of real nodes. The addresses and ids in the examples are
  * replaced by those of that cluster. The commands in `REPLACEMENTS` are changed or skipped.
  */
 const SHOWN_ID = '01JZ0000000000000000000000';

@@ -17,8 +17,8 @@ import { ShellLine } from '../support/shell.js';
 import { codeBlocks, section, shellCommands } from '../support/shell-examples.js';
 
 /**
- * Goal: a reader who follows README.md and docs/operating/security.md gets a secure cluster. The commands run as printed, in a project that
- * has the package installed. Only the ports differ.
+ * Goal: a reader who follows README.md and docs/operating/security.md gets a secure cluster. The commands run as printed, in a
+ * project that has the package installed. Only the ports differ.
  */
 const read = (page: string): string => readFileSync(join(ROOT, page), 'utf8');
 const GUIDE = read('docs/operating/security.md');
@@ -44,7 +44,7 @@ const STEPS: readonly (readonly [part: string, output: RegExp, end: number | 'ru
   ['audit --json', /^$/, 0],
   ['audit verify', /verified records 1 to 5\b/, 0],
 ];
-/** Position in `STEPS` before which the page shows its program. */
+/** Position in `STEPS` before which the page refers to the program of docs/using/connecting.md. */
 const PROGRAM_AT = STEPS.findIndex(([part]) => part === 'token revoke');
 
 let project: string;
@@ -105,7 +105,10 @@ test('this test has a step for each command of the pages', () => {
 follow(0, PROGRAM_AT);
 
 test('the program runs a job', async () => {
-  writeFileSync(join(project, 'program.mjs'), localize(codeBlocks(GUIDE, 'js')[0]!));
+  writeFileSync(
+    join(project, 'program.mjs'),
+    localize(codeBlocks(read('docs/using/connecting.md'), 'js')[0]!),
+  );
   await expectEnd('node program.mjs', /^!dlroW olleH\n+$/, 0);
 });
 

@@ -7,9 +7,9 @@ import { parseMetrics } from '../support/prometheus.js';
 import { RealCluster, until } from '../support/real-cluster.js';
 
 /**
- * Goal: invalid input uses no lasting resources and does not affect accepted jobs (docs/using/guarantees.md, promise 8). The gRPC, peer
- * and HTTP ports of the leader each get 10,000 connections with invalid input: random bytes, huge lengths, incomplete frames, and
- * clients that do not read. The gRPC port also gets huge and incomplete messages in valid calls, and valid calls whose caller
+ * Goal: invalid input uses no lasting resources and does not affect accepted jobs (docs/using/guarantees.md, promise 8). The gRPC,
+ * peer and HTTP ports of the leader each get 10,000 connections with invalid input: random bytes, huge lengths, incomplete frames,
+ * and clients that do not read. The gRPC port also gets huge and incomplete messages in valid calls, and valid calls whose caller
  * closes its flow-control window. Some connections stay open until the node closes them. Meanwhile, a normal client submits jobs
  * through the same node without errors. Afterwards the memory use returns to its earlier level.
  */

@@ -8,9 +8,9 @@ import { RealCluster, type RealNode } from '../support/real-cluster.js';
 import { flipBit, flipSnapshotBit, removeMiddleSegment, tearTail, walSegments } from '../support/wal.js';
 
 /**
- * Goal: acknowledged submissions survive if the disk of one node returns other data than was written (docs/using/guarantees.md, promise
- * 1). A torn tail was never acknowledged and is removed. If synced data is damaged, the node uses none of its log, logs how to
- * repair the damage, and neither votes nor acknowledges until it is added again.
+ * Goal: acknowledged submissions survive if the disk of one node returns other data than was written (docs/using/guarantees.md,
+ * promise 1). A torn tail was never acknowledged and is removed. If synced data is damaged, the node uses none of its log, logs how
+ * to repair the damage, and neither votes nor acknowledges until it is added again.
  */
 const SEGMENT_BYTES = 4 * 2 ** 20;
 const PAYLOAD_BYTES = 100_000;

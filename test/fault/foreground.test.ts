@@ -6,8 +6,8 @@ import { RealCluster, type RealNode } from '../support/real-cluster.js';
 
 /**
  * Goal: background and foreground jobs survive the loss of a leader, and a foreground client that reconnects to any node gets the
- * result of its job (docs/using/guarantees.md, promise 6). The test kills the node of a foreground client while its job is running. The
- * client gets the result through another node. Each data chunk either arrives exactly once or is reported as part of a gap.
+ * result of its job (docs/using/guarantees.md, promise 6). The test kills the node of a foreground client while its job is running.
+ * The client gets the result through another node. Each data chunk either arrives exactly once or is reported as part of a gap.
  */
 const CHUNKS = 40;
 const CHUNKS_BEFORE_WAIT = 20;

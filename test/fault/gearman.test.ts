@@ -5,8 +5,8 @@ import { INSPECTABLE, type Memory, memoryAfterCollection } from '../support/insp
 import { RealCluster, type RealNode, until } from '../support/real-cluster.js';
 
 /**
- * Goal: the Gearman port behaves as documented (docs/using/gearman.md) when nodes fail. A stopping node lets its workers finish their
- * jobs before it closes their connections. A killed node loses no job. Without a leader, clients get an error after a while.
+ * Goal: the Gearman port behaves as documented (docs/using/gearman.md) when nodes fail. A stopping node lets its workers finish
+ * their jobs before it closes their connections. A killed node loses no job. Without a leader, clients get an error after a while.
  * Invalid input uses no lasting resources.
  */
 const MIB = 2 ** 20;

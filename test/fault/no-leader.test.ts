@@ -18,8 +18,8 @@ import { rawCall, refusal } from '../support/raw.js';
 import { RealCluster, until } from '../support/real-cluster.js';
 
 /**
- * Goal: clients always learn whether a call was applied, not applied, or has an unknown outcome (docs/using/guarantees.md, promise 5).
- * Without a majority, no call can be applied, so callers get UNAVAILABLE with the outcome NOT_APPLIED. A call with a long
+ * Goal: clients always learn whether a call was applied, not applied, or has an unknown outcome (docs/using/guarantees.md, promise
+ * 5). Without a majority, no call can be applied, so callers get UNAVAILABLE with the outcome NOT_APPLIED. A call with a long
  * deadline is applied once there is a leader again.
  */
 const DEADLINE_MS = 1_500;

@@ -8,7 +8,7 @@ const MIB = 2 ** 20;
 
 /**
  * Goal: if a client opens connections and never closes them, other clients may be refused, but the node can still open
- * its own files (docs/operating/operations.md, "Sizes").
+ * its own files (docs/operating/sizes.md).
  */
 describe('a node with a low limit of open files', () => {
   let cluster: RealCluster;

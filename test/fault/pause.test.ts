@@ -7,8 +7,8 @@ import { RealCluster, until } from '../support/real-cluster.js';
 
 /**
  * Goal: a frozen node does not disturb the cluster and returns no outdated state. Each job has the same final outcome at every
- * node, and reads are linearizable (docs/using/guarantees.md, promises 3 and 4). A frozen process keeps its sockets. When it continues,
- * it does not know at first that time has passed.
+ * node, and reads are linearizable (docs/using/guarantees.md, promises 3 and 4). A frozen process keeps its sockets. When it
+ * continues, it does not know at first that time has passed.
  */
 const FREEZE_MS = 5_000;
 /** Limit for the time between two acknowledgements. */

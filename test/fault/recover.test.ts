@@ -8,7 +8,7 @@ import { flipBit } from '../support/wal.js';
 
 /**
  * Goal: after a majority of the disks was lost or damaged, an operator can restore the data that one node still has,
- * using only the commands of docs/operating/operations.md.
+ * using only the commands of docs/operating/recovery.md.
  */
 const JOBS = 60;
 

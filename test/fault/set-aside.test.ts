@@ -39,10 +39,10 @@ function renamed(node: RealNode, cluster: RealCluster): RealNode {
   return new RealNode({ ...place, program: ENTRY, command, environment: {} });
 }
 
-/** Returns the shell commands of docs/operating/operations.md that put back data that was set aside, adapted to this directory. */
+/** Returns the shell commands of docs/operating/recovery.md that put back data that was set aside, adapted to this directory. */
 function stepsToPutBack(directory: string): string {
-  const page = readFileSync(join(ROOT, 'docs/operating/operations.md'), 'utf8');
-  const section = page.slice(page.indexOf('### Use data that was set aside'));
+  const page = readFileSync(join(ROOT, 'docs/operating/recovery.md'), 'utf8');
+  const section = page.slice(page.indexOf('## Use data that was set aside'));
   const commands = /^ +cd \/var\/lib\/gearmesh\n(?: +\S.*\n)+/m.exec(section);
   return commands![0].replace('/var/lib/gearmesh', directory);
 }

@@ -9,8 +9,8 @@ import { RealCluster, until } from '../support/real-cluster.js';
 
 /**
  * Goal: each feature works through the SDK, with client and worker at different nodes of a real cluster, and is checked at a
- * third node. This includes three promises of docs/using/guarantees.md: a job has the same final outcome at every node, jobs start in
- * the order of priority and acceptance, and errors name the limit that was reached.
+ * third node. This includes three promises of docs/using/guarantees.md: a job has the same final outcome at every node, jobs start
+ * in the order of priority and acceptance, and errors name the limit that was reached.
  */
 const KEPT = { resultRetentionMs: 60_000 } as const;
 const JOBS_PER_FUNCTION = 100;

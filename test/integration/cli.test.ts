@@ -8,8 +8,8 @@ import { freeDevPort } from '../support/ports.js';
 import { until } from '../support/real-cluster.js';
 
 /**
- * Goal: the command line works as documented in docs/reference/cli.md: the output of `dev --json`, the format of `--json`, and exit codes
- * that distinguish the kinds of failure.
+ * Goal: the command line works as documented in docs/reference/cli.md: the output of `dev --json`, the format of `--json`, and exit
+ * codes that distinguish the kinds of failure.
  */
 const HOST = /^127\.0\.0\.1:\d+$/;
 const WAIT_MS = 30_000;

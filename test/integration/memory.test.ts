@@ -7,7 +7,7 @@ import { freePorts } from '../support/ports.js';
 
 /**
  * Goal: a server derives the sizes of its heap and its job memory from its memory limit. If the limit is too low, the server
- * refuses to start and names the minimum (docs/operating/operations.md, "Sizes").
+ * refuses to start and names the minimum (docs/operating/sizes.md).
  */
 const MIB = 2 ** 20;
 const MESSAGE = '"event":"process.memory"';

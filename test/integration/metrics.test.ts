@@ -8,8 +8,8 @@ import { RealCluster, until } from '../support/real-cluster.js';
 
 /**
  * Goal: operators get complete and correct metrics from every node. /metrics is valid in Prometheus' text format and has every
- * family of docs/reference/metrics.md, and the values reflect what happens in the cluster. The probes distinguish a working node from one
- * that is not ready.
+ * family of docs/reference/metrics.md, and the values reflect what happens in the cluster. The probes distinguish a working node
+ * from one that is not ready.
  */
 const JOBS = 20;
 const WAIT_MS = 20_000;

@@ -3,7 +3,7 @@ import { createServer } from 'node:net';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { RealCluster } from '../support/real-cluster.js';
 
-/** Goal: if a node cannot start, its log explains how to fix the problem (docs/operating/operations.md). */
+/** Goal: if a node cannot start, its log explains how to fix the problem (docs/operating/troubleshooting.md). */
 let cluster: RealCluster;
 beforeAll(async () => {
   cluster = await RealCluster.prepare({ nodes: 1 });

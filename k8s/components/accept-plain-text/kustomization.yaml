@@ -1,4 +1,4 @@
-# For the move of a running cluster to TLS: docs/operating/kubernetes.md, "Move to TLS". The nodes offer TLS, but also accept plain text,
+# For the move of a running cluster to TLS: docs/operating/move-to-tls.md. The nodes offer TLS, but also accept plain text,
 # and they execute and count unauthorised calls. The cluster is not protected until this component is removed.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component

@@ -1,5 +1,5 @@
-# Makes the PodMonitor use TLS and the token in the Secret gearmesh-metrics: docs/operating/kubernetes.md, "Metrics". List this component
-# after components/monitoring.
+# Makes the PodMonitor use TLS and the token in the Secret gearmesh-metrics: docs/operating/kubernetes.md#metrics. List this
+# component after components/monitoring.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 patches:

@@ -55,7 +55,7 @@ spec:
             summary: Cluster {{ $labels.job }} accepts no jobs.
             description: >-
               No node of {{ $labels.job }} knows a leader. Number of nodes that respond to Prometheus: {{ $value }}.
-            runbook_url: docs/operating/operations.md#no-leader-is-known-or-no-node-answers
+            runbook_url: docs/operating/troubleshooting.md#no-leader-is-known-or-no-node-answers
 
         - alert: GearmeshRedundancyLost
           expr: job_node:gearmesh_ready:max == 0
@@ -67,7 +67,7 @@ spec:
             description: >-
               {{ $labels.node }} is down, not ready, or without a leader. Until it is back, {{ $labels.job }} tolerates fewer
               further failures.
-            runbook_url: docs/operating/operations.md#a-node-is-not-ready
+            runbook_url: docs/operating/troubleshooting.md#a-node-is-not-ready
 
         - alert: GearmeshDiskLow
           expr: max by (job, instance) (gearmesh_disk_low) == 1
@@ -79,7 +79,7 @@ spec:
             description: >-
               Less than disk-reserve-bytes is free on {{ $labels.instance }}. If this applies to at least half of the disks, the
               cluster accepts no new jobs.
-            runbook_url: docs/operating/operations.md#a-disk-is-full
+            runbook_url: docs/operating/troubleshooting.md#a-disk-is-full
 
         - alert: GearmeshSnapshotsFailing
           expr: max by (job, instance) (increase(gearmesh_snapshots_failed_total[10m])) > 0
@@ -90,7 +90,7 @@ spec:
             description: >-
               The disk of {{ $labels.instance }} is too full for a snapshot. Without a snapshot, the log grows until the disk is
               full and the node exits.
-            runbook_url: docs/operating/operations.md#a-disk-is-full
+            runbook_url: docs/operating/troubleshooting.md#a-disk-is-full
 
         # The counter is needed because the gauge can be 0 for less than a scrape interval. The gauge is needed for release 0.1.0,
         # which has no counter.
@@ -106,7 +106,7 @@ spec:
             description: >-
               Two nodes of {{ $labels.job }} computed different states from the same log: a defect in Gearmesh or in the
               memory of a machine. Keep the folder damaged-… of the node that was in the minority.
-            runbook_url: docs/operating/operations.md#replicas-differ
+            runbook_url: docs/operating/troubleshooting.md#replicas-differ
 
         # While limits hold back all waiting jobs, a worker would have nothing to do.
         - alert: GearmeshJobsWithoutWorkers
@@ -125,7 +125,7 @@ spec:
             description: >-
               The oldest job of function {{ $labels.function }} in namespace {{ $labels.namespace }} has waited for
               {{ $value | humanizeDuration }}, and no worker offers this function.
-            runbook_url: docs/operating/operations.md#jobs-wait-and-no-worker-offers-their-function
+            runbook_url: docs/operating/troubleshooting.md#jobs-wait-and-no-worker-offers-their-function
 
         # A clock is wrong if more than half of the other nodes differ from it.
         - alert: GearmeshClockWrong
@@ -141,7 +141,7 @@ spec:
             description: >-
               The clock of {{ $labels.peer }} differs from those of most other nodes, by up to
               {{ $value | humanizeDuration }}.
-            runbook_url: docs/operating/operations.md#a-clock-is-wrong
+            runbook_url: docs/operating/troubleshooting.md#a-clock-is-wrong
 
         - alert: GearmeshSchedulesSkipped
           expr: |
@@ -152,7 +152,7 @@ spec:
             summary: Schedules of {{ $labels.job }} did not submit their jobs.
             description: >-
               A limit prevented {{ $value }} jobs of schedules in the last 10 minutes. They are not submitted again.
-            runbook_url: docs/operating/operations.md#a-schedule-skipped-its-job
+            runbook_url: docs/operating/troubleshooting.md#a-schedule-skipped-its-job
 
         - alert: GearmeshLimitNear
           expr: |
@@ -167,7 +167,7 @@ spec:
             description: >-
               {{ $value | humanizePercentage }} of {{ $labels.limit }} is in use. At 100% the cluster rejects requests with
               LIMIT_REACHED.
-            runbook_url: docs/operating/operations.md#a-limit-is-almost-reached
+            runbook_url: docs/operating/troubleshooting.md#a-limit-is-almost-reached
 
         - alert: GearmeshBlobsMissing
           expr: max by (job, instance) (gearmesh_blobs_missing) > 0
@@ -178,7 +178,7 @@ spec:
             summary: Payloads or results are missing on node {{ $labels.instance }} of {{ $labels.job }}.
             description: >-
               {{ $labels.instance }} cannot fetch {{ $value }} payloads or results that jobs refer to.
-            runbook_url: docs/operating/operations.md#payloads-or-results-outside-the-log-are-missing
+            runbook_url: docs/operating/troubleshooting.md#payloads-or-results-outside-the-log-are-missing
 
         - alert: GearmeshNodeOverloaded
           expr: max by (job, instance) (gearmesh_event_loop_delay_seconds{quantile="0.99"}) > 0.1
@@ -190,7 +190,7 @@ spec:
             description: >-
               The event loop of {{ $labels.instance }} is delayed by {{ $value | humanizeDuration }} (99th percentile). With
               longer delays the node misses heartbeats.
-            runbook_url: docs/operating/operations.md#a-node-is-overloaded
+            runbook_url: docs/operating/troubleshooting.md#a-node-is-overloaded
 
         # Fires in the last 14 days, but only in the last fifth of the time between first use and expiry. A short-lived certificate
         # that is renewed after two thirds of its validity therefore causes no alert.
@@ -206,7 +206,7 @@ spec:
             description: >-
               Remaining validity of the file in {{ $labels.setting }}: {{ $value | humanizeDuration }}. New connections fail
               after the expiry.
-            runbook_url: docs/operating/operations.md#a-certificate-expires
+            runbook_url: docs/operating/troubleshooting.md#a-certificate-expires
 
         - alert: GearmeshAccessNotEnforced
           expr: count by (job) (gearmesh_access_mode{mode="count"} == 1)
@@ -217,7 +217,7 @@ spec:
             summary: Cluster {{ $labels.job }} has executed calls without enforcing access control for a day.
             description: >-
               The move to TLS and access control is incomplete. Number of nodes that only count unauthorised calls: {{ $value }}.
-            runbook_url: docs/operating/operations.md#access-control-is-not-enforced
+            runbook_url: docs/operating/troubleshooting.md#access-control-is-not-enforced
 
         # Every cluster has these metrics. Without one of them, an alert above could never fire.
         - alert: GearmeshMetricsMissing
@@ -245,4 +245,4 @@ spec:
             summary: Prometheus lacks metrics of {{ $labels.job }}.
             description: >-
               Prometheus has no target in a scrape job "gearmesh", or the nodes do not serve all metrics that the alerts need.
-            runbook_url: docs/operating/operations.md#metrics-are-missing
+            runbook_url: docs/operating/troubleshooting.md#metrics-are-missing

@@ -1,4 +1,4 @@
-# Example with certificates from cert-manager: docs/operating/kubernetes.md, "Install". overlays/example shows patches for storage,
+# Example with certificates from cert-manager: docs/operating/kubernetes.md#install. overlays/example shows patches for storage,
 # settings and the network policy.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization

@@ -1,5 +1,5 @@
 # Example of an overlay. Copy this folder, change the copy, and apply it: kubectl apply -k k8s/overlays/YOURS
-# It uses certificates from "gearmesh certs" in a plain Secret. Create the Secrets first: docs/operating/kubernetes.md, "Install".
+# It uses certificates from "gearmesh certs" in a plain Secret. Create the Secrets first: docs/operating/kubernetes.md#install.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: gearmesh

@@ -16,8 +16,8 @@ const RUNTIME_DIR = [
   'Folder for the control socket and the temporary files of commands. Default: GEARMESH_AGENT_DIR, or for root /run/gearmesh-agent.',
 ] as const;
 
-const NOTES = `The file names the functions of this host, each with its program and its user. docs/using/agent.md describes it. The agent needs
-Linux, and root to run commands as other users.
+const NOTES = `The file names the functions of this host, each with its program and its user. docs/using/agent.md describes it. The
+agent needs Linux, and root to run commands as other users.
 SIGHUP reloads the file. On Ctrl-C or SIGTERM the agent accepts no new jobs and lets the running ones finish, by default for up to
 30 s. A second signal ends them, and they return to their queues.`;
 

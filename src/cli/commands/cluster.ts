@@ -152,7 +152,7 @@ function replaceCommand(context: CliContext): CliCommand {
 
 const RECOVER_NOTES = `Use the command if the disks of a majority are lost or damaged. Without --yes the command changes nothing: it prints
 what the data of the node would restore and what would be lost. Run it without --yes for each node, and choose the node for which
-it prints the highest log entry number. docs/operating/operations.md describes all steps.
+it prints the highest log entry number. docs/operating/recovery.md describes all steps.
 
 A node that is unreachable may still be running, and could continue as a second cluster with its old data. Before you use --yes,
 switch off the machine of every such node, and keep it off. Also stop the other nodes that still use their old data.

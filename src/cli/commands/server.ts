@@ -14,8 +14,8 @@ import type { CliContext } from '../context.js';
 import { print, printNotice } from '../context.js';
 
 const NOTES = `Settings come from flags, GEARMESH_… environment variables and the YAML file, in this order of precedence.
-docs/reference/configuration.md describes them. Settings marked "replicated" take effect only when the cluster forms; change them later
-with "gearmesh cluster settings set".
+docs/reference/configuration.md describes them. Settings marked "replicated" take effect only when the cluster forms; change
+them later with "gearmesh cluster settings set".
 SIGTERM or SIGINT starts an orderly stop, with exit code 0. A second signal stops the node immediately.`;
 
 export function serverCommand(context: CliContext): CliCommand {

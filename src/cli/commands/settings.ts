@@ -112,7 +112,7 @@ function changesOf(args: readonly string[]): readonly Change[] {
 }
 
 const SET_NOTES = `The changes take effect together on all nodes. If one of them is invalid, none takes effect. Values have the same form
-as in docs/reference/configuration.md, for example 10min or 64MiB. Exit code 7: a setting needs a higher feature level than the cluster has.
+as in docs/reference/configuration.md, for example 10min or 64MiB. Exit code 7: the cluster's feature level is too low for a setting.
 With --json: {"settings":[{"name","value","previous"},…],"revision"}.`;
 
 function setCommand(context: CliContext): CliCommand {

@@ -1,7 +1,7 @@
 /** Faults that need TLS and access control. */
 export const SECURITY_FAULTS = ['revoke-token', 'rotate-token', 'renew-cert'] as const;
 
-/** All faults, by the names that `--faults` and the summary use. docs/internals/reliability.md describes them. */
+/** All faults, by the names that `--faults` and the summary use. docs/internals/chaos.md describes them. */
 export const ALL_FAULTS = [
   'kill',
   'kill-two',

@@ -100,7 +100,9 @@ async function expectRejection(node: RealNode, as: SecurityOptions, error: objec
   );
 }
 
-/** Goal: the rollout in docs/operating/security.md works without downtime, and its two metrics show when the next step is safe. */
+/**
+ * Goal: the rollout in docs/operating/move-to-tls.md works without downtime, and its two metrics show when the next step is safe.
+ */
 describe('a plain-text cluster of release 0.1.0', () => {
   beforeEach(async () => {
     directory = mkdtempSync(join(tmpdir(), 'gearmesh-release-'));

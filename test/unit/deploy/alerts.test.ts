@@ -7,22 +7,9 @@ import { queryFaults } from '../../support/query-faults.js';
 import { textOf } from './scripts.js';
 
 /** Goal: the alert rules match the metrics and the deployments, and the documentation lists each alert with its runbook. */
-const PAGE = 'docs/operating/operations.md';
+const PAGE = 'docs/operating/troubleshooting.md';
 const { alerts, recordings } = readRules();
 const page = textOf(PAGE);
-
-/** Returns the anchors of the headings of a page, as GitHub and GitLab generate them. */
-function anchorsOf(text: string): Set<string> {
-  const headings = [...text.matchAll(/^#+ (.+)$/gm)].map((match) => match[1]!);
-  return new Set(
-    headings.map((heading) =>
-      heading
-        .toLowerCase()
-        .replace(/[^\p{L}\p{N} _-]/gu, '')
-        .replaceAll(' ', '-'),
-    ),
-  );
-}
 
 /** Returns the alerts of this severity on the page, each with the section to which its name links. */
 function documented(severity: string): Record<string, string> {
@@ -96,16 +83,8 @@ describe('the alert rules', () => {
   });
 });
 
+// test/unit/tidy/manual.test.ts checks that the sections exist.
 describe('the documentation of the alerts', () => {
-  it('has a section for each runbook_url and each link within the page', () => {
-    const anchors = anchorsOf(page);
-    expect(anchors).toContain('a-disk-is-lost-or-damaged');
-    const urls = alerts.map(({ annotations }) => annotations.runbook_url.split('#'));
-    expect(urls.filter(([path, anchor = '']) => path !== PAGE || !anchors.has(anchor))).toEqual([]);
-    const links = [...page.matchAll(/\]\(#([^)]+)\)/g)].map((match) => match[1]!);
-    expect(links.filter((link) => !anchors.has(link))).toEqual([]);
-  });
-
   it.each(['critical', 'warning'])('lists each %s alert with its section', (severity) => {
     const expected = alerts
       .filter(({ labels }) => labels.severity === severity)

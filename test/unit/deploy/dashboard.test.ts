@@ -1,12 +1,19 @@
+import { readdirSync } from 'node:fs';
+import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { RULES_PATH } from '../../support/alert-rules.js';
 import { dashboardMetrics, dashboardQueries, readDashboard } from '../../support/dashboard.js';
 import { readQuery } from '../../support/promql.js';
 import { infoOf, queryFaults } from '../../support/query-faults.js';
+import { ROOT } from '../../support/root.js';
 import { textOf } from './scripts.js';
 
 const dashboard = readDashboard();
 const queries = dashboardQueries(dashboard);
+/** Grafana shows the nodes, so the page with the metrics of the agent is left out. */
+const OPERATOR_PAGES = readdirSync(join(ROOT, 'docs/operating'))
+  .filter((name) => name !== 'agent-hosts.md')
+  .map((name) => `docs/operating/${name}`);
 
 /** Returns the names of node metrics in a text. Ignores a name after a colon: it is part of the name of a recorded series. */
 const metricsOf = (text: string): string[] => [
@@ -98,11 +105,14 @@ describe('the dashboard', () => {
     expect(dashboardMetrics()).toContain(metric);
   });
 
-  it.each(['docs/operating/operations.md', RULES_PATH])('has a panel for every metric in %s', (path) => {
+  it.each([
+    ['the pages for operators', OPERATOR_PAGES],
+    ['the alert rules', [RULES_PATH]],
+  ])('has a panel for every metric in %s', (_what, paths) => {
     const shown = dashboard.panels.flatMap(({ targets = [] }) =>
       targets.flatMap(({ expr }) => metricsOf(expr)),
     );
-    const named = metricsOf(textOf(path));
+    const named = paths.flatMap((path) => metricsOf(textOf(path)));
     expect(named.length).toBeGreaterThan(10);
     expect(named.filter((name) => !shown.includes(name) && !shown.includes(`${name}_bucket`))).toEqual([]);
   });

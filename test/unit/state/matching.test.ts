@@ -16,7 +16,7 @@ function permutation(number: number): string[] {
   return names;
 }
 
-/** Goal: a match searches neither jobs nor functions nor sessions (rule "matching" in docs/internals/architecture.md). */
+/** Goal: a match searches neither jobs nor functions nor sessions (rule "matching" in docs/internals/rules.md). */
 describe('matching', () => {
   it('rule: matching - a job finds a session at about the same cost among 2,000 as among 10, in whatever order they list their functions', async () => {
     const withSessions = (count: number): CoreFixture => {

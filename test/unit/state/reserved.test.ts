@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import type { JobSpec, PriorityRank } from '../../../src/state/index.js';
 import { asFunction, CoreFixture, complete, fail, release, SECRET } from './fixture.js';
 
-/** Jobs that a session holds but has not started (rule "reserved jobs" in docs/internals/architecture.md). */
+/** Jobs that a session holds but has not started (rule "reserved jobs" in docs/internals/rules.md). */
 
 /** Opens a session whose jobs are reserved, and returns its id. */
 function reserving(

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { asFunction, CoreFixture, complete, fail, release, SECRET } from './fixture.js';
 
-/** The rules of docs/internals/architecture.md, "Rules that are easy to get wrong", that the state machine implements. */
+/** The rules of docs/internals/rules.md that the state machine implements. */
 
 describe('a node that returns has missed effects', () => {
   it('rule: skipped log - another NodeUp starts a new incarnation; a repeated proposal of the same one changes nothing', () => {

@@ -5,7 +5,7 @@ import { CoreFixture, complete, fail, release } from './fixture.js';
 
 /**
  * Clients that wait for jobs, and jobs that are dropped when no client waits (rule "waiters" in
- * docs/internals/architecture.md).
+ * docs/internals/rules.md).
  */
 
 const SAME_KEY = { uniqueKey: 'u' };

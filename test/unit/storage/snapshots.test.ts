@@ -1,4 +1,4 @@
-/** Tests of incremental snapshots (rule "snapshots" in docs/internals/architecture.md) with damage and power failures. */
+/** Tests of incremental snapshots (rule "snapshots" in docs/internals/rules.md) with damage and power failures. */
 
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';

@@ -1,6 +1,6 @@
 /**
  * Tests of the log on an in-memory disk: the recovered state after a close, a crash or a failure (rules "durable index" and
- * "damage" in docs/internals/architecture.md).
+ * "damage" in docs/internals/rules.md).
  */
 import { describe, expect, it } from 'vitest';
 import { LogOutline } from '../../../src/base/log-outline.js';

@@ -1,18 +1,26 @@
-/** Goal: the files, folders and sections that the manual names exist. */
+/** Goal: the files, folders and sections that the manual, the sources and the releases name exist, and the index is complete. */
 import { posix } from 'node:path';
 import { describe, expect, test } from 'vitest';
+import { SHIPPED_LINKS } from './shipped-links.js';
 import { paths as filePaths, repository } from './source.js';
 
 const all = repository();
 const pages = all.filter(({ path }) =>
   /^(docs\/[\w/-]+|README|CONTRIBUTING|CHANGELOG|SECURITY)\.md$/.test(path),
 );
+const texts = new Map(all.map(({ path, text }) => [path, text]));
 const paths = new Set(filePaths());
 for (const path of [...paths]) {
   for (let folder = posix.dirname(path); folder !== '.'; folder = posix.dirname(folder)) paths.add(folder);
 }
 /** Paths that are not in the repository: generated files and placeholders. */
 const ELSEWHERE = /^(proto\/gen|test\/compat\/releases\/VERSION|dist|build|node_modules)(\/|$)/;
+
+const INDEX = 'docs/README.md';
+const isInPart = (link: string): boolean =>
+  /^docs\/(using|operating|reference|internals)\/[\w-]+\.md/.test(link);
+/** Pages at paths that a release names. They contain only links to the present pages. */
+const forwarding = pages.filter(({ path }) => path.startsWith('docs/') && path !== INDEX && !isInPart(path));
 
 const NAMED =
   /`((?:[\w.-]+\/)*[\w.-]+\.(?:ts|mjs|proto|json|ya?ml|sh|py|md)|(?:src|test|scripts|deploy|k8s|examples|proto|vendor)\/[\w./-]+)`/g;
@@ -24,18 +32,39 @@ function exists(name: string): boolean {
   return [...paths].some((known) => known.endsWith(`/${path}`));
 }
 
-/** Returns the anchors that GitHub creates from the headings of a page. */
-function anchorsOf(text: string): ReadonlySet<string> {
-  const headings = [...text.matchAll(/^#+ (.+)$/gm)].map((match) => match[1]!);
-  return new Set(
-    headings.map((heading) =>
-      heading
+/** Returns the text below each heading of a page, by the anchor that GitHub creates from the heading. */
+function sectionsOf(text: string): ReadonlyMap<string, string> {
+  const sections = text.replace(/^```[\s\S]*?^```/gm, '').matchAll(/^#+ (.+)\n((?:(?!#+ ).*\n)*)/gm);
+  return new Map(
+    [...sections].map(([, heading, body]) => [
+      heading!
         .toLowerCase()
         .replace(/[^\p{L}\p{N} _-]/gu, '')
         .replaceAll(' ', '-'),
-    ),
+      body!,
+    ]),
   );
 }
+
+const sections = new Map(pages.map(({ path, text }) => [path, sectionsOf(text)]));
+const pageOf = (link: string): string => link.split('#')[0]!;
+
+/** Returns the links in a text of the page at `path`, as paths from the root. Omits links to other sites. */
+function linksOf(path: string, text: string): string[] {
+  return [...text.matchAll(/\]\(([^)\s]+)\)/g)]
+    .map((match) => match[1]!)
+    .filter((link) => !/^https?:/.test(link))
+    .map((link) => (link.startsWith('#') ? path + link : posix.join(posix.dirname(path), link)));
+}
+
+/** True if the file or folder of the link exists, and also its section if the link has an anchor. */
+function resolves(link: string): boolean {
+  const [path, anchor] = link.split('#') as [string, string | undefined];
+  return anchor === undefined ? paths.has(path.replace(/\/$/, '')) : sections.get(path)?.has(anchor) === true;
+}
+
+const isCurrent = (link: string): boolean =>
+  resolves(link) && !forwarding.some(({ path }) => path === pageOf(link));
 
 describe.each(pages.map(({ path, text }) => [path, text] as const))('%s', (path, text) => {
   test('names files and folders that exist', () => {
@@ -43,22 +72,59 @@ describe.each(pages.map(({ path, text }) => [path, text] as const))('%s', (path,
     expect(named.filter((name) => !exists(name))).toEqual([]);
   });
 
-  test('links to pages and sections that exist', () => {
-    const links = [...text.matchAll(/\]\(([^)\s]+)\)/g)].map((match) => match[1]!);
-    const dead = links.filter((link) => {
-      if (/^https?:/.test(link)) return false;
-      const [file, anchor] = link.split('#') as [string, string | undefined];
-      const target = file === '' ? path : posix.join(posix.dirname(path), file);
-      if (!paths.has(target.replace(/\/$/, ''))) return true;
-      return anchor !== undefined && !anchorsOf(all.find((one) => one.path === target)!.text).has(anchor);
-    });
-    expect(dead).toEqual([]);
+  test('links to pages and sections that exist and have not moved', () => {
+    expect(linksOf(path, text).filter((link) => !isCurrent(link))).toEqual([]);
   });
 });
 
-test('docs/operating/security.md quotes only messages that the code contains', () => {
-  const { text } = pages.find(({ path }) => path === 'docs/operating/security.md')!;
-  const firstCells = text.slice(text.indexOf('\n## Messages')).match(/^\| `[^|]+/gm)!;
+test('all files name pages and sections that exist and have not moved', () => {
+  // Recordings of releases keep their old links, and the tests in this folder contain invented ones.
+  const named = all
+    .filter(({ path }) => !/^test\/(compat\/releases\/\d|unit\/tidy\/)/.test(path))
+    .flatMap(({ path, text }) =>
+      [...text.matchAll(/(?<![\w/.-])docs\/[\w/-]+\.md(?:#[\w-]+)?/g)].map(([link]) => ({ path, link })),
+    );
+  expect(named.map(({ path }) => path.split('/')[0])).toEqual(
+    expect.arrayContaining(['src', 'deploy', 'k8s', 'proto']),
+  );
+  expect(named.filter(({ link }) => !isCurrent(link))).toEqual([]);
+});
+
+test('the index lists each page once, under the heading of its folder', () => {
+  const listed = [...sections.get(INDEX)!].flatMap(([part, text]) =>
+    linksOf(INDEX, text).filter((link) => link.startsWith(`docs/${part}/`)),
+  );
+  expect(listed.sort()).toEqual(
+    pages
+      .map(({ path }) => path)
+      .filter(isInPart)
+      .sort(),
+  );
+});
+
+describe('the links that releases shipped', () => {
+  const shipped = [...new Set(Object.values(SHIPPED_LINKS).flat())];
+
+  test('are listed for each recorded release', () => {
+    const recorded = [...paths].flatMap((path) => /^test\/compat\/releases\/([\d.]+)$/.exec(path)?.[1] ?? []);
+    expect(recorded).toContain('0.1.0');
+    expect(Object.keys(SHIPPED_LINKS)).toEqual(expect.arrayContaining(recorded));
+  });
+
+  test.each(shipped)('%s is a part of the manual, or links to one', (link) => {
+    expect(resolves(link)).toBe(true);
+    const [path, anchor = 'this-page-has-moved'] = link.split('#') as [string, string?];
+    const targets = isInPart(link) ? [link] : linksOf(path, sections.get(path)!.get(anchor) ?? '');
+    expect(targets.filter(isInPart)).not.toEqual([]);
+  });
+
+  test('are the only pages outside the four parts', () => {
+    expect(shipped.map(pageOf)).toEqual(expect.arrayContaining(forwarding.map(({ path }) => path)));
+  });
+});
+
+test('docs/reference/access-messages.md quotes only messages that the code contains', () => {
+  const firstCells = texts.get('docs/reference/access-messages.md')!.match(/^\| `[^|]+/gm)!;
   const quoted = firstCells.flatMap((cell) => [...cell.matchAll(/`([^`]+)`/g)].map((match) => match[1]!));
   const code = all.filter(({ path }) => path.startsWith('src/'));
   expect(quoted.filter((message) => !code.some((file) => file.text.includes(message)))).toEqual([]);

@@ -1,8 +1,8 @@
 import { type Finding, lineAt, type Source } from './source.js';
 
 /** Page and heading of the table that lists the rules and the tests that show them. */
-const PAGE = 'docs/internals/architecture.md';
-const HEADING = '## Rules that are easy to get wrong\n';
+const PAGE = 'docs/internals/rules.md';
+const HEADING = '# Rules that are easy to get wrong\n';
 
 /** The title of a test that shows a rule: `rule: <name> - <behaviour>`. */
 const TITLE = /(['"`])rule: (?:([a-z]+(?: [a-z]+)*) - \S)?/g;

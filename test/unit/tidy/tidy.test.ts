@@ -162,9 +162,9 @@ describe('the limit of 500 lines per file', () => {
 describe('the table of rules that are easy to get wrong', () => {
   const table = (...rows: string[]): Source =>
     file(
-      'docs/internals/architecture.md',
+      'docs/internals/rules.md',
       [
-        '## Rules that are easy to get wrong',
+        '# Rules that are easy to get wrong',
         '',
         '| rule | what it says | shown in |',
         ...rows,

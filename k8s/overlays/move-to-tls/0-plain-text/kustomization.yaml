@@ -1,5 +1,5 @@
 # Before the move: a cluster in plain text, as with release 0.1.0.
-# Copy the list of components to your own overlay: docs/operating/kubernetes.md, "Move to TLS".
+# Copy the list of components to your own overlay: docs/operating/move-to-tls.md.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: gearmesh

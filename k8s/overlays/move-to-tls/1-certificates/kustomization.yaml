@@ -1,5 +1,5 @@
 # Step 1: the nodes get certificates. Clients and Prometheus still use plain text.
-# Copy the list of components to your own overlay: docs/operating/kubernetes.md, "Move to TLS".
+# Copy the list of components to your own overlay: docs/operating/move-to-tls.md.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: gearmesh

@@ -1,5 +1,5 @@
 # Step 2: clients and Prometheus change to TLS and credentials. The pods of the nodes do not change.
-# Copy the list of components to your own overlay: docs/operating/kubernetes.md, "Move to TLS".
+# Copy the list of components to your own overlay: docs/operating/move-to-tls.md.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: gearmesh

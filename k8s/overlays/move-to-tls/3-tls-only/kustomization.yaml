@@ -1,5 +1,5 @@
 # Step 3: the nodes reject plain text and unauthorised calls.
-# Copy the list of components to your own overlay: docs/operating/kubernetes.md, "Move to TLS".
+# Copy the list of components to your own overlay: docs/operating/move-to-tls.md.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: gearmesh

@@ -31,7 +31,7 @@ export const protobufFileName = "gearmesh/v1/access.proto";
 
 /** Access control: API tokens, grants and the audit log. */
 
-/** A fixed set of permissions. docs/operating/security.md lists the methods of each role. */
+/** A fixed set of permissions. docs/reference/permissions.md lists the methods of each role. */
 export enum Role {
   /** UNSPECIFIED - Not valid in a request. */
   UNSPECIFIED = 0,
@@ -2241,9 +2241,9 @@ export const ListAuditResponse: MessageFns<ListAuditResponse> = {
 
 /**
  * Manages the callers of the cluster and their permissions. A caller identifies itself with the header
- * `authorization: Bearer TOKEN` or with a client certificate (see docs/operating/security.md). Except for WhoAmI, the methods need the
- * role admin, even on a node that checks no other call. They fail with UNAUTHENTICATED or PERMISSION_DENIED without it.
- * Changes need feature level 3 and fail with WRONG_STATE below it.
+ * `authorization: Bearer TOKEN` or with a client certificate (see docs/operating/security.md). Except for WhoAmI, the methods need
+ * the role admin, even on a node that checks no other call. They fail with UNAUTHENTICATED or PERMISSION_DENIED without it. Changes
+ * need feature level 3 and fail with WRONG_STATE below it.
  */
 export type AccessServiceService = typeof AccessServiceService;
 export const AccessServiceService = {

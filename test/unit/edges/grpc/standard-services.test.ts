@@ -170,8 +170,8 @@ test('a call of an unknown method is UNIMPLEMENTED without details', async () =>
   expect(seen).toMatchObject({ code: 'UNIMPLEMENTED', outcome: 'NOT_APPLIED' });
 });
 
-test('docs/operating/operations.md has the time without a leader after which the health status is NOT_SERVING', () => {
-  const page = readFileSync(join(ROOT, 'docs/operating/operations.md'), 'utf8');
+test('docs/operating/monitoring.md has the time without a leader after which the health status is NOT_SERVING', () => {
+  const page = readFileSync(join(ROOT, 'docs/operating/monitoring.md'), 'utf8');
   const [, seconds] = /`NOT_SERVING`\s+after (\d+) s/.exec(page)!;
   expect(Number(seconds) * 1_000).toBe(DEFAULT_API_LIMITS.leaderlessMs);
 });
