@@ -150,10 +150,24 @@ describe('a secure cluster under load', () => {
 
   it('continues when the leader is killed', async () => {
     const leader = await cluster.leader();
-    const killed = performance.now();
+    const { term } = await cluster.info(leader.name);
     await leader.end('SIGKILL');
-    console.log(`next acknowledgement after the kill: ${((await load.next()) - killed).toFixed(0)} ms`);
-    leader.start();
+    try {
+      for (const { name } of cluster.nodes.filter((node) => node !== leader)) {
+        const elected = async (): Promise<boolean> => {
+          const info = await cluster.info(name);
+          return info.term > term && ![leader.name, ''].includes(info.leader);
+        };
+        await expect.poll(elected, { ...WAIT, message: `${name} has a new leader` }).toBe(true);
+      }
+      // Each client, also that of the killed node, gets the result of a job while that node is down.
+      for (const client of clients) {
+        const result = await client.run(FUNCTION, 'abc', { timeoutMs: WAIT.timeout }).result;
+        expect(await result.text()).toBe('cba');
+      }
+    } finally {
+      leader.start();
+    }
     await cluster.ready();
   });
 

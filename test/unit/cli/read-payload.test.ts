@@ -1,6 +1,7 @@
 import { PassThrough, Readable } from 'node:stream';
 import { expect, it } from 'vitest';
 import { waitForInput } from '../../../src/cli/read-payload.js';
+import { isPending } from '../../support/pending.js';
 
 /** Goal: the command waits until standard input has data, and loses none of it. */
 async function all(stream: Readable): Promise<string> {
@@ -13,12 +14,8 @@ const { signal } = new AbortController();
 
 it('waits for standard input that starts late, and reads all of it', async () => {
   const stdin = new PassThrough();
-  let hasInput = false;
-  const waiting = waitForInput({ stdin, signal }).then(() => {
-    hasInput = true;
-  });
-  for (let i = 0; i < 10; i++) await new Promise(setImmediate);
-  expect(hasInput).toBe(false);
+  const waiting = waitForInput({ stdin, signal });
+  expect(await isPending(waiting)).toBe(true);
   stdin.write('a');
   await waiting;
   stdin.end('b');
@@ -44,7 +41,10 @@ it('does not wait for standard input that has data, is empty, has ended or fails
 
 it('stops waiting when its signal is aborted', async () => {
   const stop = new AbortController();
-  const waiting = waitForInput({ stdin: new PassThrough(), signal: stop.signal });
+  const context = { stdin: new PassThrough(), signal: stop.signal };
+  const waiting = waitForInput(context);
+  expect(await isPending(waiting)).toBe(true);
   stop.abort();
-  await waiting;
+  expect(await isPending(waiting)).toBe(false);
+  expect(await isPending(waitForInput(context))).toBe(false);
 });

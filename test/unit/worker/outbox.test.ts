@@ -4,6 +4,7 @@ import { describe, expect, test } from 'vitest';
 import { OutcomeKind, type WorkFrame } from '../../../proto/gen/gearmesh/v1/worker.js';
 import { Outbox } from '../../../src/worker/outbox.js';
 import { bareOutcome } from '../../../src/worker/running.js';
+import { isPending } from '../../support/pending.js';
 
 const KIB = 1 << 10;
 
@@ -60,16 +61,12 @@ describe('waiting data', () => {
     const outbox = new Outbox();
     const never = new AbortController().signal;
     outbox.data(1, 0, new Uint8Array(100 * KIB));
-    await outbox.untilRoom(never);
+    expect(await isPending(outbox.untilRoom(never))).toBe(false);
     outbox.data(1, 1, new Uint8Array(300 * KIB));
-    let hasRoom = false;
-    const waiting = outbox.untilRoom(never).then(() => {
-      hasRoom = true;
-    });
-    await Promise.resolve();
-    expect(hasRoom).toBe(false);
+    const waiting = outbox.untilRoom(never);
+    expect(await isPending(waiting)).toBe(true);
     frames(outbox);
-    await waiting;
+    expect(await isPending(waiting)).toBe(false);
   });
 
   test('stops blocking its sender when the job is aborted', async () => {
@@ -77,8 +74,12 @@ describe('waiting data', () => {
     const abort = new AbortController();
     outbox.data(1, 0, new Uint8Array(300 * KIB));
     const waiting = outbox.untilRoom(abort.signal);
+    expect(await isPending(waiting)).toBe(true);
     abort.abort();
-    await waiting;
+    expect(await isPending(waiting)).toBe(false);
+    expect(await isPending(outbox.untilRoom(abort.signal))).toBe(false);
+    // The data is still waiting, and blocks the senders of other jobs.
+    expect(await isPending(outbox.untilRoom(new AbortController().signal))).toBe(true);
   });
 
   test('has a size limit, and is removed when the lease is lost', () => {
