@@ -25,7 +25,7 @@ export function watchDisk({ options, running, isDone, successor }: DiskWatchPart
     const free = await disk.freeBytes(directory);
     if (free < diskReserveBytes !== low) {
       low = !low;
-      engine.setDiskLow(low);
+      engine.cluster.isDiskLow = low;
       booted.spill.setLow(low);
       if (low) log.error('disk.low', { free, reserve: diskReserveBytes });
       else log.info('disk.enough', { free });

@@ -1,4 +1,3 @@
-import { type Hello, type PeerFrame, PROTOCOL } from '../peer/types.js';
 import { GearmeshError } from '../state/errors.js';
 import { FIRST_LEVEL } from '../state/levels.js';
 import { type DataDirectory, openDataDirectory } from '../storage/index.js';
@@ -8,12 +7,12 @@ import { LeasePolls } from './calls/lease-polls.js';
 import { QueueBoard } from './calls/queue-board.js';
 import { hasState, type Running } from './calls/running.js';
 import { ClusterRecovery } from './cluster/cluster-recovery.js';
-import { ClusterFormation, checkHello, type FormationPromise } from './cluster/formation.js';
+import { ClusterFormation } from './cluster/formation.js';
+import { formationMemory } from './cluster/promise.js';
 import { undoRecovery } from './cluster/recovered-disk.js';
 import { SelfReplacement } from './cluster/self-replacement.js';
 import type { AccessSource } from './contract/access.js';
 import type { NodeApi } from './contract/interface.js';
-import { type Member, peerAddresses, readFormation } from './contract/members.js';
 import type { NodeOptions } from './contract/options.js';
 import { watchDisk } from './disk-watch.js';
 import { type Booted, boot, FORMATION_NOTE } from './engine/boot.js';
@@ -21,8 +20,9 @@ import { Engine } from './engine/engine.js';
 import { SpillScheduler } from './engine/spill-scheduler.js';
 import { closeFiles, endWork } from './node-close.js';
 import { NodeDrain } from './node-drain.js';
+import { NodePeers } from './node-peers.js';
 import { supportedLevel } from './replication/feature-levels.js';
-import { PeerRequests, type RequestContext } from './replication/peer-requests.js';
+import type { PeerRequests } from './replication/peer-requests.js';
 import { DamagedDiskError } from './replication/restore-snapshot.js';
 
 /** Delay of the first election in a new cluster, milliseconds: time for the other members to finish the formation. */
@@ -36,7 +36,9 @@ export class GearmeshNode extends NodeCalls {
   /** Answers the requests of the dashboards of other nodes. */
   answerDashboard: (body: unknown) => unknown = () => null;
   protected readonly recovery: ClusterRecovery;
-  readonly #ready: Promise<void>;
+  /** Resolves once the node serves for the first time. */
+  readonly ready: Promise<void>;
+  readonly #peers: NodePeers;
   readonly #selfReplacement: SelfReplacement;
   readonly #access = new ReplicaAccess({
     clock: this.options.clock,
@@ -46,7 +48,7 @@ export class GearmeshNode extends NodeCalls {
   readonly accessSource: AccessSource = this.#access;
   /** True from the start of an engine until its state can serve calls. */
   #isLoading = false;
-  #directory: DataDirectory;
+  readonly #directory: DataDirectory;
   #markReady: () => void = () => {};
   #formation: ClusterFormation | null = null;
   protected running: Running | null = null;
@@ -57,10 +59,7 @@ export class GearmeshNode extends NodeCalls {
   constructor(options: NodeOptions, directory: DataDirectory) {
     super(options);
     this.#directory = directory;
-    this.requests = new PeerRequests(options.transport, options.clock, (from, topic, body, context) =>
-      this.#answer(from, topic, body, context),
-    );
-    this.#ready = new Promise((resolve) => {
+    this.ready = new Promise((resolve) => {
       this.#markReady = resolve;
     });
     this.recovery = new ClusterRecovery({
@@ -71,11 +70,21 @@ export class GearmeshNode extends NodeCalls {
       formation: () => this.#formation,
       restartEmpty: () => this.#restartEmpty(() => directory.setAside()),
     });
+    this.#peers = new NodePeers({
+      options,
+      directory,
+      node: this,
+      recovery: this.recovery,
+      running: () => this.running,
+      requireServing: () => this.requireServing(),
+      formation: () => this.#formation,
+    });
+    this.requests = this.#peers.requests;
     this.#selfReplacement = new SelfReplacement({
       options,
       directory,
       requests: this.requests,
-      booted: () => this.running?.booted ?? null,
+      booted: () => this.booted,
       isStopped: () => this.#isStopped(),
     });
   }
@@ -86,11 +95,6 @@ export class GearmeshNode extends NodeCalls {
 
   get phase(): Phase {
     return this.#phase;
-  }
-
-  /** Resolves once the node serves for the first time. */
-  get ready(): Promise<void> {
-    return this.#ready;
   }
 
   /** The engine, for metrics; null while none runs, for example before the node belongs to a cluster. */
@@ -104,21 +108,13 @@ export class GearmeshNode extends NodeCalls {
 
   /** Connects to the peers. Begins to load the stored state, or to form or join a cluster, without waiting for the end. */
   async start(): Promise<void> {
-    const { transport, peers } = this.options;
-    this.#updateHello();
-    await transport.listen({
-      hello: (theirs) => this.#checkHello(theirs),
-      connected: (name) => this.#connected(name),
-      lost: (name) => this.#lost(name),
-      frame: (from, frame) => this.#frame(from, frame),
-    });
-    transport.setPeers(peers);
+    await this.#peers.listen();
     this.#launch(() => this.#run());
   }
 
   #launch(work: () => Promise<void>): void {
     this.#work = work().catch((error: unknown) => {
-      if (this.#phase !== 'stopped') this.options.onFatal(error as Error);
+      if (!this.#isStopped()) this.options.onFatal(error as Error);
     });
   }
 
@@ -165,22 +161,26 @@ export class GearmeshNode extends NodeCalls {
       // as a learner.
       const aside = await this.#directory.setAside();
       log.error('disk.damaged', { reason: error.message, aside });
-      this.#updateHello();
+      this.#peers.updateHello();
       return this.#run();
     }
     if (this.#isStopped()) {
       await closeFiles(booted);
       return;
     }
-    const membersChanged = (members: readonly Member[]): void => this.#membersChanged(members);
-    const { clock, onFatal } = this.options;
+    this.#startEngine(booted, hadNoCluster);
+  }
+
+  #startEngine(booted: Booted, isNewMember: boolean): void {
+    const { options } = this;
+    const { clock, log, onFatal } = options;
     const spillScheduler = new SpillScheduler({ core: booted.core, clock, fatal: onFatal });
     booted.spill.onRead = () => spillScheduler.schedule();
     const engine: Engine = new Engine({
-      options: this.options,
+      options,
       ...booted,
       requests: this.requests,
-      membersChanged,
+      membersChanged: (members) => this.#peers.membersChanged(members),
       ready: () => {
         if (this.#phase === 'catching-up') this.#phase = 'ready';
         this.#markReady();
@@ -195,9 +195,9 @@ export class GearmeshNode extends NodeCalls {
       allowLevel: (level) => this.#allowLevel(level),
       levelRaised: (level) => {
         log.info('cluster.level_changed', { level });
-        this.#updateHello();
+        this.#peers.updateHello();
         this.#allowLevel(level).catch((error: unknown) => {
-          if (!this.#isStopped()) this.options.onFatal(error as Error);
+          if (!this.#isStopped()) onFatal(error as Error);
         });
       },
       stateDiverged: (index) => this.#stateDiverged(index),
@@ -210,32 +210,28 @@ export class GearmeshNode extends NodeCalls {
         spillScheduler.check();
       },
     });
-    const polls = new LeasePolls({
-      core: booted.core,
-      clock: this.options.clock,
-      proposals: engine.proposals,
-    });
+    const polls = new LeasePolls({ core: booted.core, clock, proposals: engine.proposals });
     const queues = new QueueBoard({ clock, core: () => this.requireServing().booted.core });
     this.running = { booted, engine, polls, queues };
     engine.liveData.onWakeWorkers = (fn) => this.wakeListener(fn);
-    if (booted.core.appliedIndex === 0) this.options.reached?.('forming');
+    if (booted.core.appliedIndex === 0) options.reached?.('forming');
     this.#isLoading = true;
     this.#stateChanged();
-    membersChanged(engine.members);
+    this.#peers.membersChanged(engine.members);
     for (const peer of engine.members) {
-      if (peer.name !== this.name && this.options.transport.isConnected(peer.name))
+      if (peer.name !== this.name && options.transport.isConnected(peer.name))
         engine.peerConnected(peer.name);
     }
     engine.start();
     // A new cluster need not wait for an election timeout: the member whose name sorts first starts an election.
-    if (hadNoCluster && engine.members.length > 1 && engine.members[0]?.name === this.name) {
-      this.options.clock.setTimer(FIRST_CAMPAIGN_MS, () => engine.campaignIfLeaderless());
+    if (isNewMember && engine.members.length > 1 && engine.members[0]?.name === this.name) {
+      clock.setTimer(FIRST_CAMPAIGN_MS, () => engine.campaignIfLeaderless());
     }
     const { running } = this;
     watchDisk({
-      options: this.options,
+      options,
       running,
-      isDone: () => this.running !== running || this.#phase === 'stopped',
+      isDone: () => this.running !== running || this.#isStopped(),
       successor: () => this.bestSuccessor(),
     });
   }
@@ -265,44 +261,26 @@ export class GearmeshNode extends NodeCalls {
       await closeFiles(running.booted);
       if (this.#isStopped()) return;
       await setAside();
-      this.#updateHello();
+      this.#peers.updateHello();
       return this.#run();
     });
   }
 
   async #form(): Promise<void> {
-    const { options, directory } = { options: this.options, directory: this.#directory };
-    const { diskId, setAside } = directory.identity;
+    const { options } = this;
     const formation = new ClusterFormation({
-      name: options.name,
-      clusterName: options.clusterName,
-      peers: options.peers,
-      settings: options.settings,
-      memory: {
-        diskId,
-        aside: setAside === null ? null : `${directory.path}/${setAside}`,
-        promised: async () => {
-          const note = (await directory.readNote(FORMATION_NOTE)) as Partial<FormationPromise> | null;
-          const formation = readFormation(note?.formation);
-          return formation === null ? null : { formation, adopted: note?.adopted === true };
-        },
-        promise: (formation) => directory.writeNote(FORMATION_NOTE, { adopted: false, formation }),
-        join: (promised) => this.#join(directory, promised),
-      },
-      clock: options.clock,
-      random: options.random,
-      log: options.log,
+      ...options,
+      memory: formationMemory(this.#directory, () => this.#peers.updateHello()),
       requests: this.requests,
       hello: (name) => (options.transport.isConnected(name) ? options.transport.hello(name) : null),
       ownPeerAddress: options.advertised.peer,
       supports: supportedLevel(options.featureLevelMax),
-      checksCallers: options.checksCallers === true,
       remains: () => this.recovery.remains(),
     });
     this.#formation = formation;
     await formation.run();
     this.#formation = null;
-    this.#updateHello();
+    this.#peers.updateHello();
   }
 
   /**
@@ -313,140 +291,16 @@ export class GearmeshNode extends NodeCalls {
     if (level > FIRST_LEVEL) await this.#directory.raiseFormat();
   }
 
-  async #join(directory: DataDirectory, promised: FormationPromise): Promise<void> {
-    const { clusterId, clusterName, level } = promised.formation;
-    await directory.writeNote(FORMATION_NOTE, promised);
-    await directory.join({ id: clusterId, name: clusterName }, level);
-    this.#updateHello();
-  }
-
   async #stop(): Promise<void> {
-    const { log, clock, transport, drainMs } = this.options;
     this.#phase = 'draining';
-    const running = this.running;
-    if (running !== null) {
-      const { engine, polls } = running;
-      log.info('node.draining');
-      const stopping = new NodeDrain({
-        name: this.name,
-        engine,
-        transport,
-        clock,
-        log,
-        drainMs,
-        successor: () => this.bestSuccessor(),
-        endPolls: () => polls.close(),
-      });
-      await stopping.run();
+    if (this.running !== null) {
+      const { engine, polls } = this.running;
+      this.options.log.info('node.draining');
+      const successor = (): string | null => this.bestSuccessor();
+      await new NodeDrain({ ...this.options, engine, successor, endPolls: () => polls.close() }).run();
     }
     await this.halt();
     await this.#work;
-  }
-
-  // Connections and requests of other nodes.
-
-  #updateHello(): void {
-    const { options, directory } = { options: this.options, directory: this.#directory };
-    const hello: Hello = {
-      protocol: PROTOCOL,
-      featureLevel: this.running?.booted.core.level ?? FIRST_LEVEL,
-      name: options.name,
-      diskId: directory.identity.diskId,
-      clusterId: directory.identity.cluster?.id ?? null,
-      clusterName: options.clusterName,
-      configuration: this.#configuration(),
-      grpc: options.advertised.grpc,
-      http: options.advertised.http,
-      peer: options.advertised.peer,
-      version: options.version,
-    };
-    options.transport.setHello(hello);
-  }
-
-  /** Log index of the current member list; 0 if that list does not contain this node's disk. */
-  #configuration(): number {
-    if (this.running === null) return 0;
-    const { engine, booted } = this.running;
-    const { diskId } = this.#directory.identity;
-    return engine.members.some((member) => member.diskId === diskId) ? booted.core.configuration : 0;
-  }
-
-  #checkHello(theirs: Hello): string | null {
-    return checkHello(
-      {
-        name: this.name,
-        clusterName: this.clusterName,
-        clusterId: this.#directory.identity.cluster?.id ?? null,
-        members: this.running?.engine.members ?? null,
-        configuration: this.running?.booted.core.configuration ?? 0,
-      },
-      theirs,
-    );
-  }
-
-  #connected(name: string): void {
-    this.running?.engine.peerConnected(name);
-  }
-
-  #lost(name: string): void {
-    this.requests.lost(name);
-    this.running?.engine.peerLost(name);
-  }
-
-  #frame(from: string, frame: PeerFrame): void {
-    switch (frame.type) {
-      case 'ask':
-      case 'answer':
-      case 'refuse':
-      case 'told':
-      case 'unask':
-        this.requests.frame(from, frame);
-        return;
-      default:
-        this.running?.engine.receiveFrame(from, frame);
-    }
-  }
-
-  async #answer(from: string, topic: string, body: unknown, context: RequestContext): Promise<unknown> {
-    switch (topic) {
-      case 'status':
-        this.running?.engine.receiveStatus(from, body);
-        return { wall: this.options.clock.wallMs() };
-      case 'blobs': {
-        const { booted, engine } = this.requireServing();
-        return { applied: booted.core.appliedIndex, missing: engine.blobs.statistics.wanted };
-      }
-      case 'leader-lost':
-        return this.requireServing().engine.answerLeaderLost(body);
-      case 'dashboard':
-        return this.answerDashboard(body);
-      case 'supports':
-        return supportedLevel(this.options.featureLevelMax);
-      case 'checks-callers':
-        return this.options.checksCallers === true;
-      case 'raise':
-        return this.raiseLevel({ signal: context.signal });
-      case 'form.decided':
-        return this.#directory.identity.cluster?.id ?? this.recovery.clusterId;
-      case 'form.prepare':
-      case 'form.commit':
-      case 'adopt':
-        if (this.#formation === null) throw new Error('this node already belongs to a cluster');
-        return this.#formation.answer(topic, body);
-      case 'transfer':
-        return this.transferLeadership(field(body, 'to'), { signal: context.signal });
-      case 'recover':
-        return this.recovery.answer(body);
-      case 'replace':
-        return this.replaceNode(field(body, 'name'), { signal: context.signal }, context.sendMessage);
-      default:
-        throw new Error(`unknown topic ${topic}`);
-    }
-  }
-
-  #membersChanged(members: readonly Member[]): void {
-    this.options.transport.setPeers(peerAddresses(this.options.peers, members));
-    this.#updateHello();
   }
 
   wakeWorkers(fn: string): void {
@@ -485,10 +339,4 @@ export async function startNode(options: NodeOptions): Promise<GearmeshNode> {
   const node = new GearmeshNode(options, directory);
   await node.start();
   return node;
-}
-
-function field(body: unknown, name: string): string {
-  if (typeof body !== 'object' || body === null) return '';
-  const value = (body as Record<string, unknown>)[name];
-  return typeof value === 'string' ? value : '';
 }

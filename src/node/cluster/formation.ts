@@ -1,21 +1,13 @@
 import type { Clock, Timer } from '../../base/clock.js';
 import type { Log } from '../../base/log.js';
 import type { LogEvent } from '../../base/log-events.js';
-import type { Random } from '../../base/random.js';
-import { isDiskId, raftIdFromDiskId } from '../../consensus/index.js';
 import type { Hello, PeerAddress } from '../../peer/types.js';
-import { ACCESS_LEVEL } from '../../state/access/types.js';
-import { FIRST_LEVEL, SUPPORTED_LEVEL } from '../../state/levels.js';
-import type { Settings } from '../../state/types.js';
-import type { Formation, Member } from '../contract/members.js';
-import { readFormation } from '../contract/members.js';
-import { askSupported } from '../replication/feature-levels.js';
-import type { PeerRequests } from '../replication/peer-requests.js';
+import { type Formation, readFormation } from '../contract/members.js';
+import { collectPromises, type FounderParts, proposeFormation, REQUEST_MS } from './founder.js';
+import { checkProposal, configuredNames, type FormationPromise, founderOf } from './promise.js';
 
 /** Interval between attempts to form or to join a cluster. */
 const ROUND_MS = 100;
-/** Time for a peer to answer a request. */
-const REQUEST_MS = 5_000;
 /**
  * Minimum time between two log lines of the same event. A node also waits this long for connections to open before it logs that
  * it has found no cluster.
@@ -23,42 +15,10 @@ const REQUEST_MS = 5_000;
 const LOG_INTERVAL_MS = 5_000;
 const NO_ANSWER: Promise<unknown> = Promise.resolve(undefined);
 
-/** A formation that this disk has promised to join. It is stored before the disk belongs to a cluster. */
-export interface FormationPromise {
-  readonly formation: Formation;
-  /** True if an existing cluster adds this disk; false if the disk takes part in the formation of a new one. */
-  readonly adopted: boolean;
-}
-
-/** The formation's access to the data directory. */
-export interface FormationMemory {
-  readonly diskId: string;
-  /** Path of the folder with the former data of this node. Null unless that data was set aside. */
-  readonly aside: string | null;
-  /** The stored promise; null if there is none. */
-  promised(): Promise<FormationPromise | null>;
-  /** Stores a promise. */
-  promise(formation: Formation): Promise<void>;
-  /** Makes the directory belong to the cluster. */
-  join(promised: FormationPromise): Promise<void>;
-}
-
-export interface FormationParts {
-  readonly name: string;
-  readonly clusterName: string;
-  readonly peers: readonly PeerAddress[];
-  readonly settings: Partial<Settings>;
-  readonly memory: FormationMemory;
+export interface FormationParts extends FounderParts {
   readonly clock: Clock;
-  readonly random: Random;
   readonly log: Log;
-  readonly requests: PeerRequests;
   readonly hello: (name: string) => Hello | null;
-  readonly ownPeerAddress: string;
-  /** Highest feature level that this node supports. */
-  readonly supports: number;
-  /** See `NodeOptions.checksCallers`. */
-  readonly checksCallers?: boolean;
   /** Returns a text for the log that describes what can be recovered from the data that was set aside. */
   readonly remains?: () => Promise<string>;
 }
@@ -132,8 +92,7 @@ export class ClusterFormation {
       this.#checkOpen();
       await check();
       await this.#failOnError(write());
-      this.#end();
-      this.#resolve?.(null);
+      this.stop();
     });
   }
 
@@ -159,30 +118,9 @@ export class ClusterFormation {
 
   /** Stores the promise for this formation, or throws an error that explains the refusal. */
   async #promise(formation: Formation): Promise<void> {
-    const { memory, name } = this.#parts;
     this.#checkOpen();
-    const self = formation.members.find((member) => member.name === name);
-    if (self?.diskId !== memory.diskId) {
-      throw new Error(`the member list does not contain this disk (${memory.diskId})`);
-    }
-    const named = formation.members.map((member) => member.name).join(', ');
-    const listed = this.#configuredNames().join(', ');
-    if (named !== listed) {
-      throw new Error(`the lists of peers differ: the founder has ${named}, this node has ${listed}`);
-    }
-    const before = await memory.promised();
-    if (before?.formation.clusterId === formation.clusterId) return;
-    if (memory.aside !== null) {
-      throw new Error(
-        `the data of this node was set aside to ${memory.aside}, so this disk can only be added to an existing cluster`,
-      );
-    }
-    if (before !== null && !replaces(formation, before)) {
-      const { clusterId } = before.formation;
-      const whose = before.adopted ? '' : ` with ${showMember(founderOf(before.formation))}`;
-      throw new Error(`this disk has promised to join cluster ${clusterId}${whose}; see the log of ${name}`);
-    }
-    await this.#failOnError(memory.promise(formation));
+    if ((await checkProposal(this.#parts, formation)) === 'promised') return;
+    await this.#failOnError(this.#parts.memory.promise(formation));
   }
 
   /** Joins the cluster that this disk has promised to join. Call it only to decide the formation, or after it was decided. */
@@ -235,26 +173,15 @@ export class ClusterFormation {
       this.#log('info', 'formation.peers_missing', { missing: others.missing });
       return;
     }
-    const founder = this.#configuredNames()[0];
+    const founder = configuredNames(this.#parts)[0];
     if (founder !== name) {
       if (this.#isAlone()) this.#log('info', 'formation.founder_waiting', { founder });
       return;
     }
     const listed = [...others.hellos.keys()];
-    const level = await this.#commonLevel(listed);
-    const enforced = level >= ACCESS_LEVEL && (await this.#allCheckCallers(listed));
-    const formation = this.#proposal(before, others, level, enforced);
+    const formation = await proposeFormation(this.#parts, before?.formation, others.hellos);
     await this.#serially(() => this.#promise(formation));
-    await Promise.all(
-      listed.map((peer) =>
-        requests.request(peer, 'form.prepare', formation, REQUEST_MS).then(
-          (answer) => checkLevel(peer, formation, answer),
-          (error: unknown) => {
-            throw new Error(`${peer}: ${(error as Error).message}`);
-          },
-        ),
-      ),
-    );
+    await collectPromises(requests, listed, formation);
     // Every disk has stored the promise. The next write decides the formation.
     await this.#serially(() => this.#joinPromised(formation.clusterId));
     for (const peer of listed) {
@@ -283,55 +210,6 @@ export class ClusterFormation {
     return { missing, formed, hellos };
   }
 
-  /** Highest feature level that this node and these peers support. */
-  async #commonLevel(peers: readonly string[]): Promise<number> {
-    const { requests, supports } = this.#parts;
-    const levels = peers.map((peer) => askSupported(requests, peer, REQUEST_MS));
-    return Math.min(supports, ...(await Promise.all(levels)));
-  }
-
-  /** True if this node and these peers check their callers. The peers must support `ACCESS_LEVEL`. */
-  async #allCheckCallers(peers: readonly string[]): Promise<boolean> {
-    const { requests, checksCallers } = this.#parts;
-    if (checksCallers !== true) return false;
-    const answers = peers.map((peer) => requests.request(peer, 'checks-callers', null, REQUEST_MS));
-    return (await Promise.all(answers)).every((answer) => answer === true);
-  }
-
-  /**
-   * Returns the formation to propose. The previous proposal is reused if the disks and `enforced` are the same and its level is
-   * at most `level`.
-   */
-  #proposal(before: FormationPromise | null, others: Others, level: number, enforced: boolean): Formation {
-    const { name, memory, peers, random, settings, clusterName, ownPeerAddress } = this.#parts;
-    const members: Member[] = [this.#member(name, memory.diskId, ownPeerAddress)];
-    for (const peer of peers) {
-      const hello = others.hellos.get(peer.name);
-      if (hello !== undefined)
-        members.push(this.#member(peer.name, hello.diskId, `${peer.host}:${peer.port}`));
-    }
-    members.sort((a, b) => (a.name < b.name ? -1 : 1));
-    const own = before?.formation;
-    if (
-      own !== undefined &&
-      own.level <= level &&
-      (own.enforced === true) === enforced &&
-      own.members.length === members.length &&
-      own.members.every((member, i) => member.diskId === members[i]!.diskId)
-    ) {
-      return own;
-    }
-    return {
-      clusterId: Buffer.from(random.bytes(16)).toString('hex'),
-      clusterName,
-      members,
-      settings,
-      level,
-      ...(enforced ? { enforced } : {}),
-      attempt: (own?.attempt ?? 0) + 1,
-    };
-  }
-
   /**
    * True if this disk has given a promise from which no new cluster can form, and logs what to do. There are two cases. Either
    * the founder is lost, because its disk was replaced or its node is no longer configured. Or the promise was given to an
@@ -346,7 +224,7 @@ export class ClusterFormation {
     const founder = founderOf(formation);
     const { name, memory } = this.#parts;
     const now = founder.name === name ? memory.diskId : others.hellos.get(founder.name)?.diskId;
-    const listed = this.#configuredNames().includes(founder.name);
+    const listed = configuredNames(this.#parts).includes(founder.name);
     if (now === founder.diskId || (now === undefined && listed)) return false;
     this.#log('error', 'formation.founder_lost', {
       clusterId,
@@ -394,15 +272,6 @@ export class ClusterFormation {
     return result;
   }
 
-  /** Names of all configured nodes, this one included, sorted. The first one is the founder. */
-  #configuredNames(): string[] {
-    return [...new Set([this.#parts.name, ...this.#parts.peers.map((peer) => peer.name)])].sort();
-  }
-
-  #member(name: string, diskId: string, peer: string): Member {
-    return { name, diskId, raftId: raftIdFromDiskId(diskId), peer };
-  }
-
   /** True if no member of a cluster has answered for 5 s, which is enough time for connections to open. */
   #isAlone(): boolean {
     return this.#parts.clock.monotonicMs() - this.#aloneSinceMs >= LOG_INTERVAL_MS;
@@ -430,66 +299,4 @@ export class ClusterFormation {
     this.#logged.set(event, this.#parts.clock.monotonicMs());
     this.#parts.log[level](event, fields, detail);
   }
-}
-
-/**
- * Throws if the peer does not support the level. Release 0.1.0 ignores the level of a proposal and omits it from its answer, so
- * an answer without a level means the first level.
- */
-function checkLevel(peer: string, { level }: Formation, answer: unknown): void {
-  const promised = (answer as { readonly level?: unknown } | null)?.level ?? FIRST_LEVEL;
-  if (promised !== level) throw new Error(`${peer} does not support feature level ${level}`);
-}
-
-/** The member that proposed the formation and alone decides it: the member whose name sorts first. */
-function founderOf(formation: Formation): Member {
-  return formation.members[0]!;
-}
-
-/** True if `later` is a newer attempt of the same founder and may replace the promise. */
-function replaces(later: Formation, before: FormationPromise): boolean {
-  return (
-    !before.adopted &&
-    founderOf(later).diskId === founderOf(before.formation).diskId &&
-    later.attempt > before.formation.attempt
-  );
-}
-
-function showMember(member: Member): string {
-  return `disk ${member.diskId} of ${member.name}`;
-}
-
-/** The facts about this node against which the hello message of another node is checked. */
-export interface OwnView {
-  readonly name: string;
-  readonly clusterName: string;
-  readonly clusterId: string | null;
-  /** Null while no engine runs, for example before this node belongs to a cluster. */
-  readonly members: readonly Member[] | null;
-  /** Index of the log entry that decided `members`. */
-  readonly configuration: number;
-}
-
-/** Checks the hello message of another node. Returns null, or the reason for closing the connection. */
-export function checkHello(own: OwnView, theirs: Hello): string | null {
-  if (theirs.clusterName !== own.clusterName) {
-    return `cluster name ${theirs.clusterName} does not match ${own.clusterName}`;
-  }
-  if (theirs.featureLevel > SUPPORTED_LEVEL) {
-    return `${own.name} supports feature levels up to ${SUPPORTED_LEVEL}, not ${theirs.featureLevel}: update ${own.name}`;
-  }
-  if (!isDiskId(theirs.diskId)) return `invalid disk id ${JSON.stringify(theirs.diskId)}`;
-  const member = own.members?.find((one) => one.name === theirs.name);
-  if (own.members !== null && member === undefined)
-    return `node ${theirs.name} is not a member of the cluster`;
-  if (own.clusterId === null || theirs.clusterId === null) return null;
-  if (theirs.clusterId !== own.clusterId)
-    return `cluster id ${theirs.clusterId} does not match ${own.clusterId}`;
-  // An unknown disk id is accepted if the other node has a newer member list, because this node may have missed the replacement
-  // of that disk. The other node may be the leader by now, and must be able to send the log.
-  const isNewer = theirs.configuration > own.configuration;
-  if (member !== undefined && member.diskId !== theirs.diskId && !isNewer) {
-    return `disk ${theirs.diskId} of ${theirs.name} was replaced by disk ${member.diskId}`;
-  }
-  return null;
 }

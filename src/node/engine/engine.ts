@@ -1,34 +1,26 @@
-import type { Leadership, LogEntry, Output, RaftMessage } from '../../consensus/types.js';
+import type { Leadership, RaftMessage } from '../../consensus/types.js';
 import type { PeerFrame } from '../../peer/types.js';
-import { createBatchBuilder } from '../../state/index.js';
 import { Blobs } from '../blobs/blobs.js';
 import { type DiskSpace, findDiskSpace } from '../contract/disk-space.js';
 import { KnownCluster } from '../contract/known-cluster.js';
-import { decodeMembers, type Member } from '../contract/members.js';
+import type { Member } from '../contract/members.js';
 import { type NodeStatus, StatusBoard } from '../contract/status.js';
 import { BatchRouter } from '../proposals/batch-router.js';
 import { BatchSequencer } from '../proposals/batch-sequencer.js';
-import { NodeRegistration } from '../proposals/node-registration.js';
-import { ProposalQueue } from '../proposals/proposal-queue.js';
 import { Intervals, Turn } from '../proposals/turn.js';
-import { applyEntry } from '../replication/apply-entry.js';
 import { CommitBroadcast } from '../replication/commit-broadcast.js';
 import { Failover } from '../replication/failover.js';
 import { LeaderContact } from '../replication/leader-contact.js';
 import { LinearizableReads } from '../replication/linearizable-reads.js';
 import { Replica } from '../replication/replica.js';
-import { restoreNewest } from '../replication/restore-snapshot.js';
 import { StateHashes } from '../replication/state-hashes.js';
-import { JobWatchers } from '../serving/job-watchers.js';
-import { LiveData } from '../serving/live-data.js';
-import { LocalEffects } from '../serving/local-effects.js';
-import { Sessions } from '../serving/sessions.js';
-import { WaitingClients } from '../serving/waiting-clients.js';
 import { Snapshots } from '../snapshots/snapshots.js';
+import { Applier } from './applier.js';
 import { NO_MEMBERS } from './boot.js';
 import type { EngineParts } from './engine-parts.js';
 import { type Receivers, receive } from './incoming.js';
 import { LeaderDuties } from './leader-duties.js';
+import { LocalClients } from './local-clients.js';
 import { STATUS_INTERVAL_MS, StatusLoop } from './status-loop.js';
 
 const ACKNOWLEDGE_MS = 1_000;
@@ -49,15 +41,14 @@ export class Engine {
   readonly #receivers: Receivers;
   readonly #statusLoop: StatusLoop;
   readonly #commitBroadcast: CommitBroadcast;
-  readonly #effects: LocalEffects;
-  readonly #registration: NodeRegistration;
+  readonly #clients: LocalClients;
   readonly #contact: LeaderContact;
-  readonly proposals: ProposalQueue;
+  readonly proposals: LocalClients['proposals'];
+  readonly sessions: LocalClients['sessions'];
+  readonly jobWatchers: LocalClients['jobWatchers'];
+  readonly waiters: LocalClients['waiters'];
+  readonly liveData: LocalClients['liveData'];
   readonly reads: LinearizableReads;
-  readonly sessions: Sessions;
-  readonly jobWatchers: JobWatchers;
-  readonly waiters: WaitingClients;
-  readonly liveData: LiveData;
   readonly snapshots: Snapshots;
   readonly board: StatusBoard;
   readonly hashes: StateHashes;
@@ -66,174 +57,117 @@ export class Engine {
 
   constructor(parts: EngineParts) {
     this.#parts = parts;
-    const { options, core, consensus } = parts;
-    const { clock, log, observer } = options;
+    const { options, core, consensus, wal, requests, raftId } = parts;
+    const { clock, log, observer, random, transport } = options;
     const { role, term, leader } = consensus.status();
-    const own = { name: options.name, raftId: parts.raftId };
-    const cluster = new KnownCluster(options.transport, own, { ...parts, standing: { role, term, leader } });
+    const own = { name: options.name, raftId };
+    const cluster = new KnownCluster(transport, own, { ...parts, standing: { role, term, leader } });
     this.cluster = cluster;
-    this.#contact = new LeaderContact({ clock, core, cluster });
-    const { scheduleTurn } = this;
     this.#turn = new Turn(clock, () => this.#work());
     this.#intervals = new Intervals(clock);
-    const { clockSkewMaxMs: limitMs } = options.timings;
-    this.board = new StatusBoard({ clock, core, limitMs, cluster });
+    const { scheduleTurn } = this;
+    const fatal = (error: Error): void => this.#fatal(error);
+    const freeBytes = (): Promise<number> => options.disk.freeBytes(options.directory);
+    // The type of each part selects what it may use of these.
+    const common = { core, consensus, cluster, clock, log, observer, random, transport, scheduleTurn, fatal };
+
+    this.#contact = new LeaderContact(common);
+    const board = new StatusBoard({ ...common, limitMs: options.timings.clockSkewMaxMs });
+    this.board = board;
     this.hashes = new StateHashes(() => core.stateHash());
     this.blobs = new Blobs({
-      core,
-      cluster,
+      ...common,
       store: parts.blobStore,
-      transport: options.transport,
-      clock,
-      random: options.random,
-      log,
-      raftId: parts.raftId,
+      raftId,
       // While a snapshot is being installed, state and membership do not match. With NO_MEMBERS, no blob counts as stored.
       membership: () => (this.installing ? NO_MEMBERS : cluster.membership),
       upToDate: () => cluster.reachesLeader && consensus.status().commit <= core.appliedIndex,
-      freeBytes: () => options.disk.freeBytes(options.directory),
+      freeBytes,
       diskReserveBytes: options.diskReserveBytes,
       uploadsMax: options.blobUploadsMax,
-      fatal: (error) => this.#fatal(error),
     });
-    this.proposals = new ProposalQueue({
-      core,
-      builder: createBatchBuilder((ref) => this.blobs.claims.countOf(ref)),
-      clock,
-      log,
-      observer,
-      pendingBytesMax: options.pendingBytesMax,
-      deliver: (incarnation, number, bytes) => this.#router.deliver(incarnation, number, bytes),
-      leaderInReach: () => this.#router.leaderInReach,
-      scheduleTurn,
-    });
-    this.#registration = new NodeRegistration({
-      options,
-      proposals: this.proposals,
-      deliver: (bytes) => {
-        if (!this.#stopped) this.#router.deliver(0, 0, bytes);
-      },
-      registered: parts.ready,
-    });
-    this.liveData = new LiveData({
-      clock,
-      peers: () => cluster.peerNames.filter((name) => options.transport.isConnected(name)),
-      send: (peer, bytes) => options.transport.send(peer, 'data', { type: 'events', bytes }),
-    });
-    this.sessions = new Sessions({
-      core,
-      clock,
-      proposals: this.proposals,
-      liveData: this.liveData,
-      observer,
+    const clients = new LocalClients({
+      ...common,
+      engine: parts,
       blobs: this.blobs,
+      router: () => this.#router,
+      isStopped: () => this.#stopped,
     });
-    this.jobWatchers = new JobWatchers({ core, clock, liveData: this.liveData });
-    this.waiters = new WaitingClients(core, this.proposals);
+    this.#clients = clients;
+    this.proposals = clients.proposals;
+    this.sessions = clients.sessions;
+    this.jobWatchers = clients.jobWatchers;
+    this.waiters = clients.waiters;
+    this.liveData = clients.liveData;
     this.reads = new LinearizableReads({
-      clock,
+      ...common,
       appliedIndex: () => core.appliedIndex,
       readIndex: (context) => consensus.readIndex(context),
-      scheduleTurn,
     });
-    this.#sequencer = new BatchSequencer({ core, consensus, clock, clocks: this.board.clocks, scheduleTurn });
-    const { board } = this;
-    this.#commitBroadcast = new CommitBroadcast({ clock, consensus, board, cluster, scheduleTurn });
+    this.#sequencer = new BatchSequencer({ ...common, clocks: board.clocks });
+    this.#commitBroadcast = new CommitBroadcast({ ...common, board });
     this.#router = new BatchRouter({
-      cluster,
-      transport: options.transport,
-      clock,
-      consensus,
+      ...common,
       sequencer: this.#sequencer,
       proposals: () => this.proposals,
       snapshots: () => this.snapshots,
       commitBroadcast: this.#commitBroadcast,
-      proposeNodeUp: () => this.#registration.propose(),
+      proposeNodeUp: () => clients.registration.propose(),
     });
-    this.#effects = new LocalEffects({
-      log,
-      proposals: this.proposals,
-      sessions: this.sessions,
-      jobWatchers: this.jobWatchers,
-      liveData: this.liveData,
-      blobs: this.blobs,
-      jobAssigned: parts.jobAssigned,
-      nodeUp: (name, nonce, incarnation) => this.#registration.nodeUpApplied(name, nonce, incarnation),
-      nodeRetired: (incarnation) => this.#nodeRetired(incarnation),
-    });
-    this.duties = new LeaderDuties({
-      engine: parts,
-      board,
-      proposals: this.proposals,
-      cluster,
-    });
+    this.duties = new LeaderDuties({ engine: parts, board, proposals: this.proposals, cluster });
+    const { levels } = this.duties;
     this.#statusLoop = new StatusLoop({
-      options,
-      core,
-      consensus,
-      wal: parts.wal,
-      requests: parts.requests,
-      board: this.board,
+      ...parts,
+      cluster,
+      board,
       hashes: this.hashes,
       sessions: this.sessions,
-      raftId: parts.raftId,
-      cluster,
       leaderlessMs: () => this.leaderlessMs,
       transferTo: (name) => this.transferTo(name),
       attached: () => this.sessions.size + this.jobWatchers.size > 0 || parts.hasWaitingPolls(),
       commitBroadcast: this.#commitBroadcast,
-      levels: this.duties.levels,
+      levels,
       takeSnapshot: () => void this.snapshots.take(),
-      diverged: (index) => this.#parts.stateDiverged(index),
+      diverged: parts.stateDiverged,
       clockRead: () => this.#sequencer.clockRead(),
     });
     this.snapshots = new Snapshots({
-      core,
-      consensus,
-      cluster,
-      wal: parts.wal,
+      ...common,
+      wal,
       store: parts.store,
-      transport: options.transport,
-      clock,
-      log,
-      observer,
       turns: this.#statusLoop.snapshotTurns,
       everyLogBytes: options.snapshotLogBytes,
       keepLogBytes: options.keepLogBytes,
       allowLevel: parts.allowLevel,
-      freeBytes: () => options.disk.freeBytes(options.directory),
+      freeBytes,
       arrived: (message) => {
-        this.step([message]);
+        this.#step([message]);
         this.#replica.pump(); // Install before any other message is processed.
       },
-      fatal: (error) => this.#fatal(error),
     });
-    const { liveData, snapshots, blobs } = this;
-    const step = this.step.bind(this);
-    this.#receivers = { step, router: this.#router, liveData, snapshots, blobs };
+    const { liveData, snapshots, blobs, hashes, reads } = this;
+    this.#receivers = { step: this.#step.bind(this), router: this.#router, liveData, snapshots, blobs };
     this.#failover = new Failover({
-      cluster,
-      clock,
-      random: options.random,
-      log,
-      requests: parts.requests,
-      probe: (name, ms) => options.transport.probe(name, ms),
+      ...common,
+      requests,
+      probe: (name, ms) => transport.probe(name, ms),
       lastLog: () => ({ term: cluster.appliedTerm, index: consensus.status().lastIndex }),
-      clockOff: () => this.board.clocks.judge()?.isOff ?? false,
+      clockOff: () => board.clocks.judge()?.isOff ?? false,
       campaign: () => this.#campaign(),
     });
+    const applier = new Applier({ engine: parts, cluster, clients, blobs, hashes, levels, snapshots, reads });
     this.#replica = new Replica({
-      consensus,
-      wal: parts.wal,
-      clock,
-      observer,
+      ...common,
+      wal,
       send: (messages) => this.#router.sendRaft(messages),
-      apply: (entry) => this.#apply(entry),
+      apply: (entry) => {
+        applier.apply(entry);
+        this.#openSequencer(entry.term);
+      },
       applied: (index) => this.#applied(index),
-      reads: (reads) => this.reads.confirmed(reads),
+      reads: (confirmed) => reads.confirmed(confirmed),
       standing: (standing) => this.#standingChanged(standing),
-      install: (output) => this.#install(output),
-      fatal: (error) => this.#fatal(error),
+      install: (output) => applier.install(output),
     });
   }
 
@@ -246,7 +180,7 @@ export class Engine {
     this.#intervals.every(STATUS_INTERVAL_MS, () => this.#runPeriodicWork());
     this.#intervals.every(ACKNOWLEDGE_MS, () => this.sessions.acknowledge());
     this.#intervals.every(BLOBS_CHECK_MS, () => this.blobs.check());
-    this.#intervals.every(NODE_UP_RETRY_MS, () => this.#registration.proposeIfMissing());
+    this.#intervals.every(NODE_UP_RETRY_MS, () => this.#clients.registration.proposeIfMissing());
     this.#contact.update();
     this.#turn.schedule();
   }
@@ -267,7 +201,7 @@ export class Engine {
 
   /** Proposes NodeDown for this incarnation. Must be the last proposal of this node. */
   leave(): Promise<void> {
-    return this.#registration.leave();
+    return this.#clients.registration.leave();
   }
 
   get members(): readonly Member[] {
@@ -306,16 +240,6 @@ export class Engine {
   startDraining(): void {
     this.cluster.isDraining = true;
     this.#statusLoop.send();
-  }
-
-  setDiskLow(low: boolean): void {
-    this.cluster.isDiskLow = low;
-  }
-
-  step(messages: readonly RaftMessage[]): void {
-    if (this.#stopped) return;
-    for (const message of messages) this.#parts.consensus.step(message);
-    this.#turn.schedule();
   }
 
   /** Schedules `#work` for the end of the current turn of the event loop. */
@@ -369,15 +293,15 @@ export class Engine {
     return true;
   }
 
-  #campaign(): void {
-    this.#parts.consensus.campaign();
+  #step(messages: readonly RaftMessage[]): void {
+    if (this.#stopped) return;
+    for (const message of messages) this.#parts.consensus.step(message);
     this.#turn.schedule();
   }
 
-  #nodeRetired(incarnation: number): void {
-    if (incarnation !== this.proposals.incarnation || this.#registration.leaving) return;
-    this.#parts.options.log.warn('member.marked_down', { incarnation });
-    this.#restartIncarnation('none');
+  #campaign(): void {
+    this.#parts.consensus.campaign();
+    this.#turn.schedule();
   }
 
   #runPeriodicWork(): void {
@@ -396,28 +320,6 @@ export class Engine {
     this.#replica.pump();
   }
 
-  #apply(entry: LogEntry): void {
-    const { core, consensus } = this.#parts;
-    this.#effects.index = entry.index;
-    this.cluster.appliedTerm = entry.term;
-    const changesMembership = entry.kind === 'membership';
-    if (changesMembership) this.cluster.membership = consensus.applyMembership(entry).membership;
-    const members = applyEntry(core, entry, this.#effects);
-    if (members !== null) {
-      this.cluster.members = members;
-      this.#parts.membersChanged(members);
-    }
-    if (changesMembership) this.blobs.membershipChanged();
-    this.hashes.applied(entry.index);
-    if (
-      !this.#sequencer.isOpen &&
-      this.cluster.standing.role === 'leader' &&
-      entry.term === this.cluster.standing.term
-    ) {
-      this.#openSequencer();
-    }
-  }
-
   #applied(index: number): void {
     this.duties.levels.applied();
     this.sessions.deliver();
@@ -429,13 +331,14 @@ export class Engine {
     this.#parts.queuesChanged();
   }
 
-  /** An entry of the new term was applied, so this leader knows all earlier batches and accepts new ones. */
-  #openSequencer(): void {
-    this.#sequencer.open(this.cluster.standing.term, this.#contact.ledUs);
+  /** Once a leader has applied an entry of its own term, it knows all earlier batches and accepts new ones. */
+  #openSequencer(appliedTerm: number): void {
+    const { role, term } = this.cluster.standing;
+    if (this.#sequencer.isOpen || role !== 'leader' || appliedTerm !== term) return;
+    this.#sequencer.open(term, this.#contact.ledUs);
     this.duties.reset();
     this.#router.announceReady();
-    this.proposals.resendFrom(0);
-    this.#registration.proposeIfMissing();
+    this.#clients.resend();
   }
 
   #standingChanged(standing: Leadership): void {
@@ -451,45 +354,7 @@ export class Engine {
     observer.leaderChanged(leader, standing.term);
     if (standing.leader === 0) return;
     log.info('leader.changed', { leader, term: standing.term });
-    this.proposals.resendFrom(0);
-    this.#registration.proposeIfMissing();
-  }
-
-  async #install(output: Output): Promise<void> {
-    const { core, options } = this.#parts;
-    const mark = output.snapshot!;
-    // If the snapshot is damaged, the node exits. Its next start finds the damage again and sets the data aside.
-    await this.#restore(output);
-    this.cluster.membership = mark.membership;
-    this.cluster.appliedTerm = mark.term;
-    this.cluster.members = decodeMembers(core.members) ?? [];
-    this.#parts.membersChanged(this.cluster.members);
-    this.duties.levels.applied();
-    this.snapshots.installed();
-    this.blobs.installed();
-    options.log.info('snapshot.installed', { index: mark.index });
-    // This node missed the effects of the skipped entries on its calls and sessions, so it behaves as if restarted.
-    this.#restartIncarnation('unknown');
-    this.jobWatchers.resync();
-    this.reads.applied(core.appliedIndex);
-  }
-
-  /** Replaces the state by the newest snapshot and resets the log to begin after it. */
-  async #restore(output: Output): Promise<void> {
-    const { core, consensus, wal, store, spill, options, installed } = this.#parts;
-    await restoreNewest({ core, store, spill, clock: options.clock });
-    const { term, vote, commit } = consensus.status();
-    await wal.reset(output.snapshot!, output.hardState ?? { term, vote, commit });
-    await installed();
-  }
-
-  /** Disconnects all workers and registers this node again. See `ProposalQueue.retire` for `applied`. */
-  #restartIncarnation(applied: 'none' | 'unknown'): void {
-    this.proposals.retire(applied);
-    this.waiters.reportAgain();
-    this.sessions.disconnectAll();
-    this.#parts.incarnationEnded();
-    this.#registration.registerAgain();
+    this.#clients.resend();
   }
 
   #fatal(error: Error): void {

@@ -83,7 +83,7 @@ export const NODE: readonly Mutant[] = [
     whyNotInHistory: 'the node detects that its own batches are out of order, and stops before it replies',
     edits: [
       {
-        text: "    this.#restartIncarnation('unknown');\n",
+        text: "    clients.restartIncarnation('unknown');\n",
         replacement: '',
       },
     ],

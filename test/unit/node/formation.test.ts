@@ -1,6 +1,8 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { SILENT_LOG } from '../../../src/base/log.js';
-import { ClusterFormation, checkHello, type FormationPromise } from '../../../src/node/cluster/formation.js';
+import { checkHello } from '../../../src/node/cluster/check-hello.js';
+import { ClusterFormation } from '../../../src/node/cluster/formation.js';
+import type { FormationPromise } from '../../../src/node/cluster/promise.js';
 import type { Formation } from '../../../src/node/contract/members.js';
 import type { Hello, PeerAddress } from '../../../src/peer/types.js';
 import { SUPPORTED_LEVEL } from '../../../src/state/levels.js';
