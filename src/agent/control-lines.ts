@@ -1,5 +1,6 @@
+import { parseMs } from '../base/durations.js';
+
 /** Parses what a command writes to descriptor 3. */
-import { parseMs } from '../config/option.js';
 
 export interface Failure {
   readonly code: string;

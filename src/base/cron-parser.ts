@@ -1,5 +1,6 @@
 import { type Cron, EMPTY_CRON, firstMatch } from './cron.js';
-import { EVERY_MS_MIN, type Recurrence, SPAN_MS_MAX, UNITS_MS } from './cron-timing.js';
+import { EVERY_MS_MIN, type Recurrence, SPAN_MS_MAX } from './cron-timing.js';
+import { UNITS_MS } from './durations.js';
 
 /** An invalid expression. The message names the field and the character, counted from 1 in the whole expression. */
 export class CronError extends Error {

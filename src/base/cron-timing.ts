@@ -1,5 +1,6 @@
 import type { Calendar } from './calendar.js';
 import { type Cron, countMatches, EMPTY_CRON, firstMatch } from './cron.js';
+import { showMs } from './durations.js';
 import { periodAt, type Zone } from './zone.js';
 
 /** Times and policies of a schedule. `Timing` in `schedule.proto` describes the fields. A bound of 0 means "no bound". */
@@ -61,19 +62,8 @@ export function timingOfCalendar(calendar: Calendar): Timing {
 
 /** Returns the cron expression, or a text such as `@every 90s`. */
 export function timingText({ expression, everyMs }: Recurrence): string {
-  if (everyMs === 0) return expression;
-  const [unit, ms] = [...UNITS_MS].find(([, ms]) => everyMs % ms === 0)!;
-  return `@every ${everyMs / ms}${unit}`;
+  return everyMs === 0 ? expression : `@every ${showMs(everyMs)}`;
 }
-
-/** Units of `@every`, longest first. */
-export const UNITS_MS: ReadonlyMap<string, number> = new Map([
-  ['d', 86_400_000],
-  ['h', 3_600_000],
-  ['m', 60_000],
-  ['s', 1_000],
-  ['ms', 1],
-]);
 
 /** Returns the first nominal time after `afterWall`, or 0 if there is none. */
 export function nextTime(times: Times, afterWall: number): number {

@@ -64,17 +64,22 @@ export function ulidFromBytes(bytes: Uint8Array, at = 0): string {
   return text.toString('latin1');
 }
 
-/** Returns the time in a ULID's bytes, in milliseconds since 1970-01-01 UTC. */
-export function ulidTimeMs(bytes: Uint8Array, at = 0): number {
-  let time = 0;
-  for (let i = 0; i < 6; i++) time = time * 256 + bytes[at + i]!;
-  return time;
+const idBytes = Buffer.alloc(ULID_BYTES);
+
+/** Returns the time in a valid ULID, in milliseconds since 1970-01-01 UTC. */
+export function ulidTimeMs(ulid: string): number {
+  ulidToBytes(ulid, idBytes);
+  return idBytes.readUIntBE(0, 6);
 }
 
-/** Generates ULIDs that also ascend within one millisecond. */
+/**
+ * Generates ascending ULIDs. The first id of a millisecond gets 79 random bits and a leading 0, and each further id adds 1. Ids of
+ * one source are therefore unique. Ids of two sources can only be equal if both draw nearly the same bits in the same millisecond.
+ */
 export class UlidSource {
   readonly #random: Random;
-  readonly #last = new Uint8Array(ULID_BYTES);
+  /** Characters of the latest id. */
+  readonly #last = Buffer.alloc(ULID_LENGTH);
   #lastMs = -1;
 
   constructor(random: Random) {
@@ -86,21 +91,18 @@ export class UlidSource {
    * the time in the previous ULID is later: then that time is used again.
    */
   next(wallMs: number): string {
+    const last = this.#last;
     if (wallMs > this.#lastMs) {
       this.#lastMs = wallMs;
-      let time = wallMs;
-      for (let i = 5; i >= 0; i--) {
-        this.#last[i] = time % 256;
-        time = Math.floor(time / 256);
-      }
-      this.#last.set(this.#random.bytes(10), 6);
-      this.#last[6]! &= 0x7f; // leaves room for the increments below
+      idBytes.writeUIntBE(wallMs, 0, 6);
+      idBytes.set(this.#random.bytes(10), 6);
+      idBytes[6]! &= 0x7f; // leaves room for the increments below
+      last.write(ulidFromBytes(idBytes), 'latin1');
     } else {
-      for (let i = 15; i >= 6; i--) {
-        this.#last[i] = (this.#last[i]! + 1) & 0xff;
-        if (this.#last[i] !== 0) break;
-      }
+      let at = ULID_LENGTH - 1;
+      while (last[at] === CODES[31]) last[at--] = CODES[0]!;
+      last[at] = CODES[VALUES[last[at]!]! + 1]!;
     }
-    return ulidFromBytes(this.#last);
+    return last.toString('latin1');
   }
 }

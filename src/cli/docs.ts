@@ -30,7 +30,8 @@ command that waits for a job keeps waiting until the job ends, unless \`--timeou
 the description of its \`--timeout\` names them.
 
 In the tables below, \`<DURATION>\` is a number with a unit, for example \`500ms\`, \`30s\`, \`10min\`, \`2h\` or \`7d\`; a number without a
-unit is in milliseconds. \`<DATE-TIME>\` is a date and time, for example \`2030-01-31T12:00:00Z\`. [glossary.md](glossary.md) explains
+unit is in milliseconds. \`<DATE-TIME>\` is a date and time, for example \`2030-01-31T12:00:00Z\`. A time without a zone is
+read in the zone of this machine, and a day such as \`2030-01-31\` begins at midnight UTC. [glossary.md](glossary.md) explains
 terms such as lease, learner and feature level.
 
 ## Common flags

@@ -1,10 +1,10 @@
 import type { Client, JobEndedError, Run, RunEvent } from '../client/index.js';
+import { contentJson, errorJson } from '../client/json-shapes.js';
 import { timerMs } from '../client/timers.js';
 import { CliError } from './cli-error.js';
 import type { ClusterFlags } from './cluster-client.js';
 import type { CliContext } from './context.js';
 import { printChunks, printJson, printNotice } from './context.js';
-import { contentJson, errorJson } from './json-shapes.js';
 import { isTerminal } from './terminal.js';
 
 /** Signals that end the wait for a job. */

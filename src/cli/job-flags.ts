@@ -1,3 +1,4 @@
+import type { Complete } from '../base/fields.js';
 import type { JobOptions, Priority } from '../client/index.js';
 import type { CliCommand } from './command.js';
 import { duration, metadataEntry, oneOf, wholeNumber } from './values.js';
@@ -33,7 +34,11 @@ export function addJobFlags(command: CliCommand): CliCommand {
     );
 }
 
-export function optionsOfJobFlags(flags: JobFlags): JobOptions {
+/** Options that have no flag, and options whose flags the commands add themselves. */
+type NoFlag = 'traceparent';
+type OwnFlag = 'id' | 'uniqueKey' | 'runAt' | 'delayMs' | 'startDeadline';
+
+export function optionsOfJobFlags(flags: JobFlags): Complete<JobOptions, NoFlag | OwnFlag> {
   return {
     key: flags.key,
     priority: flags.priority,

@@ -1,14 +1,13 @@
+import { showMs } from '../base/durations.js';
 import type { HeldInfo, Limit } from '../client/index.js';
-import { showMs } from '../config/index.js';
 import { counted } from './plural.js';
-
-export function rateText(starts: number, perMs: number): string {
-  return `${counted(starts, 'start')} per ${showMs(perMs)}`;
-}
 
 /** For example "5 running, 100 starts per 1m". */
 export function limitText({ running, starts, perMs }: Required<Limit>): string {
-  const parts = [running > 0 && `${running} running`, starts > 0 && rateText(starts, perMs)];
+  const parts = [
+    running > 0 && `${running} running`,
+    starts > 0 && `${counted(starts, 'start')} per ${showMs(perMs)}`,
+  ];
   return parts.filter(Boolean).join(', ') || 'no limit';
 }
 

@@ -1,27 +1,24 @@
 import { InvalidArgumentError } from 'commander';
+import { type GivenTime, parseTime } from '../base/date-time.js';
 import { ICU_ZONE_DATA } from '../base/zone-data.js';
 import { CliError } from './cli-error.js';
 
 const DAY_MS = 86_400_000;
-const FORM = /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d(?::\d\d(?:\.\d{1,3})?)?)(Z|[+-]\d\d:\d\d)?)?$/;
-
-/** A day or time from the command line, whose time zone may not be known yet. */
-export interface GivenTime {
-  /** Milliseconds since 1970. A day or a local time is read as if it were UTC. */
-  readonly ms: number;
-  readonly kind: 'day' | 'local' | 'absolute';
-}
 
 export function givenTime(text: string): GivenTime {
-  const [, day, time, offset] = FORM.exec(text) ?? [];
-  const ms = Date.parse(`${day}T${time ?? '00:00'}${offset ?? 'Z'}`);
-  // `Date.parse` reads 30 February as a day in March.
-  if (day === undefined || Number.isNaN(ms) || !new Date(day).toISOString().startsWith(day)) {
-    throw new InvalidArgumentError(
-      'Expected a day or a time, e.g. 2030-01-31, 2030-01-31T12:00 or 2030-01-31T12:00Z.',
-    );
-  }
-  return { ms, kind: time === undefined ? 'day' : offset === undefined ? 'local' : 'absolute' };
+  const time = parseTime(text);
+  if (time !== undefined) return time;
+  throw new InvalidArgumentError(
+    'Expected a day or a time, e.g. 2030-01-31, 2030-01-31T12:00 or 2030-01-31T12:00Z.',
+  );
+}
+
+/** Reads a time without a zone in the zone of this machine. Only a day of ISO 8601 begins at midnight UTC. */
+export function dateTime(text: string): Date {
+  const { ms, kind } = givenTime(text);
+  const isUtc = kind === 'absolute' || /^\d{4}(-\d\d)+$/.test(text);
+  // Without its final Z, the text is a local time.
+  return new Date(isUtc ? ms : new Date(ms).toISOString().slice(0, -1));
 }
 
 /**

@@ -1,3 +1,4 @@
+import { longestUnit } from '../base/durations.js';
 import type { JobState } from '../client/index.js';
 import type { CliContext } from './context.js';
 
@@ -12,20 +13,12 @@ const COLOURS: { readonly [state in JobState]: number | null } = {
   expired: 33,
 };
 
-/** Units of durations, with their length in milliseconds. */
-const UNITS = [
-  ['d', 86_400_000],
-  ['h', 3_600_000],
-  ['min', 60_000],
-  ['s', 1_000],
-] as const;
-
 /** Formats a time: relative to now on a terminal ("3 min ago"), otherwise as ISO 8601. Returns '' for undefined. */
 export function timeText(context: CliContext, moment: Date | undefined, now = Date.now()): string {
   if (moment === undefined) return '';
   if (!isTerminal(context)) return moment.toISOString();
   const ms = moment.getTime() - now;
-  const [unit, size] = UNITS.find(([, length]) => Math.abs(ms) >= length) ?? UNITS[3];
+  const [unit, size] = longestUnit((size) => Math.max(Math.abs(ms), 1_000) >= size, { m: 'min' });
   const distance = `${Math.floor(Math.abs(ms) / size)} ${unit}`;
   return ms > 0 ? `in ${distance}` : `${distance} ago`;
 }

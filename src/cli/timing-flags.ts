@@ -1,7 +1,8 @@
 import { Option } from 'commander';
+import type { GivenTime } from '../base/date-time.js';
 import type { ChangesOf, Timing } from '../client/index.js';
 import type { CliCommand } from './command.js';
-import { type GivenTime, givenTime, momentOf } from './local-time.js';
+import { givenTime, momentOf } from './local-time.js';
 import { durationWithUnit, oneOf, orNone, wholeNumber } from './values.js';
 
 /** Flags for the times and policies of a schedule. Durations are milliseconds. */

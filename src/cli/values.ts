@@ -1,5 +1,5 @@
 import { InvalidArgumentError } from 'commander';
-import { parseMs } from '../config/index.js';
+import { parseMs } from '../base/durations.js';
 import { RATE_PER_MS_MAX, RATE_PER_MS_MIN } from '../state/types.js';
 
 /** Parsers for values of flags. An invalid value ends the command with exit code 2 and a message with the expected values. */
@@ -36,12 +36,6 @@ export function lifetime(text: string): number {
   throw new InvalidArgumentError(
     'Expected "never", or a positive duration with a unit, e.g. 90d, of at most 3650d.',
   );
-}
-
-export function dateTime(text: string): Date {
-  const value = new Date(text);
-  if (!Number.isNaN(value.getTime())) return value;
-  throw new InvalidArgumentError('Expected a date and time, e.g. 2030-01-31T12:00:00Z.');
 }
 
 export function oneOf<const C extends string>(...choices: readonly C[]): (text: string) => C {

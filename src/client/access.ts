@@ -6,7 +6,6 @@ import {
   type CreateTokenResponse,
   Role as WireRole,
 } from '../../proto/gen/gearmesh/v1/access.js';
-import type { Consistency } from '../../proto/gen/gearmesh/v1/common.js';
 import type {
   AuditRecord,
   CallerInfo,
@@ -22,7 +21,8 @@ import type {
   Withdrawal,
 } from './access-types.js';
 import { type Calls, unary } from './calls.js';
-import { fromTimestamp, toConsistency, toDuration } from './convert.js';
+import { fromTimestamp, toDuration } from './convert.js';
+import { allItems, toRead } from './reads.js';
 import type { CallOptions, Change, ReadOptions } from './types.js';
 
 const PAGE_SIZE = 1_000;
@@ -84,10 +84,12 @@ export class Access {
 
   /** Returns all tokens, ascending by name. */
   async listTokens(options: ReadOptions = {}): Promise<TokenInfo[]> {
-    const pages = await allPages((pageToken) =>
-      unary(this.#calls, AccessServiceService.listTokens, { ...toRead(options), pageToken }, options, 'read'),
+    const request = { ...toRead(options), pageSize: PAGE_SIZE };
+    return allItems(
+      (pageToken) =>
+        unary(this.#calls, AccessServiceService.listTokens, { ...request, pageToken }, options, 'read'),
+      ({ tokens }) => tokens.map(fromToken),
     );
-    return pages.flatMap(({ tokens }) => tokens.map(fromToken));
   }
 
   /** Adds a grant. `added` is false if it existed. Rejects with NOT_FOUND if the principal is an unknown token. */
@@ -104,11 +106,12 @@ export class Access {
 
   /** Returns the grants of all namespaces, ascending by principal, role, namespace and function. */
   async listGrants(options: ListGrantsOptions = {}): Promise<GrantInfo[]> {
-    const request = { ...toRead(options), principal: options.principal ?? '' };
-    const pages = await allPages((pageToken) =>
-      unary(this.#calls, AccessServiceService.listGrants, { ...request, pageToken }, options, 'read'),
+    const request = { ...toRead(options), pageSize: PAGE_SIZE, principal: options.principal ?? '' };
+    return allItems(
+      (pageToken) =>
+        unary(this.#calls, AccessServiceService.listGrants, { ...request, pageToken }, options, 'read'),
+      ({ grants }) => grants.map(fromGrant),
     );
-    return pages.flatMap(({ grants }) => grants.map(fromGrant));
   }
 
   /** Sets whether nodes that run with `--insecure` reject unauthorised calls too. */
@@ -131,7 +134,7 @@ export class Access {
   async *listAudit(options: ListAuditOptions = {}): AsyncGenerator<AuditRecord, void, undefined> {
     let { after = 0 } = options;
     for (;;) {
-      const request = { ...toRead(options, options.pageSize), after };
+      const request = { ...toRead(options), pageSize: options.pageSize ?? PAGE_SIZE, after };
       const { records } = await unary(this.#calls, AccessServiceService.listAudit, request, options, 'read');
       if (records.length === 0) return;
       for (const { previousHash, recordHash, ...record } of records) {
@@ -150,21 +153,6 @@ export class Access {
       function: grant.function ?? '*',
     };
   }
-}
-
-function toRead(
-  options: ReadOptions,
-  pageSize = PAGE_SIZE,
-): { consistency: Consistency; minRevision: string; pageSize: number } {
-  return { consistency: toConsistency(options), minRevision: options.minRevision ?? '', pageSize };
-}
-
-async function allPages<P extends { nextPageToken: string }>(
-  read: (pageToken: string) => Promise<P>,
-): Promise<P[]> {
-  const pages = [await read('')];
-  while (pages.at(-1)!.nextPageToken !== '') pages.push(await read(pages.at(-1)!.nextPageToken));
-  return pages;
 }
 
 function fromGrant(grant: AccessGrant): GrantInfo {

@@ -1,10 +1,9 @@
-import { JobView } from '../../proto/gen/gearmesh/v1/common.js';
 import { JobOrder, JobServiceService, type JobSpec } from '../../proto/gen/gearmesh/v1/job.js';
 import { Access } from './access.js';
 import { endpointList } from './addresses.js';
 import { type Calls, unary } from './calls.js';
 import { Cluster } from './cluster.js';
-import { fromJob, invalidValue, toConsistency, toDuration, toSpec, toState } from './convert.js';
+import { fromJob, invalidValue, toDuration, toSpec, toState } from './convert.js';
 import { Credentials } from './credentials.js';
 import { Cursor, EndpointPool } from './endpoints.js';
 import { AbortedError, closedError, GearmeshError } from './errors.js';
@@ -14,6 +13,7 @@ import { routeOf } from './leader.js';
 import { isStream, type PayloadInput, type PayloadStream, STREAM_TYPE } from './payload.js';
 import { GroupedJob, JobGroup, type PendingJob, SingleJob } from './pending-jobs.js';
 import { Queues } from './queues.js';
+import { pages, toRead, toView } from './reads.js';
 import { Run, type RunHost } from './run.js';
 import { Schedules } from './schedules.js';
 import { bytesSource, type Source, toBytesOrSource } from './source.js';
@@ -272,48 +272,34 @@ export class Client {
 
   /** Returns a job. Rejects with NOT_FOUND. */
   async get(jobId: string, options: GetOptions = {}): Promise<JobInfo> {
-    const request = {
-      namespace: this.namespace,
-      jobId,
-      view: toView(options),
-      consistency: toConsistency(options),
-      minRevision: options.minRevision ?? '',
-    };
+    const request = { namespace: this.namespace, jobId, view: toView(options), ...toRead(options) };
     return fromJob(await unary(this.#calls, JobServiceService.getJob, request, options, 'read'));
   }
 
   /** Iterates over jobs, oldest first by default. Pages are fetched on demand; `timeoutMs` applies to each page. */
   async *list(options: ListOptions = {}): AsyncGenerator<JobInfo, void, undefined> {
-    let pageToken = '';
-    do {
-      const page = await unary(
-        this.#calls,
-        JobServiceService.listJobs,
-        {
-          namespace: this.namespace,
-          function: options.function ?? '',
-          states: (options.states ?? []).map(toState),
-          uniqueKey: options.uniqueKey ?? '',
-          key: options.key || undefined,
-          scheduleId: options.scheduleId || undefined,
-          pageSize: options.pageSize ?? 0,
-          pageToken,
-          view: toView(options),
-          consistency: toConsistency(options),
-          minRevision: options.minRevision ?? '',
-          order: options.order === 'newest-first' ? JobOrder.NEWEST_FIRST : JobOrder.UNSPECIFIED,
-        },
-        options,
-        'read',
-      );
+    const request = {
+      namespace: this.namespace,
+      function: options.function ?? '',
+      states: (options.states ?? []).map(toState),
+      uniqueKey: options.uniqueKey ?? '',
+      key: options.key || undefined,
+      scheduleId: options.scheduleId || undefined,
+      pageSize: options.pageSize ?? 0,
+      view: toView(options),
+      ...toRead(options),
+      order: options.order === 'newest-first' ? JobOrder.NEWEST_FIRST : JobOrder.UNSPECIFIED,
+    };
+    const read = (pageToken: string) =>
+      unary(this.#calls, JobServiceService.listJobs, { ...request, pageToken }, options, 'read');
+    for await (const page of pages(read)) {
       for (const job of page.jobs) {
         // An older node ignores these filters, and returns all jobs without the fields.
         if ((options.key && job.key === '') || (options.scheduleId && job.scheduleId === ''))
           throw olderNodeError();
         yield fromJob(job);
       }
-      pageToken = page.nextPageToken;
-    } while (pageToken !== '');
+    }
   }
 
   /**
@@ -468,10 +454,6 @@ function firstRefusal(results: readonly (SubmitResult | GearmeshError)[]): Gearm
     if (refused === null || (refused.code === 'ABORTED' && result.code !== 'ABORTED')) refused = result;
   }
   return refused;
-}
-
-function toView(options: GetOptions): JobView {
-  return options.view === 'full' ? JobView.FULL : JobView.BASIC;
 }
 
 /** Returns the value. Throws RangeError unless it is a positive, finite number. */

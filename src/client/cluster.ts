@@ -1,7 +1,8 @@
 import { ClusterServiceService, type ReplaceNodeProgress } from '../../proto/gen/gearmesh/v1/cluster.js';
 import { type Calls, callOnce, serverStream, unary } from './calls.js';
-import { fromCluster, fromTimestamp, toConsistency } from './convert.js';
+import { fromCluster, fromTimestamp } from './convert.js';
 import { AbortedError, timedOut } from './errors.js';
+import { toRead } from './reads.js';
 import { type ClusterSettings, fromSettings, toSettings } from './settings.js';
 import { type CallStatus, errorOfCall } from './status.js';
 import { timerMs } from './timers.js';
@@ -41,7 +42,7 @@ export class Cluster {
 
   /** Returns the state of the cluster as seen by one node. With `consistency: 'eventual'` this works without a leader. */
   async get(options: ReadOptions = {}): Promise<ClusterInfo> {
-    const request = { consistency: toConsistency(options), minRevision: options.minRevision ?? '' };
+    const request = toRead(options);
     return fromCluster(await unary(this.#calls, ClusterServiceService.getCluster, request, options, 'read'));
   }
 
@@ -58,7 +59,7 @@ export class Cluster {
 
   /** Returns the settings that all nodes share. Nodes of an older version omit the settings that they do not support. */
   async getSettings(options: ReadOptions = {}): Promise<ClusterSettings> {
-    const request = { consistency: toConsistency(options), minRevision: options.minRevision ?? '' };
+    const request = toRead(options);
     const method = ClusterServiceService.getSettings;
     const { settings } = await unary(this.#calls, method, request, options, 'read');
     return settings === undefined ? {} : fromSettings(settings);

@@ -5,7 +5,6 @@ import {
   type Node as WireNode,
 } from '../../proto/gen/gearmesh/v1/cluster.js';
 import {
-  Consistency,
   type Held as WireHeld,
   type Job as WireJob,
   type JobError as WireJobError,
@@ -21,6 +20,7 @@ import {
 import type { Limit as WireLimit, Queue as WireQueue } from '../../proto/gen/gearmesh/v1/queue.js';
 import type { Duration } from '../../proto/gen/google/protobuf/duration.js';
 import type { Timestamp } from '../../proto/gen/google/protobuf/timestamp.js';
+import type { Complete, Exhaustive } from '../base/fields.js';
 import { GearmeshError } from './errors.js';
 import type { HeldInfo, Limit } from './limit-types.js';
 import { encodePayload, type PayloadInput } from './payload.js';
@@ -34,9 +34,9 @@ import type {
   NodeInfo,
   Priority,
   QueueInfo,
-  ReadOptions,
   RetryPolicy,
   SubmitResult,
+  SubmittedFields,
 } from './types.js';
 
 /**
@@ -166,7 +166,12 @@ const NO_METADATA: { [key: string]: string } = {};
  * Converts a submission to the protocol. Throws RangeError or TypeError for a value that cannot be encoded, so that the value
  * cannot later break a frame that also contains other jobs.
  */
-export function toSpec(id: string, fn: string, payload: PayloadInput | undefined, o = NO_OPTIONS): JobSpec {
+export function toSpec(
+  id: string,
+  fn: string,
+  payload: PayloadInput | undefined,
+  o: Exhaustive<JobOptions, keyof JobSpec> = NO_OPTIONS,
+): Complete<Exhaustive<JobSpec, keyof JobOptions, 'function' | 'payload' | 'payloadBlob'>> {
   if (typeof fn !== 'string') throw new TypeError('the name of a function must be a string');
   const key = o.key ?? '';
   if (typeof key !== 'string')
@@ -189,6 +194,27 @@ export function toSpec(id: string, fn: string, payload: PayloadInput | undefined
     traceparent: o.traceparent ?? '',
     payloadBlob: undefined,
     key: key === '' ? undefined : key,
+  };
+}
+
+/** Fields of a submission that the jobs of a schedule do not share. */
+type PerJob = 'id' | 'payloadBlob' | 'runAt' | 'delay' | 'startDeadline';
+type Template = Omit<SubmittedFields, 'payloadSize'> & { readonly retry: RetryPolicy | undefined };
+
+/** Converts the template of a schedule's jobs. */
+export function fromTemplate(job: Exhaustive<JobSpec, keyof Template, PerJob>): Complete<Template> {
+  return {
+    function: job.function,
+    payload: job.payload,
+    uniqueKey: job.uniqueKey,
+    contentType: job.contentType,
+    metadata: job.metadata,
+    priority: fromPriority(job.priority),
+    key: job.key ?? '',
+    retry: job.retry === undefined ? undefined : fromRetry(job.retry),
+    runTimeoutMs: fromDuration(job.runTimeout),
+    resultRetentionMs: fromDuration(job.resultRetention),
+    traceparent: job.traceparent,
   };
 }
 
@@ -215,17 +241,13 @@ export function fromSubmitResult(result: WireResult): SubmitResult {
   };
 }
 
-export function toConsistency(read: ReadOptions): Consistency {
-  return read.consistency === 'eventual' ? Consistency.EVENTUAL : Consistency.UNSPECIFIED;
-}
-
 export function fromJobError(error: WireJobError | undefined): JobErrorInfo | undefined {
   return error === undefined
     ? undefined
     : { code: error.code, message: error.message, details: error.details };
 }
 
-export function fromRetry(retry: WireRetry | undefined): RetryPolicy {
+function fromRetry(retry: WireRetry | undefined): RetryPolicy {
   return {
     maxAttempts: retry?.maxAttempts,
     initialBackoffMs: fromDuration(retry?.initialBackoff),
@@ -264,7 +286,7 @@ export function fromLimit(limit: WireLimit | undefined): Required<Limit> {
   };
 }
 
-export function fromJob(job: WireJob): JobInfo {
+export function fromJob(job: Exhaustive<WireJob, keyof JobInfo>): JobInfo {
   return {
     ...job,
     state: fromState(job.state),

@@ -13,7 +13,6 @@ import {
   fromQueue,
   fromTimestamp,
   invalidValue,
-  toConsistency,
   toCount,
   toDuration,
   toState,
@@ -21,6 +20,7 @@ import {
 import type { GearmeshError } from './errors.js';
 import { unaryOfLevel4 } from './feature-level.js';
 import type { FlowLimits, JobsMax, KeyChanges, KeyInfo, Limit } from './limit-types.js';
+import { allItems, pages, toRead } from './reads.js';
 import type { CallOptions, Change, JobState, QueueInfo, ReadOptions } from './types.js';
 
 export interface ListQueuesOptions extends ReadOptions {
@@ -58,27 +58,17 @@ export class Queues {
 
   /** Returns all queues, sorted by namespace and function. */
   async list(options: ListQueuesOptions = {}): Promise<QueueInfo[]> {
-    const queues: QueueInfo[] = [];
-    let pageToken = '';
-    do {
-      const page = await unary(
-        this.#calls,
-        QueueServiceService.listQueues,
-        {
-          namespace: options.allNamespaces ? '' : this.#namespace,
-          allNamespaces: options.allNamespaces ?? false,
-          consistency: toConsistency(options),
-          minRevision: options.minRevision ?? '',
-          pageSize: 0,
-          pageToken,
-        },
-        options,
-        'read',
-      );
-      for (const queue of page.queues) queues.push(fromQueue(queue));
-      pageToken = page.nextPageToken;
-    } while (pageToken !== '');
-    return queues;
+    const request = {
+      namespace: options.allNamespaces ? '' : this.#namespace,
+      allNamespaces: options.allNamespaces ?? false,
+      ...toRead(options),
+      pageSize: 0,
+    };
+    return allItems(
+      (pageToken) =>
+        unary(this.#calls, QueueServiceService.listQueues, { ...request, pageToken }, options, 'read'),
+      ({ queues }) => queues.map(fromQueue),
+    );
   }
 
   /**
@@ -86,12 +76,7 @@ export class Queues {
    * dropped.
    */
   async get(fn: string, options: ReadOptions = {}): Promise<QueueInfo> {
-    const request = {
-      namespace: this.#namespace,
-      function: fn,
-      consistency: toConsistency(options),
-      minRevision: options.minRevision ?? '',
-    };
+    const request = { namespace: this.#namespace, function: fn, ...toRead(options) };
     return fromQueue(await unary(this.#calls, QueueServiceService.getQueue, request, options, 'read'));
   }
 
@@ -207,15 +192,11 @@ export class Queues {
       key,
       order,
       pageSize: options.pageSize ?? 0,
-      pageToken: '',
-      consistency: toConsistency(options),
-      minRevision: options.minRevision ?? '',
+      ...toRead(options),
     };
-    do {
-      const page = await unaryOfLevel4(this.#calls, QueueServiceService.listKeys, request, options, 'read');
-      yield* page.keys.map(fromKey);
-      request.pageToken = page.nextPageToken;
-    } while (request.pageToken !== '');
+    const read = (pageToken: string) =>
+      unaryOfLevel4(this.#calls, QueueServiceService.listKeys, { ...request, pageToken }, options, 'read');
+    for await (const page of pages(read)) yield* page.keys.map(fromKey);
   }
 
   /** Returns the limits that apply to a key now. */

@@ -8,7 +8,7 @@ import {
 } from '../../proto/gen/gearmesh/v1/job.js';
 import { serverStream } from './calls.js';
 import { isTlsError } from './connect-error.js';
-import { timestampMs, toConsistency } from './convert.js';
+import { timestampMs } from './convert.js';
 import type { Cursor, Opened } from './endpoints.js';
 import {
   AbortedError,
@@ -25,6 +25,7 @@ import type { LevelCheck } from './feature-level.js';
 import { FullDisks } from './full-disks.js';
 import type { LargePayloads } from './large.js';
 import type { PayloadStream } from './payload.js';
+import { toRead } from './reads.js';
 import { Renewal } from './renewal.js';
 import { JobResult } from './result.js';
 import { EventBuffer, type RunEvent } from './run-events.js';
@@ -294,8 +295,7 @@ export class Run implements AsyncIterable<RunEvent> {
     const spec = this.#accepted ? null : this.#spec;
     let stream: ClientReadableStream<JobEvent>;
     if (spec === null) {
-      const minRevision = read.minRevision ?? '';
-      const request = { namespace, jobId: this.#jobId, consistency: toConsistency(read), minRevision };
+      const request = { namespace, jobId: this.#jobId, ...toRead(read) };
       stream = serverStream(opened.client, JobServiceService.watchJob, request);
     } else {
       this.#sends++;

@@ -10,8 +10,7 @@ import {
 import {
   checkFields,
   fromDuration,
-  fromPriority,
-  fromRetry,
+  fromTemplate,
   fromTimestamp,
   toCount,
   toDuration,
@@ -35,16 +34,9 @@ const TIMING_FIELDS: readonly (keyof Timing)[] = [
   'catchUpMax',
   'catchUpWindowMs',
 ];
-const CHANGEABLE_JOB_FIELDS: readonly (keyof JobOptions)[] = [
-  'contentType',
-  'metadata',
-  'priority',
-  'key',
-  'retry',
-  'runTimeoutMs',
-  'resultRetentionMs',
-  'traceparent',
-];
+const CHANGEABLE_JOB_FIELDS = Object.keys(fromTemplate(JobSpec.create())).filter(
+  (field) => !['function', 'payload', 'uniqueKey'].includes(field),
+);
 const CALENDAR_FIELDS: readonly (keyof Calendar)[] = ['minute', 'hour', 'dayOfMonth', 'month', 'dayOfWeek'];
 
 /**
@@ -149,25 +141,14 @@ export function toCalendar(calendar: Calendar): WireCalendar {
 const NO_CALENDAR: WireCalendar = { minute: '', hour: '', dayOfMonth: '', month: '', dayOfWeek: '' };
 
 export function fromSchedule(schedule: WireSchedule): ScheduleInfo {
-  const job = schedule.job ?? JobSpec.create();
   return {
     id: schedule.id,
     namespace: schedule.namespace,
     calendar: schedule.calendar ?? NO_CALENDAR,
     timing: schedule.timing && fromTiming(schedule.timing),
     paused: schedule.paused,
-    function: job.function,
-    priority: fromPriority(job.priority),
-    payload: job.payload,
+    ...fromTemplate(schedule.job ?? JobSpec.create()),
     payloadSize: schedule.payloadSize,
-    contentType: job.contentType,
-    metadata: job.metadata,
-    traceparent: job.traceparent,
-    uniqueKey: job.uniqueKey,
-    key: job.key ?? '',
-    retry: job.retry === undefined ? undefined : fromRetry(job.retry),
-    runTimeoutMs: fromDuration(job.runTimeout),
-    resultRetentionMs: fromDuration(job.resultRetention),
     createdAt: fromTimestamp(schedule.createdAt),
     nextAt: fromTimestamp(schedule.nextAt),
     lastAt: fromTimestamp(schedule.lastAt),

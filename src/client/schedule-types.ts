@@ -1,5 +1,5 @@
 import type { PayloadInput } from './payload.js';
-import type { CallOptions, Change, JobOptions, Priority, RetryPolicy, SubmitResult } from './types.js';
+import type { CallOptions, Change, JobOptions, RetryPolicy, SubmitResult, SubmittedFields } from './types.js';
 
 /** Times and policies of a schedule. Exactly one of `cron` and `everyMs` is required. docs/using/schedules.md has the details. */
 export interface Timing {
@@ -107,7 +107,7 @@ export interface ScheduleResult {
 }
 
 /** State of a schedule at `revision`. */
-export interface ScheduleInfo {
+export interface ScheduleInfo extends SubmittedFields {
   readonly id: string;
   readonly namespace: string;
   /** All fields are '' if the schedule has a `timing`. */
@@ -115,21 +115,8 @@ export interface ScheduleInfo {
   /** Undefined if the schedule has a `calendar`. */
   readonly timing: Timing | undefined;
   readonly paused: boolean;
-  readonly function: string;
-  readonly priority: Priority;
-  /** Only in the view `full`, otherwise empty. */
-  readonly payload: Uint8Array;
-  /** Bytes. */
-  readonly payloadSize: number;
-  readonly contentType: string;
-  readonly metadata: Readonly<Record<string, string>>;
-  readonly traceparent: string;
-  readonly uniqueKey: string;
-  readonly key: string;
   /** Undefined: the cluster's defaults. */
   readonly retry: RetryPolicy | undefined;
-  readonly runTimeoutMs: number | undefined;
-  readonly resultRetentionMs: number | undefined;
   readonly createdAt: Date | undefined;
   /** Time of the next submission, with jitter. Undefined if the schedule is paused or has no further time. */
   readonly nextAt: Date | undefined;

@@ -1,21 +1,13 @@
-import { JobView } from '../../proto/gen/gearmesh/v1/common.js';
 import {
   ScheduleServiceService,
   type Schedule as WireSchedule,
 } from '../../proto/gen/gearmesh/v1/schedule.js';
 import { type Calls, type Method, type RetrySafety, unary } from './calls.js';
-import {
-  converted,
-  fromDisposition,
-  fromTimestamp,
-  toConsistency,
-  toCount,
-  toSpec,
-  toTimestamp,
-} from './convert.js';
+import { converted, fromDisposition, fromTimestamp, toCount, toSpec, toTimestamp } from './convert.js';
 import type { GearmeshError } from './errors.js';
 import { type LevelCheck, unaryOfLevel4 } from './feature-level.js';
 import type { PayloadInput } from './payload.js';
+import { pages, toRead, toView } from './reads.js';
 import {
   fromSchedule,
   isTiming,
@@ -185,26 +177,16 @@ export class Schedules {
 
   /** Iterates over schedules, oldest first. Pages are fetched on demand; `timeoutMs` applies to each page. */
   async *list(options: ListSchedulesOptions = {}): AsyncGenerator<ScheduleInfo, void, undefined> {
-    let pageToken = '';
-    do {
-      const page = await unary(
-        this.#calls,
-        ScheduleServiceService.listSchedules,
-        {
-          namespace: options.allNamespaces ? '' : this.#namespace,
-          allNamespaces: options.allNamespaces ?? false,
-          view: toView(options),
-          consistency: toConsistency(options),
-          minRevision: options.minRevision ?? '',
-          pageSize: options.pageSize ?? 0,
-          pageToken,
-        },
-        options,
-        'read',
-      );
-      for (const schedule of page.schedules) yield fromSchedule(schedule);
-      pageToken = page.nextPageToken;
-    } while (pageToken !== '');
+    const request = {
+      namespace: options.allNamespaces ? '' : this.#namespace,
+      allNamespaces: options.allNamespaces ?? false,
+      view: toView(options),
+      ...toRead(options),
+      pageSize: options.pageSize ?? 0,
+    };
+    const read = (pageToken: string) =>
+      unary(this.#calls, ScheduleServiceService.listSchedules, { ...request, pageToken }, options, 'read');
+    for await (const page of pages(read)) yield* page.schedules.map(fromSchedule);
   }
 
   /** Returns a schedule. Rejects with NOT_FOUND. */
@@ -219,13 +201,7 @@ export class Schedules {
   }
 
   #read(scheduleId: string, options: GetScheduleOptions): Promise<WireSchedule> {
-    const request = {
-      namespace: this.#namespace,
-      scheduleId,
-      view: toView(options),
-      consistency: toConsistency(options),
-      minRevision: options.minRevision ?? '',
-    };
+    const request = { namespace: this.#namespace, scheduleId, view: toView(options), ...toRead(options) };
     return unary(this.#calls, ScheduleServiceService.getSchedule, request, options, 'read');
   }
 
@@ -258,8 +234,4 @@ export class Schedules {
       return send('', 'once');
     }
   }
-}
-
-function toView(options: GetScheduleOptions): JobView {
-  return options.view === 'full' ? JobView.FULL : JobView.BASIC;
 }

@@ -196,16 +196,12 @@ export interface BlobInfo {
   readonly sha256: Uint8Array;
 }
 
-/** State of a job at `revision`. */
-export interface JobInfo {
-  readonly id: string;
-  readonly namespace: string;
+/** Submitted fields of a job, or of the jobs of a schedule. */
+export interface SubmittedFields {
   readonly function: string;
-  readonly state: JobState;
   readonly priority: Priority;
   /** Only in the view `full`; empty if there is a `payloadBlob`. */
   readonly payload: Uint8Array;
-  readonly payloadBlob: BlobInfo | undefined;
   /** Bytes. */
   readonly payloadSize: number;
   readonly contentType: string;
@@ -214,6 +210,16 @@ export interface JobInfo {
   readonly uniqueKey: string;
   /** '' if the job has no key. */
   readonly key: string;
+  readonly runTimeoutMs: number | undefined;
+  readonly resultRetentionMs: number | undefined;
+}
+
+/** State of a job at `revision`. */
+export interface JobInfo extends SubmittedFields {
+  readonly id: string;
+  readonly namespace: string;
+  readonly state: JobState;
+  readonly payloadBlob: BlobInfo | undefined;
   /** Id of the schedule that submitted the job; '' if there is none. */
   readonly scheduleId: string;
   /** Time for which the schedule submitted the job, without jitter. */
@@ -226,9 +232,7 @@ export interface JobInfo {
   readonly foreground: boolean;
   /** Policy in force, with all defaults filled in. */
   readonly retry: RetryPolicy;
-  readonly runTimeoutMs: number | undefined;
   readonly startDeadline: Date | undefined;
-  readonly resultRetentionMs: number | undefined;
   /** Number of the running or last attempt; 0 before the first. Released attempts do not count. */
   readonly attempt: number;
   /** The most recent attempts, oldest first. Released attempts are not listed. */

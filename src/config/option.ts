@@ -1,3 +1,5 @@
+import { parseMs, showMs } from '../base/durations.js';
+
 /** Types of options, with their parsers. A value is text from a flag, the environment or YAML. */
 
 export type Section =
@@ -198,32 +200,6 @@ export function bytes(fallback: number, o: Common & Range): Option<number> {
     },
     show: showBytes,
   };
-}
-
-const TIME_UNITS: readonly (readonly [string, number])[] = [
-  ['ms', 1],
-  ['s', 1_000],
-  ['m', 60_000],
-  ['h', 3_600_000],
-  ['d', 86_400_000],
-];
-
-/**
- * Parses a plain number of milliseconds, or a number with ms, s, m, min, h or d. Returns milliseconds; undefined for other text.
- */
-export function parseMs(value: string): number | undefined {
-  const match = /^(\d{1,15})\s*(ms|s|min|m|h|d)?$/.exec(value);
-  if (match === null) return undefined;
-  const name = match[2] === 'min' ? 'm' : match[2];
-  const unit = TIME_UNITS.find(([u]) => u === name);
-  return Number(match[1]) * (unit?.[1] ?? 1);
-}
-
-export function showMs(value: number): string {
-  for (const [unit, size] of [...TIME_UNITS].reverse()) {
-    if (value >= size && value % size === 0) return `${value / size}${unit}`;
-  }
-  return `${value}ms`;
 }
 
 export function ms(fallback: number, o: Common & Range): Option<number> {

@@ -1,5 +1,5 @@
 /** Numbers, durations and times as the pages show them. Times are in the browser's time zone, with 24 hours. */
-import { whole } from '../live/phrases.js';
+import { counted, whole } from '../live/phrases.js';
 
 const SMALL = new Intl.NumberFormat('en-US', { maximumSignificantDigits: 2 });
 const DAY = new Intl.DateTimeFormat('en-GB', { day: 'numeric', month: 'short' });
@@ -10,11 +10,6 @@ export const NONE = '–';
 /** Formats a count or a rate. Values below 10 keep two digits, so that a low rate does not look like none. */
 export function number(value: number): string {
   return value < 10 ? SMALL.format(value) : whole(value);
-}
-
-/** Returns "1 job" or "1,200 jobs". */
-export function counted(count: number, singular: string, plural = `${singular}s`): string {
-  return `${number(count)} ${count === 1 ? singular : plural}`;
 }
 
 /** The space before the unit does not break. */
@@ -48,10 +43,6 @@ export function moment(ms: number, precision?: Precision): string {
   if (date.toDateString() === today.toDateString()) return timeOfDay(ms, precision);
   const year = date.getFullYear() === today.getFullYear() ? '' : ` ${date.getFullYear()}`;
   return `${DAY.format(date)}${year}, ${timeOfDay(ms, precision)}`;
-}
-
-export function capitalized(text: string): string {
-  return text.charAt(0).toUpperCase() + text.slice(1);
 }
 
 /** Returns the random end of an id. Ids of the same time begin with the same characters. */

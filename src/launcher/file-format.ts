@@ -1,6 +1,6 @@
 /** The keys of the agent's file, with the form of their values. */
+import { parseMs } from '../base/durations.js';
 import { endpointList } from '../client/addresses.js';
-import { parseMs } from '../config/option.js';
 import type { ExitRule } from './messages.js';
 import { patternOf } from './parameters.js';
 import { listOf, mapOf, type Shape, scalar, section, shortOrLong, type ValueOf } from './shapes.js';

@@ -1,3 +1,6 @@
+import type { Exhaustive } from '../base/fields.js';
+import type { Job, JobContext } from '../worker/job.js';
+
 /** What a command learns about its job. It contains no payload. */
 export interface JobFacts {
   readonly id: string;
@@ -13,11 +16,14 @@ export interface JobFacts {
   readonly metadata: Readonly<Record<string, string>>;
 }
 
-interface AssignedJob extends Pick<JobFacts, 'id' | 'function' | 'namespace' | 'key' | 'metadata'> {
-  readonly nominalAt: Date | undefined;
-}
+/** Members of a job that give access to its payload, and fields that a command does not get. */
+type Payload = 'payload' | 'payloadSize' | 'stream' | 'needsFetch' | 'fetch' | 'text' | 'json' | 'value';
+type LeftOut = 'contentType' | 'priority' | 'uniqueKey' | 'scheduleId' | 'traceparent' | 'createdAt';
 
-export function jobFacts(job: AssignedJob, lease: { attempt: number; leaseToken: number }): JobFacts {
+export function jobFacts(
+  job: Exhaustive<Job, keyof JobFacts, Payload | LeftOut>,
+  lease: JobContext,
+): JobFacts {
   return {
     id: job.id,
     function: job.function,

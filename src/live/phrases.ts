@@ -1,3 +1,4 @@
+import { longestUnit } from '../base/durations.js';
 import type { FunctionName } from './view-types.js';
 
 /** A whole number with commas between the thousands. */
@@ -20,23 +21,20 @@ export function rounded(value: number): number {
   return Math.round(value * scale) / scale;
 }
 
-const UNITS = [
-  ['days', 86_400_000],
-  ['h', 3_600_000],
-  ['min', 60_000],
-  ['s', 1_000],
-] as const;
-
 /** An approximate duration, in the largest unit of which it has at least two. */
 export function roughly(ms: number): string {
   if (ms < 1) return 'less than 1 ms';
-  const [unit, size] = UNITS.find(([, size]) => ms >= 2 * size) ?? ['ms', 1];
+  const [unit, size] = longestUnit((size) => ms >= 2 * size, { d: 'days', m: 'min' });
   return `${whole(ms / size)} ${unit}`;
 }
 
 /** Cuts a text to at most `length` characters, without splitting a surrogate pair. */
 export function cut(text: string, length: number): string {
   return text.length <= length ? text : `${text.slice(0, length - 1).replace(/[\ud800-\udbff]$/, '')}…`;
+}
+
+export function capitalized(text: string): string {
+  return text.charAt(0).toUpperCase() + text.slice(1);
 }
 
 export function labelOf(name: FunctionName): string {

@@ -1,4 +1,5 @@
 import { ByteReader, type ByteWriter, MalformedBytesError } from '../base/bytes.js';
+import type { Exhaustive } from '../base/fields.js';
 import type { JobSpec } from './types.js';
 
 /*
@@ -45,8 +46,22 @@ function shortType(body: Uint8Array): string | null {
   return type;
 }
 
+/** Fields of a submission that the state machine uses itself. They are stored in the job's record, not in its body. */
+type InRecord = 'id' | 'function' | 'payloadBlob' | 'priority' | 'uniqueKey' | 'key' | 'foreground' | 'waits';
+type Timing =
+  | 'runAtWall'
+  | 'delayMs'
+  | 'retry'
+  | 'seed'
+  | 'runTimeoutMs'
+  | 'startDeadlineWall'
+  | 'retentionMs';
+
 /** Appends the body of a submission, without a length prefix. */
-export function writeSubmission(writer: ByteWriter, spec: JobSpec): void {
+export function writeSubmission(
+  writer: ByteWriter,
+  spec: Exhaustive<JobSpec, keyof Submission, InRecord | Timing>,
+): void {
   const start = writer.length;
   const isTypeAlone = spec.traceparent === '' && spec.metadata.length === 0;
   const head = isTypeAlone ? shortHead(spec.contentType) : null;

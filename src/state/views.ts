@@ -1,3 +1,5 @@
+import type { Complete, Exhaustive } from '../base/fields.js';
+import type { Submission } from './bodies.js';
 import { readResult, readSubmission } from './bodies.js';
 import { ALIAS, Dedupe } from './dedupe.js';
 import { heldOfJob } from './flow/views.js';
@@ -31,7 +33,7 @@ import { ulidOf } from './ulid-words.js';
 const NO_BYTES = new Uint8Array(0);
 const NO_PROGRESS: JobView['progress'] = { numerator: 0, denominator: 0, message: '' };
 
-export function jobView(state: State, seq: number): JobView | null {
+export function jobView(state: State, seq: number): Complete<JobView> | null {
   const assigned = assignedJob(state, seq);
   if (assigned === null) return null;
   const job = recordOf(state, seq);
@@ -90,13 +92,15 @@ export function jobView(state: State, seq: number): JobView | null {
 }
 
 /** The part of `jobView` that the worker of a job receives. Null if the job's record is gone. */
-export function assignedJob(state: State, seq: number): AssignedJob | null {
+export function assignedJob(state: State, seq: number): Complete<AssignedJob> | null {
   const job = findRecord(state, seq);
   if (job === null) return null;
   const { fn, extras } = job;
   const scheduleId = job.cohort?.scheduleId;
   const payload = job.body(PAYLOAD);
-  const submission = readSubmission(payload === 0 ? NO_BYTES : state.payloads.get(payload));
+  const submission: Exhaustive<Submission, keyof AssignedJob> = readSubmission(
+    payload === 0 ? NO_BYTES : state.payloads.get(payload),
+  );
   return {
     seq,
     id: ulidOf((word) => job.idWord(word)),

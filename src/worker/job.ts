@@ -1,4 +1,5 @@
 import type { Assignment } from '../../proto/gen/gearmesh/v1/worker.js';
+import type { Exhaustive } from '../base/fields.js';
 import { fromPriority, fromTimestamp } from '../client/convert.js';
 import { collect } from '../client/download.js';
 import { tooLargeForMemory } from '../client/large.js';
@@ -41,7 +42,10 @@ export class Job {
   #payload: Uint8Array | null;
 
   /** Created by the worker. */
-  constructor(assignment: Assignment, host: PayloadHost) {
+  constructor(
+    assignment: Exhaustive<Assignment, keyof Job | keyof JobContext, 'jobId' | 'payloadBlob'>,
+    host: PayloadHost,
+  ) {
     const { payload, payloadBlob } = assignment;
     this.#host = host;
     this.#payload = payloadBlob === undefined ? payload : null;

@@ -103,7 +103,7 @@ describe('the WebSocket of the dashboard', () => {
       await page.view({ view: 'function', namespace, function: 'sync' }, ({ held }) => held === 2),
     ).toMatchObject({ limits: ['1 start/h per key'], keys: { rows: [{ key: 'acme', waiting: 2 }] } });
     expect((await page.view({ view: 'job', job })).why.join(' ')).toMatch(
-      /^The key is at its limit of 1 start\/h .* 1 job is ahead/,
+      /^The key "acme" has reached its rate limit of 1 start per 1h; the next job can start in \d+ min\. .* number 2 in the line/,
     );
     await page.view({ view: 'jobs', key: 'acme', state: 'queued' }, ({ total }) => total === 2);
   });

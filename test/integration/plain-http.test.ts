@@ -1,4 +1,5 @@
 /** Goal: the plain HTTP API of a real node with access control, beyond the examples of docs/using/http.md. */
+
 import { createHash, randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import type { IncomingMessage } from 'node:http';
@@ -9,6 +10,7 @@ import { ROUTES } from '../../src/edges/http/v1/routes.js';
 import { answerOf, PlainHttp } from '../support/plain-http.js';
 import { type RealNode, until } from '../support/real-cluster.js';
 import { SecureCluster } from '../support/secure-cluster.js';
+import { gearmesh } from '../unit/cli/context.js';
 
 const WAIT_MS = 30_000;
 const MIB = 1 << 20;
@@ -42,6 +44,67 @@ afterAll(async () => {
   agent.destroy();
   await client?.close();
   await secure?.remove();
+});
+
+describe('the JSON of a job', () => {
+  /** Returns the JSON of the HTTP API, after comparing it with that of the command line. */
+  async function jsonOf(id: string): Promise<object> {
+    const environment = {
+      GEARMESH_ENDPOINT: secure.cluster.endpoints.join(),
+      GEARMESH_TOKEN: secure.adminToken,
+      GEARMESH_TLS_CA: secure.ca.certFile,
+    };
+    const { out, err } = await gearmesh(['jobs', 'get', id, '--json'], { environment });
+    const { json } = await http.call(`GET jobs/${id}`);
+    expect({ ...json, payload: 'x', result: '' }, err).toEqual(JSON.parse(out));
+    expect(json).not.toHaveProperty('payload');
+    return json;
+  }
+
+  it('is that of the command line without payload and result, in each state', async () => {
+    const traceparent = `00-${'a'.repeat(32)}-${'b'.repeat(16)}-01`;
+    const startDeadline = new Date('2091-01-01');
+    const retry = {
+      maxAttempts: 1,
+      initialBackoffMs: 1_500,
+      maxBackoffMs: 9_000,
+      multiplier: 3,
+      jitter: 0.5,
+    };
+    const options = {
+      key: 'k',
+      traceparent,
+      startDeadline,
+      retry,
+      runTimeoutMs: 600_000,
+      resultRetentionMs: 900_000,
+    };
+    await client.queues.limit('json', { perKey: { running: 1 } });
+    const first = (await client.submit('json', 'x', options)).jobId;
+    const second = (await client.submit('json', 'x', options)).jobId;
+    const lease = Number((await http.call('POST lease?function=json&for=10m')).headers['gearmesh-lease']);
+    expect(await jsonOf(first)).toMatchObject({
+      state: 'running',
+      max_attempts: 1,
+      retry: { initial_backoff_ms: 1_500, max_backoff_ms: 9_000, multiplier: 3, jitter: 0.5 },
+      foreground: false,
+      run_timeout_ms: 600_000,
+      start_deadline: startDeadline.toISOString(),
+      result_retention_ms: 900_000,
+      lease_token: lease,
+      traceparent,
+      data_count: 0,
+      gearman_handle: expect.stringMatching(/^H:/),
+      place: null,
+    });
+    expect(await jsonOf(second)).toMatchObject({
+      held: { reason: 'key-running', used: 1, max: 1, per_ms: 0, until: null, blocked_by: '' },
+      place: { ahead: 0, exact: true, other_keys: 0 },
+    });
+    await http.call(`POST jobs/${first}/fail?lease=${lease}&code=E`, 'why');
+    const error = { code: 'E', message: 'why' };
+    expect(await jsonOf(first)).toMatchObject({ state: 'failed', error, attempts: [{ number: 1, error }] });
+  });
 });
 
 describe('options', () => {

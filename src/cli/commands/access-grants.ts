@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { Argument } from 'commander';
 import type { Withdrawal } from '../../client/index.js';
+import { grantJson, withdrawalJson } from '../../client/json-shapes.js';
 import { ROLES, type Role } from '../../state/access/types.js';
 import {
   addScopeFlags,
@@ -14,7 +15,6 @@ import { CliError } from '../cli-error.js';
 import { addClusterFlags, type ClusterFlags, withClient } from '../cluster-client.js';
 import { type CliCommand, command } from '../command.js';
 import { type CliContext, print, printJson } from '../context.js';
-import { grantJson, withdrawalJson } from '../json-shapes.js';
 
 const GRANT_NOTES = `The roles permit the following for the functions that the patterns match:
 

@@ -1,5 +1,6 @@
 import { Option } from 'commander';
 import type { Client, GearmeshError, Grant, GrantInfo, IssuedToken, TokenInfo } from '../../client/index.js';
+import { grantJson, tokenJson, withdrawalJson } from '../../client/json-shapes.js';
 import { tokenNameProblem } from '../../state/access/names.js';
 import { ROLES, type Role } from '../../state/access/types.js';
 import {
@@ -14,7 +15,6 @@ import { CliError } from '../cli-error.js';
 import { addClusterFlags, type ClusterFlags, cliError, withClient } from '../cluster-client.js';
 import { type CliCommand, command } from '../command.js';
 import { type CliContext, print, printJson, printNotice, textTable } from '../context.js';
-import { grantJson, tokenJson, withdrawalJson } from '../json-shapes.js';
 import { printable } from '../printable.js';
 import { timeText } from '../terminal.js';
 import { duration, durationWithUnit, lifetime } from '../values.js';

@@ -1,11 +1,11 @@
 import type { Client, ClusterInfo, NodeCondition, RecoveryInfo } from '../../client/index.js';
+import { clusterJson, recoveryJson } from '../../client/json-shapes.js';
 import { addClusterFlags, type ClusterFlags, withClient } from '../cluster-client.js';
 import type { CliCommand } from '../command.js';
 import { command } from '../command.js';
 import type { CliContext } from '../context.js';
 import { print, printJson, printNotice, table } from '../context.js';
 import { credentialFlagsText } from '../credentials.js';
-import { clusterJson, recoveryJson } from '../json-shapes.js';
 import { settingsCommand } from './settings.js';
 import { canRestartCommand, upgradeCommand } from './upgrade.js';
 

@@ -1,4 +1,5 @@
 import type { GearmeshError, QueueInfo } from '../../client/index.js';
+import { heldJson, placeJson } from '../../client/json-shapes.js';
 import { addClusterFlags, type ClusterFlags, withClient } from '../cluster-client.js';
 import { leaderlessStatus } from '../cluster-status.js';
 import type { CliCommand } from '../command.js';
@@ -6,7 +7,6 @@ import { command } from '../command.js';
 import type { CliContext } from '../context.js';
 import { print, printJson } from '../context.js';
 import { explainJob, type Reason } from '../explain.js';
-import { heldJson, placeJson } from '../json-shapes.js';
 import { printable } from '../printable.js';
 import { isTerminal, timeText } from '../terminal.js';
 

@@ -1,4 +1,5 @@
 import type { GearmeshError, JobInfo } from '../../client/index.js';
+import { jobJson } from '../../client/json-shapes.js';
 import { JOB_STATES } from '../../state/types.js';
 import { CliError } from '../cli-error.js';
 import { addClusterFlags, type ClusterFlags, withClient } from '../cluster-client.js';
@@ -7,7 +8,6 @@ import { command } from '../command.js';
 import type { CliContext } from '../context.js';
 import { fieldsText, print, printChunks, printJson, printNotice, table } from '../context.js';
 import { followJob, waitLimitOf } from '../follow-job.js';
-import { jobJson } from '../json-shapes.js';
 import { printable } from '../printable.js';
 import { stateText, timeText } from '../terminal.js';
 import { nonEmpty, oneOf, someOf, wholeNumber } from '../values.js';
@@ -133,7 +133,7 @@ function getCommand(context: CliContext): CliCommand {
         }
         const job = await client.get(id, { view: 'full', signal: context.signal });
         if (flags.json) printJson(context, jobJson(job, true));
-        else print(context, fieldsText(jobJson(job, true)));
+        else print(context, fieldsText({ ...jobJson(job, true), place: null }));
       }),
     );
 }

@@ -1,9 +1,9 @@
 import { Option } from 'commander';
 import type { KeyInfo, Limit, ListKeysOptions, QueueInfo } from '../../client/index.js';
+import { flowJson, keyJson } from '../../client/json-shapes.js';
 import { addClusterFlags, type ClusterFlags, withClient } from '../cluster-client.js';
 import { type CliCommand, command } from '../command.js';
 import { type CliContext, fieldsText, print, printJson, printNotice, table } from '../context.js';
-import { flowJson, keyJson } from '../json-shapes.js';
 import { HELD_BY, limitText } from '../limit-text.js';
 import { printable } from '../printable.js';
 import { timeText } from '../terminal.js';

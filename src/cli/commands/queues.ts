@@ -1,11 +1,11 @@
 import type { JobState, QueueInfo } from '../../client/index.js';
+import { queueJson } from '../../client/json-shapes.js';
 import { JOB_STATES } from '../../state/types.js';
 import { addClusterFlags, type ClusterFlags, withClient } from '../cluster-client.js';
 import type { CliCommand } from '../command.js';
 import { command } from '../command.js';
 import type { CliContext } from '../context.js';
 import { print, printJson, table } from '../context.js';
-import { queueJson } from '../json-shapes.js';
 import { counted } from '../plural.js';
 import { timeText } from '../terminal.js';
 import { someOf } from '../values.js';

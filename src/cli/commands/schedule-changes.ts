@@ -1,10 +1,11 @@
+import type { GivenTime } from '../../base/date-time.js';
 import type { Client, GearmeshError, ScheduleTime } from '../../client/index.js';
 import { CliError } from '../cli-error.js';
 import { addClusterFlags, type ClusterFlags, withClient } from '../cluster-client.js';
 import { type CliCommand, command } from '../command.js';
 import { type CliContext, print, printJson, printNotice, table } from '../context.js';
 import { addJobFlags, type JobFlags, optionsOfJobFlags } from '../job-flags.js';
-import { type GivenTime, givenTime, momentOf } from '../local-time.js';
+import { givenTime, momentOf } from '../local-time.js';
 import { counted } from '../plural.js';
 import { readWholePayload } from '../read-payload.js';
 import {

@@ -1,11 +1,11 @@
+import { showMs } from '../../base/durations.js';
 import type { ScheduleInfo } from '../../client/index.js';
-import { showMs } from '../../config/index.js';
+import { scheduleJson } from '../../client/json-shapes.js';
 import { addClusterFlags, type ClusterFlags, withClient } from '../cluster-client.js';
 import type { CliCommand } from '../command.js';
 import { command } from '../command.js';
 import type { CliContext } from '../context.js';
 import { fieldsText, print, printJson, printNotice, table } from '../context.js';
-import { scheduleJson } from '../json-shapes.js';
 import { printable } from '../printable.js';
 import { wholeNumber } from '../values.js';
 import { scheduleChangeCommands } from './schedule-changes.js';

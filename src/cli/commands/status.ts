@@ -1,11 +1,11 @@
 import { delay } from '../../client/backoff.js';
 import type { Client } from '../../client/index.js';
+import { clusterJson, queueJson } from '../../client/json-shapes.js';
 import { addClusterFlags, type ClusterFlags, withClient } from '../cluster-client.js';
 import type { CliCommand } from '../command.js';
 import { command } from '../command.js';
 import type { CliContext } from '../context.js';
 import { print } from '../context.js';
-import { clusterJson, queueJson } from '../json-shapes.js';
 import { CLEAR, isTerminal } from '../terminal.js';
 import { duration } from '../values.js';
 import { clusterText } from './cluster.js';

@@ -8,8 +8,9 @@ import type { CliContext } from '../context.js';
 import { print, printJson, printNotice } from '../context.js';
 import { followJob, waitLimitOf, warnWithoutWorker } from '../follow-job.js';
 import { addJobFlags, type JobFlags, optionsOfJobFlags } from '../job-flags.js';
+import { dateTime } from '../local-time.js';
 import { readPayload, waitForInput } from '../read-payload.js';
-import { dateTime, duration } from '../values.js';
+import { duration } from '../values.js';
 
 interface SubmitFlags extends ClusterFlags, JobFlags {
   readonly wait?: boolean;

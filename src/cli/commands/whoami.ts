@@ -1,10 +1,10 @@
 import type { CallerInfo } from '../../client/index.js';
+import { callerJson } from '../../client/json-shapes.js';
 import { ADMIN } from '../../state/access/types.js';
 import { grantTable } from '../access/grants.js';
 import { addClusterFlags, type ClusterFlags, withClient } from '../cluster-client.js';
 import { type CliCommand, command } from '../command.js';
 import { type CliContext, fieldsText, print, printJson } from '../context.js';
-import { callerJson } from '../json-shapes.js';
 import { printable } from '../printable.js';
 import { timeText } from '../terminal.js';
 

@@ -1,3 +1,4 @@
+import { isoTime } from '../../base/date-time.js';
 import type { Figures, FunctionSort, Views } from '../../live/view-types.js';
 
 /** The views of the dashboard that `gearmesh top` shows. */
@@ -28,13 +29,13 @@ export function boardJson({ status, overview, functions, cluster, node }: Board)
     summary: status.problems[0]?.text ?? status.healthy,
     cluster,
     node,
-    at: iso(status.now),
+    at: isoTime(status.now),
     problem_count: status.problemCount,
     problems: status.problems.map(({ kind, severity, text, since, target }) => ({
       kind,
       severity,
       text,
-      since: iso(since),
+      since: isoTime(since),
       namespace: target?.namespace ?? null,
       function: target?.function ?? null,
     })),
@@ -60,13 +61,9 @@ function figuresJson(figures: Figures): object {
     held: figures.held,
     scheduled: figures.scheduled,
     running: figures.running,
-    oldest_waiting_since: iso(figures.oldestAt),
+    oldest_waiting_since: isoTime(figures.oldestAt),
     accepted_per_second: figures.acceptedPerSecond,
     succeeded_per_second: figures.succeededPerSecond,
     failed_per_minute: figures.failedPerMinute,
   };
-}
-
-function iso(ms: number): string | null {
-  return ms === 0 ? null : new Date(ms).toISOString();
 }

@@ -1,5 +1,5 @@
 /** All actions: the request, the confirmation, and the command that does the same. */
-import { labelOf } from '../../live/phrases.js';
+import { counted, labelOf } from '../../live/phrases.js';
 import type { Ask } from '../../live/protocol.js';
 import type {
   FunctionAction,
@@ -11,7 +11,7 @@ import type {
   ScheduleRow,
 } from '../../live/view-types.js';
 import type { Command } from '../command.js';
-import { counted, shortId } from '../format.js';
+import { shortId } from '../format.js';
 import { functionHref, jobHref, listHref } from '../links.js';
 import { href } from '../route.js';
 

@@ -1,7 +1,7 @@
 import type { VNode } from 'preact';
+import { capitalized } from '../../live/phrases.js';
 import type { Done, Failure } from '../../live/protocol.js';
 import { connection } from '../connection.js';
-import { capitalized } from '../format.js';
 import { jobHref } from '../links.js';
 import { CommandLine } from '../parts/copy.js';
 import { Icon } from '../parts/icon.js';

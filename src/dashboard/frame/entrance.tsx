@@ -1,8 +1,8 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
+import { capitalized } from '../../live/phrases.js';
 import { LIMITS } from '../../live/protocol.js';
 import { connection, type Link } from '../connection.js';
-import { capitalized } from '../format.js';
 import { ShellLine } from '../parts/copy.js';
 import { Card, Heading } from '../parts/layout.js';
 

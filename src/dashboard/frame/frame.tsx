@@ -1,10 +1,11 @@
 import type { VNode } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
+import { capitalized } from '../../live/phrases.js';
 import type { Status } from '../../live/view-types.js';
 import { ActionDialog } from '../actions/buttons.js';
 import { Outcomes } from '../actions/outcomes.js';
 import { connection, type Link } from '../connection.js';
-import { capitalized, number } from '../format.js';
+import { number } from '../format.js';
 import { ClusterPage } from '../pages/cluster.js';
 import { FunctionPage } from '../pages/function.js';
 import { FunctionsPage } from '../pages/functions.js';

@@ -1,8 +1,9 @@
 import type { VNode } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
+import { capitalized } from '../../live/phrases.js';
 import type { Status } from '../../live/view-types.js';
 import { connection, type Link } from '../connection.js';
-import { capitalized, moment } from '../format.js';
+import { moment } from '../format.js';
 import { Icon } from '../parts/icon.js';
 import { age, useWelcome } from '../view.js';
 

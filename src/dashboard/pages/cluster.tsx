@@ -1,9 +1,10 @@
 import type { VNode } from 'preact';
+import { capitalized, counted } from '../../live/phrases.js';
 import type { ClusterDetail, NodeRow, Problem } from '../../live/view-types.js';
 import { ActionButtons } from '../actions/buttons.js';
 import { nodeActions } from '../actions/catalog.js';
 import { connection } from '../connection.js';
-import { bytes, capitalized, counted, NONE, number } from '../format.js';
+import { bytes, NONE, number } from '../format.js';
 import { CommandLine } from '../parts/copy.js';
 import { Card, Count, Facts, Heading, Meter, State, Time, Verdict } from '../parts/layout.js';
 import { Unavailable } from '../parts/lists.js';

@@ -1,9 +1,9 @@
 import type { VNode } from 'preact';
-import { labelOf } from '../../live/phrases.js';
+import { capitalized, counted, labelOf } from '../../live/phrases.js';
 import type { FunctionDetail, FunctionName } from '../../live/view-types.js';
 import { ActionButtons } from '../actions/buttons.js';
 import { functionActions } from '../actions/catalog.js';
-import { capitalized, counted, NONE, number } from '../format.js';
+import { NONE, number } from '../format.js';
 import { listHref } from '../links.js';
 import { CommandLine } from '../parts/copy.js';
 import { BacklogChart, RateChart } from '../parts/history.js';

@@ -1,7 +1,7 @@
 import type { VNode } from 'preact';
-import { labelOf } from '../../live/phrases.js';
+import { capitalized, counted, labelOf } from '../../live/phrases.js';
 import { type Figures, FUNCTION_SORTS, type FunctionRow } from '../../live/view-types.js';
-import { capitalized, counted, number } from '../format.js';
+import { number } from '../format.js';
 import { functionHref } from '../links.js';
 import { Spark } from '../parts/chart.js';
 import { FirstSteps } from '../parts/first-steps.js';

@@ -1,9 +1,10 @@
 import type { VNode } from 'preact';
 import { useEffect, useMemo, useState } from 'preact/hooks';
+import { capitalized } from '../../live/phrases.js';
 import { LIMITS } from '../../live/protocol.js';
 import type { JobDetail } from '../../live/view-types.js';
 import { connection } from '../connection.js';
-import { bytes, capitalized } from '../format.js';
+import { bytes } from '../format.js';
 import { CommandLine, CopyButton } from '../parts/copy.js';
 import { Card } from '../parts/layout.js';
 import { useWelcome } from '../view.js';

@@ -1,9 +1,9 @@
 import type { ComponentChildren, VNode } from 'preact';
-import { cut, labelOf } from '../../live/phrases.js';
-import type { ErrorText, JobDetail } from '../../live/view-types.js';
+import { capitalized, counted, cut, labelOf } from '../../live/phrases.js';
+import type { ErrorText, JobDetail, JobRow } from '../../live/view-types.js';
 import { ActionButtons } from '../actions/buttons.js';
 import { jobActions } from '../actions/catalog.js';
-import { capitalized, counted, duration, moment, number, shortId } from '../format.js';
+import { duration, moment, number, shortId } from '../format.js';
 import { functionHref, listHref } from '../links.js';
 import { CopyButton } from '../parts/copy.js';
 import { Icon, type IconName, type Tone } from '../parts/icon.js';
@@ -86,8 +86,33 @@ function sentencesOf(job: JobDetail): readonly string[] {
   }
 }
 
+/** Fields that other parts of the page show. */
+type Elsewhere =
+  | keyof JobRow
+  | 'why'
+  | 'attempts'
+  | 'progress'
+  | 'metadata'
+  | 'payload'
+  | 'result'
+  | `cancel${string}`;
+
 function Details({ of: job }: { of: JobDetail }): VNode {
   const time = (at: number): VNode | null => (at > 0 ? <Time at={at} /> : null);
+  const facts: Record<
+    Exclude<keyof JobDetail, Elsewhere> | 'function' | 'key' | 'attempt' | 'dueAt',
+    [string, ComponentChildren]
+  > = {
+    function: ['Function', <a href={functionHref(job)}>{labelOf(job)}</a>],
+    key: ['Key', job.key !== '' && <a href={listHref('jobs', job, { key: job.key })}>{job.key}</a>],
+    uniqueKey: ['Unique key', job.uniqueKey || null],
+    priority: ['Priority', capitalized(job.priority)],
+    attempt: ['Attempts', attemptsOf(job)],
+    nominalAt: ['Scheduled for', time(job.nominalAt)],
+    startDeadlineAt: ['Must start before', time(job.startDeadlineAt)],
+    dueAt: ['Times out at', job.state === 'running' && time(job.dueAt)],
+    traceparent: ['Trace', job.traceparent !== '' && <code>{job.traceparent}</code>],
+  };
   return (
     <Card
       title="Details"
@@ -98,19 +123,7 @@ function Details({ of: job }: { of: JobDetail }): VNode {
         </span>
       }
     >
-      <Facts
-        of={Object.entries({
-          Function: <a href={functionHref(job)}>{labelOf(job)}</a>,
-          Key: job.key !== '' && <a href={listHref('jobs', job, { key: job.key })}>{job.key}</a>,
-          'Unique key': job.uniqueKey || null,
-          Priority: capitalized(job.priority),
-          Attempts: attemptsOf(job),
-          'Scheduled for': time(job.nominalAt),
-          'Must start before': time(job.startDeadlineAt),
-          'Times out at': job.state === 'running' && time(job.dueAt),
-          Trace: job.traceparent !== '' && <code>{job.traceparent}</code>,
-        })}
-      />
+      <Facts of={Object.values(facts)} />
     </Card>
   );
 }

@@ -1,10 +1,10 @@
 import type { VNode } from 'preact';
-import { labelOf } from '../../live/phrases.js';
+import { capitalized, counted, labelOf } from '../../live/phrases.js';
 import type { JobList, JobRow, JobStateName } from '../../live/view-types.js';
 import { ActionButtons } from '../actions/buttons.js';
 import { jobActions } from '../actions/catalog.js';
 import { connection } from '../connection.js';
-import { capitalized, counted, duration, moment, NONE, number, shortId } from '../format.js';
+import { duration, moment, NONE, number, shortId } from '../format.js';
 import { jobHref } from '../links.js';
 import { FirstSteps } from '../parts/first-steps.js';
 import { JOB_STATES, JobState } from '../parts/job-state.js';

@@ -1,7 +1,8 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
+import { counted } from '../../live/phrases.js';
 import type { Overview, Range, Status } from '../../live/view-types.js';
-import { counted, duration, NONE, number } from '../format.js';
+import { duration, NONE, number } from '../format.js';
 import { FirstSteps, needsFirstSteps } from '../parts/first-steps.js';
 import { BacklogChart, RateChart, StartChart } from '../parts/history.js';
 import { Card, Figure, Onward, useTitle, Verdict } from '../parts/layout.js';

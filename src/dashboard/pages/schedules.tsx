@@ -1,10 +1,10 @@
 import type { VNode } from 'preact';
-import { labelOf } from '../../live/phrases.js';
+import { counted, labelOf } from '../../live/phrases.js';
 import type { ScheduleRow } from '../../live/view-types.js';
 import { ActionButtons } from '../actions/buttons.js';
 import { scheduleActions } from '../actions/catalog.js';
 import { connection } from '../connection.js';
-import { counted, duration, number, shortId } from '../format.js';
+import { duration, number, shortId } from '../format.js';
 import { jobHref, listHref } from '../links.js';
 import { CommandLine } from '../parts/copy.js';
 import { JobState } from '../parts/job-state.js';

@@ -1,6 +1,7 @@
 import type { VNode } from 'preact';
+import { counted } from '../../live/phrases.js';
 import type { WorkerRow } from '../../live/view-types.js';
-import { counted, number } from '../format.js';
+import { number } from '../format.js';
 import { jobHref } from '../links.js';
 import { FirstSteps } from '../parts/first-steps.js';
 import { Heading, Meter, State } from '../parts/layout.js';

@@ -1,9 +1,11 @@
 /** Filters and paging of lists. Their state is in the URL, so that a link shows the same rows. */
+
 import type { VNode } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
+import { capitalized } from '../../live/phrases.js';
 import { LIMITS } from '../../live/protocol.js';
 import type { ListQuery } from '../../live/view-types.js';
-import { capitalized, number } from '../format.js';
+import { number } from '../format.js';
 import { href, type Params, route, setParams } from '../route.js';
 import type { View } from '../view.js';
 import { Icon } from './icon.js';

@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto';
 import { type CalendarFields, parseCalendar } from '../../base/calendar.js';
+import type { Complete } from '../../base/fields.js';
 import {
   type BlobRef,
   ENDLESS_RETRY,
@@ -78,7 +79,7 @@ export function jobSpec(
   { priority, foreground, extra }: SubmitKind,
   args: readonly Buffer[],
   blob: BlobRef | null,
-): JobSpec | WireError {
+): Complete<JobSpec, 'key'> | WireError {
   const [name, unique, third, fourth] = args as [Buffer, Buffer, Buffer, Buffer];
   const payload = blob === null ? args.at(-1)! : NOTHING;
   const settings = deps.api.settings();

@@ -8,24 +8,29 @@ import {
   JobState as ProtoState,
   JobView as ViewKind,
 } from '../../../proto/gen/gearmesh/v1/common.js';
+import type { JobSpec as ProtoSpec } from '../../../proto/gen/gearmesh/v1/job.js';
 import { Disposition as ProtoDisposition } from '../../../proto/gen/gearmesh/v1/job.js';
 import type { Queue } from '../../../proto/gen/gearmesh/v1/queue.js';
 import {
   type Assignment as ProtoAssignment,
   LeaseLostReason as ProtoLost,
 } from '../../../proto/gen/gearmesh/v1/worker.js';
+import type { Complete, Exhaustive } from '../../base/fields.js';
 import { gearmanHandle } from '../../base/gearman-handle.js';
 import type { Assignment, PlacedJob } from '../../node/contract/interface.js';
 import type {
+  AssignedJob,
   Attempt,
   BlobRef,
   Disposition,
   JobError,
+  JobSpec,
   JobState,
   JobView,
   LeaseLostReason,
   QueueView,
   RetryPolicy,
+  ScheduleView,
 } from '../../state/types.js';
 import { toFlow, toHeld, toPlace } from './flow-convert.js';
 import { toRevision } from './revision.js';
@@ -67,7 +72,7 @@ export const LEASE_LOST_REASONS: { readonly [reason in LeaseLostReason]: ProtoLo
   deleted: ProtoLost.DELETED,
 };
 
-export function toMetadata(pairs: readonly (readonly [string, string])[]): { [key: string]: string } {
+function toMetadata(pairs: readonly (readonly [string, string])[]): { [key: string]: string } {
   const map: { [key: string]: string } = {};
   for (const [key, value] of pairs) {
     // Assigning to __proto__ would change the prototype instead of adding a key.
@@ -109,7 +114,15 @@ export function toRetry(retry: RetryPolicy): ProtoRetry {
   };
 }
 
-export function toJob(job: PlacedJob, view: ViewKind, cluster: string): Job {
+/** Fields of a job that only the server uses, and fields that `Job` has in another form. */
+type Internal = 'createdUs' | 'startedUs' | 'session' | 'waiters';
+type Reshaped = 'seq' | 'token' | 'maxAttempts' | 'retentionMs';
+
+export function toJob(
+  job: Exhaustive<PlacedJob, keyof Job, Internal | Reshaped>,
+  view: ViewKind,
+  cluster: string,
+): Complete<Job> {
   const full = view === ViewKind.FULL;
   const p = job.progress;
   return {
@@ -159,13 +172,52 @@ export function toJob(job: PlacedJob, view: ViewKind, cluster: string): Job {
   };
 }
 
+/** Fields of a submission that the jobs of a schedule do not share. */
+type PerJob =
+  | 'id'
+  | 'payloadBlob'
+  | 'runAtWall'
+  | 'delayMs'
+  | 'startDeadlineWall'
+  | 'foreground'
+  | 'waits'
+  | 'seed';
+
+/** Converts the template of a schedule's jobs, as it is requested or stored. */
+export function toTemplate(
+  job: Pick<ScheduleView, Exclude<keyof JobSpec, PerJob>> | JobSpec,
+  view: ViewKind,
+): Complete<ProtoSpec> {
+  return {
+    id: '',
+    function: job.function,
+    key: job.key || undefined,
+    payload: view === ViewKind.FULL ? job.payload : NO_BYTES,
+    payloadBlob: undefined,
+    contentType: job.contentType,
+    metadata: toMetadata(job.metadata),
+    priority: PRIORITIES[job.priority],
+    runAt: undefined,
+    delay: undefined,
+    uniqueKey: job.uniqueKey,
+    retry: job.retry === null ? undefined : toRetry(job.retry),
+    runTimeout: toDurationIfSet(job.runTimeoutMs),
+    startDeadline: undefined,
+    resultRetention: job.retentionMs < 0 ? undefined : toDuration(job.retentionMs),
+    traceparent: job.traceparent,
+  };
+}
+
 export function hasProgress(job: JobView): boolean {
   const { numerator, denominator, message } = job.progress;
   return numerator !== 0 || denominator !== 0 || message !== '';
 }
 
-export function toAssignment(assignment: Assignment): ProtoAssignment {
-  const job = assignment.job;
+/** Fields of an assigned job that its worker does not need. */
+export type NotAssigned = 'seq' | 'state' | 'runTimeoutMs' | 'createdUs' | 'startedWall' | 'revision';
+
+export function toAssignment(assignment: Assignment): Complete<ProtoAssignment> {
+  const job: Exhaustive<AssignedJob, keyof ProtoAssignment, NotAssigned | 'id' | 'token'> = assignment.job;
   return {
     leaseToken: assignment.token,
     jobId: job.id,

@@ -23,8 +23,8 @@ import type { Call } from './call.js';
 import type { Deps } from './deps.js';
 import { toKey } from './flow-convert.js';
 import { KEYS_PAGE_DEFAULT, KEYS_PAGE_MAX } from './limits.js';
-import { readOptions } from './read-options.js';
-import { parsePageToken, toPageToken, toRevision } from './revision.js';
+import { checkPageToken, nextPageToken, readOptions } from './read-options.js';
+import { toRevision } from './revision.js';
 import { Checker, invalid } from './validate.js';
 
 const ORDERS: { readonly [order in KeyOrder]?: TopKeysQuery['order'] } = {
@@ -110,9 +110,7 @@ export async function listKeys(deps: Deps, request: ListKeysRequest, call: Call)
   const pageSize = checker.count('page_size', request.pageSize, 0, KEYS_PAGE_MAX) || KEYS_PAGE_DEFAULT;
   const read = readOptions(checker, request, call);
   const query = ['keys', namespace, fn, key, request.order];
-  const after = Number(parsePageToken(query, request.pageToken) ?? -1);
-  if (!Number.isSafeInteger(after) || after < 0)
-    checker.add('page_token', 'is not a next_page_token of this query');
+  const after = checkPageToken(checker, query, request.pageToken);
   checker.throwIfInvalid();
 
   const { flow } = deps.api;
@@ -123,5 +121,5 @@ export async function listKeys(deps: Deps, request: ListKeysRequest, call: Call)
   }
   const budget = deps.limits.listBudget;
   const { keys, next } = await flow.listKeys({ namespace, function: fn, pageSize, after, budget }, read);
-  return { keys: keys.map(toKey), nextPageToken: toPageToken(query, next === 0 ? '' : String(next)) };
+  return { keys: keys.map(toKey), nextPageToken: nextPageToken(query, next) };
 }

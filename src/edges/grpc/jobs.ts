@@ -27,8 +27,8 @@ import {
   TEXT_BYTES_MAX,
   UNIQUE_KEY_BYTES_MAX,
 } from './limits.js';
-import { readOptions } from './read-options.js';
-import { parsePageToken, toPageToken, toRevision } from './revision.js';
+import { checkPageToken, fillPage, nextPageToken, readOptions } from './read-options.js';
+import { toRevision } from './revision.js';
 import { submitJob, submitJobs } from './submit.js';
 import { submitStream } from './submit-stream.js';
 import { Checker } from './validate.js';
@@ -99,11 +99,7 @@ async function listJobs(deps: Deps, request: ListJobsRequest, call: Call): Promi
   ];
   // Without these filters, a token stays valid at nodes of earlier releases.
   if (key !== undefined || scheduleId !== undefined) query.push([key ?? '', scheduleId ?? '']);
-  const position = parsePageToken(query, request.pageToken);
-  const after = Number(position ?? 0);
-  if (position === null || !Number.isSafeInteger(after)) {
-    checker.add('page_token', 'is not a next_page_token of this query');
-  }
+  const after = checkPageToken(checker, query, request.pageToken);
   checker.throwIfInvalid();
 
   const page = await deps.api.listJobs(
@@ -121,19 +117,10 @@ async function listJobs(deps: Deps, request: ListJobsRequest, call: Call): Promi
     },
     read,
   );
-  const jobs: Job[] = [];
-  let next = page.next;
-  let bytes = 0;
-  for (const [i, found] of page.jobs.entries()) {
-    const job = toJob(found, view, deps.api.clusterName);
-    bytes += Job.encode(job).finish().length;
-    if (i > 0 && bytes > deps.limits.pageBytes) {
-      next = page.jobs[i - 1]!.seq;
-      break;
-    }
-    jobs.push(job);
-  }
-  return { jobs, nextPageToken: toPageToken(query, next === 0 ? '' : String(next)) };
+  const [jobs, next] = fillPage(page.jobs, page.next, deps.limits.pageBytes, Job, (job) =>
+    toJob(job, view, deps.api.clusterName),
+  );
+  return { jobs, nextPageToken: nextPageToken(query, next) };
 }
 
 function toChangeResponse(result: ChangeResult): { revision: string } {

@@ -1,7 +1,9 @@
+import { isDeepStrictEqual } from 'node:util';
+import { JobView, type RetryPolicy } from '../../../proto/gen/gearmesh/v1/common.js';
 import type { JobSpec as ProtoSpec } from '../../../proto/gen/gearmesh/v1/job.js';
 import { formatCalendar } from '../../base/calendar.js';
-import type { RetryPolicy, ScheduleSpec, ScheduleView } from '../../state/types.js';
-import { toRetry } from './convert.js';
+import type { ScheduleSpec, ScheduleView } from '../../state/types.js';
+import { toTemplate } from './convert.js';
 import { toTiming } from './schedule-timing.js';
 
 /**
@@ -9,19 +11,14 @@ import { toTiming } from './schedule-timing.js';
  * metadata and trace context, because they can describe the caller and therefore differ between requests for the same schedule.
  */
 export function changedFields(requested: ScheduleSpec, request: ProtoSpec, existing: ScheduleView): string[] {
-  const { job } = requested;
-  const fields = changedTimes(requested, existing);
-  const compare = (field: string, isSame: boolean): void => {
-    if (!isSame) fields.push(field);
+  const [wanted, stored] = [toTemplate(requested.job, JobView.FULL), toTemplate(existing, JobView.FULL)];
+  const isSame = (field: keyof ProtoSpec): boolean => {
+    if (field === 'metadata' || field === 'traceparent') return true;
+    if (field === 'payload') return Buffer.compare(wanted.payload, stored.payload) === 0;
+    if (field === 'retry') return isSameRetry(request.retry, wanted.retry, stored.retry);
+    return isDeepStrictEqual(wanted[field], stored[field]);
   };
-  compare('job.key', (job.key ?? '') === existing.key);
-  compare('job.payload', Buffer.compare(job.payload, existing.payload) === 0);
-  compare('job.content_type', job.contentType === existing.contentType);
-  compare('job.priority', job.priority === existing.priority);
-  compare('job.retry', isSameRetry(request.retry, job.retry, existing.retry));
-  compare('job.run_timeout', job.runTimeoutMs === existing.runTimeoutMs);
-  compare('job.result_retention', job.retentionMs === existing.retentionMs);
-  return fields;
+  return [...changedTimes(requested, existing), ...pathsOfChanged('job', wanted, isSame)];
 }
 
 function changedTimes({ calendar, timing }: ScheduleSpec, existing: ScheduleView): string[] {
@@ -34,25 +31,26 @@ function changedTimes({ calendar, timing }: ScheduleSpec, existing: ScheduleView
 /** Ignores the case of texts, as cron expressions and the names of time zones do. */
 function differences<Message extends object>(path: string, left: Message, right: Message): string[] {
   const text = (value: unknown): string => JSON.stringify(value ?? null).toLowerCase();
-  return (Object.keys(left) as (keyof Message & string)[])
-    .filter((key) => text(left[key]) !== text(right[key]))
-    .map((key) => `${path}.${key.replace(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`)}`);
+  return pathsOfChanged(path, left, (field) => text(left[field]) === text(right[field]));
+}
+
+function pathsOfChanged<Message extends object>(
+  path: string,
+  message: Message,
+  isSame: (field: keyof Message) => boolean,
+): string[] {
+  return (Object.keys(message) as (keyof Message & string)[])
+    .filter((field) => !isSame(field))
+    .map((field) => `${path}.${field.replace(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`)}`);
 }
 
 /**
  * Compares only the fields that the request sets. The other fields hold the defaults of the cluster, which may have changed since
  * the schedule was created.
  */
-function isSameRetry(
-  requested: ProtoSpec['retry'],
-  wanted: RetryPolicy | null,
-  existing: RetryPolicy | null,
-): boolean {
-  if (requested === undefined || wanted === null || existing === null)
-    return wanted === null && existing === null;
-  const [wantedFields, existingFields] = [toRetry(wanted), toRetry(existing)];
-  const isSame = (key: keyof typeof wantedFields): boolean =>
-    JSON.stringify(wantedFields[key]) === JSON.stringify(existingFields[key]);
+function isSameRetry(requested?: RetryPolicy, wanted?: RetryPolicy, stored?: RetryPolicy): boolean {
+  if (requested === undefined || wanted === undefined || stored === undefined) return wanted === stored;
+  const isSame = (field: keyof RetryPolicy): boolean => isDeepStrictEqual(wanted[field], stored[field]);
   return (
     (requested.maxAttempts === 0 || isSame('maxAttempts')) &&
     (requested.initialBackoff === undefined || isSame('initialBackoff')) &&

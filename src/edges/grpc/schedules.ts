@@ -1,4 +1,4 @@
-import { JobView as ViewKind } from '../../../proto/gen/gearmesh/v1/common.js';
+import type { JobView as ViewKind } from '../../../proto/gen/gearmesh/v1/common.js';
 import {
   type CreateScheduleRequest,
   type CreateScheduleResponse,
@@ -24,13 +24,13 @@ import { type Limit, limitName } from '../../state/limits.js';
 import type { JobSpec, ScheduleView } from '../../state/types.js';
 import type { Handlers } from './add-service.js';
 import type { Call } from './call.js';
-import { DISPOSITIONS, PRIORITIES, toMetadata, toRetry } from './convert.js';
+import { DISPOSITIONS, toTemplate } from './convert.js';
 import type { Deps } from './deps.js';
 import { rethrowWith } from './errors.js';
 import { checkView } from './jobs.js';
 import { SCHEDULES_PAGE_DEFAULT, SCHEDULES_PAGE_MAX } from './limits.js';
-import { namespaceOrAll, readOptions } from './read-options.js';
-import { parsePageToken, toPageToken, toRevision } from './revision.js';
+import { checkPageToken, fillPage, namespaceOrAll, nextPageToken, readOptions } from './read-options.js';
+import { toRevision } from './revision.js';
 import {
   backfillSchedule,
   previewSchedule,
@@ -41,7 +41,7 @@ import {
 import { changedFields } from './schedule-changes.js';
 import { checkTemplate, throwIfTooLarge } from './schedule-template.js';
 import { checkTiming, toTiming } from './schedule-timing.js';
-import { toDuration, toDurationIfSet, toTimestamp, toTimestampIfSet } from './time.js';
+import { toDurationIfSet, toTimestamp, toTimestampIfSet } from './time.js';
 import { Checker } from './validate.js';
 
 export const scheduleHandlers: Handlers<typeof ScheduleServiceService> = {
@@ -57,7 +57,6 @@ export const scheduleHandlers: Handlers<typeof ScheduleServiceService> = {
   previewSchedule,
 };
 
-const NO_BYTES = new Uint8Array(0);
 const FIELD_NAMES: { readonly [field in keyof CalendarFields]: string } = {
   minute: 'minute',
   hour: 'hour',
@@ -158,30 +157,17 @@ async function listSchedules(
   const pageSize =
     checker.count('page_size', request.pageSize, 0, SCHEDULES_PAGE_MAX) || SCHEDULES_PAGE_DEFAULT;
   const query = ['schedules', namespace];
-  const position = parsePageToken(query, request.pageToken);
-  const after = Number(position ?? 0);
-  if (position === null || !Number.isSafeInteger(after)) {
-    checker.add('page_token', 'is not a next_page_token of this query');
-  }
+  const after = checkPageToken(checker, query, request.pageToken);
   checker.throwIfInvalid();
 
   const page = await deps.api.listSchedules(
     { namespace, pageSize, after, budget: deps.limits.listBudget },
     read,
   );
-  const schedules: Schedule[] = [];
-  let { next } = page;
-  let bytes = 0;
-  for (const [i, found] of page.schedules.entries()) {
-    const schedule = toSchedule(found, view, deps.api.clusterName);
-    bytes += Schedule.encode(schedule).finish().length;
-    if (i > 0 && bytes > deps.limits.pageBytes) {
-      next = page.schedules[i - 1]!.seq;
-      break;
-    }
-    schedules.push(schedule);
-  }
-  return { schedules, nextPageToken: toPageToken(query, next === 0 ? '' : String(next)) };
+  const [schedules, next] = fillPage(page.schedules, page.next, deps.limits.pageBytes, Schedule, (schedule) =>
+    toSchedule(schedule, view, deps.api.clusterName),
+  );
+  return { schedules, nextPageToken: nextPageToken(query, next) };
 }
 
 async function deleteSchedule(
@@ -205,24 +191,7 @@ function toSchedule(schedule: ScheduleView, view: ViewKind, cluster: string): Sc
     namespace: schedule.namespace,
     calendar: schedule.timing === null ? formatCalendar(schedule.calendar) : undefined,
     timing: schedule.timing === null ? undefined : toTiming(schedule.timing),
-    job: {
-      id: '',
-      function: schedule.function,
-      payload: view === ViewKind.FULL ? schedule.payload : NO_BYTES,
-      payloadBlob: undefined,
-      contentType: schedule.contentType,
-      metadata: toMetadata(schedule.metadata),
-      priority: PRIORITIES[schedule.priority],
-      runAt: undefined,
-      delay: undefined,
-      uniqueKey: schedule.uniqueKey,
-      retry: schedule.retry === null ? undefined : toRetry(schedule.retry),
-      runTimeout: toDurationIfSet(schedule.runTimeoutMs),
-      startDeadline: undefined,
-      resultRetention: schedule.retentionMs < 0 ? undefined : toDuration(schedule.retentionMs),
-      traceparent: schedule.traceparent,
-      key: schedule.key || undefined,
-    },
+    job: toTemplate(schedule, view),
     payloadSize: schedule.payload.length,
     createdAt: toTimestamp(schedule.createdWall),
     nextAt: toTimestampIfSet(schedule.nextWall),

@@ -1,6 +1,7 @@
 import type { RetryPolicy as ProtoRetry } from '../../../proto/gen/gearmesh/v1/common.js';
 import { Priority } from '../../../proto/gen/gearmesh/v1/common.js';
 import type { JobSpec as ProtoSpec } from '../../../proto/gen/gearmesh/v1/job.js';
+import type { Complete, Exhaustive } from '../../base/fields.js';
 import type { NodeApi } from '../../node/contract/interface.js';
 import type { GearmeshError } from '../../state/errors.js';
 import type { JobSpec, PriorityRank, RetryPolicy, Settings } from '../../state/types.js';
@@ -24,11 +25,11 @@ export function checkJobSpec(
   checker: Checker,
   api: NodeApi,
   settings: Settings,
-  spec: ProtoSpec,
+  spec: Exhaustive<ProtoSpec, keyof JobSpec, 'resultRetention'>,
   foreground: boolean,
 ): JobSpec | null {
   if (spec.id !== '') checker.jobId('id', spec.id);
-  const out: JobSpec = {
+  const out: Complete<JobSpec, 'waits'> = {
     id: spec.id,
     function: checker.name('function', spec.function),
     payload: spec.payload,

@@ -15,9 +15,10 @@ import {
   type Problem,
   type Query,
 } from '../view-types.js';
+import { heldText } from '../waiting.js';
 import { chart, SCALES } from './charts.js';
 import { each, type Steps, type ViewContext } from './context.js';
-import { holdSentence, limitPhrases } from './holds.js';
+import { limitPhrases, sentence, wordingAt } from './holds.js';
 import { accepts, finder, Top } from './lists.js';
 
 const KEYS_SHOWN = 20;
@@ -137,6 +138,6 @@ function* topKeys({ core, board }: ViewContext, name: FunctionName): Steps<List<
     waiting,
     running,
     oldestAt: oldestWaitingWall,
-    held: held === null ? '' : holdSentence(held, board.now),
+    held: held === null ? '' : sentence(heldText({ ...name, key }, held, wordingAt(board.now))),
   }));
 }

@@ -1,16 +1,10 @@
-import type { FlowLimit, Held, QueueView } from '../../state/types.js';
-import { counted, roughly, whole } from '../phrases.js';
-
-const UNITS = [
-  ['day', 86_400_000],
-  ['h', 3_600_000],
-  ['min', 60_000],
-  ['s', 1_000],
-  ['ms', 1],
-] as const;
+import { longestUnit } from '../../base/durations.js';
+import type { FlowLimit, QueueView } from '../../state/types.js';
+import { capitalized, counted, roughly, whole } from '../phrases.js';
+import type { Wording } from '../waiting.js';
 
 function rate(starts: number, perMs: number): string {
-  const [unit, size] = UNITS.find(([, size]) => perMs % size === 0)!;
+  const [unit, size] = longestUnit((size) => perMs % size === 0, { d: 'day', m: 'min' });
   return `${counted(starts, 'start')}${perMs === size ? '/' : ` in ${perMs / size} `}${unit}`;
 }
 
@@ -36,22 +30,13 @@ export function limitPhrases({ flow, jobsMax }: QueueView): string[] {
   return phrases;
 }
 
-/** The reason why jobs are held back, as a sentence. */
-export function holdSentence({ reason, max, perMs, untilWall, blockedBy }: Held, now: number): string {
-  const owner = reason.startsWith('key') ? 'The key' : 'The function';
-  const time = untilWall > now ? ` for another ${roughly(untilWall - now)}` : '';
-  switch (reason) {
-    case 'running':
-    case 'key-running':
-      return `${owner} is at its limit of ${counted(max, 'running job')}.`;
-    case 'rate':
-    case 'key-rate':
-      return `${owner} is at its limit of ${rate(max, perMs)}${time}.`;
-    case 'key-paused':
-      return `The key is paused${time}.`;
-    case 'key-order':
-      return `The jobs of the key run in order, and ${blockedBy === '' ? 'an earlier job' : `job ${blockedBy}`} has not ended.`;
-    case 'key-failed':
-      return `The failed job ${blockedBy} blocks the key until it is retried or deleted.`;
-  }
+/** Times are relative to `now`, because the node does not know the time zone of the browser. */
+export function wordingAt(now: number): Wording {
+  const when: Wording['when'] = (preposition, wall) =>
+    `${preposition === 'at' ? 'in' : 'for another'} ${roughly(wall - now)}`;
+  return { counted, when };
+}
+
+export function sentence(text: string): string {
+  return `${capitalized(text)}.`;
 }

@@ -1,10 +1,12 @@
+import type { Exhaustive } from '../../base/fields.js';
 import { GearmeshError } from '../../state/errors.js';
 import { ENDLESS_RETRY, type JobError, type JobView } from '../../state/types.js';
 import type { Audience } from '../audience.js';
-import { counted, cut, jobsAre } from '../phrases.js';
+import { cut } from '../phrases.js';
 import type { ErrorText, JobAction, JobDetail, JobList, JobRow, JobsQuery } from '../view-types.js';
+import { waitReasons } from '../waiting.js';
 import type { Steps, ViewContext } from './context.js';
-import { holdSentence } from './holds.js';
+import { sentence, wordingAt } from './holds.js';
 import { accepts, DEFAULT_ROWS, fitting } from './lists.js';
 
 /** Length of an error message in a list, and of all messages of one job together. */
@@ -79,8 +81,14 @@ function jobRow(audience: Audience, job: JobView): JobRow {
   };
 }
 
+/** Fields of a job that its page gets in another form, and fields that the page does not show. */
+type Reshaped = 'payloadBlob' | 'contentType' | 'resultBlob' | 'resultContentType' | 'finishedWall' | 'held';
+type Internal = 'seq' | 'token' | 'session' | 'waiters' | 'createdUs' | 'startedUs' | 'revision';
+type LeftOut = 'scheduleId' | 'foreground' | 'retry' | 'runTimeoutMs' | 'retentionMs' | 'dataCount';
+type ShownJob = Exhaustive<JobView, keyof JobDetail, Reshaped | Internal | LeftOut>;
+
 export function jobDetail(context: ViewContext, id: string, namespace: string | undefined): JobDetail {
-  const job = context.core.inspector.job(id);
+  const job: ShownJob | null = context.core.inspector.job(id);
   if (job === null || !accepts(namespace, job.namespace) || !context.audience.may('readJobs', job)) {
     throw new GearmeshError('NOT_FOUND', {
       message: `job ${id} not found; ended jobs are deleted after their retention time`,
@@ -120,17 +128,10 @@ export function jobDetail(context: ViewContext, id: string, namespace: string | 
 
 function whyWaiting({ core, board }: ViewContext, job: JobView): string[] {
   if (job.token !== 0) return ['The job is reserved for a worker that has not started it yet.'];
-  const { paused, workers, credits } = core.queue(job.namespace, job.function)!;
-  const why: string[] = [];
-  if (paused) why.push(`${job.function} is paused.`);
-  if (job.held !== undefined) why.push(holdSentence(job.held, board.now));
-  if (workers === 0) why.push(`No worker offers ${job.function}.`);
-  else if (credits === 0) why.push(`No worker of ${job.function} has a free slot.`);
-  const place = core.placeInLine(job.seq);
-  if (place === null) return why;
-  const line = job.key ? 'the line of its key' : 'line';
-  if (place.ahead === 0) why.push(`The job is first in ${line}.`);
-  else why.push(`${place.isExact ? '' : 'At least '}${jobsAre(place.ahead)} ahead in ${line}.`);
-  if (place.otherKeys > 0) why.push(`This line takes turns with ${counted(place.otherKeys, 'other key')}.`);
-  return why;
+  const queue = core.queue(job.namespace, job.function)!;
+  const [high, normal, low] = queue.waiting;
+  const figures = { ...queue, queued: high + normal + low, jobsMax: queue.jobsMax[job.priority] };
+  return waitReasons(job, figures, core.placeInLine(job.seq), wordingAt(board.now)).map(({ text }) =>
+    sentence(text),
+  );
 }

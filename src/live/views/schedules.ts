@@ -1,6 +1,6 @@
 import { formatCalendar } from '../../base/calendar.js';
 import { timingText } from '../../base/cron-timing.js';
-import { ULID_BYTES, ulidTimeMs, ulidToBytes } from '../../base/ulid.js';
+import { ulidTimeMs } from '../../base/ulid.js';
 import { TIMING_LEVEL } from '../../state/schedules/types.js';
 import type { ScheduleView } from '../../state/types.js';
 import type { List, ListQuery, ScheduleAction, ScheduleRow } from '../view-types.js';
@@ -46,10 +46,7 @@ function timingOf({ timing, calendar }: ScheduleView): string {
 
 /** `lastWall` leaves out triggered runs. The id of a job always contains its nominal time. */
 function lastRunAt({ lastJobId, lastWall }: ScheduleView): number {
-  if (lastJobId === '') return lastWall;
-  const id = new Uint8Array(ULID_BYTES);
-  ulidToBytes(lastJobId, id);
-  return ulidTimeMs(id);
+  return lastJobId === '' ? lastWall : ulidTimeMs(lastJobId);
 }
 
 function scheduleRow({ core, board, audience }: ViewContext, schedule: ScheduleView): ScheduleRow {

@@ -1,3 +1,4 @@
+import type { Exhaustive } from '../../base/fields.js';
 import { uniqueHolder } from '../commands/submit.js';
 import type { FunctionState } from '../functions.js';
 import {
@@ -23,6 +24,13 @@ import type { JobScan, JobSearch } from './types.js';
 /** Work between two yields, in units of about a microsecond. */
 const STEP = 200;
 const PAYLOAD_BYTES_PER_UNIT = 500;
+
+/** The fields of a job that are text: those that a search examines, and the others. */
+const SEARCHED = ['id', 'function', 'uniqueKey', 'key', 'scheduleId', 'traceparent'] as const;
+type Unsearched = 'namespace' | 'state' | 'contentType' | 'resultContentType' | 'cancelReason';
+type Texts = {
+  [Field in keyof JobView as JobView[Field] extends string | undefined ? Field : never]: JobView[Field];
+};
 
 type Steps = Generator<JobView | undefined, void>;
 
@@ -197,8 +205,8 @@ export class Scan implements JobScan {
   #hasText(job: JobView): boolean {
     const find = this.#find;
     const has = (text: string): boolean => text.toLowerCase().includes(find);
-    if ([job.id, job.function, job.uniqueKey, job.key ?? '', job.scheduleId ?? '', job.traceparent].some(has))
-      return true;
+    const texts: Exhaustive<Texts, (typeof SEARCHED)[number], Unsearched> = job;
+    if (SEARCHED.some((field) => has(texts[field] ?? ''))) return true;
     if (errorHas(job.error, find) || job.metadata.some((pair) => pair.some(has))) return true;
     if (job.attempts.some(({ worker, error }) => has(worker) || errorHas(error, find))) return true;
     if (!this.#search.inPayloads) return false;

@@ -1,5 +1,5 @@
 import { type Calendar, parseCalendar } from '../../../src/base/calendar.js';
-import { ULID_BYTES, ulidTimeMs, ulidToBytes } from '../../../src/base/ulid.js';
+import { ulidTimeMs } from '../../../src/base/ulid.js';
 import type { ScheduleSpec } from '../../../src/state/types.js';
 import type { SeededRandom } from '../random.js';
 import { EPOCH_WALL_MS } from '../world.js';
@@ -147,7 +147,5 @@ export class ScheduleClient {
 
 /** Returns the minute for which a schedule created a job. The time in the job's id encodes it. */
 function minuteOf(job: string): number {
-  const bytes = new Uint8Array(ULID_BYTES);
-  ulidToBytes(job, bytes);
-  return Math.floor(ulidTimeMs(bytes) / MINUTE_MS);
+  return Math.floor(ulidTimeMs(job) / MINUTE_MS);
 }

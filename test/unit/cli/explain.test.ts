@@ -9,7 +9,9 @@ const error = { code: 'E', message: 'why\nand where', details: Buffer.alloc(0) }
 const last = { number: 2, worker: 'w', node: 'n1', startedAt: AT, endedAt: AT, error };
 
 const JOB = {
+  namespace: 'default',
   function: 'f',
+  key: '',
   state: 'queued',
   priority: 'normal',
   uniqueKey: '',

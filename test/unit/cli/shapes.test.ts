@@ -4,9 +4,10 @@ import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { failureOf } from '../../../src/agent/exit-failure.js';
 import { table } from '../../../src/cli/context.js';
-import { clusterJson, contentJson, scheduleJson } from '../../../src/cli/json-shapes.js';
+import { dateTime } from '../../../src/cli/local-time.js';
 import { readPayload } from '../../../src/cli/read-payload.js';
-import { dateTime, duration, metadataEntry, someOf, wholeNumber } from '../../../src/cli/values.js';
+import { duration, metadataEntry, someOf, wholeNumber } from '../../../src/cli/values.js';
+import { clusterJson, contentJson, scheduleJson } from '../../../src/client/json-shapes.js';
 import { testContext } from './context.js';
 
 test('the JSON of "cluster status" does not change', () => {

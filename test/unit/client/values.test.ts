@@ -1,6 +1,6 @@
 /** Durations, job ids, payloads and backoff. */
 import { describe, expect, test } from 'vitest';
-import { isUlid, ulidTimeMs, ulidToBytes } from '../../../src/base/ulid.js';
+import { isUlid, ulidTimeMs } from '../../../src/base/ulid.js';
 import { backoffMs } from '../../../src/client/backoff.js';
 import { toDuration } from '../../../src/client/convert.js';
 import { decodeJson, decodePayload, decodeText, encodePayload } from '../../../src/client/index.js';
@@ -16,12 +16,6 @@ describe('a duration', () => {
   });
 });
 
-function timeOf(id: string): number {
-  const bytes = new Uint8Array(16);
-  ulidToBytes(id, bytes);
-  return ulidTimeMs(bytes);
-}
-
 describe('ids', () => {
   test('are ULIDs with the current time, unique and ascending within a millisecond', () => {
     let now = 1_700_000_000_123;
@@ -34,17 +28,17 @@ describe('ids', () => {
     expect(made.every(isUlid)).toBe(true);
     expect(new Set(made).size).toBe(made.length);
     expect([...made].sort()).toEqual(made);
-    expect(timeOf(made[0]!)).toBe(1_700_000_000_124);
-    expect(timeOf(made.at(-1)!)).toBe(now);
+    expect(ulidTimeMs(made[0]!)).toBe(1_700_000_000_124);
+    expect(ulidTimeMs(made.at(-1)!)).toBe(now);
   });
 
   test('use the time of the cluster once it is known, even if it is earlier', () => {
     const ids = new JobIdGenerator(() => 5_000_000);
-    expect(timeOf(ids.next())).toBe(5_000_000);
+    expect(ulidTimeMs(ids.next())).toBe(5_000_000);
     ids.observe(5_000_900); // a difference this small is ignored
-    expect(timeOf(ids.next())).toBe(5_000_000);
+    expect(ulidTimeMs(ids.next())).toBe(5_000_000);
     ids.observe(1_000_000);
-    expect(timeOf(ids.next())).toBe(1_000_000);
+    expect(ulidTimeMs(ids.next())).toBe(1_000_000);
   });
 
   test('of two generators are different', () => {

@@ -215,7 +215,8 @@ export const ROOMS: Readonly<Record<string, Room>> = {
     imports: [
       'base',
       'proto',
-      'config/option',
+      'client/convert',
+      'client/json-shapes',
       'state/errors',
       'state/setting-bounds',
       'state/types',
@@ -261,12 +262,13 @@ export const ROOMS: Readonly<Record<string, Room>> = {
   },
   'src/client': {
     purpose: 'the SDK for clients, `gearmesh/client`',
-    imports: ['proto'],
+    // package.json lists these files of `base` for the package.
+    imports: ['proto', 'type base/fields', 'base/random', 'base/ulid'],
     packages: ['node:*', '@grpc/grpc-js', '@bufbuild/protobuf'],
   },
   'src/worker': {
     purpose: 'the SDK for workers, `gearmesh/worker`',
-    imports: ['proto', 'client'],
+    imports: ['proto', 'type base/fields', 'client'],
     packages: ['node:*', '@grpc/grpc-js', '@bufbuild/protobuf'],
   },
   'src/launcher': {
@@ -277,6 +279,7 @@ export const ROOMS: Readonly<Record<string, Room>> = {
       'config/file-text',
       'config/similar',
       'client/addresses',
+      'type worker/job',
       'server/exit-codes',
     ],
     packages: ['node:*', 'yaml'],
@@ -286,7 +289,7 @@ export const ROOMS: Readonly<Record<string, Room>> = {
     imports: [
       'client/timers',
       'worker',
-      'config/option',
+      'base/durations',
       'server/exit-codes',
       'launcher/messages',
       'launcher/job-facts',
@@ -310,6 +313,7 @@ export const ROOMS: Readonly<Record<string, Room>> = {
       'live/protocol',
       'live/restart-check',
       'live/view-types',
+      'live/waiting',
       'launcher',
       'agent',
       'config',

@@ -1,12 +1,15 @@
+import { JobView } from '../../../../proto/gen/gearmesh/v1/common.js';
+import { fromJob } from '../../../client/convert.js';
+import { jobJson } from '../../../client/json-shapes.js';
 import type { JobReadOptions, PlacedJob } from '../../../node/contract/interface.js';
 import { GearmeshError } from '../../../state/errors.js';
+import { toJob } from '../../grpc/convert.js';
 import { rethrowForJob } from '../../grpc/job-steps.js';
 import { DURATION_MS_MAX } from '../../grpc/limits.js';
 import { toRevision } from '../../grpc/revision.js';
 import { admitWait, type Call } from './call.js';
 import { readMessage, sendContent } from './content.js';
 import { waitForEnd } from './job-end.js';
-import { jobJson } from './job-json.js';
 import { json, type Reply } from './responses.js';
 
 /** Returns the job at its end, or after the option `wait` at the latest. */
@@ -22,8 +25,10 @@ async function readJob(call: Call, read: Partial<JobReadOptions>): Promise<Place
   );
 }
 
+/** The job passes through the conversions of gRPC and SDK, so that its JSON is that of the command line. */
 export async function getJob(call: Call): Promise<Reply> {
-  return json(200, jobJson(await readJob(call, { withPlace: true })));
+  const job = toJob(await readJob(call, { withPlace: true }), JobView.BASIC, call.api.clusterName);
+  return json(200, jobJson(fromJob(job), false));
 }
 
 export async function getPayload(call: Call): Promise<Reply | null> {

@@ -8,14 +8,13 @@ import {
   LEASE_MS_DEFAULT,
   LEASE_MS_MAX,
   LEASE_MS_MIN,
-  METADATA_BYTES_MAX,
   NAME_BYTES_MAX,
 } from '../../grpc/limits.js';
 import { checkFunctions, checkOutcome } from '../../grpc/validate-worker.js';
 import { admitWait, type Call } from './call.js';
 import { readMessage, sendContent, withContent } from './content.js';
-import { isoTime } from './job-json.js';
-import { type Headers, headerText, noContent, type Reply } from './responses.js';
+import { assignmentHeaders } from './job-fields.js';
+import { type Headers, noContent, type Reply } from './responses.js';
 
 function readLeaseMs({ options }: Call): number {
   return options.readMs('for', LEASE_MS_MIN, LEASE_MS_MAX, LEASE_MS_DEFAULT);
@@ -44,24 +43,6 @@ function readLeaseRequest(call: Call): LeaseRequest {
     requestId: options.text('once', options.read('once') ?? '', NAME_BYTES_MAX),
   };
   return { ...request, waitMs: admitWait(call, 0) };
-}
-
-function assignmentHeaders({ job, token, attempt, deadlineWall }: Assignment): Headers {
-  const meta = job.metadata.map((pair) => pair.map(encodeURIComponent).join('=')).join('&');
-  const all: Headers = {
-    'Gearmesh-Job': job.id,
-    'Gearmesh-Lease': String(token),
-    'Gearmesh-Function': headerText(job.function),
-    'Gearmesh-Attempt': String(attempt),
-    'Gearmesh-Ends': isoTime(deadlineWall) ?? '',
-    'Gearmesh-Key': headerText(job.key ?? ''),
-    'Gearmesh-Schedule': job.scheduleId ?? '',
-    'Gearmesh-Nominal': isoTime(job.nominalWall ?? 0) ?? '',
-    // The encoding can triple the size, and clients reject a response with very large headers.
-    ...(meta.length <= METADATA_BYTES_MAX ? { 'Gearmesh-Meta': meta } : { 'Gearmesh-Meta-Omitted': 'true' }),
-    traceparent: job.traceparent,
-  };
-  return Object.fromEntries(Object.entries(all).filter(([, value]) => value !== ''));
 }
 
 export async function lease(call: Call): Promise<Reply | null> {

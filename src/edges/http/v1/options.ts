@@ -1,6 +1,7 @@
 import type { Duration } from '../../../../proto/gen/google/protobuf/duration.js';
 import type { Timestamp } from '../../../../proto/gen/google/protobuf/timestamp.js';
-import { parseMs } from '../../../config/option.js';
+import { parseTime } from '../../../base/date-time.js';
+import { parseMs } from '../../../base/durations.js';
 import { toDuration, toTimestamp } from '../../grpc/time.js';
 import { Checker, invalid } from '../../grpc/validate.js';
 
@@ -23,7 +24,6 @@ const OPTION_OF_FIELD: ReadonlyMap<string, string> = new Map([
 ]);
 
 const META = 'meta.';
-const DATE_TIME = /^(\d{4}-\d\d-\d\d)T\d\d:\d\d(?::\d\d(?:\.\d+)?)?(?:Z|[+-]\d\d:\d\d)$/;
 
 /** Throws for text that is not percent-encoded UTF-8. A lenient decoder would map different names to the same one. */
 export function percentDecode(field: string, text: string): string {
@@ -108,12 +108,8 @@ export class Options extends Checker {
   readTime(name: string): Timestamp | undefined {
     return this.#parse(name, 'a date and time with a zone, for example 2030-01-31T12:00:00Z', (value) => {
       // The unencoded + of an offset arrives as a space.
-      const text = value.replace(' ', '+');
-      const day = DATE_TIME.exec(text)?.[1];
-      const wall = Date.parse(text);
-      // Date.parse moves a day such as 30 February into the next month.
-      const isValid = day !== undefined && !Number.isNaN(wall) && new Date(day).toISOString().startsWith(day);
-      return isValid ? toTimestamp(wall) : undefined;
+      const time = parseTime(value.replace(/(?<=T[\d:.]+) (?=\d)/, '+'));
+      return time?.kind === 'absolute' ? toTimestamp(time.ms) : undefined;
     });
   }
 

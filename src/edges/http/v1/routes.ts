@@ -1,5 +1,6 @@
 import type { Permission } from '../../../access/permissions.js';
 import type { Handler } from './call.js';
+import { JOB_OPTIONS } from './job-fields.js';
 import { cancel, getJob, getPayload, getResult, retry } from './jobs.js';
 import { done, extend, fail, lease, progress, release } from './leases.js';
 import { run, submit } from './submissions.js';
@@ -15,20 +16,6 @@ export interface Route {
   readonly options: readonly string[];
   readonly takesBody: boolean;
 }
-
-const JOB_OPTIONS = [
-  'id',
-  'key',
-  'priority',
-  'delay',
-  'at',
-  'start-before',
-  'unique',
-  'attempts',
-  'run-timeout',
-  'keep',
-  'meta.NAME',
-];
 
 function routeOf(method: Route['method'], takesBody: boolean) {
   return (path: string, permission: Permission, handler: Handler, options: readonly string[]): Route => {

@@ -1,6 +1,6 @@
 /** Goal: responses of a gearmand are parsed correctly however the stream is split, and each job gets its own id. */
 import { describe, expect, it } from 'vitest';
-import { isUlid, ulidTimeMs, ulidToBytes } from '../../../../src/base/ulid.js';
+import { isUlid, ulidTimeMs } from '../../../../src/base/ulid.js';
 import {
   type AssignedJob,
   assignedJob,
@@ -93,9 +93,7 @@ describe('ids', () => {
   it('are ULIDs whose time is rounded to the minute, and whose remaining part does not depend on the time', () => {
     const id = importId('OK 1', job, minute);
     expect(isUlid(id)).toBe(true);
-    const bytes = new Uint8Array(16);
-    ulidToBytes(id, bytes);
-    expect(ulidTimeMs(bytes)).toBe(minute);
+    expect(ulidTimeMs(id)).toBe(minute);
     for (const ms of [-30_000, -1, 1, 29_999]) expect(importId('OK 1', job, minute + ms)).toBe(id);
     const later = importId('OK 1', job, minute + 30_000);
     expect(later).not.toBe(id);

@@ -1,3 +1,4 @@
+import type { Exhaustive } from '../base/fields.js';
 import type {
   BlobInfo,
   CallerInfo,
@@ -16,9 +17,12 @@ import type {
   Timing,
   TokenInfo,
   Withdrawal,
-} from '../client/index.js';
+} from './index.js';
 
-/** Output of `--json`. Scripts rely on it: fields may be added, but never renamed or removed. Times are ISO 8601. */
+/*
+ * JSON of the SDK's values: the output of `--json`, and the jobs of the HTTP API. Scripts rely on it: fields may be added, but
+ * never renamed or removed. Times are ISO 8601.
+ */
 
 /** Returns bytes as text if they are valid UTF-8; otherwise as base 64, with `_base64` appended to the name of the field. */
 export function contentJson(name: string, bytes: Uint8Array): Record<string, string> {
@@ -46,7 +50,7 @@ export function errorJson(error: JobErrorInfo | undefined, full: boolean): objec
 
 /** Returns the JSON of a job. `full`: include payload and result; the job must have been read with the view `full`. */
 export function jobJson(job: JobInfo, full: boolean): object {
-  return {
+  const json = {
     id: job.id,
     namespace: job.namespace,
     function: job.function,
@@ -57,6 +61,7 @@ export function jobJson(job: JobInfo, full: boolean): object {
     schedule_id: job.scheduleId,
     nominal_at: iso(job.nominalAt),
     held: heldJson(job.held),
+    place: placeJson(job.place),
     attempt: job.attempt,
     max_attempts: job.retry.maxAttempts ?? null,
     retry: {
@@ -98,6 +103,8 @@ export function jobJson(job: JobInfo, full: boolean): object {
     gearman_handle: job.gearmanHandle,
     revision: job.revision,
   };
+  job satisfies Exhaustive<JobInfo, keyof typeof json, 'payload' | 'payloadBlob' | 'result' | 'resultBlob'>;
+  return json;
 }
 
 export function heldJson(held: HeldInfo | undefined): object | null {
@@ -183,7 +190,7 @@ function timingJson(timing: Timing): object {
 /** Returns the JSON of a schedule. `full`: include the payload; the schedule must have been read with the view `full`. */
 export function scheduleJson(schedule: ScheduleInfo, full: boolean): object {
   const { calendar } = schedule;
-  return {
+  const json = {
     id: schedule.id,
     namespace: schedule.namespace,
     function: schedule.function,
@@ -219,6 +226,9 @@ export function scheduleJson(schedule: ScheduleInfo, full: boolean): object {
     gearman_handle: schedule.gearmanHandle,
     revision: schedule.revision,
   };
+  type LeftOut = 'traceparent' | 'runTimeoutMs' | 'resultRetentionMs';
+  schedule satisfies Exhaustive<ScheduleInfo, keyof typeof json, LeftOut | 'payload' | 'retry'>;
+  return json;
 }
 
 export function clusterJson(cluster: ClusterInfo): object {

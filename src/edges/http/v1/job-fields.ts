@@ -1,0 +1,84 @@
+/** The fields of a job in this API: the options of a submission, and the headers of a lease. */
+
+import { Priority, RetryPolicy } from '../../../../proto/gen/gearmesh/v1/common.js';
+import type { JobSpec as ProtoSpec } from '../../../../proto/gen/gearmesh/v1/job.js';
+import { isoTime } from '../../../base/date-time.js';
+import type { Complete, Exhaustive } from '../../../base/fields.js';
+import type { Assignment } from '../../../node/contract/interface.js';
+import { SETTING_BOUNDS } from '../../../state/setting-bounds.js';
+import type { AssignedJob, JobSpec } from '../../../state/types.js';
+import type { NotAssigned } from '../../grpc/convert.js';
+import { METADATA_BYTES_MAX } from '../../grpc/limits.js';
+import { TRACEPARENT } from '../../grpc/validate.js';
+import { checkJobSpec } from '../../grpc/validate-job.js';
+import type { Call } from './call.js';
+import { type Headers, headerText } from './responses.js';
+
+export const JOB_OPTIONS = [
+  'id',
+  'key',
+  'priority',
+  'delay',
+  'at',
+  'start-before',
+  'unique',
+  'attempts',
+  'run-timeout',
+  'keep',
+  'meta.NAME',
+];
+
+const PRIORITIES = { high: Priority.HIGH, normal: Priority.NORMAL, low: Priority.LOW };
+
+/** Returns the job without its payload. Throws if an option is invalid. */
+export function readSpec({ options, api, exchange, target }: Call, foreground: boolean): JobSpec {
+  const { headers } = exchange.request;
+  const maxAttempts = options.readNumber('attempts', 1, SETTING_BOUNDS.maxAttempts.max);
+  const traceparent = String(headers.traceparent);
+  const wanted: Complete<ProtoSpec> = {
+    id: options.read('id') ?? '',
+    function: target,
+    payload: new Uint8Array(0),
+    payloadBlob: undefined,
+    contentType: headers['content-type'] ?? '',
+    metadata: options.readMetadata(),
+    priority: options.readChoice('priority', PRIORITIES) ?? Priority.NORMAL,
+    runAt: options.readTime('at'),
+    delay: options.readDuration('delay'),
+    key: options.read('key'),
+    uniqueKey: options.read('unique') ?? '',
+    retry:
+      maxAttempts !== undefined && options.isValid ? RetryPolicy.fromPartial({ maxAttempts }) : undefined,
+    runTimeout: options.readDuration('run-timeout'),
+    startDeadline: options.readTime('start-before'),
+    resultRetention: options.readDuration('keep'),
+    // Proxies add this header without the caller's knowledge, so an invalid one must not fail the call.
+    traceparent: TRACEPARENT.test(traceparent) ? traceparent : '',
+  };
+  const spec = checkJobSpec(options, api, api.settings(), wanted, foreground);
+  options.throwIfInvalid();
+  return spec!;
+}
+
+/** Fields of an assigned job that the response has in another form, and fields that it leaves out. */
+type Reshaped = 'id' | 'token' | 'scheduleId' | 'metadata' | 'payload' | 'payloadBlob' | 'contentType';
+type LeftOut = 'namespace' | 'priority' | 'uniqueKey' | 'maxAttempts' | 'createdWall';
+
+export function assignmentHeaders({ job, token, attempt, deadlineWall }: Assignment): Headers {
+  const meta = job.metadata.map((pair) => pair.map(encodeURIComponent).join('=')).join('&');
+  const all = {
+    'Gearmesh-Job': job.id,
+    'Gearmesh-Lease': String(token),
+    'Gearmesh-Function': headerText(job.function),
+    'Gearmesh-Attempt': String(attempt),
+    'Gearmesh-Ends': isoTime(deadlineWall) ?? '',
+    'Gearmesh-Key': headerText(job.key ?? ''),
+    'Gearmesh-Schedule': job.scheduleId ?? '',
+    'Gearmesh-Nominal': isoTime(job.nominalWall ?? 0) ?? '',
+    // The encoding can triple the size, and clients reject a response with very large headers.
+    ...(meta.length <= METADATA_BYTES_MAX ? { 'Gearmesh-Meta': meta } : { 'Gearmesh-Meta-Omitted': 'true' }),
+    traceparent: job.traceparent,
+  };
+  job satisfies Exhaustive<AssignedJob, keyof typeof all, Reshaped | LeftOut | NotAssigned>;
+  return Object.fromEntries(Object.entries(all).filter(([, value]) => value !== ''));
+}

@@ -1,0 +1,87 @@
+/** Why a job waits, for `gearmesh jobs explain` and for the dashboard. */
+import { showMs } from '../base/durations.js';
+import type { Held, JobView, PlaceInLine, QueueView } from '../state/types.js';
+
+export interface WaitReason {
+  readonly code: 'HELD' | 'QUEUE_PAUSED' | 'NO_WORKER' | 'WORKERS_BUSY' | 'IN_TURN' | 'QUEUE_FULL' | 'PLACE';
+  readonly text: string;
+}
+
+/** The parts of the texts that depend on where they are read. */
+export interface Wording {
+  counted(count: number, one: string, many?: string): string;
+  /** A time in the future, with its preposition. */
+  when(preposition: 'at' | 'until', wall: number): string;
+  /** The end of a text, which shows how to remove the cause. */
+  readonly advice?: { readonly [cause in 'queue-paused' | 'key-paused' | 'key-failed']: string };
+}
+
+type Owner = Pick<JobView, 'function' | 'key'>;
+/** `other`: the reason of a newer server. */
+type Hold = Omit<Held, 'reason'> & { readonly reason: Held['reason'] | 'other' };
+type WaitingJob = Owner & Pick<JobView, 'state'> & { readonly held?: Hold };
+/** `jobsMax` is the limit for the priority of the job. */
+type Queue = Pick<QueueView, 'paused' | 'workers' | 'credits' | 'running' | 'scheduled'> &
+  Record<'queued' | 'jobsMax', number>;
+
+/** Returns the reasons why a queued or scheduled job has not started, the most important first. */
+export function waitReasons(
+  job: WaitingJob,
+  queue: Queue | null,
+  place: PlaceInLine | null,
+  wording: Wording,
+): WaitReason[] {
+  const reasons: WaitReason[] = [];
+  if (job.held !== undefined) reasons.push({ code: 'HELD', text: heldText(job, job.held, wording) });
+  if (queue !== null) reasons.push(...queueReasons(job, queue, wording));
+  if (place !== null) reasons.push({ code: 'PLACE', text: placeText(job, place, wording) });
+  return reasons;
+}
+
+export function heldText(owner: Owner, held: Hold, { counted, when, advice }: Wording): string {
+  const { reason, used, max, perMs, untilWall, blockedBy } = held;
+  const subject = reason.startsWith('key-') ? `the key "${owner.key}"` : `the function ${owner.function}`;
+  switch (reason) {
+    case 'running':
+    case 'key-running':
+      return `${subject} has reached its concurrency limit of ${max}: ${counted(used, 'job is', 'jobs are')} running`;
+    case 'rate':
+    case 'key-rate': {
+      const next = untilWall === 0 ? '' : `; the next job can start ${when('at', untilWall)}`;
+      return `${subject} has reached its rate limit of ${counted(max, 'start')} per ${showMs(perMs)}${next}`;
+    }
+    case 'key-paused':
+      return `${subject} is paused ${when('until', untilWall)}${advice?.[reason] ?? ''}`;
+    case 'key-order':
+      return `the jobs of ${subject} run in order, and ${blockedBy === '' ? 'an earlier job' : `job ${blockedBy}`} has not ended`;
+    case 'key-failed':
+      return `the failed job ${blockedBy} blocks ${subject}; delete that job, or retry it${advice?.[reason] ?? ''}`;
+    case 'other':
+      return 'a limit holds the job back; a newer version of this command can name it';
+  }
+}
+
+function* queueReasons(job: WaitingJob, queue: Queue, { counted, advice }: Wording): Generator<WaitReason> {
+  const { paused, workers, credits, running, queued, jobsMax } = queue;
+  const fn = job.function;
+  if (paused) yield { code: 'QUEUE_PAUSED', text: `the queue is paused${advice?.['queue-paused'] ?? ''}` };
+  if (workers === 0) yield { code: 'NO_WORKER', text: `no worker offers ${fn}` };
+  else if (credits === 0) {
+    const text = `no worker that offers ${fn} has free capacity (workers: ${workers}); ${counted(running, 'job is', 'jobs are')} running, ${counted(queued, 'is', 'are')} queued`;
+    yield { code: 'WORKERS_BUSY', text };
+  } else if (job.state === 'queued' && !paused && job.held === undefined) {
+    const text = `the job is waiting for its turn; workers accept jobs of ${fn}, and ${counted(queued, 'job is', 'jobs are')} queued`;
+    yield { code: 'IN_TURN', text };
+  }
+  const live = queued + queue.scheduled + running;
+  if (jobsMax > 0 && live >= jobsMax) {
+    const text = `the queue is full (${live} of ${counted(jobsMax, 'job')}): further jobs of this priority are rejected`;
+    yield { code: 'QUEUE_FULL', text };
+  }
+}
+
+function placeText(job: Owner, { ahead, isExact, otherKeys }: PlaceInLine, { counted }: Wording): string {
+  const line = job.key ? `the key "${job.key}"` : otherKeys > 0 ? 'the jobs without a key' : job.function;
+  const turns = otherKeys === 0 ? '' : `; this line takes turns with ${counted(otherKeys, 'other key')}`;
+  return `the job is number ${ahead + 1}${isExact ? '' : ' or later'} in the line of ${line}${turns}`;
+}
