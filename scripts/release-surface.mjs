@@ -1,7 +1,8 @@
-// Records the public interface ("surface") of this checkout for a release. Writes the protos, the manifests of k8s/base and
-// surface.json to test/compat/releases/VERSION, or to --out DIR. Tests compare later versions with this record.
+// Records the public interface ("surface") of this checkout for a release. Writes the protos, the manifests of k8s/base,
+// surface.json and the values of agent/agent.yaml to test/compat/releases/VERSION, or to --out DIR. Tests compare later versions
+// with this record.
 import { spawnSync } from 'node:child_process';
-import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { cpSync, existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { loadTs, root } from './load-ts.mjs';
@@ -44,6 +45,11 @@ for (const path of [file, join(out, 'proto'), join(out, 'k8s')]) {
   if (existsSync(path))
     fail(`${path} exists: the release is already recorded. Delete it to record the release again`);
 }
+const agentFile = join(out, 'agent/agent.yaml');
+if (!existsSync(agentFile))
+  fail(`${agentFile} is missing: copy it from the previous release, and add the new keys`);
+const { agentValues } = await loadTs('test/unit/releases/agent.ts');
+writeFileSync(join(out, 'agent/values.json'), `${JSON.stringify(agentValues(agentFile), null, 2)}\n`);
 const { surface } = await loadTs('test/unit/releases/surface.ts');
 // Uses standard input, because biome formats no files outside of the repository.
 const formatted = spawnSync(
@@ -52,7 +58,6 @@ const formatted = spawnSync(
   { cwd: root, encoding: 'utf8', input: JSON.stringify(await surface()) },
 );
 if (formatted.status !== 0) fail(`the surface could not be formatted: ${formatted.stderr}`);
-mkdirSync(out, { recursive: true });
 for (const path of protos()) cpSync(join(root, 'proto', path), join(out, 'proto', path));
 cpSync(join(root, 'k8s/base'), join(out, 'k8s'), { recursive: true });
 writeFileSync(file, formatted.stdout);

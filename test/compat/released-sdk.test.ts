@@ -2,33 +2,30 @@
  * Goal: a program written for the SDK of a release compiles and works with the SDK of this checkout, installed as a
  * package with its exports and declarations.
  */
-import { spawnSync } from 'node:child_process';
-import { cpSync, mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { execFile } from 'node:child_process';
+import { cpSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { RealCluster } from '../support/real-cluster.js';
+import { ADMIN } from '../support/releases/contents.js';
+import { prepareAdministered, RELEASES, releases } from '../support/releases/recorded.js';
 import { ROOT } from '../support/root.js';
 
-const RELEASES = join(ROOT, 'test/compat/releases');
 /** Compiler options of a user project. They do not depend on those of this repository. */
 const PROJECT = {
   compilerOptions: { module: 'NodeNext', target: 'ES2022', strict: true, types: ['node'], outDir: 'out' },
-  files: ['program.ts'],
+  include: ['*.ts'],
 };
 
 let project: string;
-let cluster: RealCluster;
 
-/** Runs Node.js with these arguments. Fails with the output unless the exit code is 0. */
-function run(args: readonly string[], environment: Readonly<Record<string, string>> = {}): string {
-  const done = spawnSync(process.execPath, args, {
-    cwd: project,
-    encoding: 'utf8',
-    env: { ...process.env, ...environment },
-    timeout: 120_000,
+/** Runs Node.js with these arguments, and returns its output. Rejects with the output unless the exit code is 0. */
+function run(args: readonly string[], environment: Readonly<Record<string, string>> = {}): Promise<string> {
+  const options = { cwd: project, env: { ...process.env, ...environment }, timeout: 120_000 };
+  return new Promise((resolve, reject) => {
+    execFile(process.execPath, args, options, (error, stdout) =>
+      error === null ? resolve(stdout) : reject(new Error(`${error.message}${stdout}`)),
+    );
   });
-  expect(done.status, done.stdout + done.stderr).toBe(0);
-  return done.stdout;
 }
 
 beforeAll(async () => {
@@ -39,18 +36,19 @@ beforeAll(async () => {
   symlinkSync(ROOT, join(project, 'node_modules/gearmesh'), 'dir');
   writeFileSync(join(project, 'package.json'), '{"type":"module"}');
   writeFileSync(join(project, 'tsconfig.json'), JSON.stringify(PROJECT));
-  cluster = await RealCluster.start();
+  for (const version of releases())
+    cpSync(join(RELEASES, version, 'sdk/program.ts'), join(project, `${version}.ts`));
+  await run([join(ROOT, 'node_modules/typescript/bin/tsc'), '-p', project]);
 });
 
-afterAll(async () => {
-  await cluster?.remove();
+afterAll(() => {
   rmSync(project, { recursive: true, force: true });
 });
 
-const versions = readdirSync(RELEASES).filter((name) => /^\d/.test(name));
-it.each(versions)('the program of release %s compiles and works', (version) => {
-  cpSync(join(RELEASES, version, 'sdk/program.ts'), join(project, 'program.ts'));
-  run([join(ROOT, 'node_modules/typescript/bin/tsc'), '-p', project]);
-  const output = run([join(project, 'out/program.js')], { GEARMESH_ENDPOINT: cluster.endpoints.join() });
+it.concurrent.each(releases())('the program of release %s compiles and works', async (version) => {
+  const cluster = await prepareAdministered({});
+  await cluster.launch();
+  const environment = { GEARMESH_ENDPOINT: cluster.endpoints.join(), ADMIN_TOKEN: ADMIN.token };
+  const output = await run([join(project, `out/${version}.js`)], environment).finally(() => cluster.remove());
   expect(output).toContain('everything works');
 });

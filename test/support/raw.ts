@@ -62,8 +62,9 @@ export async function rawCall<Q, A>(
   method: MethodDefinition<Q, A>,
   request: Q,
   deadlineMs: number,
+  caller: TestCredentials = {},
 ): Promise<A[]> {
-  const client = new Client(endpoint, credentials.createInsecure());
+  const client = new Client(...channelOf(endpoint, caller));
   const { path, requestSerialize, responseDeserialize, responseStream } = method;
   const options: CallOptions = { deadline: Date.now() + deadlineMs };
   try {
@@ -78,7 +79,7 @@ export async function rawCall<Q, A>(
           requestSerialize,
           responseDeserialize,
           request,
-          new Metadata(),
+          headersOf(caller),
           options,
           finish,
         );
@@ -91,7 +92,7 @@ export async function rawCall<Q, A>(
           requestSerialize,
           responseDeserialize,
           request,
-          new Metadata(),
+          headersOf(caller),
           options,
         )
         .on('data', (answer: A) => answers.push(answer))

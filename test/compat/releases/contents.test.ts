@@ -5,6 +5,7 @@ import { findDivergence, type RealCluster } from '../../support/real-cluster.js'
 import { differences, readContents } from '../../support/releases/contents.js';
 import {
   CONTENTS,
+  callerOf,
   DATA,
   openRecorded,
   RELEASES,
@@ -14,15 +15,15 @@ import {
 
 /**
  * Goal: an upgrade loses no data. The current program opens each recorded data directory. Its API returns the same
- * jobs, queues, schedules, settings, payloads and results as the API of the release.
+ * jobs, queues, keys, schedules, settings, payloads, results, tokens, grants and audit records as the API of the release.
  */
-describe.each(releases())('the data of release %s', (version) => {
+describe.concurrent.each(releases())('the data of release %s', (version) => {
   let cluster: RealCluster;
   afterEach(async () => {
     await cluster.remove();
   });
 
-  it.each([
+  it.sequential.each([
     ['one', 'one node'],
     ['three', 'three nodes'],
     ['torn', 'a node that lost power during a write'],
@@ -34,6 +35,8 @@ describe.each(releases())('the data of release %s', (version) => {
     for (const node of cluster.nodes) {
       expect(differences(recorded.contents, await readContents(node.grpc))).toEqual([]);
     }
+    for (const [secret, principal] of Object.entries(recorded.secrets ?? {}))
+      expect(await callerOf(cluster, secret)).toBe(principal);
     const client = cluster.client();
     const { jobId } = await client.submit('new', 'after the upgrade');
     expect((await client.get(jobId)).state).toBe('queued');

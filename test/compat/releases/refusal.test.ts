@@ -2,47 +2,65 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { RealCluster } from '../../support/real-cluster.js';
+import { SUPPORTED_LEVEL } from '../../../src/state/levels.js';
+import { RealCluster, type RealNode } from '../../support/real-cluster.js';
 import { digestOfTree, unpackTree } from '../../support/releases/packed-tree.js';
-import { DATA, RELEASES, releasedPrograms, unpackProgram } from '../../support/releases/recorded.js';
+import { DATA, LEVELS, RELEASES, releasedPrograms, unpackProgram } from '../../support/releases/recorded.js';
 import { ENTRY } from '../../support/root.js';
 
 /**
  * Goal: a rollback to an older program never damages newer data. The older program must recognise a newer format by the
  * file `identity`, exit with a message that tells the operator what to do, and change no file.
  */
-describe.each(releasedPrograms())('release %s', (version) => {
+describe.concurrent.each(releasedPrograms())('release %s', (version) => {
   let cluster: RealCluster;
   beforeEach(async () => {
-    cluster = await RealCluster.prepare({ nodes: 1 });
+    cluster = await RealCluster.prepare({ nodes: 1, flags: ['--insecure'] });
   });
   afterEach(async () => {
     await cluster.remove();
   });
 
-  it('refuses to start with data whose feature level was raised, and changes no file', async () => {
+  /** Opens the recording with the present program, raises the feature level as far as possible, and submits a job. */
+  async function upgrade(): Promise<{ node: RealNode; jobId: string }> {
     unpackTree(readFileSync(join(RELEASES, version, 'one', DATA)), cluster.directory);
     const node = cluster.nodes[0]!;
     node.start();
     await node.ready();
     const client = cluster.client();
-    const { featureLevel } = await client.cluster.get();
-    expect((await client.cluster.raiseFeatureLevel()).featureLevel).toBeGreaterThan(featureLevel);
+    expect((await client.cluster.get()).featureLevel).toBe(LEVELS[version]);
+    expect((await client.cluster.raiseFeatureLevel()).featureLevel).toBe(SUPPORTED_LEVEL);
+    const { jobId } = await client.submit('new', 'after the upgrade');
     await client.close();
     await node.end('SIGTERM');
-    const before = digestOfTree(node.directory);
     node.program = unpackProgram(version, join(cluster.directory, 'program'));
-    node.start();
-    expect(await node.exited()).toBeGreaterThan(0);
-    expect(node.log()).toContain('start the newer version that wrote it');
-    expect(digestOfTree(node.directory)).toBe(before);
-    // The newer version can still use the data.
-    node.program = ENTRY;
-    node.start();
-    await node.ready();
-  });
+    return { node, jobId };
+  }
 
-  it('refuses to start with a data directory in a newer format, and changes no file', async () => {
+  if (LEVELS[version]! < SUPPORTED_LEVEL) {
+    it.sequential('refuses to start with data whose feature level was raised, and changes no file', async () => {
+      const { node } = await upgrade();
+      const before = digestOfTree(node.directory);
+      node.start();
+      expect(await node.exited()).toBeGreaterThan(0);
+      expect(node.log()).toContain('start the newer version that wrote it');
+      expect(digestOfTree(node.directory)).toBe(before);
+      // The newer version can still use the data.
+      node.program = ENTRY;
+      node.start();
+      await node.ready();
+    });
+  } else {
+    it.sequential('continues with data that the present program has changed, because the level is the same', async () => {
+      const { node, jobId } = await upgrade();
+      node.start();
+      await node.ready();
+      const client = cluster.client();
+      expect((await client.get(jobId).finally(() => client.close())).state).toBe('queued');
+    });
+  }
+
+  it.sequential('refuses to start with a data directory in a newer format, and changes no file', async () => {
     unpackTree(readFileSync(join(RELEASES, version, 'one', DATA)), cluster.directory);
     const node = cluster.nodes[0]!;
     node.program = unpackProgram(version, join(cluster.directory, 'program'));

@@ -2,6 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { SUPPORTED_LEVEL } from '../../../src/state/levels.js';
 import { Load } from '../../chaos/load/index.js';
 import { Observations } from '../../chaos/load/observations.js';
 import { observe } from '../../chaos/observe.js';
@@ -10,7 +11,7 @@ import { longestGap } from '../../chaos/summary.js';
 import { examine } from '../../checker/index.js';
 import { SeededRandom } from '../../simulator/random.js';
 import { findDivergence, RealCluster, type RealNode, until } from '../../support/real-cluster.js';
-import { releasedPrograms, unpackProgram } from '../../support/releases/recorded.js';
+import { LEVELS, releasedPrograms, unpackProgram } from '../../support/releases/recorded.js';
 import { ENTRY } from '../../support/root.js';
 
 /** Number of client calls per second. */
@@ -26,7 +27,7 @@ const END_MS = 120_000;
  * continue meanwhile, and nodes are killed between the restarts. Afterwards the checker verifies the history of all
  * clients and workers.
  */
-describe.each(releasedPrograms())('a cluster of release %s', (version) => {
+describe.concurrent.each(releasedPrograms())('a cluster of release %s', (version) => {
   let directory: string;
   let cluster: RealCluster;
   /**
@@ -93,13 +94,15 @@ describe.each(releasedPrograms())('a cluster of release %s', (version) => {
         await restart(victim, 'SIGKILL', victim.program);
       }
     }
-    // All nodes are restarted after the feature level was raised, so that they must restore this change from their disks.
     step('raise the feature level');
     const client = cluster.client();
     const { featureLevel } = await client.cluster.get();
-    expect((await client.cluster.raiseFeatureLevel()).featureLevel).toBeGreaterThan(featureLevel);
+    expect(featureLevel).toBe(LEVELS[version]);
+    expect((await client.cluster.raiseFeatureLevel()).featureLevel).toBe(SUPPORTED_LEVEL);
     await client.close();
-    for (const node of cluster.nodes) await restart(node, 'SIGKILL', ENTRY);
+    // The nodes must restore a raised level from their disks.
+    if (featureLevel < SUPPORTED_LEVEL)
+      for (const node of cluster.nodes) await restart(node, 'SIGKILL', ENTRY);
     const to = notes.now();
     step('wait for the pending calls of clients');
     await load.quiesce();
@@ -114,7 +117,7 @@ describe.each(releasedPrograms())('a cluster of release %s', (version) => {
     const { violations, undecided } = examine(notes.recorder.history());
     const gap = longestGap(notes.acknowledgements, [[from, to]]);
     console.log(
-      `${notes.accepted.size} jobs accepted in ${((to - from) / 1_000).toFixed(0)} s, ` +
+      `${version}: ${notes.accepted.size} jobs accepted in ${((to - from) / 1_000).toFixed(0)} s, ` +
         `longest time without an accepted job ${gap.toFixed(0)} ms, ${undecided.length} jobs undecided`,
     );
     expect(violations.map(({ rule, text }) => `${rule}: ${text}`)).toEqual([]);

@@ -1,27 +1,42 @@
 import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import type { Client } from '../../../src/client/index.js';
 import { RealCluster, until } from '../../support/real-cluster.js';
-import { type Contents, differences, inCommon, readContents } from '../../support/releases/contents.js';
+import {
+  ADMIN,
+  type Contents,
+  differences,
+  inCommon,
+  readContents,
+} from '../../support/releases/contents.js';
 import { packTree } from '../../support/releases/packed-tree.js';
 import {
   CONTENTS,
   DATA,
   openRecorded,
+  prepareAdministered,
   type Recorded,
   SMALL_FILES,
   type StateHash,
+  TOKEN_FILE,
 } from '../../support/releases/recorded.js';
 import { fill, lengthenLog } from './fill.js';
 
 const WAIT_MS = 30_000;
 const TORN_PAYLOAD_BYTES = 100_000;
 
-/** Records a cluster with all kinds of data. Each node has a snapshot, and a log that continues after it. */
+/**
+ * Records a cluster with all kinds of data. Each node has a snapshot, and a log that continues after it. A cluster of several
+ * nodes enforces access control.
+ */
 export async function recordCluster(program: string, nodes: number, folder: string): Promise<void> {
-  const cluster = await RealCluster.start({ nodes, program, flags: SMALL_FILES });
+  const cluster = await prepareAdministered({ nodes, program, flags: SMALL_FILES });
+  await cluster.launch();
   try {
-    const worker = await fill(cluster);
+    const { worker, admin, backfilling, secrets } = await fill(cluster);
+    cluster.useCredentials(ADMIN);
+    if (nodes > 1) await enforce(admin.client);
     const client = cluster.client();
     const before = cluster.nodes.map(snapshotsOf);
     // Nodes take their snapshots in turns, so one of them may need a longer log than the others.
@@ -33,15 +48,23 @@ export async function recordCluster(program: string, nodes: number, folder: stri
     await client.submit('waiting', 'also behind the snapshot', { uniqueKey: 'late' });
     await client.cancel(jobId, { reason: 'behind the snapshot' });
     await client.close();
+    await admin.client.schedules.pause(backfilling);
+    await admin.client.close();
     const state = await stateOf(cluster);
     await Promise.all(cluster.nodes.map((node) => node.end('SIGKILL')));
     const recordedAt = new Date().toISOString();
     await worker.stop({ timeoutMs: 0 });
     const data = packNodes(cluster.directory);
-    await writeRecorded(folder, data, { nodes, recordedAt, state }, program);
+    await writeRecorded(folder, data, { nodes, recordedAt, state, secrets }, program);
   } finally {
     await cluster.remove();
   }
+}
+
+/** Enforces access control. The worker of `fill` has no token, and keeps its session through a grant. */
+async function enforce(admin: Client): Promise<void> {
+  await admin.access.grant({ principal: 'anonymous', role: 'worker', namespace: 'default', function: 'run' });
+  await admin.access.setEnforced(true);
 }
 
 /**
@@ -80,9 +103,10 @@ async function stateOf(cluster: RealCluster): Promise<StateHash> {
   return { index: Number(index), hash: hash! };
 }
 
-/** Deletes the files with the log output of stopped nodes, and packs their data directories. */
+/** Packs the data directories of stopped nodes, without their log output and the token file. */
 function packNodes(directory: string): Buffer {
   for (const name of readdirSync(directory)) if (name.endsWith('.log')) rmSync(join(directory, name));
+  rmSync(join(directory, TOKEN_FILE));
   return packTree(directory);
 }
 
@@ -92,7 +116,7 @@ export function snapshotsOf(node: { readonly directory: string }): string {
 }
 
 /**
- * Opens the packed directories with the program of the release, reads all jobs, queues and schedules, and writes directories and
+ * Opens the packed directories with the program of the release, reads the whole state, and writes directories and
  * contents to `folder`. Reads the contents twice, and leaves out fields that depend on the time of reading. Returns the log
  * output of the first node.
  */
@@ -123,7 +147,7 @@ async function writeRecorded(
   return log;
 }
 
-/** Returns JSON with one line for each job, queue and schedule. */
+/** Returns JSON with one line for each element of a list. */
 function jsonText({ contents, ...head }: Recorded): string {
   const lists = Object.entries(contents).map(([name, value]) => {
     const text = Array.isArray(value)

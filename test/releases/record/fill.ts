@@ -1,8 +1,6 @@
 import { ChangeSettingsRequest, ClusterServiceService } from '../../../proto/gen/gearmesh/v1/cluster.js';
 import {
-  type Assignment,
   FailJobRequest,
-  LeaseJobsRequest,
   ReportProgressRequest,
   WorkerServiceService,
 } from '../../../proto/gen/gearmesh/v1/worker.js';
@@ -11,6 +9,14 @@ import { NonRetryableError, Worker } from '../../../src/worker/index.js';
 import { RawGearman } from '../../support/gearman.js';
 import { rawCall } from '../../support/raw.js';
 import { type RealCluster, until } from '../../support/real-cluster.js';
+import {
+  type Administrator,
+  leaseJobs,
+  useAccess,
+  useKeys,
+  useTimings,
+} from '../../support/releases/features.js';
+import { administrator, callerOf } from '../../support/releases/recorded.js';
 
 const CALL_MS = 20_000;
 const WAIT_MS = 30_000;
@@ -25,27 +31,24 @@ const TRACE = '00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01';
 const PADDING = { metadata: { padding: 'x'.repeat(8_000) }, payload: 'y'.repeat(1_000) };
 const PADDING_JOBS = 150;
 
-/** Leases up to `maxJobs` jobs for a day. */
-async function leaseJobs(endpoint: string, fn: string, maxJobs: number): Promise<Assignment[]> {
-  const request = LeaseJobsRequest.fromPartial({
-    workerName: 'leasing',
-    functions: [fn],
-    maxJobs,
-    wait: { seconds: 5, nanos: 0 },
-    leaseDuration: { seconds: DAY_MS / 1_000, nanos: 0 },
-  });
-  const [answer] = await rawCall(endpoint, WorkerServiceService.leaseJobs, request, CALL_MS);
-  return answer!.assignments;
+interface Filled {
+  /** Holds jobs. Its session belongs to the state, so it must be stopped after the nodes. */
+  readonly worker: Worker;
+  readonly admin: Administrator;
+  /** Id of a schedule with an unfinished backfill. */
+  readonly backfilling: string;
+  readonly secrets: Readonly<Record<string, string>>;
 }
 
 /**
- * Brings a new cluster into a state that uses every part of the data format. No timer is due within the next hour, so the state
- * stays the same while it is read. Returns the worker that still holds jobs: its session belongs to the state, so the worker must
- * be stopped after the nodes.
+ * Brings a new cluster into a state that uses every part of the data format. Once the schedule `backfilling` is paused, no timer
+ * is due within the next hour, so the state stays the same while it is read.
  */
-export async function fill(cluster: RealCluster): Promise<Worker> {
+export async function fill(cluster: RealCluster): Promise<Filled> {
   const client = cluster.client();
   const other = cluster.client({ namespace: 'other' });
+  // In a snapshot, a body of this size has its own page, and a body of the second size shares a page with others.
+  for (const bytes of [10_000, 600]) await client.submit('waiting', 'b'.repeat(bytes));
   await changeSettings(cluster);
   await queued(client);
   await client.queues.limit('limited', { high: 30, normal: 20, low: 10 });
@@ -60,7 +63,17 @@ export async function fill(cluster: RealCluster): Promise<Worker> {
   const worker = await running(cluster, client);
   await client.close();
   await other.close();
-  return worker;
+  const admin = administrator(cluster, 'features');
+  await useKeys(admin);
+  const backfilling = await useTimings(admin);
+  const secrets = await useAccess(admin);
+  const used = await callerOf(cluster, Object.keys(secrets)[0]!);
+  await until(WAIT_MS, async () =>
+    (await admin.client.access.listTokens()).some(
+      (one) => `token:${one.name}` === used && one.lastUsedAt !== undefined,
+    ),
+  );
+  return { worker, admin, backfilling, secrets };
 }
 
 /** Makes the log longer than `--snapshot-log-bytes` allows, so that each node takes a snapshot. */
@@ -79,6 +92,9 @@ async function changeSettings(cluster: RealCluster): Promise<void> {
     multiplier: 3.5,
     jitter: 0.125,
     schedulesMax: 77,
+    attemptsKept: 6,
+    retainedBytesMax: 123_456_789,
+    keysMax: 4_321,
   };
   const request = ChangeSettingsRequest.fromPartial({ settings });
   await rawCall(cluster.endpoints[0]!, ClusterServiceService.changeSettings, request, CALL_MS);
@@ -186,7 +202,7 @@ async function running(cluster: RealCluster, client: Client): Promise<Worker> {
   await client.cancel(two.jobId, { reason: 'changed my mind', graceMs: DAY_MS });
   const endpoint = cluster.endpoints[0]!;
   for (const task of ['leased', 'leased and failed once']) await client.submit('lease', task);
-  const [first, second] = await leaseJobs(endpoint, 'lease', 2);
+  const [first, second] = await leaseJobs({ endpoint, namespace: '' }, 'lease', 2);
   const progress = { numerator: 7, denominator: 9, message: 'by a call' };
   await rawCall(
     endpoint,
@@ -202,7 +218,7 @@ async function running(cluster: RealCluster, client: Client): Promise<Worker> {
     retryAfter: { seconds: 1, nanos: 0 },
   });
   await rawCall(endpoint, WorkerServiceService.failJob, failure, CALL_MS);
-  if ((await leaseJobs(endpoint, 'lease', 1)).length !== 1)
+  if ((await leaseJobs({ endpoint, namespace: '' }, 'lease', 1)).length !== 1)
     throw new Error('the second attempt did not begin');
   return worker;
 }

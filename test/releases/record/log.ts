@@ -1,20 +1,26 @@
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { SUPPORTED_LEVEL } from '../../../src/state/levels.js';
 import { SeededRandom } from '../../simulator/random.js';
-import { RealCluster, type RealNode, until } from '../../support/real-cluster.js';
+import { type RealCluster, type RealNode, until } from '../../support/real-cluster.js';
+import { ADMIN } from '../../support/releases/contents.js';
 import { packTree } from '../../support/releases/packed-tree.js';
-import { DATA, HASHES } from '../../support/releases/recorded.js';
+import { DATA, HASHES, prepareAdministered } from '../../support/releases/recorded.js';
 import { snapshotsOf } from './directories.js';
 import { HashLog, sleep } from './hash-log.js';
 import { RandomWork } from './random-work.js';
+import { issueJwt, rareWork } from './rare-work.js';
 import { RandomWorker } from './workers.js';
 
-const ROUNDS = 90;
+const ROUNDS = 84;
+/** The cluster begins at feature level 1, and reaches the next level after this many rounds. */
+const ROUNDS_PER_LEVEL = 10;
 const CALLS_PER_ROUND = 30;
 /** Number of parallel callers, and of workers. */
 const PARALLEL = 3;
 /** Longest wait for a new state hash after a round. */
 const HASH_WAIT_MS = 1_500;
+const RARE_HASH_WAIT_MS = 5_000;
 const REPLACE_MS = 30_000;
 const SMALL_PAYLOAD_BYTES = 2_000;
 /**
@@ -24,7 +30,8 @@ const SMALL_PAYLOAD_BYTES = 2_000;
 const FLAGS = [
   ['--segment-bytes', '4MiB'],
   ['--snapshot-log-bytes', '64GiB'],
-  ['--node-down-ms', 500],
+  ['--node-down-ms', 1_000],
+  ['--node-stalled-ms', 150],
   ['--workers-session-grace-ms', 700],
   ['--workers-ack-timeout-ms', 1_500],
   ['--jobs-retention-ms', 2_000],
@@ -39,7 +46,7 @@ const FLAGS = [
 ].flatMap((pair) => pair.map(String));
 
 /**
- * Records the log of random work on three nodes, and the state hashes that the nodes computed meanwhile. The data directory of
+ * Records the log of random work on three nodes at each feature level, and the state hashes that the nodes computed meanwhile. The data directory of
  * the first node is recorded, and its log must reach back to the start of the cluster. That node is therefore never replaced. Nor
  * is it leader while another node is replaced, because it might have to take a snapshot for that node.
  */
@@ -50,7 +57,11 @@ export async function recordLog(
   print: (line: string) => void,
 ): Promise<void> {
   const random = new SeededRandom(seed);
-  const cluster = await RealCluster.start({ nodes: 3, program, flags: FLAGS });
+  const cluster = await prepareAdministered({ nodes: 3, program, flags: FLAGS });
+  const { flags, jwt } = await issueJwt(cluster.directory);
+  // `raiseLevel` replaces the last flag.
+  for (const node of cluster.nodes) node.flags = [...node.flags, ...flags, '--feature-level-max=1'];
+  await cluster.launch();
   try {
     const kept = cluster.nodes[0]!;
     const firstSnapshot = snapshotsOf(kept);
@@ -61,6 +72,8 @@ export async function recordLog(
       workers.push(await RandomWorker.start(`worker ${i}`, cluster, random.fork()));
     }
     for (let round = 0; round < ROUNDS; round++) {
+      if (round > 0 && round % ROUNDS_PER_LEVEL === 0 && work.level < SUPPORTED_LEVEL)
+        work.level = await raiseLevel(cluster, work.level + 1);
       const calls = async (): Promise<void> => {
         for (let i = 0; i < CALLS_PER_ROUND / PARALLEL; i++) await work.step();
       };
@@ -73,6 +86,7 @@ export async function recordLog(
     }
     await Promise.all(workers.map((worker) => worker.stop(false)));
     await work.close();
+    await rareWork(cluster, jwt, () => hashes.nextHash(RARE_HASH_WAIT_MS));
     const answers = [...work.answers].map(([reason, count]) => `${count} ${reason || 'accepted'}`);
     print(`log: calls ${answers.join(', ')}`);
     await cluster.agreedHash();
@@ -99,11 +113,11 @@ async function disturb(
 ): Promise<void> {
   const node = random.pick(cluster.nodes);
   const which = random.below(workers.length);
-  switch ((round >> 2) % 6) {
+  switch ((round >> 2) % 7) {
     case 0:
       return workers[which]!.cut();
     case 1:
-      return restart(node, 'SIGKILL', 800);
+      return restart(node, 'SIGKILL', 1_500);
     case 2:
       await workers[which]!.stop(true);
       workers[which] = await RandomWorker.start(`worker of round ${round}`, cluster, random.fork());
@@ -112,9 +126,30 @@ async function disturb(
       return restart(node, 'SIGTERM', 0);
     case 4:
       return replace(cluster, cluster.nodes[2]!);
+    case 5:
+      return stall((await cluster.followers())[0]!);
     default:
       return restart(await cluster.leader(), 'SIGKILL', 100);
   }
+}
+
+/** Restarts the nodes with a higher limit, and raises the feature level to it. Returns the new level. */
+async function raiseLevel(cluster: RealCluster, level: number): Promise<number> {
+  for (const node of cluster.nodes) {
+    node.flags = [...node.flags.slice(0, -1), `--feature-level-max=${level}`];
+    await restart(node, 'SIGTERM', 0);
+  }
+  const client = cluster.client({ as: ADMIN });
+  await until(REPLACE_MS, async () => (await client.cluster.raiseFeatureLevel()).featureLevel === level);
+  await client.close();
+  return level;
+}
+
+/** Suspends a node until the leader marks it as stalled, but not as down. */
+async function stall(node: RealNode): Promise<void> {
+  node.signal('SIGSTOP');
+  await sleep(700);
+  node.signal('SIGCONT');
 }
 
 async function restart(node: RealNode, signal: 'SIGKILL' | 'SIGTERM', downMs: number): Promise<void> {
@@ -126,7 +161,7 @@ async function restart(node: RealNode, signal: 'SIGKILL' | 'SIGTERM', downMs: nu
 
 /** Deletes the data of a node and replaces the node, which adds changes of membership to the log. */
 async function replace(cluster: RealCluster, node: RealNode): Promise<void> {
-  const client = cluster.client({ only: 'n2' });
+  const client = cluster.client({ only: 'n2', as: ADMIN });
   try {
     await client.cluster.transferLeadership('n2').catch(() => {});
     await node.end('SIGKILL');

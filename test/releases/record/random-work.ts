@@ -7,7 +7,14 @@ import {
   ReleaseJobRequest,
   WorkerServiceService,
 } from '../../../proto/gen/gearmesh/v1/worker.js';
-import { type Client, GearmeshError, type JobInput, type JobOptions } from '../../../src/client/index.js';
+import {
+  type Client,
+  GearmeshError,
+  type JobInput,
+  type JobOptions,
+  type Limit,
+  type Timing,
+} from '../../../src/client/index.js';
 import type { SeededRandom } from '../../simulator/random.js';
 import { RawGearman } from '../../support/gearman.js';
 import { rawCall } from '../../support/raw.js';
@@ -22,6 +29,9 @@ const RECENT_JOBS = 60;
 const KEYS = ['red', 'green', 'blue'];
 const DAYS = ['mon', 'tue', 'wed', 'thu', 'fri', 'sat', 'sun'];
 const PRIORITIES = ['high', 'normal', 'low'] as const;
+const ZONES = ['UTC', 'Europe/Berlin', 'America/Sao_Paulo'];
+/** First feature level with keys, limits and timings. */
+const KEY_LEVEL = 4;
 const DAY_MS = 86_400_000;
 const ms = (value: number) => ({ seconds: Math.floor(value / 1_000), nanos: (value % 1_000) * 1e6 });
 
@@ -38,6 +48,8 @@ export class RandomWork {
   readonly #schedules: string[] = [];
   /** Number of calls for each error reason. The key '' counts the successful calls. */
   readonly answers = new Map<string, number>();
+  /** Feature level of the cluster. */
+  level = 1;
   /** Calls, each with its weight: the relative frequency. */
   readonly #operations: readonly Operation[] = [
     [40, () => this.#submit()],
@@ -63,6 +75,10 @@ export class RandomWork {
     [2, () => this.#changeSettings()],
     [5, () => this.#gearman()],
     [4, () => this.#follow()],
+    [4, () => this.#atKeyLevel(() => this.#limitFlow())],
+    [4, () => this.#atKeyLevel(() => this.#limitKey())],
+    [2, () => this.#atKeyLevel(() => this.#timedSchedule())],
+    [6, () => this.#atKeyLevel(() => this.#changeSchedule())],
     [3, () => sleep(this.#random.below(150))],
   ];
 
@@ -91,7 +107,9 @@ export class RandomWork {
     }
   }
 
+  /** Deletes the schedules, so that the log becomes idle, and closes the clients. */
   async close(): Promise<void> {
+    for await (const { id } of this.#client.schedules.list()) await this.#client.schedules.delete(id);
     await this.#client.close();
     await this.#other.close();
   }
@@ -120,6 +138,7 @@ export class RandomWork {
       ...(random.chance(150) ? { delayMs: random.below(1_500) } : {}),
       ...(random.chance(20) ? { runAt: new Date(Date.now() + DAY_MS), delayMs: undefined } : {}),
       ...(random.chance(150) ? { uniqueKey: random.pick(KEYS) } : {}),
+      ...(this.level >= KEY_LEVEL && random.chance(500) ? { key: random.pick(KEYS) } : {}),
       ...(random.chance(200)
         ? { metadata: { color: random.pick(KEYS), size: String(random.below(100)) } }
         : {}),
@@ -226,6 +245,68 @@ export class RandomWork {
     this.#schedules.push(made.scheduleId);
   }
 
+  #atKeyLevel(call: () => Promise<unknown>): Promise<unknown> {
+    return this.level >= KEY_LEVEL ? call() : this.#submit();
+  }
+
+  #limit(): Limit {
+    const random = this.#random;
+    const rate = { starts: 5 + random.below(30), perMs: 100 + random.below(900) };
+    return random.pick([{ running: random.below(4) }, rate, { starts: 0 }, { running: 0, starts: 0 }]);
+  }
+
+  #limitFlow(): Promise<unknown> {
+    const random = this.#random;
+    const flow = random.pick([
+      { all: this.#limit() },
+      { perKey: this.#limit() },
+      { ordered: random.chance(400) },
+      { ordered: true, stopAfterFailure: random.chance(500) },
+    ]);
+    return this.#client.queues.limit(this.#function(), flow);
+  }
+
+  #limitKey(): Promise<unknown> {
+    const random = this.#random;
+    const changes = random.pick([
+      { limit: this.#limit() },
+      { limit: null },
+      { weight: 1 + random.below(5) },
+      { pauseMs: random.below(1_000) },
+    ]);
+    return this.#client.queues.limitKey(this.#function(), random.pick(KEYS), changes);
+  }
+
+  async #timedSchedule(): Promise<void> {
+    const random = this.#random;
+    const timing: Timing = {
+      ...(random.chance(500)
+        ? { everyMs: 1_000 * (2 + random.below(20)) }
+        : { cron: '* * * * *', timeZone: random.pick(ZONES) }),
+      ...(random.chance(300) ? { jitterMs: 1_000 } : {}),
+      overlap: random.pick(['allow', 'skip'] as const),
+      // Schedules end soon, because nodes compute hashes only while their log is idle.
+      endAt: new Date(Date.now() + 15_000),
+    };
+    const options = { paused: random.chance(200), ...(random.chance(400) ? { key: random.pick(KEYS) } : {}) };
+    const made = await this.#client.schedules.create(timing, this.#function(), 'by a timing', options);
+    this.#schedules.push(made.scheduleId);
+  }
+
+  #changeSchedule(): Promise<unknown> {
+    const { schedules } = this.#client;
+    const random = this.#random;
+    const id = this.#schedules.length === 0 ? this.#job() : random.pick(this.#schedules.slice(-5));
+    return random.pick<() => Promise<unknown>>([
+      () => schedules.pause(id),
+      () => schedules.resume(id),
+      () => schedules.trigger(id),
+      () => schedules.backfill(id, { from: new Date(Date.now() - random.below(90_000)) }),
+      () => schedules.update(id, { payload: 'updated', job: { priority: random.pick(PRIORITIES) } }),
+      () => schedules.update(id, { timing: { catchUpMax: random.below(3) } }),
+    ])();
+  }
+
   async #changeSettings(): Promise<void> {
     const random = this.#random;
     const settings = random.pick([
@@ -236,6 +317,8 @@ export class RandomWork {
       { sweepSteps: 100 + random.below(500) },
       { sessionGrace: ms(random.below(1_500)) },
       { jobsPerFunctionMax: 100 + random.below(400) },
+      { attemptsKept: 1 + random.below(4), retainedBytesMax: 1_048_576 + random.below(1_000) },
+      { keysMax: 1_000 + random.below(1_000) },
     ]);
     const request = ChangeSettingsRequest.fromPartial({ settings });
     await rawCall(this.#endpoint(), ClusterServiceService.changeSettings, request, CALL_MS);

@@ -38,7 +38,7 @@ export class RandomWorker {
     await sleep(this.#random.below(dice < 5 ? 3_000 : 30));
     if (dice < 30) ctx.progress(dice, 100);
     if (dice >= 90) throw new NonRetryableError('for good');
-    if (dice >= 80) throw new RetryAfter(this.#random.below(300), 'later');
+    if (dice >= 80) throw new RetryAfter(this.#random.below(300), 'later', { pauseKey: dice >= 85 });
     if (dice >= 70) throw new Error('by chance');
     return `result ${dice}`;
   }

@@ -1,5 +1,11 @@
 import { createHash } from 'node:crypto';
 import {
+  AccessServiceService,
+  ListAuditRequest,
+  ListGrantsRequest,
+  ListTokensRequest,
+} from '../../../proto/gen/gearmesh/v1/access.js';
+import {
   type Cluster,
   ClusterServiceService,
   GetClusterRequest,
@@ -12,13 +18,22 @@ import {
   PayloadPart,
   PayloadServiceService,
 } from '../../../proto/gen/gearmesh/v1/payloads.js';
-import { ListQueuesRequest, QueueServiceService } from '../../../proto/gen/gearmesh/v1/queue.js';
+import {
+  ListKeysRequest,
+  ListQueuesRequest,
+  QueueServiceService,
+} from '../../../proto/gen/gearmesh/v1/queue.js';
 import { ListSchedulesRequest, ScheduleServiceService } from '../../../proto/gen/gearmesh/v1/schedule.js';
 import { rawCall } from '../raw.js';
+
+/** Credentials of the administrator of all recorded clusters. */
+export const ADMIN = { token: 'the-administrator-of-recorded-releases' };
 
 const CALL_MS = 20_000;
 /** Values of up to this many bytes are recorded as text. For longer values, size and digest are recorded. */
 const SHOWN_BYTES = 64;
+/** Requests a list that is short enough for one page. */
+const ONE_PAGE = { consistency: Consistency.LINEARIZABLE, pageSize: 1_000 };
 
 /** A message of the API as JSON. It has every field of the message, so that empty fields are compared too. */
 export type Plain = null | boolean | number | string | readonly Plain[] | { readonly [key: string]: Plain };
@@ -29,11 +44,17 @@ export interface Contents {
   readonly queues: readonly Plain[];
   readonly schedules: readonly Plain[];
   readonly jobs: readonly Plain[];
+  /** The keys of each queue, in the order of `queues`. */
+  readonly keys: readonly Plain[];
+  readonly tokens: readonly Plain[];
+  readonly grants: readonly Plain[];
+  readonly audit: readonly Plain[];
+  readonly enforced: boolean;
   /** SHA-256 of each downloaded blob. The key is `<job id> payload` or `<job id> result`. */
   readonly blobs: Readonly<Record<string, string>>;
 }
 
-/** Reads all jobs, queues and schedules of all namespaces, the settings, and the payloads outside the log. */
+/** Reads the whole state of all namespaces, and the payloads outside the log. */
 export async function readContents(endpoint: string): Promise<Contents> {
   const consistency = Consistency.LINEARIZABLE;
   const view = JobView.FULL;
@@ -42,6 +63,7 @@ export async function readContents(endpoint: string): Promise<Contents> {
     ClusterServiceService.getSettings,
     GetSettingsRequest.fromPartial({ consistency }),
     CALL_MS,
+    ADMIN,
   );
   const { queues } = await callOnce(
     endpoint,
@@ -53,6 +75,17 @@ export async function readContents(endpoint: string): Promise<Contents> {
     ScheduleServiceService.listSchedules,
     ListSchedulesRequest.fromPartial({ allNamespaces: true, view, consistency }),
   );
+  const keys: Plain[] = [];
+  for (const queue of queues) {
+    const request = ListKeysRequest.fromPartial({
+      ...ONE_PAGE,
+      namespace: queue.namespace,
+      function: queue.function,
+    });
+    keys.push(
+      queue.keys === 0 ? [] : plain((await callOnce(endpoint, QueueServiceService.listKeys, request)).keys),
+    );
+  }
   const jobs: Plain[] = [];
   const blobs: Record<string, string> = {};
   for (const namespace of new Set(queues.map((queue) => queue.namespace))) {
@@ -83,7 +116,20 @@ export async function readContents(endpoint: string): Promise<Contents> {
     schedules: schedules.map(plain),
     jobs,
     blobs,
+    keys,
+    ...(await readAccess(endpoint)),
   };
+}
+
+async function readAccess(
+  endpoint: string,
+): Promise<Pick<Contents, 'tokens' | 'grants' | 'audit' | 'enforced'>> {
+  const { listTokens, listGrants, listAudit, whoAmI } = AccessServiceService;
+  const { tokens } = await callOnce(endpoint, listTokens, ListTokensRequest.fromPartial(ONE_PAGE));
+  const { grants } = await callOnce(endpoint, listGrants, ListGrantsRequest.fromPartial(ONE_PAGE));
+  const { records } = await callOnce(endpoint, listAudit, ListAuditRequest.fromPartial(ONE_PAGE));
+  const { enforced } = await callOnce(endpoint, whoAmI, {});
+  return { tokens: tokens.map(plain), grants: grants.map(plain), audit: records.map(plain), enforced };
 }
 
 /** Returns the local view that one node has of the cluster. Works without a leader. */
@@ -97,7 +143,7 @@ async function callOnce<Q, A>(
   method: Parameters<typeof rawCall<Q, A>>[1],
   request: Q,
 ): Promise<A> {
-  const [answer] = await rawCall(endpoint, method, request, CALL_MS);
+  const [answer] = await rawCall(endpoint, method, request, CALL_MS, ADMIN);
   return answer!;
 }
 
@@ -108,7 +154,7 @@ async function digest(
   part: PayloadPart,
 ): Promise<string> {
   const request = DownloadPayloadRequest.fromPartial({ namespace, jobId, part });
-  const pieces = await rawCall(endpoint, PayloadServiceService.downloadPayload, request, CALL_MS);
+  const pieces = await rawCall(endpoint, PayloadServiceService.downloadPayload, request, CALL_MS, ADMIN);
   const hash = createHash('sha256');
   for (const { data } of pieces) hash.update(data);
   return hash.digest('hex');

@@ -1,13 +1,16 @@
-import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { RealCluster } from '../real-cluster.js';
+import { RealCluster, type RealClusterOptions } from '../real-cluster.js';
 import { ROOT } from '../root.js';
-import type { Contents } from './contents.js';
+import { ADMIN, type Contents } from './contents.js';
+import type { Administrator } from './features.js';
 import { unpackTree } from './packed-tree.js';
 
 /** Directory with one folder for each recorded release, named by its version. */
 export const RELEASES = join(ROOT, 'test/compat/releases');
+/** Highest feature level of each release. */
+export const LEVELS: Readonly<Record<string, number>> = { '0.1.0': 1, '0.2.0': 4 };
 /** File with the packed program of a release. */
 export const PROGRAM = 'program';
 /** File with the packed data directories of a cluster. Each directory has the name of its node. */
@@ -16,6 +19,8 @@ export const DATA = 'data';
 export const CONTENTS = 'contents.json';
 /** File with the state hashes of a recorded log. */
 export const HASHES = 'hashes.json';
+/** File in the directory of a cluster with the administrator token. */
+export const TOKEN_FILE = 'admin.token';
 
 const CLOCK = pathToFileURL(join(ROOT, 'test/support/releases/clock.mjs')).href;
 /** Flags with the smallest allowed file sizes, so that a node writes little when it opens a recording. */
@@ -41,6 +46,8 @@ export interface Recorded {
   readonly recordedAt: string;
   /** State hash shortly before that time. */
   readonly state: StateHash;
+  /** Valid secrets of API tokens, each with its principal. Missing for releases without access control. */
+  readonly secrets?: Readonly<Record<string, string>>;
   readonly contents: Contents;
 }
 
@@ -63,6 +70,27 @@ export function unpackProgram(version: string, directory: string): string {
   return join(directory, 'gearmesh.mjs');
 }
 
+/** Prepares a cluster that accepts the token of `ADMIN`, and callers without a token unless access control is enforced. */
+export async function prepareAdministered(options: RealClusterOptions): Promise<RealCluster> {
+  const cluster = await RealCluster.prepare(options);
+  const file = join(cluster.directory, TOKEN_FILE);
+  writeFileSync(file, ADMIN.token);
+  for (const node of cluster.nodes) node.flags = [...node.flags, '--insecure', '--admin-token-file', file];
+  return cluster;
+}
+
+/** Connects to a cluster of `prepareAdministered`, through its first node or through the node `only`. */
+export function administrator(cluster: RealCluster, namespace: string, only = 'n1'): Administrator {
+  const client = cluster.client({ only, namespace, as: ADMIN });
+  return { client, namespace, endpoint: cluster.node(only).grpc };
+}
+
+/** Returns the principal that the cluster derives from a token. */
+export async function callerOf(cluster: RealCluster, token: string): Promise<string> {
+  const client = cluster.client({ as: { token } });
+  return (await client.access.whoAmI().finally(() => client.close())).principal;
+}
+
 /**
  * Starts a cluster on recorded data directories and resolves when it is ready. The clocks of its nodes begin at the time
  * of the recording. `program` is the entry file of a release; without it the compiled sources run.
@@ -72,13 +100,14 @@ export async function openRecorded(
   { nodes, recordedAt }: Pick<Recorded, 'nodes' | 'recordedAt'>,
   program?: string,
 ): Promise<RealCluster> {
-  const cluster = await RealCluster.prepare({
+  const cluster = await prepareAdministered({
     nodes,
     program,
     flags: SMALL_FILES,
     nodeFlags: ['--import', CLOCK],
     environment: { RECORDED_AT: recordedAt },
   });
+  cluster.useCredentials(ADMIN);
   try {
     unpackTree(packed, cluster.directory);
     for (const node of cluster.nodes) node.start();

@@ -1,7 +1,8 @@
 import { SILENT_LOG } from '../../../src/base/log.js';
 import { systemClock } from '../../../src/base/system-clock.js';
+import type { LogEntry } from '../../../src/consensus/types.js';
 import { DEFAULT_TIMINGS, type NodeOptions } from '../../../src/node/contract/options.js';
-import { boot } from '../../../src/node/engine/boot.js';
+import { type Booted, boot } from '../../../src/node/engine/boot.js';
 import { applyEntry } from '../../../src/node/replication/apply-entry.js';
 import { NO_EFFECTS } from '../../../src/state/index.js';
 import { openDataDirectory, realDisk } from '../../../src/storage/index.js';
@@ -10,15 +11,12 @@ import type { StateHash } from './recorded.js';
 
 const READ_BYTES = 1_048_576;
 
-/**
- * Restores the newest snapshot of a data directory and applies the log entries after it, as a node does at its start. Returns the
- * state hash at each index of `indexes`, which must ascend. Throws if the directory is damaged or lacks an entry.
- */
-export async function replay(
+/** Restores the newest snapshot of a data directory as a node does at its start, and calls `use`. Throws if data is damaged. */
+async function withBooted<T>(
   path: string,
   nodeName: string,
-  indexes: readonly number[],
-): Promise<StateHash[]> {
+  use: (booted: Booted) => Promise<T> | T,
+): Promise<T> {
   const random = seeded(1);
   const disk = realDisk();
   const options = {
@@ -38,25 +36,59 @@ export async function replay(
     clusterName: options.clusterName,
     random,
   });
-  const { core, wal, store, spill } = await boot(options, directory);
+  const booted = await boot(options, directory);
   try {
-    const hashes: StateHash[] = [];
-    for (const index of indexes) {
+    return await use(booted);
+  } finally {
+    await booted.wal.close();
+    await booted.store.close();
+    await booted.spill.close();
+    await directory.close();
+  }
+}
+
+/**
+ * Applies the log entries after the newest snapshot of a data directory. Returns the state hash at each index of `indexes`, which
+ * must ascend. Throws if the log lacks an entry. `visit` is called with each entry before it is applied.
+ */
+export function replay(
+  path: string,
+  nodeName: string,
+  indexes: readonly number[],
+  visit: (entry: LogEntry) => void = () => {},
+): Promise<StateHash[]> {
+  return withBooted(path, nodeName, ({ core, wal }) =>
+    indexes.map((index) => {
       if (core.appliedIndex > index)
         throw new Error(
           `cannot compute the state hash at index ${index}: the snapshot has index ${core.appliedIndex}`,
         );
       while (core.appliedIndex < index) {
-        for (const entry of wal.read(core.appliedIndex + 1, index, READ_BYTES))
+        for (const entry of wal.read(core.appliedIndex + 1, index, READ_BYTES)) {
+          visit(entry);
           applyEntry(core, entry, NO_EFFECTS);
+        }
       }
-      hashes.push({ index, hash: core.stateHash() });
-    }
-    return hashes;
-  } finally {
-    await wal.close();
-    await store.close();
-    await spill.close();
-    await directory.close();
-  }
+      return { index, hash: core.stateHash() };
+    }),
+  );
+}
+
+/** The bytes of each page of a snapshot in hexadecimal, by key. */
+type Pages = Record<string, string>;
+
+/** Returns the pages of the newest snapshot as they are stored, and as the present code writes them after restoring them. */
+export function rewriteSnapshot(
+  path: string,
+  nodeName: string,
+): Promise<{ stored: Pages; rewritten: Pages }> {
+  return withBooted(path, nodeName, async ({ core, store }) => {
+    const stored: Pages = {};
+    for await (const { key, bytes } of store.pages()) stored[key] = Buffer.from(bytes).toString('hex');
+    const rewritten: Pages = {};
+    const cursor = core.beginSnapshot();
+    for (let page = cursor.next(() => false); page !== null; page = cursor.next(() => false))
+      rewritten[page.key] = Buffer.from(page.bytes!).toString('hex');
+    return { stored, rewritten };
+  });
 }

@@ -1,3 +1,5 @@
+import type { AgentKey } from './agent.js';
+import type { HttpApi } from './http-api.js';
 import type { ArgumentKind, CommandSurface, SettingSurface, Surface } from './surface.js';
 
 type Table<T> = Readonly<Record<string, T>>;
@@ -20,6 +22,8 @@ export function broken(released: Surface, today: Surface): string[] {
     ...missing('environment variable', released.environment, today.environment),
     ...missing('environment variable of gearmesh work', released.workEnvironment, today.workEnvironment),
     ...missing('HTTP path', released.http, today.http),
+    ...(released.httpApi === undefined ? [] : brokenHttpApi(released.httpApi, today.httpApi!)),
+    ...(released.agentFile === undefined ? [] : brokenAgentFile(released.agentFile, today.agentFile!)),
   ];
 }
 
@@ -64,13 +68,50 @@ function changed(was: unknown, is: unknown, what = ''): string[] {
   return was === is ? [] : [`${what === '' ? '' : `${what} `}was ${was}, is ${is}`];
 }
 
+function narrowed(was: { min?: number; max?: number }, is: { min?: number; max?: number }): string[] {
+  return [
+    ...((is.min ?? 0) > (was.min ?? 0) ? changed(was.min, is.min, 'min') : []),
+    ...((is.max ?? 0) < (was.max ?? 0) ? changed(was.max, is.max, 'max') : []),
+  ];
+}
+
+function brokenHttpApi(released: HttpApi, today: HttpApi): string[] {
+  return [
+    ...each('route', released.routes, today.routes, (was, is) => [
+      ...changed(was.permission, is.permission, 'permission'),
+      ...missing('option', was.options, is.options),
+      ...(was.takesBody && !is.takesBody ? ['takes no body now'] : []),
+    ]),
+    ...each('response', released.responses, today.responses, (was, is) => [
+      ...missing('header', was.headers, is.headers),
+      ...each('field', was.json, is.json, changedTypes),
+    ]),
+    ...each('HTTP status of', released.statuses, today.statuses, changed),
+  ];
+}
+
+function brokenAgentFile(released: Table<AgentKey>, today: Table<AgentKey>): string[] {
+  // A new section may have required keys, because no released file contains the section.
+  const isInReleasedSection = (path: string): boolean =>
+    !path.includes('.') || path.replace(/\.[^.]*$/, '') in released;
+  const required = Object.keys(today).filter(
+    (path) => today[path]!.required && !released[path]?.required && isInReleasedSection(path),
+  );
+  return [
+    ...each('agent key', released, today, (was, is) => [
+      ...missing('type', was.types, is.types),
+      ...narrowed(was, is),
+    ]),
+    ...required.map((path) => `agent key ${path}: is required now`),
+  ];
+}
+
 function brokenSetting(was: SettingSurface, is: SettingSurface): string[] {
   return [
     ...(['flag', 'environment', 'type', 'replicated'] as const).flatMap((key) =>
       changed(was[key], is[key], key),
     ),
-    ...((is.min ?? 0) > (was.min ?? 0) ? changed(was.min, is.min, 'min') : []),
-    ...((is.max ?? 0) < (was.max ?? 0) ? changed(was.max, is.max, 'max') : []),
+    ...narrowed(was, is),
     ...missing('choice', was.choices ?? [], is.choices ?? []),
   ];
 }

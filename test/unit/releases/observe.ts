@@ -6,6 +6,7 @@ import { NonRetryableError, Worker } from '../../../src/worker/index.js';
 import { freePorts } from '../../support/ports.js';
 import { gearmesh } from '../cli/context.js';
 import { type Fields, fieldsOf } from './fields.js';
+import { type HttpApi, observeHttpApi } from './http-api.js';
 import { standInCluster, standInGearmand } from './stand-ins.js';
 
 /**
@@ -20,6 +21,8 @@ export interface Observed {
   readonly workEnvironment: readonly string[];
   /** Paths that the HTTP listener serves. */
   readonly http: readonly string[];
+  /** Missing in release 0.1.0. */
+  readonly httpApi?: HttpApi;
   /** Values of labels with a fixed set of values, by metric and label. */
   readonly labelValues: Readonly<Record<string, Readonly<Record<string, readonly string[]>>>>;
 }
@@ -69,12 +72,14 @@ export async function observe(): Promise<Observed> {
     const labelValues = fixedLabels(await (await fetch(`http://${http}/metrics`)).text());
     await samples.run('bench', ['--jobs', '10']);
     await withStandIns(samples);
+    const httpApi = await observeHttpApi(http, client);
     await security(samples, directory, tokenFile);
     return {
       json: samples.fields(),
       environment: await environment(grpc),
       workEnvironment: await workEnvironment(grpc),
       http: await paths(http),
+      httpApi,
       labelValues,
     };
   } finally {

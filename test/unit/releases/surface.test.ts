@@ -1,12 +1,16 @@
 /**
  * Goal: everything that a release offered works in all later releases. The tests compare the recorded surface of each release
- * (its settings, commands, exit codes, errors and metrics) with that of this checkout. Additions are allowed.
+ * (its settings, commands, exit codes, errors, metrics, HTTP API and agent's file) with that of this checkout. Additions are
+ * allowed.
  */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, describe, expect, test } from 'vitest';
+import { differences as differentValues } from '../../support/releases/contents.js';
 import { ROOT } from '../../support/root.js';
+import { agentValues } from './agent.js';
 import { broken, changedDefaults } from './compare.js';
+import { fieldsOf } from './fields.js';
 import { type Surface, surface } from './surface.js';
 
 /**
@@ -34,6 +38,31 @@ describe.each(releases)('release $version', ({ released }) => {
   test('nothing is missing and no type has changed', () => {
     expect(broken(released, today)).toEqual([]);
   });
+});
+
+describe.each(releases.filter(({ released }) => released.agentFile !== undefined))(
+  "the agent's file of release $version",
+  ({ version, released }) => {
+    const folder = join(RELEASES, version, 'agent');
+    const recorded: unknown = JSON.parse(readFileSync(join(folder, 'values.json'), 'utf8'));
+
+    test('yields the same values', () => {
+      expect(differentValues(recorded, agentValues(join(folder, 'agent.yaml')))).toEqual([]);
+    });
+
+    test('uses every key', () => {
+      const used = Object.keys(fieldsOf([recorded]));
+      const isUsed = (key: string): boolean =>
+        used.some((path) => new RegExp(`^${key.replaceAll('*', '[^.]+')}$`).test(path));
+      expect(Object.keys(released.agentFile!).filter((key) => !isUsed(key))).toEqual([]);
+    });
+  },
+);
+
+test('the surface includes a successful response of every route', () => {
+  const { routes, responses } = today.httpApi!;
+  const successes = Object.keys(responses).flatMap((name) => /^(.*) 2\d\d$/.exec(name)?.[1] ?? []);
+  expect(new Set(successes)).toEqual(new Set(Object.keys(routes)));
 });
 
 test('only the listed defaults have changed', () => {
@@ -100,6 +129,40 @@ describe('the comparison of surfaces finds', () => {
     ],
     ['environment variable GEARMESH_CONFIG: missing', (s) => s.environment.shift()],
     ['HTTP path /startupz: missing', (s) => s.http.splice(s.http.indexOf('/startupz'), 1)],
+    ['route POST /v1/lease: missing', (s) => delete s.httpApi!.routes['POST /v1/lease']],
+    [
+      'route GET /v1/jobs/ID: option wait: missing',
+      (s) => s.httpApi!.routes['GET /v1/jobs/ID']!.options.shift(),
+    ],
+    [
+      'route POST /v1/lease: permission was work, is operate',
+      (s) => (s.httpApi!.routes['POST /v1/lease']!.permission = 'operate'),
+    ],
+    [
+      'route POST /v1/jobs/ID/done: takes no body now',
+      (s) => (s.httpApi!.routes['POST /v1/jobs/ID/done']!.takesBody = false),
+    ],
+    ['response POST /v1/lease 204: missing', (s) => delete s.httpApi!.responses['POST /v1/lease 204']],
+    [
+      'response POST /v1/lease 200: header cache-control: no-store: missing',
+      (s) => s.httpApi!.responses['POST /v1/lease 200']!.headers.shift(),
+    ],
+    [
+      'response GET /v1/jobs/ID 200: field held.per_ms: missing',
+      (s) => delete s.httpApi!.responses['GET /v1/jobs/ID 200']!.json['held.per_ms'],
+    ],
+    ['HTTP status of NO_LEADER: was 503, is 500', (s) => (s.httpApi!.statuses.NO_LEADER = 500)],
+    ['agent key functions.*.keep.age: missing', (s) => delete s.agentFile!['functions.*.keep.age']],
+    [
+      'agent key functions.*.keep: type boolean: missing',
+      (s) => s.agentFile!['functions.*.keep']!.types.shift(),
+    ],
+    [
+      'agent key functions.*.at-once: max was 1000, is 9',
+      (s) => (s.agentFile!['functions.*.at-once']!.max = 9),
+    ],
+    ['agent key functions.*.as: is required now', (s) => (s.agentFile!['functions.*.as']!.required = true)],
+    ['metric gearmesh_agent_connected: missing', (s) => delete s.metrics.gearmesh_agent_connected],
   ])('%s', (difference, change) => {
     expect(differences(change)).toEqual([difference]);
   });

@@ -10,6 +10,7 @@ import { createMetrics } from '../../../src/obs/index.js';
 import { EXIT_CODES } from '../../../src/server/exit-codes.js';
 import { ERRORS, type ErrorCode } from '../../../src/state/errors.js';
 import { testContext } from '../cli/context.js';
+import { type AgentKey, agentKeys, agentMetrics } from './agent.js';
 import { type Observed, observe } from './observe.js';
 
 /** Setting of `gearmesh server`. */
@@ -63,6 +64,8 @@ export interface Surface extends Omit<Observed, 'labelValues'> {
   readonly exitCodes: Readonly<Record<string, string>>;
   readonly reasons: Readonly<Record<string, ReasonSurface>>;
   readonly metrics: Readonly<Record<string, MetricSurface>>;
+  /** Keys of the agent's file, by path. Missing in release 0.1.0. */
+  readonly agentFile?: Readonly<Record<string, AgentKey>>;
 }
 
 /** Returns the surface of this checkout, from the tables in the sources and the output of a running node. */
@@ -78,6 +81,7 @@ export async function surface(): Promise<Surface> {
       exit: EXIT_CODES[EXIT_OF_REASON[reason as ErrorCode]].code,
     })),
     metrics: metrics(labelValues),
+    agentFile: agentKeys(),
     ...observed,
   };
 }
@@ -146,7 +150,7 @@ function metrics(values: Observed['labelValues']): Readonly<Record<string, Metri
   const own = all.table().filter(({ name }) => name.startsWith('gearmesh_'));
   all.close();
   return Object.fromEntries(
-    own.map(({ name, type, labels }) => [
+    [...own, ...agentMetrics()].map(({ name, type, labels }) => [
       name,
       { type, labels, ...(name in values ? { values: values[name] } : {}) },
     ]),

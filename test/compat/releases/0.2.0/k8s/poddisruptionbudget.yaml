@@ -1,0 +1,12 @@
+# Kubernetes may stop one node of three, for example to drain a machine. The other two are a majority.
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: gearmesh
+  labels:
+    app.kubernetes.io/name: gearmesh
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: gearmesh

@@ -1,0 +1,71 @@
+/** Calls whose log commands random work reaches rarely or never. */
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { exportJWK, generateKeyPair, SignJWT } from 'jose';
+import { Worker } from '../../../src/worker/index.js';
+import { type RealCluster, until } from '../../support/real-cluster.js';
+import { useAccess, useKeys, useTimings } from '../../support/releases/features.js';
+import { administrator, callerOf } from '../../support/releases/recorded.js';
+
+const WAIT_MS = 30_000;
+const ISSUER = 'https://issuer.invalid';
+const AUDIENCE = 'gearmesh';
+
+/** Writes the public key of an issuer into `directory`. Returns the flags that make nodes trust it, and a JWT with groups. */
+export async function issueJwt(directory: string): Promise<{ flags: string[]; jwt: string }> {
+  const { publicKey, privateKey } = await generateKeyPair('ES256');
+  const file = join(directory, 'jwks.json');
+  writeFileSync(
+    file,
+    JSON.stringify({ keys: [{ ...(await exportJWK(publicKey)), kid: 'one', alg: 'ES256' }] }),
+  );
+  const jwt = await new SignJWT({ iss: ISSUER, aud: AUDIENCE, sub: 'alice', groups: ['staff', 'oncall'] })
+    .setProtectedHeader({ alg: 'ES256', kid: 'one' })
+    .setIssuedAt()
+    .setExpirationTime('1h')
+    .sign(privateKey);
+  const flags = ['--oidc-issuer', ISSUER, '--oidc-audience', AUDIENCE, '--oidc-jwks', file];
+  return { flags: [...flags, '--oidc-groups-claim', 'groups'], jwt };
+}
+
+/** Needs the highest feature level. `hashed` resolves when the state so far has a recorded hash. */
+export async function rareWork(
+  cluster: RealCluster,
+  jwt: string,
+  hashed: () => Promise<void>,
+): Promise<void> {
+  const admin = administrator(cluster, 'rare');
+  const { client } = admin;
+  await useKeys(admin);
+  await hashed();
+  const backfilling = await useTimings(admin);
+  await hashed();
+  await client.schedules.pause(backfilling);
+  for (const secret of Object.keys(await useAccess(admin))) await callerOf(cluster, secret);
+  await client.access.grant({ principal: 'group:oncall', role: 'operator' });
+  const oncall = cluster.client({ namespace: admin.namespace, as: { token: jwt } });
+  await oncall.queues.pause('timed');
+  await oncall.close();
+  await client.access.setEnforced(true);
+  await hashed();
+  await client.access.setEnforced(false);
+
+  const worker = new Worker({ endpoints: cluster.endpoints, namespace: admin.namespace, name: 'changing' });
+  await worker.handle('first', () => 'r'.repeat(7_000)).start();
+  await client.run('first').result;
+  worker.handle('second', () => 'done', { concurrency: 2, runTimeoutMs: 60_000 }).unhandle('first');
+  worker.setConcurrency(5);
+  await client.run('second').result;
+  await worker.stop();
+
+  // The leader removes unused functions when their number approaches the limit.
+  const settings = await client.cluster.getSettings();
+  const { jobId } = await client.submit('unused');
+  await client.cancel(jobId);
+  await client.delete(jobId);
+  await client.cluster.changeSettings({ functionsMax: 1 });
+  await until(WAIT_MS, async () => (await client.queues.list()).every((one) => one.function !== 'unused'));
+  await client.cluster.changeSettings(settings);
+  await hashed();
+  await client.close();
+}

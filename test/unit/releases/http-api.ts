@@ -1,0 +1,147 @@
+import type { IncomingMessage } from 'node:http';
+import type { Client } from '../../../src/client/index.js';
+import { errorReply } from '../../../src/edges/http/v1/responses.js';
+import { ROUTES } from '../../../src/edges/http/v1/routes.js';
+import { ERRORS, type ErrorCode, GearmeshError } from '../../../src/state/errors.js';
+import { type Fields, fieldsOf } from './fields.js';
+
+export interface RouteSurface {
+  readonly permission: string;
+  readonly options: readonly string[];
+  readonly takesBody: boolean;
+}
+
+export interface ResponseSurface {
+  /** Headers that occur in any sample. A header of `FIXED_HEADERS` includes its value. */
+  readonly headers: readonly string[];
+  readonly json: Fields;
+}
+
+/** The HTTP API below `/v1`. */
+export interface HttpApi {
+  /** The key is the method with the path. */
+  readonly routes: Readonly<Record<string, RouteSurface>>;
+  /** The key is a route with a status. */
+  readonly responses: Readonly<Record<string, ResponseSurface>>;
+  /** HTTP status of each error reason. */
+  readonly statuses: Readonly<Record<string, number>>;
+}
+
+/** Headers that Node.js adds. */
+const TRANSPORT_HEADERS = new Set(['connection', 'date', 'keep-alive']);
+/** Headers whose values are the same in each observation. */
+const FIXED_HEADERS =
+  /^(allow|cache-control|content-(type|disposition|security-policy)|cross-origin-.*|x-.*|traceparent|gearmesh-(function|key|meta.*|attempt|cancel))$/;
+const TRACE = '00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01';
+
+/** Responses of the API, by route and status. */
+class Responses {
+  readonly #address: string;
+  readonly #samples = new Map<string, { headers: Set<string>; bodies: unknown[] }>();
+
+  constructor(address: string) {
+    this.#address = address;
+  }
+
+  /** Calls a route with `target` in place of its placeholder. Records the response, and returns its headers. */
+  async call(route: string, target: string, query = '', body?: string, headers = {}): Promise<Headers> {
+    const [method, path] = route.split(' ') as [string, string];
+    const url = `http://${this.#address}${path.replace(/FUNCTION|ID/, target)}?${query}`;
+    const response = await fetch(url, { method, body, headers });
+    const text = await response.text();
+    const name = `${route} ${response.status}`;
+    const samples = this.#samples.get(name) ?? { headers: new Set<string>(), bodies: [] };
+    this.#samples.set(name, samples);
+    response.headers.forEach((value, header) => {
+      if (!TRANSPORT_HEADERS.has(header))
+        samples.headers.add(FIXED_HEADERS.test(header) ? `${header}: ${value}` : header);
+    });
+    if (response.headers.get('content-type') === 'application/json') samples.bodies.push(JSON.parse(text));
+    return response.headers;
+  }
+
+  /** Leases the next job of a function. Returns the job's id, and the query that names the lease. */
+  async lease(fn: string): Promise<[id: string, lease: string]> {
+    const headers = await this.call('POST /v1/lease', '', `function=${fn}&wait=30s&for=5m&worker=w`);
+    return [headers.get('gearmesh-job')!, `lease=${headers.get('gearmesh-lease')}`];
+  }
+
+  surface(): HttpApi['responses'] {
+    const sorted = [...this.#samples].sort(([a], [b]) => (a < b ? -1 : 1));
+    return Object.fromEntries(
+      sorted.map(([name, { headers, bodies }]) => [
+        name,
+        { headers: [...headers].sort(), json: fieldsOf(bodies) },
+      ]),
+    );
+  }
+}
+
+/** Calls every route of a node. A worker must serve the functions `echo` and `fail`. */
+export async function observeHttpApi(address: string, client: Client): Promise<HttpApi> {
+  const api = new Responses(address);
+  await api.call('POST /v1/run/FUNCTION', 'echo', '', 'text');
+  await api.call('POST /v1/run/FUNCTION', 'fail', '', 'text');
+  await api.call('POST /v1/run/FUNCTION', 'echo', 'delay=1h&wait=1ms', 'text');
+  await lifeOfJob(api);
+  await unusualJobs(api, client);
+  await api.call('POST /v1/lease', '', 'function=none');
+  await api.call('POST /v1/submit/FUNCTION', 'http', 'priority=urgent');
+  await api.call('GET /v1/submit/FUNCTION', 'http');
+  await api.call('GET /v1/jobs/ID', '01JZ0000000000000000000000');
+  await api.call('GET /v1/jobs/ID', 'any', '', undefined, { origin: 'https://elsewhere.invalid' });
+  await client.queues.limit('full', { normal: 1 });
+  for (let i = 0; i < 2; i++) await api.call('POST /v1/submit/FUNCTION', 'full');
+  const request = { headers: {} } as IncomingMessage;
+  const reasons = Object.keys(ERRORS) as ErrorCode[];
+  return {
+    routes: Object.fromEntries(
+      ROUTES.map(({ method, path, permission, options, takesBody }) => [
+        `${method} ${path}`,
+        { permission, options, takesBody },
+      ]),
+    ),
+    responses: api.surface(),
+    statuses: Object.fromEntries(
+      reasons.map((reason) => [reason, errorReply(request, new GearmeshError(reason)).status]),
+    ),
+  };
+}
+
+/** Takes a job through its states, and reads it in each. */
+async function lifeOfJob(api: Responses): Promise<void> {
+  const options = 'key=a%20b&meta.k=v%26w&unique=u&priority=high&attempts=3&run-timeout=1h&keep=1h';
+  const submitted = await api.call('POST /v1/submit/FUNCTION', 'http', options, 'text', {
+    traceparent: TRACE,
+  });
+  const id = submitted.get('gearmesh-job')!;
+  const post = async (action: string, query: string, body?: string): Promise<void> => {
+    await api.call(`POST /v1/jobs/ID/${action}`, id, query, body);
+    await api.call('GET /v1/jobs/ID', id);
+  };
+  const lease = async (): Promise<string> => (await api.lease('http'))[1];
+  await api.call('GET /v1/jobs/ID/result', id);
+  await post('release', await lease(), 'reason');
+  await post('fail', `${await lease()}&code=NO&retry=false`, 'message');
+  await post('retry', '');
+  const last = await lease();
+  await post('cancel', 'grace=1h', 'reason');
+  await post('progress', `${last}&done=1&of=2`, 'half');
+  await post('extend', `${last}&for=1m`);
+  await post('done', last, 'result');
+  await post('extend', last);
+  for (const part of ['result', 'payload']) await api.call(`GET /v1/jobs/ID/${part}`, id);
+}
+
+/** Observes a job of a schedule, a job that a limit holds back, a delayed job, and metadata that is too large for a header. */
+async function unusualJobs(api: Responses, client: Client): Promise<void> {
+  const { scheduleId } = await client.schedules.create({ cron: '0 0 29 2 *' }, 'http', 'text');
+  await client.schedules.trigger(scheduleId);
+  await api.call('GET /v1/jobs/ID', (await api.lease('http'))[0]);
+  await client.schedules.delete(scheduleId);
+  await client.submit('http', 'text', { metadata: { large: '&'.repeat(4_000) } });
+  await api.lease('http');
+  await client.queues.limitKey('http', 'paused', { pauseMs: 3_600_000 });
+  for (const options of [{ key: 'paused' }, { delayMs: 3_600_000 }])
+    await api.call('GET /v1/jobs/ID', (await client.submit('http', 'text', options)).jobId);
+}
