@@ -10,7 +10,7 @@
 name: gearmesh
 
 x-program: &program
-  image: gearmesh:0.2.0-dev
+  image: gearmesh:0.3.0-dev
   build:
     context: ..
     dockerfile: deploy/Dockerfile
