@@ -5,9 +5,10 @@ import { table } from '../simulation/cli/tally.js';
 import { planOf, type SimPlan, withoutAccess } from '../simulator/plan.js';
 import { bundle } from './build.js';
 import { type Find, type Hunted, hunt } from './hunt.js';
+import { knownSeeds, recordSeeds } from './known-seeds.js';
 import type { Mutant } from './mutant.js';
 import { MUTANTS } from './planted/index.js';
-import { whyTestMisses } from './rule-test.js';
+import { RuleTests } from './rule-test.js';
 
 /** Number of mutants that must be exposed by the history of clients and workers, without inspecting the nodes. */
 const BY_HISTORY = 12;
@@ -16,7 +17,10 @@ const BY_HISTORY = 12;
  * faster than a few long ones.
  */
 const SHORT_RUN = { chaosMs: 25_000, operations: 800, loads: [] } as const;
-/** Number of further runs in which the history may expose a bug that another check has found. */
+/**
+ * Number of further runs in which the history may expose a bug that another check has found. Without `--record`, these runs are
+ * omitted once the history has exposed `BY_HISTORY` bugs.
+ */
 const PATIENCE = 6;
 /** Time limit of a run, because a mutant may loop forever. */
 const LIMIT_SECONDS = 300;
@@ -30,6 +34,8 @@ exposes fewer than ${BY_HISTORY} bugs. A bug that the simulation does not reach 
     npm run sim:mutants -- --only "vote not persisted,term not persisted" --seeds 200
 
   --only a,b   run only these bugs, by name
+  --record     search from the first seed, and write the seed that exposes each bug to test/mutants/known-seeds.json.
+               Other runs try that seed first
   --seeds N    largest number of seeds per bug (default 60)
   --from N     first seed (default 1)
   --jobs K     number of processes (default ${cpus().length}, the number of cores)
@@ -39,6 +45,13 @@ exposes fewer than ${BY_HISTORY} bugs. A bug that the simulation does not reach 
 
 Exit code 0: all bugs were found; 1: too few were found, or the unchanged code fails too; 2: invalid arguments.
 `;
+
+interface Result {
+  readonly mutant: Mutant;
+  /** The plans in the order of the search. */
+  readonly plans: readonly SimPlan[];
+  readonly hunted: Hunted;
+}
 
 const flags = readFlags();
 process.exitCode = await main();
@@ -52,6 +65,7 @@ function readFlags() {
         seeds: { type: 'string', default: '60' },
         from: { type: 'string', default: '1' },
         jobs: { type: 'string', default: String(cpus().length) },
+        record: { type: 'boolean', default: false },
         list: { type: 'boolean', default: false },
         verbose: { type: 'boolean', default: false },
         help: { type: 'boolean', short: 'h', default: false },
@@ -75,33 +89,72 @@ async function main(): Promise<number> {
   const chosen = selectMutants(flags.only);
   const [seeds, from, jobs] = [numberFlag('seeds'), numberFlag('from'), numberFlag('jobs')];
   if (chosen === null || seeds === null || from === null || jobs === null) return 2;
-  const plans = Array.from({ length: seeds }, (_, i) => ({
-    ...withoutAccess(planOf(from + i)),
-    ...SHORT_RUN,
-  }));
-  const results: { mutant: Mutant; hunted: Hunted }[] = [];
-  for (const mutant of chosen.filter(({ test }) => test === undefined)) {
-    const untilHistory = mutant.whyNotInHistory === undefined && mutant.foundBy === undefined;
-    const hunted = await run(mutant, plansFor(mutant, plans), jobs, untilHistory);
-    results.push({ mutant, hunted });
+  const known = flags.record ? {} : knownSeeds();
+  const range = Array.from({ length: seeds }, (_, i) => from + i);
+  const results: Result[] = [];
+  const simulated = chosen.filter(({ test }) => test === undefined);
+  // One process for each bug wastes no runs. Several share the search for a bug only if there are fewer bugs than processes.
+  const width = Math.max(1, Math.floor(jobs / simulated.length));
+  await inParallel(simulated, jobs, async (mutant) => {
+    const first = known[mutant.name];
+    const plans = plansFor(mutant, first === undefined ? range : new Set([first, ...range]));
+    const isHistoryWanted = flags.record || exposedByHistory(results) < BY_HISTORY;
+    const untilHistory =
+      isHistoryWanted && mutant.whyNotInHistory === undefined && mutant.foundBy === undefined;
+    const hunted = await run(mutant, plans, width, untilHistory);
+    results.push({ mutant, plans, hunted });
     printResult(mutant, hunted);
-  }
+  });
+  results.sort((a, b) => chosen.indexOf(a.mutant) - chosen.indexOf(b.mutant));
   process.stdout.write(`\n${tableOf(results)}\n\n`);
-  return Math.max(await summarize(results, plans, jobs), runRuleTests(chosen));
+  if (flags.record) recordSeeds(exposingSeeds(results));
+  return Math.max(await summarize(results, jobs), await runRuleTests(chosen, jobs));
+}
+
+/** Calls `work` for each item, at most `jobs` calls at a time. */
+async function inParallel<T>(
+  items: readonly T[],
+  jobs: number,
+  work: (item: T) => Promise<void>,
+): Promise<void> {
+  const remaining = items.values();
+  const takeItems = async (): Promise<void> => {
+    for (const item of remaining) await work(item);
+  };
+  await Promise.all(Array.from({ length: jobs }, takeItems));
+}
+
+function exposedByHistory(results: readonly Result[]): number {
+  return results.filter(({ hunted }) => hunted.byHistory !== null).length;
+}
+
+/** Returns a seed for each bug that was found: one whose history exposes the bug, if there is one. */
+function exposingSeeds(results: readonly Result[]): Record<string, number> {
+  const seeds: Record<string, number> = {};
+  for (const { mutant, plans, hunted } of results) {
+    const find = hunted.byHistory ?? hunted.found;
+    if (find !== null) seeds[mutant.name] = plans[find.seeds - 1]!.seed;
+  }
+  return seeds;
 }
 
 /** Runs the tests that mutants name. Returns the exit code. */
-function runRuleTests(mutants: readonly Mutant[]): number {
+async function runRuleTests(mutants: readonly Mutant[], jobs: number): Promise<number> {
+  const named = mutants.flatMap(({ name, test }) => (test === undefined ? [] : [{ name, test }]));
+  if (named.length === 0) return 0;
+  const tests = await RuleTests.unchanged(
+    named.map(({ test }) => test),
+    LIMIT_SECONDS,
+  );
   let code = 0;
-  for (const { name, test } of mutants) {
-    if (test === undefined) continue;
-    const reason = whyTestMisses(name, test, LIMIT_SECONDS);
+  await inParallel(named, jobs, async ({ name, test }) => {
+    const reason = await tests.whyMissed(name, test);
     const which = `the test "${test.title}" of ${test.file}`;
     process.stdout.write(
       `${name}: ${reason === null ? `found by ${which}` : `NOT FOUND, ${which} ${reason}`}\n`,
     );
     if (reason !== null) code = 1;
-  }
+  });
   return code;
 }
 
@@ -123,8 +176,11 @@ function selectMutants(only: string | undefined): readonly Mutant[] | null {
   return null;
 }
 
-function plansFor({ faults, plan: own }: Mutant, plans: readonly SimPlan[]): readonly SimPlan[] {
-  return plans.map((plan) => ({ ...plan, ...own, faults: faults ?? plan.faults }));
+function plansFor({ faults, plan: own }: Mutant, seeds: Iterable<number>): readonly SimPlan[] {
+  return Array.from(seeds, (seed) => {
+    const plan = withoutAccess(planOf(seed));
+    return { ...plan, ...SHORT_RUN, ...own, faults: faults ?? plan.faults };
+  });
 }
 
 async function run(
@@ -160,22 +216,18 @@ function printResult({ name }: Mutant, { found, byHistory, runs }: Hunted): void
   if (byHistory !== null) process.stdout.write(`    ${byHistory.violation.text}\n`);
 }
 
-function tableOf(results: readonly { mutant: Mutant; hunted: Hunted }[]): string {
+function tableOf(results: readonly Result[]): string {
   const cells = (find: Find | null): [string, string] =>
     find === null ? ['-', ''] : [String(find.seeds), find.violation.rule];
   return table(
-    ['mutant', 'seeds', 'found by', 'seeds', 'found in the history by'],
+    ['mutant', 'run', 'found by', 'run', 'found in the history by'],
     results.map(({ mutant, hunted }) => [mutant.name, ...cells(hunted.found), ...cells(hunted.byHistory)]),
   ).join('\n');
 }
 
-async function summarize(
-  results: readonly { mutant: Mutant; hunted: Hunted }[],
-  plans: readonly SimPlan[],
-  jobs: number,
-): Promise<number> {
+async function summarize(results: readonly Result[], jobs: number): Promise<number> {
   const survived = results.filter(({ hunted }) => hunted.found === null);
-  const byHistory = results.filter(({ hunted }) => hunted.byHistory !== null);
+  const byHistory = exposedByHistory(results);
   const undetectable = results.filter(({ mutant }) => mutant.whyNotInHistory !== undefined);
   for (const { mutant } of undetectable)
     process.stdout.write(`${mutant.name}: cannot be found in the history: ${mutant.whyNotInHistory}\n`);
@@ -187,16 +239,16 @@ async function summarize(
   // The minimum applies only if all mutants are run.
   const required = flags.only === undefined ? BY_HISTORY : 0;
   process.stdout.write(
-    `${results.length} mutants: ${results.length - survived.length} found, ${byHistory.length} of them in the history\n`,
+    `${results.length} mutants: ${results.length - survived.length} found, ${byHistory} of them in the history\n`,
   );
   if (survived.length > 0) fail(`not found: ${survived.map(({ mutant }) => mutant.name).join(', ')}`);
-  if (byHistory.length < required) fail(`fewer than ${required} were found in the history`);
+  if (byHistory < required) fail(`fewer than ${required} were found in the history`);
   // A violation proves something only if the unchanged code has none in the same runs.
   const used = new Map<string, SimPlan>();
-  for (const { mutant, hunted } of results) {
+  for (const { plans, hunted } of results) {
     for (const find of [hunted.found, hunted.byHistory]) {
       if (find === null) continue;
-      const plan = plansFor(mutant, plans)[find.seeds - 1]!;
+      const plan = plans[find.seeds - 1]!;
       used.set(JSON.stringify(plan), plan);
     }
   }

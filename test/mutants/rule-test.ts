@@ -1,37 +1,71 @@
-import { spawnSync } from 'node:child_process';
+import { spawn } from 'node:child_process';
+import { randomUUID } from 'node:crypto';
+import { once } from 'node:events';
 import { existsSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { ROOT } from '../support/root.js';
 import type { RuleTest } from './mutant.js';
 
-const REPORT = join(ROOT, `build/mutants/tests-${process.pid}.json`);
-
-/** The fields of vitest's JSON report that are used here. */
-interface TestCounts {
-  readonly numPassedTests: number;
-  readonly numFailedTests: number;
+/** The fields of a file in vitest's JSON report that are used here. */
+interface FileResult {
+  /** Absolute path. */
+  readonly name: string;
+  readonly assertionResults: readonly { readonly fullName: string; readonly status: string }[];
 }
 
-/** Returns null if the test passes with the unchanged code and fails with the named bug, else the reason. */
-export function whyTestMisses(bug: string, test: RuleTest, limitSeconds: number): string | null {
-  const unchanged = runTest('', test, limitSeconds);
-  if (unchanged.numFailedTests > 0) return 'fails with the unchanged code too';
-  if (unchanged.numPassedTests === 0) return 'does not exist or does not run';
-  // A file that does not load has no failed tests, so a syntax error in the bug does not count.
-  return runTest(bug, test, limitSeconds).numFailedTests > 0 ? null : 'does not fail';
+/** The tests that planted bugs name, and their results with the unchanged code. */
+export class RuleTests {
+  readonly #unchanged: readonly FileResult[];
+  readonly #limitSeconds: number;
+
+  private constructor(unchanged: readonly FileResult[], limitSeconds: number) {
+    this.#unchanged = unchanged;
+    this.#limitSeconds = limitSeconds;
+  }
+
+  /** Runs all these tests once with the unchanged code. */
+  static async unchanged(tests: readonly RuleTest[], limitSeconds: number): Promise<RuleTests> {
+    return new RuleTests(await runTests('', tests, limitSeconds), limitSeconds);
+  }
+
+  /** Returns null if the test passes with the unchanged code and fails with the named bug, else the reason. */
+  async whyMissed(bug: string, test: RuleTest): Promise<string | null> {
+    if (hasStatus(this.#unchanged, test, 'failed')) return 'fails with the unchanged code too';
+    if (!hasStatus(this.#unchanged, test, 'passed')) return 'does not exist or does not run';
+    // A file that does not load has no failed tests, so a syntax error in the bug does not count.
+    return hasStatus(await runTests(bug, [test], this.#limitSeconds), test, 'failed')
+      ? null
+      : 'does not fail';
+  }
 }
 
-function runTest(bug: string, { file, title }: RuleTest, limitSeconds: number): TestCounts {
-  const pattern = title.replaceAll(/[^\w ]/g, '\\$&');
-  const flags = ['--config', 'test/mutants/vitest.config.ts', '--reporter', 'json', '--outputFile', REPORT];
-  spawnSync(process.execPath, ['node_modules/vitest/vitest.mjs', 'run', file, '-t', pattern, ...flags], {
-    cwd: ROOT,
-    env: { ...process.env, PLANTED_BUG: bug },
-    stdio: ['ignore', 'ignore', 'inherit'],
-    timeout: limitSeconds * 1_000,
-  });
-  if (!existsSync(REPORT)) return { numPassedTests: 0, numFailedTests: 0 };
-  const counts = JSON.parse(readFileSync(REPORT, 'utf8')) as TestCounts;
-  rmSync(REPORT);
-  return counts;
+function hasStatus(results: readonly FileResult[], { file, title }: RuleTest, wanted: string): boolean {
+  const tests = results.find(({ name }) => name === join(ROOT, file))?.assertionResults ?? [];
+  return tests.some(({ fullName, status }) => status === wanted && fullName.includes(title));
+}
+
+async function runTests(
+  bug: string,
+  tests: readonly RuleTest[],
+  limitSeconds: number,
+): Promise<FileResult[]> {
+  const report = join(ROOT, `build/mutants/tests-${randomUUID()}.json`);
+  const files = new Set(tests.map(({ file }) => file));
+  const pattern = tests.map(({ title }) => title.replaceAll(/[^\w ]/g, '\\$&')).join('|');
+  const flags = ['--config', 'test/mutants/vitest.config.ts', '--reporter', 'json', '--outputFile', report];
+  const vitest = spawn(
+    process.execPath,
+    ['node_modules/vitest/vitest.mjs', 'run', ...files, '-t', pattern, ...flags],
+    {
+      cwd: ROOT,
+      env: { ...process.env, PLANTED_BUG: bug },
+      stdio: ['ignore', 'ignore', 'inherit'],
+      timeout: limitSeconds * 1_000,
+    },
+  );
+  await once(vitest, 'exit');
+  if (!existsSync(report)) return [];
+  const { testResults } = JSON.parse(readFileSync(report, 'utf8')) as { testResults: FileResult[] };
+  rmSync(report);
+  return testResults;
 }

@@ -61,8 +61,9 @@ export class Pool {
     const child = fork(this.#options.program ?? CHILD, {
       env: { ...process.env, ...this.#options.env },
       stdio: ['ignore', 'ignore', 'pipe', 'ipc'],
-      // A run creates much garbage. A larger young generation saves a fifth of the CPU time.
-      execArgv: ['--max-semi-space-size=64'],
+      // A run creates much garbage. A larger young generation saves a fifth of the CPU time. The other processes of the pool
+      // use the other cores, so threads of the collector would only add work.
+      execArgv: ['--max-semi-space-size=64', '--single-threaded-gc', '--no-flush-bytecode'],
     });
     this.#all.add(child);
     return child;
