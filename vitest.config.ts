@@ -1,44 +1,93 @@
 import { availableParallelism } from 'node:os';
 import { defineConfig } from 'vitest/config';
 
-const project = (name: string, order: number, more: Record<string, unknown> = {}) => ({
-  test: {
-    name,
-    include: [`test/${name}/**/*.test.ts`],
-    environment: 'node' as const,
-    sequence: { groupOrder: order },
-    ...more,
-  },
-});
+/** Files that need a process and modules of their own. Other files without servers share them, which saves most imports. */
+const ISOLATED = [
+  // They replace modules.
+  'test/unit/storage/real-directories.test.ts',
+  'test/torture/checksums-off.test.ts',
+  // They count executed blocks of code, measure the heap, or change flags of V8.
+  'test/unit/state/{flow-cost,jobs,matching,memory,queue-pages}.test.ts',
+  'test/unit/node/access-source.test.ts',
+  'test/unit/peer/hostile.test.ts',
+  // They observe the timers, listeners or warnings of the whole process.
+  'test/unit/client/endpoints.test.ts',
+  'test/unit/edges/grpc/event-listeners.test.ts',
+  'test/unit/worker/credentials.test.ts',
+  // Their fixture removes its certificates after the first file.
+  'test/unit/front/*.test.ts',
+];
 
-/** Project whose tests start processes. Its files run one at a time, because they load the machine and measure times. */
-const processes = (name: string, order: number, testTimeout: number) =>
-  project(name, order, {
-    testTimeout,
-    hookTimeout: 120_000,
-    fileParallelism: false,
-    globalSetup: 'test/support/build.ts',
-  });
+/** Unit tests that `npm test` leaves to `.ci/run`, because they work through much data or need another program. */
+const SLOW_UNIT = [
+  'test/unit/base/cron-reference.test.ts',
+  'test/unit/client/many-calls.test.ts',
+  'test/unit/consensus/archived-entries.test.ts',
+  'test/unit/deploy/{alerts-fire,bundle}.test.ts',
+  'test/unit/node/{blob-reading,blobs,formation-wiped}.test.ts',
+  'test/unit/state/{flow-backlog,schedule-random,spill-limits,tables}.test.ts',
+  'test/unit/storage/{salvage,wal-model}.test.ts',
+];
 
-/**
- * Projects that start processes run last, one after the other, because their tests could miss time limits on a loaded machine.
- * The other projects do not depend on real time and run together.
- */
+/** The short simulations of single rules. */
+const RULES = ['test/simulation/rules/*.test.ts'];
+
+/** The tests of real clusters in `npm test`. */
+const SMOKE = ['test/integration/{basics,leader-loss}.test.ts'];
+
+/** Tests of real clusters that bound a delay, or fail if a busy machine causes an election. */
+const TIMED = ['test/fault/{bad-frames,gearman,pause,stop}.test.ts'];
+
+const below = (...folders: string[]): string[] => folders.map((folder) => `test/${folder}/**/*.test.ts`);
+
+/** A project without the files that the lists above assign to others. Groups run one after the other, in ascending order. */
+function project(name: string, groupOrder: number, include: string[], options: Record<string, unknown>) {
+  const exclude = [ISOLATED, SLOW_UNIT, RULES, SMOKE, TIMED]
+    .flat()
+    .filter((files) => !include.includes(files));
+  return { test: { name, include, exclude, sequence: { groupOrder }, ...options } };
+}
+
+/** Tests in one process. A large young generation and a collector without threads save a fifth of their CPU time. */
+const IN_PROCESS = {
+  isolate: false,
+  execArgv: ['--max-semi-space-size=64', '--single-threaded-gc'],
+  testTimeout: 60_000,
+  hookTimeout: 60_000,
+};
+
+/** Tests that only compute. `.ci/run` runs them at a low priority, so their duration has no useful bound. */
+const COMPUTING = {
+  ...IN_PROCESS,
+  maxWorkers: availableParallelism(),
+  testTimeout: 1_500_000,
+  hookTimeout: 1_500_000,
+};
+
+/** Tests that start the built program. */
+const PROCESSES = {
+  globalSetup: 'test/support/build.ts',
+  testTimeout: 300_000,
+  hookTimeout: 180_000,
+};
+
+/** Each test file is in exactly one project, and each project in a lane: test/unit/tidy/lanes.test.ts. */
 export default defineConfig({
   test: {
-    // By default, vitest leaves one core unused, which is half of a small machine.
-    maxWorkers: availableParallelism(),
+    // Most tests spend a part of their time waiting, so one more file runs than there are cores.
+    maxWorkers: availableParallelism() + 1,
     projects: [
-      project('unit', 0, { testTimeout: 60_000, hookTimeout: 60_000 }),
-      project('random', 0, { testTimeout: 240_000 }),
-      project('simulation', 0, { testTimeout: 240_000 }),
-      project('torture', 0, { testTimeout: 240_000 }),
-      processes('integration', 1, 120_000),
-      processes('examples', 2, 120_000),
-      processes('compat', 3, 300_000),
-      processes('fault', 4, 300_000),
-      processes('agent', 5, 120_000),
-      processes('browser', 6, 180_000),
+      project('unit', 1, [...below('unit'), ...RULES], IN_PROCESS),
+      project('unit-isolated', 1, ISOLATED, { ...IN_PROCESS, isolate: true }),
+      project('smoke', 1, SMOKE, PROCESSES),
+      project('unit-slow', 3, SLOW_UNIT, { ...IN_PROCESS, testTimeout: 300_000 }),
+      project('random', 2, below('random'), COMPUTING),
+      project('simulation', 2, below('simulation'), COMPUTING),
+      project('torture', 2, below('torture'), COMPUTING),
+      ...['integration', 'examples', 'compat', 'fault', 'agent', 'browser'].map((name) =>
+        project(name, 3, below(name), PROCESSES),
+      ),
+      project('timed', 4, TIMED, { ...PROCESSES, maxWorkers: 1 }),
     ],
   },
 });

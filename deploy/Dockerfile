@@ -3,7 +3,7 @@
 #   docker run -p 127.0.0.1:7730:7730 -v gearmesh:/data gearmesh server --insecure
 # The second command starts a node without TLS and authentication. deploy/compose.yaml starts a cluster with both.
 # scripts/check-image.mjs executes this file without a container engine. The script supports only the instructions used here.
-# Active LTS release of Node.js, the same as in .ci/node. .ci/run also runs the unit tests with it.
+# Active LTS release of Node.js, the same as in .ci/node. `.ci/run long node` runs the unit tests with it.
 ARG NODE_IMAGE=node:26-bookworm-slim
 
 FROM ${NODE_IMAGE} AS build

@@ -2,6 +2,7 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import axe from 'axe-core';
 import type { Browser, CDPSession, Locator, Page } from 'playwright-core';
+import { byLane } from '../support/lane.js';
 import { type RealCluster, until } from '../support/real-cluster.js';
 import { ROOT } from '../support/root.js';
 
@@ -16,13 +17,18 @@ export interface Look {
 }
 
 export const DESKTOP: Look = { theme: 'light', width: 1280 };
-/** Ends with `DESKTOP`, the look of all other tests. */
+/** Each width and each theme; in the long lane, each combination. Ends with `DESKTOP`, the look of all other tests. */
 export const LOOKS: readonly Look[] = [
-  { theme: 'light', width: 1920 },
   { theme: 'dark', width: 1920 },
   { theme: 'dark', width: 375 },
-  { theme: 'light', width: 375 },
-  { theme: 'dark', width: 1280 },
+  ...byLane<Look[]>(
+    [],
+    [
+      { theme: 'light', width: 375 },
+      { theme: 'light', width: 1920 },
+      { theme: 'dark', width: 1280 },
+    ],
+  ),
   DESKTOP,
 ];
 
@@ -142,7 +148,8 @@ export class Tab {
     const { page } = this;
     const file = `${name}-${this.#look.width}-${this.#look.theme}`;
     await this.loaded();
-    await this.#saveScreenshot(file, part === undefined);
+    // Screenshots are for people, and no check reads them.
+    if (process.env.CI !== 'true') await this.#saveScreenshot(file, part === undefined);
     if (!(await page.evaluate('"axe" in window'))) await page.evaluate(axe.source);
     const violations = await page.evaluate<axe.Result[]>(
       `axe.run(${JSON.stringify(part ?? 'html')}, { preload: false, resultTypes: ['violations'] }).then((all) => all.violations)`,

@@ -8,7 +8,7 @@ import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { PACKET_TYPE, packet, REQUEST_MAGIC } from '../../src/edges/gearman/packets.js';
 import { Worker } from '../../src/worker/index.js';
 import { argsOf, RawGearman, type ReceivedPacket } from '../support/gearman.js';
-import { gearmanClients, gearmanTools } from '../support/gearman-clients.js';
+import { debianClients, gearmanTools } from '../support/gearman-clients.js';
 import { RealCluster, type RealNode } from '../support/real-cluster.js';
 
 /**
@@ -20,7 +20,7 @@ const WAIT_MS = 120_000;
 /** Largest allowed growth of the resident memory of a node, bytes. */
 const GROWTH_MAX = 100 * MIB;
 const tools = gearmanTools();
-const php = gearmanClients().find(({ name }) => name.startsWith('PHP'))!;
+const [php] = debianClients();
 
 let cluster: RealCluster;
 let folder: string;

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { portError } from '../../src/cli/dev-ports.js';
 import { RawGearman } from '../support/gearman.js';
-import { gearmanClients } from '../support/gearman-clients.js';
+import { debianClients } from '../support/gearman-clients.js';
 import { RealCluster, until } from '../support/real-cluster.js';
 import { ROOT } from '../support/root.js';
 
@@ -16,7 +16,7 @@ import { ROOT } from '../support/root.js';
 const FOLDER = join(ROOT, 'test/compat/gearman/talk');
 const PORT = 4730;
 const RUN_MS = 30_000;
-const php = gearmanClients().find(({ name }) => name.startsWith('PHP'))!;
+const [php] = debianClients();
 const taken = (await portError(PORT)) ?? '';
 const missing = php.missing !== '' ? php.missing : taken === '' ? '' : `port ${PORT}: ${taken}`;
 

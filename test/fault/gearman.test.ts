@@ -2,6 +2,7 @@ import { afterEach, describe, expect, it } from 'vitest';
 import { argsOf, RawGearman } from '../support/gearman.js';
 import { Mutations } from '../support/gearman-fuzz.js';
 import { INSPECTABLE, type Memory, memoryAfterCollection } from '../support/inspector.js';
+import { FRESH_SEED, ONLY_SEED } from '../support/lane.js';
 import { RealCluster, type RealNode, until } from '../support/real-cluster.js';
 
 /**
@@ -112,8 +113,8 @@ describe('the Gearman port', () => {
   });
 
   it('handles 100,000 mutated packets without leaking memory or files', async () => {
-    const seed = Number(process.env.GEARMAN_FUZZ_SEED ?? 20_261_125);
-    process.stderr.write(`GEARMAN_FUZZ_SEED=${seed}\n`);
+    const seed = ONLY_SEED ?? FRESH_SEED ?? 20_261_125;
+    process.stderr.write(`TEST_SEED=${seed}\n`);
     const mutations = new Mutations(seed);
     cluster = await RealCluster.start({ environment: INSPECTABLE });
     const { nodes } = cluster;

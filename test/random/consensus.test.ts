@@ -1,11 +1,11 @@
 import { describe, expect, test } from 'vitest';
 import { createConsensus, messageFromWire, messageToWire } from '../../src/consensus/index.js';
+import { seeds } from '../support/lane.js';
 import { type FuzzReport, fuzz } from '../unit/consensus/fuzz.js';
 
 const codec = { toWire: messageToWire, fromWire: messageFromWire };
 const steps = Number(process.env.CONSENSUS_FUZZ_STEPS ?? 5_000);
-const seeds = Number(process.env.CONSENSUS_FUZZ_SEEDS ?? 25);
-const firstSeed = Number(process.env.CONSENSUS_FUZZ_FIRST ?? 1);
+const SEEDS = seeds(25, 300);
 
 const kinds = [
   { name: 'three nodes', voters: [1, 2, 3], membership: false },
@@ -16,7 +16,7 @@ const kinds = [
 
 describe('randomised runs', () => {
   for (const { name, voters, membership } of kinds) {
-    test(name, { timeout: 600_000 }, () => {
+    test(name, () => {
       const sum: FuzzReport = {
         committed: 0,
         crashes: 0,
@@ -26,25 +26,25 @@ describe('randomised runs', () => {
         reads: 0,
         readBack: 0,
       };
-      for (let seed = firstSeed; seed < firstSeed + seeds; seed++) {
+      for (const seed of SEEDS) {
         let report: FuzzReport;
         try {
           report = fuzz({ factory: createConsensus, codec, seed, voters, steps, membership });
         } catch (error) {
-          throw new Error(`seed ${seed}: repeat with CONSENSUS_FUZZ_FIRST=${seed} CONSENSUS_FUZZ_SEEDS=1`, {
+          throw new Error(`seed ${seed}: repeat with TEST_SEED=${seed}`, {
             cause: error,
           });
         }
         for (const key of Object.keys(sum) as (keyof FuzzReport)[]) sum[key] += report[key];
       }
       // Ensures that the runs had enough commits and crashes to be meaningful.
-      expect(sum.committed).toBeGreaterThan(seeds * 20);
-      expect(sum.crashes).toBeGreaterThan(seeds * 3);
-      expect(sum.leaders).toBeGreaterThan(seeds * 3);
-      expect(sum.snapshots).toBeGreaterThan(seeds);
-      expect(sum.reads).toBeGreaterThan(seeds * 3);
-      expect(sum.readBack).toBeGreaterThan(seeds * 3);
-      if (membership) expect(sum.memberships).toBeGreaterThan(seeds);
+      expect(sum.committed).toBeGreaterThan(SEEDS.length * 20);
+      expect(sum.crashes).toBeGreaterThan(SEEDS.length * 3);
+      expect(sum.leaders).toBeGreaterThan(SEEDS.length * 3);
+      expect(sum.snapshots).toBeGreaterThan(SEEDS.length);
+      expect(sum.reads).toBeGreaterThan(SEEDS.length * 3);
+      expect(sum.readBack).toBeGreaterThan(SEEDS.length * 3);
+      if (membership) expect(sum.memberships).toBeGreaterThan(SEEDS.length);
       if (process.env.CONSENSUS_FUZZ_PRINT !== undefined) console.log(name, sum);
     });
   }

@@ -1,12 +1,13 @@
 import { expect, it } from 'vitest';
 import type { FlowLimit, PriorityRank } from '../../src/state/index.js';
 import { flowViolations } from '../simulator/flow-invariants.js';
+import { seeds } from '../support/lane.js';
 import { type CoreFixture, complete, fail, type RecordedEffects, release } from '../unit/state/fixture.js';
 import { assigned, idOf, setKey, submitMany, withFlow } from '../unit/state/flow-fixture.js';
 import { seeded } from '../unit/storage/support.js';
 import { FlowModel, ModelKey } from './flow-model.js';
 
-const SEEDS = Array.from({ length: Number(process.env.CORE_RUNS ?? 15) }, (_, i) => i + 1);
+const SEEDS = seeds(15, 200);
 /** Time advances by a 16th of the window. A gate then counts its starts as exactly as the model. */
 const TICK_MS = 10;
 const PER_MS = 160;

@@ -17,6 +17,7 @@ import {
 } from '../../src/state/index.js';
 import { JOBS_PER_PAGE, M_FIELDS } from '../../src/state/jobs/fields.js';
 import { NO_MORE } from '../../src/state/jobs/page.js';
+import { byLane, ONLY_SEED } from '../support/lane.js';
 import { accessContent, randomAccessChange } from '../unit/state/access-fixture.js';
 import { CoreChecker } from '../unit/state/core-checker.js';
 import {
@@ -61,9 +62,8 @@ const SETTINGS = {
   blobsTotalBytesMax: 4_000,
 };
 
-/** `CORE_RUNS=1000` runs more histories. `CORE_SEED=…`, as printed by a failure, repeats one. */
-const RUNS = Number(process.env.CORE_RUNS ?? 15);
-const SEED = process.env.CORE_SEED;
+/** Number of histories. fast-check chooses a new seed for each run of the test, and a failure prints it. */
+const RUNS = byLane(15, 150);
 
 const FUNCTIONS = ['f', 'g', 'h'];
 const KEYS = ['a', 'b', 'c', 'a', ''];
@@ -590,7 +590,7 @@ describe('random histories', () => {
         spills += history.spills;
         accessChanges += history.fixture.core.access.changes;
       }),
-      { numRuns: RUNS, endOnFailure: true, ...(SEED === undefined ? {} : { seed: Number(SEED) }) },
+      { numRuns: RUNS, endOnFailure: true, ...(ONLY_SEED === undefined ? {} : { seed: ONLY_SEED }) },
     );
     expect(restores).toBeGreaterThan(RUNS / 5);
     expect(firings).toBeGreaterThan(RUNS / 5);
@@ -599,7 +599,7 @@ describe('random histories', () => {
     expect(spills).toBeGreaterThan(RUNS);
     // Many pages of jobs share `NO_MORE`, an array of zeros. Checks that no command has written to it.
     for (let at = 0; at < JOBS_PER_PAGE * M_FIELDS; at++) expect(Object.is(NO_MORE[at], 0)).toBe(true);
-  }, 600_000);
+  });
 
   it('do the same with keys and with limits that change', () => {
     const runs = Math.ceil(RUNS / 3);
@@ -619,8 +619,8 @@ describe('random histories', () => {
         }
         history.finish();
       }),
-      { numRuns: runs, endOnFailure: true, ...(SEED === undefined ? {} : { seed: Number(SEED) }) },
+      { numRuns: runs, endOnFailure: true, ...(ONLY_SEED === undefined ? {} : { seed: ONLY_SEED }) },
     );
     expect(held).toBeGreaterThan(runs);
-  }, 600_000);
+  });
 });

@@ -33,4 +33,4 @@ it('a backlog behind slow workers is completed soon after the last submission', 
   workload.stop();
   expect(end).toBeNull();
   expect(workload.errors).toEqual([]);
-}, 60_000);
+});

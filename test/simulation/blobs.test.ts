@@ -3,12 +3,11 @@ import { UNREFERENCED_MS } from '../../src/node/blobs/keeper.js';
 import type { BlobRef } from '../../src/state/index.js';
 import type { SimNode } from '../simulator/cluster.js';
 import { SeededRandom } from '../simulator/random.js';
+import { seeds } from '../support/lane.js';
 import { BlobFixture, content, sha256 } from '../unit/node/blob-fixture.js';
 import { jobSpec } from '../unit/node/parts.js';
 
-/** `SIM_SEEDS=100` runs more seeds; `SIM_FIRST=7` starts with seed 7. */
-const SEEDS = Number(process.env.SIM_SEEDS ?? 3);
-const FIRST = Number(process.env.SIM_FIRST ?? 1);
+const SEEDS = seeds(1, 10);
 const FAULTS_MS = 30_000;
 
 /** An accepted job and the blob that every node must have for it. */
@@ -116,7 +115,7 @@ class ClientLoad {
 describe('blobs of accepted jobs under faults', () => {
   it('rule: blobs - can be read on every node, and no other blobs are left', async () => {
     let jobs = 0;
-    for (let seed = FIRST; seed < FIRST + SEEDS; seed++) {
+    for (const seed of SEEDS) {
       const fixture = await BlobFixture.started(seed, {
         snapshotLogBytes: 64 * 1024,
         keepLogBytes: 8 * 1024,
@@ -166,6 +165,6 @@ describe('blobs of accepted jobs under faults', () => {
       }
       jobs += load.accepted.length;
     }
-    expect(jobs).toBeGreaterThan(SEEDS * 20);
-  }, 600_000);
+    expect(jobs).toBeGreaterThan(SEEDS.length * 20);
+  });
 });

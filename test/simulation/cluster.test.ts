@@ -3,11 +3,11 @@ import type { SimCluster } from '../simulator/cluster.js';
 import { planOf, type SimPlan } from '../simulator/plan.js';
 import type { SimViolation } from '../simulator/report.js';
 import { type RunOptions, runPlan } from '../simulator/run.js';
+import { seeds } from '../support/lane.js';
 
 /**
  * No guarantee is violated under any fault. Whole clusters of the production code run in one process under virtual time,
- * while processes die, disks fail, clocks jump and connections break. To repeat one seed: SEED=7 npx vitest run --project
- * simulation
+ * while processes die, disks fail, clocks jump and connections break.
  */
 
 /** Offset of the wall time in a log entry. It follows the version and the elapsed time (`src/state/codec.ts`). */
@@ -33,8 +33,7 @@ async function violationsIn(plan: SimPlan, options: RunOptions): Promise<readonl
   return (await runPlan(plan, options)).violations;
 }
 
-const SEEDS =
-  process.env.SEED === undefined ? Array.from({ length: 2 }, (_, i) => i + 1) : [Number(process.env.SEED)];
+const SEEDS = seeds(1, 4);
 
 describe('a cluster without faults', () => {
   it('violates no guarantee', async () => {

@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { SimCluster, type SimNode } from '../simulator/cluster.js';
 import { World } from '../simulator/world.js';
+import { seeds } from '../support/lane.js';
 
 /**
  * One node loses power, and with it its unsynced data, while the cluster forms. In most runs its disk is wiped too. The nodes
@@ -8,7 +9,7 @@ import { World } from '../simulator/world.js';
  */
 
 const FOUNDER_LOST = 'formation.founder_lost';
-const SEEDS = Array.from({ length: 60 }, (_, i) => i + 1);
+const SEEDS = seeds(60, 200);
 
 /** Starts a node and ignores a failed start, because the test may kill the node while it opens its directory. */
 function start(node: SimNode): void {

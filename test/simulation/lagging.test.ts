@@ -182,7 +182,7 @@ describe('a cluster that restarts without a snapshot and with more log than fits
         expect(heldFrom).toBeGreaterThan(lastIndex - 30);
       }
       return fixture.cluster.allReady() && fixture.agree();
-    }, 60_000);
+    });
     expect(started.size).toBe(nodes);
     for (const [i, node] of all.entries()) {
       expect(fixture.core(node).counts().jobs).toBe(300);

@@ -85,7 +85,7 @@ describe('the workload of a simulated cluster', () => {
 
   beforeAll(async () => {
     for (const seed of SEEDS) runs.push(await runLoad(seed));
-  }, 240_000);
+  });
 
   it('makes more than 1,500 calls in a minute, and all jobs end', () => {
     for (const { workload, unfinished } of runs) {
@@ -161,5 +161,5 @@ describe('the workload of a simulated cluster', () => {
     const again = await runLoad(SEEDS[0]!);
     expect(again.trace).toBe(runs[0]!.trace);
     expect(again.events).toEqual(runs[0]!.events);
-  }, 120_000);
+  });
 });

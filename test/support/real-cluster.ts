@@ -14,7 +14,9 @@ import { freePorts } from './ports.js';
 import { ENTRY } from './root.js';
 
 const READY_MS = 30_000;
-const POLL_MS = 10;
+/** Pause between two checks of `until`. It grows with the wait, because a check often costs a call of each node. */
+const POLL_MIN_MS = 10;
+const POLL_MAX_MS = 50;
 
 /** Addresses of one node, `host:port`. */
 export interface NodeAddresses {
@@ -420,7 +422,7 @@ export function findDivergence(
 
 /** Repeats the check every few milliseconds until it returns true. An exception counts as false. Rejects after `ms`. */
 export async function until(ms: number, condition: () => Promise<boolean> | boolean): Promise<void> {
-  const end = Date.now() + ms;
+  const begin = Date.now();
   let last: unknown = null;
   for (;;) {
     try {
@@ -429,9 +431,11 @@ export async function until(ms: number, condition: () => Promise<boolean> | bool
     } catch (error) {
       last = error;
     }
-    if (Date.now() > end)
+    const waitedMs = Date.now() - begin;
+    if (waitedMs > ms)
       throw new Error(`the condition was not met within ${ms} ms${last === null ? '' : `: ${String(last)}`}`);
-    await new Promise((resolve) => setTimeout(resolve, POLL_MS));
+    const pauseMs = Math.min(POLL_MAX_MS, Math.max(POLL_MIN_MS, waitedMs / 10));
+    await new Promise((resolve) => setTimeout(resolve, pauseMs));
   }
 }
 

@@ -208,7 +208,7 @@ export async function tortureByCrashes(options: CrashOptions): Promise<void> {
   try {
     await new Crashes(options).run(options.seed, options.steps);
   } catch (error) {
-    const again = `TORTURE_SEED=${options.seed} npm run test:torture -- test/torture/crashes.test.ts`;
+    const again = `TEST_SEED=${options.seed} npx vitest run test/torture/crashes.test.ts`;
     throw new Violation(`seed ${options.seed}, ${(error as Error).message}\nrepeat: ${again}`, {
       cause: error,
     });

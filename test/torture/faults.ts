@@ -188,7 +188,7 @@ export async function tortureByFault(seed: number, fault: Fault, figures: FaultF
     figures.set(name, (figures.get(name) ?? 0) + 1);
     await run.check();
   } catch (error) {
-    const again = `TORTURE_SEED=${seed} npm run test:torture -- test/torture/faults.test.ts`;
+    const again = `TEST_SEED=${seed} npx vitest run test/torture/faults.test.ts`;
     throw new Violation(`${place()}: ${(error as Error).message}\nrepeat: ${again}`, { cause: error });
   }
 }

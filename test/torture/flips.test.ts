@@ -2,6 +2,7 @@
 import { mkdir, writeFile } from 'node:fs/promises';
 import { expect, it } from 'vitest';
 import { openDataDirectory, realDisk } from '../../src/storage/index.js';
+import { ONLY_SEED } from '../support/lane.js';
 import { inTemporaryDirectory, seeded } from '../unit/storage/support.js';
 import { OWNER } from './examine.js';
 import { type FlipFigures, tortureByFlips } from './flips.js';
@@ -36,8 +37,7 @@ it(
     let flips = 0;
     for (const count of figures.values()) flips += count;
     report(`flipped bits by place and result (${flips} in total)`, Object.fromEntries([...figures].sort()));
-    if (process.env.TORTURE_SEED === undefined)
-      expect([...figures.keys()].sort()).toEqual([...PLACES].sort());
+    if (ONLY_SEED === undefined) expect([...figures.keys()].sort()).toEqual([...PLACES].sort());
   },
   LIMIT_MS,
 );

@@ -273,7 +273,7 @@ export async function tortureByFlips(seed: number, perKind: number, figures: Fli
   try {
     await new Flips(seed, figures).run(seed, perKind);
   } catch (error) {
-    const again = `TORTURE_SEED=${seed} npm run test:torture -- test/torture/flips.test.ts`;
+    const again = `TEST_SEED=${seed} npx vitest run test/torture/flips.test.ts`;
     throw new Violation(`seed ${seed}, ${(error as Error).message}\nrepeat: ${again}`, { cause: error });
   }
 }

@@ -95,7 +95,7 @@ describe('the torture tests', () => {
   it.each(PLANTED)('detect %s', async (_, wrap, expected) => {
     const message = await firstViolation(wrap);
     expect(message).toMatch(expected);
-    expect(message).toMatch(/^seed \d+, .*\nrepeat: TORTURE_SEED=\d+ npm run test:torture/s);
+    expect(message).toMatch(/^seed \d+, .*\nrepeat: TEST_SEED=\d+ npx vitest run test\/torture/s);
   });
 
   it('detect an ignored error of a sync', async () => {

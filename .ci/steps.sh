@@ -1,0 +1,71 @@
+# Functions with which .ci/run runs, times and counts its steps.
+
+logs=$(mktemp -d)
+# One line for each step: its seconds, its exit status and its name.
+steps=$logs/steps
+# One line for each test file, written by reporter.mjs.
+export TEST_RESULTS=$logs/files
+touch "$steps" "$TEST_RESULTS"
+# Flags of vitest with which its results are counted.
+counted=(--reporter default --reporter ./.ci/reporter.mjs)
+# Process ids of the background jobs, by name.
+declare -A running=()
+
+clean_up() {
+  local pid
+  for pid in "${running[@]}"; do kill -- "-$pid" 2>/dev/null; done
+  rm -rf "$logs"
+}
+trap clean_up EXIT
+
+# step NAME COMMAND…: runs the command, prints and records its result and its time, and returns its status.
+step() {
+  local name=$1 begin=$SECONDS status
+  shift
+  printf '\n=== %s: %s\n' "$name" "$*"
+  "$@" 2>&1
+  status=$?
+  printf -- '--- %s: %s in %d s\n' "$name" "$([ $status -eq 0 ] && echo ok || echo "FAILED ($status)")" $((SECONDS - begin))
+  echo "$((SECONDS - begin)) $status $name" >>"$steps"
+  return $status
+}
+
+# limited COMMAND…: runs the command, and ends it if it hangs.
+limited() {
+  timeout --foreground --kill-after=30 1800 "$@"
+}
+
+# tests NAME ARGUMENT…: a step that runs vitest with these arguments.
+tests() {
+  step "$1" limited npx --no-install vitest run "${counted[@]}" "${@:2}"
+}
+
+# start FUNCTION: runs the steps of the function in the background, in a process group of their own.
+start() {
+  set -m
+  "$1" >"$logs/$1.log" 2>&1 </dev/null &
+  running[$1]=$!
+  set +m
+}
+
+# finish FUNCTION: waits for the steps of `start`, and prints their output without the progress lines of the simulation.
+finish() {
+  step "wait for $1" wait "${running[$1]}"
+  unset "running[$1]"
+  grep -v ' s elapsed$' "$logs/$1.log"
+}
+
+# summary: prints the times, the failed steps and the numbers of tests, and exits with the status of the whole run.
+summary() {
+  printf '\n=== slowest test files\n'
+  sort -rn "$TEST_RESULTS" | awk 'NR <= 20 { printf "%6d s  %s\n", $1, $4 }'
+  printf '\n=== steps (those in the background overlap others)\n'
+  awk '{ seconds = $1; status = $2; $1 = $2 = ""; printf "%6d s%s%s\n", seconds, $0, status ? ": FAILED" : "" }' "$steps"
+  printf '%6d s  in all\n\n' "$SECONDS"
+  # A failure without a failed test, such as a lint error or a file that cannot be loaded, counts as one failed test.
+  awk -v broken="$(awk '$2 != 0' "$steps" | wc -l)" '
+    { passed += $2; failed += $3 }
+    END { if (failed < broken + 0) failed = broken; printf "%d passed, %d failed\n", passed, failed; exit (failed > 0) }
+  ' "$TEST_RESULTS"
+  exit
+}

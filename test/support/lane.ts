@@ -1,0 +1,29 @@
+/**
+ * How much a test does in each lane (CONTRIBUTING.md, "Tests"). `TEST_LONG=N` selects the long lane, with N as the first of its
+ * additional seeds. `TEST_SEED=N` repeats one seed.
+ */
+
+function numberIn(variable: string): number | undefined {
+  const text = process.env[variable];
+  if (text === undefined || text === '') return undefined;
+  if (!/^-?\d+$/.test(text)) throw new Error(`${variable} must be a whole number, not "${text}"`);
+  return Number(text);
+}
+
+/** First additional seed of the long lane; undefined in the other lanes. */
+export const FRESH_SEED = numberIn('TEST_LONG');
+
+/** The only seed to run; undefined: all. */
+export const ONLY_SEED = numberIn('TEST_SEED');
+
+/** Returns `long` in the long lane, otherwise `usual`. Both must reach the limit or state that the test is about. */
+export function byLane<T>(usual: T, long: T): T {
+  return FRESH_SEED === undefined ? usual : long;
+}
+
+/** Returns the seeds 1 to `count`, and in the long lane `more` fresh ones after them. */
+export function seeds(count: number, more: number): number[] {
+  if (ONLY_SEED !== undefined) return [ONLY_SEED];
+  const range = (first: number, length: number): number[] => Array.from({ length }, (_, i) => first + i);
+  return [...range(1, count), ...(FRESH_SEED === undefined ? [] : range(FRESH_SEED, more))];
+}
