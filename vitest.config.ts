@@ -71,6 +71,9 @@ const PROCESSES = {
   hookTimeout: 180_000,
 };
 
+/** Number of files with real processes that run at once. Each keeps about half a core busy. */
+const OVERLAPPING = availableParallelism() + 2;
+
 /** Each test file is in exactly one project, and each project in a lane: test/unit/tidy/lanes.test.ts. */
 export default defineConfig({
   test: {
@@ -80,12 +83,12 @@ export default defineConfig({
       project('unit', 1, [...below('unit'), ...RULES], IN_PROCESS),
       project('unit-isolated', 1, ISOLATED, { ...IN_PROCESS, isolate: true }),
       project('smoke', 1, SMOKE, PROCESSES),
-      project('unit-slow', 3, SLOW_UNIT, { ...IN_PROCESS, testTimeout: 300_000 }),
+      project('unit-slow', 3, SLOW_UNIT, { ...IN_PROCESS, testTimeout: 300_000, maxWorkers: OVERLAPPING }),
       project('random', 2, below('random'), COMPUTING),
       project('simulation', 2, below('simulation'), COMPUTING),
       project('torture', 2, below('torture'), COMPUTING),
       ...['integration', 'examples', 'compat', 'fault', 'agent', 'browser'].map((name) =>
-        project(name, 3, below(name), PROCESSES),
+        project(name, 3, below(name), { ...PROCESSES, maxWorkers: OVERLAPPING }),
       ),
       project('timed', 4, TIMED, { ...PROCESSES, maxWorkers: 1 }),
     ],

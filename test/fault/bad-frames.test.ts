@@ -2,18 +2,19 @@ import { afterEach, describe, expect, it } from 'vitest';
 import { KINDS, type Kind, type Port, sendInvalidInput } from '../support/bad-frames.js';
 import { INSPECTABLE, memoryAfterCollection } from '../support/inspector.js';
 import { startWorker } from '../support/jobs.js';
+import { byLane } from '../support/lane.js';
 import { Load } from '../support/load.js';
 import { parseMetrics } from '../support/prometheus.js';
 import { RealCluster, until } from '../support/real-cluster.js';
 
 /**
  * Goal: invalid input uses no lasting resources and does not affect accepted jobs (docs/using/guarantees.md, promise 8). The gRPC,
- * peer and HTTP ports of the leader each get 10,000 connections with invalid input: random bytes, huge lengths, incomplete frames,
+ * peer and HTTP ports of the leader each get thousands of connections with invalid input: random bytes, huge lengths, incomplete frames,
  * and clients that do not read. The gRPC port also gets huge and incomplete messages in valid calls, and valid calls whose caller
  * closes its flow-control window. Some connections stay open until the node closes them. Meanwhile, a normal client submits jobs
  * through the same node without errors. Afterwards the memory use returns to its earlier level.
  */
-const CONNECTIONS_PER_PORT = 10_000;
+const CONNECTIONS_PER_PORT = byLane(3_000, 10_000);
 /** Number of connections before memory is first measured, so that one-time allocations do not count as a leak. */
 const WARM_UP = 1_500;
 const CONCURRENT_CONNECTIONS = 150;
@@ -52,7 +53,7 @@ const SUBMISSIONS_MIN = 2_000;
 const LISTED_JOBS = 400;
 const LISTED_JOB_BYTES = 2_048;
 const MIB = 2 ** 20;
-/** Allowed growth of live memory: half a KiB for each connection, and the ids of the jobs submitted meanwhile. */
+/** Allowed growth of live memory: less than 2 KiB for each connection, and the ids of the jobs submitted meanwhile. */
 const LIVE_SLACK = 16 * MIB;
 /** Allowed growth of resident memory. The process's allocator keeps some of it after a peak. */
 const RESIDENT_SLACK = 128 * MIB;

@@ -2,7 +2,7 @@ import { afterEach, describe, expect, it } from 'vitest';
 import { argsOf, RawGearman } from '../support/gearman.js';
 import { Mutations } from '../support/gearman-fuzz.js';
 import { INSPECTABLE, type Memory, memoryAfterCollection } from '../support/inspector.js';
-import { FRESH_SEED, ONLY_SEED } from '../support/lane.js';
+import { byLane, FRESH_SEED, ONLY_SEED } from '../support/lane.js';
 import { RealCluster, type RealNode, until } from '../support/real-cluster.js';
 
 /**
@@ -14,7 +14,7 @@ const MIB = 2 ** 20;
 /** Allowed growth of live and resident memory. The process's allocator keeps some memory after a peak. */
 const LIVE_SLACK = 16 * MIB;
 const RESIDENT_SLACK = 128 * MIB;
-const PACKETS = 100_000;
+const PACKETS = byLane(50_000, 100_000);
 /** A small number, because an invalid header ends the connection, and the packets after it are not read. */
 const PACKETS_PER_CONNECTION = 5;
 const CONCURRENT_CONNECTIONS = 50;
@@ -112,7 +112,7 @@ describe('the Gearman port', () => {
     expect(argsOf(await (await open(left!.name)).send('CAN_DO', 'f').grab(), 3)[2]).toBe('x');
   });
 
-  it('handles 100,000 mutated packets without leaking memory or files', async () => {
+  it('handles tens of thousands of mutated packets without leaking memory or files', async () => {
     const seed = ONLY_SEED ?? FRESH_SEED ?? 20_261_125;
     process.stderr.write(`TEST_SEED=${seed}\n`);
     const mutations = new Mutations(seed);

@@ -6,11 +6,11 @@ import { RealCluster } from '../support/real-cluster.js';
 
 /**
  * Goal: killing the leader loses no accepted job (docs/using/guarantees.md, promises 1 and 3). Jobs are submitted through all three
- * nodes, and a worker processes them. Each node becomes leader and is killed, at least twice. Afterwards every acknowledged job is
+ * nodes, and a worker processes them. Each node becomes leader and is killed. Afterwards every acknowledged job is
  * completed, every node knows it, no job exists whose submission was reported as not applied, and the replicas have the same
  * state.
  */
-const KILLS_PER_NODE = byLane(2, 10);
+const KILLS_PER_NODE = byLane(1, 10);
 
 describe('a cluster whose nodes are killed under load', () => {
   let cluster: RealCluster;

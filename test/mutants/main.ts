@@ -19,7 +19,7 @@ const BY_HISTORY = 12;
 const SHORT_RUN = { chaosMs: 25_000, operations: 800, loads: [] } as const;
 /**
  * Number of further runs in which the history may expose a bug that another check has found. Without `--record`, these runs are
- * omitted once the history has exposed `BY_HISTORY` bugs.
+ * omitted once the history has exposed the required number of bugs.
  */
 const PATIENCE = 6;
 /** Time limit of a run, because a mutant may loop forever. */
@@ -54,6 +54,8 @@ interface Result {
 }
 
 const flags = readFlags();
+/** The minimum applies only if all mutants are run. */
+const requiredByHistory = flags.only === undefined ? BY_HISTORY : 0;
 process.exitCode = await main();
 
 /** Parses the command line. Exits with code 2 if a flag is unknown or lacks its value. */
@@ -98,7 +100,7 @@ async function main(): Promise<number> {
   await inParallel(simulated, jobs, async (mutant) => {
     const first = known[mutant.name];
     const plans = plansFor(mutant, first === undefined ? range : new Set([first, ...range]));
-    const isHistoryWanted = flags.record || exposedByHistory(results) < BY_HISTORY;
+    const isHistoryWanted = flags.record || exposedByHistory(results) < requiredByHistory;
     const untilHistory =
       isHistoryWanted && mutant.whyNotInHistory === undefined && mutant.foundBy === undefined;
     const hunted = await run(mutant, plans, width, untilHistory);
@@ -236,13 +238,11 @@ async function summarize(results: readonly Result[], jobs: number): Promise<numb
     process.stdout.write(`${line}\n`);
     ok = false;
   };
-  // The minimum applies only if all mutants are run.
-  const required = flags.only === undefined ? BY_HISTORY : 0;
   process.stdout.write(
     `${results.length} mutants: ${results.length - survived.length} found, ${byHistory} of them in the history\n`,
   );
   if (survived.length > 0) fail(`not found: ${survived.map(({ mutant }) => mutant.name).join(', ')}`);
-  if (byHistory < required) fail(`fewer than ${required} were found in the history`);
+  if (byHistory < requiredByHistory) fail(`fewer than ${requiredByHistory} were found in the history`);
   // A violation proves something only if the unchanged code has none in the same runs.
   const used = new Map<string, SimPlan>();
   for (const { plans, hunted } of results) {
