@@ -35,8 +35,13 @@ const RULES = ['test/simulation/rules/*.test.ts'];
 /** The tests of real clusters in `npm test`. */
 const SMOKE = ['test/integration/{basics,leader-loss}.test.ts'];
 
-/** Tests of real clusters that bound a delay, or fail if a busy machine causes an election. */
-const TIMED = ['test/fault/{bad-frames,gearman,pause,stop}.test.ts'];
+/** Tests of real clusters that run one at a time. */
+const TIMED = [
+  // They bound a delay, or fail if a busy machine causes an election.
+  'test/fault/{bad-frames,gearman,pause,secure,stop}.test.ts',
+  // They run one loaded cluster for each release at once, which keeps all cores busy.
+  'test/compat/releases/{rollout,upgrade}.test.ts',
+];
 
 const below = (...folders: string[]): string[] => folders.map((folder) => `test/${folder}/**/*.test.ts`);
 
