@@ -8,6 +8,9 @@ import { digestOfTree, unpackTree } from '../../support/releases/packed-tree.js'
 import { DATA, LEVELS, RELEASES, releasedPrograms, unpackProgram } from '../../support/releases/recorded.js';
 import { ENTRY } from '../../support/root.js';
 
+/** The message with which a release refuses newer data. Release 0.1.0 has the first wording. */
+const ADVICE = /start the newer version that wrote it|newer version of gearmesh: start that version/;
+
 /**
  * Goal: a rollback to an older program never damages newer data. The older program must recognise a newer format by the
  * file `identity`, exit with a message that tells the operator what to do, and change no file.
@@ -43,7 +46,7 @@ describe.concurrent.each(releasedPrograms())('release %s', (version) => {
       const before = digestOfTree(node.directory);
       node.start();
       expect(await node.exited()).toBeGreaterThan(0);
-      expect(node.log()).toContain('start the newer version that wrote it');
+      expect(node.log()).toMatch(ADVICE);
       expect(digestOfTree(node.directory)).toBe(before);
       // The newer version can still use the data.
       node.program = ENTRY;
@@ -68,7 +71,7 @@ describe.concurrent.each(releasedPrograms())('release %s', (version) => {
     const before = digestOfTree(node.directory);
     node.start();
     expect(await node.exited()).toBeGreaterThan(0);
-    expect(node.log()).toContain('start the newer version that wrote it');
+    expect(node.log()).toMatch(ADVICE);
     expect(digestOfTree(node.directory)).toBe(before);
   });
 });
