@@ -61,7 +61,7 @@ export const DISPOSITIONS: { readonly [disposition in Disposition]: ProtoDisposi
   coalesced: ProtoDisposition.COALESCED,
 };
 
-export const PRIORITIES = [Priority.HIGH, Priority.NORMAL, Priority.LOW] as const;
+const PRIORITIES = [Priority.HIGH, Priority.NORMAL, Priority.LOW] as const;
 
 export const LEASE_LOST_REASONS: { readonly [reason in LeaseLostReason]: ProtoLost } = {
   timeout: ProtoLost.TIMEOUT,
@@ -104,7 +104,7 @@ function toAttempt(attempt: Attempt, full: boolean): ProtoAttempt {
   };
 }
 
-export function toRetry(retry: RetryPolicy): ProtoRetry {
+function toRetry(retry: RetryPolicy): ProtoRetry {
   return {
     maxAttempts: retry.maxAttempts,
     initialBackoff: toDuration(retry.initialBackoffMs),
