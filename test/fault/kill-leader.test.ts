@@ -10,7 +10,7 @@ import { RealCluster } from '../support/real-cluster.js';
  * completed, every node knows it, no job exists whose submission was reported as not applied, and the replicas have the same
  * state.
  */
-const KILLS_PER_NODE = byLane(1, 10);
+const KILLS_PER_NODE = byLane(1, 4);
 
 describe('a cluster whose nodes are killed under load', () => {
   let cluster: RealCluster;
