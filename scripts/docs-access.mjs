@@ -13,7 +13,7 @@ const END = '<!-- End of the generated table. -->';
 const OWN_PACKAGE = 'gearmesh.v1';
 
 const { FILE_DESCRIPTOR_SET } = await loadTs('proto/gen/descriptors.ts');
-const { PERMISSIONS } = await loadTs('src/access/permissions.ts');
+const { PERMISSIONS } = await loadTs('src/node/contract/permissions.ts');
 const { ROLES } = await loadTs('src/state/access/types.ts');
 const permissions = (await loadTs('src/edges/grpc/method-permissions.ts')).methodPermissions();
 

@@ -1,11 +1,11 @@
 import type { Scope } from '../node/contract/access.js';
 import type { NodeApi } from '../node/contract/interface.js';
+import type { Permission } from '../node/contract/permissions.js';
 import { ADMIN } from '../state/access/types.js';
 import type { GearmeshError } from '../state/errors.js';
 import { Guard } from './guard.js';
-import { GuardedApi } from './guarded-api.js';
+import { guardedApi } from './guarded-api.js';
 import type { Judge } from './judge.js';
-import type { Permission } from './permissions.js';
 import type { Caller, CallerView } from './types.js';
 
 export class GuardedCaller implements Caller {
@@ -16,7 +16,7 @@ export class GuardedCaller implements Caller {
   constructor(judge: Judge) {
     this.judge = judge;
     this.#guard = new Guard(judge);
-    this.api = new GuardedApi(this.#guard);
+    this.api = guardedApi(this.#guard);
   }
 
   describe(): CallerView {

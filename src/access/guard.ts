@@ -1,9 +1,9 @@
 import type { Scope } from '../node/contract/access.js';
 import type { CallOptions, NodeApi } from '../node/contract/interface.js';
+import type { Permission } from '../node/contract/permissions.js';
 import type { AssignedJob, BlobRef } from '../state/types.js';
 import { Activities } from './activities.js';
 import type { Judge } from './judge.js';
-import type { Permission } from './permissions.js';
 import { type Check, errorOf, NO_STATE, type Refusal, unconfirmed } from './refusals.js';
 
 /** Runs the calls of one caller as its judge decides. */

@@ -2,10 +2,9 @@ import type { FlowApi } from '../node/contract/flow.js';
 import type { ReadOptions } from '../node/contract/interface.js';
 import type { Guard } from './guard.js';
 import { readable } from './guarded-jobs.js';
-import { changeQueue } from './guarded-queues.js';
 import { notFound } from './refusals.js';
 
-/** Limits and keys need the same permissions as their queue. */
+/** Keys need the same permissions as their queue. */
 export function guardedFlow(guard: Guard): FlowApi {
   const { flow } = guard.node;
   const readKeys = <T>(
@@ -19,12 +18,6 @@ export function guardedFlow(guard: Guard): FlowApi {
       return found;
     });
   return {
-    changeQueue: (namespace, fn, change, call) =>
-      changeQueue(guard, namespace, fn, call, (audited) => flow.changeQueue(namespace, fn, change, audited)),
-    changeKey: (namespace, fn, key, change, call) =>
-      changeQueue(guard, namespace, fn, call, (audited) =>
-        flow.changeKey(namespace, fn, key, change, audited),
-      ),
     getKey: (namespace, fn, key, read) =>
       readKeys(namespace, fn, read, () => flow.getKey(namespace, fn, key, read)),
     listKeys: (query, read) =>

@@ -1,7 +1,5 @@
 import type { Scope } from '../node/contract/access.js';
 import type {
-  CallOptions,
-  ChangeResult,
   JobReadOptions,
   JobReference,
   PlacedJob,
@@ -9,12 +7,12 @@ import type {
   SubmitOptions,
   SubmitResult,
 } from '../node/contract/interface.js';
+import type { Permission } from '../node/contract/permissions.js';
 import { matches } from '../state/access/names.js';
-import { GearmeshError } from '../state/errors.js';
+import type { GearmeshError } from '../state/errors.js';
 import type { JobPage, JobQuery, SchedulePage, ScheduleQuery } from '../state/interface.js';
 import type { JobSpec, JobView } from '../state/types.js';
 import type { Guard } from './guard.js';
-import type { Permission } from './permissions.js';
 import { errorOf, firstRefusal, notFound, type Refusal, sendPermitted } from './refusals.js';
 
 /** A job, a schedule or a queue. */
@@ -23,7 +21,7 @@ interface OfFunction {
   readonly function: string;
 }
 
-function scopeOf(object: OfFunction): Scope {
+export function scopeOf(object: OfFunction): Scope {
   return { namespace: object.namespace, fn: object.function };
 }
 
@@ -144,43 +142,4 @@ export function listSchedules(guard: Guard, query: ScheduleQuery, read: ReadOpti
     next: canMatch(guard, query.namespace, '') ? next : 0,
   });
   return guard.read('readJobs', read, () => guard.node.listSchedules(query, read), show);
-}
-
-/** Runs a change of a job. An unknown id is not passed on, because its job may exist when the change is applied. */
-export function changeJob(
-  guard: Guard,
-  permission: Permission,
-  { namespace, id }: { readonly namespace: string; readonly id: string },
-  call: CallOptions,
-  act: () => Promise<ChangeResult>,
-): Promise<ChangeResult> {
-  const { judge } = guard;
-  const check = (): Refusal | null =>
-    judge.checked.everywhere(permission)
-      ? null
-      : judge.checkObject(permission, judge.parts.source.scopeOfJob(namespace, id), notFound('job', id));
-  return guard.change(check, call, act);
-}
-
-/** Runs an audited change of a schedule. The permission is needed for the function of the schedule. */
-export async function changeSchedule<T>(
-  guard: Guard,
-  permission: Permission,
-  { namespace, id }: { readonly namespace: string; readonly id: string },
-  call: CallOptions,
-  act: (audited: CallOptions) => Promise<T>,
-): Promise<T> {
-  const { judge, node } = guard;
-  let scope: Scope | null = null;
-  if (!judge.effective.somewhere(permission)) await guard.admit(permission, call);
-  if (judge.checked.somewhere(permission) && !judge.checked.everywhere(permission)) {
-    try {
-      scope = scopeOf(
-        await node.getSchedule(namespace, id, { ...call, consistency: 'linearizable', minRevision: 0 }),
-      );
-    } catch (error) {
-      if (!(error instanceof GearmeshError && error.code === 'NOT_FOUND')) throw error;
-    }
-  }
-  return guard.audited(() => judge.checkObject(permission, scope, notFound('schedule', id)), call, act);
 }

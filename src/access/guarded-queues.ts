@@ -1,15 +1,9 @@
 import { nextTurn } from '../base/clock.js';
-import type {
-  CallOptions,
-  ChangeResult,
-  QueueNames,
-  QueueReading,
-  ReadOptions,
-} from '../node/contract/interface.js';
+import type { CallOptions, QueueNames, QueueReading, ReadOptions } from '../node/contract/interface.js';
 import type { QueuePage, QueueQuery } from '../state/interface.js';
 import type { SessionView } from '../state/types.js';
 import type { Guard } from './guard.js';
-import { errorOf, notFound } from './refusals.js';
+import { errorOf } from './refusals.js';
 
 /** Minimum number of queues that are read in one turn of the event loop to fill a filtered page. */
 const SCANNED_MIN = 250;
@@ -17,21 +11,6 @@ const SCANNED_MIN = 250;
 const GENERATION = 2 ** 32;
 /** Value of `QueueReadings.#selection` for a caller that sees all queues. */
 const ALL = '*';
-
-/** Runs an audited change of a queue. */
-export function changeQueue(
-  guard: Guard,
-  namespace: string,
-  fn: string,
-  call: CallOptions,
-  act: (call: CallOptions) => Promise<ChangeResult>,
-): Promise<ChangeResult> {
-  return guard.audited(
-    () => guard.judge.checkObject('operate', { namespace, fn }, notFound('function', fn)),
-    call,
-    act,
-  );
-}
 
 /** The position of the next page is the name of a queue. The search therefore continues until it finds a visible queue. */
 export async function listQueues(guard: Guard, query: QueueQuery, read: ReadOptions): Promise<QueuePage> {

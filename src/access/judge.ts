@@ -1,10 +1,10 @@
 import type { Scope } from '../node/contract/access.js';
+import { PERMISSIONS, type Permission } from '../node/contract/permissions.js';
 import { TOKEN_PREFIX } from '../state/access/names.js';
 import { type Actor, ADMIN, ANONYMOUS } from '../state/access/types.js';
 import type { FunctionSpec } from '../state/types.js';
 import { type Credential, NO_IDENTITY } from './identify.js';
 import type { GateParts, Origin } from './parts.js';
-import { PERMISSIONS, type Permission } from './permissions.js';
 import {
   errorOf,
   expired,

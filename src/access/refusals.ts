@@ -1,8 +1,8 @@
 import { sendUnlessRefused } from '../base/partial-batch.js';
 import type { Scope } from '../node/contract/access.js';
+import { PERMISSIONS, type Permission } from '../node/contract/permissions.js';
 import { ANONYMOUS, type Role } from '../state/access/types.js';
 import { ERRORS, type ErrorCode, GearmeshError } from '../state/errors.js';
-import { PERMISSIONS, type Permission } from './permissions.js';
 
 const RETRY_AFTER_MS = 500;
 

@@ -1,6 +1,6 @@
+import { PERMISSIONS, type Permission } from '../node/contract/permissions.js';
 import { matches } from '../state/access/names.js';
 import { ADMIN, type Grant, type Role } from '../state/access/types.js';
-import { PERMISSIONS, type Permission } from './permissions.js';
 
 /** Maximum number of functions for which one `Rights` object caches its decisions. */
 const CACHED_FUNCTIONS_MAX = 512;

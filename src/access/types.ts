@@ -1,9 +1,9 @@
 import type { Remote } from '../base/remote.js';
 import type { Scope } from '../node/contract/access.js';
 import type { NodeApi } from '../node/contract/interface.js';
+import type { Permission } from '../node/contract/permissions.js';
 import type { Grant } from '../state/access/types.js';
 import type { GearmeshError } from '../state/errors.js';
-import type { Permission } from './permissions.js';
 
 /**
  * How a node treats calls that the rules do not permit. In every mode, only an administrator can manage access.

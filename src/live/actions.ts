@@ -50,9 +50,15 @@ async function changeJob(
   { do: action, namespace, job }: JobAsk,
   call: CallOptions,
 ): Promise<string> {
-  if (action === 'retry') return api.retryJob(namespace, job, call).then(() => 'The job is queued again.');
-  if (action === 'delete') return api.deleteJob(namespace, job, call).then(() => 'The job is deleted.');
-  await api.cancelJob(namespace, job, 'cancelled in the dashboard', api.settings().cancelGraceMs, call);
+  if (action === 'retry')
+    return api.change('retryJob', { namespace, id: job }, call).then(() => 'The job is queued again.');
+  if (action === 'delete')
+    return api.change('deleteJob', { namespace, id: job }, call).then(() => 'The job is deleted.');
+  await api.change(
+    'cancelJob',
+    { namespace, id: job, reason: 'cancelled in the dashboard', graceMs: api.settings().cancelGraceMs },
+    call,
+  );
   const state = (await api.getJob(namespace, job, LOCAL).catch(() => null))?.state;
   if (state === 'running') return 'The worker was asked to stop the job.';
   return state === 'cancelled' ? 'The job is cancelled.' : 'The cancellation was accepted.';
@@ -66,12 +72,17 @@ async function changeFunction(
   const { namespace, function: fn } = ask;
   // A pause would create an unknown function, whose name no edge has checked.
   await api.getQueue(namespace, fn, { ...LOCAL, ...call });
-  if (ask.do === 'drop') return api.dropQueue(namespace, fn, call).then(() => `${labelOf(ask)} is dropped.`);
+  if (ask.do === 'drop')
+    return api.change('dropQueue', { namespace, fn }, call).then(() => `${labelOf(ask)} is dropped.`);
   if (ask.do === 'purge') {
-    const { value } = await api.purgeQueue(namespace, fn, ['queued', 'scheduled'], call);
+    const { value } = await api.change(
+      'purgeQueue',
+      { namespace, fn, states: ['queued', 'scheduled'] },
+      call,
+    );
     return `${jobsAre(value)} being purged from ${labelOf(ask)}.`;
   }
-  await api.pauseQueue(namespace, fn, ask.do === 'pause', call);
+  await api.change(ask.do === 'pause' ? 'pauseQueue' : 'resumeQueue', { namespace, fn }, call);
   return `${labelOf(ask)} is ${ask.do}d.`;
 }
 
@@ -82,12 +93,13 @@ async function changeSchedule(
 ): Promise<Done> {
   const request = { namespace: ask.namespace, id: ask.schedule, requestId: api.newJobId() };
   if (ask.do === 'trigger-schedule') {
-    const { jobId, disposition } = await api.schedules.trigger(request, call);
+    const { jobId, disposition } = await api.change('triggerSchedule', request, call);
     const joined = 'No job was created, because an unfinished job has the same unique key.';
     return { text: disposition === 'coalesced' ? joined : 'The schedule has created a job.', job: jobId };
   }
-  if (ask.do === 'delete-schedule') await api.deleteSchedule(request.namespace, request.id, call);
-  else await api.schedules.setPaused(request, ask.do === 'pause-schedule', call);
+  if (ask.do === 'delete-schedule')
+    await api.change('deleteSchedule', { namespace: request.namespace, id: request.id }, call);
+  else await api.change(ask.do === 'pause-schedule' ? 'pauseSchedule' : 'resumeSchedule', request, call);
   return { text: `The schedule is ${ask.do.replace('-schedule', 'd')}.` };
 }
 

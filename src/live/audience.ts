@@ -1,6 +1,6 @@
-import type { Permission } from '../access/permissions.js';
 import { Rights } from '../access/rights.js';
 import type { AccessMode, CallerView } from '../access/types.js';
+import type { Permission } from '../node/contract/permissions.js';
 import { ADMIN } from '../state/access/types.js';
 import type { FunctionFigures } from './board/function-figures.js';
 import type { FunctionName } from './view-types.js';

@@ -2,50 +2,29 @@ import { ByteReader, MalformedBytesError } from '../base/bytes.js';
 import { invariant } from '../base/invariant.js';
 import {
   BATCH_NODE_UP,
-  COMMAND,
   ENTRY_VERSION,
+  JOB_COMMAND,
+  NODE_UP,
   readBatchKind,
-  readCount,
   UnknownCommandError,
 } from './codec.js';
-import { access } from './commands/access.js';
-import { acks } from './commands/acks.js';
-import { actor } from './commands/actor.js';
-import { cancel } from './commands/cancel.js';
-import { credit } from './commands/credit.js';
-import { deleteJob } from './commands/delete.js';
-import { dropUnused } from './commands/drop-unused.js';
-import { keyFlow, queueFlow } from './commands/flow.js';
-import { leaseExtend } from './commands/lease-extend.js';
-import { leaseRequest, leaseWithin } from './commands/lease-request.js';
-import { leaseStop } from './commands/lease-stop.js';
-import { raiseLevel } from './commands/level.js';
-import { nodeDown } from './commands/node-down.js';
-import { nodeStalled } from './commands/node-stalled.js';
-import { nodeUp } from './commands/node-up.js';
+import * as access from './commands/access.js';
+import * as cluster from './commands/cluster.js';
+import type { CommandKind } from './commands/declare.js';
+import * as flow from './commands/flow.js';
+import * as jobs from './commands/jobs.js';
+import * as leases from './commands/leases.js';
 import { outcomes } from './commands/outcomes.js';
-import { pause } from './commands/pause.js';
-import { progress } from './commands/progress.js';
-import { purge } from './commands/purge.js';
-import { queueCreate } from './commands/queue-create.js';
-import { queueDrop } from './commands/queue-drop.js';
-import { queueLimits } from './commands/queue-limits.js';
-import { retry } from './commands/retry.js';
-import { scheduleAct } from './commands/schedule-act.js';
-import { scheduleCreate } from './commands/schedule-create.js';
-import { scheduleDelete } from './commands/schedule-delete.js';
-import { scheduleSet } from './commands/schedule-set.js';
-import { sessionAttach } from './commands/session-attach.js';
-import { sessionClose } from './commands/session-close.js';
-import { sessionDetach } from './commands/session-detach.js';
-import { sessionFunctions } from './commands/session-functions.js';
-import { sessionOpen } from './commands/session-open.js';
-import { changeSettings } from './commands/settings.js';
-import { startReserved } from './commands/start.js';
+import * as queues from './commands/queues.js';
+import * as scheduleAct from './commands/schedule-act.js';
+import * as scheduleCreate from './commands/schedule-create.js';
+import * as scheduleDelete from './commands/schedule-delete.js';
+import * as scheduleSet from './commands/schedule-set.js';
+import * as sessions from './commands/sessions.js';
 import { submit } from './commands/submit.js';
 import { submitAll } from './commands/submit-all.js';
-import { waiters } from './commands/waiters.js';
-import { setZone } from './commands/zone.js';
+import * as zone from './commands/zone.js';
+import { readCount } from './format.js';
 import { matchAll } from './matching/match.js';
 import { recreateNode } from './snapshot/repair.js';
 import type { State } from './state.js';
@@ -56,54 +35,38 @@ import type { Effects } from './types.js';
 /** One log entry takes at most `sweepSteps` times this number of waiting jobs from the queues and assigns them. */
 const ASSIGNMENTS_PER_STEP = 5;
 
-type Command = (state: State, reader: ByteReader) => void;
-
-const COMMANDS: readonly (Command | undefined)[] = table({
-  submit,
-  submitAll,
-  outcomes,
-  credit,
-  acks,
-  progress,
-  sessionOpen,
-  sessionAttach,
-  sessionDetach,
-  sessionClose,
-  sessionFunctions,
-  leaseRequest,
-  leaseStop,
-  leaseExtend,
-  cancel,
-  retry,
-  delete: deleteJob,
-  pause,
-  purge,
-  settings: changeSettings,
-  nodeDown,
-  nodeStalled,
+/** The files that declare commands. */
+const FILES = [
+  access,
+  cluster,
+  flow,
+  jobs,
+  leases,
+  queues,
+  scheduleAct,
   scheduleCreate,
   scheduleDelete,
   scheduleSet,
-  scheduleAct,
-  zone: setZone,
-  queueLimits,
-  queueFlow,
-  keyFlow,
-  queueCreate,
-  queueDrop,
-  waiters,
-  start: startReserved,
-  level: raiseLevel,
-  actor,
-  access,
-  leaseWithin,
-  dropUnused,
-});
+  sessions,
+  zone,
+];
 
-function table(commands: Readonly<Record<keyof typeof COMMAND, Command>>): (Command | undefined)[] {
-  const out: (Command | undefined)[] = [];
-  for (const name of Object.keys(COMMAND) as (keyof typeof COMMAND)[]) out[COMMAND[name]] = commands[name];
-  return out;
+const COMMANDS = byNumber([
+  { number: JOB_COMMAND.submit, readAndApply: submit },
+  { number: JOB_COMMAND.submitAll, readAndApply: submitAll },
+  { number: JOB_COMMAND.outcomes, readAndApply: outcomes },
+  ...FILES.flatMap((file) => Object.values(file)).filter(
+    (one): one is CommandKind => 'readAndApply' in Object(one),
+  ),
+]);
+
+function byNumber(kinds: readonly CommandKind[]): readonly (CommandKind['readAndApply'] | undefined)[] {
+  const table: CommandKind['readAndApply'][] = [];
+  for (const { number, readAndApply } of kinds) {
+    invariant(table[number] === undefined, 'each command has a number of its own', { number });
+    table[number] = readAndApply;
+  }
+  return table;
 }
 
 /**
@@ -151,7 +114,7 @@ function applyBatch(state: State, reader: ByteReader): void {
   const number = readCount(reader);
   const count = reader.u32();
   if (kind === BATCH_NODE_UP) {
-    nodeUp(state, reader);
+    cluster.nodeUp(state, NODE_UP.read(reader));
     return;
   }
   const node = state.nodes.live(incarnation) ?? recreateNode(state, incarnation, number);
@@ -170,7 +133,7 @@ function applyBatch(state: State, reader: ByteReader): void {
     if (command === undefined) throw new UnknownCommandError('command', commandNumber);
     command(state, reader);
     // An actor applies only to the next command of its batch.
-    if (commandNumber !== COMMAND.actor || left === 1) state.auditedCall = null;
+    if (commandNumber !== access.actor.number || left === 1) state.auditedCall = null;
     matchAll(state);
   }
   if (reader.left > 0) throw new MalformedBytesError(`${reader.left} bytes after the last command`);

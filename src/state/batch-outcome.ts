@@ -1,16 +1,17 @@
 import { crc32 } from 'node:zlib';
 import type { ByteWriter } from '../base/bytes.js';
-import { BLOB_DIGEST_BYTES, BLOB_ID_BYTES, CLAIM_BYTES, writeBlobClaim } from './blob-refs.js';
+import { BLOB_CLAIM, BLOB_DIGEST_BYTES, BLOB_ID_BYTES, CLAIM_BYTES } from './blob-refs.js';
 import { writeResult } from './bodies.js';
 import { OUTCOME } from './codec.js';
 import type { BlobCount, BlobRef, Outcome } from './types.js';
 
 /**
  * Writes a reference to a blob. Adds the size and the SHA-256 of the blob to the running CRC-32 `crc`, and returns the new value.
- * The id of the blob is left out of the CRC, because a repeated upload gets a new id.
+ * The id of the blob is left out of the CRC, because a repeated upload gets a new id. `count` null: no majority is known to store
+ * the blob, and the command will be refused.
  */
 export function writeClaim(out: ByteWriter, ref: BlobRef, count: BlobCount | null, crc: number): number {
-  writeBlobClaim(out, ref, count);
+  BLOB_CLAIM.write(out, { ...ref, configuration: count?.configuration ?? 0, wall: count?.wall ?? 0 });
   const at = out.length - CLAIM_BYTES + BLOB_ID_BYTES;
   return crc32(out.view().subarray(at, at + 8 + BLOB_DIGEST_BYTES), crc);
 }
@@ -55,4 +56,28 @@ export function writeOutcome(
     out.string(outcome.reason);
   }
   out.u32At(digestAt, (crc32(out.view().subarray(contentAt), crc) ^ kind) >>> 0);
+}
+
+/** An outcome as a worker reports it. The node adds the seq. */
+export type ReportedOutcome<O = Outcome> = O extends Outcome ? Omit<O, 'seq'> : never;
+
+/** Upper bound of the encoded size of an outcome, bytes. */
+export function outcomeBytes(outcome: ReportedOutcome): number {
+  switch (outcome.kind) {
+    case 'complete':
+      return 192 + outcome.result.length + outcome.resultContentType.length * 3;
+    case 'fail':
+      return (
+        128 + (outcome.error.code.length + outcome.error.message.length) * 3 + outcome.error.details.length
+      );
+    case 'release':
+      return 64 + outcome.reason.length * 3;
+  }
+}
+
+/** Upper bound of the encoded size of the command `outcomes`, bytes. */
+export function outcomesBytes(outcomes: readonly Outcome[]): number {
+  let bytes = 64;
+  for (const outcome of outcomes) bytes += outcomeBytes(outcome);
+  return bytes;
 }

@@ -1,12 +1,13 @@
 import { ByteReader, ByteWriter, MalformedBytesError } from '../base/bytes.js';
-import type { Calendar } from '../base/calendar.js';
+import { type AnyFormat, count, type Format, type ReadOf, text, type WrittenOf } from './format.js';
+import { record } from './record-format.js';
 
 /**
  * Format of an entry and of a batch:
  *
  *     entry   u8 version, f64 elapsed µs, f64 wall ms, u32 count, count × (u32 length, batch)
  *     batch   u8 version, u8 kind, f64 incarnation, f64 number, u32 count, count × command
- *     command u8 kind, then the fields that `batch-builder.ts` writes and `commands/` reads
+ *     command u8 number, then the fields that its declaration in `commands/` lists
  *
  * Little-endian, as in `src/base/bytes.ts`. A node stops at an unknown version or kind.
  */
@@ -19,52 +20,11 @@ export const BATCH_SEQUENCED = 2;
 /** Size of the head of a batch, in bytes. */
 export const BATCH_HEAD_BYTES = 1 + 1 + 8 + 8 + 4;
 
-/** Kinds of commands in a batch. The numbers are part of the log format and never reused. */
-export const COMMAND = {
-  submit: 1,
-  submitAll: 2,
-  outcomes: 3,
-  credit: 4,
-  acks: 5,
-  progress: 6,
-  sessionOpen: 7,
-  sessionAttach: 8,
-  sessionDetach: 9,
-  sessionClose: 10,
-  sessionFunctions: 11,
-  leaseRequest: 12,
-  leaseStop: 13,
-  leaseExtend: 14,
-  cancel: 15,
-  retry: 16,
-  delete: 17,
-  pause: 18,
-  purge: 19,
-  settings: 20,
-  nodeDown: 21,
-  nodeStalled: 22,
-  scheduleCreate: 23,
-  scheduleDelete: 24,
-  queueLimits: 26,
-  queueCreate: 27,
-  queueDrop: 28,
-  waiters: 29,
-  start: 30,
-  level: 31,
-  /** `actor` and `access` need feature level 3. */
-  actor: 32,
-  access: 33,
-  /** The numbers from 42 to 50 need feature level 4. */
-  queueFlow: 42,
-  keyFlow: 43,
-  /** `zone`, `scheduleSet` and `scheduleAct` need feature level 4. */
-  zone: 48,
-  scheduleSet: 49,
-  scheduleAct: 50,
-  /** A `leaseRequest` with a limit in bytes before its other fields. Needs feature level 2. */
-  leaseWithin: 55,
-  dropUnused: 56,
-} as const;
+/**
+ * Numbers of the commands that are written and read by hand, because they carry every job. All other commands are declared in
+ * `commands/`.
+ */
+export const JOB_COMMAND = { submit: 1, submitAll: 2, outcomes: 3 } as const;
 
 /** Bits of a submission's flags, which select its optional parts. */
 export const SPEC_FLAG = {
@@ -94,13 +54,8 @@ export const OUTCOME = { complete: 1, fail: 2, release: 3, completeBlob: 4, paus
  * First command of an incarnation of a node. It is sent alone, in a batch that has no batch number. A repetition with the same
  * nonce is answered with the same incarnation.
  */
-export interface NodeUp {
-  readonly name: string;
-  readonly nonce: number;
-  readonly grpc: string;
-  readonly http: string;
-  readonly version: string;
-}
+export const NODE_UP = record({ name: text, nonce: count, grpc: text, http: text, version: text });
+export type NodeUp = ReadOf<typeof NODE_UP>;
 
 export interface BatchHead {
   readonly incarnation: number;
@@ -163,11 +118,7 @@ export function encodeNodeUp(node: NodeUp): Buffer {
   writer.f64(0);
   writer.f64(0);
   writer.u32(1);
-  writer.string(node.name);
-  writer.f64(node.nonce);
-  writer.string(node.grpc);
-  writer.string(node.http);
-  writer.string(node.version);
+  NODE_UP.write(writer, node);
   return writer.take();
 }
 
@@ -192,22 +143,20 @@ export function checkBatch(bytes: Uint8Array, incarnation: number, batchNumber: 
   if (kind !== (incarnation === 0 ? BATCH_NODE_UP : BATCH_SEQUENCED)) {
     throw new MalformedBytesError(`a batch of kind ${kind} under incarnation ${incarnation}`);
   }
-  const [own, number, count] = [reader.f64(), reader.f64(), reader.u32()];
+  const [own, number, commands] = [reader.f64(), reader.f64(), reader.u32()];
   if (own !== incarnation || number !== batchNumber) {
     throw new MalformedBytesError(
       `batch ${number} of incarnation ${own} in the frame of batch ${batchNumber} of incarnation ${incarnation}`,
     );
   }
   if (kind === BATCH_SEQUENCED) {
-    if (count === 0 || count > reader.left) {
-      throw new MalformedBytesError(`a batch of ${count} commands in ${reader.left} bytes`);
+    if (commands === 0 || commands > reader.left) {
+      throw new MalformedBytesError(`a batch of ${commands} commands in ${reader.left} bytes`);
     }
     return '';
   }
-  const name = reader.string();
-  readCount(reader);
-  for (let texts = 3; texts > 0; texts--) reader.string();
-  if (name === '' || count !== 1 || reader.left > 0)
+  const { name } = NODE_UP.read(reader);
+  if (name === '' || commands !== 1 || reader.left > 0)
     throw new MalformedBytesError('a NodeUp with an invalid form');
   return name;
 }
@@ -221,31 +170,29 @@ export function readBatchKind(reader: ByteReader): number {
   return kind;
 }
 
-/** Reads a whole number from 0 to 2^53 - 1, the range of all counters in the log. */
-export function readCount(reader: ByteReader): number {
-  const value = reader.f64();
-  if (!Number.isSafeInteger(value) || value < 0) {
-    throw new MalformedBytesError(`${value} is not a whole number from 0 to 2^53 - 1`);
-  }
-  return value;
-}
+type ReadVariant<V> = { [K in keyof V]: { readonly kind: K } & ReadOf<V[K]> }[keyof V];
+type WrittenVariant<V> = { [K in keyof V]: { readonly kind: K } & WrittenOf<V[K]> }[keyof V];
 
-export function writeCalendar(writer: ByteWriter, calendar: Calendar): void {
-  writer.u32(calendar.minutesLow);
-  writer.u32(calendar.minutesHigh);
-  writer.u32(calendar.hours);
-  writer.u32(calendar.daysOfMonth);
-  writer.u32(calendar.months);
-  writer.u32(calendar.daysOfWeek);
-}
-
-export function readCalendar(reader: ByteReader): Calendar {
+/**
+ * The fields of a command that has several kinds. The kind is stored first, as a u8: `first` plus its position in `formats`.
+ * Reading an unknown kind throws UnknownCommandError.
+ */
+export function variants<V extends Record<string, AnyFormat>>(
+  what: string,
+  first: number,
+  formats: V,
+): Format<ReadVariant<V>, WrittenVariant<V>> {
+  const kinds: (keyof V)[] = Object.keys(formats);
   return {
-    minutesLow: reader.u32(),
-    minutesHigh: reader.u32(),
-    hours: reader.u32(),
-    daysOfMonth: reader.u32(),
-    months: reader.u32(),
-    daysOfWeek: reader.u32(),
+    write(out, value) {
+      out.u8(first + kinds.indexOf(value.kind));
+      formats[value.kind]!.write(out, value as never);
+    },
+    read(reader) {
+      const number = reader.u8();
+      const kind = kinds[number - first];
+      if (kind === undefined) throw new UnknownCommandError(what, number);
+      return { kind, ...(formats[kind]!.read(reader) as object) } as ReadVariant<V>;
+    },
   };
 }

@@ -1,4 +1,6 @@
 import { ByteReader, type ByteWriter, MalformedBytesError } from '../base/bytes.js';
+import { f64, list, u32 } from './format.js';
+import { record } from './record-format.js';
 import { type FrozenPage, type Pages, PlainPage, StatePage } from './snapshot/page.js';
 import { type Hash64, mixId, mixSeq } from './tables/hash.js';
 import { TombIndex } from './tables/tomb-index.js';
@@ -69,6 +71,10 @@ class TombPage extends StatePage {
     return this.freeze();
   }
 }
+
+const GENERATION_HEADS = list(
+  record({ number: f64, startWall: f64, endWall: f64, minTime: f64, maxTime: f64, count: u32 }),
+);
 
 class Generation {
   readonly pages: TombPage[] = [];
@@ -308,27 +314,15 @@ export class Dedupe extends PlainPage {
   override encode(writer: ByteWriter): void {
     writer.f64(this.#nextGeneration);
     writer.f64(this.#forgottenBefore);
-    writer.u32(this.#generations.length);
-    for (const generation of this.#generations) {
-      writer.f64(generation.number);
-      writer.f64(generation.startWall);
-      writer.f64(generation.endWall);
-      writer.f64(generation.minTime);
-      writer.f64(generation.maxTime);
-      writer.u32(generation.count);
-    }
+    GENERATION_HEADS.write(writer, this.#generations);
   }
 
   /** Restores the table from a snapshot. `tombs` contains the pages of tombstones, whose keys begin with `ended/`. */
   restore(reader: ByteReader, tombs: ReadonlyMap<string, Uint8Array>): void {
     this.#nextGeneration = reader.f64();
     this.#forgottenBefore = reader.f64();
-    for (let left = reader.u32(); left > 0; left--) {
-      const generation = new Generation(reader.f64(), reader.f64(), null);
-      generation.endWall = reader.f64();
-      generation.minTime = reader.f64();
-      generation.maxTime = reader.f64();
-      const count = reader.u32();
+    for (const { count, ...stored } of GENERATION_HEADS.read(reader)) {
+      const generation = Object.assign(new Generation(stored.number, stored.startWall, null), stored);
       for (let number = 0; generation.count < count; number++) this.#readPage(generation, number, tombs);
       if (generation.count !== count)
         throw new MalformedBytesError('the number of tombstones does not match their pages');

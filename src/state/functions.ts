@@ -1,12 +1,15 @@
-import type { ByteReader, ByteWriter } from '../base/bytes.js';
+import type { ByteReader } from '../base/bytes.js';
 import type { Scope } from './access/types.js';
-import { Flow } from './flow/flow.js';
+import { FLOW, Flow } from './flow/flow.js';
 import type { Lanes } from './flow/lanes.js';
+import { converted, count, f64, list, repeated, text } from './format.js';
 import { F_FIELDS, F_ORDER, SUCCEEDED } from './jobs/fields.js';
 import { JobList, type JobTable } from './jobs/table.js';
 import type { ClassPlace } from './matching/class.js';
-import { type Pages, PlainPage } from './snapshot/page.js';
+import { bit, flags, record, storedIf } from './record-format.js';
+import type { Pages } from './snapshot/page.js';
 import { FunctionOrder } from './tables/function-order.js';
+import { ListPage, ListPages } from './tables/list-pages.js';
 import { RankedJobs } from './tables/ranked-jobs.js';
 import type { PriorityRank } from './types.js';
 
@@ -27,6 +30,8 @@ export const TOTAL = {
 } as const;
 const TOTALS = 10;
 
+type JobsMax = readonly [high: number, normal: number, low: number];
+
 /** A function of a namespace, and its queue. */
 export class FunctionState {
   paused = false;
@@ -35,7 +40,7 @@ export class FunctionState {
   /** True after the function was dropped. It is hidden from clients, and exists only until its ended jobs are removed. */
   dropped = false;
   /** Limits on live jobs for submissions of high, normal and low priority; 0: no limit. Replicated, like `paused`. */
-  jobsMax: readonly [number, number, number] = [0, 0, 0];
+  jobsMax: JobsMax = [0, 0, 0];
   /** Counters, indexed by `TOTAL`. They are replicated: call `Pages.touch` for the page before changing one. */
   readonly totals = new Float64Array(TOTALS);
   /** Number of jobs by state, derived from the records. */
@@ -69,8 +74,12 @@ export class FunctionState {
     readonly id: number,
     readonly namespace: string,
     readonly name: string,
-    readonly page: FunctionPage,
+    readonly page: ListPage<FunctionState>,
   ) {}
+
+  get hasFlow(): boolean {
+    return this.flow !== null;
+  }
 
   /** Number of queued jobs without a key that no session holds. */
   get waitingCount(): number {
@@ -94,7 +103,7 @@ export class FunctionState {
   get isUnused(): boolean {
     const { isClosed, dropped, jobsMax, classes, counts } = this;
     if (isClosed || dropped || classes.length > 0 || this.flow !== null) return false;
-    return counts.every((count) => count === 0) && jobsMax.every((limit) => limit === 0);
+    return counts.every((jobs) => jobs === 0) && jobsMax.every((limit) => limit === 0);
   }
 
   endedList(state: number): JobList {
@@ -157,27 +166,18 @@ function orderOf(jobs: JobTable, seq: number): number {
   return page.f[page.row(seq) * F_FIELDS + F_ORDER]!;
 }
 
-class FunctionPage extends PlainPage {
-  /** Ascending by id. */
-  readonly functions: FunctionState[] = [];
+export const JOBS_MAX = converted(
+  repeated(count, 3),
+  (limits: JobsMax) => limits,
+  ([high, normal, low]): JobsMax => [high!, normal!, low!],
+);
 
-  constructor(readonly number: number) {
-    super(`functions/${number}`);
-  }
-
-  override encode(writer: ByteWriter): void {
-    writer.u32(this.functions.length);
-    for (const fn of this.functions) {
-      writer.f64(fn.id);
-      writer.string(fn.namespace);
-      writer.string(fn.name);
-      writer.u8((fn.paused ? 1 : 0) | (fn.dropped ? 2 : 0) | (fn.flow === null ? 0 : 4));
-      for (const limit of fn.jobsMax) writer.f64(limit);
-      for (const total of fn.totals) writer.f64(total);
-      fn.flow?.encode(writer);
-    }
-  }
-}
+const FUNCTION = record(
+  { id: f64, namespace: text, name: text },
+  flags({ paused: bit, dropped: bit, hasFlow: bit }),
+  { jobsMax: JOBS_MAX, totals: repeated(f64, TOTALS) },
+  storedIf('hasFlow', 'flow', FLOW),
+);
 
 /**
  * The functions of all namespaces. A function exists from its first use until it is dropped. Ids start at 1. A new function gets
@@ -192,10 +192,14 @@ export class FunctionTable {
   readonly #byId: (FunctionState | null)[] = [];
   /** Ids whose slot in `#byId` is null, descending: the smallest is used first. */
   readonly #free: number[] = [];
-  readonly #functionPages = new Map<number, FunctionPage>();
+  readonly #functionPages: ListPages<FunctionState>;
 
   constructor(pages: Pages) {
     this.#pages = pages;
+    this.#functionPages = new ListPages(
+      pages,
+      (number) => new ListPage<FunctionState>('functions', number, FUNCTION),
+    );
   }
 
   /** Number of used ids. Dropped functions count until they are removed. */
@@ -234,9 +238,7 @@ export class FunctionTable {
   /** Creates a function. The caller must have checked that it does not exist and that the limit allows one more. */
   create(namespace: string, name: string): FunctionState {
     const id = this.#free.pop() ?? this.#byId.length + 1;
-    const page = this.#page(id);
-    if (page.functions.length > 0) this.#pages.touch(page);
-    else this.#pages.add(page);
+    const page = this.#functionPages.touch(Math.floor((id - 1) / FUNCTIONS_PER_PAGE));
     return this.#insert(new FunctionState(id, namespace, name, page));
   }
 
@@ -249,30 +251,23 @@ export class FunctionTable {
 
   /** Frees the id of a dropped function, to which nothing may refer any more. */
   free(fn: FunctionState): void {
-    const { id, page } = fn;
-    this.#pages.touch(page);
-    page.functions.splice(page.functions.indexOf(fn), 1);
+    const { id } = fn;
+    this.#functionPages.remove(fn.page, fn);
     this.#byId[id - 1] = null;
     const free = this.#free;
     let at = free.length;
     while (at > 0 && free[at - 1]! < id) at--;
     free.splice(at, 0, id);
-    if (page.functions.length > 0) return;
-    this.#functionPages.delete(page.number);
-    this.#pages.drop(page);
   }
 
   restore(number: number, reader: ByteReader, version: number, lanes: Lanes): void {
-    const page = this.#page(number * FUNCTIONS_PER_PAGE + 1);
-    this.#pages.restore(page, version);
-    for (let left = reader.u32(); left > 0; left--) {
-      const fn = new FunctionState(reader.f64(), reader.string(), reader.string(), page);
-      const flags = reader.u8();
-      fn.paused = (flags & 1) !== 0;
-      fn.dropped = (flags & 2) !== 0;
-      fn.jobsMax = [reader.f64(), reader.f64(), reader.f64()];
-      for (let i = 0; i < TOTALS; i++) fn.totals[i] = reader.f64();
-      if ((flags & 4) !== 0) fn.flow = new Flow(lanes).restore(reader);
+    const page = this.#functionPages.restore(number, version);
+    for (const { id, namespace, name, paused, dropped, jobsMax, totals, flow } of list(FUNCTION).read(
+      reader,
+    )) {
+      const fn = Object.assign(new FunctionState(id, namespace, name, page), { paused, dropped, jobsMax });
+      fn.totals.set(totals);
+      if (flow !== null) fn.flow = new Flow(lanes).restore(flow);
       this.#insert(fn);
     }
   }
@@ -286,8 +281,8 @@ export class FunctionTable {
 
   #insert(fn: FunctionState): FunctionState {
     const { id, namespace, name, page } = fn;
-    const at = page.functions.findIndex((other) => other.id > id);
-    page.functions.splice(at < 0 ? page.functions.length : at, 0, fn);
+    const at = page.rows.findIndex((other) => other.id > id);
+    page.rows.splice(at < 0 ? page.rows.length : at, 0, fn);
     while (this.#byId.length < id) this.#byId.push(null);
     this.#byId[id - 1] = fn;
     if (fn.dropped) return fn;
@@ -307,15 +302,5 @@ export class FunctionTable {
     const names = this.#byName.get(namespace)!;
     names.delete(name);
     if (names.size === 0) this.#byName.delete(namespace);
-  }
-
-  #page(id: number): FunctionPage {
-    const number = Math.floor((id - 1) / FUNCTIONS_PER_PAGE);
-    let page = this.#functionPages.get(number);
-    if (page === undefined) {
-      page = new FunctionPage(number);
-      this.#functionPages.set(number, page);
-    }
-    return page;
   }
 }

@@ -1,21 +1,16 @@
-import type { Zone } from '../base/zone.js';
+import type { ByteWriter } from '../base/bytes.js';
 import type { AccessView } from './access/access-state.js';
-import type { AuditedCall } from './access/audited-call.js';
-import type { AccessChange } from './access/changes.js';
 import type { Scope } from './access/types.js';
 import type { Inspector } from './inspect/types.js';
-import type { ScheduleAction, ScheduleChange, ScheduleRequest, ScheduleSummary } from './schedules/types.js';
+import type { ScheduleSummary } from './schedules/types.js';
 import type { QueueCounters } from './tally.js';
 import type {
   AssignedJob,
   BlobRef,
   Effects,
-  FlowChange,
-  FunctionSpec,
   JobSpec,
   JobState,
   JobView,
-  KeyChange,
   KeyPage,
   KeyQuery,
   KeyView,
@@ -24,7 +19,6 @@ import type {
   Outcome,
   PlaceInLine,
   QueueView,
-  ScheduleSpec,
   ScheduleView,
   SessionView,
   Settings,
@@ -60,112 +54,8 @@ export interface BatchBuilder {
     outcomes: readonly Outcome[],
     begins?: boolean,
   ): number;
-  /** Sets the credit of a session, which is cumulative within the epoch. Not answered. */
-  credit(session: number, epoch: number, credit: number): void;
-  /** Confirms that the worker received these assignments. Not answered. */
-  acks(session: number, epoch: number, tokens: readonly number[]): void;
-  /** Stores the progress of an attempt. Not answered. */
-  progress(
-    session: number,
-    epoch: number,
-    token: number,
-    numerator: number,
-    denominator: number,
-    message: string,
-  ): void;
-  /**
-   * Answer: `value` is the session id, `epoch` the epoch. `secretDigest` has 16 bytes. A session that is not resumable ends when
-   * it is detached.
-   */
-  sessionOpen(o: {
-    namespace: string;
-    name: string;
-    secretDigest: Uint8Array;
-    functions: readonly FunctionSpec[];
-    resumable: boolean;
-    /** Jobs are reserved for this session: they stay queued until `start` or an outcome. */
-    reserves?: boolean;
-    credit: number;
-  }): number;
-  /** Answer: `value` is the session id, `epoch` the new epoch. Leases that are not in `held` are released. Credit starts at 0. */
-  sessionAttach(session: number, secretDigest: Uint8Array, held: readonly number[]): number;
-  sessionDetach(session: number, epoch: number): void;
-  /** Jobs held by the session return to their queues without a grace period. */
-  sessionClose(session: number, epoch: number): void;
-  sessionFunctions(session: number, epoch: number, functions: readonly FunctionSpec[]): number;
-  /**
-   * Long poll for jobs: creates a session without a connection that receives up to `max` jobs together, and no further jobs
-   * afterwards. A repeated `requestId` is answered with the same session. Answer: `value` is the session id. The leases last for
-   * `durationMs`; `leaseExtend` prolongs them. `bytesMax` limits the sum of `assignmentBytes` over the jobs, but the first job is
-   * assigned even if it is larger; 0 or absent: no limit. A limit needs feature level 2.
-   */
-  leaseRequest(o: {
-    namespace: string;
-    name: string;
-    requestId: string;
-    functions: readonly FunctionSpec[];
-    max: number;
-    durationMs: number;
-    bytesMax?: number;
-  }): number;
-  /** Ends the poll: the session takes no more jobs. */
-  leaseStop(session: number): void;
-  /** One answer for each token; returns the position of the first. `value` is the new end of the lease, elapsed µs. */
-  leaseExtend(tokens: readonly number[], durationMs: number): number;
-  /** `graceMs`: time for a running job to stop before its lease ends; 0: the lease ends at once. */
-  cancel(namespace: string, id: string, reason: string, graceMs: number): number;
-  /** Queues a failed, cancelled or expired job again. Earlier attempts no longer count. */
-  retry(namespace: string, id: string): number;
-  /** Deletes an ended job. A job that has not ended is refused. */
-  delete(namespace: string, id: string): number;
-  pause(namespace: string, fn: string, paused: boolean): number;
-  /**
-   * Answer: `value` is the number of jobs that will be removed; a sweep removes them. Running jobs cannot be purged:
-   * INVALID_FIELD.
-   */
-  purge(namespace: string, fn: string, states: readonly JobState[]): number;
-  settings(changes: Partial<Settings>): number;
-  /** Limits the number of live jobs, for submissions of high, normal and low priority; 0: no limit. */
-  queueLimits(namespace: string, fn: string, jobsMax: readonly [number, number, number]): number;
-  /** Changes the limits and the order of a function. INVALID_FIELD for values out of bounds. Needs feature level 4. */
-  queueFlow(namespace: string, fn: string, change: FlowChange): number;
-  /** Changes limit, weight or pause of a key, which need not have jobs. Refusals as for `queueFlow`, and LIMIT_REACHED. */
-  keyFlow(namespace: string, fn: string, key: string, change: KeyChange): number;
-  /** Creates a function. An existing one is not changed. */
-  queueCreate(namespace: string, fn: string): number;
-  /**
-   * Answer: `value` is the number of ended jobs that are removed with the function. WRONG_STATE if it has live jobs or sessions,
-   * NOT_FOUND if it is unknown.
-   */
-  queueDrop(namespace: string, fn: string): number;
-  /** Removes at most `most` functions that nothing uses. Needs feature level 2. */
-  dropUnused(most: number): void;
-  /** Starts reserved jobs, given by their lease tokens. Not answered. */
-  start(tokens: readonly number[]): void;
-  /** Changes the number of this node's clients that wait for jobs. Maps each seq to the amount to add. Not answered. */
-  waiters(changes: ReadonlyMap<number, number>): void;
-  /** Raises the feature level. Not answered. */
-  level(level: number): void;
-  /** Names the caller of the next command, which must have one answer. Needs feature level 3. Not answered. */
-  actor(call: AuditedCall): void;
-  /** Answer: `value` is 1 if the state changed. Needs feature level 3 and, except for `token.used`, an actor. */
-  access(change: AccessChange): number;
-  nodeDown(incarnation: number): void;
-  nodeStalled(incarnation: number, stalled: boolean): void;
-  /**
-   * Answer: `seq` is the schedule. `value` is 0 if it was created, 1 if an earlier command with this id created it (it may be
-   * deleted by now), 2 if the command was coalesced with a schedule. INVALID_FIELD if the calendar has no future minute.
-   */
-  scheduleCreate(namespace: string, spec: ScheduleSpec): number;
-  /** The `value` of a refusal is a `PROBLEM` of `schedules/types.ts`, or 0. The state must contain the time zone. */
-  scheduleUpdate(request: ScheduleRequest, change: ScheduleChange<JobSpec>): number;
-  /**
-   * Answer to a trigger: `seq` is the job, `value` its nominal time, `epoch` the index of the disposition. Answer to a backfill:
-   * `value` is the number of times. Refusals as for `scheduleUpdate`.
-   */
-  scheduleAct(request: ScheduleRequest, action: ScheduleAction): number;
-  zone(zone: Zone): void;
-  scheduleDelete(namespace: string, id: string): number;
+  /** Adds a declared command: see `Command.encode`. */
+  add(number: number, answers: number, write: (out: ByteWriter) => void): number;
   /** Remembers the current end of the batch for `rewind`. Replaces an earlier mark. */
   mark(): void;
   /** Removes everything that was added since `mark`, even an incomplete command. */

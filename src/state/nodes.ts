@@ -1,4 +1,6 @@
 import type { ByteReader, ByteWriter } from '../base/bytes.js';
+import { type Format, f64, list, text } from './format.js';
+import { bit, flags, record } from './record-format.js';
 import { type Pages, PlainPage } from './snapshot/page.js';
 
 /** Maximum number of remembered nodes. Beyond it, the node that is down and has the oldest incarnation is removed. */
@@ -22,6 +24,14 @@ export interface NodeState {
   /** Number of the last applied batch. */
   lastBatch: number;
 }
+
+const NODES: Format<NodeState[]> = list(
+  record(
+    { name: text, nonce: f64, incarnation: f64, grpc: text, http: text, version: text },
+    flags({ up: bit, stalled: bit, hasWaiters: bit }),
+    { lastBatch: f64 },
+  ),
+);
 
 /** The nodes by name, each with its latest incarnation. */
 export class NodeTable extends PlainPage {
@@ -75,38 +85,10 @@ export class NodeTable extends PlainPage {
   }
 
   override encode(writer: ByteWriter): void {
-    const nodes = this.all();
-    writer.u32(nodes.length);
-    for (const node of nodes) {
-      writer.string(node.name);
-      writer.f64(node.nonce);
-      writer.f64(node.incarnation);
-      writer.string(node.grpc);
-      writer.string(node.http);
-      writer.string(node.version);
-      writer.u8((node.up ? 1 : 0) | (node.stalled ? 2 : 0) | (node.hasWaiters ? 4 : 0));
-      writer.f64(node.lastBatch);
-    }
+    NODES.write(writer, this.all());
   }
 
   restore(reader: ByteReader): void {
-    for (let left = reader.u32(); left > 0; left--) {
-      const identity = {
-        name: reader.string(),
-        nonce: reader.f64(),
-        incarnation: reader.f64(),
-        grpc: reader.string(),
-        http: reader.string(),
-        version: reader.string(),
-      };
-      const flags = reader.u8();
-      this.put({
-        ...identity,
-        up: (flags & 1) !== 0,
-        stalled: (flags & 2) !== 0,
-        hasWaiters: (flags & 4) !== 0,
-        lastBatch: reader.f64(),
-      });
-    }
+    for (const node of NODES.read(reader)) this.put(node);
   }
 }

@@ -1,5 +1,8 @@
-import type { ByteReader, ByteWriter } from '../base/bytes.js';
-import { type Pages, PlainPage } from './snapshot/page.js';
+import type { ByteReader } from '../base/bytes.js';
+import { type Format, f64, list, text } from './format.js';
+import { record } from './record-format.js';
+import type { Pages } from './snapshot/page.js';
+import { ListPage, ListPages } from './tables/list-pages.js';
 
 const RUNNERS_PER_PAGE = 256;
 
@@ -11,38 +14,21 @@ export interface Runner {
 }
 
 interface CountedRunner extends Runner {
-  readonly page: RunnerPage;
+  readonly page: ListPage<CountedRunner>;
   /** Number of sessions and job records that refer to the runner. */
   references: number;
 }
 
-class RunnerPage extends PlainPage {
-  /** Ascending by id. */
-  readonly runners: CountedRunner[] = [];
-
-  constructor(readonly number: number) {
-    super(`labels/${number}`);
-  }
-
-  override encode(writer: ByteWriter): void {
-    writer.u32(this.runners.length);
-    for (const runner of this.runners) {
-      writer.f64(runner.id);
-      writer.string(runner.worker);
-      writer.string(runner.node);
-    }
-  }
-}
+const RUNNER: Format<Runner> = record({ id: f64, worker: text, node: text });
 
 /** Names of workers and their nodes. Each pair is stored once, as long as a session or a record refers to it. */
 export class RunnerTable {
-  readonly #pages: Pages;
   readonly #byId = new Map<number, CountedRunner>();
   readonly #byText = new Map<string, CountedRunner>();
-  readonly #runnerPages = new Map<number, RunnerPage>();
+  readonly #pages: ListPages<CountedRunner>;
 
   constructor(pages: Pages) {
-    this.#pages = pages;
+    this.#pages = new ListPages(pages, (number) => new ListPage<CountedRunner>('labels', number, RUNNER));
   }
 
   get(id: number): Runner | null {
@@ -51,22 +37,14 @@ export class RunnerTable {
 
   /** Returns the id of a runner and adds a reference to it. Calls `nextId` for a new one. */
   intern(worker: string, node: string, nextId: () => number): number {
-    const text = `${worker}\u0000${node}`;
-    const known = this.#byText.get(text);
+    const names = `${worker}\u0000${node}`;
+    const known = this.#byText.get(names);
     if (known !== undefined) {
       known.references++;
       return known.id;
     }
     const id = nextId();
-    const number = Math.floor(id / RUNNERS_PER_PAGE);
-    let page = this.#runnerPages.get(number);
-    if (page === undefined) {
-      page = new RunnerPage(number);
-      this.#runnerPages.set(number, page);
-      this.#pages.add(page);
-    } else {
-      this.#pages.touch(page);
-    }
+    const page = this.#pages.touch(Math.floor(id / RUNNERS_PER_PAGE));
     this.#insert({ id, worker, node, page, references: 1 });
     return id;
   }
@@ -80,28 +58,19 @@ export class RunnerTable {
     if (id === 0) return;
     const runner = this.#byId.get(id)!;
     if (--runner.references > 0) return;
-    const { page } = runner;
-    this.#pages.touch(page);
-    page.runners.splice(page.runners.indexOf(runner), 1);
+    this.#pages.remove(runner.page, runner);
     this.#byId.delete(id);
     this.#byText.delete(`${runner.worker}\u0000${runner.node}`);
-    if (page.runners.length > 0) return;
-    this.#runnerPages.delete(page.number);
-    this.#pages.drop(page);
   }
 
   /** Reads a page of a snapshot. The references must be added again with `hold`. */
   restore(number: number, reader: ByteReader, version: number): void {
-    const page = new RunnerPage(number);
-    this.#runnerPages.set(number, page);
-    this.#pages.restore(page, version);
-    for (let left = reader.u32(); left > 0; left--) {
-      this.#insert({ id: reader.f64(), worker: reader.string(), node: reader.string(), page, references: 0 });
-    }
+    const page = this.#pages.restore(number, version);
+    for (const runner of list(RUNNER).read(reader)) this.#insert({ ...runner, page, references: 0 });
   }
 
   #insert(runner: CountedRunner): void {
-    runner.page.runners.push(runner);
+    runner.page.rows.push(runner);
     this.#byId.set(runner.id, runner);
     this.#byText.set(`${runner.worker}\u0000${runner.node}`, runner);
   }

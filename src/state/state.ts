@@ -7,6 +7,7 @@ import { Dedupe } from './dedupe.js';
 import { CohortTable } from './flow/cohorts.js';
 import { KeyTable } from './flow/keys.js';
 import { Lanes } from './flow/lanes.js';
+import { bytes, f64, list, u8 } from './format.js';
 import { type FunctionState, FunctionTable } from './functions.js';
 import { RecentFailures } from './inspect/failures.js';
 import { U_FIELDS, U_ID } from './jobs/fields.js';
@@ -16,6 +17,7 @@ import { JobList, JobTable } from './jobs/table.js';
 import { FIRST_LEVEL, SUPPORTED_LEVEL } from './levels.js';
 import type { Session, SessionClass } from './matching/class.js';
 import { type NodeState, NodeTable } from './nodes.js';
+import { record } from './record-format.js';
 import { RunnerTable } from './runners.js';
 import { ScheduleTable } from './schedules/table.js';
 import { SessionTable } from './sessions.js';
@@ -175,9 +177,9 @@ export class State {
 }
 
 /** Reads the feature level of a snapshot from its page `meta`. Null for any other page. */
-export function levelOfPage(key: string, bytes: Uint8Array): number | null {
+export function levelOfPage(key: string, page: Uint8Array): number | null {
   if (key !== META) return null;
-  const reader = new ByteReader(bytes);
+  const reader = new ByteReader(page);
   reader.f64(); // version of the page
   return readLevel(reader);
 }
@@ -191,6 +193,31 @@ export function readLevel(reader: ByteReader): number {
   if (level > SUPPORTED_LEVEL) throw new NewerStateError(`a snapshot of feature level ${level}`);
   return level;
 }
+
+/** The page `meta` has the format, the level, the name of the cluster and the log index, then these two parts around the settings. */
+const COUNTERS = record({
+  partition: f64,
+  restoreEpoch: f64,
+  elapsedUs: f64,
+  wall: f64,
+  lastJob: f64,
+  lastToken: f64,
+  lastOrder: f64,
+  lastStamp: f64,
+  lastSession: f64,
+  lastIncarnation: f64,
+  lastRunner: f64,
+  firingsCreated: f64,
+  firingsCoalesced: f64,
+  firingsSkipped: f64,
+  configuration: f64,
+  members: bytes,
+});
+const UNFINISHED = record({
+  sweeps: list(record({ kind: u8, subject: f64, detail: f64, cursor: f64, tokens: list(f64) })),
+  waiterGraces: list(record({ incarnation: f64, dueUs: f64 })),
+});
+const SETTING_VALUES = list(f64);
 
 /** Page with counters, clocks, settings, members and sweeps. */
 class MetaPage extends PlainPage {
@@ -206,44 +233,13 @@ class MetaPage extends PlainPage {
     writer.u32(FORMAT);
     writer.u32(state.level);
     writer.string(state.clusterName);
-    for (const value of [
-      state.index,
-      state.partition,
-      state.restoreEpoch,
-      state.elapsedUs,
-      state.wall,
-      state.lastJob,
-      state.lastToken,
-      state.lastOrder,
-      state.lastStamp,
-      state.lastSession,
-      state.lastIncarnation,
-      state.lastRunner,
-      state.firingsCreated,
-      state.firingsCoalesced,
-      state.firingsSkipped,
-      state.configuration,
-    ]) {
-      writer.f64(value);
-    }
-    writer.bytes(state.members);
-    const keys = settingKeys(state.level);
-    writer.u32(keys.length);
-    for (const key of keys) writer.f64(state.settings[key]);
-    writer.u32(state.sweeps.length);
-    for (const sweep of state.sweeps) {
-      writer.u8(sweep.kind);
-      writer.f64(sweep.subject);
-      writer.f64(sweep.detail);
-      writer.f64(sweep.cursor);
-      writer.u32(sweep.tokens.length);
-      for (const token of sweep.tokens) writer.f64(token);
-    }
-    writer.u32(state.waiterGraces.length);
-    for (const { incarnation, dueUs } of state.waiterGraces) {
-      writer.f64(incarnation);
-      writer.f64(dueUs);
-    }
+    writer.f64(state.index);
+    COUNTERS.write(writer, state);
+    SETTING_VALUES.write(
+      writer,
+      settingKeys(state.level).map((key) => state.settings[key]),
+    );
+    UNFINISHED.write(writer, state);
   }
 
   restore(reader: ByteReader): void {
@@ -252,41 +248,11 @@ class MetaPage extends PlainPage {
     const cluster = reader.string();
     if (cluster !== state.clusterName) throw new ForeignStateError(cluster, state.clusterName);
     state.pages.index = reader.f64();
-    state.partition = reader.f64();
-    state.restoreEpoch = reader.f64();
-    state.elapsedUs = reader.f64();
-    state.wall = reader.f64();
-    state.lastJob = reader.f64();
-    state.lastToken = reader.f64();
-    state.lastOrder = reader.f64();
-    state.lastStamp = reader.f64();
-    state.lastSession = reader.f64();
-    state.lastIncarnation = reader.f64();
-    state.lastRunner = reader.f64();
-    state.firingsCreated = reader.f64();
-    state.firingsCoalesced = reader.f64();
-    state.firingsSkipped = reader.f64();
-    state.configuration = reader.f64();
-    state.members = Buffer.from(reader.bytes());
-    const settings = { ...state.settings };
-    const count = reader.u32();
-    for (let i = 0; i < count; i++) {
-      const key = settingKeys(state.level)[i];
-      if (key === undefined) throw new NewerStateError(`a snapshot with ${count} settings`);
-      (settings as Record<string, number>)[key] = reader.f64();
-    }
-    state.settings = settings;
-    for (let left = reader.u32(); left > 0; left--) {
-      state.sweeps.push({
-        kind: reader.u8() as Sweep['kind'],
-        subject: reader.f64(),
-        detail: reader.f64(),
-        cursor: reader.f64(),
-        tokens: Array.from({ length: reader.u32() }, () => reader.f64()),
-      });
-    }
-    for (let left = reader.u32(); left > 0; left--) {
-      state.waiterGraces.push({ incarnation: reader.f64(), dueUs: reader.f64() });
-    }
+    COUNTERS.readInto(reader, state);
+    const keys = settingKeys(state.level);
+    const values = SETTING_VALUES.read(reader);
+    if (values.length > keys.length) throw new NewerStateError(`a snapshot with ${values.length} settings`);
+    state.settings = { ...state.settings, ...Object.fromEntries(values.map((value, i) => [keys[i], value])) };
+    UNFINISHED.readInto(reader, state);
   }
 }

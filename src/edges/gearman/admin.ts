@@ -1,7 +1,7 @@
-import type { Permission } from '../../access/permissions.js';
 import { nextTurn } from '../../base/clock.js';
 import { gearmanHandle, seqOfHandle } from '../../base/gearman-handle.js';
 import type { CallOptions, QueueName, QueuePage, ReadOptions } from '../../node/contract/interface.js';
+import type { Permission } from '../../node/contract/permissions.js';
 import { GearmeshError } from '../../state/errors.js';
 import type { JobState, JobView, QueueView } from '../../state/types.js';
 import { type ConnectionInfo, checkFunction, type Deps, timeoutSignal } from './deps.js';
@@ -239,14 +239,20 @@ async function cancelJob(deps: Deps, [handle]: readonly string[]): Promise<strin
   const job = seq === 0 ? null : await readState(deps, (read) => deps.api.findJob(NAMESPACE, { seq }, read));
   if (job !== null && UNFINISHED.includes(job.state)) {
     await changeState(deps, (call) =>
-      deps.api.cancelJob(NAMESPACE, job.id, 'cancelled by a Gearman client', 0, call),
+      deps.api.change(
+        'cancelJob',
+        { namespace: NAMESPACE, id: job.id, reason: 'cancelled by a Gearman client', graceMs: 0 },
+        call,
+      ),
     );
     return OK;
   }
   const schedule =
     seq === 0 ? null : await readState(deps, (read) => deps.api.findSchedule(NAMESPACE, seq, read));
   if (schedule === null) return 'ERR UNKNOWN_JOB\r\n';
-  await changeState(deps, (call) => deps.api.deleteSchedule(NAMESPACE, schedule.id, call));
+  await changeState(deps, (call) =>
+    deps.api.change('deleteSchedule', { namespace: NAMESPACE, id: schedule.id }, call),
+  );
   return OK;
 }
 
@@ -276,14 +282,22 @@ async function maxQueue(deps: Deps, [fn, ...numbers]: readonly string[]): Promis
   const [normal, low] = limits.length === 1 ? [high, high] : [limits[1] ?? 0, limits[2] ?? 0];
   // The function need not exist, so the NOT_FOUND of `limitQueue` for an invisible function would mislead.
   await checkFunction(deps, 'operate', named.name);
-  await changeState(deps, (call) => deps.api.limitQueue(NAMESPACE, named.name, [high, normal, low], call));
+  await changeState(deps, (call) =>
+    deps.api.change(
+      'setQueueLimits',
+      { namespace: NAMESPACE, fn: named.name, jobsMax: [high, normal, low] },
+      call,
+    ),
+  );
   return OK;
 }
 
 async function createFunction(deps: Deps, args: readonly string[]): Promise<string> {
   const named = functionArgument(args);
   if ('refused' in named) return named.refused;
-  await changeState(deps, (call) => deps.api.createQueue(NAMESPACE, named.name, call));
+  await changeState(deps, (call) =>
+    deps.api.change('createQueue', { namespace: NAMESPACE, fn: named.name }, call),
+  );
   return OK;
 }
 
@@ -291,7 +305,9 @@ async function dropFunction(deps: Deps, args: readonly string[]): Promise<string
   const named = functionArgument(args);
   if ('refused' in named) return named.refused;
   try {
-    await changeState(deps, (call) => deps.api.dropQueue(NAMESPACE, named.name, call));
+    await changeState(deps, (call) =>
+      deps.api.change('dropQueue', { namespace: NAMESPACE, fn: named.name }, call),
+    );
   } catch (error) {
     const code = error instanceof GearmeshError ? error.code : '';
     if (code === 'NOT_FOUND') return NO_FUNCTION;

@@ -1,5 +1,5 @@
-import type { Permission } from '../../access/permissions.js';
 import type { Caller } from '../../access/types.js';
+import type { Permission } from '../../node/contract/permissions.js';
 import type { GearmeshError } from '../../state/errors.js';
 
 /**

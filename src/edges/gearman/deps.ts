@@ -1,8 +1,8 @@
-import type { Permission } from '../../access/permissions.js';
 import type { Caller } from '../../access/types.js';
 import type { Clock } from '../../base/clock.js';
 import type { Log } from '../../base/log.js';
 import type { NodeApi } from '../../node/contract/interface.js';
+import type { Permission } from '../../node/contract/permissions.js';
 import { type GearmanLimits, NAMESPACE } from './limits.js';
 import type { TurnWrites } from './turn-writes.js';
 

@@ -112,7 +112,7 @@ export class Submitter {
     const { api, clock, limits } = this.#deps;
     const timeout = timeoutSignal(clock, limits.submitWaitMs);
     api
-      .createSchedule(NAMESPACE, spec, { signal: timeout.signal })
+      .change('createSchedule', { namespace: NAMESPACE, spec }, { signal: timeout.signal })
       .then(
         ({ seq }) => answer(this.#created(seq)),
         (error: unknown) => answer(this.#port.countedError(wireError(error))),

@@ -9,7 +9,7 @@ import {
   type WhoAmIResponse,
 } from '../../../proto/gen/gearmesh/v1/access.js';
 import type { AccessMode, CallerView } from '../../access/types.js';
-import type { IssuedToken, Withdrawal } from '../../node/contract/access.js';
+import type { ResultOf } from '../../node/contract/operations/table.js';
 import type { AuditRecord, Grant, Role, TokenView } from '../../state/access/types.js';
 import { toRevision } from './revision.js';
 import { toTimestamp, toTimestampIfSet } from './time.js';
@@ -44,12 +44,12 @@ export function toToken(token: TokenView): ApiToken {
 }
 
 /** Returns the response of CreateToken or RotateToken. */
-export function toIssued({ secret, token, revision }: IssuedToken): CreateTokenResponse {
+export function toIssued({ secret, token, revision }: ResultOf<'createToken'>): CreateTokenResponse {
   return { secret, token: toToken(token), revision: toRevision(revision) };
 }
 
 /** Returns the response of Ungrant or RevokeToken. */
-export function toWithdrawal({ schedules, revision }: Withdrawal): UngrantResponse {
+export function toWithdrawal({ schedules, revision }: ResultOf<'ungrant'>): UngrantResponse {
   return {
     schedules: schedules.map(({ namespace, fn, id }) => ({ namespace, function: fn, scheduleId: id })),
     revision: toRevision(revision),

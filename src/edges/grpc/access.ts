@@ -61,7 +61,7 @@ async function createToken(
   const name = checkTokenName(checker, request.name);
   const lifetimeMs = checker.duration('lifetime', request.lifetime, 0, TOKEN_LIFETIME_MS_MAX, 0);
   checker.throwIfInvalid();
-  return toIssued(await deps.api.access.createToken(name, lifetimeMs, { signal: call.signal }));
+  return toIssued(await deps.api.change('createToken', { name, lifetimeMs }, { signal: call.signal }));
 }
 
 async function rotateToken(
@@ -76,7 +76,9 @@ async function rotateToken(
     lifetime === undefined ? null : checker.duration('lifetime', lifetime, 0, TOKEN_LIFETIME_MS_MAX, 0);
   const overlapMs = checker.duration('overlap', overlap, 0, TOKEN_LIFETIME_MS_MAX, 0);
   checker.throwIfInvalid();
-  return toIssued(await deps.api.access.rotateToken(name, lifetimeMs, overlapMs, { signal: call.signal }));
+  return toIssued(
+    await deps.api.change('rotateToken', { name, lifetimeMs, overlapMs }, { signal: call.signal }),
+  );
 }
 
 async function revokeToken(
@@ -87,7 +89,7 @@ async function revokeToken(
   const checker = new Checker();
   const name = checkTokenName(checker, request.name);
   checker.throwIfInvalid();
-  return toWithdrawal(await deps.api.access.revokeToken(name, { signal: call.signal }));
+  return toWithdrawal(await deps.api.change('revokeToken', { name }, { signal: call.signal }));
 }
 
 async function listTokens(deps: Deps, request: ListTokensRequest, call: Call): Promise<ListTokensResponse> {
@@ -100,12 +102,14 @@ async function listTokens(deps: Deps, request: ListTokensRequest, call: Call): P
 }
 
 async function grant(deps: Deps, request: GrantRequest, call: Call): Promise<GrantResponse> {
-  const { value, revision } = await deps.api.access.grant(validGrant(request.grant), { signal: call.signal });
+  const { value, revision } = await deps.api.change('grant', validGrant(request.grant), {
+    signal: call.signal,
+  });
   return { added: value > 0, revision: toRevision(revision) };
 }
 
 async function ungrant(deps: Deps, request: UngrantRequest, call: Call): Promise<UngrantResponse> {
-  return toWithdrawal(await deps.api.access.ungrant(validGrant(request.grant), { signal: call.signal }));
+  return toWithdrawal(await deps.api.change('ungrant', validGrant(request.grant), { signal: call.signal }));
 }
 
 async function listGrants(deps: Deps, request: ListGrantsRequest, call: Call): Promise<ListGrantsResponse> {
@@ -132,7 +136,11 @@ async function setEnforced(
   const checker = new Checker();
   if (request.enforced === undefined) checker.add('enforced', 'is required');
   checker.throwIfInvalid();
-  const { revision } = await deps.api.access.setEnforced(request.enforced!, { signal: call.signal });
+  const { revision } = await deps.api.change(
+    'setEnforced',
+    { enforced: request.enforced! },
+    { signal: call.signal },
+  );
   return { revision: toRevision(revision) };
 }
 

@@ -6,8 +6,8 @@ import {
   type ServerInterceptor,
   status,
 } from '@grpc/grpc-js';
-import type { Permission } from '../../access/permissions.js';
 import type { Authenticator, Caller, Gate } from '../../access/types.js';
+import type { Permission } from '../../node/contract/permissions.js';
 import { GearmeshError } from '../../state/errors.js';
 import type { Deps } from './deps.js';
 import { reportCallError } from './errors.js';

@@ -184,6 +184,6 @@ async function changeSettings(
   const checker = new Checker();
   const changes = fromSettings(checker, request.settings, deps.api.settings());
   checker.throwIfInvalid();
-  const { revision } = await deps.api.changeSettings(changes, { signal: call.signal });
+  const { revision } = await deps.api.change('changeSettings', changes, { signal: call.signal });
   return { revision: toRevision(revision) };
 }

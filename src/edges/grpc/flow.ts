@@ -69,7 +69,11 @@ export async function setQueueFlow(
   if (stopAfterFailure === true && ordered === false) throw needsOrder();
   try {
     const change = { all, perKey, ordered, stopAfterFailure };
-    const { revision } = await deps.api.flow.changeQueue(namespace, fn, change, { signal: call.signal });
+    const { revision } = await deps.api.change(
+      'setQueueFlow',
+      { namespace, fn, change },
+      { signal: call.signal },
+    );
     return { revision: toRevision(revision) };
   } catch (error) {
     // Only the state machine knows whether the queue is already ordered. All other values are valid.
@@ -96,7 +100,11 @@ export async function setKeyLimits(
   };
   if (isAllAbsent(change)) checker.add('limit', 'is required unless reset_limit, weight or pause is set');
   checker.throwIfInvalid();
-  const { revision } = await deps.api.flow.changeKey(namespace, fn, key, change, { signal: call.signal });
+  const { revision } = await deps.api.change(
+    'setKeyLimits',
+    { namespace, fn, key, change },
+    { signal: call.signal },
+  );
   return { revision: toRevision(revision) };
 }
 

@@ -145,7 +145,7 @@ async function cancelJob(deps: Deps, request: CancelJobRequest, call: Call): Pro
   const { namespace, id } = checkJobName(request, checker);
   return toChangeResponse(
     await deps.api
-      .cancelJob(namespace, id, reason, graceMs, { signal: call.signal })
+      .change('cancelJob', { namespace, id, reason, graceMs }, { signal: call.signal })
       .catch(rethrowForJob('cancel', id)),
   );
 }
@@ -153,13 +153,17 @@ async function cancelJob(deps: Deps, request: CancelJobRequest, call: Call): Pro
 async function retryJob(deps: Deps, request: RetryJobRequest, call: Call): Promise<RetryJobResponse> {
   const { namespace, id } = checkJobName(request);
   return toChangeResponse(
-    await deps.api.retryJob(namespace, id, { signal: call.signal }).catch(rethrowForJob('retry', id)),
+    await deps.api
+      .change('retryJob', { namespace, id }, { signal: call.signal })
+      .catch(rethrowForJob('retry', id)),
   );
 }
 
 async function deleteJob(deps: Deps, request: DeleteJobRequest, call: Call): Promise<DeleteJobResponse> {
   const { namespace, id } = checkJobName(request);
   return toChangeResponse(
-    await deps.api.deleteJob(namespace, id, { signal: call.signal }).catch(rethrowForJob('delete', id)),
+    await deps.api
+      .change('deleteJob', { namespace, id }, { signal: call.signal })
+      .catch(rethrowForJob('delete', id)),
   );
 }

@@ -9,7 +9,8 @@ import { WorkerServiceService } from '../../../proto/gen/gearmesh/v1/worker.js';
 import { HealthService } from '../../../proto/gen/grpc/health/v1/health.js';
 import { ServerReflectionService } from '../../../proto/gen/grpc/reflection/v1/reflection.js';
 import { ServerReflectionService as ServerReflectionServiceAlpha } from '../../../proto/gen/grpc/reflection/v1alpha/reflection.js';
-import type { Permission } from '../../access/permissions.js';
+import { OPERATIONS, type OperationName } from '../../node/contract/operations/table.js';
+import type { Permission } from '../../node/contract/permissions.js';
 
 /** What a call needs before its request is read. `open`: nothing; the caller is not even identified. */
 export type MethodPermission = Permission | 'open';
@@ -19,12 +20,17 @@ export type MethodPermissions = ReadonlyMap<string, MethodPermission>;
 
 type Row = readonly [path: string, permission: MethodPermission];
 
-/** A method without a permission is a type error. */
+/** A method with the name of an operation has its permission. Any other method without a permission is a type error. */
 function rows<Name extends string>(
   service: Readonly<Record<Name, { readonly path: string }>>,
-  permissions: Readonly<Record<NoInfer<Name>, MethodPermission>>,
+  permissions: Readonly<Record<Exclude<NoInfer<Name>, OperationName>, MethodPermission>>,
 ): Row[] {
-  return (Object.keys(service) as Name[]).map((name) => [service[name].path, permissions[name]]);
+  return (Object.keys(service) as Name[]).map((name) => [
+    service[name].path,
+    name in OPERATIONS
+      ? OPERATIONS[name as OperationName].permission
+      : permissions[name as keyof typeof permissions],
+  ]);
 }
 
 const OWN_ROWS: readonly Row[] = [
@@ -36,9 +42,6 @@ const OWN_ROWS: readonly Row[] = [
     watchJob: 'readJobs',
     getJob: 'readJobs',
     listJobs: 'readJobs',
-    cancelJob: 'cancel',
-    retryJob: 'operate',
-    deleteJob: 'operate',
   }),
   ...rows(WorkerServiceService, {
     work: 'work',
@@ -54,26 +57,12 @@ const OWN_ROWS: readonly Row[] = [
   ...rows(QueueServiceService, {
     listQueues: 'readQueues',
     getQueue: 'readQueues',
-    pauseQueue: 'operate',
-    resumeQueue: 'operate',
-    purgeQueue: 'operate',
-    setQueueLimits: 'operate',
-    setQueueFlow: 'operate',
-    setKeyLimits: 'operate',
     listKeys: 'readQueues',
-    dropQueue: 'operate',
     watchQueues: 'readQueues',
   }),
   ...rows(ScheduleServiceService, {
-    createSchedule: 'submit',
     getSchedule: 'readJobs',
     listSchedules: 'readJobs',
-    deleteSchedule: 'cancel',
-    updateSchedule: 'submit',
-    pauseSchedule: 'runSchedules',
-    resumeSchedule: 'runSchedules',
-    triggerSchedule: 'runSchedules',
-    backfillSchedule: 'runSchedules',
     previewSchedule: 'readJobs',
   }),
   ...rows(ClusterServiceService, {
@@ -83,17 +72,10 @@ const OWN_ROWS: readonly Row[] = [
     raiseFeatureLevel: 'administer',
     recoverNode: 'administer',
     getSettings: 'readCluster',
-    changeSettings: 'administer',
   }),
   ...rows(AccessServiceService, {
-    createToken: 'manageAccess',
-    rotateToken: 'manageAccess',
-    revokeToken: 'manageAccess',
     listTokens: 'manageAccess',
-    grant: 'manageAccess',
-    ungrant: 'manageAccess',
     listGrants: 'manageAccess',
-    setEnforced: 'manageAccess',
     whoAmI: 'connect',
     listAudit: 'manageAccess',
   }),

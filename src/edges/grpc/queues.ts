@@ -107,7 +107,11 @@ async function setPaused(
   const namespace = checker.namespace('namespace', request.namespace);
   const fn = checker.name('function', request.function);
   checker.throwIfInvalid();
-  const { revision } = await deps.api.pauseQueue(namespace, fn, paused, { signal: call.signal });
+  const { revision } = await deps.api.change(
+    paused ? 'pauseQueue' : 'resumeQueue',
+    { namespace, fn },
+    { signal: call.signal },
+  );
   return { revision: toRevision(revision) };
 }
 
@@ -121,7 +125,7 @@ async function purgeQueue(deps: Deps, request: PurgeQueueRequest, call: Call): P
   }
   const states = checkStates(checker, request.states);
   checker.throwIfInvalid();
-  const result = await deps.api.purgeQueue(namespace, fn, states, { signal: call.signal });
+  const result = await deps.api.change('purgeQueue', { namespace, fn, states }, { signal: call.signal });
   return { revision: toRevision(result.revision), jobs: result.value };
 }
 
@@ -140,7 +144,11 @@ async function setQueueLimits(
     checker.count('jobs_max_low', request.jobsMaxLow, 0, most),
   ] as const;
   checker.throwIfInvalid();
-  const { revision } = await deps.api.limitQueue(namespace, fn, jobsMax, { signal: call.signal });
+  const { revision } = await deps.api.change(
+    'setQueueLimits',
+    { namespace, fn, jobsMax },
+    { signal: call.signal },
+  );
   return { revision: toRevision(revision) };
 }
 
@@ -149,6 +157,6 @@ async function dropQueue(deps: Deps, request: DropQueueRequest, call: Call): Pro
   const namespace = checker.namespace('namespace', request.namespace);
   const fn = checker.name('function', request.function);
   checker.throwIfInvalid();
-  const result = await deps.api.dropQueue(namespace, fn, { signal: call.signal });
+  const result = await deps.api.change('dropQueue', { namespace, fn }, { signal: call.signal });
   return { revision: toRevision(result.revision), jobs: result.value };
 }

@@ -63,7 +63,11 @@ export async function updateSchedule(
   );
   const target = checkRequest(deps, request, checker);
   if (job !== null) throwIfTooLarge(deps, job);
-  const { revision } = await deps.api.schedules.update(target, { timing, job, expectedVersion }, { signal });
+  const { revision } = await deps.api.change(
+    'updateSchedule',
+    { ...target, timing, job, expectedVersion },
+    { signal },
+  );
   return { revision: toRevision(revision) };
 }
 
@@ -74,7 +78,7 @@ export async function setPaused(
   paused: boolean,
 ): Promise<PauseScheduleResponse> {
   const target = checkRequest(deps, request);
-  const { revision } = await deps.api.schedules.setPaused(target, paused, { signal });
+  const { revision } = await deps.api.change(paused ? 'pauseSchedule' : 'resumeSchedule', target, { signal });
   return { revision: toRevision(revision) };
 }
 
@@ -84,7 +88,7 @@ export async function triggerSchedule(
   { signal }: Call,
 ): Promise<TriggerScheduleResponse> {
   const target = checkRequest(deps, request);
-  const { jobId, disposition, revision } = await deps.api.schedules.trigger(target, { signal });
+  const { jobId, disposition, revision } = await deps.api.change('triggerSchedule', target, { signal });
   return { jobId, disposition: DISPOSITIONS[disposition], revision: toRevision(revision) };
 }
 
@@ -100,7 +104,11 @@ export async function backfillSchedule(
   if (startWall > deps.api.wallMs()) checker.add('start_at', 'must be in the past');
   if (endWall !== 0 && endWall < startWall) checker.add('end_at', 'is before start_at');
   const target = checkRequest(deps, request, checker);
-  const { value, revision } = await deps.api.schedules.backfill(target, startWall, endWall, { signal });
+  const { value, revision } = await deps.api.change(
+    'backfillSchedule',
+    { ...target, startWall, endWall },
+    { signal },
+  );
   return { count: value, revision: toRevision(revision) };
 }
 
@@ -129,7 +137,7 @@ export async function previewSchedule(
     timing = schedule.timing ?? timingOfCalendar(schedule.calendar);
     anchorWall = schedule.anchorWall;
   }
-  const { times, zoneDataVersion } = await api.schedules.preview(
+  const { times, zoneDataVersion } = await api.previewSchedule(
     { timing, anchorWall, afterWall, count },
     { signal },
   );

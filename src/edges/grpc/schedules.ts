@@ -93,7 +93,7 @@ async function createSchedule(
     ...(timing === null ? {} : { timing }),
     ...(request.paused ? { paused: true } : {}),
   };
-  const result = await api.createSchedule(namespace, spec, { signal: call.signal });
+  const result = await api.change('createSchedule', { namespace, spec }, { signal: call.signal });
   if (result.disposition === 'coalesced') {
     const read = { consistency: 'eventual', minRevision: result.revision, signal: call.signal } as const;
     const existing = await api.getSchedule(namespace, result.id, read).catch(nullIfNotFound);
@@ -180,7 +180,7 @@ async function deleteSchedule(
   const id = checker.jobId('schedule_id', request.scheduleId);
   checker.throwIfInvalid();
   const { revision } = await deps.api
-    .deleteSchedule(namespace, id, { signal: call.signal })
+    .change('deleteSchedule', { namespace, id }, { signal: call.signal })
     .catch(rethrowWith({ NOT_FOUND: `schedule ${id} not found` }));
   return { revision: toRevision(revision) };
 }

@@ -1,8 +1,8 @@
 import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
-import type { Permission } from '../../access/permissions.js';
 import type { Authenticator, Caller, Gate } from '../../access/types.js';
 import type { FrontPort } from '../../front/types.js';
+import type { Permission } from '../../node/contract/permissions.js';
 import { GearmeshError } from '../../state/errors.js';
 import { type Answer, textAnswer } from './answer.js';
 

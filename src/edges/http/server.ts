@@ -1,11 +1,11 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { AddressInfo, Socket } from 'node:net';
-import type { Permission } from '../../access/permissions.js';
 import type { Gate } from '../../access/types.js';
 import type { Clock } from '../../base/clock.js';
 import type { Log } from '../../base/log.js';
 import type { FrontPort } from '../../front/types.js';
 import type { NodeApi } from '../../node/contract/interface.js';
+import type { Permission } from '../../node/contract/permissions.js';
 import { ANONYMOUS } from '../../state/access/types.js';
 import { GearmeshError } from '../../state/errors.js';
 import { type Answer, textAnswer } from './answer.js';

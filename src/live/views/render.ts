@@ -1,4 +1,4 @@
-import type { Permission } from '../../access/permissions.js';
+import type { Permission } from '../../node/contract/permissions.js';
 import type { Query, ViewName, Views } from '../view-types.js';
 import { history } from './charts.js';
 import { cluster } from './cluster.js';

@@ -2,13 +2,12 @@ import type { Clock } from '../../base/clock.js';
 import type { AccessView } from '../../state/access/access-state.js';
 import { hourOf } from '../../state/access/tokens.js';
 import { ACCESS_LEVEL } from '../../state/access/types.js';
+import { access } from '../../state/commands/access.js';
+import { raiseLevel } from '../../state/commands/cluster.js';
 import type { Core } from '../../state/interface.js';
 import type { AccessSource, Scope } from '../contract/access.js';
-import { proposeCommand } from '../proposals/proposal-queue.js';
+import { proposeCommand } from '../proposals/propose.js';
 import { hasState, type Running } from './running.js';
-
-/** Upper bound of the encoded size of the use of a token, bytes. */
-const USE_BYTES = 96;
 
 export interface ReplicaAccessParts {
   readonly clock: Clock;
@@ -77,7 +76,10 @@ export class ReplicaAccess implements AccessSource {
     // that has stored this command replays the change after a restart, even if it reaches no leader.
     const engine = this.#parts.running()?.engine;
     if (this.#changes > 0 && engine?.acceptsBatches === true) {
-      proposeCommand(engine.proposals, (builder) => builder.level(ACCESS_LEVEL));
+      void proposeCommand(engine.proposals, raiseLevel({ level: ACCESS_LEVEL }), {
+        repeatable: false,
+        hasCaller: false,
+      });
     }
   }
 
@@ -121,11 +123,10 @@ export class ReplicaAccess implements AccessSource {
     if (this.#used.has(id)) return;
     this.#used.add(id);
     this.#parts.running()?.engine.proposals.propose({
-      bytes: USE_BYTES,
+      ...access({ kind: 'token.used', name, wall }),
       repeatable: true,
       hasCaller: false,
       isAlwaysAccepted: true,
-      encode: (builder) => builder.access({ kind: 'token.used', name, wall }),
       done: () => {},
       failed: () => this.#used.delete(id),
     });

@@ -1,6 +1,8 @@
 import { UlidSource } from '../../base/ulid.js';
+import { tokenView } from '../../state/access/tokens.js';
 import { GearmeshError } from '../../state/errors.js';
 import type {
+  Core,
   JobPage,
   JobQuery,
   QueuePage,
@@ -12,11 +14,9 @@ import { limitReached } from '../../state/limits.js';
 import type {
   BlobRef,
   JobSpec,
-  JobState,
   JobView,
   Outcome,
   QueueView,
-  ScheduleSpec,
   ScheduleView,
   SessionView,
   Settings,
@@ -32,7 +32,6 @@ import type {
   AttachSession,
   BlobWriter,
   CallOptions,
-  ChangeResult,
   ClusterView,
   ExtendResult,
   JobReadOptions,
@@ -49,37 +48,33 @@ import type {
   ReadOptions,
   Recovery,
   ReportedProgress,
-  ScheduleResult,
   SessionPort,
   SubmitOptions,
   SubmitResult,
   Watch,
   WorkerSession,
 } from '../contract/interface.js';
+import {
+  OPERATIONS,
+  type OperationName,
+  type RequestOf,
+  type ResultOf,
+} from '../contract/operations/table.js';
 import type { NodeOptions } from '../contract/options.js';
 import { pausesKey } from '../contract/outcome-parts.js';
+import type { Preview, PreviewQuery } from '../contract/schedules.js';
 import type { PeerRequests } from '../replication/peer-requests.js';
-import { AccessCalls } from './access-calls.js';
-import { auditedChange, logRequest } from './audit.js';
+import { logRequest } from './audit.js';
 import { CallTimes } from './call-times.js';
 import { clusterView } from './cluster-view.js';
 import { FlowCalls } from './flow-calls.js';
-import { type CallParts, change, hasKey, submit, submitWithoutKeys, waitForState } from './job-calls.js';
+import { type CallParts, hasKey, submit, submitWithoutKeys, waitForState } from './job-calls.js';
 import { LeaderCalls } from './leader-calls.js';
 import { extendLeases, reportProgress, sendData, settleOne } from './lease-calls.js';
 import { levelError, needsLevel } from './needs-level.js';
-import {
-  changeQueue,
-  createCommand,
-  dropCommand,
-  limitCommand,
-  pauseCommand,
-  purgeCommand,
-} from './queue-changes.js';
+import { OperationCalls } from './operation-calls.js';
 import type { Running } from './running.js';
-import { ScheduleCalls } from './schedule-calls.js';
 import { attachSession, openSession } from './session-calls.js';
-import { changeSettings } from './settings-calls.js';
 
 /** Maximum number of records that one call may scan in a list of jobs or schedules. */
 const LIST_BUDGET = 20_000;
@@ -93,11 +88,16 @@ function callParts({ booted, engine }: Running): CallParts {
 
 /** Implements the calls of the edges. Each call reads the state, or proposes a command and waits for its answer. */
 export abstract class NodeCalls implements NodeApi {
-  readonly access: AccessApi;
-  readonly schedules: ScheduleCalls;
+  readonly access: AccessApi = {
+    listTokens: (read) => this.#read(read, ({ access }) => access.tokens.all().map(tokenView)),
+    listGrants: (principal, read) =>
+      this.#read(read, ({ access }) => (principal === '' ? access.grants.all() : access.grantsOf(principal))),
+    listAudit: (after, count, read) => this.#read(read, ({ access }) => access.audit.list(after, count)),
+  };
   readonly flow: FlowApi;
   protected readonly options: NodeOptions;
   protected readonly ulids: UlidSource;
+  readonly #operations: OperationCalls;
   readonly #times: CallTimes;
   readonly #leaderCalls: LeaderCalls;
   abstract readonly requests: PeerRequests;
@@ -110,12 +110,9 @@ export abstract class NodeCalls implements NodeApi {
   constructor(options: NodeOptions) {
     this.options = options;
     this.ulids = new UlidSource(options.random);
-    const node = { requireServing: () => this.requireServing(), requireOpen: () => this.requireOpen() };
-    this.access = new AccessCalls({ ...node, random: options.random });
-    this.flow = new FlowCalls({ ...node, clock: options.clock });
-    this.schedules = new ScheduleCalls({
+    this.flow = new FlowCalls({ requireServing: () => this.requireServing(), clock: options.clock });
+    this.#operations = new OperationCalls({
       options,
-      requireServing: () => this.requireServing(),
       requireOpen: () => this.requireOpen(),
       requireDiskSpace: () => this.requireDiskSpace(),
     });
@@ -180,6 +177,21 @@ export abstract class NodeCalls implements NodeApi {
     this.running?.engine.waiters.remove(seq);
   }
 
+  change<Name extends OperationName>(
+    name: Name,
+    request: RequestOf<Name>,
+    call: CallOptions,
+  ): Promise<ResultOf<Name>> {
+    return this.#operations.run(OPERATIONS[name], request, call);
+  }
+
+  /** Calls `find` as soon as the state is as new as the caller requires. */
+  async #read<T>(read: ReadOptions, find: (core: Core) => T): Promise<T> {
+    const { booted, engine } = this.requireServing();
+    await waitForState(engine.reads, read);
+    return find(booted.core);
+  }
+
   async getJob(namespace: string, id: string, read: JobReadOptions): Promise<PlacedJob> {
     const { booted, engine } = this.requireServing();
     await waitForState(engine.reads, read);
@@ -204,40 +216,6 @@ export abstract class NodeCalls implements NodeApi {
     return running.booted.core.listJobs({ ...query, budget: Math.min(query.budget, LIST_BUDGET) });
   }
 
-  async cancelJob(
-    namespace: string,
-    id: string,
-    reason: string,
-    graceMs: number,
-    call: CallOptions,
-  ): Promise<ChangeResult> {
-    return change(
-      this.requireOpen().engine.proposals,
-      128 + (namespace.length + reason.length) * 3,
-      (builder) => builder.cancel(namespace, id, reason, graceMs),
-      call,
-      true,
-    );
-  }
-
-  async retryJob(namespace: string, id: string, call: CallOptions): Promise<ChangeResult> {
-    return change(
-      this.requireOpen().engine.proposals,
-      128 + namespace.length * 3,
-      (builder) => builder.retry(namespace, id),
-      call,
-    );
-  }
-
-  async deleteJob(namespace: string, id: string, call: CallOptions): Promise<ChangeResult> {
-    return change(
-      this.requireOpen().engine.proposals,
-      128 + namespace.length * 3,
-      (builder) => builder.delete(namespace, id),
-      call,
-    );
-  }
-
   async watchJob(namespace: string, id: string, watcher: JobWatcher, read: ReadOptions): Promise<Watch> {
     const { booted, engine } = this.requireOpen();
     await waitForState(engine.reads, read);
@@ -247,10 +225,10 @@ export abstract class NodeCalls implements NodeApi {
     return engine.jobWatchers.add(job, watcher);
   }
 
-  async listQueues(query: QueueQuery, read: ReadOptions): Promise<QueuePage> {
-    const { booted, engine } = this.requireServing();
-    await waitForState(engine.reads, read);
-    return booted.core.listQueues({ ...query, pageSize: Math.min(query.pageSize, QUEUES_MAX) });
+  listQueues(query: QueueQuery, read: ReadOptions): Promise<QueuePage> {
+    return this.#read(read, (core) =>
+      core.listQueues({ ...query, pageSize: Math.min(query.pageSize, QUEUES_MAX) }),
+    );
   }
 
   async readQueues(read: ReadOptions): Promise<QueueReading> {
@@ -271,40 +249,8 @@ export abstract class NodeCalls implements NodeApi {
     return queue;
   }
 
-  async pauseQueue(namespace: string, fn: string, paused: boolean, call: CallOptions): Promise<ChangeResult> {
-    return changeQueue(this.requireOpen(), namespace, fn, call, pauseCommand(paused));
-  }
-
-  async purgeQueue(
-    namespace: string,
-    fn: string,
-    states: readonly JobState[],
-    call: CallOptions,
-  ): Promise<ChangeResult> {
-    return changeQueue(this.requireOpen(), namespace, fn, call, purgeCommand(states));
-  }
-
-  async limitQueue(
-    namespace: string,
-    fn: string,
-    jobsMax: readonly [number, number, number],
-    call: CallOptions,
-  ): Promise<ChangeResult> {
-    return changeQueue(this.requireOpen(), namespace, fn, call, limitCommand(jobsMax));
-  }
-
-  async createQueue(namespace: string, fn: string, call: CallOptions): Promise<ChangeResult> {
-    return changeQueue(this.requireOpen(), namespace, fn, call, createCommand());
-  }
-
-  async dropQueue(namespace: string, fn: string, call: CallOptions): Promise<ChangeResult> {
-    return changeQueue(this.requireOpen(), namespace, fn, call, dropCommand());
-  }
-
-  async listSessions(namespace: string, read: ReadOptions): Promise<readonly SessionView[]> {
-    const { booted, engine } = this.requireServing();
-    await waitForState(engine.reads, read);
-    return booted.core.sessions(namespace);
+  listSessions(namespace: string, read: ReadOptions): Promise<readonly SessionView[]> {
+    return this.#read(read, (core) => core.sessions(namespace));
   }
 
   async openSession(o: OpenSession, port: SessionPort): Promise<WorkerSession> {
@@ -401,18 +347,8 @@ export abstract class NodeCalls implements NodeApi {
     return this.recovery.recover(name, confirm, call);
   }
 
-  async changeSettings(changes: Partial<Settings>, call: CallOptions): Promise<ChangeResult> {
-    return changeSettings(this.requireOpen(), changes, call);
-  }
-
-  async readSettings(read: ReadOptions): Promise<Settings> {
-    const { booted, engine } = this.requireServing();
-    await waitForState(engine.reads, read);
-    return booted.core.settings;
-  }
-
-  createSchedule(namespace: string, spec: ScheduleSpec, call: CallOptions): Promise<ScheduleResult> {
-    return this.schedules.create(namespace, spec, call);
+  readSettings(read: ReadOptions): Promise<Settings> {
+    return this.#read(read, (core) => core.settings);
   }
 
   async getSchedule(namespace: string, id: string, read: ReadOptions): Promise<ScheduleView> {
@@ -430,20 +366,14 @@ export abstract class NodeCalls implements NodeApi {
     return schedule?.namespace === namespace ? schedule : null;
   }
 
-  async listSchedules(query: ScheduleQuery, read: ReadOptions): Promise<SchedulePage> {
-    const { booted, engine } = this.requireServing();
-    await waitForState(engine.reads, read);
-    return booted.core.listSchedules({ ...query, budget: Math.min(query.budget, LIST_BUDGET) });
+  listSchedules(query: ScheduleQuery, read: ReadOptions): Promise<SchedulePage> {
+    return this.#read(read, (core) =>
+      core.listSchedules({ ...query, budget: Math.min(query.budget, LIST_BUDGET) }),
+    );
   }
 
-  async deleteSchedule(namespace: string, id: string, call: CallOptions): Promise<ChangeResult> {
-    return auditedChange(this.requireOpen(), call, {
-      action: 'schedule.delete',
-      target: { id, namespace },
-      bytes: 128 + namespace.length * 3,
-      repeatable: false,
-      encode: (builder) => builder.scheduleDelete(namespace, id),
-    });
+  async previewSchedule(query: PreviewQuery): Promise<Preview> {
+    return this.#operations.zones.preview(this.requireServing().booted.core, query);
   }
 
   get diskSpace(): DiskSpace {

@@ -1,22 +1,12 @@
 import { type Clock, nextTurn } from '../../base/clock.js';
 import { GearmeshError } from '../../state/errors.js';
 import type { Core } from '../../state/interface.js';
-import {
-  FLOW_LEVEL,
-  type FlowChange,
-  type FlowLimit,
-  type KeyChange,
-  type KeyPage,
-  type KeyQuery,
-  type KeyView,
-} from '../../state/types.js';
+import { FLOW_LEVEL, type KeyPage, type KeyQuery, type KeyView } from '../../state/types.js';
 import { queueError } from '../contract/answers.js';
 import type { FlowApi, TopKeysQuery } from '../contract/flow.js';
-import type { CallOptions, ChangeResult, ReadOptions } from '../contract/interface.js';
-import type { Operation } from './audit.js';
+import type { ReadOptions } from '../contract/interface.js';
 import { waitForState } from './job-calls.js';
-import { needsLevel, withLevel } from './needs-level.js';
-import { changeQueue } from './queue-changes.js';
+import { needsLevel } from './needs-level.js';
 import type { Running } from './running.js';
 
 /** Maximum number of keys that are read, and of records that are examined, in one turn of the event loop. */
@@ -33,24 +23,6 @@ const RANKS: { readonly [order in TopKeysQuery['order']]: (key: KeyView) => numb
 interface FlowCallsParts {
   readonly clock: Clock;
   readonly requireServing: () => Running;
-  readonly requireOpen: () => Running;
-}
-
-type Fields = Readonly<Record<string, Operation['target'][string] | undefined>>;
-
-/** Returns the target of an audit record, without the fields that the call leaves unchanged. */
-function targetOf(fields: Fields): Operation['target'] {
-  return Object.fromEntries(
-    Object.entries(fields).flatMap(([name, value]) => (value === undefined ? [] : [[name, value]])),
-  );
-}
-
-function limitFields(prefix: string, limit: Partial<FlowLimit> | undefined): Fields {
-  return {
-    [`${prefix}running`]: limit?.runningMax,
-    [`${prefix}starts`]: limit?.startsMax,
-    [`${prefix}per_ms`]: limit?.perMs,
-  };
 }
 
 export class FlowCalls implements FlowApi {
@@ -58,45 +30,6 @@ export class FlowCalls implements FlowApi {
 
   constructor(parts: FlowCallsParts) {
     this.#parts = parts;
-  }
-
-  async changeQueue(
-    namespace: string,
-    fn: string,
-    change: FlowChange,
-    call: CallOptions,
-  ): Promise<ChangeResult> {
-    return withLevel(this.#parts, FLOW_LEVEL, 'a concurrency limit, rate limit or order', call, (running) =>
-      changeQueue(running, namespace, fn, call, {
-        action: 'queue.flow',
-        target: targetOf({
-          ...limitFields('', change.all),
-          ...limitFields('key_', change.perKey),
-          ordered: change.ordered,
-          stop_after_failure: change.stopAfterFailure,
-        }),
-        repeatable: true,
-        encode: (builder) => builder.queueFlow(namespace, fn, change),
-      }),
-    );
-  }
-
-  async changeKey(
-    namespace: string,
-    fn: string,
-    key: string,
-    change: KeyChange,
-    call: CallOptions,
-  ): Promise<ChangeResult> {
-    const limit = change.limit === null ? { limit: 'reset' } : limitFields('', change.limit);
-    return withLevel(this.#parts, FLOW_LEVEL, 'a change of a key', call, (running) =>
-      changeQueue(running, namespace, fn, call, {
-        action: 'queue.key',
-        target: targetOf({ key, ...limit, weight: change.weight, pause_ms: change.pauseMs }),
-        repeatable: true,
-        encode: (builder) => builder.keyFlow(namespace, fn, key, change),
-      }),
-    );
   }
 
   async getKey(namespace: string, fn: string, key: string, read: ReadOptions): Promise<KeyView> {

@@ -1,18 +1,14 @@
 import { sendUnlessRefused } from '../../base/partial-batch.js';
-import { GearmeshError } from '../../state/errors.js';
-import type { BatchBuilder, Core } from '../../state/interface.js';
+import { specBytes } from '../../state/batch-spec.js';
+import type { GearmeshError } from '../../state/errors.js';
+import type { Core } from '../../state/interface.js';
 import { limitReached } from '../../state/limits.js';
-import type { CommandResult, JobSpec, JobState } from '../../state/types.js';
+import type { JobSpec, JobState } from '../../state/types.js';
 import { type BlobReferences, proposeWithBlobs } from '../blobs/references.js';
 import { refusalError } from '../contract/answers.js';
-import type {
-  CallOptions,
-  ChangeResult,
-  ReadOptions,
-  SubmitOptions,
-  SubmitResult,
-} from '../contract/interface.js';
-import { BATCH_BYTES, type Proposal, type ProposalQueue } from '../proposals/proposal-queue.js';
+import type { ReadOptions, SubmitOptions, SubmitResult } from '../contract/interface.js';
+import { BATCH_BYTES, type ProposalQueue } from '../proposals/proposal-queue.js';
+import { propose } from '../proposals/propose.js';
 import type { LinearizableReads } from '../replication/linearizable-reads.js';
 import type { WaitingClients } from '../serving/waiting-clients.js';
 
@@ -20,10 +16,6 @@ import type { WaitingClients } from '../serving/waiting-clients.js';
 const CALL_BYTES_MAX = 512 * 1024;
 /** Maximum size of an all-or-nothing call: its batch is never split and must fit one log entry. */
 const ALL_OR_NOTHING_BYTES_MAX = BATCH_BYTES;
-/** Encoded size of a submission without its texts and payload, bytes. */
-const SPEC_HEAD_BYTES = 160;
-/** Additional size of a submission that refers to a blob, bytes. */
-const BLOB_CLAIM_BYTES = 96;
 
 type Mutable<T> = { -readonly [K in keyof T]: T[K] };
 
@@ -33,25 +25,6 @@ export interface CallParts {
   readonly proposals: ProposalQueue;
   readonly reads: LinearizableReads;
   readonly waiters: WaitingClients;
-}
-
-/** Upper bound of a text's UTF-8 size: three bytes for each UTF-16 unit. Cheaper than measuring the text. */
-const maxUtf8Bytes = (text: string): number => text.length * 3;
-
-/** Upper bound of a submission's encoded size, bytes. */
-export function specBytes(namespace: string, spec: JobSpec, length = maxUtf8Bytes): number {
-  let bytes =
-    SPEC_HEAD_BYTES +
-    (spec.payloadBlob === null ? 0 : BLOB_CLAIM_BYTES) +
-    length(namespace) +
-    length(spec.function) +
-    length(spec.uniqueKey) +
-    (spec.key === undefined ? 0 : length(spec.key)) +
-    spec.payload.length +
-    length(spec.contentType) +
-    length(spec.traceparent);
-  for (const [key, value] of spec.metadata) bytes += 8 + length(key) + length(value);
-  return bytes;
 }
 
 /** Encoded size of an all-or-nothing call, with texts measured exactly. Throws if it is more than one log entry can hold. */
@@ -65,52 +38,6 @@ function allOrNothingBytes(namespace: string, specs: readonly JobSpec[]): number
     ALL_OR_NOTHING_BYTES_MAX,
     `an all-or-nothing batch must fit one log entry of ${ALL_OR_NOTHING_BYTES_MAX} bytes, and has ${bytes} bytes`,
   );
-}
-
-/**
- * Adds a proposal to the queue. If the caller's signal aborts before the proposal was sent, the proposal is withdrawn. If the
- * signal aborts later, the outcome is unknown.
- */
-export function propose(proposals: ProposalQueue, proposal: Proposal, signal: AbortSignal | undefined): void {
-  if (signal?.aborted) {
-    proposal.failed(new GearmeshError('CANCELLED'));
-    return;
-  }
-  if (signal === undefined) {
-    proposals.propose(proposal);
-    return;
-  }
-  let withdraw = (): boolean => false;
-  const onAbort = (): void => {
-    if (withdraw()) {
-      proposal.failed(
-        new GearmeshError('NO_LEADER', {
-          message: 'the deadline passed before a leader accepted the call',
-        }),
-      );
-    } else {
-      proposal.failed(
-        new GearmeshError('OUTCOME_UNKNOWN', {
-          message: 'the deadline passed before the outcome was known',
-          outcome: 'UNKNOWN',
-        }),
-      );
-    }
-  };
-  // The signal of a stream outlives its calls, so the listener of a finished call must be removed.
-  signal.addEventListener('abort', onAbort, { once: true });
-  const settled = (): void => signal.removeEventListener('abort', onAbort);
-  withdraw = proposals.propose({
-    ...proposal,
-    done: (revision) => {
-      settled();
-      proposal.done(revision);
-    },
-    failed: (error) => {
-      settled();
-      proposal.failed(error);
-    },
-  });
 }
 
 export function submit(
@@ -303,64 +230,6 @@ function submitPart(
 /** Returns the job with this seq, or its tombstone if its record was deleted; null if neither exists. */
 function existing(core: Core, seq: number): { id: string; state: JobState; revision: number } | null {
   return core.job(seq) ?? core.endedJob(seq);
-}
-
-/**
- * Proposes one command and resolves with its answer. If the command is applied after its caller has given up, `onAbandoned`
- * gets the value of the answer.
- */
-export function change(
-  proposals: ProposalQueue,
-  bytes: number,
-  encode: (builder: BatchBuilder) => void,
-  call: CallOptions,
-  repeatable = false,
-  onAbandoned: (value: number) => void = () => {},
-): Promise<ChangeResult & { readonly epoch: number; readonly seq: number }> {
-  return new Promise((resolve, reject) => {
-    let answer: CommandResult | null = null;
-    let isAbandoned = false;
-    let isRetry = false;
-    propose(
-      proposals,
-      {
-        bytes,
-        repeatable,
-        encode,
-        beforeRetry: () => {
-          isRetry = true;
-        },
-        command: (_, result) => {
-          answer = result;
-        },
-        done: (revision) => {
-          if (answer === null)
-            reject(new GearmeshError('INTERNAL', { message: 'a command was not answered' }));
-          else if (answer.refusal !== null) {
-            const refusal = refusalError(answer.refusal, answer.limit, answer.limitValue);
-            reject(isRetry ? retryRejected(refusal) : refusal);
-          } else if (isAbandoned) onAbandoned(answer.value);
-          else resolve({ revision, value: answer.value, epoch: answer.epoch, seq: answer.seq });
-        },
-        failed: (error) => {
-          isAbandoned = true;
-          reject(error);
-        },
-      },
-      call.signal,
-    );
-  });
-}
-
-/**
- * The error for a retry that was rejected. The first attempt may have been applied, and may itself be the reason for the
- * rejection.
- */
-function retryRejected(refusal: GearmeshError): GearmeshError {
-  return new GearmeshError('OUTCOME_UNKNOWN', {
-    message: `outcome unknown: the retry was rejected (${refusal.code}). Check whether the first attempt was applied`,
-    outcome: 'UNKNOWN',
-  });
 }
 
 /** Waits until the state of this node is as new as the caller requires. */

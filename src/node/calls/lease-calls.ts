@@ -1,13 +1,15 @@
+import { outcomesBytes } from '../../state/batch-outcome.js';
+import { leaseExtend, progress } from '../../state/commands/leases.js';
 import { GearmeshError } from '../../state/errors.js';
 import type { Core } from '../../state/interface.js';
 import type { Outcome } from '../../state/types.js';
 import { proposeWithBlobs } from '../blobs/references.js';
 import { leaseError, refusalError } from '../contract/answers.js';
 import type { CallOptions, ExtendResult, OutcomeResult, ReportedProgress } from '../contract/interface.js';
-import { outcomeBytes } from '../contract/outcome-parts.js';
 import type { Engine } from '../engine/engine.js';
 import type { ProposalQueue } from '../proposals/proposal-queue.js';
-import { type CallParts, propose } from './job-calls.js';
+import { propose, proposeCommand } from '../proposals/propose.js';
+import type { CallParts } from './job-calls.js';
 
 /** Settles an attempt for a worker without a stream. If the result is a blob, first checks that a majority stores it. */
 export async function settleOne(
@@ -58,7 +60,7 @@ async function proposeOutcome(
     propose(
       proposals,
       {
-        bytes: outcomeBytes(outcome) + 64,
+        bytes: outcomesBytes([outcome]),
         repeatable: true,
         encode: (builder) => {
           builder.outcomes(session, epoch, 0, [{ ...outcome, seq }]);
@@ -91,11 +93,8 @@ export function extendLeases(
     propose(
       proposals,
       {
-        bytes: 64 + tokens.length * 8,
+        ...leaseExtend({ tokens, durationMs }),
         repeatable: true,
-        encode: (builder) => {
-          builder.leaseExtend(tokens, durationMs);
-        },
         command: (position, result) => {
           ends[position] =
             result.refusal === null
@@ -121,17 +120,9 @@ export async function reportProgress(
 ): Promise<ReportedProgress> {
   const { seq, session, epoch } = holderHere(core, token) ?? (await holder(engine, core, token, call));
   engine.liveData.progress(seq, token, numerator, denominator, message);
-  const applied = new Promise<void>((resolve) => {
-    engine.proposals.propose({
-      bytes: 64 + message.length * 3,
-      repeatable: false,
-      hasCaller: false,
-      encode: (builder) => builder.progress(session, epoch, token, numerator, denominator, message),
-      done: () => resolve(),
-      failed: () => resolve(),
-    });
-  });
-  return { applied };
+  const command = progress({ session, epoch, token, numerator, denominator, message });
+  const applied = proposeCommand(engine.proposals, command, { repeatable: false, hasCaller: false });
+  return { applied: applied.then(() => {}) };
 }
 
 export async function sendData(

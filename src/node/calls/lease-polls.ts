@@ -1,10 +1,12 @@
 import type { Clock } from '../../base/clock.js';
+import { outcomesBytes } from '../../state/batch-outcome.js';
+import { leaseRequest, leaseStop, leaseWithin } from '../../state/commands/leases.js';
 import { GearmeshError } from '../../state/errors.js';
 import type { Core } from '../../state/interface.js';
 import type { Assignment, CallOptions, LeaseRequest } from '../contract/interface.js';
 import type { ProposalQueue } from '../proposals/proposal-queue.js';
+import { proposeCommand, proposeForAnswer } from '../proposals/propose.js';
 import { deadlineOf } from '../serving/local-session.js';
-import { change } from './job-calls.js';
 
 /** One waiting call. A repeated request adds another waiting call for the same session. */
 interface Poll {
@@ -39,27 +41,18 @@ export class LeasePolls {
     const { core, clock, proposals } = this.#parts;
     // The command would move an existing session to this node.
     this.#requirePermitted(core.sessionOfRequest(o.namespace, o.requestId), o, call);
-    const opened = await change(
-      proposals,
-      256 + o.functions.reduce((sum, fn) => sum + fn.name.length * 3 + 16, o.worker.length * 3),
-      (builder) =>
-        builder.leaseRequest({
-          namespace: o.namespace,
-          name: o.worker,
-          requestId: o.requestId,
-          functions: o.functions,
-          max: o.maxJobs,
-          durationMs: o.durationMs,
-          bytesMax: core.level >= 2 ? o.bytesMax : 0,
-        }),
-      call,
-      true,
+    const fields = { ...o, name: o.worker, max: o.maxJobs };
+    const within = leaseWithin(fields);
+    const command = o.bytesMax > 0 && core.level >= within.level ? within : leaseRequest(fields);
+    const session = await proposeForAnswer(proposals, command, {
+      signal: call.signal,
+      repeatable: 'same effect',
+      result: ({ value }) => value,
       // The caller has given up, so its session must not take jobs that arrive later.
-      (session) => {
-        if (!this.#waiting.has(session) && this.#isPermitted(session, o, call)) void this.#stop(session);
+      onAbandoned: (opened) => {
+        if (!this.#waiting.has(opened) && this.#isPermitted(opened, o, call)) void this.#stop(opened);
       },
-    );
-    const session = opened.value;
+    });
     // The replica may not have had the session at the first check.
     this.#requirePermitted(session, o, call);
     const held = this.#assignments(session);
@@ -183,22 +176,17 @@ export class LeasePolls {
   }
 
   /** Returns jobs to their queues. If that fails, their leases expire. */
-  #release(session: number, jobs: readonly Assignment[]): Promise<void> {
+  #release(session: number, jobs: readonly Assignment[]): Promise<boolean> {
     const reason = 'the job exceeded the size limit of the answer';
     const outcomes = jobs.map(
       ({ token, job }) => ({ kind: 'release', seq: job.seq, token, reason }) as const,
     );
     const epoch = this.#parts.core.session(session)?.epoch ?? 0;
-    return new Promise((resolve) => {
-      this.#parts.proposals.propose({
-        bytes: 64 + outcomes.length * 64,
-        repeatable: true,
-        isAlwaysAccepted: true,
-        encode: (builder) => builder.outcomes(session, epoch, 0, outcomes),
-        done: () => resolve(),
-        failed: () => resolve(),
-      });
-    });
+    return proposeCommand(
+      this.#parts.proposals,
+      { bytes: outcomesBytes(outcomes), encode: (builder) => builder.outcomes(session, epoch, 0, outcomes) },
+      { repeatable: true, isAlwaysAccepted: true },
+    );
   }
 
   #assignments(session: number): Assignment[] {
@@ -218,14 +206,6 @@ export class LeasePolls {
 
   /** Ends the assignment of jobs to the session. Resolves with false if it is unknown whether that was applied. */
   #stop(session: number): Promise<boolean> {
-    return new Promise((resolve) => {
-      this.#parts.proposals.propose({
-        bytes: 32,
-        repeatable: true,
-        encode: (builder) => builder.leaseStop(session),
-        done: () => resolve(true),
-        failed: () => resolve(false),
-      });
-    });
+    return proposeCommand(this.#parts.proposals, leaseStop({ session }), { repeatable: true });
   }
 }

@@ -1,6 +1,5 @@
 import { GearmeshError } from '../../state/errors.js';
 import { levelTooLow } from '../contract/answers.js';
-import type { CallOptions } from '../contract/interface.js';
 import type { Running } from './running.js';
 
 /**
@@ -21,22 +20,4 @@ export function levelError({ engine }: Running, needed: number, feature: string)
 /** Throws if the cluster's feature level is too low for this feature. */
 export function needsLevel(running: Running, needed: number, feature: string): void {
   if (running.booted.core.level < needed) throw levelError(running, needed, feature);
-}
-
-/**
- * Runs `act` at once if the level suffices, so that calls keep their order. Otherwise it catches up before `needsLevel` decides,
- * because another node may just have raised the level.
- */
-export async function withLevel<T>(
-  node: { requireOpen(): Running },
-  needed: number,
-  feature: string,
-  call: CallOptions,
-  act: (running: Running) => T | Promise<T>,
-): Promise<T> {
-  const { booted, engine } = node.requireOpen();
-  if (booted.core.level < needed) await engine.reads.linearizable(call.signal);
-  const running = node.requireOpen();
-  needsLevel(running, needed, feature);
-  return act(running);
 }

@@ -1,7 +1,10 @@
 import { type Clock, nextTurn } from '../../base/clock.js';
-import type { Zone, ZoneData } from '../../base/zone.js';
+import { nextKnownTime } from '../../base/cron-timing.js';
+import { offsetAt, type Zone, type ZoneData } from '../../base/zone.js';
 import { coveredUntil, sampleZone } from '../../base/zone-data.js';
-import { invalidField } from './schedule-answers.js';
+import type { Core } from '../../state/interface.js';
+import { invalidField } from '../contract/operations/schedule-errors.js';
+import type { Preview, PreviewQuery } from '../contract/schedules.js';
 
 /** Reads the time zones that the state does not contain from the data of this node, and caches them. */
 export class OwnZones {
@@ -14,6 +17,18 @@ export class OwnZones {
     private readonly data: ZoneData,
     private readonly clock: Clock,
   ) {}
+
+  /** Returns the next times of a timing. */
+  async preview(core: Core, { timing, anchorWall, afterWall, count }: PreviewQuery): Promise<Preview> {
+    const zone = core.scheduleSummary.zone(timing.timeZone) ?? (await this.read(timing.timeZone, core.wall));
+    const times: Preview['times'][number][] = [];
+    while (times.length < count) {
+      const wall = nextKnownTime({ timing, zone, anchorWall }, times.at(-1)?.wall ?? afterWall);
+      if (wall === 0) break;
+      times.push({ wall, offsetMs: offsetAt(zone, wall) });
+    }
+    return { times, zoneDataVersion: zone.version };
+  }
 
   /** Throws INVALID_FIELD for an unknown zone. */
   read(timeZone: string, clusterWall: number): Promise<Zone> {

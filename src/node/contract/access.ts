@@ -1,35 +1,14 @@
 import type { AccessTables, AuditRecord, Grant, Scope, TokenView } from '../../state/access/types.js';
-import type { CallOptions, ChangeResult, ReadOptions } from './call-options.js';
+import type { ReadOptions } from './call-options.js';
 
 export type { Scope };
 
-/**
- * Calls that manage access. A change needs `ACCESS_LEVEL` and an actor. It is refused unless the actor is an administrator at the
- * position of the change in the log.
- */
+/** Reads tokens, grants and the audit log. */
 export interface AccessApi {
-  /** `lifetimeMs` 0: the token does not expire. Fails with ID_REUSED if the name is taken. */
-  createToken(name: string, lifetimeMs: number, call: CallOptions): Promise<IssuedToken>;
-  /**
-   * Gives the token a new key. The old key stays valid for at most `overlapMs`. `lifetimeMs` null: the lifetime of the old key.
-   */
-  rotateToken(
-    name: string,
-    lifetimeMs: number | null,
-    overlapMs: number,
-    call: CallOptions,
-  ): Promise<IssuedToken>;
-  /** Deletes the token and its grants. */
-  revokeToken(name: string, call: CallOptions): Promise<Withdrawal>;
   /** All tokens, ascending by name. */
   listTokens(read: ReadOptions): Promise<readonly TokenView[]>;
-  /** `value`: 1 if the grant was added, 0 if it existed. Fails with NOT_FOUND if the principal is an unknown token. */
-  grant(grant: Grant, call: CallOptions): Promise<ChangeResult>;
-  /** Fails with NOT_FOUND if the grant does not exist. */
-  ungrant(grant: Grant, call: CallOptions): Promise<Withdrawal>;
   /** Grants of a principal, or all grants for ''. Ascending by principal, role, namespace and function. */
   listGrants(principal: string, read: ReadOptions): Promise<readonly Grant[]>;
-  setEnforced(enforced: boolean, call: CallOptions): Promise<ChangeResult>;
   /** The oldest `count` stored records whose numbers are above `after`. */
   listAudit(after: number, count: number, read: ReadOptions): Promise<readonly AuditRecord[]>;
 }
@@ -38,14 +17,12 @@ export interface IssuedToken {
   /** The text `gm_ID_SECRET`. No node stores it. */
   readonly secret: string;
   readonly token: TokenView;
-  readonly revision: number;
 }
 
 /** Result of a call that takes permissions away. */
 export interface Withdrawal {
   /** Existing schedules that the principal created, according to the stored audit records. They stay active. */
   readonly schedules: readonly (Scope & { readonly id: string })[];
-  readonly revision: number;
 }
 
 /** What the access checks read from a node. Except for `catchUp`, all members use the local replica and never throw. */

@@ -1,7 +1,7 @@
+import type { ReportedOutcome } from '../../state/batch-outcome.js';
 import { GearmeshError } from '../../state/errors.js';
 import { type Limit, limitReached, tooLarge } from '../../state/limits.js';
-import type { Outcome, Refusal, Settings } from '../../state/types.js';
-import type { SessionOutcome } from './interface.js';
+import type { Refusal, Settings } from '../../state/types.js';
 
 /** Returns the error for a command that the state machine rejected. */
 export function refusalError(refusal: Refusal, limit: string, limitValue: number): GearmeshError {
@@ -28,8 +28,7 @@ export function levelTooLow(feature: string, needed: number, level: number, reme
  * Rewrites the error of a call on a queue so that its message names the function. Errors other than NOT_FOUND and WRONG_STATE
  * stay unchanged.
  */
-export function queueError(error: unknown, fn: string): unknown {
-  if (!(error instanceof GearmeshError)) return error;
+export function queueError(error: GearmeshError, fn: string): GearmeshError {
   const { code, outcome } = error;
   if (code === 'NOT_FOUND') return new GearmeshError(code, { message: `function ${fn} not found`, outcome });
   if (code !== 'WRONG_STATE') return error;
@@ -38,11 +37,7 @@ export function queueError(error: unknown, fn: string): unknown {
 }
 
 /** As `refusalError`, for an outcome or another call on a lease. LIMIT_REACHED always concerns the result of the outcome. */
-export function leaseError(
-  refusal: Refusal,
-  outcome: Outcome | SessionOutcome,
-  settings: Settings,
-): GearmeshError {
+export function leaseError(refusal: Refusal, outcome: ReportedOutcome, settings: Settings): GearmeshError {
   if (refusal === 'NOT_FOUND') return new GearmeshError('LEASE_LOST');
   if (refusal !== 'LIMIT_REACHED') return refusalError(refusal, '', 0);
   const blob = outcome.kind === 'complete' ? outcome.resultBlob : null;

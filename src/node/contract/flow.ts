@@ -1,5 +1,5 @@
-import type { FlowChange, KeyChange, KeyPage, KeyQuery, KeyView } from '../../state/types.js';
-import type { CallOptions, ChangeResult, ReadOptions } from './call-options.js';
+import type { KeyPage, KeyQuery, KeyView } from '../../state/types.js';
+import type { ReadOptions } from './call-options.js';
 
 /** Selects the keys with the most waiting jobs, the most running jobs, or the oldest waiting job. */
 export interface TopKeysQuery {
@@ -9,19 +9,8 @@ export interface TopKeysQuery {
   readonly count: number;
 }
 
-/**
- * Limits and keys of functions. All calls fail with WRONG_STATE below feature level 4. Reads fail with NOT_FOUND if the function
- * does not exist.
- */
+/** Reads keys. All calls fail with WRONG_STATE below feature level 4, and with NOT_FOUND if the function does not exist. */
 export interface FlowApi {
-  changeQueue(namespace: string, fn: string, change: FlowChange, call: CallOptions): Promise<ChangeResult>;
-  changeKey(
-    namespace: string,
-    fn: string,
-    key: string,
-    change: KeyChange,
-    call: CallOptions,
-  ): Promise<ChangeResult>;
   /** A key that is not in use has the default values. */
   getKey(namespace: string, fn: string, key: string, read: ReadOptions): Promise<KeyView>;
   listKeys(query: KeyQuery, read: ReadOptions): Promise<KeyPage>;

@@ -1,3 +1,4 @@
+import type { ReportedOutcome } from '../../state/batch-outcome.js';
 import type { GearmeshError } from '../../state/errors.js';
 import type {
   JobPage,
@@ -19,17 +20,17 @@ import type {
   Outcome,
   PlaceInLine,
   QueueView,
-  ScheduleSpec,
   ScheduleView,
   SessionView,
   Settings,
 } from '../../state/types.js';
 import type { AccessApi } from './access.js';
-import type { CallOptions, ChangeResult, JobReadOptions, ReadOptions } from './call-options.js';
+import type { CallOptions, JobReadOptions, ReadOptions } from './call-options.js';
 import type { ClusterView, LeadershipResult, LevelResult, Recovery } from './cluster.js';
 import type { DiskSpace } from './disk-space.js';
 import type { FlowApi } from './flow.js';
-import type { SchedulesApi } from './schedules.js';
+import type { OperationName, RequestOf, ResultOf } from './operations/table.js';
+import type { Preview, PreviewQuery } from './schedules.js';
 
 export type { QueueName, QueuePage } from '../../state/interface.js';
 export type * from './call-options.js';
@@ -65,19 +66,17 @@ export interface NodeApi {
    */
   stopWaiting(seq: number): void;
 
+  /** Carries out a row of `OPERATIONS`. Resolves once a majority has stored the change and this node has applied it. */
+  change<Name extends OperationName>(
+    name: Name,
+    request: RequestOf<Name>,
+    call: CallOptions,
+  ): Promise<ResultOf<Name>>;
+
   getJob(namespace: string, id: string, read: JobReadOptions): Promise<PlacedJob>;
   /** Returns the job with this seq, or the first unfinished job with this unique key, of any function. Null if none exists. */
   findJob(namespace: string, by: JobReference, read: ReadOptions): Promise<JobView | null>;
   listJobs(query: JobQuery, read: ReadOptions): Promise<JobPage>;
-  cancelJob(
-    namespace: string,
-    id: string,
-    reason: string,
-    graceMs: number,
-    call: CallOptions,
-  ): Promise<ChangeResult>;
-  retryJob(namespace: string, id: string, call: CallOptions): Promise<ChangeResult>;
-  deleteJob(namespace: string, id: string, call: CallOptions): Promise<ChangeResult>;
 
   /** Follows a job from its current state on. Events may arrive before the promise resolves, but never during the call itself. */
   watchJob(namespace: string, id: string, watcher: JobWatcher, read: ReadOptions): Promise<Watch>;
@@ -91,28 +90,6 @@ export interface NodeApi {
   /** Resolves with the first reading that differs from the reading with this number. There is at most one reading a second. */
   nextQueueReading(number: number, call: CallOptions): Promise<QueueReading>;
   getQueue(namespace: string, fn: string, read: ReadOptions): Promise<QueueView>;
-  pauseQueue(namespace: string, fn: string, paused: boolean, call: CallOptions): Promise<ChangeResult>;
-  /** Deletes the queue's jobs in these states. `value`: number of jobs that will be deleted. */
-  purgeQueue(
-    namespace: string,
-    fn: string,
-    states: readonly JobState[],
-    call: CallOptions,
-  ): Promise<ChangeResult>;
-  /** Limits the unfinished jobs of the function. There is one limit per priority of a submission: high, normal, low. 0: none. */
-  limitQueue(
-    namespace: string,
-    fn: string,
-    jobsMax: readonly [number, number, number],
-    call: CallOptions,
-  ): Promise<ChangeResult>;
-  /** Creates a function explicitly. Otherwise a function is created by its first use. */
-  createQueue(namespace: string, fn: string, call: CallOptions): Promise<ChangeResult>;
-  /**
-   * Deletes the function. `value`: number of ended jobs that will be deleted. Fails with WRONG_STATE if the function has workers
-   * or unfinished jobs.
-   */
-  dropQueue(namespace: string, fn: string, call: CallOptions): Promise<ChangeResult>;
   /** All sessions of the namespace, ascending by id. */
   listSessions(namespace: string, read: ReadOptions): Promise<readonly SessionView[]>;
 
@@ -169,18 +146,14 @@ export interface NodeApi {
    * with WRONG_STATE while the cluster works, or if no data is usable.
    */
   recoverNode(name: string, confirm: boolean, call: CallOptions): Promise<Recovery>;
-  changeSettings(changes: Partial<Settings>, call: CallOptions): Promise<ChangeResult>;
   /** Returns the same as `settings`, with the consistency that the caller requests. */
   readSettings(read: ReadOptions): Promise<Settings>;
 
-  readonly schedules: SchedulesApi;
-  /** Creates a schedule. Retries with the same id are safe. */
-  createSchedule(namespace: string, spec: ScheduleSpec, call: CallOptions): Promise<ScheduleResult>;
   getSchedule(namespace: string, id: string, read: ReadOptions): Promise<ScheduleView>;
   /** Null if no schedule has this seq. */
   findSchedule(namespace: string, seq: number, read: ReadOptions): Promise<ScheduleView | null>;
   listSchedules(query: ScheduleQuery, read: ReadOptions): Promise<SchedulePage>;
-  deleteSchedule(namespace: string, id: string, call: CallOptions): Promise<ChangeResult>;
+  previewSchedule(query: PreviewQuery, call: CallOptions): Promise<Preview>;
 
   /** Starts the upload of a payload or result that is stored outside the log. `size`: number of bytes, or -1 if unknown. */
   createBlob(size: number, call: CallOptions): Promise<BlobWriter>;
@@ -259,14 +232,6 @@ export interface QueueSum {
   readonly counters: QueueView;
   /** Number of paused queues. */
   readonly paused: number;
-}
-
-export interface ScheduleResult {
-  /** Id of the schedule. It differs from the requested id if the call was coalesced. */
-  readonly id: string;
-  readonly seq: number;
-  readonly disposition: Disposition;
-  readonly revision: number;
 }
 
 export interface ReportedProgress {
@@ -378,11 +343,7 @@ export interface WorkerSession {
 }
 
 /** An outcome that names its lease by token. `jobId` ('' if unknown) makes a repeated outcome recognisable after a resume. */
-export type SessionOutcome = Outcome extends infer O
-  ? O extends Outcome
-    ? Omit<O, 'seq'> & { readonly jobId: string }
-    : never
-  : never;
+export type SessionOutcome = ReportedOutcome & { readonly jobId: string };
 
 export interface LeaseRequest {
   readonly namespace: string;

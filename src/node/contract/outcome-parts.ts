@@ -1,4 +1,5 @@
-import type { BlobRef, Outcome } from '../../state/types.js';
+import { outcomeBytes, type ReportedOutcome } from '../../state/batch-outcome.js';
+import type { BlobRef } from '../../state/types.js';
 import type { SessionOutcome } from './interface.js';
 
 /** Byte limit for the outcomes of one proposal. It leaves space for other commands in the same log entry. */
@@ -8,7 +9,7 @@ export function resultBlob(outcome: SessionOutcome): BlobRef | null {
   return outcome.kind === 'complete' ? outcome.resultBlob : null;
 }
 
-export function pausesKey(outcome: SessionOutcome | Outcome): boolean {
+export function pausesKey(outcome: ReportedOutcome): boolean {
   return (outcome.pauseKeyMs ?? 0) > 0;
 }
 
@@ -26,18 +27,4 @@ export function splitOutcomes(outcomes: readonly SessionOutcome[]): SessionOutco
     bytes += size;
   }
   return parts;
-}
-
-/** Upper bound of the encoded size of an outcome, bytes. */
-export function outcomeBytes(outcome: SessionOutcome | Outcome): number {
-  switch (outcome.kind) {
-    case 'complete':
-      return 192 + outcome.result.length + outcome.resultContentType.length * 3;
-    case 'fail':
-      return (
-        128 + (outcome.error.code.length + outcome.error.message.length) * 3 + outcome.error.details.length
-      );
-    case 'release':
-      return 64 + outcome.reason.length * 3;
-  }
 }

@@ -1,15 +1,20 @@
 import type { Timing } from '../../base/cron-timing.js';
 import type { ScheduleChange, ScheduleRequest } from '../../state/schedules/types.js';
 import type { Disposition, JobSpec } from '../../state/types.js';
-import type { CallOptions, ChangeResult } from './call-options.js';
 
 export type { ScheduleRequest };
 export type ScheduleUpdate = ScheduleChange<JobSpec>;
 
+export interface ScheduleResult {
+  /** Id of the schedule. It differs from the requested id if the call was coalesced. */
+  readonly id: string;
+  readonly seq: number;
+  readonly disposition: Disposition;
+}
+
 export interface TriggerResult {
   readonly jobId: string;
   readonly disposition: Disposition;
-  readonly revision: number;
 }
 
 export interface PreviewQuery {
@@ -24,19 +29,4 @@ export interface Preview {
   /** Nominal times, each with the UTC offset of the time zone. */
   readonly times: readonly { readonly wall: number; readonly offsetMs: number }[];
   readonly zoneDataVersion: string;
-}
-
-/** Calls on existing schedules. Changes need feature level 4. `schedule.proto` describes their effects and errors. */
-export interface SchedulesApi {
-  update(request: ScheduleRequest, update: ScheduleUpdate, call: CallOptions): Promise<ChangeResult>;
-  setPaused(request: ScheduleRequest, paused: boolean, call: CallOptions): Promise<ChangeResult>;
-  trigger(request: ScheduleRequest, call: CallOptions): Promise<TriggerResult>;
-  /** Both bounds are inclusive; `endWall` 0: now. The `value` of the result is the number of times in the period. */
-  backfill(
-    request: ScheduleRequest,
-    startWall: number,
-    endWall: number,
-    call: CallOptions,
-  ): Promise<ChangeResult>;
-  preview(query: PreviewQuery, call: CallOptions): Promise<Preview>;
 }

@@ -1,8 +1,13 @@
 import { ICU_ZONE_DATA } from '../../base/zone-data.js';
+import { nodeDown, nodeStalled, raiseLevel } from '../../state/commands/cluster.js';
+import type { Command } from '../../state/commands/declare.js';
+import { dropUnused } from '../../state/commands/queues.js';
+import { setZone } from '../../state/commands/zone.js';
 import type { BatchBuilder } from '../../state/interface.js';
 import type { KnownCluster } from '../contract/known-cluster.js';
 import type { StatusBoard } from '../contract/status.js';
-import { type ProposalQueue, proposeCommand } from '../proposals/proposal-queue.js';
+import type { ProposalQueue } from '../proposals/proposal-queue.js';
+import { proposeCommand } from '../proposals/propose.js';
 import { FeatureLevels, supportedLevel } from '../replication/feature-levels.js';
 import type { EngineParts } from './engine-parts.js';
 import { Supervisor } from './supervisor.js';
@@ -33,10 +38,12 @@ export class LeaderDuties {
     this.#commitIndex = () => consensus.status().commit;
     // Drop the command if this node is no longer the leader when the batch is encoded: the next leader decides for itself, and
     // may run an older version.
-    const decide = (encode: (builder: BatchBuilder) => void): void =>
-      proposeCommand(proposals, (one) => {
-        if (cluster.leaderName === cluster.ownName) encode(one);
-      });
+    const decide = (command: Command): void => {
+      const encode = (builder: BatchBuilder): void => {
+        if (cluster.leaderName === cluster.ownName) command.encode(builder);
+      };
+      void proposeCommand(proposals, { ...command, encode }, { repeatable: false, hasCaller: false });
+    };
     this.#supervisor = new Supervisor({
       core,
       clock,
@@ -44,19 +51,19 @@ export class LeaderDuties {
       timings,
       board,
       cluster,
-      nodeDown: (incarnation) => decide((one) => one.nodeDown(incarnation)),
-      nodeStalled: (incarnation, stalled) => decide((one) => one.nodeStalled(incarnation, stalled)),
+      nodeDown: (incarnation) => decide(nodeDown({ incarnation })),
+      nodeStalled: (incarnation, stalled) => decide(nodeStalled({ incarnation, stalled })),
     });
     this.#unused = new UnusedFunctions({
       core,
       clock,
-      drop: (most) => decide((one) => one.dropUnused(most)),
+      drop: (most) => decide(dropUnused({ most })),
     });
     this.#zones = new ZoneRefresh({
       core,
       clock,
       data: options.zoneData ?? ICU_ZONE_DATA,
-      propose: (zone) => decide((one) => one.zone(zone)),
+      propose: (zone) => decide(setZone(zone)),
     });
     this.levels = new FeatureLevels({
       cluster,
@@ -66,7 +73,7 @@ export class LeaderDuties {
       clock,
       board,
       transport,
-      propose: (level) => decide((one) => one.level(level)),
+      propose: (level) => decide(raiseLevel({ level })),
       raised: engine.levelRaised,
     });
   }

@@ -1,10 +1,9 @@
-import type { BatchBuilder } from '../../state/interface.js';
+import type { Command } from '../../state/commands/declare.js';
 import type { ProposalQueue } from './proposal-queue.js';
 
 /** Maximum number of keys in one proposal. */
 const ITEMS_MAX = 256;
-/** Upper bound of the encoded size of a key with its change. */
-const ITEM_BYTES = 16;
+const MOST_ITEMS = new Map(Array.from({ length: ITEMS_MAX }, (_, key) => [key, 1]));
 
 /**
  * Combines small changes of many connections into one command. A change is a number that is added to the value of a key. The
@@ -12,18 +11,18 @@ const ITEM_BYTES = 16;
  */
 export class CommandBuffer {
   readonly #proposals: ProposalQueue;
-  readonly #encode: (builder: BatchBuilder, items: ReadonlyMap<number, number>) => void;
+  readonly #commandOf: (items: ReadonlyMap<number, number>) => Command;
+  /** Size of the largest command. */
+  readonly #bytes: number;
   /** One map for each proposal that is neither applied nor failed. It holds the sum of the changes for each key. */
   readonly #pending = new Set<Map<number, number>>();
   /** Sums of the changes in the newest proposal; null once it is encoded. Only this proposal takes further changes. */
   #newest: Map<number, number> | null = null;
 
-  constructor(
-    proposals: ProposalQueue,
-    encode: (builder: BatchBuilder, items: ReadonlyMap<number, number>) => void,
-  ) {
+  constructor(proposals: ProposalQueue, commandOf: (items: ReadonlyMap<number, number>) => Command) {
     this.#proposals = proposals;
-    this.#encode = encode;
+    this.#commandOf = commandOf;
+    this.#bytes = commandOf(MOST_ITEMS).bytes;
   }
 
   /** Adds `change` to the value of `key`. A key whose changes add up to 0 is left out. */
@@ -55,13 +54,13 @@ export class CommandBuffer {
     this.#newest = items;
     this.#pending.add(items);
     this.#proposals.propose({
-      bytes: 16 + ITEMS_MAX * ITEM_BYTES,
+      bytes: this.#bytes,
       repeatable: false,
       hasCaller: false,
       isAlwaysAccepted: true,
       encode: (builder) => {
         if (this.#newest === items) this.#newest = null;
-        if (items.size > 0) this.#encode(builder, items);
+        if (items.size > 0) this.#commandOf(items).encode(builder);
       },
       done: settled,
       failed: settled,

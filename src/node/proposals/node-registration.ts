@@ -1,6 +1,8 @@
+import { nodeDown } from '../../state/commands/cluster.js';
 import { encodeNodeUp } from '../../state/index.js';
 import type { NodeOptions } from '../contract/options.js';
 import type { ProposalQueue } from './proposal-queue.js';
+import { proposeCommand } from './propose.js';
 
 export interface NodeRegistrationParts {
   readonly options: NodeOptions;
@@ -66,19 +68,10 @@ export class NodeRegistration {
   }
 
   /** Proposes NodeDown. Resolves once the command is applied or has failed. Must be the last proposal of this node. */
-  leave(): Promise<void> {
+  async leave(): Promise<void> {
     this.#leaving = true;
     const { proposals } = this.#parts;
     const { incarnation } = proposals;
-    if (incarnation === 0) return Promise.resolve();
-    return new Promise((resolve) => {
-      proposals.propose({
-        bytes: 32,
-        repeatable: false,
-        encode: (builder) => builder.nodeDown(incarnation),
-        done: () => resolve(),
-        failed: () => resolve(),
-      });
-    });
+    if (incarnation !== 0) await proposeCommand(proposals, nodeDown({ incarnation }), { repeatable: false });
   }
 }

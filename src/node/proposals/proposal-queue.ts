@@ -410,18 +410,3 @@ export class ProposalQueue {
     }
   }
 }
-
-/** Proposes a small command without waiting for its answer. The caller repeats the command if it is still needed. */
-export function proposeCommand(
-  proposals: ProposalQueue,
-  encode: Parameters<ProposalQueue['propose']>[0]['encode'],
-): void {
-  proposals.propose({
-    bytes: 32,
-    repeatable: false,
-    hasCaller: false,
-    encode,
-    done: () => {},
-    failed: () => {},
-  });
-}

@@ -1,10 +1,14 @@
 import type { Clock } from '../../base/clock.js';
 import { sendUnlessRefused } from '../../base/partial-batch.js';
+import { outcomesBytes } from '../../state/batch-outcome.js';
+import type { Command } from '../../state/commands/declare.js';
+import { acks, progress } from '../../state/commands/leases.js';
+import { credit, sessionClose, sessionDetach, sessionFunctions } from '../../state/commands/sessions.js';
 import { GearmeshError } from '../../state/errors.js';
 import type { Core } from '../../state/interface.js';
 import { FLOW_LEVEL, type FunctionSpec, type LeaseLostReason, type Outcome } from '../../state/types.js';
 import { type BlobReferences, proposeWithBlobs } from '../blobs/references.js';
-import { leaseError, levelTooLow, refusalError } from '../contract/answers.js';
+import { leaseError, levelTooLow } from '../contract/answers.js';
 import type {
   Assignment,
   OutcomeResult,
@@ -13,8 +17,9 @@ import type {
   WorkerSession,
 } from '../contract/interface.js';
 import type { NodeObserver } from '../contract/options.js';
-import { outcomeBytes, pausesKey, resultBlob, splitOutcomes } from '../contract/outcome-parts.js';
+import { pausesKey, resultBlob, splitOutcomes } from '../contract/outcome-parts.js';
 import type { ProposalQueue } from '../proposals/proposal-queue.js';
+import { proposeCommand, proposeForAnswer } from '../proposals/propose.js';
 import type { LiveData } from './live-data.js';
 import type { StartReports } from './start-reports.js';
 
@@ -160,7 +165,6 @@ export class LocalSession implements WorkerSession {
         return;
       }
       const placed: Outcome[] = [];
-      let bytes = 64;
       for (const outcome of outcomes) {
         if (this.#isForbidden(outcome.token)) {
           // No lease has the token 0, so the answer is LEASE_LOST.
@@ -170,11 +174,10 @@ export class LocalSession implements WorkerSession {
           const seq = core.seqToSettle(this.namespace, outcome.jobId, outcome.token);
           placed.push({ ...outcome, seq });
         }
-        bytes += outcomeBytes(outcome);
       }
       const results = new Array<OutcomeResult>(outcomes.length);
       proposals.propose({
-        bytes,
+        bytes: outcomesBytes(placed),
         repeatable: false,
         encode: (builder) => {
           builder.outcomes(this.id, this.epoch, credit, placed, startNow);
@@ -197,7 +200,7 @@ export class LocalSession implements WorkerSession {
   }
 
   credit(total: number): void {
-    this.#propose(48, (builder) => builder.credit(this.id, this.epoch, total));
+    this.#propose(credit({ ...this.#named, total }));
   }
 
   ack(tokens: readonly number[]): void {
@@ -219,11 +222,7 @@ export class LocalSession implements WorkerSession {
     const last = this.#checkpoints.get(token);
     if (last !== undefined && now - last < CHECKPOINT_MS) return;
     this.#checkpoints.set(token, now);
-    this.#propose(
-      64 + message.length * 3,
-      (builder) => builder.progress(this.id, this.epoch, token, numerator, denominator, message),
-      false,
-    );
+    this.#propose(progress({ ...this.#named, token, numerator, denominator, message }), false);
   }
 
   data(token: number, first: number, chunks: readonly Uint8Array[]): void {
@@ -233,20 +232,8 @@ export class LocalSession implements WorkerSession {
   }
 
   changeFunctions(functions: readonly FunctionSpec[]): Promise<void> {
-    return new Promise((resolve, reject) => {
-      this.#parts.proposals.propose({
-        bytes: 64 + functions.length * 300,
-        repeatable: true,
-        encode: (builder) => {
-          builder.sessionFunctions(this.id, this.epoch, functions);
-        },
-        command: (_, result) => {
-          if (result.refusal !== null) reject(refusalError(result.refusal, result.limit, result.limitValue));
-        },
-        done: () => resolve(),
-        failed: reject,
-      });
-    });
+    const command = sessionFunctions({ ...this.#named, functions });
+    return proposeForAnswer(this.#parts.proposals, command, { repeatable: 'same answer', result: () => {} });
   }
 
   detach(): void {
@@ -256,7 +243,7 @@ export class LocalSession implements WorkerSession {
     // must count.
     this.#starts?.reportNow(this.#parts.core.heldTokens(this.id));
     this.#acknowledgeUntil(Number.POSITIVE_INFINITY);
-    this.#propose(48, (builder) => builder.sessionDetach(this.id, this.epoch));
+    this.#propose(sessionDetach(this.#named));
   }
 
   close(): Promise<void> {
@@ -264,10 +251,9 @@ export class LocalSession implements WorkerSession {
     this.#end();
     return new Promise((resolve, reject) => {
       this.#parts.proposals.propose({
-        bytes: 48,
+        ...sessionClose(this.#named),
         repeatable: true,
         isAlwaysAccepted: true,
-        encode: (builder) => builder.sessionClose(this.id, this.epoch),
         done: () => resolve(),
         failed: reject,
       });
@@ -329,8 +315,7 @@ export class LocalSession implements WorkerSession {
       }
     }
     if (remaining.length > 0) this.#unacknowledged.unshift({ tokens: remaining, sinceMs: before });
-    if (held.length > 0)
-      this.#propose(48 + held.length * 8, (builder) => builder.acks(this.id, this.epoch, held));
+    if (held.length > 0) this.#propose(acks({ ...this.#named, tokens: held }));
   }
 
   #isForbidden(token: number): boolean {
@@ -351,24 +336,19 @@ export class LocalSession implements WorkerSession {
   }
 
   /** Proposes a command without waiting for its answer. If this node fails first, its NodeDown detaches the session. */
-  #propose(
-    bytes: number,
-    encode: (builder: Parameters<Parameters<ProposalQueue['propose']>[0]['encode']>[0]) => void,
-    isAlwaysAccepted = true,
-  ): void {
-    this.#parts.proposals.propose({
-      bytes,
+  #propose(command: Command, isAlwaysAccepted = true): void {
+    void proposeCommand(this.#parts.proposals, command, {
       repeatable: false,
       hasCaller: false,
       isAlwaysAccepted,
-      encode,
-      done: nothing,
-      failed: nothing,
     });
   }
-}
 
-function nothing(): void {}
+  /** The session and its epoch, as commands name them. */
+  get #named(): { readonly session: number; readonly epoch: number } {
+    return { session: this.id, epoch: this.epoch };
+  }
+}
 
 /** The error for a connection that ends while its session continues: the worker keeps its jobs and can resume. */
 export function sessionContinues(why: string): GearmeshError {

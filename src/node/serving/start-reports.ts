@@ -1,4 +1,5 @@
 import type { Clock, Timer } from '../../base/clock.js';
+import { startReserved } from '../../state/commands/leases.js';
 import { CommandBuffer } from '../proposals/command-buffer.js';
 import type { ProposalQueue } from '../proposals/proposal-queue.js';
 
@@ -21,9 +22,7 @@ export class StartReports {
 
   constructor(clock: Clock, proposals: ProposalQueue) {
     this.#clock = clock;
-    this.#reports = new CommandBuffer(proposals, (builder, tokens) =>
-      builder.start(Array.from(tokens.keys())),
-    );
+    this.#reports = new CommandBuffer(proposals, (tokens) => startReserved({ tokens: [...tokens.keys()] }));
   }
 
   add(token: number): void {

@@ -1,3 +1,4 @@
+import { waiters } from '../../state/commands/jobs.js';
 import type { Core } from '../../state/interface.js';
 import { CommandBuffer } from '../proposals/command-buffer.js';
 import type { ProposalQueue } from '../proposals/proposal-queue.js';
@@ -16,7 +17,9 @@ export class WaitingClients {
 
   constructor(core: Core, proposals: ProposalQueue) {
     this.#core = core;
-    this.#reports = new CommandBuffer(proposals, (builder, changes) => builder.waiters(changes));
+    this.#reports = new CommandBuffer(proposals, (changes) =>
+      waiters(Array.from(changes, ([seq, change]) => ({ seq, change }))),
+    );
   }
 
   /** Adds a client. Called while its submission is applied, which also counts the client in the replicated state. */

@@ -1,5 +1,8 @@
 import type { ByteReader, ByteWriter } from '../../base/bytes.js';
+import { type Format, f64, list, text } from '../format.js';
+import { record } from '../record-format.js';
 import { type Pages, PlainPage } from '../snapshot/page.js';
+import { ListPage } from '../tables/list-pages.js';
 import { auditHash } from './audit-hash.js';
 import type { AuditedCall } from './audited-call.js';
 import type { AuditRecord } from './types.js';
@@ -11,26 +14,22 @@ const PAGES_KEPT = 40;
 const TARGET_LENGTH_MAX = 2_560;
 const TEXT_LENGTH_MAX = 512;
 
-class AuditPage extends PlainPage {
-  /** Ascending by number. */
-  readonly records: AuditRecord[] = [];
+const RECORD: Format<AuditRecord> = record({
+  number: f64,
+  wall: f64,
+  principal: text,
+  credential: text,
+  address: text,
+  action: text,
+  target: text,
+  outcome: text,
+  previous: text,
+  hash: text,
+});
+const END = record({ lastNumber: f64, lastHash: text });
 
-  constructor(readonly number: number) {
-    super(`audit/${number}`);
-  }
-
-  override encode(writer: ByteWriter): void {
-    writer.u32(this.records.length);
-    for (const record of this.records) {
-      writer.f64(record.number);
-      writer.f64(record.wall);
-      const { principal, credential, address, action, target, outcome, previous, hash } = record;
-      for (const text of [principal, credential, address, action, target, outcome, previous, hash]) {
-        writer.string(text);
-      }
-    }
-  }
-}
+/** Its rows are ascending by number. */
+type AuditPage = ListPage<AuditRecord>;
 
 /** Number and hash of the newest record. If the page of that record is damaged, the chain continues after a visible gap. */
 class EndPage extends PlainPage {
@@ -42,8 +41,7 @@ class EndPage extends PlainPage {
   }
 
   override encode(writer: ByteWriter): void {
-    writer.f64(this.lastNumber);
-    writer.string(this.lastHash);
+    END.write(writer, this);
   }
 }
 
@@ -62,7 +60,7 @@ export class AuditLog {
   list(after: number, count: number): AuditRecord[] {
     const records: AuditRecord[] = [];
     for (const page of this.#kept) {
-      for (const record of page.records) {
+      for (const record of page.rows) {
         if (records.length >= count) return records;
         if (record.number > after) records.push(record);
       }
@@ -87,7 +85,7 @@ export class AuditLog {
     const newest = this.#kept.at(-1);
     const page = newest?.number === number ? newest : this.#addPage(number, this.#pages.index);
     this.#pages.touch(page);
-    page.records.push(record);
+    page.rows.push(record);
     if (this.#kept.length > PAGES_KEPT) this.#pages.drop(this.#kept.shift()!);
     this.#moveEnd(record);
     return record;
@@ -95,35 +93,22 @@ export class AuditLog {
 
   /** Reads the page `audit-end` of a snapshot. Call it before `restore`. */
   restoreEnd(reader: ByteReader, version: number): void {
-    this.#end.lastNumber = reader.f64();
-    this.#end.lastHash = reader.string();
+    END.readInto(reader, this.#end);
     this.#pages.restore(this.#end, version);
   }
 
   /** Reads a page of records. Pages must come in ascending order. */
   restore(number: number, reader: ByteReader, version: number): void {
-    const { records } = this.#addPage(number, version);
-    for (let left = reader.u32(); left > 0; left--) {
-      const record: AuditRecord = {
-        number: reader.f64(),
-        wall: reader.f64(),
-        principal: reader.string(),
-        credential: reader.string(),
-        address: reader.string(),
-        action: reader.string(),
-        target: reader.string(),
-        outcome: reader.string(),
-        previous: reader.string(),
-        hash: reader.string(),
-      };
-      records.push(record);
+    const { rows } = this.#addPage(number, version);
+    for (const record of list(RECORD).read(reader)) {
+      rows.push(record);
       // The end is behind only if its page was damaged.
       if (record.number > this.#end.lastNumber) this.#moveEnd(record);
     }
   }
 
   #addPage(number: number, version: number): AuditPage {
-    const page = new AuditPage(number);
+    const page = new ListPage('audit', number, RECORD);
     this.#kept.push(page);
     this.#pages.restore(page, version);
     return page;

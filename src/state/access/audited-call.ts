@@ -1,4 +1,5 @@
-import type { ByteReader, ByteWriter } from '../../base/bytes.js';
+import { bool, type Format, list, text } from '../format.js';
+import { record } from '../record-format.js';
 import type { Actor } from './types.js';
 
 /** Outcome in the audit record of a change that is executed outside the state machine. */
@@ -13,28 +14,9 @@ export interface AuditedCall {
   readonly standsAlone: boolean;
 }
 
-function textsOf({ actor, action, target }: AuditedCall): string[] {
-  return [...actor.groups, actor.principal, actor.credential, actor.address, action, target];
-}
-
-/** Upper bound of the size of the command `actor`, bytes. */
-export function auditedCallBytes(call: AuditedCall): number {
-  return textsOf(call).reduce((bytes, text) => bytes + 4 + text.length * 3, 8);
-}
-
-export function writeAuditedCall(writer: ByteWriter, call: AuditedCall): void {
-  writer.u32(call.actor.groups.length);
-  for (const text of textsOf(call)) writer.string(text);
-  writer.u8(call.standsAlone ? 1 : 0);
-}
-
-export function readAuditedCall(reader: ByteReader): AuditedCall {
-  const groups: string[] = [];
-  for (let left = reader.u32(); left > 0; left--) groups.push(reader.string());
-  return {
-    actor: { groups, principal: reader.string(), credential: reader.string(), address: reader.string() },
-    action: reader.string(),
-    target: reader.string(),
-    standsAlone: reader.u8() === 1,
-  };
-}
+export const AUDITED_CALL: Format<AuditedCall> = record({
+  actor: record({ groups: list(text), principal: text, credential: text, address: text }),
+  action: text,
+  target: text,
+  standsAlone: bool,
+});

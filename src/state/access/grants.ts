@@ -1,6 +1,6 @@
 import type { ByteReader } from '../../base/bytes.js';
 import type { Pages } from '../snapshot/page.js';
-import { readGrant, writeGrant } from './changes.js';
+import { GRANT } from './changes.js';
 import { PagedMap } from './paged-map.js';
 import type { Grant } from './types.js';
 
@@ -24,7 +24,7 @@ export class Grants {
   readonly #holders = new Map<string, Holder>();
 
   constructor(pages: Pages) {
-    this.#rows = new PagedMap(pages, { kind: 'grants', keyOf, write: writeGrant, read: readGrant });
+    this.#rows = new PagedMap(pages, { kind: 'grants', keyOf, row: GRANT });
   }
 
   get size(): number {

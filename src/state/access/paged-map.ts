@@ -1,4 +1,5 @@
 import type { ByteReader, ByteWriter } from '../../base/bytes.js';
+import type { Format } from '../format.js';
 import { type Pages, PlainPage } from '../snapshot/page.js';
 import { mixText } from '../tables/hash.js';
 
@@ -10,8 +11,7 @@ export interface RowFormat<Row> {
   /** The pages have the keys `KIND/NUMBER`. */
   readonly kind: string;
   keyOf(row: Row): string;
-  write(writer: ByteWriter, row: Row): void;
-  read(reader: ByteReader): Row;
+  readonly row: Format<Row>;
 }
 
 class RowPage<Row> extends PlainPage {
@@ -25,7 +25,7 @@ class RowPage<Row> extends PlainPage {
 
   override encode(writer: ByteWriter): void {
     writer.u32(this.rows.size);
-    for (const row of this.rows.values()) this.#format.write(writer, row);
+    for (const row of this.rows.values()) this.#format.row.write(writer, row);
   }
 }
 
@@ -77,7 +77,7 @@ export class PagedMap<Row> {
   /** Reads a page of a snapshot, and returns its rows. */
   restore(number: number, reader: ByteReader, version: number): Iterable<Row> {
     const page = this.#addPage(number, version);
-    for (let left = reader.u32(); left > 0; left--) this.#insert(page, this.#format.read(reader));
+    for (let left = reader.u32(); left > 0; left--) this.#insert(page, this.#format.row.read(reader));
     return page.rows.values();
   }
 

@@ -1,7 +1,9 @@
 import type { ByteReader } from '../../base/bytes.js';
+import { converted, type Format, f64, list, text, u8 } from '../format.js';
+import { record } from '../record-format.js';
 import type { Pages } from '../snapshot/page.js';
-import { readKey, writeKey } from './changes.js';
-import { PagedMap, type RowFormat } from './paged-map.js';
+import { KEY_DIGEST } from './changes.js';
+import { PagedMap } from './paged-map.js';
 import { TOKEN_USE_RESOLUTION_MS, type TokenKey, type TokenView } from './types.js';
 
 /** An API token. See `TokenView` for the times. */
@@ -15,35 +17,17 @@ export interface Token {
   readonly keys: readonly TokenKey[];
 }
 
-const FORMAT: RowFormat<Token> = {
-  kind: 'tokens',
-  keyOf: (token) => token.name,
-  write(writer, token) {
-    writer.string(token.name);
-    writer.f64(token.createdWall);
-    writer.f64(token.lastUsedWall);
-    writer.f64(token.lifetimeMs);
-    writer.u8(token.keys.length);
-    for (const key of token.keys) {
-      writeKey(writer, key);
-      writer.f64(key.expiresWall);
-    }
-  },
-  read(reader) {
-    const name = reader.string();
-    return {
-      name,
-      createdWall: reader.f64(),
-      lastUsedWall: reader.f64(),
-      lifetimeMs: reader.f64(),
-      keys: Array.from({ length: reader.u8() }, () => ({
-        ...readKey(reader),
-        name,
-        expiresWall: reader.f64(),
-      })),
-    };
-  },
-};
+const TOKEN: Format<Token> = converted(
+  record({
+    name: text,
+    createdWall: f64,
+    lastUsedWall: f64,
+    lifetimeMs: f64,
+    keys: list(record(KEY_DIGEST, { expiresWall: f64 }), u8),
+  }),
+  (token: Token) => token,
+  (token) => ({ ...token, keys: token.keys.map((key) => ({ ...key, name: token.name })) }),
+);
 
 /** The value of `Token.lastUsedWall` for a use at this time. */
 export function hourOf(wall: number): number {
@@ -61,7 +45,7 @@ export class ApiTokens {
   readonly #keys = new Map<string, TokenKey>();
 
   constructor(pages: Pages) {
-    this.#rows = new PagedMap(pages, FORMAT);
+    this.#rows = new PagedMap(pages, { kind: 'tokens', keyOf: (token) => token.name, row: TOKEN });
   }
 
   get size(): number {

@@ -1,5 +1,5 @@
-import type { ByteReader } from '../../base/bytes.js';
-import { type AccessChange, type AdminChange, changeProblems, readChange } from '../access/changes.js';
+import { AUDITED_CALL, REQUESTED } from '../access/audited-call.js';
+import { ACCESS_CHANGE, type AccessChange, type AdminChange, changeProblems } from '../access/changes.js';
 import { TOKEN_PREFIX } from '../access/names.js';
 import type { KeyDigest } from '../access/token-text.js';
 import { hourOf } from '../access/tokens.js';
@@ -12,10 +12,10 @@ import {
   TOKENS_MAX,
   type TokenKey,
 } from '../access/types.js';
-import { COMMAND, UnknownCommandError } from '../codec.js';
 import type { State } from '../state.js';
 import type { CommandResult } from '../types.js';
-import { answer } from './result.js';
+import { declare } from './declare.js';
+import { answer, audit } from './result.js';
 
 /** Maximum time by which the use of a token may be ahead of the cluster's wall clock, ms. */
 const USE_AHEAD_MS = 60_000;
@@ -26,18 +26,37 @@ type Result = Partial<CommandResult>;
 const CHANGED: Result = { value: 1 };
 const UNCHANGED: Result = { value: 0 };
 
-/** Changes tokens, grants or the flag `enforced`. Except for the use of a token, the actor must be an administrator. */
-export function access(state: State, reader: ByteReader): void {
-  if (state.level < ACCESS_LEVEL) throw new UnknownCommandError('command', COMMAND.access);
-  const change = readChange(reader);
-  if (change.kind === 'token.used') {
-    answer(state, recordUse(state, change));
-    return;
-  }
-  const result = applyChange(state, change);
-  if (result === CHANGED) state.access.changes++;
-  answer(state, result);
-}
+/** Names the caller of the next command in the batch, which must have one answer. It becomes the outcome of an audit record. */
+export const actor = declare({
+  number: 32,
+  level: ACCESS_LEVEL,
+  fields: AUDITED_CALL,
+  answers: 0,
+  apply(state, call) {
+    state.auditedCall = call.standsAlone ? null : call;
+    if (call.standsAlone) audit(state, call, REQUESTED);
+  },
+});
+
+/**
+ * Changes tokens, grants or the flag `enforced`. Except for the use of a token, the actor must be an administrator. Answer:
+ * `value` is 1 if the state changed.
+ */
+export const access = declare({
+  number: 33,
+  level: ACCESS_LEVEL,
+  fields: ACCESS_CHANGE,
+  answers: 1,
+  apply(state, change) {
+    if (change.kind === 'token.used') {
+      answer(state, recordUse(state, change));
+      return;
+    }
+    const result = applyChange(state, change);
+    if (result === CHANGED) state.access.changes++;
+    answer(state, result);
+  },
+});
 
 function applyChange(state: State, change: AdminChange): Result {
   const { auditedCall } = state;

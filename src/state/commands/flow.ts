@@ -1,6 +1,5 @@
-import type { ByteReader } from '../../base/bytes.js';
 import { hasLimits } from '../flow/flow.js';
-import { readChangedFlow, readKeyChange } from '../flow/format.js';
+import { changedFlow, FLOW_CHANGE, KEY_CHANGE } from '../flow/format.js';
 import { isKeyInUse, keysFull } from '../flow/job-steps.js';
 import { ensureKey, reviewKey } from '../flow/review.js';
 import {
@@ -16,55 +15,68 @@ import {
   RATE_PER_MS_MIN,
 } from '../flow/types.js';
 import { setFlow } from '../flow/upkeep.js';
+import { text } from '../format.js';
+import { record } from '../record-format.js';
 import type { State } from '../state.js';
-import { findOrCreate } from './queue-create.js';
+import { declare } from './declare.js';
+import { findOrCreate, QUEUE } from './queues.js';
 import { answer, refuse, refuseLimit } from './result.js';
 
 /** Changes the limits and the order of a function. Leases above a new limit continue. */
-export function queueFlow(state: State, reader: ByteReader): void {
-  const namespace = reader.string();
-  const name = reader.string();
-  const known = state.functions.find(namespace, name);
-  const settings = readChangedFlow(reader, known?.flow?.settings ?? NO_FLOW);
-  const { all, perKey, ordered, stopAfterFailure } = settings;
-  if (isRefused(state, isValidLimit(all) && isValidLimit(perKey) && (ordered || !stopAfterFailure))) return;
-  // A command that only removes limits does not create the function.
-  if (hasLimits(settings) || known !== null) {
+export const queueFlow = declare({
+  number: 42,
+  level: FLOW_LEVEL,
+  appliesBelowLevel: true,
+  fields: record(QUEUE, { change: FLOW_CHANGE }),
+  answers: 1,
+  apply(state, { namespace, fn: name, change }) {
+    const known = state.functions.find(namespace, name);
+    const settings = changedFlow(known?.flow?.settings ?? NO_FLOW, change);
+    const { all, perKey, ordered, stopAfterFailure } = settings;
+    if (isRefused(state, isValidLimit(all) && isValidLimit(perKey) && (ordered || !stopAfterFailure))) return;
+    // A command that only removes limits does not create the function.
+    if (hasLimits(settings) || known !== null) {
+      const fn = findOrCreate(state, namespace, name);
+      if (fn === null) return;
+      setFlow(state, fn, settings);
+    }
+    answer(state, {});
+  },
+});
+
+/** Changes the limit, the weight or the pause of one key, which need not have jobs. */
+export const keyFlow = declare({
+  number: 43,
+  level: FLOW_LEVEL,
+  appliesBelowLevel: true,
+  fields: record(QUEUE, { key: text, change: KEY_CHANGE }),
+  answers: 1,
+  apply(state, { namespace, fn: name, key: keyText, change }) {
+    if (
+      isRefused(state, keyText !== '' && Buffer.byteLength(keyText) <= KEY_BYTES_MAX && isValidChange(change))
+    )
+      return;
+    if (!isKeyInUse(state, state.functions.find(namespace, name), keyText)) {
+      if (setsOnlyDefaults(change)) {
+        answer(state, {});
+        return;
+      }
+      if (keysFull(state)) {
+        refuseLimit(state, 'keysMax');
+        return;
+      }
+    }
     const fn = findOrCreate(state, namespace, name);
     if (fn === null) return;
-    setFlow(state, fn, settings);
-  }
-  answer(state, {});
-}
-
-/** Changes the limit, the weight or the pause of one key. */
-export function keyFlow(state: State, reader: ByteReader): void {
-  const namespace = reader.string();
-  const name = reader.string();
-  const text = reader.string();
-  const change = readKeyChange(reader);
-  if (isRefused(state, text !== '' && Buffer.byteLength(text) <= KEY_BYTES_MAX && isValidChange(change)))
-    return;
-  if (!isKeyInUse(state, state.functions.find(namespace, name), text)) {
-    if (setsOnlyDefaults(change)) {
-      answer(state, {});
-      return;
-    }
-    if (keysFull(state)) {
-      refuseLimit(state, 'keysMax');
-      return;
-    }
-  }
-  const fn = findOrCreate(state, namespace, name);
-  if (fn === null) return;
-  const key = ensureKey(state, fn, text);
-  state.keys.rows.touch(key);
-  if (change.limit !== undefined) key.limit = change.limit;
-  if (change.weight !== undefined) key.weight = change.weight;
-  if (change.pauseMs !== undefined) key.pausedUntilUs = state.elapsedUs + change.pauseMs * 1000;
-  reviewKey(state, fn, key);
-  answer(state, {});
-}
+    const key = ensureKey(state, fn, keyText);
+    state.keys.rows.touch(key);
+    if (change.limit !== undefined) key.limit = change.limit;
+    if (change.weight !== undefined) key.weight = change.weight;
+    if (change.pauseMs !== undefined) key.pausedUntilUs = state.elapsedUs + change.pauseMs * 1000;
+    reviewKey(state, fn, key);
+    answer(state, {});
+  },
+});
 
 /** Refuses an invalid command, and any command below `FLOW_LEVEL`. */
 function isRefused(state: State, isValid: boolean): boolean {

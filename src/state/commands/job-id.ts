@@ -1,16 +1,9 @@
-import type { ByteReader } from '../../base/bytes.js';
 import { ALIAS } from '../dedupe.js';
 import { recordOf } from '../jobs/record.js';
 import type { State } from '../state.js';
 import { type JobId, mixId } from '../tables/hash.js';
 
-/** Reads a namespace and an id. Returns the seq of that job, 0 if the namespace has no such job. */
-export function readJob(state: State, reader: ByteReader): number {
-  const namespace = reader.string();
-  const id: JobId = { a: reader.u32(), b: reader.u32(), c: reader.u32(), d: reader.u32() };
-  return findJob(state, namespace, id);
-}
-
+/** Returns the seq of the job, 0 if the namespace has no such job. */
 export function findJob(state: State, namespace: string, id: JobId): number {
   const seq = state.ids.find(mixId(id.a, id.b, id.c, id.d), id, state.idMatches);
   if (seq === 0) return 0;

@@ -1,12 +1,13 @@
 import type { ByteReader } from '../../base/bytes.js';
 import { MalformedBytesError } from '../../base/bytes.js';
 import { blobLimit, blobRefusal, takeBlob } from '../blob-claims.js';
-import { type BlobClaim, readBlobClaim } from '../blob-refs.js';
+import { BLOB_CLAIM, type BlobClaim } from '../blob-refs.js';
 import { bodyLength, hasContent } from '../bodies.js';
-import { OUTCOME, readCount } from '../codec.js';
+import { OUTCOME } from '../codec.js';
 import { ALIAS } from '../dedupe.js';
 import { pauseKeyOf } from '../flow/job-steps.js';
 import { CACHED_KEYS, PREFETCHED, prefetchOutcomes } from '../flow/prefetch.js';
+import { readCount } from '../format.js';
 import { endCancelled, failAttempt, requeueReleased } from '../jobs/attempts.js';
 import { end } from '../jobs/ended.js';
 import { RESULT, SUCCEEDED } from '../jobs/fields.js';
@@ -17,7 +18,7 @@ import { matchLater } from '../matching/availability.js';
 import { removeIfDone } from '../matching/classes.js';
 import type { State } from '../state.js';
 import type { JobError, Refusal } from '../types.js';
-import { grant } from './credit.js';
+import { grant } from './sessions.js';
 
 /** The outcome being applied; reused for the next one. */
 const reported = {
@@ -55,7 +56,7 @@ export function outcomes(state: State, reader: ByteReader): void {
     reported.digest = reader.u32();
     const seq = readCount(reader);
     reported.token = readCount(reader);
-    reported.resultBlob = kind === OUTCOME.completeBlob ? readBlobClaim(reader) : null;
+    reported.resultBlob = kind === OUTCOME.completeBlob ? BLOB_CLAIM.read(reader) : null;
     if (reported.kind === OUTCOME.complete) {
       reported.dataCount = reader.u32();
       reported.body = reader.bytes();

@@ -1,6 +1,6 @@
+import type { AuditedCall } from '../access/audited-call.js';
 import type { State } from '../state.js';
 import type { CommandResult, Refusal, Settings } from '../types.js';
-import { audit } from './actor.js';
 
 const EMPTY_RESULT: CommandResult = { refusal: null, limit: '', limitValue: 0, value: 0, epoch: 0, seq: 0 };
 
@@ -17,4 +17,10 @@ export function refuse(state: State, refusal: Refusal): void {
 
 export function refuseLimit(state: State, limit: keyof Settings): void {
   answer(state, { refusal: 'LIMIT_REACHED', limit, limitValue: state.settings[limit] });
+}
+
+/** Appends a record to the audit log, and reports it to the node that received the call. */
+export function audit(state: State, call: AuditedCall, outcome: string): void {
+  const record = state.access.audit.append(state.wall, call, outcome);
+  if (state.wantsAnswers) state.effects.audited?.(record);
 }

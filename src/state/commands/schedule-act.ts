@@ -1,7 +1,7 @@
-import type { ByteReader } from '../../base/bytes.js';
 import { countTimes } from '../../base/cron-timing.js';
-import { COMMAND, readCount, UnknownCommandError } from '../codec.js';
-import { ACTION } from '../schedules/commands.js';
+import { variants } from '../codec.js';
+import { count } from '../format.js';
+import { record } from '../record-format.js';
 import { digestOf } from '../schedules/format.js';
 import { requestedIdAt } from '../schedules/ids.js';
 import { jitterDelayMs, timesOf, touchSchedule } from '../schedules/plan.js';
@@ -16,22 +16,34 @@ import {
 } from '../schedules/types.js';
 import type { State } from '../state.js';
 import type { JobId } from '../tables/hash.js';
-import { applyOnce, type Result, readRequest } from './schedule-request.js';
+import { declare } from './declare.js';
+import { ACTION, applyOnce, REQUEST, type Result } from './schedule-request.js';
 
-/** Pauses, resumes, triggers or backfills a schedule. */
-export function scheduleAct(state: State, reader: ByteReader): void {
-  if (state.level < TIMING_LEVEL) throw new UnknownCommandError('command', COMMAND.scheduleAct);
-  const action = reader.u8();
-  if (action < ACTION.pause || action > ACTION.backfill)
-    throw new UnknownCommandError('schedule action', action);
-  const request = readRequest(reader);
-  const [startWall, endWall] = action === ACTION.backfill ? [readCount(reader), readCount(reader)] : [0, 0];
-  applyOnce(state, request, digestOf(null, [action, startWall, endWall]), (schedule) => {
-    if (action === ACTION.trigger) return trigger(state, schedule, request.requestId);
-    if (action === ACTION.backfill) return backfill(state, schedule, request.requestId, startWall, endWall);
-    return setPaused(state, schedule, action === ACTION.pause);
-  });
-}
+/**
+ * Pauses, resumes, triggers or backfills a schedule. The bounds of a backfill are inclusive; `endWall` 0: now. Answer to a
+ * trigger: `seq` is the job, `value` its nominal time, `epoch` the index of the disposition. Answer to a backfill: `value` is the
+ * number of times. The `value` of a refusal is a `PROBLEM`, or 0.
+ */
+export const scheduleAct = declare({
+  number: 50,
+  level: TIMING_LEVEL,
+  fields: variants('schedule action', ACTION.pause, {
+    pause: REQUEST,
+    resume: REQUEST,
+    trigger: REQUEST,
+    backfill: record(REQUEST, { startWall: count, endWall: count }),
+  }),
+  answers: 1,
+  apply(state, request) {
+    const { kind, requestId } = request;
+    const { startWall, endWall } = kind === 'backfill' ? request : { startWall: 0, endWall: 0 };
+    applyOnce(state, request, digestOf(null, [ACTION[kind], startWall, endWall]), (schedule) => {
+      if (kind === 'trigger') return trigger(state, schedule, requestId);
+      if (kind === 'backfill') return backfill(state, schedule, requestId, startWall, endWall);
+      return setPaused(state, schedule, kind === 'pause');
+    });
+  },
+});
 
 function setPaused(state: State, schedule: Schedule, paused: boolean): Result {
   touchSchedule(state, schedule);

@@ -1,23 +1,29 @@
-import type { ByteReader } from '../../base/bytes.js';
-import { type Calendar, nextFiring } from '../../base/calendar.js';
+import { nextFiring } from '../../base/calendar.js';
 import { nextKnownTime, type Timing } from '../../base/cron-timing.js';
-import { readCalendar, SPEC_FLAG } from '../codec.js';
+import { SPEC_FLAG } from '../codec.js';
 import { ALIAS } from '../dedupe.js';
+import { type ReadOf, text } from '../format.js';
+import { record } from '../record-format.js';
 import { digestOf } from '../schedules/format.js';
 import { plan } from '../schedules/plan.js';
 import { digestWith, type Schedule, type ScheduleContent } from '../schedules/table.js';
 import { PROBLEM } from '../schedules/types.js';
+import { CALENDAR } from '../shared-formats.js';
 import type { State } from '../state.js';
 import type { JobId } from '../tables/hash.js';
+import { declare } from './declare.js';
 import { answer, refuse, refuseLimit } from './result.js';
-import { SubmittedSpec } from './spec.js';
+import { type SubmittedSpec, TEMPLATE } from './spec.js';
 import { idRefusal } from './submit.js';
 
-const spec = new SubmittedSpec();
+export const CREATION = record({ namespace: text, fn: text, calendar: CALENDAR, job: TEMPLATE });
+
 /** Results, as in `CommandResult.value`. */
 const CREATED = 0;
 const SAME_ID = 1;
 const COALESCED = 2;
+
+type Creation = ReadOf<typeof CREATION>;
 
 /** The fields that `scheduleSet` adds to a creation. */
 interface Options {
@@ -28,18 +34,23 @@ interface Options {
 /**
  * Creates a schedule, unless one with the same id exists, or one of the same function with the same unique key. So a client that
  * sends the command at each start creates only one schedule. Only a creation is audited, so that such a client does not displace
- * other audit records.
+ * other audit records. Answer: `seq` is the schedule, `value` the position in `DISPOSITIONS`.
  */
-export function scheduleCreate(state: State, reader: ByteReader, options: Options | null = null): void {
+export const scheduleCreate = declare({
+  number: 23,
+  level: 1,
+  fields: CREATION,
+  answers: 1,
+  apply: (state, creation) => createOnce(state, creation, null),
+});
+
+export function createOnce(state: State, creation: Creation, options: Options | null): void {
+  const { namespace, fn: name, calendar, job: spec } = creation;
   const { auditedCall } = state;
   state.auditedCall = null;
-  const namespace = reader.string();
-  const name = reader.string();
-  const calendar = readCalendar(reader);
-  spec.read(reader);
   const timing = options?.timing ?? null;
   const digest = timing === null ? digestWith(spec.digest, calendar) : digestOf(timing, [spec.digest]);
-  if (answerKnownId(state, digest)) return;
+  if (answerKnownId(state, spec, digest)) return;
   const { settings } = state;
   const refusal = state.schedules.bySameTail(spec) === null ? idRefusal(state, spec) : 'ID_REUSED';
   const neverFires = timing === null && nextFiring(calendar, state.wall) === 0;
@@ -64,7 +75,7 @@ export function scheduleCreate(state: State, reader: ByteReader, options: Option
   } else if (state.schedules.size >= settings.schedulesMax) {
     refuseLimit(state, 'schedulesMax');
   } else {
-    const schedule = create(state, namespace, name, calendar);
+    const schedule = create(state, creation);
     if (options !== null)
       Object.assign(schedule.ensureExtras(), options, {
         key: spec.key,
@@ -78,7 +89,7 @@ export function scheduleCreate(state: State, reader: ByteReader, options: Option
 }
 
 /** Answers a command whose id is known. Returns false for a new id. */
-function answerKnownId(state: State, digest: number): boolean {
+function answerKnownId(state: State, spec: SubmittedSpec, digest: number): boolean {
   const schedule = state.schedules.byId(spec);
   if (schedule !== null) {
     if (schedule.createDigest === digest) answer(state, { value: SAME_ID, seq: schedule.seq });
@@ -108,7 +119,7 @@ export function templateOf({ digest, flags, retry, runTimeoutMs, retentionMs }: 
   return { digest, priority: flags & SPEC_FLAG.priority, retry, runTimeoutMs, retentionMs };
 }
 
-function create(state: State, namespace: string, name: string, calendar: Calendar): Schedule {
+function create(state: State, { namespace, fn: name, calendar, job: spec }: Creation): Schedule {
   const { a, b, c, d, seed, uniqueKey, body } = spec;
   const schedule = state.schedules.create(
     {

@@ -1,28 +1,25 @@
 /** The steps that all changes of an existing schedule share. */
-import type { ByteReader } from '../../base/bytes.js';
+
 import { ALIAS } from '../dedupe.js';
+import { type ReadOf, text } from '../format.js';
+import { record } from '../record-format.js';
 import { digestOf } from '../schedules/format.js';
-import { readIdWords } from '../schedules/ids.js';
 import { plan } from '../schedules/plan.js';
 import type { Schedule } from '../schedules/table.js';
 import { DISPOSITIONS } from '../schedules/types.js';
+import { ID } from '../shared-formats.js';
 import type { State } from '../state.js';
 import { type JobId, mixId, mixText } from '../tables/hash.js';
 import type { CommandResult } from '../types.js';
 import { answer } from './result.js';
 import { idRefusal } from './submit.js';
 
-export interface Request {
-  readonly namespace: string;
-  readonly id: JobId;
-  readonly requestId: JobId;
-}
+export const REQUEST = record({ namespace: text, id: ID, requestId: ID });
+
+/** Numbers of the kinds of `scheduleSet` and `scheduleAct`. */
+export const ACTION = { create: 1, update: 2, pause: 3, resume: 4, trigger: 5, backfill: 6 } as const;
 
 export type Result = Partial<CommandResult>;
-
-export function readRequest(reader: ByteReader): Request {
-  return { namespace: reader.string(), id: readIdWords(reader), requestId: readIdWords(reader) };
-}
 
 /**
  * Carries out a request once, and answers it. A tombstone keeps the answer for repetitions. `contentDigest` covers the action and
@@ -30,7 +27,7 @@ export function readRequest(reader: ByteReader): Request {
  */
 export function applyOnce(
   state: State,
-  { namespace, id, requestId }: Request,
+  { namespace, id, requestId }: ReadOf<typeof REQUEST>,
   contentDigest: number,
   change: (schedule: Schedule) => Result,
 ): void {

@@ -1,33 +1,60 @@
-import type { ByteReader } from '../../base/bytes.js';
 import { NO_CALENDAR } from '../../base/calendar.js';
 import type { Timing } from '../../base/cron-timing.js';
 import { offsetAt } from '../../base/zone.js';
-import { COMMAND, readCount, UnknownCommandError } from '../codec.js';
-import { ACTION } from '../schedules/commands.js';
-import { digestOf, readTiming } from '../schedules/format.js';
+import { variants } from '../codec.js';
+import { bool, count, optional, type ReadOf, text } from '../format.js';
+import { record } from '../record-format.js';
+import { digestOf, TIMING } from '../schedules/format.js';
 import { jitterDelayMs, timesOf, touchSchedule } from '../schedules/plan.js';
 import type { Schedule } from '../schedules/table.js';
-import { PROBLEM, TIMING_LEVEL } from '../schedules/types.js';
+import { PROBLEM, type ScheduleChange, type ScheduleRequest, TIMING_LEVEL } from '../schedules/types.js';
 import type { State } from '../state.js';
-import { scheduleCreate, templateOf, timingProblem } from './schedule-create.js';
-import { applyOnce, type Result, readRequest } from './schedule-request.js';
-import { SubmittedSpec } from './spec.js';
+import type { JobSpec, ScheduleSpec } from '../types.js';
+import { type Command, declare } from './declare.js';
+import { CREATION, createOnce, scheduleCreate, templateOf, timingProblem } from './schedule-create.js';
+import { ACTION, applyOnce, REQUEST, type Result } from './schedule-request.js';
+import { type SubmittedSpec, TEMPLATE } from './spec.js';
 
-/** Creates a schedule with options, or updates a schedule. */
-export function scheduleSet(state: State, reader: ByteReader): void {
-  if (state.level < TIMING_LEVEL) throw new UnknownCommandError('command', COMMAND.scheduleSet);
-  const action = reader.u8();
-  if (action === ACTION.create)
-    scheduleCreate(state, reader, { timing: readTiming(reader), paused: reader.u8() === 1 });
-  else if (action === ACTION.update) update(state, reader);
-  else throw new UnknownCommandError('schedule action', action);
+const UPDATE = record(REQUEST, {
+  expectedVersion: count,
+  timing: TIMING,
+  job: optional(record({ name: text, spec: TEMPLATE }), null),
+});
+
+/**
+ * Creates a schedule with options, or updates a schedule. The state must contain the time zone. The `value` of a refusal is a
+ * `PROBLEM`, or 0.
+ */
+export const scheduleSet = declare({
+  number: 49,
+  level: TIMING_LEVEL,
+  fields: variants('schedule action', ACTION.create, {
+    create: record({ options: record({ timing: TIMING, paused: bool }) }, CREATION),
+    update: UPDATE,
+  }),
+  answers: 1,
+  apply(state, change) {
+    if (change.kind === 'create') createOnce(state, change, change.options);
+    else update(state, change);
+  },
+});
+
+/** Returns the command that creates this schedule: `scheduleCreate` if it suffices, because it needs no feature level. */
+export function creationOf(namespace: string, spec: ScheduleSpec): Command {
+  const { job, calendar, timing = null, paused = false } = spec;
+  const creation = { namespace, fn: job.function, calendar, job: { namespace, spec: job } };
+  if (timing === null && !paused && (job.key ?? '') === '') return scheduleCreate(creation);
+  return scheduleSet({ kind: 'create', options: { timing, paused }, ...creation });
 }
 
-function update(state: State, reader: ByteReader): void {
-  const request = readRequest(reader);
-  const expectedVersion = readCount(reader);
-  const timing = readTiming(reader);
-  const job = reader.u8() === 0 ? null : { name: reader.string(), spec: new SubmittedSpec().read(reader) };
+export function updateOf(request: ScheduleRequest, { job, ...change }: ScheduleChange<JobSpec>): Command {
+  const { namespace, requestId: id } = request;
+  const template = job === null ? null : { name: job.function, spec: { namespace, spec: { ...job, id } } };
+  return scheduleSet({ kind: 'update', ...request, ...change, job: template });
+}
+
+function update(state: State, request: ReadOf<typeof UPDATE>): void {
+  const { expectedVersion, timing, job } = request;
   applyOnce(state, request, digestOf(timing, [ACTION.update, job?.spec.digest ?? -1]), (schedule) => {
     if (expectedVersion !== 0 && expectedVersion !== (schedule.extras?.version ?? 1)) {
       return { refusal: 'WRONG_STATE', value: PROBLEM.otherVersion };

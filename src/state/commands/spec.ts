@@ -1,10 +1,13 @@
 import type { ByteReader } from '../../base/bytes.js';
 import { MalformedBytesError } from '../../base/bytes.js';
-import { type BlobClaim, readBlobClaim } from '../blob-refs.js';
+import { writeSpec } from '../batch-spec.js';
+import { BLOB_CLAIM, type BlobClaim } from '../blob-refs.js';
 import { bodyLength } from '../bodies.js';
-import { readCount, SPEC_FLAG } from '../codec.js';
+import { SPEC_FLAG } from '../codec.js';
+import { type Format, readCount } from '../format.js';
+import { SUBMITTED_RETRY } from '../shared-formats.js';
 import type { JobId } from '../tables/hash.js';
-import { ENDLESS_RETRY, type RetryPolicy } from '../types.js';
+import { ENDLESS_RETRY, type JobSpec, type RetryPolicy } from '../types.js';
 
 /**
  * A submission as read from a command. See `JobSpec` for the fields without a comment. `read` overwrites all fields, so an
@@ -52,26 +55,22 @@ export class SubmittedSpec implements JobId {
     this.flags = flags;
     this.uniqueKey = (flags & SPEC_FLAG.uniqueKey) === 0 ? '' : reader.string();
     this.key = (flags & SPEC_FLAG.key) === 0 ? '' : reader.string();
-    this.retry = (flags & SPEC_FLAG.retry) === 0 ? null : readRetry(reader);
+    this.retry = (flags & SPEC_FLAG.retry) === 0 ? null : SUBMITTED_RETRY.read(reader);
     if ((flags & SPEC_FLAG.endless) !== 0) this.retry = ENDLESS_RETRY;
     this.runAtWall = (flags & SPEC_FLAG.runAt) === 0 ? 0 : readCount(reader);
     this.delayMs = (flags & SPEC_FLAG.delay) === 0 ? 0 : readCount(reader);
     this.runTimeoutMs = (flags & SPEC_FLAG.runTimeout) === 0 ? 0 : readCount(reader);
     this.startDeadlineWall = (flags & SPEC_FLAG.startDeadline) === 0 ? 0 : readCount(reader);
     this.retentionMs = (flags & SPEC_FLAG.retention) === 0 ? -1 : readCount(reader);
-    this.payloadBlob = (flags & SPEC_FLAG.payloadBlob) === 0 ? null : readBlobClaim(reader);
+    this.payloadBlob = (flags & SPEC_FLAG.payloadBlob) === 0 ? null : BLOB_CLAIM.read(reader);
     this.body = reader.bytes();
     this.payloadBytes = bodyLength(this.body);
     return this;
   }
 }
 
-function readRetry(reader: ByteReader): RetryPolicy {
-  return {
-    maxAttempts: reader.u32(),
-    initialBackoffMs: readCount(reader),
-    maxBackoffMs: readCount(reader),
-    multiplierPermille: reader.u32(),
-    jitterPermille: reader.u32(),
-  };
-}
+/** The job of a schedule. A blob is written without a proof, because a schedule cannot have one. */
+export const TEMPLATE: Format<SubmittedSpec, { readonly namespace: string; readonly spec: JobSpec }> = {
+  write: (out, { namespace, spec }) => writeSpec(out, namespace, spec, () => null),
+  read: (reader) => new SubmittedSpec().read(reader),
+};

@@ -1,11 +1,26 @@
-import type { ByteReader, ByteWriter } from '../../base/bytes.js';
+import type { ByteReader } from '../../base/bytes.js';
 import { NewerStateError } from '../codec.js';
+import { converted, text, u32 } from '../format.js';
+import { record } from '../record-format.js';
 import type { Pages } from '../snapshot/page.js';
 import { type Hash64, mixText } from '../tables/hash.js';
 import { RowTable } from '../tables/row-table.js';
 
 /** Bit for the only optional part of an encoded cohort. The other bits are free for further properties. */
 const HAS_SCHEDULE = 1;
+
+const COHORT = record(
+  {
+    parts: converted(
+      u32,
+      (_: undefined) => HAS_SCHEDULE,
+      (parts) => {
+        if (parts !== HAS_SCHEDULE) throw new NewerStateError('a cohort with unknown properties');
+      },
+    ),
+  },
+  { functionId: u32, keyId: u32, scheduleId: text },
+);
 
 /** Properties that jobs share, stored once. A job that has at most a key needs no cohort: see `U_OWNER`. */
 export class Cohort {
@@ -29,13 +44,6 @@ export class Cohort {
     into.u32(this.keyId);
     into.u32(mixText(this.scheduleId, this.functionId));
   }
-
-  encode(writer: ByteWriter): void {
-    writer.u32(HAS_SCHEDULE);
-    writer.u32(this.functionId);
-    writer.u32(this.keyId);
-    writer.string(this.scheduleId);
-  }
 }
 
 export class CohortTable {
@@ -45,7 +53,7 @@ export class CohortTable {
   readonly #live = new Map<string, number>();
 
   constructor(pages: Pages) {
-    this.rows = new RowTable(pages, 'cohorts');
+    this.rows = new RowTable<Cohort>(pages, 'cohorts', COHORT);
   }
 
   /** Returns the cohort with these properties, and creates it if necessary. */
@@ -78,8 +86,8 @@ export class CohortTable {
 
   restore(number: number, reader: ByteReader, version: number): void {
     this.rows.restore(number, reader, version, (id) => {
-      if (reader.u32() !== HAS_SCHEDULE) throw new NewerStateError('a cohort with unknown properties');
-      const cohort = new Cohort(id, reader.u32(), reader.u32(), reader.string());
+      const { functionId, keyId, scheduleId } = COHORT.read(reader);
+      const cohort = new Cohort(id, functionId, keyId, scheduleId);
       this.#byIdentity.set(cohort.identity, cohort);
       return cohort;
     });

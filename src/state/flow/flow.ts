@@ -1,8 +1,9 @@
-import type { ByteReader, ByteWriter } from '../../base/bytes.js';
+import { type ReadOf, u32 } from '../format.js';
+import { record } from '../record-format.js';
 import type { PriorityRank } from '../types.js';
-import { readChangedFlow, writeFlowChange } from './format.js';
-import { Gate, HOLD } from './gate.js';
-import { Key, readKey } from './keys.js';
+import { changedFlow, FLOW_CHANGE } from './format.js';
+import { GATE, Gate, HOLD } from './gate.js';
+import { KEY, Key } from './keys.js';
 import { type Lanes, listOf } from './lanes.js';
 import { ListHeap } from './list-heap.js';
 import { Turns } from './turns.js';
@@ -30,13 +31,15 @@ export function hasLimits({ all, perKey, ordered }: QueueFlow): boolean {
   return ordered || all.runningMax + all.startsMax + perKey.runningMax + perKey.startsMax > 0;
 }
 
+export const FLOW = record({ settings: FLOW_CHANGE, gate: GATE, keyless: KEY, runKey: u32, runLength: u32 });
+
 /** Limits of a function, and the structures that choose among its keys. It exists only while the function has limits or keys. */
 export class Flow {
   // Replicated in the page of the function.
   settings: QueueFlow = NO_FLOW;
   readonly gate = new Gate();
   /** Takes turns for the jobs without a key. These jobs stay in the lists of the function, and have no limit per key. */
-  keyless = new Key(0, 0, '');
+  readonly keyless = new Key(0, 0, '');
   /** Id of the key that keeps its turn for a run of starts (0: none), and the number of starts that the run has had. */
   runKey = 0;
   runLength = 0;
@@ -148,21 +151,10 @@ export class Flow {
     }
   }
 
-  encode(writer: ByteWriter): void {
-    writeFlowChange(writer, this.settings);
-    this.gate.encode(writer);
-    this.keyless.encode(writer);
-    writer.u32(this.runKey);
-    writer.u32(this.runLength);
-  }
-
-  restore(reader: ByteReader): this {
-    this.settings = readChangedFlow(reader, NO_FLOW);
-    this.gate.restore(reader);
-    this.keyless = readKey(0, reader);
-    this.runKey = reader.u32();
-    this.runLength = reader.u32();
-    return this;
+  restore({ settings, gate, keyless, runKey, runLength }: ReadOf<typeof FLOW>): this {
+    Object.assign(this.gate, gate);
+    Object.assign(this.keyless, keyless);
+    return Object.assign(this, { settings: changedFlow(NO_FLOW, settings), runKey, runLength });
   }
 
   #moveList(key: Key, priority: PriorityRank, from: ListHeap, to: ListHeap): void {

@@ -1,4 +1,5 @@
-import type { ByteReader, ByteWriter } from '../../base/bytes.js';
+import { converted, f64, list, u8 } from '../format.js';
+import { record } from '../record-format.js';
 import type { Hash64 } from '../tables/hash.js';
 import type { FlowLimit } from './types.js';
 
@@ -16,6 +17,23 @@ export const HOLD = {
 
 /** Number of parts into which the window of a rate limit is divided. */
 const PARTS = 16;
+
+/** A number from -1 on. */
+export const FROM_MINUS_ONE = converted(
+  u8,
+  (value: number) => value + 1,
+  (stored) => stored - 1,
+);
+
+export const GATE = record({
+  hold: FROM_MINUS_ONE,
+  dueUs: f64,
+  starts: converted(
+    list(f64),
+    (starts: number[] | null) => starts ?? [],
+    (starts) => (starts.length === 0 ? null : starts),
+  ),
+});
 
 /** Counts the leases and starts of a function or a key. Touch the page of its owner before changing a replicated field. */
 export class Gate {
@@ -92,23 +110,9 @@ export class Gate {
     return 0;
   }
 
-  encode(writer: ByteWriter): void {
-    writer.u8(this.hold + 1);
-    writer.f64(this.dueUs);
-    writer.u32(this.starts?.length ?? 0);
-    if (this.starts !== null) for (const value of this.starts) writer.f64(value);
-  }
-
   hash(into: Hash64): void {
     into.u32(this.hold);
     into.whole(this.dueUs);
     if (this.starts !== null) for (const value of this.starts) into.whole(value);
-  }
-
-  restore(reader: ByteReader): void {
-    this.hold = reader.u8() - 1;
-    this.dueUs = reader.f64();
-    const length = reader.u32();
-    this.starts = length === 0 ? null : Array.from({ length }, () => reader.f64());
   }
 }

@@ -1,19 +1,27 @@
-import type { ByteReader, ByteWriter } from '../../base/bytes.js';
+import type { ByteReader } from '../../base/bytes.js';
+import { f64, text, u32 } from '../format.js';
+import { bit, flags, record, unless } from '../record-format.js';
 import type { Pages } from '../snapshot/page.js';
 import { type Hash64, mixText } from '../tables/hash.js';
 import { HashIndex } from '../tables/hash-index.js';
 import { RowTable } from '../tables/row-table.js';
 import type { PriorityRank } from '../types.js';
-import { readLimit, writeLimit } from './format.js';
-import { Gate } from './gate.js';
+import { LIMIT } from './format.js';
+import { FROM_MINUS_ONE, GATE, Gate } from './gate.js';
 import type { FlowLimit } from './types.js';
 
-/** Flags of an encoded key. */
-const HAS_LIMIT = 1;
-const HAS_WEIGHT = 2;
-const HAS_PAUSE = 4;
-const HAS_LOCK = 8;
-const LOCK_FAILED = 16;
+export const KEY = record(
+  { functionId: u32, text },
+  GATE,
+  { priority: FROM_MINUS_ONE, turn: f64 },
+  flags({
+    limit: unless(null, LIMIT),
+    weight: unless(1, u32),
+    pausedUntilUs: unless(0, f64),
+    lock: unless(0, f64),
+    hasFailed: bit,
+  }),
+);
 
 /** A key of a function, and its gate. It exists while it is in use or a record refers to it. */
 export class Key extends Gate {
@@ -78,41 +86,6 @@ export class Key extends Gate {
     into.u32(this.limit.startsMax);
     into.u32(this.limit.perMs);
   }
-
-  override encode(writer: ByteWriter): void {
-    const { limit, weight, pausedUntilUs, lock } = this;
-    writer.u32(this.functionId);
-    writer.string(this.text);
-    super.encode(writer);
-    writer.u8(this.priority + 1);
-    writer.f64(this.turn);
-    writer.u8(
-      (limit === null ? 0 : HAS_LIMIT) |
-        (weight === 1 ? 0 : HAS_WEIGHT) |
-        (pausedUntilUs === 0 ? 0 : HAS_PAUSE) |
-        (lock === 0 ? 0 : HAS_LOCK) |
-        (this.hasFailed ? LOCK_FAILED : 0),
-    );
-    if (limit !== null) writeLimit(writer, limit);
-    if (weight !== 1) writer.u32(weight);
-    if (pausedUntilUs !== 0) writer.f64(pausedUntilUs);
-    if (lock !== 0) writer.f64(lock);
-  }
-}
-
-/** Reads what `Key.encode` wrote. */
-export function readKey(id: number, reader: ByteReader): Key {
-  const key = new Key(id, reader.u32(), reader.string());
-  key.restore(reader);
-  key.priority = (reader.u8() - 1) as PriorityRank | -1;
-  key.turn = reader.f64();
-  const flags = reader.u8();
-  if ((flags & HAS_LIMIT) !== 0) key.limit = readLimit(reader);
-  if ((flags & HAS_WEIGHT) !== 0) key.weight = reader.u32();
-  if ((flags & HAS_PAUSE) !== 0) key.pausedUntilUs = reader.f64();
-  if ((flags & HAS_LOCK) !== 0) key.lock = reader.f64();
-  key.hasFailed = (flags & LOCK_FAILED) !== 0;
-  return key;
 }
 
 /** The keys of all functions. */
@@ -126,7 +99,7 @@ export class KeyTable {
   #functionId = 0;
 
   constructor(pages: Pages) {
-    this.rows = new RowTable(pages, 'keys');
+    this.rows = new RowTable<Key>(pages, 'keys', KEY);
   }
 
   find(functionId: number, text: string): Key | null {
@@ -146,7 +119,10 @@ export class KeyTable {
   }
 
   restore(number: number, reader: ByteReader, version: number): void {
-    this.rows.restore(number, reader, version, (id) => this.#indexed(readKey(id, reader)));
+    this.rows.restore(number, reader, version, (id) => {
+      const stored = KEY.read(reader);
+      return this.#indexed(Object.assign(new Key(id, stored.functionId, stored.text), stored));
+    });
   }
 
   #indexed(key: Key): Key {

@@ -1,6 +1,6 @@
 import type { ByteReader, ByteWriter } from '../../base/bytes.js';
 import { invariant } from '../../base/invariant.js';
-import { readExtras, writeExtras } from './extras.js';
+import { EXTRAS, newExtras } from './extras.js';
 import { F_FIELDS, JOBS_PER_PAGE, M_FIELDS } from './fields.js';
 import { type JobPage, NO_MORE } from './page.js';
 
@@ -40,7 +40,7 @@ export function writeImage(page: JobPage, writer: ByteWriter): void {
     if (hasMore) writer.raw(moreBytes!.subarray(row * MORE_BYTES, (row + 1) * MORE_BYTES));
     if (payload !== 0) writer.bytes(page.payloads.get(payload));
     if (result !== 0) writer.bytes(page.payloads.get(result));
-    if (extras !== null) writeExtras(writer, extras);
+    if (extras !== null) EXTRAS.write(writer, extras);
   }
 }
 
@@ -62,7 +62,7 @@ export function readImage(page: JobPage, reader: ByteReader): void {
     }
     if ((has & HAS_PAYLOAD) !== 0) page.setBody(row, 0, page.payloads.put(reader.bytes()));
     if ((has & HAS_RESULT) !== 0) page.setBody(row, 1, page.payloads.put(reader.bytes()));
-    if ((has & HAS_EXTRAS) !== 0) page.setExtras(row, readExtras(reader));
+    if ((has & HAS_EXTRAS) !== 0) page.setExtras(row, EXTRAS.readInto(reader, newExtras()));
   }
   invariant(reader.left === 0, 'an image ends with the last job of its page', { page: page.number });
 }

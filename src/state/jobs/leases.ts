@@ -157,3 +157,10 @@ export function start(state: State, job: JobRecord): void {
   addToTotal(state, fn, TOTAL.started);
   state.effects.job(job.seq, 'started');
 }
+
+/** Acknowledges a lease, so that the acknowledgement timeout does not end it. */
+export function acknowledge(state: State, job: JobRecord): void {
+  if (job.isAcknowledged) return;
+  state.pages.touch(job.page);
+  job.flags |= FLAG_ACKED;
+}

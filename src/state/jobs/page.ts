@@ -4,7 +4,7 @@ import { type FrozenPage, type PagePart, type PartName, type Skip, StatePage } f
 import type { BodyStore } from '../stores.js';
 import type { Hash64 } from '../tables/hash.js';
 import { BODY_GROUPS, type BodySource, freezeBodies, INLINE_BODY_BYTES } from './body-pages.js';
-import { copyExtras, type Extras, readExtras, writeExtras } from './extras.js';
+import { copyExtras, EXTRAS, type Extras, newExtras } from './extras.js';
 import {
   F_FIELDS,
   F_ORDER,
@@ -220,7 +220,7 @@ export class JobPage extends StatePage implements BodySource {
       const extras = this.extrasOf(row);
       if (extras === null) continue;
       scratch.reset();
-      writeExtras(scratch, extras);
+      EXTRAS.write(scratch, extras);
       into.bytes(scratch.view());
     }
   }
@@ -335,7 +335,7 @@ export class JobPage extends StatePage implements BodySource {
           if ((set & (1 << i)) !== 0) writer.f64(this.more[row * M_FIELDS + i]!);
         }
       }
-      if (extras !== null) writeExtras(writer, extras);
+      if (extras !== null) EXTRAS.write(writer, extras);
       if (payload !== 0) this.#inline(writer, payload);
       if (result !== 0) this.#inline(writer, result);
     }
@@ -457,7 +457,7 @@ function readJobs(page: JobPage, count: number, reader: ByteReader, missing: () 
         if ((set & (1 << field)) !== 0) more[row * M_FIELDS + field] = reader.f64();
       }
     }
-    if ((has & HAS_EXTRAS) !== 0) page.setExtras(row, readExtras(reader));
+    if ((has & HAS_EXTRAS) !== 0) page.setExtras(row, EXTRAS.readInto(reader, newExtras()));
     for (const [bit, column] of [
       [HAS_PAYLOAD, 0],
       [HAS_RESULT, 1],

@@ -1,6 +1,6 @@
 import type { JobTable } from '../jobs/table.js';
 import { JobList } from '../jobs/table.js';
-import type { PlainPage } from '../snapshot/page.js';
+import type { ListPage } from '../tables/list-pages.js';
 import type { FunctionSpec, PriorityRank } from '../types.js';
 
 /** The part of a function that session classes use. */
@@ -176,16 +176,26 @@ export class SessionClass {
   }
 }
 
-/** The page of the state that contains a session. */
-export interface SessionPage extends PlainPage {
-  readonly number: number;
-  /** Ascending by id. */
-  readonly sessions: Session[];
-}
+const NO_SECRET = Buffer.alloc(0);
+
+/** The fields of a session that never change. */
+export type SessionTerms = Pick<Session, 'id' | 'namespace' | 'name'> &
+  Partial<Pick<Session, 'secretDigest' | 'resumable' | 'reserves' | 'requestId' | 'durationMs'>>;
 
 /** The session of a worker, or a long poll for jobs (if `requestId` is not ''). */
 export class Session {
   // Replicated.
+  readonly id: number;
+  readonly namespace: string;
+  readonly name: string;
+  readonly secretDigest: Buffer;
+  /** True if the session survives the end of its connection and can attach again. */
+  readonly resumable: boolean;
+  /** Jobs are reserved for this session: each stays queued until the session starts it. */
+  readonly reserves: boolean;
+  readonly requestId: string;
+  /** Long polls: duration of the leases in milliseconds. */
+  readonly durationMs: number;
   epoch = 1;
   /** Incarnation of the node to which the session is attached; 0: detached. */
   incarnation = 0;
@@ -230,19 +240,18 @@ export class Session {
   removed = false;
 
   constructor(
-    readonly id: number,
-    readonly namespace: string,
-    readonly name: string,
-    readonly secretDigest: Buffer,
-    /** True if the session survives the end of its connection and can attach again. */
-    readonly resumable: boolean,
-    readonly requestId: string,
-    /** Long polls: duration of the leases in milliseconds. */
-    readonly durationMs: number,
-    readonly page: SessionPage,
-    /** Jobs are reserved for this session: each stays queued until the session starts it. */
-    readonly reserves: boolean,
-  ) {}
+    terms: SessionTerms,
+    readonly page: ListPage<Session>,
+  ) {
+    this.id = terms.id;
+    this.namespace = terms.namespace;
+    this.name = terms.name;
+    this.secretDigest = terms.secretDigest ?? NO_SECRET;
+    this.resumable = terms.resumable ?? false;
+    this.reserves = terms.reserves ?? false;
+    this.requestId = terms.requestId ?? '';
+    this.durationMs = terms.durationMs ?? 0;
+  }
 
   /** True for a long poll. */
   get isPoll(): boolean {

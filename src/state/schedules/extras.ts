@@ -1,8 +1,9 @@
-import type { ByteReader, ByteWriter } from '../../base/bytes.js';
 import type { Timing } from '../../base/cron-timing.js';
+import { bool, type Format, f64, list, optional, text, u8 } from '../format.js';
+import { record } from '../record-format.js';
+import { ID_WORDS } from '../shared-formats.js';
 import type { JobId } from '../tables/hash.js';
-import { readTiming, writeTiming } from './format.js';
-import { readIdWords, writeIdWords } from './ids.js';
+import { TIMING } from './format.js';
 
 /** An unfinished backfill. It keeps the timing with which it was requested. */
 export interface Backfill {
@@ -15,18 +16,6 @@ export interface Backfill {
   /** Number of remaining times. */
   left: number;
 }
-
-/** The numbers of `ScheduleExtras`, in the order of the snapshot format. */
-const NUMBERS = [
-  'createDigest',
-  'version',
-  'anchorWall',
-  'doneWall',
-  'lastOffsetMs',
-  'missed',
-  'overlapped',
-  'backfillWall',
-] as const;
 
 /** The part of a schedule's record that exists from `TIMING_LEVEL` on. */
 export class ScheduleExtras {
@@ -53,36 +42,29 @@ export class ScheduleExtras {
   backfills: Backfill[] = [];
   /** Due time of the next step of the first backfill. */
   backfillWall = 0;
-
-  write(writer: ByteWriter): void {
-    writeTiming(writer, this.timing);
-    writer.string(this.key);
-    writer.u8(this.paused ? 1 : 0);
-    for (const name of NUMBERS) writer.f64(this[name]);
-    writer.u8(this.lastJob === null ? 0 : 1);
-    if (this.lastJob !== null) writeIdWords(writer, this.lastJob);
-    writer.u8(this.backfills.length);
-    for (const { requestId, timing, anchorWall, endWall, doneWall, left } of this.backfills) {
-      writeIdWords(writer, requestId);
-      writeTiming(writer, timing);
-      for (const value of [anchorWall, endWall, doneWall, left]) writer.f64(value);
-    }
-  }
-
-  read(reader: ByteReader): this {
-    this.timing = readTiming(reader);
-    this.key = reader.string();
-    this.paused = reader.u8() === 1;
-    for (const name of NUMBERS) this[name] = reader.f64();
-    this.lastJob = reader.u8() === 0 ? null : readIdWords(reader);
-    this.backfills = Array.from({ length: reader.u8() }, () => ({
-      requestId: readIdWords(reader),
-      timing: readTiming(reader)!,
-      anchorWall: reader.f64(),
-      endWall: reader.f64(),
-      doneWall: reader.f64(),
-      left: reader.f64(),
-    }));
-    return this;
-  }
 }
+
+const BACKFILL: Format<Backfill> = record({
+  requestId: ID_WORDS,
+  timing: TIMING as Format<Timing>,
+  anchorWall: f64,
+  endWall: f64,
+  doneWall: f64,
+  left: f64,
+});
+
+export const SCHEDULE_EXTRAS: Format<ScheduleExtras> = record({
+  timing: TIMING,
+  key: text,
+  paused: bool,
+  createDigest: f64,
+  version: f64,
+  anchorWall: f64,
+  doneWall: f64,
+  lastOffsetMs: f64,
+  missed: f64,
+  overlapped: f64,
+  backfillWall: f64,
+  lastJob: optional(ID_WORDS, null),
+  backfills: list(BACKFILL, u8),
+});

@@ -1,20 +1,8 @@
-import type { ByteReader, ByteWriter } from '../../base/bytes.js';
 import { ULID_BYTES } from '../../base/ulid.js';
 import { type JobId, mix32 } from '../tables/hash.js';
 import { ulidOf } from '../ulid-words.js';
 
 const bytes = Buffer.alloc(ULID_BYTES);
-
-export function readIdWords(reader: ByteReader): JobId {
-  return { a: reader.u32(), b: reader.u32(), c: reader.u32(), d: reader.u32() };
-}
-
-export function writeIdWords(writer: ByteWriter, { a, b, c, d }: JobId): void {
-  writer.u32(a);
-  writer.u32(b);
-  writer.u32(c);
-  writer.u32(d);
-}
 
 export function idText({ a, b, c, d }: JobId): string {
   const words = [a, b, c, d];

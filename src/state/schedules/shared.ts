@@ -1,9 +1,13 @@
 import type { ByteReader, ByteWriter } from '../../base/bytes.js';
 import { UTC, type Zone } from '../../base/zone.js';
 import { PagedMap } from '../access/paged-map.js';
+import { f64 } from '../format.js';
+import { record } from '../record-format.js';
 import { type Pages, PlainPage } from '../snapshot/page.js';
-import { readZone, writeZone } from './format.js';
+import { ZONE } from './format.js';
 import type { ScheduleSummary } from './types.js';
+
+const TOTALS = record({ missed: f64, overlapped: f64, replanFrom: f64 });
 
 /** The state that all schedules share: time zones and totals. The page exists from its first change on. */
 export class SharedByAll extends PlainPage implements ScheduleSummary {
@@ -27,8 +31,7 @@ export class SharedByAll extends PlainPage implements ScheduleSummary {
     this.zoneRows = new PagedMap(pages, {
       kind: 'zones',
       keyOf: (zone) => zone.name,
-      write: writeZone,
-      read: readZone,
+      row: ZONE,
     });
   }
 
@@ -50,13 +53,11 @@ export class SharedByAll extends PlainPage implements ScheduleSummary {
   }
 
   override encode(writer: ByteWriter): void {
-    for (const value of [this.missed, this.overlapped, this.replanFrom]) writer.f64(value);
+    TOTALS.write(writer, this);
   }
 
   restore(reader: ByteReader, version: number): void {
-    this.missed = reader.f64();
-    this.overlapped = reader.f64();
-    this.replanFrom = reader.f64();
+    TOTALS.readInto(reader, this);
     this.#exists = true;
     this.#pages.restore(this, version);
   }

@@ -2,20 +2,19 @@ import { type ByteReader, ByteWriter, MalformedBytesError } from '../../base/byt
 import type { Calendar } from '../../base/calendar.js';
 import { firstAtLeast } from '../../base/search.js';
 import { hasContent } from '../bodies.js';
-import { readCalendar, writeCalendar } from '../codec.js';
-import { readRetry, writeRetry } from '../jobs/extras.js';
-import { type FrozenPage, type Pages, PlainPage, StatePage } from '../snapshot/page.js';
+import { type Format, f64, list, text, u8, u32 } from '../format.js';
+import { bit, flags, record, storedIf } from '../record-format.js';
+import { CALENDAR, ID_WORDS, STORED_RETRY } from '../shared-formats.js';
+import { type FrozenPage, type Pages, StatePage } from '../snapshot/page.js';
 import type { BodyStore } from '../stores.js';
 import { Hash64, type JobId, mix32 } from '../tables/hash.js';
+import { ListPage, ListPages } from '../tables/list-pages.js';
 import type { RetryPolicy } from '../types.js';
-import { ScheduleExtras } from './extras.js';
-import { idText, writeIdWords } from './ids.js';
+import { SCHEDULE_EXTRAS, ScheduleExtras } from './extras.js';
+import { idText } from './ids.js';
 import { SharedByAll } from './shared.js';
 
 export const SCHEDULES_PER_PAGE = 256;
-/** Flags of a record in a page. */
-const HAS_PAYLOAD = 1;
-const HAS_EXTRAS = 2;
 
 /** The part of a schedule that only an update replaces. */
 export interface ScheduleContent extends JobId {
@@ -62,7 +61,7 @@ export class Schedule {
 
   constructor(
     public content: ScheduleContent,
-    readonly page: SchedulePage,
+    readonly page: ListPage<Schedule>,
     /** Null for a submission without content. */
     public payload: PayloadPage | null,
   ) {
@@ -71,6 +70,14 @@ export class Schedule {
 
   get seq(): number {
     return this.content.seq;
+  }
+
+  get hasPayload(): boolean {
+    return this.payload !== null;
+  }
+
+  get hasExtras(): boolean {
+    return this.extras !== null;
   }
 
   /** Digest of the command that created the schedule. */
@@ -97,25 +104,35 @@ export function digestWith(digest: number, calendar: Calendar): number {
   return mixed >>> 0;
 }
 
-class SchedulePage extends PlainPage {
-  /** Ascending by seq. */
-  readonly schedules: Schedule[] = [];
+const CONTENT: Format<ScheduleContent> = record({ seq: f64 }, ID_WORDS, {
+  namespace: text,
+  function: text,
+  calendar: CALENDAR,
+  digest: u32,
+  seed: u32,
+  priority: u8,
+  uniqueKey: text,
+  retry: STORED_RETRY,
+  runTimeoutMs: f64,
+  retentionMs: f64,
+  createdWall: f64,
+});
 
-  constructor(readonly number: number) {
-    super(`schedules/${number}`);
-  }
+const SCHEDULE = record(
+  { content: CONTENT },
+  flags({ hasPayload: bit, hasExtras: bit }),
+  { nextWall: f64, lastWall: f64, fired: f64, coalesced: f64, skipped: f64, skippedBy: text, revision: f64 },
+  storedIf('hasExtras', 'extras', SCHEDULE_EXTRAS),
+);
 
-  override encode(writer: ByteWriter): void {
-    writer.u32(this.schedules.length);
-    for (const schedule of this.schedules) writeRecord(writer, schedule);
-  }
-
+/** Its rows are ascending by seq. */
+class SchedulePage extends ListPage<Schedule> {
   override hash(into: Hash64): void {
-    if (this.schedules.every(({ extras }) => extras === null)) {
+    if (this.rows.every(({ extras }) => extras === null)) {
       super.hash(into);
       return;
     }
-    for (const schedule of this.schedules) {
+    for (const schedule of this.rows) {
       const { high, low } = schedule.recordHash ?? hashRecord(schedule);
       into.u32(high);
       into.u32(low);
@@ -134,61 +151,11 @@ const hasher = new Hash64();
 /** Computes and stores `Schedule.recordHash`. */
 export function hashRecord(schedule: Schedule): RecordHash {
   scratch.reset();
-  writeRecord(scratch, schedule);
+  SCHEDULE.write(scratch, schedule);
   hasher.reset();
   hasher.bytes(scratch.view());
   schedule.recordHash = { high: hasher.high, low: hasher.low };
   return schedule.recordHash;
-}
-
-function writeRecord(writer: ByteWriter, schedule: Schedule): void {
-  writeContent(writer, schedule.content);
-  writer.u8((schedule.payload === null ? 0 : HAS_PAYLOAD) | (schedule.extras === null ? 0 : HAS_EXTRAS));
-  writer.f64(schedule.nextWall);
-  writer.f64(schedule.lastWall);
-  writer.f64(schedule.fired);
-  writer.f64(schedule.coalesced);
-  writer.f64(schedule.skipped);
-  writer.string(schedule.skippedBy);
-  writer.f64(schedule.revision);
-  schedule.extras?.write(writer);
-}
-
-function writeContent(writer: ByteWriter, content: ScheduleContent): void {
-  writer.f64(content.seq);
-  writeIdWords(writer, content);
-  writer.string(content.namespace);
-  writer.string(content.function);
-  writeCalendar(writer, content.calendar);
-  writer.u32(content.digest);
-  writer.u32(content.seed);
-  writer.u8(content.priority);
-  writer.string(content.uniqueKey);
-  writeRetry(writer, content.retry);
-  writer.f64(content.runTimeoutMs);
-  writer.f64(content.retentionMs);
-  writer.f64(content.createdWall);
-}
-
-function readContent(reader: ByteReader): ScheduleContent {
-  return {
-    seq: reader.f64(),
-    a: reader.u32(),
-    b: reader.u32(),
-    c: reader.u32(),
-    d: reader.u32(),
-    namespace: reader.string(),
-    function: reader.string(),
-    calendar: readCalendar(reader),
-    digest: reader.u32(),
-    seed: reader.u32(),
-    priority: reader.u8(),
-    uniqueKey: reader.string(),
-    retry: readRetry(reader),
-    runTimeoutMs: reader.f64(),
-    retentionMs: reader.f64(),
-    createdWall: reader.f64(),
-  };
 }
 
 /** The body that a schedule submits. It has a page of its own, so that snapshots need not write it again after each firing. */
@@ -235,7 +202,7 @@ export class ScheduleTable {
   readonly #bySeq = new Map<number, Schedule>();
   readonly #byTail = new Map<string, Schedule>();
   readonly #byUnique = new Map<string, Schedule>();
-  readonly #schedulePages = new Map<number, SchedulePage>();
+  readonly #schedulePages: ListPages<Schedule>;
   /** Restore only: payloads that were read before the records of their schedules. */
   readonly #restored = new Map<number, PayloadPage>();
   /** Seqs, ascending. Seqs of removed schedules stay until they outnumber those of existing schedules. */
@@ -244,6 +211,7 @@ export class ScheduleTable {
   constructor(pages: Pages, payloads: BodyStore) {
     this.shared = new SharedByAll(pages);
     this.#pages = pages;
+    this.#schedulePages = new ListPages(pages, (number) => new SchedulePage('schedules', number, SCHEDULE));
     this.#payloads = payloads;
   }
 
@@ -290,15 +258,7 @@ export class ScheduleTable {
 
   /** Creates a schedule, whose seq must be greater than all earlier ones. */
   create(content: ScheduleContent, body: Uint8Array): Schedule {
-    const number = Math.floor(content.seq / SCHEDULES_PER_PAGE);
-    let page = this.#schedulePages.get(number);
-    if (page === undefined) {
-      page = new SchedulePage(number);
-      this.#schedulePages.set(number, page);
-      this.#pages.add(page);
-    } else {
-      this.#pages.touch(page);
-    }
+    const page = this.#schedulePages.touch(Math.floor(content.seq / SCHEDULES_PER_PAGE));
     const schedule = new Schedule(content, page, null);
     this.setPayload(schedule, body);
     return this.#insert(schedule);
@@ -318,12 +278,7 @@ export class ScheduleTable {
 
   remove(schedule: Schedule): void {
     const { page, content } = schedule;
-    this.#pages.touch(page);
-    page.schedules.splice(page.schedules.indexOf(schedule), 1);
-    if (page.schedules.length === 0) {
-      this.#schedulePages.delete(page.number);
-      this.#pages.drop(page);
-    }
+    this.#schedulePages.remove(page, schedule);
     this.setPayload(schedule, null);
     this.#bySeq.delete(content.seq);
     this.#byTail.delete(tailKey(content));
@@ -340,22 +295,10 @@ export class ScheduleTable {
    * without its payload or its time zone.
    */
   restore(number: number, reader: ByteReader, version: number, lost: (seq: number) => void): void {
-    const page = new SchedulePage(number);
-    this.#schedulePages.set(number, page);
-    this.#pages.restore(page, version);
-    for (let left = reader.u32(); left > 0; left--) {
-      const content = readContent(reader);
-      const flags = reader.u8();
-      const payload = (flags & HAS_PAYLOAD) === 0 ? null : this.#restored.get(content.seq);
-      const schedule = new Schedule(content, page, payload ?? null);
-      schedule.nextWall = reader.f64();
-      schedule.lastWall = reader.f64();
-      schedule.fired = reader.f64();
-      schedule.coalesced = reader.f64();
-      schedule.skipped = reader.f64();
-      schedule.skippedBy = reader.string();
-      schedule.revision = reader.f64();
-      if ((flags & HAS_EXTRAS) !== 0) schedule.extras = new ScheduleExtras().read(reader);
+    const page = this.#schedulePages.restore(number, version);
+    for (const { content, hasPayload, hasExtras: _, ...rest } of list(SCHEDULE).read(reader)) {
+      const payload = hasPayload ? this.#restored.get(content.seq) : null;
+      const schedule = Object.assign(new Schedule(content, page, payload ?? null), rest);
       if (payload === undefined || this.#lacksZone(schedule)) {
         lost(content.seq);
       } else {
@@ -397,7 +340,7 @@ export class ScheduleTable {
 
   #insert(schedule: Schedule): Schedule {
     const { content } = schedule;
-    schedule.page.schedules.push(schedule);
+    schedule.page.rows.push(schedule);
     this.#bySeq.set(content.seq, schedule);
     this.#byTail.set(tailKey(content), schedule);
     this.#seqs.push(content.seq);

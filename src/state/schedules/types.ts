@@ -72,10 +72,5 @@ export interface ScheduleSummary {
   zones(): readonly Zone[];
 }
 
-/** The bounds of a backfill are inclusive; `endWall` 0: now. */
-export type ScheduleAction =
-  | { readonly kind: 'pause' | 'resume' | 'trigger' }
-  | { readonly kind: 'backfill'; readonly startWall: number; readonly endWall: number };
-
 /** Indexed by the `value` in the answer to a creation, and by the `epoch` in the answer to a change. */
 export const DISPOSITIONS = ['created', 'same-id', 'coalesced'] as const;

@@ -1,7 +1,7 @@
 import { crc32 } from 'node:zlib';
 import { ByteWriter, MalformedBytesError } from '../../base/bytes.js';
 import { keyDigest } from '../batch-spec.js';
-import { writeBlobContent } from '../blob-refs.js';
+import { BLOB_CONTENT } from '../blob-refs.js';
 import { OUTCOME } from '../codec.js';
 import { JOBS_PER_PAGE, PAYLOAD, RESULT, SUCCEEDED } from '../jobs/fields.js';
 import type { JobPage } from '../jobs/page.js';
@@ -59,14 +59,14 @@ function submissionDigest(name: number, job: JobRecord): number {
   const { extras } = job;
   scratch.reset();
   if (extras !== null && extras.uniqueKey !== '') scratch.string(extras.uniqueKey);
-  if (extras !== null && extras.payloadBlob !== null) writeBlobContent(scratch, extras.payloadBlob);
+  if (extras !== null && extras.payloadBlob !== null) BLOB_CONTENT.write(scratch, extras.payloadBlob);
   return (bodyDigest(name, job, PAYLOAD) ^ job.priority ^ keyDigest(job.key?.text ?? '')) >>> 0;
 }
 
 function resultDigest(job: JobRecord): number {
   const resultBlob = job.extras?.resultBlob ?? null;
   scratch.reset();
-  if (resultBlob !== null) writeBlobContent(scratch, resultBlob);
+  if (resultBlob !== null) BLOB_CONTENT.write(scratch, resultBlob);
   scratch.u32(job.dataCount);
   const kind = resultBlob === null ? OUTCOME.complete : OUTCOME.completeBlob;
   return (bodyDigest(0, job, RESULT) ^ kind) >>> 0;

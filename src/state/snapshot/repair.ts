@@ -40,7 +40,7 @@ function repairJob(state: State, job: JobRecord): void {
   const { session } = job;
   if (job.token === 0 || state.sessions.get(session) !== null) return;
   const { namespace } = job.fn;
-  state.sessions.create(session, namespace, '', Buffer.alloc(0), false, '', 0);
+  state.sessions.create({ id: session, namespace, name: '' });
 }
 
 /**

@@ -1,4 +1,5 @@
 import { type ByteReader, type ByteWriter, MalformedBytesError } from '../../base/bytes.js';
+import type { Format } from '../format.js';
 import { type Pages, PlainPage } from '../snapshot/page.js';
 import type { Hash64 } from './hash.js';
 import { TimerHeap } from './timer-heap.js';
@@ -8,9 +9,7 @@ const ROWS_PER_PAGE = 64;
 
 interface Row {
   readonly id: number;
-  /** Writes the replicated fields except the id. */
-  encode(writer: ByteWriter): void;
-  /** Hashes the same fields. A million rows may have changed between two hashes, and encoding them would take too long. */
+  /** Hashes the stored fields. A million rows may have changed between two hashes, and encoding them would take too long. */
   hash(into: Hash64): void;
 }
 
@@ -18,19 +17,21 @@ class RowPage<R extends Row> extends PlainPage {
   count = 0;
   readonly #firstId: number;
   readonly #rows: readonly (R | null)[];
+  readonly #format: Format<unknown, R>;
 
   /** `rows`: all rows of the table, by id. */
-  constructor(kind: string, number: number, rows: readonly (R | null)[]) {
+  constructor(kind: string, number: number, rows: readonly (R | null)[], format: Format<unknown, R>) {
     super(`${kind}/${number}`);
     this.#firstId = number * ROWS_PER_PAGE;
     this.#rows = rows;
+    this.#format = format;
   }
 
   override encode(writer: ByteWriter): void {
     writer.u32(this.count);
     for (const row of this.#ownRows()) {
       writer.u8(row.id % ROWS_PER_PAGE);
-      row.encode(writer);
+      this.#format.write(writer, row);
     }
   }
 
@@ -57,15 +58,18 @@ function pageNumber(id: number): number {
 export class RowTable<R extends Row> {
   readonly #pages: Pages;
   readonly #kind: string;
+  readonly #format: Format<unknown, R>;
   readonly #rowPages: (RowPage<R> | null)[] = [];
   /** The free ids in `#rows`. Each entry has its id as due time. */
   readonly #free = new TimerHeap(4);
   /** Indexed by id. The length is node-local. */
   readonly #rows: (R | null)[] = [null];
 
-  constructor(pages: Pages, kind: string) {
+  /** `format`: the replicated fields of a row, without its id. */
+  constructor(pages: Pages, kind: string, format: Format<unknown, R>) {
     this.#pages = pages;
     this.#kind = kind;
+    this.#format = format;
   }
 
   get size(): number {
@@ -113,7 +117,7 @@ export class RowTable<R extends Row> {
     this.#pages.drop(page);
   }
 
-  /** Reads a page of a snapshot. Pages must come in ascending order. `read` reads what `Row.encode` wrote. */
+  /** Reads a page of a snapshot. Pages must come in ascending order. `read` reads one row. */
   restore(number: number, reader: ByteReader, version: number, read: (id: number) => R): void {
     const page = this.#addPage(number, version);
     for (let left = reader.u32(); left > 0; left--) {
@@ -131,7 +135,7 @@ export class RowTable<R extends Row> {
   }
 
   #addPage(number: number, version: number): RowPage<R> {
-    const page = new RowPage(this.#kind, number, this.#rows);
+    const page = new RowPage(this.#kind, number, this.#rows, this.#format);
     while (this.#rowPages.length < number) this.#rowPages.push(null);
     this.#rowPages[number] = page;
     this.#pages.restore(page, version);

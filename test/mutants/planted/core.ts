@@ -27,8 +27,8 @@ export const CORE: readonly Mutant[] = [
     rule: 'lease tokens only increase',
     edits: [
       {
-        text: '    state.lastToken = reader.f64();\n',
-        replacement: '    reader.f64();\n',
+        text: 'lastToken: f64,',
+        replacement: 'lastToken: { ...f64, read: (reader) => 0 * reader.f64() },',
       },
     ],
   },

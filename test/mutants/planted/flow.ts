@@ -82,7 +82,12 @@ export const FLOW: readonly Mutant[] = [
     faults: ['snapshot', 'crash', 'power-loss-all'],
     plan: { loads: ['order', 'turns'] },
     foundBy: 'replicas-differ',
-    edits: [{ text: 'key.lock = reader.f64();', replacement: 'reader.f64();' }],
+    edits: [
+      {
+        text: 'lock: unless(0, f64),',
+        replacement: 'lock: unless(0, { ...f64, read: (reader) => 0 * reader.f64() }),',
+      },
+    ],
   },
   {
     name: 'newest key gets the turn',

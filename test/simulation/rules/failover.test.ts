@@ -71,7 +71,9 @@ describe('a leader that is isolated and has not detected it', () => {
     const [one, other] = fixture.others(old);
     await fixture.until(() => [one, other].some((node) => node.node!.engine!.acceptsBatches));
     const newLeader = [one, other].find((node) => node.node!.engine!.acceptsBatches)!;
-    await fixture.settled(newLeader.node!.cancelJob('default', job, '', 0, {}));
+    await fixture.settled(
+      newLeader.node!.change('cancelJob', { namespace: 'default', id: job, reason: '', graceMs: 0 }, {}),
+    );
     // The critical state: two nodes consider themselves leader, and the older one does not know of the cancellation.
     expect(old.node!.engine!.acceptsBatches).toBe(true);
     expect(fixture.stateOf(old, job)).toBe('queued');

@@ -1,4 +1,5 @@
-import type { AccessApi, IssuedToken } from '../../../src/node/contract/access.js';
+import type { IssuedToken } from '../../../src/node/contract/access.js';
+import type { NodeApi } from '../../../src/node/contract/interface.js';
 import type { CallOptions } from '../../../src/node/index.js';
 import type { Role } from '../../../src/state/access/types.js';
 import type { AccessRequest, FinalAccess } from '../../checker/access/history.js';
@@ -86,7 +87,7 @@ export class Administrator {
     return this.#context.call(
       { key, address },
       target,
-      (node, call) => send(node.access, request, call),
+      (node, call) => send(node, request, call),
       ({ value, ...reply }) => {
         const issued = value?.token?.id ?? '';
         const revision = value?.revision ?? 0;
@@ -124,18 +125,22 @@ export class Administrator {
   }
 }
 
-function send(access: AccessApi, request: AccessRequest, call: CallOptions): Promise<Answer> {
+function send(node: NodeApi, request: AccessRequest, call: CallOptions): Promise<Answer> {
   switch (request.action) {
     case 'token.create':
-      return access.createToken(request.token, 0, call);
+      return node.change('createToken', { name: request.token, lifetimeMs: 0 }, call);
     case 'token.rotate':
-      return access.rotateToken(request.token, request.lifetimeMs, request.overlapMs, call);
+      return node.change(
+        'rotateToken',
+        { name: request.token, lifetimeMs: request.lifetimeMs, overlapMs: request.overlapMs },
+        call,
+      );
     case 'token.revoke':
-      return access.revokeToken(request.token, call);
+      return node.change('revokeToken', { name: request.token }, call);
     default: {
       const { action, token, role, fn } = request;
       const namespace = role === 'admin' ? '*' : NAMESPACE;
-      return access[action]({ principal: `token:${token}`, role, namespace, fn }, call);
+      return node.change(action, { principal: `token:${token}`, role, namespace, fn }, call);
     }
   }
 }

@@ -1,3 +1,4 @@
+import type { RequestOf } from '../../../src/node/contract/operations/table.js';
 import type {
   Assignment,
   JobWatcher,
@@ -82,9 +83,12 @@ export class Observer {
         }
         return results;
       },
-      cancelJob: async (namespace, id, ...rest) => {
-        const result = await api.cancelJob(namespace, id, ...rest);
-        this.#succeeded('cancel', ledger.submitted.get(id)!.spec.function, begin);
+      change: async (name, request, call) => {
+        const result = await api.change(name, request, call);
+        if (name === 'cancelJob') {
+          const { id } = request as RequestOf<'cancelJob'>;
+          this.#succeeded('cancel', ledger.submitted.get(id)!.spec.function, begin);
+        }
         return result;
       },
       getJob: async (namespace, id, read) => {

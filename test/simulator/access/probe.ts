@@ -83,7 +83,9 @@ export class Probe {
         node.submit(NAMESPACE, specs, { allOrNothing: false, ...call }),
       );
     } else if (action === 'cancel' && job !== undefined && lacks(job.function, 'submitter', 'operator')) {
-      this.#call(key, target, (node, call) => node.cancelJob(NAMESPACE, job.id, 'probe', 0, call));
+      this.#call(key, target, (node, call) =>
+        node.change('cancelJob', { namespace: NAMESPACE, id: job.id, reason: 'probe', graceMs: 0 }, call),
+      );
     } else if (action === 'offer' && lacks(fn, 'worker')) {
       this.openIdleSession(key, target, fn);
     } else if (action === 'list') {

@@ -99,15 +99,19 @@ export class SimClient {
       case 'cancel': {
         const graceMs = random.pick([0, 300, 3_000]);
         await this.#change('cancel', target, id, (node, call) =>
-          node.cancelJob(NAMESPACE, id, 'by chance', graceMs, call),
+          node.change('cancelJob', { namespace: NAMESPACE, id, reason: 'by chance', graceMs }, call),
         );
         return;
       }
       case 'retry':
-        await this.#change('retry', target, id, (node, call) => node.retryJob(NAMESPACE, id, call));
+        await this.#change('retry', target, id, (node, call) =>
+          node.change('retryJob', { namespace: NAMESPACE, id }, call),
+        );
         return;
       case 'delete':
-        await this.#change('delete', target, id, (node, call) => node.deleteJob(NAMESPACE, id, call));
+        await this.#change('delete', target, id, (node, call) =>
+          node.change('deleteJob', { namespace: NAMESPACE, id }, call),
+        );
         return;
     }
   }

@@ -73,7 +73,9 @@ export class CronClient {
     else if (action <= (schedule.paused ? 5 : 7)) await this.#update(schedule, request);
     else {
       const paused = !schedule.paused;
-      await this.#call((node, call) => node.schedules.setPaused(request, paused, call));
+      await this.#call((node, call) =>
+        node.change(paused ? 'pauseSchedule' : 'resumeSchedule', request, call),
+      );
       schedule.paused = paused;
     }
     await this.#read(schedule);
@@ -85,7 +87,7 @@ export class CronClient {
     const paused = this.#random.chance(100);
     this.#scribe.follow(job.id);
     const spec = { job, calendar: NO_CALENDAR, timing: { ...timing, endWall: 0 }, paused };
-    await this.#call((node, call) => node.createSchedule(NAMESPACE, spec, call));
+    await this.#call((node, call) => node.change('createSchedule', { namespace: NAMESPACE, spec }, call));
     this.#schedules.push({ id: job.id, timing: spec.timing, paused, version: 1 });
   }
 
@@ -96,7 +98,7 @@ export class CronClient {
     const update = { timing, job, expectedVersion: random.pick([0, schedule.version]) };
     // A timing is refused if its end has passed in the meantime.
     const result = await this.#call(
-      (node, call) => node.schedules.update(request, update, call),
+      (node, call) => node.change('updateSchedule', { ...request, ...update }, call),
       ['INVALID_FIELD'],
     );
     if (result === null) return this.#delete(schedule);
@@ -106,7 +108,7 @@ export class CronClient {
 
   async #trigger(request: ScheduleRequest): Promise<void> {
     const result = await this.#call(
-      (node, call) => node.schedules.trigger(request, call),
+      (node, call) => node.change('triggerSchedule', request, call),
       ['WRONG_STATE', 'LIMIT_REACHED'],
     );
     this.requests.push({ type: 'trigger', schedule: request.id, job: result?.jobId ?? null });
@@ -116,7 +118,7 @@ export class CronClient {
     const startWall = EPOCH_WALL_MS - (this.requests.length + 1) * BACKFILL_STEP_MS;
     const endWall = startWall + BACKFILL_MS;
     const result = await this.#call(
-      (node, call) => node.schedules.backfill(request, startWall, endWall, call),
+      (node, call) => node.change('backfillSchedule', { ...request, startWall, endWall }, call),
       ['WRONG_STATE', 'LIMIT_REACHED', 'INVALID_FIELD'],
     );
     let count: number | null = null;
@@ -128,7 +130,10 @@ export class CronClient {
   }
 
   async #delete(schedule: OwnSchedule): Promise<void> {
-    await this.#call((node, call) => node.deleteSchedule(NAMESPACE, schedule.id, call), ['NOT_FOUND']);
+    await this.#call(
+      (node, call) => node.change('deleteSchedule', { namespace: NAMESPACE, id: schedule.id }, call),
+      ['NOT_FOUND'],
+    );
     this.#schedules = this.#schedules.filter((one) => one !== schedule);
   }
 

@@ -52,7 +52,12 @@ export class FlowOperator {
         await this.#context.callAnyNode(
           USER,
           random,
-          (node, call) => node.flow.changeKey(NAMESPACE, fn, PAUSED_KEY, { pauseMs }, call),
+          (node, call) =>
+            node.change(
+              'setKeyLimits',
+              { namespace: NAMESPACE, fn, key: PAUSED_KEY, change: { pauseMs } },
+              call,
+            ),
           ignoreReply,
         );
         return;
@@ -85,7 +90,7 @@ export class FlowOperator {
     await this.#context.callAnyNode(
       USER,
       this.#random,
-      (node, call) => node.flow.changeQueue(NAMESPACE, fn, flow, call),
+      (node, call) => node.change('setQueueFlow', { namespace: NAMESPACE, fn, change: flow }, call),
       ({ begin, end, fate }) =>
         this.requests.push({ begin, end, fate, settings: { type: 'queue', function: fn, ...flow } }),
     );
@@ -96,7 +101,8 @@ export class FlowOperator {
     await this.#context.callAnyNode(
       USER,
       this.#random,
-      (node, call) => node.flow.changeKey(NAMESPACE, fn, key, { limit, weight }, call),
+      (node, call) =>
+        node.change('setKeyLimits', { namespace: NAMESPACE, fn, key, change: { limit, weight } }, call),
       ({ begin, end, fate }) =>
         this.requests.push({ begin, end, fate, settings: { type: 'key', function: fn, key, limit, weight } }),
     );
@@ -120,7 +126,9 @@ export class FlowOperator {
         USER,
         this.#random,
         (node, call) =>
-          type === 'retry' ? node.retryJob(NAMESPACE, job, call) : node.deleteJob(NAMESPACE, job, call),
+          type === 'retry'
+            ? node.change('retryJob', { namespace: NAMESPACE, id: job }, call)
+            : node.change('deleteJob', { namespace: NAMESPACE, id: job }, call),
         ({ node, begin, end, fate, error }) =>
           context.record({ type, by: USER, node, begin, end, fate, error, job }),
       );

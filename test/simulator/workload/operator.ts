@@ -61,14 +61,22 @@ export class Operator {
       case 0:
       case 1: {
         const fn = random.pick(FUNCTIONS);
-        await this.#call((node, call) => node.pauseQueue(NAMESPACE, fn, true, call));
+        await this.#call((node, call) => node.change('pauseQueue', { namespace: NAMESPACE, fn }, call));
         await this.#context.world.sleep(random.between(50, this.#context.profile.pausedMs));
-        await this.#callUntilDone((node, call) => node.pauseQueue(NAMESPACE, fn, false, call));
+        await this.#callUntilDone((node, call) =>
+          node.change('resumeQueue', { namespace: NAMESPACE, fn }, call),
+        );
         return;
       }
       case 2: {
         const most = random.pick([0, 5, 20]);
-        await this.#call((node, call) => node.limitQueue(NAMESPACE, LIMITED, [most, most, most], call));
+        await this.#call((node, call) =>
+          node.change(
+            'setQueueLimits',
+            { namespace: NAMESPACE, fn: LIMITED, jobsMax: [most, most, most] },
+            call,
+          ),
+        );
         return;
       }
       case 3:
@@ -106,15 +114,15 @@ export class Operator {
       if (!(key in this.#originalSettings))
         this.#originalSettings = { ...this.#originalSettings, [key]: now[key] };
     }
-    await this.#call((node, call) => node.changeSettings(changes, call));
+    await this.#call((node, call) => node.change('changeSettings', changes, call));
     await this.#context.world.sleep(random.between(50, CHANGE_MS));
-    await this.#callUntilDone((node, call) => node.changeSettings(this.#originalSettings, call));
+    await this.#callUntilDone((node, call) => node.change('changeSettings', this.#originalSettings, call));
   }
 
   /** Purges a queue. The purge continues after its reply, so from now on it may hit any matching job at any time. */
   async #purge(states: readonly JobState[]): Promise<void> {
     await this.#call(
-      (node, call) => node.purgeQueue(NAMESPACE, PURGED_FUNCTION, states, call),
+      (node, call) => node.change('purgeQueue', { namespace: NAMESPACE, fn: PURGED_FUNCTION, states }, call),
       ({ node, begin, fate }) => {
         if (fate === 'not-applied') return;
         // The purge hits the jobs that exist when it is applied, which may include jobs submitted after the call.
@@ -150,10 +158,14 @@ export class Operator {
 
   async #undo(): Promise<void> {
     for (const fn of FUNCTIONS)
-      await this.#callUntilDone((node, call) => node.pauseQueue(NAMESPACE, fn, false, call));
-    await this.#callUntilDone((node, call) => node.limitQueue(NAMESPACE, LIMITED, [0, 0, 0], call));
+      await this.#callUntilDone((node, call) =>
+        node.change('resumeQueue', { namespace: NAMESPACE, fn }, call),
+      );
+    await this.#callUntilDone((node, call) =>
+      node.change('setQueueLimits', { namespace: NAMESPACE, fn: LIMITED, jobsMax: [0, 0, 0] }, call),
+    );
     if (Object.keys(this.#originalSettings).length === 0) return;
-    await this.#callUntilDone((node, call) => node.changeSettings(this.#originalSettings, call));
+    await this.#callUntilDone((node, call) => node.change('changeSettings', this.#originalSettings, call));
   }
 
   async #call(work: Work, onReply: (reply: Reply<unknown>) => void = ignoreReply): Promise<boolean> {

@@ -103,7 +103,7 @@ export class ScheduleClient {
         const reply = await context.call(
           'scheduler',
           target,
-          (node, call) => node.createSchedule(NAMESPACE, spec, call),
+          (node, call) => node.change('createSchedule', { namespace: NAMESPACE, spec }, call),
           ({ end, fate }) => {
             if (fate === 'done') schedule.since = end!;
           },
@@ -123,7 +123,7 @@ export class ScheduleClient {
         const work = context.call(
           'scheduler',
           target,
-          (node, call) => node.deleteSchedule(NAMESPACE, schedule.id, call),
+          (node, call) => node.change('deleteSchedule', { namespace: NAMESPACE, id: schedule.id }, call),
           ignoreReply,
         );
         const { fate, error } = await work;

@@ -35,7 +35,9 @@ beforeEach(async () => {
 });
 
 const schedule = (api: NodeApi, fn: string) =>
-  f.settled(api.createSchedule('default', { job: specOf(api, fn), calendar }, {}));
+  f.settled(
+    api.change('createSchedule', { namespace: 'default', spec: { job: specOf(api, fn), calendar } }, {}),
+  );
 
 it('a job of a foreign function gets its own error, and stops an all-or-nothing batch', async () => {
   const { api } = await f.caller('shop', ['submitter', 'mail.*']);
@@ -80,13 +82,13 @@ it('an invisible object looks like a missing one', async () => {
         [
           api.getJob('default', id, LATEST),
           api.watchJob('default', id, watcher, LATEST),
-          api.cancelJob('default', id, '', 0, {}),
-          api.retryJob('default', id, {}),
-          api.deleteJob('default', id, {}),
+          api.change('cancelJob', { namespace: 'default', id, reason: '', graceMs: 0 }, {}),
+          api.change('retryJob', { namespace: 'default', id }, {}),
+          api.change('deleteJob', { namespace: 'default', id }, {}),
           api.getQueue('default', 'pay', LATEST),
-          api.dropQueue('default', 'pay', {}),
+          api.change('dropQueue', { namespace: 'default', fn: 'pay' }, {}),
           api.getSchedule('default', planned.id, LATEST),
-          api.deleteSchedule('default', planned.id, {}),
+          api.change('deleteSchedule', { namespace: 'default', id: planned.id }, {}),
         ].map((call) =>
           call.then(
             () => null,
@@ -98,7 +100,9 @@ it('an invisible object looks like a missing one', async () => {
   const missing = await answers();
   expect(new Set(missing.map((error) => error?.code))).toEqual(new Set(['NOT_FOUND']));
   await f.job('pay', { id });
-  await f.settled(f.leader.node!.createSchedule('default', { job: planned, calendar }, {}));
+  await f.settled(
+    f.leader.node!.change('createSchedule', { namespace: 'default', spec: { job: planned, calendar } }, {}),
+  );
   expect(await answers()).toEqual(missing);
   expect(watcher.events).toEqual([]);
   expect(f.follower.node!.engine!.jobWatchers.size).toBe(0);
@@ -107,8 +111,14 @@ it('an invisible object looks like a missing one', async () => {
 it('a visible object, a missing role and a missing credential give different errors', async () => {
   const { api } = await f.caller('ops', ['operator', 'mail'], ['viewer', 'pay']);
   const id = await f.job('pay');
-  expect(await f.code(api.cancelJob('default', id, '', 0, {}))).toBe('PERMISSION_DENIED');
-  expect(await f.code(api.cancelJob('default', await f.job('mail'), '', 0, {}))).toBe('OK');
+  expect(
+    await f.code(api.change('cancelJob', { namespace: 'default', id, reason: '', graceMs: 0 }, {})),
+  ).toBe('PERMISSION_DENIED');
+  expect(
+    await f.code(
+      api.change('cancelJob', { namespace: 'default', id: await f.job('mail'), reason: '', graceMs: 0 }, {}),
+    ),
+  ).toBe('OK');
   expect(await f.code(api.cluster(LATEST))).toBe('PERMISSION_DENIED');
   const worker = (await f.caller('worker', ['worker', 'pay'])).api;
   expect(await f.code(worker.getJob('default', api.newJobId(), LATEST))).toBe('PERMISSION_DENIED');
@@ -141,7 +151,9 @@ it('the schedules of a foreign namespace have no further page', async () => {
   const { api } = await f.caller('view', ['viewer', '*']);
   const node = f.leader.node!;
   for (const namespace of ['default', 'other', 'default', 'other']) {
-    await f.settled(node.createSchedule(namespace, { calendar, job: specOf(node, 'mail') }, {}));
+    await f.settled(
+      node.change('createSchedule', { namespace, spec: { calendar, job: specOf(node, 'mail') } }, {}),
+    );
   }
   const page = (namespace: string | null) =>
     f.settled(api.listSchedules({ ...JOBS, namespace, pageSize: 1 }, LATEST));
@@ -178,7 +190,7 @@ it('queue readings contain only visible queues, and report a queue that a new gr
   expect(second.names).toBe(first.names);
   expect(second.view(0).function).toBe('mail');
   const waiting = api.nextQueueReading(second.number, {});
-  await f.settled(f.access.grant(grantOf('view', ['viewer', 'audit']), {}));
+  await f.settled(f.admin.change('grant', grantOf('view', ['viewer', 'audit']), {}));
   const third = await f.settled(waiting);
   expect(third.names.functions).toEqual(['audit', 'mail']);
   expect(third.changedIn[0]).toBeGreaterThan(second.number);
@@ -231,7 +243,9 @@ it('a job or a lease that begins directly before a change is not changed uncheck
   const node = f.follower.node!;
   const spec = specOf(api, 'pay');
   void node.submit('default', [spec], EACH);
-  expect(await f.code(api.cancelJob('default', spec.id, '', 0, {}))).toBe('NOT_FOUND');
+  expect(
+    await f.code(api.change('cancelJob', { namespace: 'default', id: spec.id, reason: '', graceMs: 0 }, {})),
+  ).toBe('NOT_FOUND');
   await f.until(() => f.stateOf(f.follower, spec.id) === 'queued');
   const token = node.accessSource.lastLeaseToken + 1;
   f.isolate(f.follower);
@@ -249,7 +263,7 @@ it('a repeated outcome gets its answer, also after its job was deleted', async (
   const settle = () => f.settled(api.settle('default', id, completed(token), {}));
   const { revision } = await settle();
   expect(await settle()).toEqual({ token, revision, error: null });
-  await f.settled(f.follower.node!.deleteJob('default', id, {}));
+  await f.settled(f.follower.node!.change('deleteJob', { namespace: 'default', id }, {}));
   expect(await settle()).toMatchObject({ error: null });
 });
 
@@ -263,17 +277,19 @@ it('a blob can be read only through a reference that the caller received, and on
   expect(await f.code(chunksFor((await f.caller('other', ['viewer', 'pay'])).api).next())).toBe('NOT_FOUND');
   const chunks = chunksFor(api);
   expect(await f.settled(chunks.next())).toMatchObject({ done: false });
-  await f.settled(f.access.revokeToken('shop', {}));
+  await f.settled(f.admin.change('revokeToken', { name: 'shop' }, {}));
   await f.until(() => f.agree());
   expect(await f.code(chunks.next())).toBe('UNAUTHENTICATED');
 });
 
 it('audited changes name their caller, also in the mode off', async () => {
   f = await AccessFixture.create({ isConfigured: false });
-  await f.settled(f.anonymous.api.createQueue('default', 'mail', {}));
+  await f.settled(f.anonymous.api.change('createQueue', { namespace: 'default', fn: 'mail' }, {}));
   const { api } = await f.caller('shop', ['submitter', 'mail']);
-  await f.settled(api.deleteSchedule('default', (await schedule(api, 'mail')).id, {}));
-  const records = await f.settled(f.access.listAudit(0, 10, LATEST));
+  await f.settled(
+    api.change('deleteSchedule', { namespace: 'default', id: (await schedule(api, 'mail')).id }, {}),
+  );
+  const records = await f.settled(f.admin.access.listAudit(0, 10, LATEST));
   expect(records.map(({ principal }) => principal)).toEqual([
     'anonymous',
     'admin',
@@ -297,7 +313,9 @@ it('the mode count executes each call unfiltered and counts it once', async () =
   expect(
     await f.code((await f.caller('view', ['viewer', 'pay'])).api.getJob('default', spec.id, LATEST)),
   ).toBe('OK');
-  expect(await f.code(api.access.createToken('mine', 0, {}))).toBe('UNAUTHENTICATED');
+  expect(await f.code(api.change('createToken', { name: 'mine', lifetimeMs: 0 }, {}))).toBe(
+    'UNAUTHENTICATED',
+  );
   expect(f.gate().counts()).toEqual([
     { code: 'UNAUTHENTICATED', refused: 1, wouldRefuse: 5 },
     { code: 'PERMISSION_DENIED', refused: 0, wouldRefuse: 1 },

@@ -1,7 +1,6 @@
 import type { GateOptions } from '../../../src/access/gate.js';
 import type { Caller, Gate } from '../../../src/access/types.js';
 import type { Remote } from '../../../src/base/remote.js';
-import type { AccessApi } from '../../../src/node/contract/access.js';
 import type {
   Assignment,
   JobWatcher,
@@ -99,9 +98,8 @@ export class AccessFixture extends RuleFixture {
     return gate;
   }
 
-  get access(): AccessApi {
-    return (this.gate(this.leader).connect('grpc', REMOTE).caller(`Bearer ${ADMIN_TOKEN}`) as Caller).api
-      .access;
+  get admin(): NodeApi {
+    return (this.gate(this.leader).connect('grpc', REMOTE).caller(`Bearer ${ADMIN_TOKEN}`) as Caller).api;
   }
 
   get anonymous(): Caller {
@@ -109,8 +107,8 @@ export class AccessFixture extends RuleFixture {
   }
 
   async token(name: string, roles: readonly RoleFor[], lifetimeMs = 0): Promise<string> {
-    const { secret } = await this.settled(this.access.createToken(name, lifetimeMs, {}));
-    for (const role of roles) await this.settled(this.access.grant(grantOf(name, role), {}));
+    const { secret } = await this.settled(this.admin.change('createToken', { name, lifetimeMs }, {}));
+    for (const role of roles) await this.settled(this.admin.change('grant', grantOf(name, role), {}));
     return secret;
   }
 

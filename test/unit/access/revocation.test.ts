@@ -22,7 +22,7 @@ it('a token and a grant work at once at a node that has not received them yet', 
   f.heal();
   const { api } = await f.settled(connecting);
   f.isolate(f.follower);
-  await f.settled(f.access.grant(grantOf('shop', ['submitter', 'mail']), {}));
+  await f.settled(f.admin.change('grant', grantOf('shop', ['submitter', 'mail']), {}));
   const submitted = api.submit('default', [specOf(api, 'mail')], EACH);
   f.heal();
   expect(await f.code(submitted)).toBe('OK');
@@ -38,7 +38,7 @@ it('a node that cannot catch up gives a retryable error for an unknown token or 
 it('rule: read checked twice - a read that waits for the revocation returns nothing', async () => {
   const { api } = await f.caller('root', ['admin', '*']);
   f.isolate(f.follower);
-  await f.settled(f.access.revokeToken('root', {}));
+  await f.settled(f.admin.change('revokeToken', { name: 'root' }, {}));
   const id = await f.job('mail');
   const watcher = new Recorder();
   const reads = [
@@ -57,7 +57,7 @@ it('a node that was down during a revocation accepts no change of the revoked ca
   await f.pass(500);
   const { follower } = f;
   follower.kill();
-  await f.settled(f.access.revokeToken('shop', {}));
+  await f.settled(f.admin.change('revokeToken', { name: 'shop' }, {}));
   f.isolate(follower);
   await f.settled(follower.start());
   await f.until(() => follower.node!.accessSource.tables !== null);
@@ -79,7 +79,7 @@ it('rule: open streams - a revocation ends sessions, watches, waiting calls and 
   const poll = codeOf(api.leaseJobs(leaseRequest('empty', { waitMs: 60_000 }), {}));
   await f.pass(100);
   const reading = codeOf(api.nextQueueReading((await f.settled(api.readQueues(LATEST))).number + 100, {}));
-  await f.settled(f.access.revokeToken('both', {}));
+  await f.settled(f.admin.change('revokeToken', { name: 'both' }, {}));
   await f.pass(500);
   expect(port.events).toEqual(['UNAUTHENTICATED', 'hold']);
   expect(watcher.events).toEqual(['accepted', 'UNAUTHENTICATED']);
@@ -99,13 +99,13 @@ it('nothing that follows a revocation in the same log entry is delivered', async
   await f.pass(100);
   const node = f.leader.node!;
   const specs = [specOf(node, 'mail'), specOf(node, 'pay')];
-  const revoking = f.access.revokeToken('both', {});
+  const revoking = f.admin.change('revokeToken', { name: 'both' }, {});
   // Runs the microtasks in which the node proposes the revocation, but not the turn that sends it.
   await f.until(() => true);
   const [revoked, cancelled] = await f.settled(
     Promise.all([
       revoking,
-      node.cancelJob('default', watched, '', 0, {}),
+      node.change('cancelJob', { namespace: 'default', id: watched, reason: '', graceMs: 0 }, {}),
       node.submit('default', specs, EACH),
     ]),
   );
@@ -123,7 +123,7 @@ it('a session that is revoked while it opens gets no job and is closed', async (
   const { api } = await f.caller('worker', ['worker', 'mail']);
   const id = await f.job('mail');
   const port = new Recorder();
-  void f.access.revokeToken('worker', {});
+  void f.admin.change('revokeToken', { name: 'worker' }, {});
   await expect(f.open(api, port, 'mail')).rejects.toMatchObject({ code: 'UNAUTHENTICATED' });
   await f.pass(500);
   expect([port.jobs, f.stateOf(f.leader, id), f.core(f.leader).sessions('default')]).toEqual([
@@ -139,7 +139,7 @@ it('losing the function of a held job closes that session and no other', async (
   await f.job('pay');
   await f.settled((await f.open(api, holder, 'pay')).changeFunctions(offer('mail')));
   await f.open(api, other, 'mail');
-  await f.settled(f.access.ungrant(grantOf('worker', ['worker', 'pay']), {}));
+  await f.settled(f.admin.change('ungrant', grantOf('worker', ['worker', 'pay']), {}));
   await f.pass(500);
   expect([holder.events, other.events]).toEqual([['PERMISSION_DENIED'], []]);
 });
@@ -175,7 +175,9 @@ it('after a rotation, a worker resumes with the new key and keeps its job', asyn
   const job = await f.job('mail');
   const [before, after] = [new Recorder(), new Recorder()];
   const { id, secret } = await f.open(api, before, 'mail');
-  const rotated = await f.settled(f.access.rotateToken('worker', null, 2_000, {}));
+  const rotated = await f.settled(
+    f.admin.change('rotateToken', { name: 'worker', lifetimeMs: null, overlapMs: 2_000 }, {}),
+  );
   await f.until(() => before.events.includes('redirect'), 500);
   const renewed = await f.settled(f.connect(rotated.secret));
   await f.settled(

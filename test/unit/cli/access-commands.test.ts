@@ -41,8 +41,8 @@ let gate: Gate;
 let folder: string;
 beforeEach(async () => {
   node = new FakeNode();
-  node.access.createToken = vi.fn(async () => ISSUED);
-  node.access.rotateToken = vi.fn(async () => ISSUED);
+  node.answers.createToken = vi.fn(async () => ({ ...ISSUED, value: 1 }));
+  node.answers.rotateToken = vi.fn(async () => ({ ...ISSUED, value: 1 }));
   source = new MemoryAccessSource();
   gate = testGate(node, { source, isConfigured: true });
   fixture = await startGrpcFixture({ api: node, gate });
@@ -95,12 +95,12 @@ test.each([
 ])('"token %s" fails before a secret is issued', async (line, code, message) => {
   writeFileSync(join(folder, 'file'), ADMIN_TOKEN);
   expect(await access(`token ${line}`)).toEqual({ code, out: '', err: expect.stringContaining(message) });
-  expect(node.access.createToken).not.toHaveBeenCalled();
-  expect(node.access.rotateToken).not.toHaveBeenCalled();
+  expect(node.answers.createToken).not.toHaveBeenCalled();
+  expect(node.answers.rotateToken).not.toHaveBeenCalled();
 });
 
 test('the secret is printed even if a grant fails', async () => {
-  node.access.grant = () => Promise.reject(new GearmeshError('LIMIT_REACHED'));
+  node.answers.grant = () => Promise.reject(new GearmeshError('LIMIT_REACHED'));
   const err = expect.stringContaining('the token exists');
   expect(await access('token create a --role worker')).toEqual({ code: 8, out: 'gm_new\n', err });
 });
@@ -109,7 +109,7 @@ test.each(['create a --out DIR/new', 'rotate a --out DIR/old'])(
   '"token %s" changes no file if its outcome is unknown',
   async (line) => {
     writeFileSync(join(folder, 'old'), 'gm_old');
-    node.access.createToken = node.access.rotateToken = () =>
+    node.answers.createToken = node.answers.rotateToken = () =>
       Promise.reject(new GearmeshError('OUTCOME_UNKNOWN', { outcome: 'UNKNOWN' }));
     expect(await access(`token ${line}`)).toMatchObject({
       code: 9,
@@ -127,7 +127,10 @@ test('"rotate" replaces the target of a link by a new private file', async () =>
   const { ino } = statSync(path);
   const { out } = await access('token rotate a --out DIR/link --json');
   expect(out).not.toContain('gm_new');
-  expect(node.access.rotateToken).toHaveBeenCalledWith('a', null, 86_400_000, expect.anything());
+  expect(node.answers.rotateToken).toHaveBeenCalledWith(
+    { name: 'a', lifetimeMs: null, overlapMs: 86_400_000 },
+    expect.anything(),
+  );
   expect(readFileSync(path, 'utf8')).toBe('gm_new\n');
   expect(statSync(path).ino).not.toBe(ino);
   expect(statSync(path).mode & 0o777).toBe(0o600);
@@ -142,7 +145,7 @@ test('"rotate" does not replace the file of another token', async () => {
     code: 7,
     err: expect.stringContaining('token:b'),
   });
-  expect(node.access.rotateToken).not.toHaveBeenCalled();
+  expect(node.answers.rotateToken).not.toHaveBeenCalled();
   expect(readdirSync(folder)).toEqual(['token']);
   expect((await access('token rotate b --out DIR/token --overlap 0')).code).toBe(0);
 });

@@ -16,7 +16,7 @@ const bench = (args: readonly string[], signal?: AbortSignal) =>
   });
 const accepted: string[] = [];
 const cancelled = (): unknown[] =>
-  fixture.node.calls.filter(([call]) => call === 'cancelJob').map((call) => call[2]);
+  fixture.node.calls.filter(([call]) => call === 'cancelJob').map((call) => (call[1] as { id: string }).id);
 
 /**
  * Records the ids of accepted jobs. Calls `onExceeded` before each submission that would take their number above `count`. A
@@ -66,9 +66,7 @@ describe('gearmesh bench', () => {
   });
 
   test('ignores jobs that have ended, and reports jobs that it could not cancel', async () => {
-    const { cancelJob } = fixture.node;
-    fixture.node.cancelJob = async (...args) => {
-      await cancelJob.apply(fixture.node, args);
+    fixture.node.answers.cancelJob = async () => {
       throw new GearmeshError(cancelled().length === 3 ? 'INTERNAL' : 'NOT_FOUND', { message: 'gone' });
     };
     expect(await bench([])).toMatchObject({ code: 0, err: '1 job could not be cancelled\n' });

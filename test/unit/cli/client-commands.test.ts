@@ -246,7 +246,7 @@ test.each([
   [['jobs', 'cancel', '--function', 'f'], '1 job cancelled or asked to stop\n'],
   [['jobs', 'retry', '--function', 'f'], '1 job queued again\n'],
 ])('the command %j reports one job in the singular', async (args, out) => {
-  fixture.node.purgeQueue = fixture.node.dropQueue = async () => ({ revision: 1, value: 1 });
+  fixture.node.answers.purgeQueue = fixture.node.answers.dropQueue = async () => ({ revision: 1, value: 1 });
   expect(await gearmesh([...args, ...at()])).toMatchObject({ code: 0, out });
 });
 
@@ -316,7 +316,7 @@ test.each([
   ['schedules delete', 'NOT_FOUND', 3, 'not found'],
 ] as const)('gearmesh %s explains the error %s and names the id', async (words, reason, code, text) => {
   const reject = () => Promise.reject(new GearmeshError(reason));
-  Object.assign(fixture.node, {
+  Object.assign(fixture.node.answers, {
     cancelJob: reject,
     retryJob: reject,
     deleteJob: reject,

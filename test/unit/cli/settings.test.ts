@@ -96,7 +96,7 @@ describe('gearmesh cluster settings set', () => {
   });
 
   test('reports a feature level that is too low', async () => {
-    fixture.node.changeSettings = async () => {
+    fixture.node.answers.changeSettings = async () => {
       const message = 'the setting attempts_kept needs feature level 2, the cluster uses level 1';
       throw new GearmeshError('WRONG_STATE', { message });
     };

@@ -37,19 +37,23 @@ async function auditLines(fixture: SimFixture): Promise<string[]> {
 describe('access in a cluster', () => {
   it('rule: token secrets - only the digest of a secret reaches disks and logs', async () => {
     const fixture = await SimFixture.started(1);
-    const { access } = fixture.follower.node!;
-    const first = await fixture.settled(access.createToken('ci', 60_000, ADMIN));
-    const second = await fixture.settled(access.rotateToken('ci', null, 5_000, ADMIN));
-    expect(await fixture.settled(access.listTokens(READ))).toEqual([second.token]);
+    const node = fixture.follower.node!;
+    const first = await fixture.settled(
+      node.change('createToken', { name: 'ci', lifetimeMs: 60_000 }, ADMIN),
+    );
+    const second = await fixture.settled(
+      node.change('rotateToken', { name: 'ci', lifetimeMs: null, overlapMs: 5_000 }, ADMIN),
+    );
+    expect(await fixture.settled(node.access.listTokens(READ))).toEqual([second.token]);
     await fixture.settled(fixture.leader.node!.engine!.snapshots.take());
-    const { disk, node } = fixture.leader;
+    const { disk, node: leader } = fixture.leader;
     const written = Buffer.concat([
       ...disk.paths().map((path) => disk.contentOf(path)),
       Buffer.from(fixture.lines.join()),
     ]);
     for (const { secret, token } of [first, second]) {
       const { digest } = parseToken(secret)!;
-      expect(Buffer.from(node!.accessSource.tables!.key(token.id)!.digest)).toEqual(digest);
+      expect(Buffer.from(leader!.accessSource.tables!.key(token.id)!.digest)).toEqual(digest);
       const forms = [digest, secret.slice(-64), Buffer.from(secret.slice(-64), 'hex')];
       expect(forms.map((form) => written.includes(form as Buffer))).toEqual([true, false, false]);
     }
@@ -57,14 +61,22 @@ describe('access in a cluster', () => {
 
   it('names the cause of each refusal', async () => {
     const fixture = await SimFixture.started(1, { nodes: 1 });
-    const { access } = fixture.leader.node!;
+    const node = fixture.leader.node!;
     const refusal = (call: Promise<unknown>) => expect(fixture.settled(call)).rejects;
-    await fixture.settled(access.createToken('ci', 0, ADMIN));
-    await refusal(access.createToken('ci', 0, ADMIN)).toThrow('token ci already exists');
-    await refusal(access.createToken('', -1, ADMIN)).toThrow('name: is required; lifetime: must be from 0');
-    await refusal(access.grant(grantOf('token:x', 'viewer'), ADMIN)).toThrow('token x not found');
-    await refusal(access.ungrant(grantOf('token:ci', 'viewer'), ADMIN)).toThrow('token:ci has no grant');
-    await refusal(access.setEnforced(true, {})).toMatchObject({ code: 'PERMISSION_DENIED' });
+    await fixture.settled(node.change('createToken', { name: 'ci', lifetimeMs: 0 }, ADMIN));
+    await refusal(node.change('createToken', { name: 'ci', lifetimeMs: 0 }, ADMIN)).toThrow(
+      'token ci already exists',
+    );
+    await refusal(node.change('createToken', { name: '', lifetimeMs: -1 }, ADMIN)).toThrow(
+      'name: is required; lifetime: must be from 0',
+    );
+    await refusal(node.change('grant', grantOf('token:x', 'viewer'), ADMIN)).toThrow('token x not found');
+    await refusal(node.change('ungrant', grantOf('token:ci', 'viewer'), ADMIN)).toThrow(
+      'token:ci has no grant',
+    );
+    await refusal(node.change('setEnforced', { enforced: true }, {})).toMatchObject({
+      code: 'PERMISSION_DENIED',
+    });
   });
 
   it('reports a change at an idle follower before the next heartbeat', async () => {
@@ -74,7 +86,7 @@ describe('access in a cluster', () => {
     const { revision } = source;
     const seen: boolean[] = [];
     source.onChange(() => seen.push(source.tables!.enforced));
-    await fixture.settled(fixture.leader.node!.access.setEnforced(true, ADMIN));
+    await fixture.settled(fixture.leader.node!.change('setEnforced', { enforced: true }, ADMIN));
     await fixture.pass(20);
     expect(seen).toEqual([true]);
     expect(source.revision).toBeGreaterThan(revision);
@@ -83,15 +95,21 @@ describe('access in a cluster', () => {
   it('rule: access in apply - a change that a partitioned node delivers after the revocation of its actor has no effect', async () => {
     const fixture = await SimFixture.started(3);
     const away = fixture.follower;
-    const { access } = fixture.leader.node!;
-    const { token } = await fixture.settled(access.createToken('boss', 0, ADMIN));
-    await fixture.settled(access.grant(grantOf('token:boss', 'admin'), ADMIN));
+    const node = fixture.leader.node!;
+    const { token } = await fixture.settled(
+      node.change('createToken', { name: 'boss', lifetimeMs: 0 }, ADMIN),
+    );
+    await fixture.settled(node.change('grant', grantOf('token:boss', 'admin'), ADMIN));
     for (const other of fixture.others(away)) fixture.cluster.network.cut(away.name, other.name);
-    const late = away.node!.access.createToken('spare', 0, { actor: actorOf('token:boss', token.id) });
-    await fixture.settled(access.revokeToken('boss', ADMIN));
+    const late = away.node!.change(
+      'createToken',
+      { name: 'spare', lifetimeMs: 0 },
+      { actor: actorOf('token:boss', token.id) },
+    );
+    await fixture.settled(node.change('revokeToken', { name: 'boss' }, ADMIN));
     fixture.cluster.network.heal();
     await expect(fixture.settled(late)).rejects.toMatchObject({ code: 'PERMISSION_DENIED' });
-    expect(await fixture.settled(access.listTokens(READ))).toEqual([]);
+    expect(await fixture.settled(node.access.listTokens(READ))).toEqual([]);
     expect((await auditLines(fixture)).at(-1)).toMatch(/^token.create name=spare .* PERMISSION_DENIED$/);
   });
 
@@ -104,10 +122,10 @@ describe('access in a cluster', () => {
     const seen: unknown[] = [];
     source.onChange(() => seen.push(source.tables?.enforced));
     for (const other of fixture.others(away)) fixture.cluster.network.cut(other.name, away.name);
-    const unanswered = away.node!.access.grant(grant, ADMIN).catch((error: unknown) => error);
+    const unanswered = away.node!.change('grant', grant, ADMIN).catch((error: unknown) => error);
     await fixture.until(() => fixture.core(leader).access.grants.size === 1);
-    await fixture.settled(leader.node!.access.ungrant(grant, ADMIN));
-    await fixture.settled(leader.node!.access.setEnforced(true, ADMIN));
+    await fixture.settled(leader.node!.change('ungrant', grant, ADMIN));
+    await fixture.settled(leader.node!.change('setEnforced', { enforced: true }, ADMIN));
     for (let i = 0; i < 100; i++) await fixture.submit(leader, { payload: Buffer.alloc(4_000) });
     await fixture.pass(5_000);
     fixture.cluster.network.heal();
@@ -120,9 +138,9 @@ describe('access in a cluster', () => {
   it('rule: lasting revocation - a node that restarts without a leader serves nothing until it has replayed the revocation', async () => {
     const fixture = await SimFixture.started(4);
     const { follower } = fixture;
-    await fixture.settled(follower.node!.access.createToken('ci', 0, ADMIN));
+    await fixture.settled(follower.node!.change('createToken', { name: 'ci', lifetimeMs: 0 }, ADMIN));
     await fixture.settled(follower.node!.engine!.snapshots.take());
-    await fixture.settled(follower.node!.access.revokeToken('ci', ADMIN));
+    await fixture.settled(follower.node!.change('revokeToken', { name: 'ci' }, ADMIN));
     await fixture.pass(50);
     for (const node of fixture.cluster.nodes) node.kill(true);
     void follower.start();
@@ -138,8 +156,8 @@ describe('access in a cluster', () => {
   it('rule: token use - the use of a token is written once an hour, without a new revision or an audit record', async () => {
     const fixture = await SimFixture.started(5, { nodes: 1 });
     const { leader } = fixture;
-    const { access, accessSource } = leader.node!;
-    await fixture.settled(access.createToken('ci', 0, ADMIN));
+    const { accessSource } = leader.node!;
+    await fixture.settled(leader.node!.change('createToken', { name: 'ci', lifetimeMs: 0 }, ADMIN));
     const { revision } = accessSource;
     const core = fixture.core(leader);
     for (let hour = 0; hour < 2; hour++) {
@@ -164,13 +182,19 @@ describe('access in a cluster', () => {
     const node = fixture.leader.node!;
     const create = (id: string, uniqueKey: string) => {
       const spec = scheduleOf(id);
-      return fixture.settled(node.createSchedule('ns', { ...spec, job: { ...spec.job, uniqueKey } }, ADMIN));
+      return fixture.settled(
+        node.change(
+          'createSchedule',
+          { namespace: 'ns', spec: { ...spec, job: { ...spec.job, uniqueKey } } },
+          ADMIN,
+        ),
+      );
     };
     const { id } = await create(node.newJobId(), 'k');
     expect((await create(id, 'k')).disposition).toBe('same-id');
     expect((await create(node.newJobId(), 'k')).disposition).toBe('coalesced');
     await expect(create(id, 'other')).rejects.toMatchObject({ code: 'ID_REUSED' });
-    const remove = () => fixture.settled(node.deleteSchedule('ns', id, ADMIN));
+    const remove = () => fixture.settled(node.change('deleteSchedule', { namespace: 'ns', id }, ADMIN));
     await remove();
     await expect(remove()).rejects.toMatchObject({ code: 'NOT_FOUND' });
     expect(node.booted!.core.access.audit.list(0, 10)).toMatchObject([
@@ -183,17 +207,19 @@ describe('access in a cluster', () => {
     const fixture = await SimFixture.started(6, { nodes: 1 });
     const node = fixture.leader.node!;
     const grant = grantOf('token:ci', 'submitter');
-    await fixture.settled(node.access.createToken('ci', 0, ADMIN));
-    await fixture.settled(node.access.grant(grant, ADMIN));
+    await fixture.settled(node.change('createToken', { name: 'ci', lifetimeMs: 0 }, ADMIN));
+    await fixture.settled(node.change('grant', grant, ADMIN));
     const [kept, deleted, foreign] = [node.newJobId(), node.newJobId(), node.newJobId()];
     for (const id of [kept, kept, deleted, foreign]) {
       const call = id === foreign ? ADMIN : { actor: actorOf('token:ci') };
-      await fixture.settled(node.createSchedule('a b', scheduleOf(id), call));
+      await fixture.settled(node.change('createSchedule', { namespace: 'a b', spec: scheduleOf(id) }, call));
     }
-    await fixture.settled(node.deleteSchedule('a b', deleted, ADMIN));
+    await fixture.settled(node.change('deleteSchedule', { namespace: 'a b', id: deleted }, ADMIN));
     const schedules = [{ id: kept, namespace: 'a b', fn: 'f' }];
-    expect(await fixture.settled(node.access.ungrant(grant, ADMIN))).toMatchObject({ schedules });
-    expect(await fixture.settled(node.access.revokeToken('ci', ADMIN))).toMatchObject({ schedules });
+    expect(await fixture.settled(node.change('ungrant', grant, ADMIN))).toMatchObject({ schedules });
+    expect(await fixture.settled(node.change('revokeToken', { name: 'ci' }, ADMIN))).toMatchObject({
+      schedules,
+    });
   });
 
   it.each([
@@ -220,19 +246,27 @@ describe('the audit log of a cluster', () => {
     const id = node.newJobId();
     await fixture.settled(
       Promise.allSettled([
-        node.createQueue('ns', 'a b="c"', ADMIN),
-        node.createQueue('ns', 'without-actor', {}),
-        node.pauseQueue('ns', 'f', true, ADMIN),
-        node.pauseQueue('ns', 'f', false, ADMIN),
-        node.limitQueue('ns', 'f', [1, 2, 3], ADMIN),
-        node.flow.changeQueue('ns', 'f', { perKey: { runningMax: 2 }, ordered: false }, ADMIN),
-        node.flow.changeKey('ns', 'f', 'a b', { limit: null, pauseMs: 5 }, ADMIN),
-        node.purgeQueue('ns', 'f', ['queued', 'failed'], ADMIN),
-        node.dropQueue('ns', 'g', ADMIN),
-        node.deleteJob('ns', id, ADMIN),
-        node.changeSettings({ jobsMax: 7 }, ADMIN),
-        node.createSchedule('ns', scheduleOf(id), ADMIN),
-        node.deleteSchedule('ns', id, ADMIN),
+        node.change('createQueue', { namespace: 'ns', fn: 'a b="c"' }, ADMIN),
+        node.change('createQueue', { namespace: 'ns', fn: 'without-actor' }, {}),
+        node.change('pauseQueue', { namespace: 'ns', fn: 'f' }, ADMIN),
+        node.change('resumeQueue', { namespace: 'ns', fn: 'f' }, ADMIN),
+        node.change('setQueueLimits', { namespace: 'ns', fn: 'f', jobsMax: [1, 2, 3] }, ADMIN),
+        node.change(
+          'setQueueFlow',
+          { namespace: 'ns', fn: 'f', change: { perKey: { runningMax: 2 }, ordered: false } },
+          ADMIN,
+        ),
+        node.change(
+          'setKeyLimits',
+          { namespace: 'ns', fn: 'f', key: 'a b', change: { limit: null, pauseMs: 5 } },
+          ADMIN,
+        ),
+        node.change('purgeQueue', { namespace: 'ns', fn: 'f', states: ['queued', 'failed'] }, ADMIN),
+        node.change('dropQueue', { namespace: 'ns', fn: 'g' }, ADMIN),
+        node.change('deleteJob', { namespace: 'ns', id }, ADMIN),
+        node.change('changeSettings', { jobsMax: 7 }, ADMIN),
+        node.change('createSchedule', { namespace: 'ns', spec: scheduleOf(id) }, ADMIN),
+        node.change('deleteSchedule', { namespace: 'ns', id }, ADMIN),
       ]),
     );
     await expect(fixture.settled(node.replaceNode('n9', ADMIN, () => {}))).rejects.toMatchObject({
@@ -269,9 +303,9 @@ describe('the audit log of a cluster', () => {
     );
     const [n1, , n3] = fixture.cluster.nodes as [SimNode, SimNode, SimNode];
     await fixture.pass(1_000);
-    await fixture.settled(n1.node!.createQueue('ns', 'f', ADMIN));
+    await fixture.settled(n1.node!.change('createQueue', { namespace: 'ns', fn: 'f' }, ADMIN));
     await fixture.settled(n1.node!.transferLeadership('n2', ADMIN));
-    await expect(fixture.settled(n1.node!.access.setEnforced(true, ADMIN))).rejects.toThrow(
+    await expect(fixture.settled(n1.node!.change('setEnforced', { enforced: true }, ADMIN))).rejects.toThrow(
       'managing access needs feature level 3, the cluster uses level 2: waiting for n3',
     );
     await fixture.settled(n3.stop(), 30_000);
@@ -279,7 +313,7 @@ describe('the audit log of a cluster', () => {
     void n3.start();
     await fixture.pass(3_000);
     await fixture.settled(n1.node!.raiseLevel(ADMIN));
-    await fixture.settled(n1.node!.access.setEnforced(true, ADMIN));
+    await fixture.settled(n1.node!.change('setEnforced', { enforced: true }, ADMIN));
     expect(await auditLines(fixture)).toEqual([
       'cluster.upgrade from_level=2 REQUESTED',
       'enforce enforced=true OK',

@@ -27,8 +27,14 @@ describe('a payload outside the log', () => {
     }
     expect(await fixture.read(fixture.follower, ref, bytes.length)).toHaveLength(0);
 
-    await fixture.settled(fixture.leader.node!.cancelJob('default', id, 'enough', 0, {}));
-    await fixture.settled(fixture.leader.node!.deleteJob('default', id, {}));
+    await fixture.settled(
+      fixture.leader.node!.change(
+        'cancelJob',
+        { namespace: 'default', id, reason: 'enough', graceMs: 0 },
+        {},
+      ),
+    );
+    await fixture.settled(fixture.leader.node!.change('deleteJob', { namespace: 'default', id }, {}));
     await fixture.until(() => fixture.cluster.nodes.every((node) => fixture.files(node).length === 0));
     expect(fixture.core(fixture.leader).counts()).toMatchObject({ blobs: 0, blobBytes: 0 });
     await expect(fixture.read(fixture.leader, ref)).rejects.toMatchObject({ code: 'NOT_FOUND' });
@@ -477,8 +483,10 @@ describe('the guarantee for blobs', () => {
     await expect(fixture.read(wiped, ref)).rejects.toMatchObject({ code: 'NOT_FOUND' });
     expect(await fixture.read(wiped, fixture.job(wiped, kept).payloadBlob!)).toHaveLength(200_000);
     // The operator deletes the job.
-    await fixture.settled(wiped.node!.cancelJob('default', lost, 'lost', 0, {}));
-    await fixture.settled(wiped.node!.deleteJob('default', lost, {}));
+    await fixture.settled(
+      wiped.node!.change('cancelJob', { namespace: 'default', id: lost, reason: 'lost', graceMs: 0 }, {}),
+    );
+    await fixture.settled(wiped.node!.change('deleteJob', { namespace: 'default', id: lost }, {}));
     await fixture.until(() => fixture.cluster.nodes.every((node) => fixture.statistics(node).missing === 0));
   });
 

@@ -113,8 +113,8 @@ describe('a cluster in which the data of every node is damaged', () => {
     const only = fixture.leader;
     const call = { actor: actorOf('admin') };
     await submitMany(fixture, 0, 1);
-    await fixture.settled(only.node!.access.createToken('ci', 0, call));
-    await fixture.settled(only.node!.access.grant(grantOf('token:ci', 'worker'), call));
+    await fixture.settled(only.node!.change('createToken', { name: 'ci', lifetimeMs: 0 }, call));
+    await fixture.settled(only.node!.change('grant', grantOf('token:ci', 'worker'), call));
     await fixture.settled(only.node!.engine!.snapshots.take());
     await killAll(fixture);
     const { disk } = only;

@@ -2,7 +2,10 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import { SILENT_LOG } from '../../../src/base/log.js';
 import { CommandBuffer } from '../../../src/node/proposals/command-buffer.js';
 import { ProposalQueue } from '../../../src/node/proposals/proposal-queue.js';
-import { createBatchBuilder, NO_EFFECTS } from '../../../src/state/index.js';
+import { createBatchBuilder } from '../../../src/state/batch-builder.js';
+import { waiters } from '../../../src/state/commands/jobs.js';
+import { pause } from '../../../src/state/commands/queues.js';
+import { NO_EFFECTS } from '../../../src/state/index.js';
 import { Machine, newWorld } from './parts.js';
 
 /** Goal: the changes of many connections in one turn of the event loop become one command when the batch is encoded. */
@@ -35,10 +38,12 @@ describe('a command buffer', () => {
       batchStart: (incarnation, seq) => proposals.batchStart(incarnation, seq),
       batchEnd: () => proposals.batchEnd(machine.index),
     };
-    buffer = new CommandBuffer(proposals, (builder, items) => {
+    buffer = new CommandBuffer(proposals, (items) => {
       encoded.push([...items]);
-      builder.waiters(items);
+      return waiters(Array.from(items, ([seq, change]) => ({ seq, change })));
     });
+    // The buffer has measured its largest command.
+    encoded = [];
     proposals.begin(machine.nodeUp('n1'));
   });
 
@@ -50,7 +55,7 @@ describe('a command buffer', () => {
     proposals.propose({
       bytes: 100,
       repeatable: false,
-      encode: (builder) => builder.pause('default', 'f', true),
+      encode: (builder) => pause({ namespace: 'default', fn: 'f', paused: true }).encode(builder),
       done: () => {},
       failed: () => {},
     });

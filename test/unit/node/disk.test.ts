@@ -131,7 +131,11 @@ describe('a disk that is nearly full', () => {
     // The node rejects the upload of a large payload, which it would write to its own disk first.
     const upload = full.node!.createBlob(1_000_000, {});
     await expect(settled(world, upload)).rejects.toMatchObject({ code: 'LIMIT_REACHED', metadata: LIMIT });
-    const cancelled = full.node!.cancelJob('default', jobId, '', 0, {});
+    const cancelled = full.node!.change(
+      'cancelJob',
+      { namespace: 'default', id: jobId, reason: '', graceMs: 0 },
+      {},
+    );
     await settled(world, cancelled);
     // The node stays a follower.
     await pass(cluster, 5_000);

@@ -85,8 +85,10 @@ describe('a replica whose state differs from the others', () => {
       if (time === 2) break;
       await fixture.until(() => fixture.cluster.allReady(), 60_000);
       await fixture.pass(3_000);
-      await fixture.settled(broken.node!.cancelJob('default', id, '', 0, {}));
-      await fixture.settled(broken.node!.deleteJob('default', id, {}));
+      await fixture.settled(
+        broken.node!.change('cancelJob', { namespace: 'default', id, reason: '', graceMs: 0 }, {}),
+      );
+      await fixture.settled(broken.node!.change('deleteJob', { namespace: 'default', id }, {}));
     }
     await fixture.until(() => broken.fatal !== null);
     expect(broken.fatal?.message).toContain('again after it was rebuilt from the other nodes');

@@ -170,7 +170,7 @@ describe('a node that is behind', () => {
     const id = await fixture.submit(fixture.leader);
     const [leased] = await fixture.settled(lease(fixture.leader));
     const first = await fixture.settled(complete(fixture.leader, id, leased!.token));
-    await fixture.settled(fixture.leader.node!.deleteJob('default', id, {}));
+    await fixture.settled(fixture.leader.node!.change('deleteJob', { namespace: 'default', id }, {}));
     expect(fixture.core(fixture.leader).findJob('default', id)).toBeNull();
     for (const node of [fixture.leader, fixture.follower]) {
       expect(await fixture.settled(complete(node, id, leased!.token))).toEqual(first);

@@ -2,6 +2,7 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import { LeasePolls } from '../../../src/node/calls/lease-polls.js';
 import type { LeaseRequest } from '../../../src/node/contract/interface.js';
 import type { Proposal } from '../../../src/node/proposals/proposal-queue.js';
+import { leaseStop } from '../../../src/state/commands/leases.js';
 import { GearmeshError } from '../../../src/state/errors.js';
 import type { BatchBuilder } from '../../../src/state/interface.js';
 import type { CommandResult } from '../../../src/state/types.js';
@@ -36,12 +37,9 @@ describe('a call that leases jobs without a stream', () => {
     const proposals = {
       propose: (proposal: Proposal) => {
         const builder = {
-          leaseRequest: () => {
-            proposal.command?.(0, { refusal: null, value: SESSION, epoch: 1 } as CommandResult);
-            return 0;
-          },
-          leaseStop: () => {
-            stops += 1;
+          add: (number: number) => {
+            if (number === leaseStop.number) stops += 1;
+            else proposal.command?.(0, { refusal: null, value: SESSION, epoch: 1 } as CommandResult);
           },
         };
         if (failing) {

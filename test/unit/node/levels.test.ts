@@ -103,7 +103,9 @@ describe('the feature level of a cluster', () => {
   it('rejects a call that needs a higher level, and names the node that prevents it', async () => {
     const fixture = await started(8, ['n1', 'n2']);
     await fixture.pass(1_000);
-    const asked = fixture.settled(fixture.cluster.nodes[0]!.node!.changeSettings({ attemptsKept: 20 }, {}));
+    const asked = fixture.settled(
+      fixture.cluster.nodes[0]!.node!.change('changeSettings', { attemptsKept: 20 }, {}),
+    );
     await expect(asked).rejects.toMatchObject({
       code: 'WRONG_STATE',
       message:
@@ -113,7 +115,7 @@ describe('the feature level of a cluster', () => {
     await restart(fixture, fixture.cluster.nodes[2]!);
     await fixture.pass(1_000);
     await fixture.settled(fixture.leader.node!.raiseLevel({}));
-    await fixture.settled(fixture.cluster.nodes[0]!.node!.changeSettings({ attemptsKept: 20 }, {}));
+    await fixture.settled(fixture.cluster.nodes[0]!.node!.change('changeSettings', { attemptsKept: 20 }, {}));
     await fixture.until(() =>
       fixture.cluster.nodes.every((node) => node.node!.settings().attemptsKept === 20),
     );
@@ -151,10 +153,17 @@ describe('the feature level of a cluster', () => {
   it('accepts limits right after a raise, also at a node that has not applied it yet', async () => {
     const fixture = await started(22);
     const late = await missRaise(fixture);
-    const { flow } = late.node!;
     const changed = Promise.all([
-      flow.changeQueue('default', 'mail', { all: { runningMax: 3 } }, {}),
-      flow.changeKey('default', 'mail', 'acme', { weight: 2 }, {}),
+      late.node!.change(
+        'setQueueFlow',
+        { namespace: 'default', fn: 'mail', change: { all: { runningMax: 3 } } },
+        {},
+      ),
+      late.node!.change(
+        'setKeyLimits',
+        { namespace: 'default', fn: 'mail', key: 'acme', change: { weight: 2 } },
+        {},
+      ),
     ]);
     fixture.cluster.network.heal();
     await fixture.settled(changed);

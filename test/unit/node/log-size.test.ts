@@ -72,7 +72,9 @@ describe('the log under a light load', () => {
     const { appliedIndex } = node!.booted!.core;
     for (let i = 0; i < 512; i++) {
       const { id } = specs[(i % 32) * JOBS_PER_PAGE + (i >> 5)]!;
-      await fixture.settled(node!.cancelJob('default', id, '', 0, {}));
+      await fixture.settled(
+        node!.change('cancelJob', { namespace: 'default', id, reason: '', graceMs: 0 }, {}),
+      );
     }
     const log = (node!.booted!.core.appliedIndex - appliedIndex) * 4 * KIB;
     expect(log).toBeGreaterThan(3 * SNAPSHOT_BYTES);

@@ -1,15 +1,10 @@
 import type { NodeStatus } from '../../../src/node/contract/status.js';
-import {
-  createBatchBuilder,
-  createCore,
-  encodeEntry,
-  encodeNodeUp,
-  NO_EFFECTS,
-} from '../../../src/state/index.js';
-import type { BatchBuilder, Core } from '../../../src/state/interface.js';
+import { createCore, encodeEntry, encodeNodeUp, NO_EFFECTS } from '../../../src/state/index.js';
+import type { Core } from '../../../src/state/interface.js';
 import type { Effects, JobSpec, JobView } from '../../../src/state/types.js';
 import { createBodyStore } from '../../../src/storage/index.js';
 import { EPOCH_WALL_MS, World } from '../../simulator/world.js';
+import { createTestBuilder, type TestBuilder } from '../state/test-builder.js';
 
 /** A state machine to which tests apply entries one by one. */
 export class Machine {
@@ -30,8 +25,8 @@ export class Machine {
     return this.core.nodes().find((node) => node.name === name)!.incarnation;
   }
 
-  batch(incarnation: number, number: number, encode: (builder: BatchBuilder) => void): Uint8Array {
-    const builder = createBatchBuilder();
+  batch(incarnation: number, number: number, encode: (builder: TestBuilder) => void): Uint8Array {
+    const builder = createTestBuilder();
     encode(builder);
     return builder.finish(incarnation, number);
   }

@@ -2,8 +2,10 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import { SILENT_LOG } from '../../../src/base/log.js';
 import { type Proposal, ProposalQueue } from '../../../src/node/proposals/proposal-queue.js';
 import { LocalEffects } from '../../../src/node/serving/local-effects.js';
+import { createBatchBuilder } from '../../../src/state/batch-builder.js';
+import { pause } from '../../../src/state/commands/queues.js';
 import type { GearmeshError } from '../../../src/state/errors.js';
-import { createBatchBuilder, NO_EFFECTS } from '../../../src/state/index.js';
+import { NO_EFFECTS } from '../../../src/state/index.js';
 import type { World } from '../../simulator/world.js';
 import { Machine, newWorld, pass } from './parts.js';
 
@@ -52,7 +54,7 @@ describe('the proposal queue', () => {
     return proposals.propose({
       bytes: 100,
       repeatable: false,
-      encode: (builder) => builder.pause('default', name, true),
+      encode: (builder) => pause({ namespace: 'default', fn: name, paused: true }).encode(builder),
       done: () => results.push(`${name} done`),
       failed: (error: GearmeshError) => results.push(`${name} ${error.code} ${error.outcome}`),
       ...options,
@@ -253,7 +255,7 @@ describe('the proposal queue', () => {
     proposals.begin(machine.nodeUp('n1'));
     const broken: Partial<Proposal> = {
       encode: (builder) => {
-        builder.pause('default', 'half encoded', true);
+        pause({ namespace: 'default', fn: 'half encoded', paused: true }).encode(builder);
         throw new Error('no');
       },
     };

@@ -9,7 +9,7 @@ describe('a replica', () => {
     const fixture = await SimFixture.started(3, { settings: { maxAttempts: 7 } });
     const { follower } = fixture;
     for (const node of fixture.cluster.nodes) expect(fixture.core(node).settings.maxAttempts).toBe(7);
-    await fixture.settled(fixture.leader.node!.changeSettings({ sessionGraceMs: 4_321 }, {}));
+    await fixture.settled(fixture.leader.node!.change('changeSettings', { sessionGraceMs: 4_321 }, {}));
     follower.kill();
     follower.settings = { maxAttempts: 2, sessionGraceMs: 99 };
     void follower.start();
@@ -21,7 +21,11 @@ describe('a replica', () => {
   it('returns 0 jobs for a purge of an unused function', async () => {
     const fixture = await SimFixture.started(3);
     const purged = await fixture.settled(
-      fixture.follower.node!.purgeQueue('default', 'nobody', ['queued'], {}),
+      fixture.follower.node!.change(
+        'purgeQueue',
+        { namespace: 'default', fn: 'nobody', states: ['queued'] },
+        {},
+      ),
     );
     expect(purged.value).toBe(0);
     expect(purged.revision).toBeGreaterThan(0);
@@ -31,7 +35,7 @@ describe('a replica', () => {
     const fixture = await SimFixture.started(3);
     const { leader, follower } = fixture;
     for (let i = 1; i <= 20; i++) {
-      const { revision } = await fixture.settled(leader.node!.changeSettings({ jobsMax: i }, {}));
+      const { revision } = await fixture.settled(leader.node!.change('changeSettings', { jobsMax: i }, {}));
       const read = {
         consistency: i % 2 === 0 ? 'linearizable' : 'eventual',
         minRevision: i % 2 === 0 ? 0 : revision,

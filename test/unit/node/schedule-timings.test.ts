@@ -25,7 +25,7 @@ it('a leader proposes its time zone data only if that is newer', async () => {
   setZoneData(leader, '2030a', HOUR);
   setZoneData(follower, '2030b', 2 * HOUR);
   const { seq, revision } = await fixture.settled(
-    follower.node!.createSchedule('default', noon(follower), {}),
+    follower.node!.change('createSchedule', { namespace: 'default', spec: noon(follower) }, {}),
   );
   const hour = (): number => new Date(fixture.core(follower).schedule(seq)!.nextWall).getUTCHours();
   await fixture.pass(3_000);
@@ -41,7 +41,9 @@ it('a leader extends the time zones in a new year', async () => {
   const change = Date.UTC(year + 13, 5);
   const data = { version: '2030a', offsetsOf: () => (wall: number) => (wall < change ? 0 : HOUR) };
   for (const node of fixture.cluster.nodes) Object.assign(node.zoneData, data);
-  await fixture.settled(follower.node!.createSchedule('default', noon(follower), {}));
+  await fixture.settled(
+    follower.node!.change('createSchedule', { namespace: 'default', spec: noon(follower) }, {}),
+  );
   const zone = (): Zone => fixture.core(follower).scheduleSummary.zone('Test/Land')!;
   expect(zone()).toMatchObject({ untilWall: Date.UTC(year + 13, 0), changes: [] });
   const forwardMs = Date.UTC(year + 1, 0, 2) - fixture.core(leader).wall;
@@ -62,17 +64,16 @@ it('below level 4, the new calls name the level', async () => {
   const { job, calendar } = spec;
   const request = { namespace: 'default', id: job.id, requestId: api.newJobId() };
   const calls = [
-    api.createSchedule('default', spec, {}),
-    api.createSchedule('default', { job, calendar, paused: true }, {}),
-    api.createSchedule('default', { job: { ...job, key: 'k' }, calendar }, {}),
-    api.schedules.update(request, { job, timing: null, expectedVersion: 0 }, {}),
-    api.schedules.setPaused(request, true, {}),
-    api.schedules.trigger(request, {}),
-    api.schedules.backfill(request, 1, 0, {}),
+    api.change('createSchedule', { namespace: 'default', spec }, {}),
+    api.change('createSchedule', { namespace: 'default', spec: { job, calendar, paused: true } }, {}),
+    api.change('createSchedule', { namespace: 'default', spec: { job: { ...job, key: 'k' }, calendar } }, {}),
+    api.change('updateSchedule', { ...request, job, timing: null, expectedVersion: 0 }, {}),
+    api.change('pauseSchedule', request, {}),
+    api.change('triggerSchedule', request, {}),
+    api.change('backfillSchedule', { ...request, startWall: 1, endWall: 0 }, {}),
   ];
-  await Promise.all(
-    calls.map((call) => expect(call).rejects.toThrow('needs feature level 4, the cluster uses level 3')),
-  );
+  const message = 'needs feature level 4, the cluster uses level 3';
+  await fixture.settled(Promise.all(calls.map((call) => expect(call).rejects.toThrow(message))));
 });
 
 it('each change is audited once, and answered correctly within one batch', async () => {
@@ -81,7 +82,9 @@ it('each change is audited once, and answered correctly within one batch', async
   const api = follower.node!;
   const call = { actor: { principal: 'user:ada', groups: [], credential: 'test', address: '' } };
   setZoneData(follower, '2030a', HOUR);
-  const { id, seq } = await fixture.settled(api.createSchedule('default', noon(follower), call));
+  const { id, seq } = await fixture.settled(
+    api.change('createSchedule', { namespace: 'default', spec: noon(follower) }, call),
+  );
   const [one, two, three, four, five] = Array.from({ length: 5 }, () => ({
     namespace: 'default',
     id,
@@ -89,12 +92,16 @@ it('each change is audited once, and answered correctly within one batch', async
   }));
   const answers = await fixture.settled(
     Promise.all([
-      api.schedules.trigger(one!, call),
-      api.schedules.trigger(one!, call),
-      api.schedules.setPaused(two!, true, call),
-      api.schedules.setPaused(three!, false, call),
-      api.schedules.update(four!, { timing: timingOf('@hourly'), job: null, expectedVersion: 0 }, call),
-      api.schedules.backfill(five!, HOUR, 3 * HOUR, call),
+      api.change('triggerSchedule', one!, call),
+      api.change('triggerSchedule', one!, call),
+      api.change('pauseSchedule', two!, call),
+      api.change('resumeSchedule', three!, call),
+      api.change(
+        'updateSchedule',
+        { ...four!, timing: timingOf('@hourly'), job: null, expectedVersion: 0 },
+        call,
+      ),
+      api.change('backfillSchedule', { ...five!, startWall: HOUR, endWall: 3 * HOUR }, call),
     ]),
   );
   expect(answers).toMatchObject([

@@ -48,12 +48,18 @@ describe('a schedule', () => {
     const fixture = await SimFixture.started(1);
     const [one, other] = fixture.others(fixture.leader);
     const wanted = spec(one, { hour: '5' }, { payload: Buffer.from('x'), uniqueKey: 'k' });
-    const made = await fixture.settled(one.node!.createSchedule('default', wanted, {}));
+    const made = await fixture.settled(
+      one.node!.change('createSchedule', { namespace: 'default', spec: wanted }, {}),
+    );
     expect(made).toMatchObject({ id: wanted.job.id, disposition: 'created' });
-    const again = await fixture.settled(other.node!.createSchedule('default', wanted, {}));
+    const again = await fixture.settled(
+      other.node!.change('createSchedule', { namespace: 'default', spec: wanted }, {}),
+    );
     expect(again).toMatchObject({ id: made.id, seq: made.seq, disposition: 'same-id' });
     const joins = spec(other, {}, { uniqueKey: 'k' });
-    expect(await fixture.settled(other.node!.createSchedule('default', joins, {}))).toMatchObject({
+    expect(
+      await fixture.settled(other.node!.change('createSchedule', { namespace: 'default', spec: joins }, {})),
+    ).toMatchObject({
       id: made.id,
       seq: made.seq,
       disposition: 'coalesced',
@@ -67,13 +73,15 @@ describe('a schedule', () => {
     const query = { namespace: null, pageSize: 10, after: 0, budget: 100 };
     const list = await fixture.settled(one.node!.listSchedules(query, READ));
     expect(list).toEqual({ schedules: [found], next: 0 });
-    await fixture.settled(other.node!.deleteSchedule('default', made.id, {}));
+    await fixture.settled(other.node!.change('deleteSchedule', { namespace: 'default', id: made.id }, {}));
     for (const { node } of fixture.cluster.nodes) {
       await expect(fixture.settled(node!.getSchedule('default', made.id, READ))).rejects.toMatchObject({
         code: 'NOT_FOUND',
       });
     }
-    await expect(fixture.settled(one.node!.deleteSchedule('default', made.id, {}))).rejects.toMatchObject({
+    await expect(
+      fixture.settled(one.node!.change('deleteSchedule', { namespace: 'default', id: made.id }, {})),
+    ).rejects.toMatchObject({
       code: 'NOT_FOUND',
     });
   });
@@ -81,13 +89,13 @@ describe('a schedule', () => {
   it('above a limit is rejected with a message', async () => {
     const fixture = await SimFixture.started(2, { settings: { schedulesMax: 0 } });
     const node = fixture.follower;
-    await expect(fixture.settled(node.node!.createSchedule('default', spec(node), {}))).rejects.toMatchObject(
-      {
-        code: 'LIMIT_REACHED',
-        metadata: { limit: 'limits.schedules-max', value: '0' },
-        outcome: 'NOT_APPLIED',
-      },
-    );
+    await expect(
+      fixture.settled(node.node!.change('createSchedule', { namespace: 'default', spec: spec(node) }, {})),
+    ).rejects.toMatchObject({
+      code: 'LIMIT_REACHED',
+      metadata: { limit: 'limits.schedules-max', value: '0' },
+      outcome: 'NOT_APPLIED',
+    });
   });
 
   it('is not created, and the outcome is NOT_APPLIED, if no leader is found in time', async () => {
@@ -97,7 +105,11 @@ describe('a schedule', () => {
     await fixture.pass(2_000);
     const abort = new AbortController();
     fixture.world.after(1_000, () => abort.abort());
-    const call = lonely!.node!.createSchedule('default', spec(lonely!), { signal: abort.signal });
+    const call = lonely!.node!.change(
+      'createSchedule',
+      { namespace: 'default', spec: spec(lonely!) },
+      { signal: abort.signal },
+    );
     await expect(fixture.settled(call)).rejects.toMatchObject({ code: 'NO_LEADER', outcome: 'NOT_APPLIED' });
     for (const node of others) void node.start();
     await agreed(fixture);
@@ -107,7 +119,9 @@ describe('a schedule', () => {
   it('creates one job for each minute, even if leaders crash just before or after the minute begins', async () => {
     const fixture = await SimFixture.started(4, { snapshotLogBytes: 16 * 1024, keepLogBytes: 2 * 1024 });
     const node = fixture.follower;
-    await fixture.settled(node.node!.createSchedule('default', spec(node), {}));
+    await fixture.settled(
+      node.node!.change('createSchedule', { namespace: 'default', spec: spec(node) }, {}),
+    );
     const last = 14;
     for (let minute = 1; minute <= last; minute++) {
       // The crashes happen between 3 s before and 10 ms after the start of the minute. At 10 ms after, the leader has already
@@ -136,7 +150,9 @@ describe('a schedule', () => {
   it('creates a job for the last minute missed in an outage, and none for earlier ones', async () => {
     const fixture = await SimFixture.started(5);
     const node = fixture.follower;
-    await fixture.settled(node.node!.createSchedule('default', spec(node), {}));
+    await fixture.settled(
+      node.node!.change('createSchedule', { namespace: 'default', spec: spec(node) }, {}),
+    );
     await runUntilMinute(fixture, 1, -5_000);
     for (const one of fixture.cluster.nodes) one.kill();
     await runUntilMinute(fixture, 6, -20_000);
@@ -150,7 +166,9 @@ describe('a schedule', () => {
     const fixture = await SimFixture.started(6);
     const { got } = await fixture.worker(fixture.follower, 5);
     const wanted = spec(fixture.leader, {}, { payload: Buffer.from('tick') });
-    await fixture.settled(fixture.leader.node!.createSchedule('default', wanted, {}));
+    await fixture.settled(
+      fixture.leader.node!.change('createSchedule', { namespace: 'default', spec: wanted }, {}),
+    );
     await runUntilMinute(fixture, 1, 100);
     expect(got).toEqual([]);
     await runUntilMinute(fixture, 1, -200);

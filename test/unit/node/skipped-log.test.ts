@@ -82,7 +82,10 @@ describe('a node that skipped log entries', () => {
     await fixture.until(() => fixture.agree());
     // The other nodes receive the messages of `away`, but `away` receives none.
     for (const one of fixture.others(away)) fixture.cluster.network.cut(one.name, away.name);
-    call('cancel', away.node!.cancelJob('default', id, 'by hand', 0, {}));
+    call(
+      'cancel',
+      away.node!.change('cancelJob', { namespace: 'default', id, reason: 'by hand', graceMs: 0 }, {}),
+    );
     await fixture.until(() => fixture.core(other).findJob('default', id) === null);
     for (let i = 0; i < 100; i++) await fixture.submit(other, { payload: Buffer.alloc(200) });
     expect(calls).toEqual([]);

@@ -8,7 +8,13 @@ it('functions that are no longer used are removed, so that new ones can always b
   await fixture.submit(fixture.leader, { function: 'kept', delayMs: 3_600_000 });
   for (let i = 0; i < 3 * FUNCTIONS_MAX; i++) {
     const job = await fixture.submit(fixture.follower, { function: `once-${i}`, retentionMs: 0 });
-    await fixture.settled(fixture.follower.node!.cancelJob('default', job, '', 0, {}));
+    await fixture.settled(
+      fixture.follower.node!.change(
+        'cancelJob',
+        { namespace: 'default', id: job, reason: '', graceMs: 0 },
+        {},
+      ),
+    );
     await fixture.pass(500);
   }
   const names = fixture

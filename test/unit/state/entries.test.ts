@@ -1,18 +1,12 @@
 import { describe, expect, it } from 'vitest';
 import { MalformedBytesError } from '../../../src/base/bytes.js';
-import {
-  type BatchBuilder,
-  createBatchBuilder,
-  encodeEntry,
-  encodeNodeUp,
-  readBatchHead,
-  UnknownCommandError,
-} from '../../../src/state/index.js';
+import { encodeEntry, encodeNodeUp, readBatchHead, UnknownCommandError } from '../../../src/state/index.js';
 import { CoreFixture, RecordedEffects } from './fixture.js';
+import { createTestBuilder, type TestBuilder } from './test-builder.js';
 
 describe('entries and batches', () => {
   it('can be identified by their head without being applied', () => {
-    const builder = createBatchBuilder();
+    const builder = createTestBuilder();
     builder.nodeDown(3);
     expect(readBatchHead(builder.finish(7, 9))).toEqual({ nodeUp: false, incarnation: 7, number: 9 });
     const up = encodeNodeUp({ name: 'n', nonce: 1, grpc: '', http: '', version: '' });
@@ -24,7 +18,7 @@ describe('entries and batches', () => {
   it('share one header between consecutive submissions to a function', () => {
     const fixture = new CoreFixture();
     const length = (functions: readonly string[]) => {
-      const builder = createBatchBuilder();
+      const builder = createTestBuilder();
       for (const fn of functions) builder.submit('default', fixture.spec({ function: fn }));
       return builder.finish(1, 1).length;
     };
@@ -40,8 +34,8 @@ describe('entries and batches', () => {
       fixture.spec(),
       fixture.spec({ function: 'other', uniqueKey: 'u' }),
     ];
-    const batchWith = (mistake: (builder: BatchBuilder) => void): Buffer => {
-      const builder = createBatchBuilder();
+    const batchWith = (mistake: (builder: TestBuilder) => void): Buffer => {
+      const builder = createTestBuilder();
       builder.submit('default', first);
       builder.mark();
       try {
@@ -55,7 +49,7 @@ describe('entries and batches', () => {
       return builder.finish(1, 1);
     };
     const plain = batchWith(() => {});
-    const mistakes: ((builder: BatchBuilder) => void)[] = [
+    const mistakes: ((builder: TestBuilder) => void)[] = [
       (builder) => builder.submit('default', { ...second, id: 'no id' }),
       (builder) => builder.submit('default', { ...other, id: 'no id' }),
       (builder) => builder.submitAll('default', [second, { ...second, id: 'no id' }]),
@@ -71,7 +65,7 @@ describe('entries and batches', () => {
 
   it('rule: replicated inputs - unknown versions, batches and commands are refused, and so are truncated or oversized ones', () => {
     const fixture = new CoreFixture();
-    const builder = createBatchBuilder();
+    const builder = createTestBuilder();
     builder.submit('default', fixture.spec());
     const batch = builder.finish(1, 1);
     const entry = encodeEntry(1, 1, [batch]);
@@ -117,7 +111,7 @@ describe('entries and batches', () => {
 
   it('can be overwritten after they were applied, without changing the state', () => {
     const fixture = new CoreFixture();
-    const builder = createBatchBuilder();
+    const builder = createTestBuilder();
     const spec = fixture.spec({ payload: Buffer.from('precious'), uniqueKey: 'key' });
     builder.submit('default', spec);
     const entry = encodeEntry(fixture.elapsedUs, fixture.wall, [builder.finish(1, 1)]);

@@ -2,13 +2,11 @@ import { type CalendarFields, parseCalendar } from '../../../src/base/calendar.j
 import { ulidFromBytes } from '../../../src/base/ulid.js';
 import type { AuditRecord } from '../../../src/state/access/types.js';
 import {
-  type BatchBuilder,
   type BlobCount,
   type BlobRef,
   type BodyStore,
   type CommandResult,
   type Core,
-  createBatchBuilder,
   createCore,
   type Disposition,
   type Effects,
@@ -23,6 +21,7 @@ import {
   type SpillOptions,
   type SpillStore,
 } from '../../../src/state/index.js';
+import { createTestBuilder, type TestBuilder } from './test-builder.js';
 
 /** Body store in a Map. Throws for unknown handles. */
 export class MapPayloads implements BodyStore {
@@ -198,7 +197,7 @@ export class CoreFixture {
     configuration: this.core.configuration,
     wall: this.wall,
   });
-  readonly builder: BatchBuilder = createBatchBuilder((ref) => this.proofOf(ref.id));
+  readonly builder: TestBuilder = createTestBuilder((ref) => this.proofOf(ref.id));
   elapsedUs = 1_000_000;
   wall = START_WALL;
   incarnation = 1;
@@ -250,7 +249,7 @@ export class CoreFixture {
   }
 
   /** Applies an entry with one batch, which `fill` fills. */
-  do(fill: (builder: BatchBuilder) => void): RecordedEffects {
+  do(fill: (builder: TestBuilder) => void): RecordedEffects {
     fill(this.builder);
     return this.apply([this.builder.finish(this.incarnation, ++this.#batchNumber)]);
   }

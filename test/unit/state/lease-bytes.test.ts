@@ -1,6 +1,6 @@
 import { describe, expect, it, vi } from 'vitest';
-import { createBatchBuilder } from '../../../src/state/index.js';
 import { CoreFixture, complete } from './fixture.js';
+import { createTestBuilder } from './test-builder.js';
 
 const PAYLOAD = Buffer.alloc(1_000);
 /** Limit of an answer that has room for two jobs with this payload, in bytes. */
@@ -64,7 +64,7 @@ describe('a long poll with a limit in bytes', () => {
   it('rule: feature levels - without a limit its command is encoded as in version 0.1.0', () => {
     const request = { namespace: 'n', name: 'w', requestId: 'r', functions: [], max: 2, durationMs: 5 };
     const bytes = (bytesMax?: number): string => {
-      const builder = createBatchBuilder();
+      const builder = createTestBuilder();
       builder.leaseRequest(bytesMax === undefined ? request : { ...request, bytesMax });
       return builder.finish(1, 1).subarray(22).toString('hex');
     };

@@ -1,7 +1,8 @@
 /** Goal: updates, pauses, triggers and backfills have their effect once, however often the request is repeated. */
 import { describe, expect, it } from 'vitest';
-import { DISPOSITIONS, PROBLEM, type ScheduleAction } from '../../../src/state/schedules/types.js';
+import { DISPOSITIONS, PROBLEM } from '../../../src/state/schedules/types.js';
 import { timingOf } from '../../support/timings.js';
+import type { ScheduleAction } from './test-builder.js';
 import { DAY, HOUR, MIDNIGHT, MINUTE, SECOND, TimingFixture } from './timing-fixture.js';
 
 const PAUSE = { kind: 'pause' } as const;

@@ -1,13 +1,13 @@
 /** Goal: schedules, keys and limits together behave alike on a restored replica, and do not change a running snapshot. */
 import { expect, it } from 'vitest';
 import { NO_CALENDAR } from '../../../src/base/calendar.js';
-import type { BatchBuilder } from '../../../src/state/index.js';
 import { mix32 } from '../../../src/state/tables/hash.js';
 import { timingOf } from '../../support/timings.js';
 import { CoreFixture, complete, fail, release } from './fixture.js';
+import type { TestBuilder } from './test-builder.js';
 import { DAY, HOUR, MINUTE, SECOND, TimingFixture } from './timing-fixture.js';
 
-type Command = (builder: BatchBuilder) => void;
+type Command = (builder: TestBuilder) => void;
 type Choose = <T>(...values: T[]) => T;
 
 function randomCommand(fixture: TimingFixture, pick: Choose): Command {

@@ -3,13 +3,13 @@ import type { Timing } from '../../../src/base/cron-timing.js';
 import type { Zone } from '../../../src/base/zone.js';
 import type { CommandResult, JobSpec, JobView, ScheduleView, Settings } from '../../../src/state/index.js';
 import {
-  type ScheduleAction,
   type ScheduleChange,
   type ScheduleRequest,
   TIMING_LEVEL,
 } from '../../../src/state/schedules/types.js';
 import { timingOf } from '../../support/timings.js';
 import { CoreFixture } from './fixture.js';
+import type { ScheduleAction } from './test-builder.js';
 
 export const SECOND = 1_000;
 export const MINUTE = 60_000;

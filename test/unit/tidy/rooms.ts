@@ -15,7 +15,7 @@ export interface Room {
 
 const CONTRACT = 'type node/contract';
 /** What an edge knows about TLS and access control. */
-const SECURITY = ['type front/types', 'type access/types', 'type access/permissions'];
+const SECURITY = ['type front/types', 'type access/types'];
 
 export const ROOMS: Readonly<Record<string, Room>> = {
   'src/base': {
@@ -149,6 +149,8 @@ export const ROOMS: Readonly<Record<string, Room>> = {
       'state/access/names',
       'state/access/token-text',
       'type state/interface',
+      'node/contract/permissions',
+      'node/contract/operations/table',
       CONTRACT,
     ],
     packages: ['node:crypto'],
@@ -169,6 +171,7 @@ export const ROOMS: Readonly<Record<string, Room>> = {
       'state/types',
       'state/access/types',
       'state/access/names',
+      'node/contract/operations/table',
       CONTRACT,
       ...SECURITY,
     ],

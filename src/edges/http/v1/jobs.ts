@@ -51,14 +51,14 @@ export async function cancel(call: Call): Promise<Reply> {
   const graceMs = options.readMs('grace', 0, DURATION_MS_MAX, api.settings().cancelGraceMs);
   const reason = await readMessage(call);
   const { revision } = await exchange
-    .step((step) => api.cancelJob(namespace, target, reason, graceMs, step))
+    .step((step) => api.change('cancelJob', { namespace, id: target, reason, graceMs }, step))
     .catch(rethrowForJob('cancel', target));
   return json(200, { revision: toRevision(revision) });
 }
 
 export async function retry({ exchange, api, namespace, target }: Call): Promise<Reply> {
   const { revision } = await exchange
-    .step((step) => api.retryJob(namespace, target, step))
+    .step((step) => api.change('retryJob', { namespace, id: target }, step))
     .catch(rethrowForJob('retry', target));
   return json(200, { revision: toRevision(revision) });
 }

@@ -1,4 +1,4 @@
-import type { Permission } from '../../../access/permissions.js';
+import type { Permission } from '../../../node/contract/permissions.js';
 import type { Handler } from './call.js';
 import { JOB_OPTIONS } from './job-fields.js';
 import { cancel, getJob, getPayload, getResult, retry } from './jobs.js';

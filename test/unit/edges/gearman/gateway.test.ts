@@ -347,7 +347,7 @@ describe('SUBMIT_JOB_SCHED', () => {
     };
     const raw = await open();
     expect(await sched(raw, '', '', '', '', '')).toMatch(/^ERROR QUEUE_ERROR\0.*schedules-max/);
-    node.createSchedule = (_namespace, _spec, call?: { signal?: AbortSignal }) => {
+    node.answers.createSchedule = (_request, call) => {
       node.note('waiting');
       return new Promise((_, reject) => {
         call!.signal!.addEventListener('abort', () => reject(new GearmeshError('NO_LEADER')));
@@ -366,7 +366,7 @@ describe('SUBMIT_JOB_SCHED', () => {
     const handle = 'H:test:43';
     expect(await raw.send('GET_STATUS', handle).expect('STATUS_RES')).toBe(`${handle}\x001\x000\x000\x000`);
     expect(await raw.text(`cancel job ${handle}`)).toBe('OK\r\n');
-    expect(node.calls.at(-1)).toEqual(['deleteSchedule', 'default', JOB_ID]);
+    expect(node.calls.at(-1)).toEqual(['deleteSchedule', { namespace: 'default', id: JOB_ID }]);
     node.scheduleViews = [];
     expect(await raw.text(`cancel job ${handle}`)).toBe('ERR UNKNOWN_JOB\r\n');
     expect(await raw.send('GET_STATUS', handle).expect('STATUS_RES')).toBe(`${handle}\x000\x000\x000\x000`);
@@ -601,18 +601,21 @@ describe('an administrator', () => {
     ];
     for (const [line, expected] of limits) {
       expect(await raw.text(line)).toBe('OK\r\n');
-      expect(node.calls.at(-1)).toEqual(['limitQueue', 'default', 'a', expected]);
+      expect(node.calls.at(-1)).toEqual([
+        'setQueueLimits',
+        { namespace: 'default', fn: 'a', jobsMax: expected },
+      ]);
     }
     expect(await raw.text('create function ends-in-x')).toBe('OK\r\n');
-    expect(node.calls.at(-1)).toEqual(['createQueue', 'default', 'ends-in-x']);
+    expect(node.calls.at(-1)).toEqual(['createQueue', { namespace: 'default', fn: 'ends-in-x' }]);
     expect(await raw.text('drop function a')).toBe('OK\r\n');
-    node.dropQueue = async () => {
+    node.answers.dropQueue = async () => {
       throw new GearmeshError('WRONG_STATE');
     };
     expect(await raw.text('drop function a')).toBe(
       'ERR there are still connected workers or executing clients\r\n',
     );
-    node.dropQueue = async () => {
+    node.answers.dropQueue = async () => {
       throw new GearmeshError('NOT_FOUND');
     };
     expect(await raw.text('drop function a')).toBe('ERR function not found\r\n');

@@ -29,11 +29,21 @@ const WITHDRAWN = { schedules: [{ namespace: 'shop', function: 'mail', scheduleI
 const ADDED = { added: true, revision: '0-4' };
 
 test.each<[string, JsonObject, unknown[], JsonObject]>([
-  ['CreateToken', { name: 'ci' }, ['createToken', 'ci', 0], ISSUED],
-  ['CreateToken', { name: 'ci', lifetime: '1.5s' }, ['createToken', 'ci', 1_500], ISSUED],
-  ['RotateToken', { name: 'ci' }, ['rotateToken', 'ci', null, 0], ISSUED],
-  ['RotateToken', { name: 'ci', lifetime: '0s', overlap: '2s' }, ['rotateToken', 'ci', 0, 2_000], ISSUED],
-  ['RevokeToken', { name: 'ci' }, ['revokeToken', 'ci'], WITHDRAWN],
+  ['CreateToken', { name: 'ci' }, ['createToken', { name: 'ci', lifetimeMs: 0 }], ISSUED],
+  [
+    'CreateToken',
+    { name: 'ci', lifetime: '1.5s' },
+    ['createToken', { name: 'ci', lifetimeMs: 1_500 }],
+    ISSUED,
+  ],
+  ['RotateToken', { name: 'ci' }, ['rotateToken', { name: 'ci', lifetimeMs: null, overlapMs: 0 }], ISSUED],
+  [
+    'RotateToken',
+    { name: 'ci', lifetime: '0s', overlap: '2s' },
+    ['rotateToken', { name: 'ci', lifetimeMs: 0, overlapMs: 2_000 }],
+    ISSUED,
+  ],
+  ['RevokeToken', { name: 'ci' }, ['revokeToken', { name: 'ci' }], WITHDRAWN],
   ['Grant', { grant }, ['grant', { principal, role: 'worker', namespace: 'default', fn: '*' }], ADDED],
   [
     'Grant',
@@ -47,10 +57,10 @@ test.each<[string, JsonObject, unknown[], JsonObject]>([
     ['ungrant', { principal, role: 'worker', namespace: 'a', fn: 'b*' }],
     WITHDRAWN,
   ],
-  ['SetEnforced', { enforced: false }, ['setEnforced', false], { revision: '0-5' }],
+  ['SetEnforced', { enforced: false }, ['setEnforced', { enforced: false }], { revision: '0-5' }],
 ])('%s passes %j to the node', async (method, request, passed, response) => {
   expect(await call(method, request)).toEqual(response);
-  expect(fixture.node.access.calls).toEqual([passed]);
+  expect(fixture.node.calls).toEqual([passed]);
 });
 
 test.each<[string, string, JsonObject]>([
@@ -73,7 +83,7 @@ test.each<[string, string, JsonObject]>([
     code: 'INVALID_FIELD',
     message: expect.stringMatching(`^${field}: `),
   });
-  expect(fixture.node.access.calls).toEqual([]);
+  expect(fixture.node.calls).toEqual([]);
 });
 
 test('the next page of tokens omits none if tokens of the previous page were revoked', async () => {

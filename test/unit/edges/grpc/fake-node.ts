@@ -10,12 +10,12 @@ import type {
   QueueReading,
   ReadOptions,
   Recovery,
-  ScheduleResult,
   SessionOutcome,
   SessionPort,
   SubmitResult,
   WorkerSession,
 } from '../../../../src/node/contract/interface.js';
+import type { OperationName, RequestOf, ResultOf } from '../../../../src/node/contract/operations/table.js';
 import { GearmeshError } from '../../../../src/state/errors.js';
 import type { QueuePage, QueueQuery } from '../../../../src/state/interface.js';
 import {
@@ -29,7 +29,7 @@ import {
   type SessionView,
 } from '../../../../src/state/types.js';
 import { readingOf } from '../../../support/queue-readings.js';
-import { FakeAccess } from './fake-access.js';
+import { FakeAccess, tokenView } from './fake-access.js';
 import { FakeBlobs } from './fake-blobs.js';
 
 export const JOB_ID = '01ARZ3NDEKTSV4RRFFQ69G5FAV';
@@ -246,6 +246,21 @@ const clusterView: ClusterView = {
   featureLevel: { level: 1, next: 2, inMs: 1_500, waitsFor: ['n2 (0.1.0, supports level 1)'] },
 };
 
+type Answers = {
+  [Name in OperationName]?: (
+    request: RequestOf<Name>,
+    call: CallOptions,
+  ) => ResultOf<Name> | Promise<ResultOf<Name>>;
+};
+
+const WITHDRAWAL = { schedules: [{ namespace: 'shop', fn: 'mail', id: 'S' }], revision: 3, value: 1 };
+const issued = ({ name }: { name: string }) => ({
+  secret: 'secret',
+  token: tokenView(name),
+  revision: 2,
+  value: 1,
+});
+
 /** Node for tests of the edges. Records its calls; tests replace its methods to control the results. */
 export class FakeNode implements NodeApi {
   readonly name = 'n1';
@@ -254,8 +269,6 @@ export class FakeNode implements NodeApi {
   readonly version = '1';
   readonly access = new FakeAccess();
   readonly flow: NodeApi['flow'] = {
-    changeQueue: async () => ({ revision: 1, value: 0 }),
-    changeKey: async () => ({ revision: 1, value: 0 }),
     getKey: () => Promise.reject(new Error('the fake node has no keys')),
     listKeys: async () => ({ keys: [], next: 0 }),
     topKeys: async () => [],
@@ -331,17 +344,32 @@ export class FakeNode implements NodeApi {
     this.note('listJobs', query);
     return { jobs: this.jobs, next: this.nextSeq };
   }
-  async cancelJob(namespace: string, id: string, reason: string, graceMs: number) {
-    this.note('cancelJob', namespace, id, reason, graceMs);
-    return { revision: 101, value: 0 };
-  }
-  async retryJob(namespace: string, id: string) {
-    this.note('retryJob', namespace, id);
-    return { revision: 102, value: 0 };
-  }
-  async deleteJob(namespace: string, id: string) {
-    this.note('deleteJob', namespace, id);
-    return { revision: 103, value: 0 };
+  /** Results of operations. A test replaces one to control it. */
+  readonly answers: Answers = {
+    cancelJob: () => ({ revision: 101, value: 0 }),
+    retryJob: () => ({ revision: 102, value: 0 }),
+    deleteJob: () => ({ revision: 103, value: 0 }),
+    pauseQueue: () => ({ revision: 104, value: 0 }),
+    resumeQueue: () => ({ revision: 104, value: 0 }),
+    purgeQueue: () => ({ revision: 105, value: 17 }),
+    changeSettings: () => ({ revision: 107, value: 0 }),
+    setQueueLimits: () => ({ revision: 108, value: 0 }),
+    dropQueue: () => ({ revision: 110, value: 3 }),
+    createSchedule: async ({ spec }) => {
+      this.scheduled.push(spec);
+      return { value: 0, ...(await this.scheduleAnswer(spec)) };
+    },
+    deleteSchedule: () => ({ revision: 109, value: 1 }),
+    createToken: issued,
+    rotateToken: issued,
+    revokeToken: () => WITHDRAWAL,
+    ungrant: () => WITHDRAWAL,
+    grant: () => ({ revision: 4, value: 1 }),
+    setEnforced: () => ({ revision: 5, value: 0 }),
+  };
+  async change<Name extends OperationName>(name: Name, request: RequestOf<Name>, call: CallOptions) {
+    this.note(name, request);
+    return (await this.answers[name]?.(request, call)) ?? ({ revision: 1, value: 0 } as ResultOf<Name>);
   }
   async watchJob(namespace: string, id: string, watcher: JobWatcher, read: { consistency: string }) {
     this.watchers.push(watcher);
@@ -389,26 +417,6 @@ export class FakeNode implements NodeApi {
   async getQueue(namespace: string, fn: string) {
     this.note('getQueue', namespace, fn);
     return this.queues.find((queue) => queue.function === fn) ?? queueView(fn);
-  }
-  async pauseQueue(namespace: string, fn: string, paused: boolean) {
-    this.note('pauseQueue', namespace, fn, paused);
-    return { revision: 104, value: 0 };
-  }
-  async purgeQueue(namespace: string, fn: string, states: readonly string[]) {
-    this.note('purgeQueue', namespace, fn, [...states]);
-    return { revision: 105, value: 17 };
-  }
-  async limitQueue(namespace: string, fn: string, jobsMax: readonly [number, number, number]) {
-    this.note('limitQueue', namespace, fn, [...jobsMax]);
-    return { revision: 108, value: 0 };
-  }
-  async createQueue(namespace: string, fn: string) {
-    this.note('createQueue', namespace, fn);
-    return { revision: 109, value: 0 };
-  }
-  async dropQueue(namespace: string, fn: string) {
-    this.note('dropQueue', namespace, fn);
-    return { revision: 110, value: 3 };
   }
   sessionViews: SessionView[] = [];
   async listSessions(namespace: string) {
@@ -506,28 +514,21 @@ export class FakeNode implements NodeApi {
     this.note('recoverNode', node, confirm);
     return { ...this.recovery, node, ...(confirm ? { clusterId: 'c2', revision: 110 } : {}) };
   }
-  async changeSettings(changes: object) {
-    this.note('changeSettings', changes);
-    return { revision: 107, value: 0 };
-  }
   async readSettings(read: { consistency: string; minRevision: number }) {
     this.note('readSettings', read.consistency, read.minRevision);
     return this.settingsNow;
   }
-  scheduleAnswer: (spec: ScheduleSpec) => Promise<ScheduleResult> = async (spec) => ({
+  scheduleAnswer: (spec: ScheduleSpec) => Promise<Omit<ResultOf<'createSchedule'>, 'value'>> = async (
+    spec,
+  ) => ({
     id: spec.job.id,
     seq: 43,
     disposition: 'created',
     revision: 108,
   });
   readonly scheduled: ScheduleSpec[] = [];
-  createSchedule(namespace: string, spec: ScheduleSpec) {
-    this.scheduled.push(spec);
-    this.note('createSchedule', namespace, spec.job.function);
-    return this.scheduleAnswer(spec);
-  }
-  /** These calls are tested with real nodes. */
-  declare readonly schedules: NodeApi['schedules'];
+  /** Tested with real nodes. */
+  declare readonly previewSchedule: NodeApi['previewSchedule'];
   scheduleViews = [scheduleView()];
   /** Position of the next page that `listSchedules` returns; 0: there is no further page. */
   nextSchedule = 0;
@@ -542,10 +543,6 @@ export class FakeNode implements NodeApi {
   async listSchedules(query: Parameters<NodeApi['listSchedules']>[0]) {
     this.note('listSchedules', query);
     return { schedules: this.scheduleViews, next: this.nextSchedule };
-  }
-  async deleteSchedule(namespace: string, id: string) {
-    this.note('deleteSchedule', namespace, id);
-    return { revision: 109, value: 1 };
   }
   readonly blobs = new FakeBlobs(() => this.note());
   createBlob(size: number, call: CallOptions): Promise<BlobWriter> {

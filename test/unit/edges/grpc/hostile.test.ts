@@ -213,9 +213,8 @@ test('connections with invalid data do not affect other clients', async () => {
 });
 
 test('a waiting call is aborted shortly before its deadline, and its error still arrives', async () => {
-  fixture.node.cancelJob = async (...args: unknown[]) => {
-    const { signal } = args[4] as { signal: AbortSignal };
-    await new Promise<void>((resolve) => signal.addEventListener('abort', () => resolve()));
+  fixture.node.answers.cancelJob = async (_, { signal }) => {
+    await new Promise<void>((resolve) => signal!.addEventListener('abort', () => resolve()));
     throw new GearmeshError('NO_LEADER');
   };
   const error = await errorOf(

@@ -54,7 +54,10 @@ test('CreateSchedule passes every field to the node', async () => {
     timing: undefined,
     paused: false,
   });
-  expect(fixture.node.calls.at(-1)).toEqual(['createSchedule', 'ns', 'report']);
+  expect(fixture.node.calls.at(-1)).toMatchObject([
+    'createSchedule',
+    { namespace: 'ns', spec: { job: { function: 'report' } } },
+  ]);
   const spec = fixture.node.scheduled.at(-1)!;
   expect(spec.job).toMatchObject({
     id: JOB_ID,
@@ -89,7 +92,10 @@ test('CreateSchedule without id and calendar gets an id from the node and runs e
   fixture.node.scheduleAnswer = async () => ({ id: JOB_ID, seq: 7, disposition: 'same-id', revision: 9 });
   const request = CreateScheduleRequest.create({ job: JobSpec.create({ function: 'f' }) });
   const made = await unary(fixture.schedule, createSchedule, request);
-  expect(fixture.node.calls.at(-1)).toEqual(['createSchedule', 'default', 'f']);
+  expect(fixture.node.calls.at(-1)).toMatchObject([
+    'createSchedule',
+    { namespace: 'default', spec: { job: { function: 'f' } } },
+  ]);
   const { job, calendar } = fixture.node.scheduled.at(-1)!;
   expect(job).toMatchObject({ id: OTHER_ID, retry: null, retentionMs: -1 });
   expect(Object.values(formatCalendar(calendar))).toEqual(['*', '*', '*', '*', '*']);
@@ -273,7 +279,7 @@ test('ListSchedules continues after the previous page, and rejects the page toke
 test('DeleteSchedule passes the id to the node', async () => {
   const done = await unary(fixture.schedule, deleteSchedule, { namespace: 'ns', scheduleId: JOB_ID });
   expect(done.revision).toBe(toRevision(109));
-  expect(fixture.node.calls.at(-1)).toEqual(['deleteSchedule', 'ns', JOB_ID]);
+  expect(fixture.node.calls.at(-1)).toEqual(['deleteSchedule', { namespace: 'ns', id: JOB_ID }]);
   const none = unary(fixture.schedule, deleteSchedule, { namespace: '', scheduleId: '' });
   expect((await errorOf(none)).fields).toEqual(['schedule_id']);
 });

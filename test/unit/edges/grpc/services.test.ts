@@ -247,9 +247,15 @@ test('CancelJob, RetryJob and DeleteJob pass their requests to the node', async 
     grace: undefined,
   });
   expect(cancelled.revision).toBe(toRevision(101));
-  expect(fixture.node.calls.at(-1)).toEqual(['cancelJob', 'ns', JOB_ID, 'why', 30_000]);
+  expect(fixture.node.calls.at(-1)).toEqual([
+    'cancelJob',
+    { namespace: 'ns', id: JOB_ID, reason: 'why', graceMs: 30_000 },
+  ]);
   await unary(fixture.job, JobServiceService.cancelJob, { ...job, reason: '', grace });
-  expect(fixture.node.calls.at(-1)).toEqual(['cancelJob', 'ns', JOB_ID, '', 0]);
+  expect(fixture.node.calls.at(-1)).toEqual([
+    'cancelJob',
+    { namespace: 'ns', id: JOB_ID, reason: '', graceMs: 0 },
+  ]);
   expect((await unary(fixture.job, JobServiceService.retryJob, job)).revision).toBe(toRevision(102));
   expect((await unary(fixture.job, JobServiceService.deleteJob, job)).revision).toBe(toRevision(103));
 });
@@ -408,9 +414,9 @@ test('the methods of QueueService pass their requests to the node', async () => 
   });
   expect(got).toMatchObject({ function: 'a', oldestWaitingSince: seconds(1_700_000_000) });
   expect((await unary(fixture.queue, QueueServiceService.pauseQueue, queue)).revision).toBe(toRevision(104));
-  expect(fixture.node.calls.at(-1)).toEqual(['pauseQueue', 'default', 'a', true]);
+  expect(fixture.node.calls.at(-1)).toEqual(['pauseQueue', { namespace: 'default', fn: 'a' }]);
   await unary(fixture.queue, QueueServiceService.resumeQueue, queue);
-  expect(fixture.node.calls.at(-1)).toEqual(['pauseQueue', 'default', 'a', false]);
+  expect(fixture.node.calls.at(-1)).toEqual(['resumeQueue', { namespace: 'default', fn: 'a' }]);
   const purged = await unary(fixture.queue, QueueServiceService.purgeQueue, {
     ...queue,
     states: [JobState.QUEUED],
@@ -420,12 +426,15 @@ test('the methods of QueueService pass their requests to the node', async () => 
   expect((await unary(fixture.queue, QueueServiceService.setQueueLimits, limits)).revision).toBe(
     toRevision(108),
   );
-  expect(fixture.node.calls.at(-1)).toEqual(['limitQueue', 'default', 'a', [3, 2, 0]]);
+  expect(fixture.node.calls.at(-1)).toEqual([
+    'setQueueLimits',
+    { namespace: 'default', fn: 'a', jobsMax: [3, 2, 0] },
+  ]);
   expect(await unary(fixture.queue, QueueServiceService.dropQueue, queue)).toEqual({
     revision: toRevision(110),
     jobs: 3,
   });
-  expect(fixture.node.calls.at(-1)).toEqual(['dropQueue', 'default', 'a']);
+  expect(fixture.node.calls.at(-1)).toEqual(['dropQueue', { namespace: 'default', fn: 'a' }]);
   const running = unary(fixture.queue, QueueServiceService.purgeQueue, {
     ...queue,
     states: [JobState.RUNNING],

@@ -1,7 +1,6 @@
-import { GearmeshError } from '../../state/errors.js';
-import { BACKFILL_TIMES_MAX, BACKFILLS_MAX, PROBLEM } from '../../state/schedules/types.js';
-import type { CommandResult } from '../../state/types.js';
-import { refusalError } from '../contract/answers.js';
+import { GearmeshError } from '../../../state/errors.js';
+import { BACKFILL_TIMES_MAX, BACKFILLS_MAX, PROBLEM } from '../../../state/schedules/types.js';
+import type { CommandResult } from '../../../state/types.js';
 
 export function invalidField(field: string, description: string): GearmeshError {
   return new GearmeshError('INVALID_FIELD', {
@@ -10,11 +9,12 @@ export function invalidField(field: string, description: string): GearmeshError 
   });
 }
 
-/** Returns the error for a refused command on the schedule with this id. */
-export function scheduleError(
-  { refusal, limit, limitValue, value }: CommandResult,
-  id: string,
-): GearmeshError {
+/** Returns the `Plan.explain` for the schedule with this id. */
+export function scheduleError(id: string): (general: GearmeshError, answer: CommandResult) => GearmeshError {
+  return (general, answer) => explained(answer, id) ?? general;
+}
+
+function explained({ refusal, value }: CommandResult, id: string): GearmeshError | null {
   const wrongState = (what: string): GearmeshError =>
     new GearmeshError('WRONG_STATE', { message: `schedule ${id} ${what}` });
   if (refusal === 'NOT_FOUND') return new GearmeshError(refusal, { message: `schedule ${id} not found` });
@@ -44,6 +44,6 @@ export function scheduleError(
         `has ${BACKFILLS_MAX} unfinished backfills: wait for them, or pause the schedule to end them`,
       );
     default:
-      return refusalError(refusal!, limit, limitValue);
+      return null;
   }
 }

@@ -1,4 +1,4 @@
-import type { Role } from '../state/access/types.js';
+import type { Role } from '../../state/access/types.js';
 
 interface PermissionRule {
   /** Roles that have the permission. The role `admin` has all permissions. */

@@ -1,0 +1,70 @@
+import type { Scope } from '../node/contract/access.js';
+import type { CallOptions } from '../node/contract/interface.js';
+import type { ById } from '../node/contract/operations/operation.js';
+import {
+  OPERATIONS,
+  type OperationName,
+  type RequestOf,
+  type ResultOf,
+} from '../node/contract/operations/table.js';
+import type { Permission } from '../node/contract/permissions.js';
+import { GearmeshError } from '../state/errors.js';
+import type { Guard } from './guard.js';
+import { scopeOf } from './guarded-jobs.js';
+import { type Check, notFound } from './refusals.js';
+
+/** Runs an operation if the caller has the permission of its row for the subject of the request. */
+export function change<Name extends OperationName>(
+  guard: Guard,
+  name: Name,
+  request: RequestOf<Name>,
+  call: CallOptions,
+): Promise<ResultOf<Name>> {
+  const { judge, node } = guard;
+  const { permission, subject: subjectOf } = OPERATIONS[name];
+  const subject = subjectOf(request);
+  const runIf = (check: Check): Promise<ResultOf<Name>> =>
+    guard.audited(check, call, (audited) => node.change(name, request, audited));
+  switch (subject.kind) {
+    case 'cluster':
+      return runIf(() => judge.check(permission));
+    case 'function':
+      return runIf(() => judge.check(permission, subject));
+    case 'queue':
+      return runIf(() => judge.checkObject(permission, subject, notFound('function', subject.fn)));
+    case 'job':
+      // An unknown id is not passed on, because its job may exist when the change is applied.
+      return runIf(() => {
+        if (judge.checked.everywhere(permission)) return null;
+        const scope = judge.parts.source.scopeOfJob(subject.namespace, subject.id);
+        return judge.checkObject(permission, scope, notFound('job', subject.id));
+      });
+    case 'schedule':
+      return withSchedule(guard, permission, subject, call, (scope) =>
+        runIf(() => judge.checkObject(permission, scope, notFound('schedule', subject.id))),
+      );
+  }
+}
+
+/** Calls `act` with the function of the schedule, or with null if the schedule is unknown or its function does not matter. */
+async function withSchedule<T>(
+  guard: Guard,
+  permission: Permission,
+  { namespace, id }: ById,
+  call: CallOptions,
+  act: (scope: Scope | null) => Promise<T>,
+): Promise<T> {
+  const { judge, node } = guard;
+  let scope: Scope | null = null;
+  if (!judge.effective.somewhere(permission)) await guard.admit(permission, call);
+  if (judge.checked.somewhere(permission) && !judge.checked.everywhere(permission)) {
+    try {
+      scope = scopeOf(
+        await node.getSchedule(namespace, id, { ...call, consistency: 'linearizable', minRevision: 0 }),
+      );
+    } catch (error) {
+      if (!(error instanceof GearmeshError && error.code === 'NOT_FOUND')) throw error;
+    }
+  }
+  return act(scope);
+}

@@ -1,0 +1,62 @@
+import { ICU_ZONE_DATA } from '../../base/zone-data.js';
+import { setZone } from '../../state/commands/zone.js';
+import type { CallOptions, ChangeResult } from '../contract/interface.js';
+import type { Operation } from '../contract/operations/operation.js';
+import type { NodeOptions } from '../contract/options.js';
+import { joined, proposeForAnswer } from '../proposals/propose.js';
+import { withActor } from './audit.js';
+import { needsLevel } from './needs-level.js';
+import type { Running } from './running.js';
+import { OwnZones } from './schedule-zones.js';
+
+interface OperationCallsParts {
+  readonly options: NodeOptions;
+  /** See the methods of `NodeCalls`. */
+  readonly requireOpen: () => Running;
+  readonly requireDiskSpace: () => Running;
+}
+
+/** Carries out the operations of `NodeApi.change`. */
+export class OperationCalls {
+  readonly zones: OwnZones;
+  readonly #parts: OperationCallsParts;
+
+  constructor(parts: OperationCallsParts) {
+    this.#parts = parts;
+    this.zones = new OwnZones(parts.options.zoneData ?? ICU_ZONE_DATA, parts.options.clock);
+  }
+
+  /** Proposes the command without a wait if the state has its level and its time zone, so that calls keep their order. */
+  async run<Request, Result>(
+    { action, repeatable, plan: planOf }: Operation<Request, Result>,
+    request: Request,
+    call: CallOptions,
+  ): Promise<ChangeResult & Result> {
+    const { options, requireOpen, requireDiskSpace } = this.#parts;
+    const plan = planOf(request, { core: requireOpen().booted.core, random: options.random });
+    const { command, target = {}, feature = 'this call', timing = null } = plan;
+    // Called again after each wait, because the node may have stopped or restarted its engine.
+    const running = plan.needsDiskSpace === true ? requireDiskSpace : requireOpen;
+    if (running().booted.core.level < command.level) {
+      // Another node may just have raised the level.
+      await running().engine.reads.linearizable(call.signal);
+      needsLevel(running(), command.level, feature);
+    }
+    const { scheduleSummary, wall } = running().booted.core;
+    const lacksZone = timing !== null && scheduleSummary.zone(timing.timeZone) === null;
+    const zones = lacksZone ? [setZone(await this.zones.read(timing.timeZone, wall))] : [];
+    const { booted, engine } = running();
+    const { core } = booted;
+    const audited = action === null ? command : withActor(core, call, { action, target }, command);
+    return proposeForAnswer(engine.proposals, joined(...zones, audited), {
+      signal: call.signal,
+      repeatable,
+      explain: plan.explain,
+      result: (answer) => ({
+        revision: core.appliedIndex,
+        value: answer.value,
+        ...(plan.result?.(answer, core) as Result),
+      }),
+    });
+  }
+}

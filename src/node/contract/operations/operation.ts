@@ -1,0 +1,65 @@
+import type { Timing } from '../../../base/cron-timing.js';
+import type { Random } from '../../../base/random.js';
+import type { Scope } from '../../../state/access/types.js';
+import type { Command } from '../../../state/commands/declare.js';
+import type { GearmeshError } from '../../../state/errors.js';
+import type { Core } from '../../../state/interface.js';
+import type { CommandResult } from '../../../state/types.js';
+import type { Permission } from '../permissions.js';
+
+/** Names a job or a schedule. */
+export interface ById {
+  readonly namespace: string;
+  readonly id: string;
+}
+
+/**
+ * What the permission is checked for. An invisible job, schedule or queue is reported as missing. A `function` need not exist.
+ */
+export type Subject =
+  | ({ readonly kind: 'job' | 'schedule' } & ById)
+  | ({ readonly kind: 'queue' | 'function' } & Scope)
+  | { readonly kind: 'cluster' };
+
+/** Object and arguments of a change in its audit record. Undefined values are left out. */
+export type AuditTarget = Readonly<Record<string, string | number | boolean | undefined>>;
+
+/** A change of the replicated state that callers can request with `NodeApi.change`. */
+export interface Operation<Request, Result> {
+  readonly permission: Permission;
+  readonly subject: (request: Request) => Subject;
+  /** Action in the audit log; null: the operation is not audited. */
+  readonly action: string | null;
+  /**
+   * Whether the node proposes the command again if it may have been applied. `same effect`: the repetition may be refused because
+   * of the first attempt, so the outcome is then unknown. `same answer`: the state recognises the repetition by its id.
+   */
+  readonly repeatable: false | 'same effect' | 'same answer';
+  /** Throws a GearmeshError for an invalid request. */
+  readonly plan: (request: Request, node: { readonly core: Core; readonly random: Random }) => Plan<Result>;
+}
+
+/** How a node carries out one request. */
+export interface Plan<Result> {
+  /** It must have one answer. */
+  readonly command: Command;
+  readonly target?: AuditTarget;
+  /** Names the request in the error for a feature level below that of the command. */
+  readonly feature?: string;
+  /** True if the request is rejected while too many disks are nearly full. */
+  readonly needsDiskSpace?: boolean;
+  /** If the state lacks the time zone of this timing, the zone is proposed before the command. */
+  readonly timing?: Timing | null;
+  /** Further fields of the result. Runs directly after the command was applied, before any later one. */
+  readonly result?: (answer: CommandResult, core: Core) => Result;
+  /** Returns the error for a refusal, given the general one. */
+  readonly explain?: (general: GearmeshError, answer: CommandResult) => GearmeshError;
+}
+
+/** A row of the table, for a helper that adds the subject. */
+export type Row<Request, Result> = Omit<Operation<Request, Result>, 'subject'>;
+
+/** An operation on the cluster as a whole. */
+export function onCluster<Request, Result>(row: Row<Request, Result>): Operation<Request, Result> {
+  return { ...row, subject: () => ({ kind: 'cluster' }) };
+}

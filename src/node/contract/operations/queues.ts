@@ -1,0 +1,109 @@
+import type { Scope } from '../../../state/access/types.js';
+import { keyFlow, queueFlow } from '../../../state/commands/flow.js';
+import { pause, purge, queueCreate, queueDrop, queueLimits } from '../../../state/commands/queues.js';
+import type { LimitChange } from '../../../state/flow/types.js';
+import { queueError } from '../answers.js';
+import type { AuditTarget, Operation, Row } from './operation.js';
+
+type FieldsOf<Declared extends (fields: never) => unknown> = Parameters<Declared>[0];
+
+/** The audit record and the errors of an operation on a queue name its function. */
+function onQueue<Request extends Scope>(
+  row: Row<Request, unknown>,
+  kind: 'queue' | 'function' = 'queue',
+): Operation<Request, unknown> {
+  return {
+    ...row,
+    subject: ({ namespace, fn }) => ({ kind, namespace, fn }),
+    plan(request, node) {
+      const { namespace, fn } = request;
+      const plan = row.plan(request, node);
+      const target = { namespace, function: fn, ...plan.target };
+      return { ...plan, target, explain: (error) => queueError(error, fn) };
+    },
+  };
+}
+
+export const QUEUE_OPERATIONS = {
+  createQueue: onQueue(
+    {
+      permission: 'operate',
+      action: 'queue.create',
+      repeatable: 'same effect',
+      plan: (queue: Scope) => ({ command: queueCreate(queue) }),
+    },
+    'function',
+  ),
+  pauseQueue: onQueue({
+    permission: 'operate',
+    action: 'queue.pause',
+    repeatable: 'same effect',
+    plan: (queue: Scope) => ({ command: pause({ ...queue, paused: true }) }),
+  }),
+  resumeQueue: onQueue({
+    permission: 'operate',
+    action: 'queue.resume',
+    repeatable: 'same effect',
+    plan: (queue: Scope) => ({ command: pause({ ...queue, paused: false }) }),
+  }),
+  purgeQueue: onQueue({
+    permission: 'operate',
+    action: 'queue.purge',
+    repeatable: false,
+    plan: (request: FieldsOf<typeof purge>) => ({
+      command: purge(request),
+      target: { states: [...new Set(request.states)].join(',') },
+    }),
+  }),
+  dropQueue: onQueue({
+    permission: 'operate',
+    action: 'queue.drop',
+    repeatable: false,
+    plan: (queue: Scope) => ({ command: queueDrop(queue) }),
+  }),
+  setQueueLimits: onQueue({
+    permission: 'operate',
+    action: 'queue.limit',
+    repeatable: 'same effect',
+    plan(request: FieldsOf<typeof queueLimits>) {
+      const [high, normal, low] = request.jobsMax;
+      return { command: queueLimits(request), target: { high, normal, low } };
+    },
+  }),
+  setQueueFlow: onQueue({
+    permission: 'operate',
+    action: 'queue.flow',
+    repeatable: 'same effect',
+    plan(request: FieldsOf<typeof queueFlow>) {
+      const { all, perKey, ordered, stopAfterFailure } = request.change;
+      const limits = { ...limitTarget('', all), ...limitTarget('key_', perKey) };
+      return {
+        command: queueFlow(request),
+        target: { ...limits, ordered, stop_after_failure: stopAfterFailure },
+        feature: 'a concurrency limit, rate limit or order',
+      };
+    },
+  }),
+  setKeyLimits: onQueue({
+    permission: 'operate',
+    action: 'queue.key',
+    repeatable: 'same effect',
+    plan(request: FieldsOf<typeof keyFlow>) {
+      const { limit, weight, pauseMs } = request.change;
+      const limits = limit === null ? { limit: 'reset' } : limitTarget('', limit);
+      return {
+        command: keyFlow(request),
+        target: { key: request.key, ...limits, weight, pause_ms: pauseMs },
+        feature: 'a change of a key',
+      };
+    },
+  }),
+};
+
+function limitTarget(prefix: string, limit: LimitChange | undefined): AuditTarget {
+  return {
+    [`${prefix}running`]: limit?.runningMax,
+    [`${prefix}starts`]: limit?.startsMax,
+    [`${prefix}per_ms`]: limit?.perMs,
+  };
+}

@@ -1,0 +1,27 @@
+import { changeSettings } from '../../../state/commands/cluster.js';
+import { levelOfSetting } from '../../../state/settings.js';
+import type { Settings } from '../../../state/types.js';
+import { onCluster } from './operation.js';
+
+export const SETTING_OPERATIONS = {
+  changeSettings: onCluster({
+    permission: 'administer',
+    action: 'settings.change',
+    repeatable: 'same effect',
+    plan(changes: Partial<Settings>) {
+      const keys = Object.keys(changes) as (keyof Settings)[];
+      const command = changeSettings(changes);
+      const level = Math.max(command.level, ...keys.map(levelOfSetting));
+      const newest = keys.find((key) => levelOfSetting(key) === level);
+      return {
+        command: { ...command, level },
+        target: Object.fromEntries(keys.map((key) => [nameOf(key), changes[key]])),
+        feature: `the setting ${nameOf(newest ?? '')}`,
+      };
+    },
+  }),
+};
+
+function nameOf(key: string): string {
+  return key.replace(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`);
+}

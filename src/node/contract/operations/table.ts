@@ -1,0 +1,26 @@
+import type { ChangeResult } from '../call-options.js';
+import { ACCESS_OPERATIONS } from './access.js';
+import { JOB_OPERATIONS } from './jobs.js';
+import type { Operation } from './operation.js';
+import { QUEUE_OPERATIONS } from './queues.js';
+import { SCHEDULE_OPERATIONS } from './schedules.js';
+import { SETTING_OPERATIONS } from './settings.js';
+
+const ROWS = {
+  ...JOB_OPERATIONS,
+  ...QUEUE_OPERATIONS,
+  ...SCHEDULE_OPERATIONS,
+  ...SETTING_OPERATIONS,
+  ...ACCESS_OPERATIONS,
+};
+
+export type OperationName = keyof typeof ROWS;
+export type RequestOf<Name extends OperationName> = Parameters<(typeof ROWS)[Name]['plan']>[0];
+type OwnResult<Name extends OperationName> =
+  (typeof ROWS)[Name] extends Operation<RequestOf<Name>, infer Result> ? Result : never;
+export type ResultOf<Name extends OperationName> = ChangeResult & OwnResult<Name>;
+
+/** All operations of `NodeApi.change`. An operation with a gRPC method has the name of that method. */
+export const OPERATIONS = ROWS as {
+  readonly [Name in OperationName]: Operation<RequestOf<Name>, OwnResult<Name>>;
+};

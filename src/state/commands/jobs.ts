@@ -1,0 +1,173 @@
+import { MalformedBytesError } from '../../base/bytes.js';
+import { keysFull, retryInKey } from '../flow/job-steps.js';
+import { count, f64, list, text } from '../format.js';
+import { TOTAL } from '../functions.js';
+import { loseLease } from '../jobs/attempts.js';
+import { setTimer } from '../jobs/due.js';
+import { deleteEnded, unlistEnded } from '../jobs/ended.js';
+import { newExtras } from '../jobs/extras.js';
+import { CANCELLED, FAILED, FLAG_CANCEL, QUEUED, RUNNING } from '../jobs/fields.js';
+import { addToTotal, clearRunner, enterState } from '../jobs/lifecycle.js';
+import { endWaiting, queue } from '../jobs/queueing.js';
+import { recordOf } from '../jobs/record.js';
+import { changeWaiters } from '../jobs/waiters.js';
+import { record } from '../record-format.js';
+import { ID } from '../shared-formats.js';
+import { mixText } from '../tables/hash.js';
+import { declare } from './declare.js';
+import { findJob } from './job-id.js';
+import { answer, refuse, refuseLimit } from './result.js';
+import { countedJobs, QUEUE_LIMIT, uniqueHolder } from './submit.js';
+
+const JOB = record({ namespace: text, id: ID });
+
+/**
+ * Cancels a job. A waiting job ends at once. The worker of a running job is asked to stop, and the lease ends after the grace
+ * period, or at once if that period is 0. A repeated cancel can shorten the grace period, but not extend it.
+ */
+export const cancel = declare({
+  number: 15,
+  level: 1,
+  fields: record(JOB, { reason: text, graceMs: count }),
+  answers: 1,
+  apply(state, { namespace, id, reason, graceMs }) {
+    const seq = findJob(state, namespace, id);
+    if (seq === 0) {
+      refuse(state, 'NOT_FOUND');
+      return;
+    }
+    const job = recordOf(state, seq);
+    if (job.state === CANCELLED) {
+      answer(state, { seq });
+    } else if (job.state > RUNNING) {
+      refuse(state, 'WRONG_STATE');
+    } else if (job.state < RUNNING) {
+      answer(state, { seq, value: 1 });
+      endWaiting(state, seq, CANCELLED, reason);
+    } else {
+      state.pages.touch(job.page);
+      const extras = job.ensureExtras();
+      if (!job.isCancelRequested) extras.cancelReason = reason;
+      job.flags |= FLAG_CANCEL;
+      if (graceMs === 0) {
+        answer(state, { seq, value: 1 });
+        loseLease(state, seq, 'cancelled', null);
+        return;
+      }
+      const due = state.elapsedUs + graceMs * 1000;
+      if (extras.cancelDueUs === 0 || due < extras.cancelDueUs) extras.cancelDueUs = due;
+      job.revision = state.index;
+      setTimer(state, job);
+      answer(state, { seq, value: 1 });
+      const session = state.sessions.get(job.session)!;
+      const { token } = job;
+      state.effects.cancelRequested(session.id, session.epoch, seq, token, reason, graceMs);
+      state.effects.job(seq, 'cancelling');
+    }
+  },
+});
+
+/**
+ * Queues a failed, cancelled or expired job again, like a new job. It keeps its id, its creation time, and its options except the
+ * start deadline.
+ */
+export const retry = declare({
+  number: 16,
+  level: 1,
+  fields: JOB,
+  answers: 1,
+  apply(state, { namespace, id }) {
+    const seq = findJob(state, namespace, id);
+    if (seq === 0) {
+      refuse(state, 'NOT_FOUND');
+      return;
+    }
+    const job = recordOf(state, seq);
+    const { fn } = job;
+    const before = job.extras;
+    const uniqueKey = before?.uniqueKey ?? '';
+    if (job.state < FAILED || uniqueHolder(state, fn, uniqueKey) !== 0) {
+      refuse(state, 'WRONG_STATE');
+      return;
+    }
+    if (countedJobs(state, null) >= state.settings.jobsMax) {
+      refuseLimit(state, 'jobsMax');
+      return;
+    }
+    if (countedJobs(state, fn) >= state.settings.jobsPerFunctionMax) {
+      refuseLimit(state, 'jobsPerFunctionMax');
+      return;
+    }
+    const limit = fn.jobsMax[job.priority];
+    if (limit !== 0 && countedJobs(state, fn) >= limit) {
+      answer(state, { refusal: 'LIMIT_REACHED', limit: QUEUE_LIMIT, limitValue: limit });
+      return;
+    }
+    if (job.key?.isCounted === false && keysFull(state)) {
+      refuseLimit(state, 'keysMax');
+      return;
+    }
+    state.pages.touch(job.page);
+    unlistEnded(state, job);
+    clearRunner(state, job);
+    if (before !== null) {
+      // The start deadline is not kept, even if it has not passed yet.
+      job.page.setExtras(job.row, {
+        ...newExtras(),
+        uniqueKey,
+        retry: before.retry,
+        payloadBlob: before.payloadBlob,
+      });
+      if (uniqueKey !== '') state.uniqueKeys.add(mixText(uniqueKey, fn.id), seq);
+    }
+    job.flags &= ~FLAG_CANCEL;
+    job.attempt = 0;
+    job.dataCount = 0;
+    job.finishedWall = 0;
+    addToTotal(state, fn, TOTAL.retried);
+    enterState(state, job, QUEUED);
+    if (job.cohort !== null) state.cohorts.countLive(job.cohort, 1);
+    if (job.key !== null) retryInKey(state, job, job.key);
+    answer(state, { seq, value: 1 });
+    state.effects.job(seq, 'queued');
+    queue(state, job);
+  },
+});
+
+/** Deletes the record of an ended job. Its id is remembered for the dedupe window. */
+export const deleteJob = declare({
+  number: 17,
+  level: 1,
+  fields: JOB,
+  answers: 1,
+  apply(state, { namespace, id }) {
+    const seq = findJob(state, namespace, id);
+    if (seq === 0) {
+      refuse(state, 'NOT_FOUND');
+      return;
+    }
+    if (recordOf(state, seq).state <= RUNNING) {
+      refuse(state, 'WRONG_STATE');
+      return;
+    }
+    answer(state, { seq, value: 1 });
+    deleteEnded(state, seq);
+  },
+});
+
+/** For each job in the command, changes the number of waiting clients at the node that sent the batch. Ignores ended jobs. */
+export const waiters = declare({
+  number: 29,
+  level: 1,
+  fields: list(record({ seq: count, change: f64 })),
+  answers: 0,
+  apply(state, changes) {
+    for (const { seq, change } of changes) {
+      if (!Number.isSafeInteger(change))
+        throw new MalformedBytesError(
+          `the change of a number of waiters must be a whole number, not ${change}`,
+        );
+      changeWaiters(state, seq, change);
+    }
+  },
+});

@@ -1,0 +1,172 @@
+import { count, f64, list, type ReadOf, text } from '../format.js';
+import { setTimer } from '../jobs/due.js';
+import { acknowledge, start } from '../jobs/leases.js';
+import { recordOf } from '../jobs/record.js';
+import { matchLater, stopPoll, updateAvailability } from '../matching/availability.js';
+import { joinClass, removeIfDone } from '../matching/classes.js';
+import { record } from '../record-format.js';
+import { FUNCTION_SPECS } from '../shared-formats.js';
+import type { State } from '../state.js';
+import { declare } from './declare.js';
+import { answer, refuse } from './result.js';
+import { attachToOrigin, EPOCH, refusesSession } from './sessions.js';
+
+const TOKENS = record({ tokens: list(count) });
+
+/** Marks assignments as received by the worker. Ignored for an old epoch. */
+export const acks = declare({
+  number: 5,
+  level: 1,
+  fields: record(EPOCH, TOKENS),
+  answers: 0,
+  apply(state, { session, epoch, tokens }) {
+    if (state.sessions.get(session)?.epoch !== epoch) return;
+    for (const token of tokens) {
+      const seq = state.tokens.get(token);
+      if (seq === 0) continue;
+      const job = recordOf(state, seq);
+      if (job.session === session) acknowledge(state, job);
+    }
+  },
+});
+
+/** Starts reserved jobs. Tokens of leases that have ended meanwhile are ignored. */
+export const startReserved = declare({
+  number: 30,
+  level: 1,
+  fields: TOKENS,
+  answers: 0,
+  apply(state, { tokens }) {
+    for (const token of tokens) {
+      const seq = state.tokens.get(token);
+      if (seq === 0) continue;
+      const job = recordOf(state, seq);
+      if (job.isReserved) start(state, job);
+    }
+  },
+});
+
+/**
+ * Stores the progress of a running attempt. If the job is only reserved, it is started first. The lease token identifies the
+ * attempt, so session and epoch are ignored.
+ */
+export const progress = declare({
+  number: 6,
+  level: 1,
+  fields: record(EPOCH, { token: count, numerator: f64, denominator: f64, message: text }),
+  answers: 0,
+  apply(state, { token, numerator, denominator, message }) {
+    const seq = state.tokens.get(token);
+    if (seq === 0) return;
+    const job = recordOf(state, seq);
+    state.pages.touch(job.page);
+    if (job.isReserved) start(state, job);
+    const extras = job.ensureExtras();
+    extras.numerator = numerator;
+    extras.denominator = denominator;
+    extras.message = message;
+    job.revision = state.index;
+    state.effects.job(seq, 'progress');
+  },
+});
+
+/**
+ * Extends leases with a fixed duration: they end `durationMs` from now. Leases that last as long as their session are refused
+ * with WRONG_STATE. Answer for each token: `value` is the new end of the lease, elapsed µs.
+ */
+export const leaseExtend = declare({
+  number: 14,
+  level: 1,
+  fields: record({ durationMs: count }, TOKENS),
+  answers: ({ tokens }) => tokens.length,
+  apply(state, { durationMs, tokens }) {
+    for (const token of tokens) {
+      const seq = state.tokens.get(token);
+      if (seq === 0) {
+        refuse(state, 'LEASE_LOST');
+        continue;
+      }
+      const job = recordOf(state, seq);
+      if (job.leaseEndUs === 0) {
+        refuse(state, 'WRONG_STATE');
+        continue;
+      }
+      state.pages.touch(job.page);
+      const due = state.elapsedUs + durationMs * 1000;
+      job.leaseEndUs = due;
+      setTimer(state, job);
+      answer(state, { value: due, seq });
+    }
+  },
+});
+
+const POLL = record({
+  namespace: text,
+  name: text,
+  requestId: text,
+  max: count,
+  durationMs: count,
+  functions: FUNCTION_SPECS,
+});
+
+/**
+ * Opens a long poll: a session that receives up to `max` jobs together, and no further jobs afterwards. A repetition of the
+ * request, at any node, is answered with the same session. The leases last for `durationMs`. Answer: `value` is the session id.
+ */
+export const leaseRequest = declare({
+  number: 12,
+  level: 1,
+  fields: POLL,
+  answers: 1,
+  apply: (state, poll) => openPoll(state, poll, 0),
+});
+
+/** Like `leaseRequest`, with a limit in bytes: see `Session.bytesMax`. */
+export const leaseWithin = declare({
+  number: 55,
+  level: 2,
+  appliesBelowLevel: true,
+  fields: record({ bytesMax: count }, POLL),
+  answers: 1,
+  apply: (state, poll) => openPoll(state, poll, poll.bytesMax),
+});
+
+function openPoll(state: State, poll: ReadOf<typeof POLL>, bytesMax: number): void {
+  const { namespace, name, requestId, max, durationMs, functions } = poll;
+  if (requestId === '' || max === 0 || durationMs === 0) {
+    refuse(state, 'INVALID_FIELD');
+    return;
+  }
+  let session = state.sessions.byRequest(namespace, requestId);
+  if (session !== null) {
+    state.pages.touch(session.page);
+    attachToOrigin(state, session);
+    answer(state, { value: session.id, epoch: session.epoch });
+    matchLater(state, session);
+    return;
+  }
+  if (refusesSession(state, namespace, functions)) return;
+  const id = ++state.lastSession;
+  session = state.sessions.create({ id, namespace, name, requestId, durationMs });
+  session.bytesMax = bytesMax;
+  joinClass(state, session, functions);
+  session.granted = Math.min(max, state.settings.creditsPerSessionMax);
+  attachToOrigin(state, session);
+  updateAvailability(state, session);
+  answer(state, { value: id, epoch: session.epoch });
+  matchLater(state, session);
+}
+
+/** Ends a long poll: it takes no more jobs. */
+export const leaseStop = declare({
+  number: 13,
+  level: 1,
+  fields: record({ session: count }),
+  answers: 0,
+  apply(state, { session: id }) {
+    const session = state.sessions.get(id);
+    if (session === null || !session.isPoll) return;
+    stopPoll(state, session);
+    removeIfDone(state, session);
+  },
+});

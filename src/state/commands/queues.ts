@@ -1,0 +1,168 @@
+import { NO_FLOW } from '../flow/types.js';
+import { setFlow } from '../flow/upkeep.js';
+import { bool, converted, text, u32 } from '../format.js';
+import { type FunctionState, JOBS_MAX } from '../functions.js';
+import { EXPIRED, QUEUED, RUNNING, SCHEDULED, SUCCEEDED } from '../jobs/fields.js';
+import { reopen } from '../matching/match.js';
+import { record } from '../record-format.js';
+import type { State } from '../state.js';
+import { addSweep, CLOSES, SWEEP } from '../sweep.js';
+import { dropPurges } from '../sweeps.js';
+import { JOB_STATES, type JobState } from '../types.js';
+import { declare } from './declare.js';
+import { answer, refuse, refuseLimit } from './result.js';
+import { functionsFull } from './submit.js';
+
+/** First feature level at which jobs that are being purged are no longer assigned. */
+const CLOSING_LEVEL = 2;
+const WAITING = (1 << SCHEDULED) | (1 << QUEUED);
+
+export const QUEUE = record({ namespace: text, fn: text });
+
+/** Read as a mask, with one bit for each state. */
+const STATES = converted(
+  u32,
+  (states: readonly JobState[]) => states.reduce((mask, one) => mask | (1 << JOB_STATES.indexOf(one)), 0),
+  (mask) => mask,
+);
+
+/** Creates a function before its first job or worker. An existing function is not changed. */
+export const queueCreate = declare({
+  number: 27,
+  level: 1,
+  fields: QUEUE,
+  answers: 1,
+  apply(state, { namespace, fn: name }) {
+    if (findOrCreate(state, namespace, name) !== null) answer(state, {});
+  },
+});
+
+/** Pauses or resumes a queue. A paused queue accepts jobs but assigns none. A function can be paused before its first job. */
+export const pause = declare({
+  number: 18,
+  level: 1,
+  fields: record(QUEUE, { paused: bool }),
+  answers: 1,
+  apply(state, { namespace, fn: name, paused }) {
+    const fn = findOrCreate(state, namespace, name);
+    if (fn === null) return;
+    answer(state, { value: fn.counts[QUEUED]! });
+    if (fn.paused === paused) return;
+    state.pages.touch(fn.page);
+    fn.paused = paused;
+    reopen(state, fn);
+  },
+});
+
+/**
+ * Limits the number of live jobs of a function. Existing jobs stay, even if they exceed the limit. `jobsMax`: for submissions of
+ * high, normal and low priority; 0: no limit.
+ */
+export const queueLimits = declare({
+  number: 26,
+  level: 1,
+  fields: record(QUEUE, { jobsMax: JOBS_MAX }),
+  answers: 1,
+  apply(state, { namespace, fn: name, jobsMax }) {
+    // A command that only removes limits does not create the function.
+    if (jobsMax.every((limit) => limit === 0) && state.functions.find(namespace, name) === null) {
+      answer(state, {});
+      return;
+    }
+    const fn = findOrCreate(state, namespace, name);
+    if (fn === null) return;
+    state.pages.touch(fn.page);
+    fn.jobsMax = jobsMax;
+    answer(state, { value: fn.live });
+  },
+});
+
+/**
+ * Starts sweeps that remove the function's jobs in the given states. Waiting jobs are cancelled first. Running jobs cannot be
+ * purged. Answer: `value` is the number of jobs that will be removed.
+ */
+export const purge = declare({
+  number: 19,
+  level: 1,
+  fields: record(QUEUE, { states: STATES }),
+  answers: 1,
+  apply(state, { namespace, fn: name, states: mask }) {
+    const fn = state.functions.find(namespace, name);
+    if (mask === 0 || mask >= 1 << (EXPIRED + 1) || (mask & (1 << RUNNING)) !== 0) {
+      refuse(state, 'INVALID_FIELD');
+      return;
+    }
+    let value = 0;
+    if (fn !== null) {
+      for (let number = 0; number <= EXPIRED; number++) {
+        if ((mask & (1 << number)) !== 0) value += fn.counts[number]!;
+      }
+      if (value > 0) addPurges(state, fn, mask);
+    }
+    answer(state, { value });
+  },
+});
+
+function addPurges(state: State, fn: FunctionState, mask: number): void {
+  const waiting = state.level >= CLOSING_LEVEL ? mask & WAITING : 0;
+  if (waiting !== 0) {
+    fn.purging = true;
+    addSweep(state, SWEEP.purge, fn.id, waiting | CLOSES, state.lastOrder);
+  }
+  if (mask !== waiting) addSweep(state, SWEEP.purge, fn.id, mask & ~waiting, state.lastOrder);
+}
+
+/**
+ * Removes a function. Its name, totals and limits are removed at once, its ended jobs by a sweep. The function counts against
+ * `functionsMax` until its last job is removed. The command is refused if the function has live jobs, or if a session supports
+ * the function. That includes detached sessions, because their workers may return. Answer: `value` is the number of ended jobs.
+ */
+export const queueDrop = declare({
+  number: 28,
+  level: 1,
+  fields: QUEUE,
+  answers: 1,
+  apply(state, { namespace, fn: name }) {
+    const fn = state.functions.find(namespace, name);
+    if (fn === null) {
+      refuse(state, 'NOT_FOUND');
+      return;
+    }
+    if (fn.live > 0 || fn.classes.length > 0) {
+      refuse(state, 'WRONG_STATE');
+      return;
+    }
+    let value = 0;
+    for (let number = SUCCEEDED; number < fn.counts.length; number++) value += fn.counts[number]!;
+    answer(state, { value });
+    dropPurges(state, fn);
+    state.functions.drop(fn);
+    if (fn.flow !== null) setFlow(state, fn, NO_FLOW);
+    if (value > 0 || fn.flow !== null) addSweep(state, SWEEP.drop, fn.id, 0);
+    else state.functions.free(fn);
+  },
+});
+
+/** Removes at most `most` functions that nothing uses. Their totals are lost. */
+export const dropUnused = declare({
+  number: 56,
+  level: 2,
+  appliesBelowLevel: true,
+  fields: record({ most: u32 }),
+  answers: 0,
+  apply(state, { most }) {
+    for (const fn of state.functions.unused(most)) {
+      state.functions.drop(fn);
+      state.functions.free(fn);
+    }
+  },
+});
+
+/** Returns the function and creates it if necessary. Returns null after refusing the command if there are too many functions. */
+export function findOrCreate(state: State, namespace: string, name: string): FunctionState | null {
+  const known = state.functions.find(namespace, name);
+  if (known !== null) return known;
+  if (!functionsFull(state, 0)) return state.functions.create(namespace, name);
+  refuseLimit(state, 'functionsMax');
+  return null;
+}

@@ -1,0 +1,113 @@
+/** Formats of objects. The order of the declared fields is their order in the bytes. */
+import type { ByteReader, ByteWriter } from '../base/bytes.js';
+import { type AnyFormat, constant, type Format, type ReadOf, type WrittenOf } from './format.js';
+
+/** The format of some fields of an object. `record` joins several of them. */
+export class Fields<Read, Written = Read> implements Format<Read, Written> {
+  constructor(
+    readonly write: (out: ByteWriter, value: Written) => void,
+    private readonly assign: (reader: ByteReader, into: Values) => void,
+  ) {}
+
+  readonly read = (reader: ByteReader): Read => this.readInto(reader, {} as Read & Written);
+
+  /** Sets the fields of an existing object, which thereby keeps its class and its compact layout in memory. */
+  readInto<T extends Written>(reader: ByteReader, into: T): T {
+    this.assign(reader, into as Values);
+    return into;
+  }
+}
+
+type Formats = Readonly<Record<string, AnyFormat>>;
+type Part = Formats | Pick<Fields<unknown, never>, 'read' | 'write'>;
+type Values = Record<string, unknown>;
+
+/** A field may be left out if its format accepts undefined. */
+type WrittenFields<F> = { readonly [K in keyof F]?: WrittenOf<F[K]> } & {
+  readonly [K in keyof F as undefined extends WrittenOf<F[K]> ? never : K]: WrittenOf<F[K]>;
+};
+export type ReadPart<P> = P extends AnyFormat ? ReadOf<P> : { -readonly [K in keyof P]: ReadOf<P[K]> };
+export type WrittenPart<P> = P extends AnyFormat ? WrittenOf<P> : WrittenFields<P>;
+type ReadParts<P> = P extends [infer First, ...infer Rest] ? ReadPart<First> & ReadParts<Rest> : unknown;
+type WrittenParts<P> = P extends [infer First, ...infer Rest]
+  ? WrittenPart<First> & WrittenParts<Rest>
+  : unknown;
+
+/** An object. Each part has formats by the names of their fields, or is a `Fields`. */
+export function record<Parts extends Part[]>(...parts: Parts): Fields<ReadParts<Parts>, WrittenParts<Parts>> {
+  const all = parts.flatMap((part): Fields<Values>[] =>
+    part instanceof Fields ? [part] : Object.entries(part as Formats).map(([name, one]) => field(name, one)),
+  );
+  return new Fields(
+    (out, value) => {
+      for (const one of all) one.write(out, value as Values);
+    },
+    (reader, into) => {
+      for (const one of all) one.readInto(reader, into);
+    },
+  );
+}
+
+function field(name: string, { write, read }: AnyFormat): Fields<Values> {
+  return new Fields(
+    (out, value) => write(out, value[name] as never),
+    (reader, into) => {
+      into[name] = read(reader);
+    },
+  );
+}
+
+/** A field whose format depends on the fields before it. */
+export function dependent<Name extends string, Earlier, R, W>(
+  name: Name,
+  formatOf: (earlier: Earlier) => Format<R, W>,
+): Fields<Record<Name, R>, Readonly<Record<Name, W>>> {
+  return new Fields(
+    (out, value) => formatOf(value as Earlier).write(out, value[name]),
+    (reader, into) => {
+      into[name] = formatOf(into as Earlier).read(reader);
+    },
+  );
+}
+
+/** A field that is stored only if the earlier field `flag` is true. Otherwise it is null. */
+export function storedIf<Flag extends string, Name extends string, R, W>(
+  flag: Flag,
+  name: Name,
+  format: Format<R, W>,
+): Fields<Record<Name, R | null>, Readonly<Record<Name, W | null>>> {
+  const present = format as Format<R | null, W | null>;
+  return dependent(name, (earlier: Record<Flag, boolean>) => (earlier[flag] ? present : constant(null)));
+}
+
+/** A field of `flags` that is stored only if it differs from `usual`. */
+export function unless<const Usual, R, W>(usual: Usual, format: Format<R, W>): Flagged<R | Usual, W | Usual> {
+  return { ...(format as Format<R | Usual, W | Usual>), usual };
+}
+
+interface Flagged<Read, Written> extends Format<Read, Written> {
+  readonly usual: unknown;
+}
+
+/** A field of `flags` that consists only of its bit. */
+export const bit: Flagged<boolean, boolean> = unless(false, constant(true));
+
+/** A u8 with one bit for each field, from the lowest bit on, then the values of the fields whose bits are set. */
+export function flags<F extends Record<string, Flagged<unknown, never>>>(
+  formats: F,
+): Fields<ReadPart<F>, WrittenPart<F>> {
+  const all = Object.entries(formats).map(([name, format], at) => ({ ...format, name, mask: 1 << at }));
+  return new Fields(
+    (out, value) => {
+      let set = 0;
+      for (const { name, usual, mask } of all) if ((value as Values)[name] !== usual) set |= mask;
+      out.u8(set);
+      for (const { name, write, mask } of all)
+        if ((set & mask) !== 0) write(out, (value as Values)[name] as never);
+    },
+    (reader, into) => {
+      const set = reader.u8();
+      for (const { name, usual, read, mask } of all) into[name] = (set & mask) === 0 ? usual : read(reader);
+    },
+  );
+}
