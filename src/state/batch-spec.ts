@@ -1,5 +1,6 @@
 import { crc32 } from 'node:zlib';
 import type { ByteWriter } from '../base/bytes.js';
+import type { Exhaustive } from '../base/fields.js';
 import { invariant } from '../base/invariant.js';
 import { isUlid, ULID_BYTES, ulidToBytes } from '../base/ulid.js';
 import { writeClaim } from './batch-outcome.js';
@@ -19,8 +20,25 @@ const BLOB_CLAIM_BYTES = 96;
 /** Upper bound of a text's UTF-8 size: three bytes for each UTF-16 unit. Cheaper than measuring the text. */
 const maxUtf8Bytes = (text: string): number => text.length * 3;
 
+/** The fields that `specBytes` measures, and those of a fixed size, which `SPEC_HEAD_BYTES` includes. */
+type Measured =
+  | 'function'
+  | 'uniqueKey'
+  | 'key'
+  | 'payload'
+  | 'payloadBlob'
+  | 'contentType'
+  | 'traceparent'
+  | 'metadata';
+type Times = 'runAtWall' | 'delayMs' | 'runTimeoutMs' | 'startDeadlineWall' | 'retentionMs';
+type SizedSpec = Exhaustive<
+  JobSpec,
+  Measured,
+  Times | 'id' | 'seed' | 'priority' | 'foreground' | 'waits' | 'retry'
+>;
+
 /** Upper bound of a submission's encoded size, bytes. */
-export function specBytes(namespace: string, spec: JobSpec, length = maxUtf8Bytes): number {
+export function specBytes(namespace: string, spec: SizedSpec, length = maxUtf8Bytes): number {
   let bytes =
     SPEC_HEAD_BYTES +
     (spec.payloadBlob === null ? 0 : BLOB_CLAIM_BYTES) +
