@@ -1,5 +1,7 @@
 /** Formats of objects. The order of the declared fields is their order in the bytes. */
+
 import type { ByteReader, ByteWriter } from '../base/bytes.js';
+import { invariant } from '../base/invariant.js';
 import { type AnyFormat, constant, type Format, type ReadOf, type WrittenOf } from './format.js';
 
 /** The format of some fields of an object. `record` joins several of them. */
@@ -26,8 +28,8 @@ type Values = Record<string, unknown>;
 type WrittenFields<F> = { readonly [K in keyof F]?: WrittenOf<F[K]> } & {
   readonly [K in keyof F as undefined extends WrittenOf<F[K]> ? never : K]: WrittenOf<F[K]>;
 };
-export type ReadPart<P> = P extends AnyFormat ? ReadOf<P> : { -readonly [K in keyof P]: ReadOf<P[K]> };
-export type WrittenPart<P> = P extends AnyFormat ? WrittenOf<P> : WrittenFields<P>;
+type ReadPart<P> = P extends AnyFormat ? ReadOf<P> : { -readonly [K in keyof P]: ReadOf<P[K]> };
+type WrittenPart<P> = P extends AnyFormat ? WrittenOf<P> : WrittenFields<P>;
 type ReadParts<P> = P extends [infer First, ...infer Rest] ? ReadPart<First> & ReadParts<Rest> : unknown;
 type WrittenParts<P> = P extends [infer First, ...infer Rest]
   ? WrittenPart<First> & WrittenParts<Rest>
@@ -35,26 +37,43 @@ type WrittenParts<P> = P extends [infer First, ...infer Rest]
 
 /** An object. Each part has formats by the names of their fields, or is a `Fields`. */
 export function record<Parts extends Part[]>(...parts: Parts): Fields<ReadParts<Parts>, WrittenParts<Parts>> {
-  const all = parts.flatMap((part): Fields<Values>[] =>
-    part instanceof Fields ? [part] : Object.entries(part as Formats).map(([name, one]) => field(name, one)),
+  const steps = parts.flatMap((part): Step[] =>
+    part instanceof Fields
+      ? [{ format: part, field: null }]
+      : Object.entries(part as Formats).map(([name, format]) => ({
+          format,
+          field: `value[${JSON.stringify(name)}]`,
+        })),
   );
   return new Fields(
-    (out, value) => {
-      for (const one of all) one.write(out, value as Values);
-    },
-    (reader, into) => {
-      for (const one of all) one.readInto(reader, into);
-    },
+    compiled(steps, 'out, value', (format, field) => `${format}.write(out, ${field ?? 'value'});`),
+    compiled(steps, 'reader, value', (format, field) =>
+      field === null ? `${format}.readInto(reader, value);` : `${field} = ${format}.read(reader);`,
+    ),
   );
 }
 
-function field(name: string, { write, read }: AnyFormat): Fields<Values> {
-  return new Fields(
-    (out, value) => write(out, value[name] as never),
-    (reader, into) => {
-      into[name] = read(reader);
-    },
+interface Step {
+  readonly format: AnyFormat;
+  /** The field as an expression; null if the format has several fields of the object. */
+  readonly field: string | null;
+}
+
+/**
+ * Returns a function with one statement for each step. A loop over the steps takes twice as long, because V8 cannot optimise an
+ * access to a field whose name varies. The code contains only names from declarations, never stored data.
+ */
+function compiled<F>(
+  steps: readonly Step[],
+  parameters: string,
+  statement: (format: string, field: string | null) => string,
+): F {
+  const body = steps.map(({ field }, i) => statement(`format${i}`, field)).join('\n');
+  const create = new Function(
+    ...steps.map((_, i) => `format${i}`),
+    `'use strict'; return (${parameters}) => {\n${body}\n};`,
   );
+  return create(...steps.map(({ format }) => format));
 }
 
 /** A field whose format depends on the fields before it. */
@@ -97,6 +116,7 @@ export function flags<F extends Record<string, Flagged<unknown, never>>>(
   formats: F,
 ): Fields<ReadPart<F>, WrittenPart<F>> {
   const all = Object.entries(formats).map(([name, format], at) => ({ ...format, name, mask: 1 << at }));
+  invariant(all.length <= 8, 'the flags fit one byte', { flags: all.length });
   return new Fields(
     (out, value) => {
       let set = 0;

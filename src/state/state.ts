@@ -194,7 +194,7 @@ export function readLevel(reader: ByteReader): number {
   return level;
 }
 
-/** The page `meta` has the format, the level, the name of the cluster and the log index, then these two parts around the settings. */
+/** The page `meta` has: format, level, name of the cluster, log index, `COUNTERS`, `SETTING_VALUES`, `UNFINISHED`. */
 const COUNTERS = record({
   partition: f64,
   restoreEpoch: f64,

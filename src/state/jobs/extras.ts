@@ -1,6 +1,6 @@
 import { BLOB_REF } from '../blob-refs.js';
-import { bool, bytes, converted, f64, list, optional, text } from '../format.js';
-import { type Fields, record } from '../record-format.js';
+import { bytes, converted, f64, list, optional, text } from '../format.js';
+import { bit, type Fields, flags, record } from '../record-format.js';
 import { STORED_RETRY } from '../shared-formats.js';
 import type { Attempt, BlobRef, JobError, RetryPolicy } from '../types.js';
 
@@ -64,25 +64,29 @@ export function copyExtras(extras: Extras): Extras {
 const ERROR = optional(record({ code: text, message: text, details: bytes }), null);
 const WAITERS = list(record({ incarnation: f64, count: f64 }));
 
-export const EXTRAS: Fields<Extras> = record({
-  uniqueKey: text,
-  retry: STORED_RETRY,
-  startDeadlineWall: f64,
-  error: ERROR,
-  history: list(
-    record({ number: f64, worker: text, node: text, startedWall: f64, endedWall: f64, error: ERROR }),
-  ),
-  cancelReason: text,
-  cancelDueUs: f64,
-  numerator: f64,
-  denominator: f64,
-  message: text,
-  droppable: bool,
-  waiters: converted(
-    WAITERS,
-    (waiters: readonly Waiter[]) => waiters,
-    (waiters) => (waiters.length === 0 ? NO_WAITERS : waiters),
-  ),
-  payloadBlob: optional(BLOB_REF, null),
-  resultBlob: optional(BLOB_REF, null),
-});
+export const EXTRAS: Fields<Extras> = record(
+  {
+    uniqueKey: text,
+    retry: STORED_RETRY,
+    startDeadlineWall: f64,
+    error: ERROR,
+    history: list(
+      record({ number: f64, worker: text, node: text, startedWall: f64, endedWall: f64, error: ERROR }),
+    ),
+    cancelReason: text,
+    cancelDueUs: f64,
+    numerator: f64,
+    denominator: f64,
+    message: text,
+  },
+  flags({ droppable: bit }),
+  {
+    waiters: converted(
+      WAITERS,
+      (waiters: readonly Waiter[]) => waiters,
+      (waiters) => (waiters.length === 0 ? NO_WAITERS : waiters),
+    ),
+    payloadBlob: optional(BLOB_REF, null),
+    resultBlob: optional(BLOB_REF, null),
+  },
+);
