@@ -38,7 +38,7 @@ const SMOKE = ['test/integration/{basics,leader-loss}.test.ts'];
 /** Tests of real clusters that run one at a time. */
 const TIMED = [
   // They bound a delay, or fail if a busy machine causes an election.
-  'test/fault/{bad-frames,gearman,pause,secure,stop}.test.ts',
+  'test/fault/{bad-frames,gearman,no-leader,pause,secure,stop}.test.ts',
   // They run one loaded cluster for each release at once, which keeps all cores busy.
   'test/compat/releases/{rollout,upgrade}.test.ts',
 ];

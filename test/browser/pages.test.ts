@@ -107,7 +107,7 @@ describe.skipIf(NO_CHROMIUM)('the dashboard', () => {
       });
       for (const [name, fn, options, text] of [
         ['running', 'export', {}, /Running on export-1.*Attempt 1 is running.*Tables 3 of 8/],
-        ['held', 'catalog-sync', { key: 'store-eu' }, /Queued.*limit of 2 running jobs/],
+        ['held', 'catalog-sync', { key: 'store-eu' }, /Queued.*concurrency limit of 2: 2 jobs are running/],
         ['scheduled', 'report', { delayMs: 3_600_000 }, /The job is due at.*Accepted.*Due/],
       ] as const) {
         await tab.go('job', { id: (await shop.client.submit(fn, '', options)).jobId });
