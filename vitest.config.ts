@@ -1,5 +1,7 @@
+import { existsSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
-import { defineConfig } from 'vitest/config';
+import { dirname, join, relative } from 'node:path';
+import { defineConfig, type Plugin } from 'vitest/config';
 
 /** Files that need a process and modules of their own. Other files without servers share them, which saves most imports. */
 const ISOLATED = [
@@ -45,12 +47,32 @@ const TIMED = [
 
 const below = (...folders: string[]): string[] => folders.map((folder) => `test/${folder}/**/*.test.ts`);
 
+const DIST = join(import.meta.dirname, 'dist');
+
+/** Resolves the imports of a test to the compiled modules, which Node.js loads itself. They need no transformation and run faster. */
+const compiledImports: Plugin = {
+  name: 'compiled-imports',
+  enforce: 'pre',
+  resolveId(path, importer) {
+    if (importer === undefined || !path.startsWith('.')) return null;
+    const compiled = join(DIST, relative(import.meta.dirname, dirname(importer)), path);
+    return path.endsWith('.js') && existsSync(compiled) ? compiled : null;
+  },
+};
+
+/** Tests of the build. Unit tests import the sources instead, so that they run without a build. */
+const BUILT = {
+  globalSetup: 'test/support/build.ts',
+  server: { deps: { external: [/\/dist\/(src|proto|test)\//] } },
+};
+
 /** A project without the files that the lists above assign to others. Groups run one after the other, in ascending order. */
 function project(name: string, groupOrder: number, include: string[], options: Record<string, unknown>) {
   const exclude = [ISOLATED, SLOW_UNIT, RULES, SMOKE, TIMED]
     .flat()
     .filter((files) => !include.includes(files));
-  return { test: { name, include, exclude, sequence: { groupOrder }, ...options } };
+  const plugins = 'globalSetup' in options ? [compiledImports] : [];
+  return { plugins, test: { name, include, exclude, sequence: { groupOrder }, ...options } };
 }
 
 /** Tests in one process. A large young generation and a collector without threads save a fifth of their CPU time. */
@@ -64,6 +86,7 @@ const IN_PROCESS = {
 /** Tests that only compute. `.ci/run` runs them at a low priority, so their duration has no useful bound. */
 const COMPUTING = {
   ...IN_PROCESS,
+  ...BUILT,
   maxWorkers: availableParallelism(),
   testTimeout: 1_500_000,
   hookTimeout: 1_500_000,
@@ -71,7 +94,7 @@ const COMPUTING = {
 
 /** Tests that start the built program. */
 const PROCESSES = {
-  globalSetup: 'test/support/build.ts',
+  ...BUILT,
   testTimeout: 300_000,
   hookTimeout: 180_000,
 };

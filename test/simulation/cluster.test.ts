@@ -3,7 +3,7 @@ import type { SimCluster } from '../simulator/cluster.js';
 import { planOf, type SimPlan } from '../simulator/plan.js';
 import type { SimViolation } from '../simulator/report.js';
 import { type RunOptions, runPlan } from '../simulator/run.js';
-import { seeds } from '../support/lane.js';
+import { byLane, seeds } from '../support/lane.js';
 
 /**
  * No guarantee is violated under any fault. Whole clusters of the production code run in one process under virtual time,
@@ -62,7 +62,7 @@ describe('a cluster under faults', () => {
 
   it('fails the checks of the history and of the nodes if nodes acknowledge writes before their sync', async () => {
     const seen: string[] = [];
-    for (let seed = 1; seed <= 3; seed++) {
+    for (let seed = 1; seed <= byLane(1, 3); seed++) {
       const plan = shortPlan(seed, { nodes: 3, faults: ['power-loss', 'torn-write', 'power-loss-all'] });
       const found = await violationsIn(plan, { plantedBug: 'acknowledge-before-sync' });
       expect(found.length, `seed ${seed}`).toBeGreaterThan(0);
@@ -73,7 +73,7 @@ describe('a cluster under faults', () => {
   });
 
   it('fails the comparison of replicas during the run if one replica applies entries differently', async () => {
-    for (let seed = 1; seed <= 2; seed++) {
+    for (let seed = 1; seed <= byLane(1, 2); seed++) {
       const found = await violationsIn(shortPlan(seed, { faults: ['power-loss'] }), {
         beforeFaults: readAClock,
       });

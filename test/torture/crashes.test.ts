@@ -12,7 +12,7 @@ it(
   'acknowledged data survives a power failure or a killed process at any operation, and nothing else appears',
   async () => {
     const figures = noFigures();
-    for (const seed of seeds(byLane(2, 5), 0.7)) await tortureByCrashes({ seed, figures });
+    for (const seed of seeds(byLane(1, 5), 0.7)) await tortureByCrashes({ seed, figures });
     report('crashes', {
       workloads: figures.workloads,
       'disk operations': figures.operations,
