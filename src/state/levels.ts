@@ -16,8 +16,9 @@
  *     `keysMax`, and the pages `cohorts/N` and `keys/N`.
  *   - Timings of schedules: the commands `zone`, `scheduleSet` and `scheduleAct`, the extras in the record of a schedule, and the
  *     pages `zones/N` and `schedule-totals`. Jobs carry the id of their schedule, and a firing takes several steps of an entry.
+ * - 5: open until the next release.
  */
 export const FIRST_LEVEL = 1;
 
 /** Highest feature level that this version supports. */
-export const SUPPORTED_LEVEL = 4;
+export const SUPPORTED_LEVEL = 5;
