@@ -284,11 +284,11 @@ export class GearmeshNode extends NodeCalls {
   }
 
   /**
-   * Raises the format of the data directory with the feature level. Release 0.1.0 would mistake state of a higher level for
+   * Raises the format of the data directory with the feature level. An older release could mistake state of a higher level for
    * damage. With the raised format it rejects the whole directory instead.
    */
   async #allowLevel(level: number): Promise<void> {
-    if (level > FIRST_LEVEL) await this.#directory.raiseFormat();
+    if (level > FIRST_LEVEL) await this.#directory.raiseFormat(level);
   }
 
   async #stop(): Promise<void> {

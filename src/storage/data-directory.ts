@@ -7,7 +7,8 @@ import {
   checkOwner,
   damagedFile,
   FIRST_FORMAT,
-  NEWEST_FORMAT,
+  SECOND_FORMAT,
+  formatOfLevel,
   readIdentity,
   type StoredIdentity,
   writeIdentity,
@@ -35,7 +36,7 @@ export interface DataDirectory {
   readonly identity: Identity;
   /**
    * Records the cluster in the identity. This is possible once; later calls must name the same cluster. Clears
-   * `Identity.setAside`. `level` is the feature level of the cluster. A level above 1 also has the effect of `raiseFormat`.
+   * `Identity.setAside`. `level` is the feature level of the cluster, and has the effect of `raiseFormat`.
    */
   join(cluster: { readonly id: string; readonly name: string }, level?: number): Promise<void>;
   /** Returns a value stored by `writeNote`, or null. `name` consists of lower-case letters, digits and hyphens. */
@@ -43,11 +44,10 @@ export interface DataDirectory {
   /** Stores a value as JSON, durably. Null deletes the note. */
   writeNote(name: string, value: unknown): Promise<void>;
   /**
-   * Makes version 0.1.0 refuse this directory. The change is durable when the promise resolves, and must be made before the
-   * first page of feature level 2 is written. Only for a directory that belongs to a cluster. Does nothing if the format
-   * was raised before.
+   * Makes versions without this feature level refuse the directory. The change is durable when the promise resolves, and must be
+   * made before the first page of that level is written. Only for a directory that belongs to a cluster. Never lowers the format.
    */
-  raiseFormat(): Promise<void>;
+  raiseFormat(level: number): Promise<void>;
   /**
    * Moves the log, the snapshots and the notes to a folder in this directory, named `damaged-` and 12 digits of the disk id,
    * together with a copy of the identity. The node continues as if on a new disk: with a new disk id, and with only the notes
@@ -111,22 +111,24 @@ class OpenDirectory implements DataDirectory {
     }
     await this.#writeIdentity({
       ...this.#identity,
-      formatVersion: level > 1 ? NEWEST_FORMAT : FIRST_FORMAT,
+      formatVersion: formatOfLevel(level),
       cluster: { id: cluster.id, name: cluster.name },
       setAside: null,
     });
   }
 
-  async raiseFormat(): Promise<void> {
+  async raiseFormat(level: number): Promise<void> {
     this.#checkOpen();
-    const { formatVersion, cluster } = this.#identity;
+    const { cluster } = this.#identity;
+    const formatVersion = formatOfLevel(level);
     invariant(cluster !== null, 'only a directory of a cluster has a feature level', { path: this.path });
-    if (formatVersion === NEWEST_FORMAT) return;
-    // Further calls may arrive while the first one writes the file.
-    this.#raising ??= this.#writeIdentity({ ...this.#identity, formatVersion: NEWEST_FORMAT }).finally(() => {
-      this.#raising = null;
-    });
-    await this.#raising;
+    // Further calls, also for a higher level, may arrive while the first one writes the file.
+    while (this.#identity.formatVersion < formatVersion) {
+      this.#raising ??= this.#writeIdentity({ ...this.#identity, formatVersion }).finally(() => {
+        this.#raising = null;
+      });
+      await this.#raising;
+    }
   }
 
   async readNote(name: string): Promise<unknown> {
@@ -168,7 +170,7 @@ class OpenDirectory implements DataDirectory {
       // new disk.
       const identity = {
         ...newIdentity(nodeName, this.#random),
-        formatVersion: NEWEST_FORMAT,
+        formatVersion: SECOND_FORMAT,
         setAside: folder,
       };
       const unfinished = { moved: false, notes };
@@ -307,7 +309,7 @@ function newIdentity(nodeName: string, random: Random): Identity {
 function withSetAsideMark(identity: Identity, names: readonly string[]): Identity {
   const folder = names.findLast((name) => name.startsWith(SET_ASIDE_PREFIX));
   if (folder === undefined || identity.cluster !== null || identity.setAside !== null) return identity;
-  return { ...identity, formatVersion: NEWEST_FORMAT, setAside: folder };
+  return { ...identity, formatVersion: SECOND_FORMAT, setAside: folder };
 }
 
 /** Creates the folder of notes, durably, and removes the remains of interrupted writes. */

@@ -349,7 +349,7 @@ export class Workload {
     const identity = this.acknowledged('identity');
     if (identity.clusterId === null) return;
     await this.#perform('identity', [], { ...identity, formatVersion: 2 }, () =>
-      this.opened.directory.raiseFormat(),
+      this.opened.directory.raiseFormat(2),
     );
   }
 

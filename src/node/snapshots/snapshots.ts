@@ -176,9 +176,11 @@ export class Snapshots {
     const { core, clock, store, consensus, wal, keepLogBytes } = this.#parts;
     const began = clock.monotonicMs();
     await this.#receiver.idle;
-    // Above feature level 1, the format of the data directory must be raised first. At level 1 the `await` is skipped on purpose:
-    // while it waits, an entry could raise the level, and the snapshot would no longer match the format.
-    if (core.level > FIRST_LEVEL) await this.#parts.allowLevel(core.level);
+    // The format of the data directory must be raised first. During that wait, an entry can raise the level again.
+    for (let allowed = FIRST_LEVEL; allowed < core.level; ) {
+      allowed = core.level;
+      await this.#parts.allowLevel(allowed);
+    }
     const cursor = core.beginSnapshot();
     const mark: SnapshotMark = {
       index: cursor.index,

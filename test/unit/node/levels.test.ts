@@ -171,7 +171,7 @@ describe('the feature level of a cluster', () => {
     expect(fixture.core(late).key('default', 'mail', 'acme').weight).toBe(2);
   });
 
-  it('rule: feature levels - the identity has format 2 before a snapshot of level 2 is on disk', async () => {
+  it('rule: feature levels - the identity has a newer format before a snapshot of a higher level is on disk', async () => {
     const fixture = await started(9);
     const formats = (): string[] =>
       fixture.cluster.nodes.map(
@@ -180,8 +180,8 @@ describe('the feature level of a cluster', () => {
     for (const node of fixture.cluster.nodes) await restart(fixture, node);
     expect(formats()).toEqual(['1', '1', '1']);
     await fixture.pass(1_000);
-    // The format in the identity file is raised before the snapshot is written. After a crash at any point, release 0.1.0
-    // therefore cannot mistake a snapshot of level 2 for damaged data.
+    // The format in the identity file is raised before the snapshot is written. After a crash at any point, an older release
+    // therefore cannot mistake that snapshot for damaged data.
     const snapshots = new Set<string>();
     for (const node of fixture.cluster.nodes) {
       const { before } = node.disk;
@@ -189,7 +189,7 @@ describe('the feature level of a cluster', () => {
         const isNewer = (node.node?.booted?.core.level ?? 1) > 1;
         if (isNewer && operation.path.includes('/snapshots/')) {
           snapshots.add(node.name);
-          expect(node.disk.contentOf('/data/identity').toString()).toContain('"formatVersion":2');
+          expect(node.disk.contentOf('/data/identity').toString()).toContain('"formatVersion":3');
         }
         await before?.(operation);
       };
@@ -198,6 +198,6 @@ describe('the feature level of a cluster', () => {
     await fixture.until(() => levels(fixture).every((level) => level === SUPPORTED_LEVEL));
     for (const node of fixture.cluster.nodes) await fixture.settled(node.node!.engine!.snapshots.take());
     expect(snapshots.size).toBe(3);
-    expect(formats()).toEqual(['2', '2', '2']);
+    expect(formats()).toEqual(['3', '3', '3']);
   });
 });

@@ -72,7 +72,7 @@ describe('the data directory', () => {
   it('rule: newer data - a directory in a newer format is rejected and not modified', async () => {
     const disk = new MemoryDisk();
     await (await open(disk)).close();
-    await rewriteIdentity(disk, (line) => line.replace('"formatVersion":1', '"formatVersion":3'));
+    await rewriteIdentity(disk, (line) => line.replace('"formatVersion":1', '"formatVersion":4'));
     const before = contents(disk);
     await expect(open(disk)).rejects.toMatchObject({
       code: 'FORMAT',
@@ -109,15 +109,24 @@ describe('the data directory', () => {
       `{"formatVersion":1,"diskId":"${diskId}","nodeName":"n1","cluster":{"id":"c-1","name":"blue"}}`,
     );
     // Two calls at the same time, like those for a snapshot and for a change of the feature level.
-    await Promise.all([directory.raiseFormat(), directory.raiseFormat()]);
+    await Promise.all([directory.raiseFormat(2), directory.raiseFormat(4)]);
     disk.crashKeeping({ names: [], files: [] });
     expect(line()).toContain('"formatVersion":2');
     const again = await open(disk);
     expect(again.identity).toEqual({ ...directory.identity, formatVersion: 2 });
     const { changes } = disk;
-    await again.raiseFormat();
+    await again.raiseFormat(4);
     await again.join(CLUSTER);
     expect(disk.changes).toBe(changes);
+  });
+
+  it('gets format 3 for feature level 5, also while the format of a lower level is written', async () => {
+    const disk = new MemoryDisk();
+    const directory = await open(disk);
+    await directory.join(CLUSTER);
+    await Promise.all([2, 5, 2].map((level) => directory.raiseFormat(level)));
+    disk.crashKeeping({ names: [], files: [] });
+    expect((await open(disk)).identity.formatVersion).toBe(3);
   });
 
   it('rejects an identity with a flipped bit in any byte', async () => {
