@@ -16,9 +16,13 @@
  *     `keysMax`, and the pages `cohorts/N` and `keys/N`.
  *   - Timings of schedules: the commands `zone`, `scheduleSet` and `scheduleAct`, the extras in the record of a schedule, and the
  *     pages `zones/N` and `schedule-totals`. Jobs carry the id of their schedule, and a firing takes several steps of an entry.
- * - 5: open until the next release.
+ * - 5, open until the next release:
+ *   - A failed job that stops its key can be retried despite limits on jobs, and despite a live job with its unique key.
  */
 export const FIRST_LEVEL = 1;
+
+/** First feature level with the corrections that are listed for level 5. */
+export const CORRECTED_LEVEL = 5;
 
 /** Highest feature level that this version supports. */
 export const SUPPORTED_LEVEL = 5;

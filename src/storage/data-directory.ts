@@ -7,9 +7,9 @@ import {
   checkOwner,
   damagedFile,
   FIRST_FORMAT,
-  SECOND_FORMAT,
   formatOfLevel,
   readIdentity,
+  SECOND_FORMAT,
   type StoredIdentity,
   writeIdentity,
 } from './identity.js';

@@ -70,7 +70,8 @@ export async function readIdentity(disk: Disk, folder: string): Promise<StoredId
 
 function readFields(fields: Record<string, unknown>): StoredIdentity | null {
   const { formatVersion, diskId, nodeName, setAside = null } = fields;
-  if (formatVersion !== FIRST_FORMAT && formatVersion !== SECOND_FORMAT && formatVersion !== NEWEST_FORMAT) return null;
+  if (formatVersion !== FIRST_FORMAT && formatVersion !== SECOND_FORMAT && formatVersion !== NEWEST_FORMAT)
+    return null;
   if (typeof diskId !== 'string' || typeof nodeName !== 'string') return null;
   if (setAside !== null && typeof setAside !== 'string') return null;
   let cluster: Identity['cluster'] = null;

@@ -11,6 +11,7 @@ import { addToTotal, clearRunner, enterState } from '../jobs/lifecycle.js';
 import { endWaiting, queue } from '../jobs/queueing.js';
 import { recordOf } from '../jobs/record.js';
 import { changeWaiters } from '../jobs/waiters.js';
+import { CORRECTED_LEVEL } from '../levels.js';
 import { record } from '../record-format.js';
 import { ID } from '../shared-formats.js';
 import { mixText } from '../tables/hash.js';
@@ -86,20 +87,22 @@ export const retry = declare({
     const { fn } = job;
     const before = job.extras;
     const uniqueKey = before?.uniqueKey ?? '';
-    if (job.state < FAILED || uniqueHolder(state, fn, uniqueKey) !== 0) {
+    // The jobs behind a stopped key can fill a limit or hold the unique key, and they end only after this retry.
+    const isExempt = state.level >= CORRECTED_LEVEL && job.stopsKey;
+    if (job.state < FAILED || (!isExempt && uniqueHolder(state, fn, uniqueKey) !== 0)) {
       refuse(state, 'WRONG_STATE');
       return;
     }
-    if (countedJobs(state, null) >= state.settings.jobsMax) {
+    if (!isExempt && countedJobs(state, null) >= state.settings.jobsMax) {
       refuseLimit(state, 'jobsMax');
       return;
     }
-    if (countedJobs(state, fn) >= state.settings.jobsPerFunctionMax) {
+    if (!isExempt && countedJobs(state, fn) >= state.settings.jobsPerFunctionMax) {
       refuseLimit(state, 'jobsPerFunctionMax');
       return;
     }
     const limit = fn.jobsMax[job.priority];
-    if (limit !== 0 && countedJobs(state, fn) >= limit) {
+    if (!isExempt && limit !== 0 && countedJobs(state, fn) >= limit) {
       answer(state, { refusal: 'LIMIT_REACHED', limit: QUEUE_LIMIT, limitValue: limit });
       return;
     }

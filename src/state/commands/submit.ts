@@ -221,13 +221,19 @@ export function countedJobs(state: State, fn: FunctionState | null): number {
   return fn === null ? liveJobs(state) : fn.live;
 }
 
-/** Seq of the function's live job with this unique key, 0: none. */
+/**
+ * Seq of the function's live job with this unique key, 0: none. After the retry of a job that stopped its key there can be
+ * several. The newest is returned, because their order in the index differs between replicas.
+ */
 export function uniqueHolder(state: State, fn: FunctionState, uniqueKey: string): number {
   if (uniqueKey === '') return 0;
-  return state.uniqueKeys.find(mixText(uniqueKey, fn.id), uniqueKey, (key, seq) => {
+  let newest = 0;
+  state.uniqueKeys.find(mixText(uniqueKey, fn.id), uniqueKey, (key, seq) => {
     const job = recordOf(state, seq);
-    return job.fn === fn && job.extras?.uniqueKey === key;
+    if (seq > newest && job.fn === fn && job.extras?.uniqueKey === key) newest = seq;
+    return false;
   });
+  return newest;
 }
 
 /** Carries out an accepted submission: creates the job, or records that the submission joined another one. */

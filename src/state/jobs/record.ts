@@ -143,6 +143,12 @@ export class JobRecord implements JobPlace {
     return (this.flags & FLAG_CANCEL) !== 0;
   }
 
+  /** True if the job has failed and its key waits for it because of `stopAfterFailure`. */
+  get stopsKey(): boolean {
+    const { key } = this;
+    return key?.hasFailed === true && key.lock === this.seq;
+  }
+
   /** True if only waiting clients submitted the job and none of them waits any more. */
   get isAbandoned(): boolean {
     const { extras } = this;

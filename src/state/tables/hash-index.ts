@@ -50,7 +50,7 @@ export class HashIndex {
     return this.#newest.prefetch(hash);
   }
 
-  /** Adds a value. Its key must not be in the table yet. */
+  /** Adds a value that is not in the table yet. */
   add(hash: number, value: number): void {
     const newest = this.#newest;
     if (newest.holds(value)) newest.add(hash, value);
