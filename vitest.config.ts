@@ -13,7 +13,7 @@ const ISOLATED = [
   'test/unit/node/access-source.test.ts',
   'test/unit/peer/hostile.test.ts',
   // They observe the timers, listeners or warnings of the whole process.
-  'test/unit/client/endpoints.test.ts',
+  'test/unit/client/{endpoints,known-options}.test.ts',
   'test/unit/edges/grpc/event-listeners.test.ts',
   'test/unit/worker/credentials.test.ts',
   // Their fixture removes its certificates after the first file.

@@ -1,29 +1,36 @@
-import { JobOrder, JobServiceService, type JobSpec } from '../../proto/gen/gearmesh/v1/job.js';
+import { JobOrder, JobServiceService } from '../../proto/gen/gearmesh/v1/job.js';
 import { Access } from './access.js';
 import { endpointList } from './addresses.js';
 import { type Calls, unary } from './calls.js';
 import { Cluster } from './cluster.js';
-import { fromJob, invalidValue, toDuration, toSpec, toState } from './convert.js';
+import { fromJob, toDuration, toState } from './convert.js';
 import { Credentials } from './credentials.js';
 import { Cursor, EndpointPool } from './endpoints.js';
-import { AbortedError, closedError, GearmeshError } from './errors.js';
+import type { GearmeshError } from './errors.js';
 import { LevelCheck, olderNodeError } from './feature-level.js';
+import {
+  CALL_OPTIONS,
+  ENDPOINT_ORDERS,
+  JOB_OPTIONS,
+  type Known,
+  READ_OPTIONS,
+  SECURITY_OPTIONS,
+  VIEWS,
+  warnOfUnknown,
+} from './known-options.js';
 import { LargePayloads, PAYLOAD_BYTES_MAX } from './large.js';
 import { routeOf } from './leader.js';
-import { isStream, type PayloadInput, type PayloadStream, STREAM_TYPE } from './payload.js';
-import { GroupedJob, JobGroup, type PendingJob, SingleJob } from './pending-jobs.js';
+import type { PayloadInput, PayloadStream } from './payload.js';
 import { Queues } from './queues.js';
 import { pages, toRead, toView } from './reads.js';
-import { Run, type RunHost } from './run.js';
+import type { Run } from './run.js';
 import { Schedules } from './schedules.js';
-import { bytesSource, type Source, toBytesOrSource } from './source.js';
-import { Submitter } from './submitter.js';
+import { type JobInput, Submissions, type SubmitManyOptions } from './submissions.js';
 import type {
   CallOptions,
   Change,
   ClientOptions,
   JobInfo,
-  JobOptions,
   JobState,
   ReadOptions,
   SubmitOptions,
@@ -31,21 +38,8 @@ import type {
 } from './types.js';
 import { JobIdGenerator } from './ulid.js';
 
+export type { JobInput, SubmitManyOptions };
 export { endpointList };
-
-/** A job for `submitMany`. */
-export interface JobInput extends JobOptions {
-  readonly function: string;
-  readonly payload?: PayloadInput;
-}
-
-export interface SubmitManyOptions extends CallOptions {
-  /**
-   * True: either all jobs are accepted or none is created. All jobs together must fit into one log entry, 768 KiB. A payload
-   * that is too large for a message is rejected, not uploaded. Default false.
-   */
-  readonly allOrNothing?: boolean;
-}
 
 export interface GetOptions extends ReadOptions {
   /** `full` also returns payload, result and error details. Default `basic`. */
@@ -81,7 +75,35 @@ export interface CancelOptions extends CallOptions {
 
 export interface WatchOptions extends ReadOptions {}
 
-const NO_BYTES = new Uint8Array(0);
+const CLIENT_OPTIONS: Known<ClientOptions> = {
+  ...SECURITY_OPTIONS,
+  endpoints: true,
+  namespace: true,
+  connections: true,
+  callsPerConnection: true,
+  order: ENDPOINT_ORDERS,
+  timeoutMs: true,
+  connectTimeoutMs: true,
+  refusedMs: true,
+  payloadBytesMax: true,
+  channelOptions: true,
+};
+const SUBMIT_OPTIONS: Known<SubmitOptions> = { ...JOB_OPTIONS, ...CALL_OPTIONS };
+const SUBMIT_MANY_OPTIONS: Known<SubmitManyOptions> = { ...CALL_OPTIONS, allOrNothing: true };
+const JOB_INPUT: Known<JobInput> = { ...JOB_OPTIONS, function: true, payload: true };
+const GET_OPTIONS: Known<GetOptions> = { ...READ_OPTIONS, view: VIEWS };
+const LIST_OPTIONS: Known<ListOptions> = {
+  ...GET_OPTIONS,
+  function: true,
+  states: true,
+  uniqueKey: true,
+  key: true,
+  scheduleId: true,
+  order: ['oldest-first', 'newest-first'],
+  pageSize: true,
+};
+const CANCEL_OPTIONS: Known<CancelOptions> = { ...CALL_OPTIONS, reason: true, graceMs: true };
+
 const TIMEOUT_MS = 30_000;
 const CONNECT_TIMEOUT_MS = 1_000;
 
@@ -110,19 +132,15 @@ export class Client {
   readonly #calls: Calls;
   readonly #level: LevelCheck;
   readonly #ids = new JobIdGenerator();
-  /** Lanes for submissions, each with its own connection. */
-  readonly #lanes: Submitter[];
   readonly #large: LargePayloads;
-  readonly #runs = new Set<Run>();
-  readonly #timeoutMs: number;
-  /** Lane for the submissions of the current turn of the event loop. Null before the first submission of the turn. */
-  #turnLane: Submitter | null = null;
+  readonly #submissions: Submissions;
   #closed = false;
 
   constructor(options: ClientOptions) {
+    warnOfUnknown('new Client', options, CLIENT_OPTIONS);
     const endpoints = endpointList(options.endpoints);
     this.namespace = options.namespace ?? '';
-    this.#timeoutMs = positive('timeoutMs', options.timeoutMs ?? TIMEOUT_MS);
+    const timeoutMs = positive('timeoutMs', options.timeoutMs ?? TIMEOUT_MS);
     this.#pool = new EndpointPool({
       endpoints,
       credentials: new Credentials(options, endpoints),
@@ -132,21 +150,26 @@ export class Client {
       callsPerConnection: positiveIfSet('callsPerConnection', options.callsPerConnection),
     });
     const route = routeOf(this.#pool, options.order);
-    this.#calls = { cursor: new Cursor(this.#pool, 0, route), timeoutMs: this.#timeoutMs };
+    this.#calls = { cursor: new Cursor(this.#pool, 0, route), timeoutMs };
     this.#level = new LevelCheck(this.#calls, this.namespace);
     const connections = Math.ceil(positive('connections', options.connections ?? 1));
-    this.#lanes = Array.from(
-      { length: connections },
-      (_, lane) => new Submitter(new Cursor(this.#pool, lane, route, lane), this.#ids, this.namespace),
-    );
     this.#large = new LargePayloads(
       new Cursor(this.#pool, connections, route),
       this.#level,
       this.#ids,
       this.namespace,
-      this.#timeoutMs,
+      timeoutMs,
       positive('payloadBytesMax', options.payloadBytesMax ?? PAYLOAD_BYTES_MAX),
     );
+    this.#submissions = new Submissions({
+      calls: this.#calls,
+      lanes: Array.from({ length: connections }, (_, lane) => new Cursor(this.#pool, lane, route, lane)),
+      level: this.#level,
+      ids: this.#ids,
+      large: this.#large,
+      namespace: this.namespace,
+      cancel: (id, reason) => this.cancel(id, { reason }),
+    });
     this.queues = new Queues(this.#calls, this.namespace);
     this.schedules = new Schedules(this.#calls, this.#level, this.#ids, this.namespace);
     this.cluster = new Cluster(this.#calls);
@@ -169,15 +192,8 @@ export class Client {
     payload?: PayloadInput | PayloadStream,
     options: SubmitOptions = {},
   ): Promise<SubmitResult> {
-    let spec: JobSpec;
-    try {
-      spec = this.#spec(options.id ?? this.#ids.next(), fn, payload, options);
-    } catch (error) {
-      return Promise.reject(error);
-    }
-    const ownId = options.id === undefined;
-    if (isStream(payload)) return this.#submitStream(spec, ownId, payload, options);
-    return this.#submitBytes(spec, ownId, options);
+    warnOfUnknown('client.submit', options, SUBMIT_OPTIONS);
+    return this.#submissions.submit(fn, payload, options);
   }
 
   /**
@@ -197,44 +213,9 @@ export class Client {
     jobs: readonly JobInput[],
     options: SubmitManyOptions = {},
   ): Promise<(SubmitResult | GearmeshError)[]> {
-    if (jobs.length === 0) return [];
-    const { signal, allOrNothing = false } = options;
-    if (this.#closed) throw closedError('NOT_APPLIED');
-    if (signal?.aborted) throw new AbortedError(signal, 'NOT_APPLIED');
-    const until = performance.now() + (options.timeoutMs ?? this.#timeoutMs);
-    const lane = this.#lane();
-    const upload = (index: number, spec: JobSpec, ownId: boolean): void => {
-      const put = (result: SubmitResult | GearmeshError): void => group.put(index, result);
-      this.#submitLarge(spec, ownId, bytesSource(spec.payload), options).then(put, put);
-    };
-    const group = new JobGroup(jobs.length, (index, { spec, ownId }, error) => {
-      if (!allOrNothing && this.#large.learnInlineLimit(error)) upload(index, spec, ownId);
-      else group.put(index, error);
-    });
-    const members: PendingJob[] = [];
-    for (const [i, job] of jobs.entries()) {
-      const spec = this.#spec(job.id ?? this.#ids.next(), job.function, job.payload, job);
-      const ownId = job.id === undefined;
-      if (!allOrNothing && spec.payload.length > this.#large.inlineBytesMax) upload(i, spec, ownId);
-      else members.push(new GroupedJob(spec, until, ownId, group, i));
-    }
-    for (const member of members) {
-      if (this.#level.isNeededFor(member.spec))
-        this.#checkLevel(lane, member, allOrNothing ? members : [member]);
-    }
-    if (allOrNothing) lane.addAtomic(members);
-    else for (const member of members) lane.add(member);
-    const stop = (): void => {
-      for (const member of members) lane.abandon(member, (outcome) => new AbortedError(signal!, outcome));
-    };
-    signal?.addEventListener('abort', stop, { once: true });
-    const results = await group.results;
-    signal?.removeEventListener('abort', stop);
-    if (allOrNothing || signal?.aborted) {
-      const refused = firstRefusal(results);
-      if (refused !== null) throw refused;
-    }
-    return results;
+    warnOfUnknown('client.submitMany', options, SUBMIT_MANY_OPTIONS);
+    for (const job of jobs) warnOfUnknown('client.submitMany', job, JOB_INPUT);
+    return this.#submissions.submitMany(jobs, options);
   }
 
   /**
@@ -244,9 +225,8 @@ export class Client {
    * Throws GearmeshError if the job cannot be encoded or the client is closed.
    */
   run(fn: string, payload?: PayloadInput | PayloadStream, options: SubmitOptions = {}): Run {
-    const id = options.id ?? this.#ids.next();
-    const spec = this.#spec(id, fn, payload, options);
-    return this.#run(spec, isStream(payload) ? payload : null, id, options.id === undefined, options);
+    warnOfUnknown('client.run', options, SUBMIT_OPTIONS);
+    return this.#submissions.run(fn, payload, options);
   }
 
   /**
@@ -254,7 +234,8 @@ export class Client {
    * Throws GearmeshError if the client is closed.
    */
   watch(jobId: string, options: WatchOptions = {}): Run {
-    return this.#run(null, null, jobId, false, options);
+    warnOfUnknown('client.watch', options, READ_OPTIONS);
+    return this.#submissions.watch(jobId, options);
   }
 
   /**
@@ -267,17 +248,20 @@ export class Client {
     part: 'payload' | 'result',
     options: CallOptions = {},
   ): AsyncGenerator<Uint8Array, void, undefined> {
+    warnOfUnknown('client.download', options, CALL_OPTIONS);
     return this.#large.stream(jobId, part, options);
   }
 
   /** Returns a job. Rejects with NOT_FOUND. */
   async get(jobId: string, options: GetOptions = {}): Promise<JobInfo> {
+    warnOfUnknown('client.get', options, GET_OPTIONS);
     const request = { namespace: this.namespace, jobId, view: toView(options), ...toRead(options) };
     return fromJob(await unary(this.#calls, JobServiceService.getJob, request, options, 'read'));
   }
 
   /** Iterates over jobs, oldest first by default. Pages are fetched on demand; `timeoutMs` applies to each page. */
   async *list(options: ListOptions = {}): AsyncGenerator<JobInfo, void, undefined> {
+    warnOfUnknown('client.list', options, LIST_OPTIONS);
     const request = {
       namespace: this.namespace,
       function: options.function ?? '',
@@ -307,6 +291,7 @@ export class Client {
    * with WRONG_STATE if the job has succeeded, failed or expired. Throws RangeError if `graceMs` is not a number.
    */
   cancel(jobId: string, options: CancelOptions = {}): Promise<Change> {
+    warnOfUnknown('client.cancel', options, CANCEL_OPTIONS);
     const { reason = '', graceMs } = options;
     const request = { namespace: this.namespace, jobId, reason, grace: toDuration(graceMs) };
     return unary(this.#calls, JobServiceService.cancelJob, request, options, 'repeatable');
@@ -317,12 +302,14 @@ export class Client {
    * jobs, and if an unfinished job has the same unique key. The call is not retried when its outcome is unknown.
    */
   retry(jobId: string, options: CallOptions = {}): Promise<Change> {
+    warnOfUnknown('client.retry', options, CALL_OPTIONS);
     const request = { namespace: this.namespace, jobId };
     return unary(this.#calls, JobServiceService.retryJob, request, options, 'once');
   }
 
   /** Deletes an ended job and its result. Rejects with WRONG_STATE if the job has not ended. */
   delete(jobId: string, options: CallOptions = {}): Promise<Change> {
+    warnOfUnknown('client.delete', options, CALL_OPTIONS);
     const request = { namespace: this.namespace, jobId };
     return unary(this.#calls, JobServiceService.deleteJob, request, options, 'repeatable');
   }
@@ -331,129 +318,9 @@ export class Client {
   async close(): Promise<void> {
     if (this.#closed) return;
     this.#closed = true;
-    for (const run of [...this.#runs]) run.close();
-    await Promise.all([this.#large.drained(), ...this.#lanes.map((lane) => lane.drained())]);
-    for (const lane of this.#lanes) lane.close();
+    await this.#submissions.close();
     this.#pool.close();
   }
-
-  #spec(
-    id: string,
-    fn: string,
-    payload: PayloadInput | PayloadStream | undefined,
-    options: JobOptions,
-  ): JobSpec {
-    try {
-      if (!isStream(payload)) return toSpec(id, fn, payload, options);
-      return toSpec(id, fn, NO_BYTES, { ...options, contentType: options.contentType ?? STREAM_TYPE });
-    } catch (error) {
-      throw invalidValue(error);
-    }
-  }
-
-  async #submitStream(
-    spec: JobSpec,
-    ownId: boolean,
-    stream: PayloadStream,
-    options: CallOptions,
-  ): Promise<SubmitResult> {
-    const { timeoutMs = this.#timeoutMs, signal } = options;
-    const content = await toBytesOrSource(stream, this.#large.inlineBytesMax, { idleMs: timeoutMs, signal });
-    if (content instanceof Uint8Array)
-      return this.#submitBytes({ ...spec, payload: content }, ownId, options);
-    return this.#submitLarge(spec, ownId, content, options);
-  }
-
-  #submitLarge(spec: JobSpec, ownId: boolean, source: Source, options: CallOptions): Promise<SubmitResult> {
-    if (this.#closed) {
-      source.close();
-      return Promise.reject(closedError('NOT_APPLIED'));
-    }
-    const { timeoutMs = this.#timeoutMs, signal } = options;
-    return this.#large.submit(spec, ownId, source, { timeoutMs, signal });
-  }
-
-  /** Sends the payload in the message, or uploads it first if it exceeds the cluster's limit for messages. */
-  #submitBytes(spec: JobSpec, ownId: boolean, options: CallOptions): Promise<SubmitResult> {
-    if (spec.payload.length > this.#large.inlineBytesMax)
-      return this.#submitLarge(spec, ownId, bytesSource(spec.payload), options);
-    const { timeoutMs, signal } = options;
-    if (this.#closed) return Promise.reject(closedError('NOT_APPLIED'));
-    if (signal?.aborted) return Promise.reject(new AbortedError(signal, 'NOT_APPLIED'));
-    const until = performance.now() + (timeoutMs ?? this.#timeoutMs);
-    return new Promise((resolve, reject) => {
-      const job = new SingleJob(spec, until, ownId, resolve, (error) => {
-        if (this.#large.learnInlineLimit(error))
-          resolve(this.#submitLarge(spec, ownId, bytesSource(spec.payload), options));
-        else reject(error);
-      });
-      const lane = this.#lane();
-      if (this.#level.isNeededFor(spec)) this.#checkLevel(lane, job, [job]);
-      lane.add(job);
-      if (signal === undefined) return;
-      const stop = (): void => lane.abandon(job, (outcome) => new AbortedError(signal, outcome));
-      signal.addEventListener('abort', stop, { once: true });
-      job.onSettled = () => signal.removeEventListener('abort', stop);
-    });
-  }
-
-  /** Delays the lane until it is known that the cluster supports the key of `job`. If it does not, the `affected` jobs fail. */
-  #checkLevel(lane: Submitter, job: PendingJob, affected: readonly PendingJob[]): void {
-    void lane.hold(this.#level.probe(job.spec.function, job.until - performance.now()), affected);
-  }
-
-  /**
-   * Returns the lane for a submission. All submissions of one turn of the event loop use the same lane, so that they share
-   * frames. Each turn picks the lane with the fewest unanswered jobs.
-   */
-  #lane(): Submitter {
-    if (this.#lanes.length === 1) return this.#lanes[0]!;
-    if (this.#turnLane !== null) return this.#turnLane;
-    let best = this.#lanes[0]!;
-    for (const lane of this.#lanes) if (lane.load < best.load) best = lane;
-    this.#turnLane = best;
-    setImmediate(() => {
-      this.#turnLane = null;
-    });
-    return best;
-  }
-
-  #run(
-    spec: JobSpec | null,
-    stream: PayloadStream | null,
-    jobId: string,
-    ownId: boolean,
-    read: ReadOptions,
-  ): Run {
-    if (this.#closed) throw closedError('NOT_APPLIED');
-    const host: RunHost = {
-      cursor: this.#calls.cursor,
-      ids: this.#ids,
-      namespace: this.namespace,
-      large: this.#large,
-      level: this.#level,
-      submit: (job, source, timeoutMs, signal) =>
-        source === null
-          ? this.#submitBytes({ ...job, id: this.#ids.next() }, true, { timeoutMs, signal })
-          : this.#submitLarge(job, true, source, { timeoutMs, signal }),
-      cancel: (id, reason) => this.cancel(id, { reason }),
-      ended: (run) => this.#runs.delete(run),
-    };
-    const timeoutMs = read.timeoutMs ?? this.#timeoutMs;
-    const run = new Run(host, { spec, stream, jobId, ownId, read, timeoutMs });
-    this.#runs.add(run);
-    return run;
-  }
-}
-
-function firstRefusal(results: readonly (SubmitResult | GearmeshError)[]): GearmeshError | null {
-  let refused: GearmeshError | null = null;
-  for (const result of results) {
-    if (!(result instanceof GearmeshError)) continue;
-    // Prefers an error that names the cause. An error with the code ABORTED only reports an unknown outcome.
-    if (refused === null || (refused.code === 'ABORTED' && result.code !== 'ABORTED')) refused = result;
-  }
-  return refused;
 }
 
 /** Returns the value. Throws RangeError unless it is a positive, finite number. */

@@ -2,6 +2,7 @@ import { ClusterServiceService, type ReplaceNodeProgress } from '../../proto/gen
 import { type Calls, callOnce, serverStream, unary } from './calls.js';
 import { fromCluster, fromTimestamp } from './convert.js';
 import { AbortedError, timedOut } from './errors.js';
+import { CALL_OPTIONS, READ_OPTIONS, warnOfUnknown } from './known-options.js';
 import { toRead } from './reads.js';
 import { type ClusterSettings, fromSettings, toSettings } from './settings.js';
 import { type CallStatus, errorOfCall } from './status.js';
@@ -42,6 +43,7 @@ export class Cluster {
 
   /** Returns the state of the cluster as seen by one node. With `consistency: 'eventual'` this works without a leader. */
   async get(options: ReadOptions = {}): Promise<ClusterInfo> {
+    warnOfUnknown('cluster.get', options, READ_OPTIONS);
     const request = toRead(options);
     return fromCluster(await unary(this.#calls, ClusterServiceService.getCluster, request, options, 'read'));
   }
@@ -54,11 +56,13 @@ export class Cluster {
     node = '',
     options: CallOptions = {},
   ): Promise<{ readonly leader: string; readonly term: number; readonly revision: string }> {
+    warnOfUnknown('cluster.transferLeadership', options, CALL_OPTIONS);
     return unary(this.#calls, ClusterServiceService.transferLeadership, { node }, options, 'once');
   }
 
   /** Returns the settings that all nodes share. Nodes of an older version omit the settings that they do not support. */
   async getSettings(options: ReadOptions = {}): Promise<ClusterSettings> {
+    warnOfUnknown('cluster.getSettings', options, READ_OPTIONS);
     const request = toRead(options);
     const method = ClusterServiceService.getSettings;
     const { settings } = await unary(this.#calls, method, request, options, 'read');
@@ -73,6 +77,7 @@ export class Cluster {
     changes: ClusterSettings,
     options: CallOptions = {},
   ): Promise<{ readonly revision: string }> {
+    warnOfUnknown('cluster.changeSettings', options, CALL_OPTIONS);
     const request = { settings: toSettings(changes) };
     return unary(this.#calls, ClusterServiceService.changeSettings, request, options, 'repeatable');
   }
@@ -85,6 +90,7 @@ export class Cluster {
   raiseFeatureLevel(
     options: CallOptions = {},
   ): Promise<{ readonly featureLevel: number; readonly revision: string }> {
+    warnOfUnknown('cluster.raiseFeatureLevel', options, CALL_OPTIONS);
     return unary(this.#calls, ClusterServiceService.raiseFeatureLevel, {}, options, 'repeatable');
   }
 
@@ -93,6 +99,7 @@ export class Cluster {
    * nothing unless `confirm` is true. Any node accepts the call. Not retried.
    */
   async recover(node: string, options: RecoverOptions = {}): Promise<RecoveryInfo> {
+    warnOfUnknown('cluster.recover', options, { ...CALL_OPTIONS, confirm: true });
     const { signal, timeoutMs, confirm = false } = options;
     const method = ClusterServiceService.recoverNode;
     const began = performance.now();
@@ -114,6 +121,7 @@ export class Cluster {
    * has copied the state. Resolves when the node is a voter, with the revision of this change. Not retried.
    */
   async replace(node: string, options: ReplaceOptions = {}): Promise<{ readonly revision: string }> {
+    warnOfUnknown('cluster.replace', options, { ...CALL_OPTIONS, onProgress: true });
     const { signal, onProgress } = options;
     const until = performance.now() + (options.timeoutMs ?? this.#calls.timeoutMs);
     await this.#calls.cursor.pool.updateCredentials();

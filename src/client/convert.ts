@@ -84,15 +84,6 @@ export function toCount(field: string, count: number | undefined): number | unde
   throw new RangeError(`${field}: expected a whole number from 0 to 4,294,967,295, not ${count}`);
 }
 
-/** Throws TypeError for an unknown field, so that a misspelt option is not ignored. */
-export function checkFields(name: string, value: object, known: readonly string[]): void {
-  if (typeof value !== 'object' || value === null)
-    throw new TypeError(`${name}: expected an object with any of ${known.join(', ')}`);
-  const unknown = Object.keys(value).find((field) => !known.includes(field));
-  if (unknown !== undefined)
-    throw new TypeError(`${name}.${unknown}: unknown field; expected ${known.join(', ')}`);
-}
-
 /** Converts an error of a conversion to INVALID_FIELD. */
 export function invalidValue(cause: unknown): GearmeshError {
   const message = cause instanceof Error ? cause.message : String(cause);

@@ -6,7 +6,6 @@ import {
 } from '../../proto/gen/gearmesh/v1/queue.js';
 import { type Calls, unary } from './calls.js';
 import {
-  checkFields,
   converted,
   fromHeld,
   fromLimit,
@@ -19,6 +18,7 @@ import {
 } from './convert.js';
 import type { GearmeshError } from './errors.js';
 import { unaryOfLevel4 } from './feature-level.js';
+import { CALL_OPTIONS, type Known, READ_OPTIONS, rejectUnknown, warnOfUnknown } from './known-options.js';
 import type { FlowLimits, JobsMax, KeyChanges, KeyInfo, Limit } from './limit-types.js';
 import { allItems, pages, toRead } from './reads.js';
 import type { CallOptions, Change, JobState, QueueInfo, ReadOptions } from './types.js';
@@ -38,8 +38,9 @@ export interface ListKeysOptions extends ReadOptions {
   readonly pageSize?: number;
 }
 
-const PRIORITIES: readonly (keyof JobsMax)[] = ['high', 'normal', 'low'];
-const FLOW_FIELDS: readonly (keyof FlowLimits)[] = ['all', 'perKey', 'ordered', 'stopAfterFailure'];
+const JOBS_MAX: Known<JobsMax> = { high: true, normal: true, low: true };
+const FLOW: Known<FlowLimits> = { all: true, perKey: true, ordered: true, stopAfterFailure: true };
+const LIMITS: Known<FlowLimits & JobsMax> = { ...FLOW, ...JOBS_MAX };
 const KEY_ORDERS = new Map<string, KeyOrder>([
   ['waiting', KeyOrder.WAITING],
   ['running', KeyOrder.RUNNING],
@@ -58,6 +59,7 @@ export class Queues {
 
   /** Returns all queues, sorted by namespace and function. */
   async list(options: ListQueuesOptions = {}): Promise<QueueInfo[]> {
+    warnOfUnknown('queues.list', options, { ...READ_OPTIONS, allNamespaces: true });
     const request = {
       namespace: options.allNamespaces ? '' : this.#namespace,
       allNamespaces: options.allNamespaces ?? false,
@@ -76,18 +78,21 @@ export class Queues {
    * dropped.
    */
   async get(fn: string, options: ReadOptions = {}): Promise<QueueInfo> {
+    warnOfUnknown('queues.get', options, READ_OPTIONS);
     const request = { namespace: this.#namespace, function: fn, ...toRead(options) };
     return fromQueue(await unary(this.#calls, QueueServiceService.getQueue, request, options, 'read'));
   }
 
   /** Pauses a queue: no further jobs are started. Running jobs continue, and new jobs are accepted. */
   pause(fn: string, options: CallOptions = {}): Promise<Change> {
+    warnOfUnknown('queues.pause', options, CALL_OPTIONS);
     const request = { namespace: this.#namespace, function: fn };
     return unary(this.#calls, QueueServiceService.pauseQueue, request, options, 'repeatable');
   }
 
   /** Resumes a paused queue. */
   resume(fn: string, options: CallOptions = {}): Promise<Change> {
+    warnOfUnknown('queues.resume', options, CALL_OPTIONS);
     const request = { namespace: this.#namespace, function: fn };
     return unary(this.#calls, QueueServiceService.resumeQueue, request, options, 'repeatable');
   }
@@ -102,6 +107,7 @@ export class Queues {
     states: readonly JobState[] = ['scheduled', 'queued'],
     options: CallOptions = {},
   ): Promise<Change & { readonly jobs: number }> {
+    warnOfUnknown('queues.purge', options, CALL_OPTIONS);
     const request = { namespace: this.#namespace, function: fn, states: states.map(toState) };
     return unary(this.#calls, QueueServiceService.purgeQueue, request, options, 'repeatable');
   }
@@ -114,11 +120,15 @@ export class Queues {
    * await client.queues.limit('sync', { all: { running: 200 }, perKey: { running: 5, starts: 100, perMs: 60_000 } });
    */
   async limit(fn: string, limits: FlowLimits & JobsMax, options: CallOptions = {}): Promise<Change> {
-    const names = (fields: readonly string[]): boolean => fields.some((field) => field in limits);
-    const namesJobsMax = names(PRIORITIES) || Object.keys(limits).length === 0;
-    if (namesJobsMax && !names(FLOW_FIELDS)) return this.#limitJobs(fn, limits, options);
+    warnOfUnknown('queues.limit', options, CALL_OPTIONS);
+    const names = (fields: object): boolean => Object.keys(fields).some((field) => field in limits);
+    const namesJobsMax = names(JOBS_MAX) || Object.keys(limits).length === 0;
+    if (namesJobsMax && !names(FLOW)) {
+      warnOfUnknown('queues.limit', limits, LIMITS);
+      return this.#limitJobs(fn, limits, options);
+    }
     const flow = converted(() => {
-      checkFields('limits', limits, [...FLOW_FIELDS, ...PRIORITIES]);
+      rejectUnknown('limits', limits, LIMITS);
       return {
         all: toLimit('all', limits.all),
         perKey: toLimit('perKey', limits.perKey),
@@ -147,8 +157,9 @@ export class Queues {
    * await client.queues.limitKey('sync', 'acme', { weight: 3, limit: { running: 20 } });
    */
   async limitKey(fn: string, key: string, changes: KeyChanges, options: CallOptions = {}): Promise<Change> {
+    warnOfUnknown('queues.limitKey', options, CALL_OPTIONS);
     const request = converted(() => {
-      checkFields('changes', changes, ['limit', 'weight', 'pauseMs']);
+      rejectUnknown('changes', changes, { limit: true, weight: true, pauseMs: true });
       return {
         namespace: this.#namespace,
         function: fn,
@@ -174,11 +185,13 @@ export class Queues {
    * with NOT_FOUND if the function has no queue.
    */
   keys(fn: string, options: ListKeysOptions = {}): AsyncGenerator<KeyInfo, void, undefined> {
+    warnOfUnknown('queues.keys', options, { ...READ_OPTIONS, order: true, pageSize: true });
     return this.#keys(fn, '', options);
   }
 
   /** Returns one key, with default values if it is not in use. Rejects with NOT_FOUND if the function has no queue. */
   async getKey(fn: string, key: string, options: ReadOptions = {}): Promise<KeyInfo> {
+    warnOfUnknown('queues.getKey', options, READ_OPTIONS);
     if (!key) throw invalidValue(new RangeError('key: must not be empty'));
     return (await this.#keys(fn, key, options).next()).value as KeyInfo;
   }
@@ -200,7 +213,8 @@ export class Queues {
   }
 
   /** Returns the limits that apply to a key now. */
-  async #limitOfKey(fn: string, key: string, options: CallOptions): Promise<Limit> {
+  async #limitOfKey(fn: string, key: string, { signal, timeoutMs }: CallOptions): Promise<Limit> {
+    const options = { signal, timeoutMs };
     try {
       return (await this.getKey(fn, key, options)).limit ?? (await this.get(fn, options)).flow.perKey;
     } catch (error) {
@@ -226,6 +240,7 @@ export class Queues {
    * it may reject with NOT_FOUND although the queue was deleted.
    */
   drop(fn: string, options: CallOptions = {}): Promise<Change & { readonly jobs: number }> {
+    warnOfUnknown('queues.drop', options, CALL_OPTIONS);
     const request = { namespace: this.#namespace, function: fn };
     return unary(this.#calls, QueueServiceService.dropQueue, request, options, 'repeatable');
   }
@@ -233,7 +248,7 @@ export class Queues {
 
 function toLimit(name: string, limit: Limit | undefined): WireLimit | undefined {
   if (limit === undefined) return undefined;
-  checkFields(name, limit, ['running', 'starts', 'perMs']);
+  rejectUnknown(name, limit, { running: true, starts: true, perMs: true });
   return {
     runningMax: toCount(`${name}.running`, limit.running),
     startsMax: toCount(`${name}.starts`, limit.starts),

@@ -8,7 +8,6 @@ import {
   type Timing as WireTiming,
 } from '../../proto/gen/gearmesh/v1/schedule.js';
 import {
-  checkFields,
   fromDuration,
   fromTemplate,
   fromTimestamp,
@@ -17,27 +16,42 @@ import {
   toSpec,
   toTimestamp,
 } from './convert.js';
+import { type Known, rejectUnknown } from './known-options.js';
 import type { Calendar, ChangesOf, ScheduleChanges, ScheduleInfo, Timing } from './schedule-types.js';
 import type { JobOptions, RetryPolicy } from './types.js';
 import { weekday } from './weekday.js';
 
-const TIMING_FIELDS: readonly (keyof Timing)[] = [
-  'cron',
-  'everyMs',
-  'timeZone',
-  'gap',
-  'fold',
-  'jitterMs',
-  'startAt',
-  'endAt',
-  'overlap',
-  'catchUpMax',
-  'catchUpWindowMs',
-];
-const CHANGEABLE_JOB_FIELDS = Object.keys(fromTemplate(JobSpec.create())).filter(
-  (field) => !['function', 'payload', 'uniqueKey'].includes(field),
-);
-const CALENDAR_FIELDS: readonly (keyof Calendar)[] = ['minute', 'hour', 'dayOfMonth', 'month', 'dayOfWeek'];
+const TIMING: Known<Timing> = {
+  cron: true,
+  everyMs: true,
+  timeZone: true,
+  gap: true,
+  fold: true,
+  jitterMs: true,
+  startAt: true,
+  endAt: true,
+  overlap: true,
+  catchUpMax: true,
+  catchUpWindowMs: true,
+};
+const TIMING_FIELDS = Object.keys(TIMING);
+const JOB_CHANGES: Known<ScheduleChanges['job'] & object> = {
+  contentType: true,
+  metadata: true,
+  priority: true,
+  key: true,
+  retry: true,
+  runTimeoutMs: true,
+  resultRetentionMs: true,
+  traceparent: true,
+};
+export const CALENDAR: Known<Calendar> = {
+  minute: true,
+  hour: true,
+  dayOfMonth: true,
+  month: true,
+  dayOfWeek: true,
+};
 
 /**
  * True unless the value is a calendar. A value with only unknown fields counts as an invalid timing, because as a calendar it
@@ -46,12 +60,12 @@ const CALENDAR_FIELDS: readonly (keyof Calendar)[] = ['minute', 'hour', 'dayOfMo
 export function isTiming(times: Calendar | Timing): times is Timing {
   if (typeof times !== 'object' || times === null || TIMING_FIELDS.some((field) => field in times))
     return true;
-  return Object.keys(times).length > 0 && !CALENDAR_FIELDS.some((field) => field in times);
+  return Object.keys(times).length > 0 && !Object.keys(CALENDAR).some((field) => field in times);
 }
 
 /** Encodes a timing. Throws TypeError or RangeError for values that cannot be encoded; the server checks the rest. */
 export function toTiming(timing: Timing): WireTiming {
-  checkFields('timing', timing, TIMING_FIELDS);
+  rejectUnknown('timing', timing, TIMING);
   return {
     cron: timing.cron ?? '',
     every: toDuration(timing.everyMs),
@@ -99,7 +113,7 @@ export function toUpdate(
   schedule: ScheduleInfo,
   changes: ScheduleChanges,
 ): { timing: WireTiming | undefined; job: JobSpec | undefined } {
-  checkFields('changes', changes, ['timing', 'payload', 'job']);
+  rejectUnknown('changes', changes, { timing: true, payload: true, job: true });
   const { timing, payload, job } = changes;
   return {
     timing: timing === undefined ? undefined : changedTiming(schedule.timing ?? {}, timing),
@@ -115,7 +129,7 @@ function changedTiming(before: Timing, changes: ChangesOf<Timing>): WireTiming {
 }
 
 function changedJob(schedule: ScheduleInfo, { payload, job = {} }: ScheduleChanges): JobSpec {
-  checkFields('job', job, CHANGEABLE_JOB_FIELDS);
+  rejectUnknown('job', job, JOB_CHANGES);
   const retry = job.retry && changed<RetryPolicy>(schedule.retry ?? {}, job.retry);
   const before = payload === undefined ? schedule : { ...schedule, contentType: undefined };
   const options = changed<JobOptions>(before, { ...job, retry });

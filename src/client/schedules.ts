@@ -6,9 +6,19 @@ import { type Calls, type Method, type RetrySafety, unary } from './calls.js';
 import { converted, fromDisposition, fromTimestamp, toCount, toSpec, toTimestamp } from './convert.js';
 import type { GearmeshError } from './errors.js';
 import { type LevelCheck, unaryOfLevel4 } from './feature-level.js';
+import {
+  CALL_OPTIONS,
+  type Known,
+  READ_OPTIONS,
+  RETRY_OPTIONS,
+  TEMPLATE_OPTIONS,
+  VIEWS,
+  warnOfUnknown,
+} from './known-options.js';
 import type { PayloadInput } from './payload.js';
 import { pages, toRead, toView } from './reads.js';
 import {
+  CALENDAR,
   fromSchedule,
   isTiming,
   rejectTimingFields,
@@ -42,6 +52,9 @@ export interface ListSchedulesOptions extends GetScheduleOptions {
   /** Schedules per request, 1 to 1,000. Default 100. */
   readonly pageSize?: number;
 }
+
+const GET_OPTIONS: Known<GetScheduleOptions> = { ...READ_OPTIONS, view: VIEWS };
+const RUN_OPTIONS: Known<ScheduleRunOptions> = { ...CALL_OPTIONS, requestId: true };
 
 /** Sent with each timing. A node that ignores the timing rejects this calendar, instead of submitting a job every minute. */
 const CALENDAR_OF_TIMING: Calendar = { minute: 'timing' };
@@ -85,6 +98,8 @@ export class Schedules {
     const job = converted(() => toSpec('', fn, payload, rest));
     const timing = isTiming(times) ? converted(() => toTiming(times)) : undefined;
     if (timing !== undefined) converted(() => rejectTimingFields(options));
+    warnOfUnknown('schedules.create', options, { ...TEMPLATE_OPTIONS, ...CALL_OPTIONS, paused: true });
+    if (!isTiming(times)) warnOfUnknown('schedules.create', times, CALENDAR);
     const calendar = toCalendar(isTiming(times) ? CALENDAR_OF_TIMING : times);
     if (timing !== undefined || paused || job.key !== undefined) await this.#level.require(fn, options);
     const made = await this.#withId('scheduleId', id, (scheduleId, retrySafety) => {
@@ -102,6 +117,8 @@ export class Schedules {
    * await client.schedules.update(scheduleId, { timing: { cron: '0 3 * * MON-FRI' } });
    */
   async update(scheduleId: string, changes: ScheduleChanges, options: CallOptions = {}): Promise<Change> {
+    warnOfUnknown('schedules.update', options, CALL_OPTIONS);
+    warnOfUnknown('schedules.update', { retry: changes?.job?.retry }, { retry: RETRY_OPTIONS });
     const read = (): Promise<WireSchedule> => this.#read(scheduleId, { ...options, view: 'full' });
     let schedule = await read();
     for (let tries = 1; ; tries++) {
@@ -123,11 +140,13 @@ export class Schedules {
 
   /** Stops the submissions of a schedule, and ends its backfills. Jobs that exist are not affected. */
   pause(scheduleId: string, options: CallOptions = {}): Promise<Change> {
+    warnOfUnknown('schedules.pause', options, CALL_OPTIONS);
     return this.#change(ScheduleServiceService.pauseSchedule, { scheduleId }, options);
   }
 
   /** Continues a paused schedule with its next time. Times during the pause get no job; `backfill` can create those. */
   resume(scheduleId: string, options: CallOptions = {}): Promise<Change> {
+    warnOfUnknown('schedules.resume', options, CALL_OPTIONS);
     return this.#change(ScheduleServiceService.resumeSchedule, { scheduleId }, options);
   }
 
@@ -136,6 +155,7 @@ export class Schedules {
    * schedule has not ended.
    */
   async trigger(scheduleId: string, options: ScheduleRunOptions = {}): Promise<TriggerResult> {
+    warnOfUnknown('schedules.trigger', options, RUN_OPTIONS);
     const made = await this.#change(ScheduleServiceService.triggerSchedule, { scheduleId }, options);
     return { ...made, disposition: fromDisposition(made.disposition) };
   }
@@ -149,6 +169,8 @@ export class Schedules {
     period: { readonly from: Date; readonly to?: Date },
     options: ScheduleRunOptions = {},
   ): Promise<Change & { readonly count: number }> {
+    warnOfUnknown('schedules.backfill', period, { from: true, to: true });
+    warnOfUnknown('schedules.backfill', options, RUN_OPTIONS);
     const bounds = converted(() => ({
       startAt: toTimestamp('from', period.from),
       endAt: toTimestamp('to', period.to),
@@ -158,6 +180,7 @@ export class Schedules {
 
   /** Returns the next times of a timing, or of the schedule with the given id. Changes nothing. */
   async preview(of: Timing | string, options: PreviewOptions = {}): Promise<ScheduleTime[]> {
+    warnOfUnknown('schedules.preview', options, { ...CALL_OPTIONS, after: true, count: true });
     const request = converted(() => ({
       namespace: this.#namespace,
       scheduleId: typeof of === 'string' ? of : '',
@@ -177,6 +200,7 @@ export class Schedules {
 
   /** Iterates over schedules, oldest first. Pages are fetched on demand; `timeoutMs` applies to each page. */
   async *list(options: ListSchedulesOptions = {}): AsyncGenerator<ScheduleInfo, void, undefined> {
+    warnOfUnknown('schedules.list', options, { ...GET_OPTIONS, allNamespaces: true, pageSize: true });
     const request = {
       namespace: options.allNamespaces ? '' : this.#namespace,
       allNamespaces: options.allNamespaces ?? false,
@@ -191,11 +215,13 @@ export class Schedules {
 
   /** Returns a schedule. Rejects with NOT_FOUND. */
   async get(scheduleId: string, options: GetScheduleOptions = {}): Promise<ScheduleInfo> {
+    warnOfUnknown('schedules.get', options, GET_OPTIONS);
     return fromSchedule(await this.#read(scheduleId, options));
   }
 
   /** Deletes a schedule. Jobs that it has submitted are not affected. Rejects with NOT_FOUND. */
   delete(scheduleId: string, options: CallOptions = {}): Promise<Change> {
+    warnOfUnknown('schedules.delete', options, CALL_OPTIONS);
     const request = { namespace: this.#namespace, scheduleId };
     return unary(this.#calls, ScheduleServiceService.deleteSchedule, request, options, 'repeatable');
   }

@@ -1,10 +1,10 @@
 import { readFileSync } from 'node:fs';
 import { parseDocument } from 'yaml';
 import { decodeText } from '../base/decode-text.js';
+import { suggestion } from '../base/similar.js';
 import { misplacedSpace, unreadableCharacter } from './file-text.js';
 import type { Option } from './option.js';
 import { environmentNameOf, flagOf } from './options.js';
-import { suggestion } from './similar.js';
 
 type Table = Readonly<Record<string, Option<unknown>>>;
 

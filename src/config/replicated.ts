@@ -1,7 +1,7 @@
+import { suggestion } from '../base/similar.js';
 import type { Settings } from '../state/types.js';
 import type { Option } from './option.js';
 import { flagOf, OPTION_OF_SETTING, OPTIONS } from './options.js';
-import { suggestion } from './similar.js';
 
 /** Setting of the whole cluster. The option of a node gives its value only when the cluster forms. */
 export interface ReplicatedOption {

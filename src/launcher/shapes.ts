@@ -10,8 +10,8 @@ import {
   type Pair,
   parseDocument,
 } from 'yaml';
+import { suggestion } from '../base/similar.js';
 import { misplacedSpace } from '../config/file-text.js';
-import { suggestion } from '../config/similar.js';
 
 /** Keys from the top of the file to a value. */
 export type FieldPath = readonly string[];

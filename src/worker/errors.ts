@@ -1,3 +1,5 @@
+import { warnOfUnknown } from '../client/known-options.js';
+
 /** Thrown by a handler if a retry would fail too. The job fails without further attempts. */
 export class NonRetryableError extends Error {
   override name = 'NonRetryableError';
@@ -8,6 +10,7 @@ export class NonRetryableError extends Error {
 
   constructor(message: string, options: { code?: string; details?: Uint8Array; cause?: unknown } = {}) {
     super(message, options.cause === undefined ? undefined : { cause: options.cause });
+    warnOfUnknown('new NonRetryableError', options, { code: true, details: true, cause: true });
     this.code = options.code ?? 'NON_RETRYABLE';
     this.details = options.details;
   }
@@ -32,6 +35,7 @@ export class RetryAfter extends Error {
     options: { code?: string; pauseKey?: boolean; cause?: unknown } = {},
   ) {
     super(message, options.cause === undefined ? undefined : { cause: options.cause });
+    warnOfUnknown('new RetryAfter', options, { code: true, pauseKey: true, cause: true });
     if (!(delayMs >= 0 && Number.isFinite(delayMs)))
       throw new RangeError(`delayMs: ${delayMs} is not a finite number of at least 0`);
     this.code = options.code ?? 'RETRY_AFTER';

@@ -2,6 +2,7 @@ import type { WorkerFunction } from '../../proto/gen/gearmesh/v1/worker.js';
 import { positive } from '../client/client.js';
 import { toDuration } from '../client/convert.js';
 import type { GearmeshError } from '../client/errors.js';
+import { warnOfUnknown } from '../client/known-options.js';
 import { isAccessError } from '../client/status.js';
 import type { HandleOptions, Handler } from './types.js';
 
@@ -39,10 +40,15 @@ export class Functions {
   set(fn: string, handler: Handler, options: HandleOptions): void {
     if (typeof fn !== 'string') throw new TypeError('the name of a function must be a string');
     if (typeof handler !== 'function') throw new TypeError(`the handler of '${fn}' must be a function`);
+    warnOfUnknown('worker.handle', options, { concurrency: true, runTimeoutMs: true });
     const { concurrency, runTimeoutMs } = options;
     if (concurrency !== undefined) positive('concurrency', concurrency);
     if (runTimeoutMs !== undefined && runTimeoutMs !== 0) positive('runTimeoutMs', runTimeoutMs);
-    this.#all.set(fn, { handler, options, update: this.#all.get(fn)?.update ?? this.#update });
+    this.#all.set(fn, {
+      handler,
+      options: { concurrency, runTimeoutMs },
+      update: this.#all.get(fn)?.update ?? this.#update,
+    });
   }
 
   /** Returns false if the function was not offered. */

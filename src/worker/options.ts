@@ -3,6 +3,7 @@ import { hostname } from 'node:os';
 import { endpointList, positive } from '../client/client.js';
 import { Credentials } from '../client/credentials.js';
 import { EndpointPool } from '../client/endpoints.js';
+import { ENDPOINT_ORDERS, type Known, SECURITY_OPTIONS } from '../client/known-options.js';
 import type { WorkerOptions } from './types.js';
 
 const CONNECT_TIMEOUT_MS = 1_000;
@@ -15,6 +16,20 @@ const HEARTBEATS_MISSED_MAX = 3;
 /** Range of heartbeat intervals that the cluster accepts, milliseconds. */
 const HEARTBEAT_MS_MIN = 1_000;
 const HEARTBEAT_MS_MAX = 600_000;
+
+export const WORKER_OPTIONS: Known<WorkerOptions> = {
+  ...SECURITY_OPTIONS,
+  endpoints: true,
+  concurrency: true,
+  namespace: true,
+  name: true,
+  order: ENDPOINT_ORDERS,
+  connectTimeoutMs: true,
+  payloadBytesMax: true,
+  blockedMsMax: true,
+  channelOptions: true,
+  resume: { id: true, secret: true },
+};
 
 export function nameOf({ name }: WorkerOptions): string {
   return name ?? `${hostname().slice(0, HOST_NAME_CHARS_MAX)}-${process.pid}`;

@@ -2,6 +2,7 @@ import { isUint8Array } from 'node:util/types';
 import { type Assignment, type JobOutcome, OutcomeKind } from '../../proto/gen/gearmesh/v1/worker.js';
 import { toDuration } from '../client/convert.js';
 import { GearmeshError } from '../client/errors.js';
+import { warnOfUnknown } from '../client/known-options.js';
 import {
   type EncodedPayload,
   encodePayload,
@@ -116,7 +117,9 @@ export class Running implements JobContext {
     return outbox.untilRoom(this.signal);
   }
 
-  later({ afterMs, pauseKey, code, message = `retry after ${afterMs} ms` }: LaterOptions): RetryAfter {
+  later(options: LaterOptions): RetryAfter {
+    warnOfUnknown('ctx.later', options, { afterMs: true, pauseKey: true, message: true, code: true });
+    const { afterMs, pauseKey, code, message = `retry after ${afterMs} ms` } = options;
     return new RetryAfter(afterMs, message, { code, pauseKey });
   }
 

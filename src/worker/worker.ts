@@ -12,6 +12,7 @@ import { positive } from '../client/client.js';
 import { timestampMs, toDuration } from '../client/convert.js';
 import { Cursor, type EndpointPool } from '../client/endpoints.js';
 import { closedError, GearmeshError } from '../client/errors.js';
+import { warnOfUnknown } from '../client/known-options.js';
 import { INLINE_BYTES, PAYLOAD_BYTES_MAX } from '../client/large.js';
 import { routeOf } from '../client/leader.js';
 import type { PayloadInput, PayloadStream } from '../client/payload.js';
@@ -21,7 +22,7 @@ import { Credit } from './credit.js';
 import { JobAbortedError } from './errors.js';
 import { Functions } from './functions.js';
 import { LargeTransfers } from './large.js';
-import { heartbeatMsOf, nameOf, poolOf, wholeConcurrency } from './options.js';
+import { heartbeatMsOf, nameOf, poolOf, WORKER_OPTIONS, wholeConcurrency } from './options.js';
 import { emptyFrame, Outbox } from './outbox.js';
 import { Outcomes } from './outcomes.js';
 import { LEASE_LOST_MESSAGES, reportOf } from './reports.js';
@@ -98,6 +99,7 @@ export class Worker extends EventEmitter<WorkerEvents> {
 
   constructor(options: WorkerOptions) {
     super();
+    warnOfUnknown('new Worker', options, WORKER_OPTIONS);
     this.name = nameOf(options);
     this.#concurrency = wholeConcurrency(options.concurrency ?? 1);
     this.#namespace = options.namespace ?? '';
@@ -205,6 +207,7 @@ export class Worker extends EventEmitter<WorkerEvents> {
    * and these jobs return to their queues. Resolves when the session is closed, or after a few more seconds if no node answers.
    */
   stop(options: StopOptions = {}): Promise<void> {
+    warnOfUnknown('worker.stop', options, { timeoutMs: true });
     this.#stopping ??= this.#stop(options.timeoutMs ?? STOP_TIMEOUT_MS);
     return this.#stopping;
   }

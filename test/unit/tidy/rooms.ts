@@ -266,7 +266,7 @@ export const ROOMS: Readonly<Record<string, Room>> = {
   'src/client': {
     purpose: 'the SDK for clients, `gearmesh/client`',
     // package.json lists these files of `base` for the package.
-    imports: ['proto', 'type base/fields', 'base/random', 'base/ulid'],
+    imports: ['proto', 'type base/fields', 'base/random', 'base/similar', 'base/ulid'],
     packages: ['node:*', '@grpc/grpc-js', '@bufbuild/protobuf'],
   },
   'src/worker': {
@@ -280,7 +280,6 @@ export const ROOMS: Readonly<Record<string, Room>> = {
       'base',
       'config/option',
       'config/file-text',
-      'config/similar',
       'client/addresses',
       'type worker/job',
       'server/exit-codes',

@@ -1,7 +1,7 @@
-/** Returns `: did you mean …?` with the most similar known name; '' if no name is similar. */
-export function suggestion(wrong: string, known: readonly string[]): string {
+/** Returns `: did you mean …?` with the most similar known name; '' if each name needs more than `editsMax` edits. */
+export function suggestion(wrong: string, known: readonly string[], editsMax = 3): string {
   let best = '';
-  let bestDistance = 4;
+  let bestDistance = editsMax + 1;
   for (const candidate of known) {
     const distance = editDistance(wrong, candidate, bestDistance);
     if (distance < bestDistance) {
