@@ -1,3 +1,4 @@
+import { type Command, commandLine } from '../base/command-line.js';
 import type { Client, GearmeshError, Reason } from '../client/index.js';
 import type { ExitName } from '../server/exit-codes.js';
 import type { ErrorCode } from '../state/errors.js';
@@ -12,7 +13,7 @@ import {
   endpointList,
 } from './connection.js';
 import type { CliContext } from './context.js';
-import { addCredentialFlags } from './credentials.js';
+import { addCredentialFlags, credentialFlags } from './credentials.js';
 import { securityHint } from './security-hints.js';
 import { duration } from './values.js';
 
@@ -53,6 +54,17 @@ export function addClusterFlags(
 
 export function namespaceOf(context: CliContext, flags: ClusterFlags): string {
   return flags.namespace ?? (context.environment.GEARMESH_NAMESPACE || 'default');
+}
+
+/** Returns a command for the user to run next. It has the cluster and the credentials of `flags`. */
+export function clusterCommandLine(flags: ClusterFlags, next: Command): string {
+  return commandLine(next, { endpoint: flags.endpoint?.join(','), ...credentialFlags(flags) });
+}
+
+/** As `clusterCommandLine`, for a command in the same namespace. */
+export function nextCommand(context: CliContext, flags: ClusterFlags, next: Command): string {
+  const namespace = flags.namespace ?? context.environment.GEARMESH_NAMESPACE;
+  return clusterCommandLine(flags, { ...next, flags: { ...next.flags, namespace } });
 }
 
 /**

@@ -1,8 +1,6 @@
-import { once } from 'node:events';
 import type { Readable, Writable } from 'node:stream';
-import { stripVTControlCharacters } from 'node:util';
+import { printable, printableLines } from '../base/printable.js';
 import type { ProcessContext } from '../server/process-context.js';
-import { printable, printableLines } from './printable.js';
 import type { ProcessStart } from './replace-process.js';
 
 /** Environment of a command: streams, variables and the process. Tests pass their own. */
@@ -21,8 +19,13 @@ export interface CliContext extends ProcessContext {
   exitCode: number;
 }
 
-/** Writes a line of the result to standard output. */
+/** Writes a line of the result to standard output, with control characters escaped. */
 export function print(context: CliContext, line: string): void {
+  printStyled(context, printableLines(line));
+}
+
+/** As `print`, for a line with control sequences. The caller must have escaped all other parts, as `table` does. */
+export function printStyled(context: CliContext, line: string): void {
   context.stdout.write(`${line}\n`);
 }
 
@@ -33,54 +36,38 @@ export function printNotice(context: CliContext, line: string): void {
 
 /** Writes a line of JSON to standard output. */
 export function printJson(context: CliContext, value: unknown): void {
-  print(context, printable(JSON.stringify(value)));
+  print(context, JSON.stringify(value));
 }
 
-/** Writes chunks to standard output with backpressure. Resolves with the last byte; undefined if there was none. */
-export async function printChunks(
-  context: CliContext,
-  chunks: AsyncIterable<Uint8Array>,
-): Promise<number | undefined> {
-  const { stdout } = context;
-  let last: number | undefined;
-  for await (const chunk of chunks) {
-    last = chunk.at(-1) ?? last;
-    if (!stdout.write(chunk)) await once(stdout, 'drain');
-  }
-  return last;
-}
+/** `colour`: a parameter of Select Graphic Rendition (ECMA-48). */
+export type Cell = string | number | { readonly text: string; readonly colour: number };
 
-/** Formats a table. Each column is as wide as its widest cell; columns of numbers are aligned to the right. */
-export function table(head: readonly string[], rows: readonly (readonly (string | number)[])[]): string {
-  const cells = [head, ...rows].map((row) => row.map(String));
-  const widths = head.map((_, column) => Math.max(...cells.map((row) => widthOf(row[column] ?? ''))));
+/**
+ * Formats a table, with control characters escaped. Each column is as wide as its widest cell; columns of numbers are aligned to
+ * the right. A table with colours needs `printStyled`.
+ */
+export function table(head: readonly string[], rows: readonly (readonly Cell[])[]): string {
+  const textOf = (cell: Cell = ''): string => printable(typeof cell === 'object' ? cell.text : String(cell));
+  const lines = [head, ...rows];
+  const widths = head.map((_, column) =>
+    lines.reduce((width, row) => Math.max(width, textOf(row[column]).length), 0),
+  );
   const numeric = head.map(
     (_, column) => rows.length > 0 && rows.every((row) => typeof row[column] === 'number'),
   );
-  return cells
+  return lines
     .map((row) =>
       row
         .map((cell, column) => {
-          const room = ' '.repeat(widths[column]! - widthOf(cell));
-          return numeric[column] ? `${room}${cell}` : `${cell}${room}`;
+          const text = textOf(cell);
+          const room = ' '.repeat(widths[column]! - text.length);
+          const shown = typeof cell === 'object' ? `\u001b[${cell.colour}m${text}\u001b[0m` : text;
+          return numeric[column] ? `${room}${shown}` : `${shown}${room}`;
         })
         .join('  ')
         .trimEnd(),
     )
     .join('\n');
-}
-
-/** Formats a table of text from the cluster, with control characters escaped. */
-export function textTable(head: readonly string[], rows: readonly (readonly string[])[]): string {
-  return table(
-    head,
-    rows.map((row) => row.map(printable)),
-  );
-}
-
-/** Returns the width without control sequences for colours. */
-function widthOf(cell: string): number {
-  return stripVTControlCharacters(cell).length;
 }
 
 /** Formats an object with one line per field. Leaves out fields that are null or ''. */
@@ -91,6 +78,5 @@ export function fieldsText(shape: object): string {
     .map(
       ([key, value]) => `${key.padEnd(width)}  ${typeof value === 'object' ? JSON.stringify(value) : value}`,
     )
-    .map(printableLines)
     .join('\n');
 }

@@ -1,11 +1,11 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { statSync } from 'node:fs';
 import { Option } from 'commander';
+import type { Flags } from '../base/command-line.js';
 import type { ClientOptions, TlsOptions } from '../client/index.js';
 import { CliError } from './cli-error.js';
 import type { CliCommand } from './command.js';
 import type { CliContext } from './context.js';
-import { shellWord } from './shell-word.js';
 import { readTextFile } from './text-file.js';
 
 type Environment = CliContext['environment'];
@@ -61,14 +61,11 @@ export function addCredentialFlags(command: CliCommand): CliCommand {
   return command;
 }
 
-/** Returns the given flags as text for a shell, each with a leading space. */
-export function credentialFlagsText(flags: CredentialFlags): string {
-  const words = Object.entries(FILES).map(([key, { flag }]) => {
-    const path = flags[key as keyof CredentialFlags];
-    if (path === undefined) return '';
-    return ` ${flag} ${shellWord(path)}`;
-  });
-  return words.join('');
+/** Returns the given flags by their names on the command line. */
+export function credentialFlags(flags: CredentialFlags): Flags {
+  return Object.fromEntries(
+    Object.entries(FILES).map(([key, { flag }]) => [flag.slice(2), flags[key as keyof CredentialFlags]]),
+  );
 }
 
 /** Returns the names of the variables for TLS and credentials that have a value. */

@@ -1,7 +1,8 @@
+import { flagsText } from '../base/command-line.js';
 import { environmentNameOf, flagOf } from '../config/index.js';
 import type { OptionKey } from '../config/options.js';
 import type { CliContext } from './context.js';
-import { credentialFlagsText, credentialVariablesIn } from './credentials.js';
+import { credentialFlags, credentialVariablesIn } from './credentials.js';
 
 /** How clients reach the nodes of `gearmesh dev`. */
 export interface DevSecurity {
@@ -26,7 +27,7 @@ export function devSecurity(
   if (setting('tls-cert') === undefined) {
     return {
       scheme: 'http',
-      clientFlags: credentialFlagsText({ tokenFile }),
+      clientFlags: flagsText(credentialFlags({ tokenFile })),
       unset: credentialVariablesIn(environment),
     };
   }
@@ -34,7 +35,7 @@ export function devSecurity(
   const issuer = setting('tls-peer-cert') === undefined ? setting('tls-peer-ca') : undefined;
   return {
     scheme: 'https',
-    clientFlags: credentialFlagsText({ tlsCa: issuer ?? 'CA_FILE', tokenFile }),
+    clientFlags: flagsText(credentialFlags({ tlsCa: issuer ?? 'CA_FILE', tokenFile })),
     unset: [],
   };
 }

@@ -1,7 +1,7 @@
+import type { Command } from '../base/command-line.js';
 import type { JobInfo, QueueInfo } from '../client/index.js';
 import { type WaitReason, type Wording, waitReasons } from '../live/waiting.js';
 import { counted } from './plural.js';
-import { shellWord } from './shell-word.js';
 
 /** A reason why a job is waiting, or a fact about its state. */
 export interface Reason {
@@ -20,15 +20,18 @@ export interface Reason {
   readonly text: string;
 }
 
-type TimeFormat = (moment: Date | undefined) => string;
+interface Formats {
+  time(moment: Date | undefined): string;
+  /** Returns the line for a shell. It must end its sentence, so that users can copy it. */
+  command(command: Command): string;
+}
 
-/**
- * Returns the reasons why a job has not ended, or how it ended; the most important first. `time` formats a time for the reader.
- */
-export function explainJob(job: JobInfo, queue: QueueInfo | null, time: TimeFormat): Reason[] {
-  const reasons = [...ownReasons(job, time)];
+/** Returns the reasons why a job has not ended, or how it ended; the most important first. */
+export function explainJob(job: JobInfo, queue: QueueInfo | null, formats: Formats): Reason[] {
+  const { time } = formats;
+  const reasons = [...ownReasons(job, formats)];
   const isWaiting = job.state === 'queued' || job.state === 'scheduled';
-  if (isWaiting) reasons.push(...whyWaiting(job, queue, time));
+  if (isWaiting) reasons.push(...whyWaiting(job, queue, formats));
   if (isWaiting && job.startDeadline !== undefined && job.attempt === 0) {
     const text = `the job expires if no attempt has started by ${time(job.startDeadline)}`;
     reasons.push({ code: 'START_DEADLINE', text });
@@ -46,7 +49,7 @@ export function explainJob(job: JobInfo, queue: QueueInfo | null, time: TimeForm
   return reasons;
 }
 
-function whyWaiting(job: JobInfo, queue: QueueInfo | null, time: TimeFormat): WaitReason[] {
+function whyWaiting(job: JobInfo, queue: QueueInfo | null, { time, command }: Formats): WaitReason[] {
   const { held, place } = job;
   const queued = queue === null ? 0 : queue.waiting.high + queue.waiting.normal + queue.waiting.low;
   return waitReasons(
@@ -56,23 +59,20 @@ function whyWaiting(job: JobInfo, queue: QueueInfo | null, time: TimeFormat): Wa
     {
       counted,
       when: (preposition, wall) => `${preposition} ${time(new Date(wall))}`,
-      advice: adviceFor(job),
+      advice: adviceFor(job, command),
     },
   );
 }
 
-function adviceFor(job: JobInfo): Wording['advice'] {
-  const namespace = job.namespace === 'default' ? '' : ` -n ${shellWord(job.namespace)}`;
-  const names = [job.function, job.key];
-  const words = [...(names.some((name) => name.startsWith('-')) ? ['--'] : []), ...names.map(shellWord)];
+function adviceFor({ function: fn, key, held }: JobInfo, command: Formats['command']): Wording['advice'] {
   return {
-    'queue-paused': `; resume it with "gearmesh queues resume ${job.function}"`,
-    'key-paused': `; to end the pause: gearmesh queues key${namespace} --resume ${words.join(' ')}`,
-    'key-failed': `: gearmesh jobs retry${namespace} ${job.held?.blockedBy}`,
+    'queue-paused': `; to resume it: ${command({ name: 'queues resume', args: [fn] })}`,
+    'key-paused': `; to end the pause: ${command({ name: 'queues key', args: [fn, key], flags: { resume: true } })}`,
+    'key-failed': `: ${command({ name: 'jobs retry', args: [held?.blockedBy ?? ''] })}`,
   };
 }
 
-function ownReasons(job: JobInfo, time: TimeFormat): Reason[] {
+function ownReasons(job: JobInfo, { time, command }: Formats): Reason[] {
   const { state, attempt, attempts, cancelReason } = job;
   const last = attempts.at(-1);
   const cause = causeOf(job).trim().split('\n')[0];
@@ -98,7 +98,10 @@ function ownReasons(job: JobInfo, time: TimeFormat): Reason[] {
       ];
     }
     default: {
-      const again = state === 'succeeded' ? '' : '; "gearmesh jobs retry" queues it again';
+      const again =
+        state === 'succeeded'
+          ? ''
+          : `; to queue it again: ${command({ name: 'jobs retry', args: [job.id] })}`;
       return [{ code: 'ENDED', text: `the job ${VERBS[state]} at ${time(job.finishedAt)}${why}${again}` }];
     }
   }

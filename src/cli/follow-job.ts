@@ -2,10 +2,10 @@ import type { Client, JobEndedError, Run, RunEvent } from '../client/index.js';
 import { contentJson, errorJson } from '../client/json-shapes.js';
 import { timerMs } from '../client/timers.js';
 import { CliError } from './cli-error.js';
-import type { ClusterFlags } from './cluster-client.js';
+import { type ClusterFlags, nextCommand } from './cluster-client.js';
 import type { CliContext } from './context.js';
-import { printChunks, printJson, printNotice } from './context.js';
-import { isTerminal } from './terminal.js';
+import { printJson, printNotice } from './context.js';
+import { ContentPrinter } from './terminal.js';
 
 /** Signals that end the wait for a job. */
 export interface WaitLimit {
@@ -34,6 +34,7 @@ export async function followJob(
 ): Promise<void> {
   const { JobEndedError } = await import('../client/index.js');
   const chunks: Uint8Array[] = [];
+  const printer = new ContentPrinter(context);
   let hasEvent = false;
   try {
     for await (const event of run) {
@@ -41,26 +42,21 @@ export async function followJob(
       onEvent(event);
       if (event.type !== 'data') printEvent(context, flags, event);
       else if (flags.json) chunks.push(event.chunk);
-      else context.stdout.write(event.chunk);
+      else printer.write(event.chunk);
     }
   } catch (error) {
     if (!hasEvent || timeout?.aborted !== true || context.signal.aborted) throw error;
     throw new CliError(
       'TIMEOUT',
       `job ${run.jobId} has not ended within --timeout`,
-      'the job was not cancelled; "gearmesh jobs watch" waits for it again',
+      `the job was not cancelled; to wait for it again: ${nextCommand(context, flags, { name: 'jobs watch', args: [run.jobId] })}`,
     );
   }
   const result = await run.result.catch((error: unknown) => {
     if (flags.json && error instanceof JobEndedError) printJson(context, endedJson(error, chunks));
     throw error;
   });
-  if (!flags.json) {
-    const last = await printChunks(context, result.stream());
-    // On a terminal, the prompt must begin on a new line. Other outputs get exactly the bytes of the result.
-    if (isTerminal(context) && last !== 10) context.stdout.write('\n');
-    return;
-  }
+  if (!flags.json) return printer.end(result.stream());
   printJson(context, {
     job_id: result.jobId,
     state: 'succeeded',

@@ -1,3 +1,4 @@
+import { printableLines } from '../base/printable.js';
 import { version } from '../server/version.js';
 import type { CliCommand } from './command.js';
 import { command } from './command.js';
@@ -62,7 +63,7 @@ function prepare(each: CliCommand, context: CliContext): void {
   each.exitOverride();
   each.configureOutput({
     writeOut: (text) => context.stdout.write(text),
-    writeErr: (text) => context.stderr.write(text),
+    writeErr: (text) => context.stderr.write(printableLines(text)),
     // Commander's message for "--token=SECRET" contains the secret.
     outputError: (text, write) => write(/unknown option '--token[=']/.test(text) ? NO_TOKEN_FLAG : text),
     getOutHasColors: () => false,

@@ -1,6 +1,8 @@
+import { once } from 'node:events';
 import { longestUnit } from '../base/durations.js';
+import { printableLines } from '../base/printable.js';
 import type { JobState } from '../client/index.js';
-import type { CliContext } from './context.js';
+import type { Cell, CliContext } from './context.js';
 
 /** Select Graphic Rendition of ECMA-48: 31 red, 32 green, 33 yellow, 36 cyan. */
 const COLOURS: { readonly [state in JobState]: number | null } = {
@@ -32,11 +34,40 @@ export function hasColours(context: CliContext): boolean {
   return isTerminal(context) && (context.environment.NO_COLOR ?? '') === '';
 }
 
-/** Formats the state of a job, if possible in colour. */
-export function stateText(context: CliContext, state: JobState): string {
+/** Returns the state of a job for a table, if possible in colour. */
+export function stateCell(context: CliContext, state: JobState): Cell {
   const colour = COLOURS[state];
-  const isPlain = colour === null || !hasColours(context);
-  return isPlain ? state : `\u001b[${colour}m${state}\u001b[0m`;
+  return colour === null || !hasColours(context) ? state : { text: state, colour };
+}
+
+/** Writes payloads, results and data of jobs to standard output. A terminal gets printable text, any other output the exact bytes. */
+export class ContentPrinter {
+  readonly #context: CliContext;
+  readonly #decoder = new TextDecoder();
+  /** A carriage return at the end of the last chunk, which a line feed may follow. */
+  #held = '';
+  #isAtLineStart = true;
+
+  constructor(context: CliContext) {
+    this.#context = context;
+  }
+
+  /** Returns false if the output asks for a pause. */
+  write(chunk: Uint8Array): boolean {
+    const { stdout } = this.#context;
+    if (!isTerminal(this.#context)) return stdout.write(chunk);
+    const text = this.#held + this.#decoder.decode(chunk, { stream: true });
+    this.#held = text.endsWith('\r') ? '\r' : '';
+    if (text !== '') this.#isAtLineStart = text.endsWith('\n');
+    return stdout.write(printableLines(text.replace(/\r(?=\n|$)/g, '')));
+  }
+
+  /** Writes the last chunks with backpressure. On a terminal, it then ends the line, so that the prompt begins on a new one. */
+  async end(chunks: AsyncIterable<Uint8Array>): Promise<void> {
+    const { stdout } = this.#context;
+    for await (const chunk of chunks) if (!this.write(chunk)) await once(stdout, 'drain');
+    if (!this.#isAtLineStart) stdout.write('\n');
+  }
 }
 
 /** Clears a terminal and moves the cursor to the first line (ECMA-48: CUP, ED). */

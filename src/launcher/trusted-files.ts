@@ -9,6 +9,7 @@ import {
   type Stats,
 } from 'node:fs';
 import { join } from 'node:path';
+import { shellWord } from '../base/command-line.js';
 import { decodeText } from '../base/decode-text.js';
 import { asUser, type Identity } from './accounts.js';
 import { FILE_BYTES_MAX, outputOf, tool } from './tools.js';
@@ -42,7 +43,7 @@ export function requireProtected(path: string, owner: number): Stats {
     // In a sticky folder such as /tmp, only the owner of an entry can replace it.
     const isSticky = rest.length > 0 && (status.mode & STICKY) !== 0;
     if ((status.mode & WRITABLE_BY_OTHERS) !== 0 && !isSticky) {
-      throw new Error(`other users can write to ${at}: run "chmod go-w ${at}"`);
+      throw new Error(`other users can write to ${at}: run "chmod go-w ${shellWord(at)}"`);
     }
     if (rest.length === 0) return status;
     at = join(at, rest.shift()!);

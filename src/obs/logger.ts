@@ -1,6 +1,7 @@
 import { type DestinationStream, destination, pino, stdTimeFunctions } from 'pino';
 import type { Log } from '../base/log.js';
 import { type LogEvent, logMessage } from '../base/log-events.js';
+import { printableLines } from '../base/printable.js';
 
 export interface LoggerOptions {
   readonly level: 'debug' | 'info' | 'warn' | 'error';
@@ -25,7 +26,8 @@ export function createLogger(options: LoggerOptions): Log {
       timestamp: stdTimeFunctions.isoTime,
       formatters: { level: (label) => ({ level: label }) },
     },
-    options.format === 'json' ? out : { write: (line: string) => out.write(textLine(line)) },
+    // JSON keeps its meaning, because the escape sequences are those of JSON.
+    { write: (line: string) => out.write(printableLines(options.format === 'json' ? line : textLine(line))) },
   );
   const at =
     (level: LoggerOptions['level']): Log['info'] =>

@@ -1,5 +1,6 @@
 import { access, constants, stat } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
+import { shellWord } from '../base/command-line.js';
 import { flagOf, type ServerConfig, showAddress } from '../config/index.js';
 
 /** Error of a system call, with the fields that Node.js adds. */
@@ -74,10 +75,10 @@ async function directoryRemedy(
   if (isAbove && !(await canEnter(place))) {
     return (
       `${start} enter ${place}, which belongs to ${owner}: choose another directory with --data-dir, ` +
-      `or run "chmod o+x ${quoted(place)}" as root`
+      `or run "chmod o+x ${shellWord(place)}" as root`
     );
   }
-  const quotedDirectory = quoted(directory);
+  const quotedDirectory = shellWord(directory);
   return (
     `${start} use ${place}, which belongs to ${owner}: ` +
     `run "mkdir -p ${quotedDirectory} && chown -R ${ids} ${quotedDirectory}" as root; in Kubernetes set fsGroup: ${user.gid}`
@@ -89,11 +90,6 @@ function canEnter(folder: string): Promise<boolean> {
     () => true,
     () => false,
   );
-}
-
-/** Quotes a path for a shell. */
-function quoted(path: string): string {
-  return `'${path.replaceAll("'", "'\\''")}'`;
 }
 
 /** Returns the owner of the path, or of the nearest folder above it that this process can read. */

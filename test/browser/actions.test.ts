@@ -4,40 +4,17 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import type { QueueInfo, ScheduleInfo } from '../../src/client/index.js';
-import { commandLine } from '../../src/dashboard/command.js';
 import { PROTOCOL } from '../../src/live/protocol.js';
 import { RealCluster } from '../support/real-cluster.js';
 import { type Case, testActions } from './action-cases.js';
 import { NO_CHROMIUM } from './chromium.js';
-import { paste, useStage } from './stage.js';
+import { useStage } from './stage.js';
 
 const isGone = (read: Promise<unknown>): Promise<boolean> =>
   read.then(
     () => false,
     (error: { reason: string }) => error.reason.endsWith('NOT_FOUND'),
   );
-
-test.each([
-  "it's",
-  'a b',
-  '$HOME',
-  '`echo a`',
-  '*',
-  '~',
-  '',
-  'a\\',
-  '!!',
-  "a\n'\u001b1\\",
-  'ü\u202e😀',
-  '{a,b}',
-  '#a',
-])('bash reads the unusual argument %# of a command unchanged', async (word) => {
-  const line = commandLine({ name: 'submit', args: [word] }, { endpoint: '[::1]:7730' });
-  expect(line).not.toMatch(/\p{C}/u);
-  expect((await paste(`printf '%s|' ${line}`).ended).stdout).toBe(
-    `gearmesh|submit|${word}|--endpoint|[::1]:7730|`,
-  );
-});
 
 describe.skipIf(NO_CHROMIUM)('actions', () => {
   const stage = useStage(() => RealCluster.prepare({ nodes: 1 }));

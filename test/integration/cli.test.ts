@@ -225,7 +225,7 @@ describe('the commands jobs, queues, schedules and cluster', () => {
     expect((await explain())[0]!.code).toBe('QUEUE_PAUSED');
     const { stdout } = await gearmesh(['jobs', 'explain', id, ...at]);
     expect(stdout).toContain(
-      `job ${id} (function unserved): queued\n- the queue is paused; resume it with "gearmesh queues resume unserved"`,
+      `job ${id} (function unserved): queued\n- the queue is paused; to resume it: gearmesh queues resume unserved --endpoint `,
     );
   });
 

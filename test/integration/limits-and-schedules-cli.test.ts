@@ -1,4 +1,5 @@
 /** Goal: keys, limits and schedules work through the SDK and the command line, and a change affects only what it names. */
+import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import type { Client, JobInfo, ListOptions } from '../../src/client/index.js';
@@ -327,5 +328,58 @@ describe('a running worker', () => {
     await worker.start();
     await client.run('resumed').result;
     expect(worker.session!.id).not.toBe(resume.id);
+  });
+});
+
+describe('names with special characters', () => {
+  const namespace = '-V';
+  const fn = "-a;touch X '$(id)\u202e\u2028";
+  const key = '-k\u202e';
+
+  /** Runs the command at the end of a line of `jobs explain`, as sh reads it and without any variable. */
+  async function follow(advice: string, jobId: string): Promise<void> {
+    const why = await cli('jobs explain', jobId, `--namespace=${namespace}`, '-e', cluster.endpoints[1]!);
+    const line = new RegExp(`${advice}: (gearmesh .*)`).exec(why)![1];
+    expect(line).toContain(`--endpoint ${cluster.endpoints[1]}`);
+    const script = `gearmesh() { printf '%s\\0' "$@"; }; ${line}`;
+    const words = execFileSync('sh', ['-c', script], { encoding: 'utf8' }).split('\0').slice(0, -1);
+    expect(await gearmesh(words)).toMatchObject({ code: 0, err: '' });
+  }
+
+  const named = (line: string, ...args: string[]): Promise<string> =>
+    cli(line, `--namespace=${namespace}`, '--', ...args);
+
+  it('survive the shell in the commands that jobs explain prints', async () => {
+    const jobId = await named(`submit --key=${key}`, fn, 'x');
+    await named('queues pause', fn);
+    await named('queues key --pause 1h', fn, key);
+    await follow('to resume it', jobId);
+    await follow('to end the pause', jobId);
+    await named('jobs cancel', jobId);
+    await follow('to queue it again', jobId);
+    const { reasons } = JSON.parse(await named('jobs explain --json', jobId));
+    expect(reasons).toMatchObject([{ code: 'NO_WORKER' }, { code: 'PLACE' }]);
+  });
+
+  it('reach the terminal escaped, and JSON exactly', async () => {
+    const jobId = await named('submit --key=\u202e --meta=a=\u001b\u202e', fn, '\u001b');
+    await named('schedules create --every 1h', fn, 'x');
+    const lines = [
+      ...['jobs list', 'queues list', 'schedules list', `jobs get ${jobId}`, `jobs explain ${jobId}`].map(
+        (line) => line.split(' '),
+      ),
+      ...['keys', 'limit', 'pause', 'resume', 'drop', 'purge'].map((name) => ['queues', name, '--', fn]),
+      ['jobs', 'list', `--${fn}`],
+    ];
+    for (const words of [...lines, ['status']]) {
+      const { out, err } = await gearmesh(words, {
+        environment: { GEARMESH_ENDPOINT: cluster.endpoints.join(), GEARMESH_NAMESPACE: namespace },
+      });
+      expect(out + err, words.join(' ')).toContain('\\u202e');
+      expect((out + err).replaceAll('\n', ''), words.join(' ')).not.toMatch(/[\p{C}\p{Zl}]/u);
+    }
+    expect(JSON.parse(await cli('status --json')).queues).toContainEqual(
+      expect.objectContaining({ function: fn }),
+    );
   });
 });

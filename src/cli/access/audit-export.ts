@@ -1,6 +1,6 @@
+import { asciiJson } from '../../base/printable.js';
 import { auditHash } from '../../state/access/audit-hash.js';
 import type { AuditRecord } from '../../state/access/types.js';
-import { asciiJson } from '../printable.js';
 
 const TEXT_FIELDS = [
   'principal',

@@ -1,12 +1,12 @@
+import { printable } from '../../base/printable.js';
 import type { Grant, GrantInfo, Withdrawal } from '../../client/index.js';
 import { grantProblems } from '../../state/access/names.js';
 import type { Role } from '../../state/access/types.js';
 import { CliError } from '../cli-error.js';
 import { addClusterFlags, type ClusterFlags, namespaceOf } from '../cluster-client.js';
 import type { CliCommand } from '../command.js';
-import { type CliContext, print, textTable } from '../context.js';
+import { type CliContext, print, table } from '../context.js';
 import { counted } from '../plural.js';
-import { printable } from '../printable.js';
 
 export interface ScopeFlags extends ClusterFlags {
   readonly function?: readonly string[];
@@ -57,7 +57,7 @@ function patternText(noun: string, pattern: string): string {
 
 export function grantTable(grants: readonly GrantInfo[]): string {
   const rows = grants.map((grant) => [grant.principal, grant.role, grant.namespace, grant.function]);
-  return textTable(['principal', 'role', 'namespace', 'function'], rows);
+  return table(['principal', 'role', 'namespace', 'function'], rows);
 }
 
 /** Prints the schedules of a principal that has lost a permission, if it has any. */
@@ -73,5 +73,5 @@ export function printActiveSchedules(
     context,
     `\n${printable(principal)} created ${subject} active; "gearmesh schedules delete ID -n NAMESPACE" deletes one:`,
   );
-  print(context, textTable(['id', 'namespace', 'function'], rows));
+  print(context, table(['id', 'namespace', 'function'], rows));
 }

@@ -1,3 +1,4 @@
+import { printable } from '../../base/printable.js';
 import { delay } from '../../client/backoff.js';
 import type { Client, GearmeshError } from '../../client/index.js';
 import type { AuditRecord } from '../../state/access/types.js';
@@ -6,7 +7,6 @@ import { CliError } from '../cli-error.js';
 import { addClusterFlags, type ClusterFlags, withClient } from '../cluster-client.js';
 import { type CliCommand, command } from '../command.js';
 import { type CliContext, print, printJson, printNotice } from '../context.js';
-import { printable } from '../printable.js';
 import { readTextFile } from '../text-file.js';
 import { wholeNumber } from '../values.js';
 

@@ -12,10 +12,15 @@ import {
 } from '../access/grants.js';
 import { createSecretFile, replaceTokenFile, type SecretFile } from '../access/secret-file.js';
 import { CliError } from '../cli-error.js';
-import { addClusterFlags, type ClusterFlags, cliError, withClient } from '../cluster-client.js';
+import {
+  addClusterFlags,
+  type ClusterFlags,
+  cliError,
+  clusterCommandLine,
+  withClient,
+} from '../cluster-client.js';
 import { type CliCommand, command } from '../command.js';
-import { type CliContext, print, printJson, printNotice, textTable } from '../context.js';
-import { printable } from '../printable.js';
+import { type CliContext, print, printJson, printNotice, table } from '../context.js';
 import { timeText } from '../terminal.js';
 import { duration, durationWithUnit, lifetime } from '../values.js';
 
@@ -90,7 +95,7 @@ async function createToken(
 ): Promise<void> {
   const { signal } = context;
   const file = flags.out === undefined ? null : createSecretFile(flags.out);
-  const issued = await issue(name, file, () =>
+  const issued = await issue(name, flags, file, () =>
     client.access.createToken(name, { lifetimeMs: flags.expires, signal }),
   );
   const given: GrantInfo[] = [];
@@ -108,7 +113,9 @@ async function createToken(
   } finally {
     const notes = given.map((grant) => grantText(grant, 'has'));
     if (grants.length === 0)
-      notes.push(`the token has no role yet: run "gearmesh access grant token:${name} ROLE"`);
+      notes.push(
+        `the token has no role yet; to add one: ${clusterCommandLine(flags, { name: 'access grant', args: [`token:${name}`, 'ROLE'] })}`,
+      );
     printIssued(context, flags, issued, notes, { grants: given.map(grantJson), revision });
   }
 }
@@ -147,7 +154,7 @@ function rotateCommand(context: CliContext): CliCommand {
             ? null
             : replaceTokenFile(flags.out, await otherTokens(context, client, name));
         const options = { lifetimeMs: flags.expires, overlapMs: flags.overlap, signal: context.signal };
-        const issued = await issue(name, file, () => client.access.rotateToken(name, options));
+        const issued = await issue(name, flags, file, () => client.access.rotateToken(name, options));
         const until = flags.overlap === 0 ? undefined : issued.token.previousExpiresAt?.toISOString();
         const note = `the old secret is ${until === undefined ? 'no longer valid' : `valid until ${until}`}`;
         printIssued(context, flags, issued, [note], { revision: issued.revision });
@@ -162,10 +169,11 @@ async function otherTokens({ signal }: CliContext, client: Client, name: string)
 /** Makes the call that returns a secret, and stores the secret in the file. Closes the file. */
 async function issue(
   name: string,
+  flags: ClusterFlags,
   file: SecretFile | null,
   call: () => Promise<IssuedToken>,
 ): Promise<IssuedToken> {
-  const rotate = `"gearmesh access token rotate ${name}" gives the token a new secret`;
+  const rotate = `to give the token a new secret: ${clusterCommandLine(flags, { name: 'access token rotate', args: [name] })}`;
   try {
     const issued = await call();
     file?.write(issued.secret);
@@ -199,7 +207,7 @@ function printIssued(
     });
     return;
   }
-  if (out === undefined) print(context, printable(secret));
+  if (out === undefined) print(context, secret);
   const place = out === undefined ? 'is shown only once' : `is in ${out}`;
   const expiry =
     token.expiresAt === undefined ? 'never expires' : `expires at ${token.expiresAt.toISOString()}`;
@@ -250,10 +258,7 @@ function listCommand(context: CliContext): CliCommand {
           timeText(context, token.lastUsedAt) || 'never',
           timeText(context, token.previousExpiresAt),
         ]);
-        print(
-          context,
-          textTable(['name', 'id', 'created', 'expires', 'last used', 'old secret expires'], rows),
-        );
+        print(context, table(['name', 'id', 'created', 'expires', 'last used', 'old secret expires'], rows));
       }),
     );
 }

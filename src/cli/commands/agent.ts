@@ -1,13 +1,13 @@
 import { resolve } from 'node:path';
 import { askAgent, type ControlAnswer, type ControlRequest } from '../../agent/control-socket.js';
 import type { AgentStatus } from '../../agent/status.js';
+import { printable } from '../../base/printable.js';
 import type { LauncherFlags } from '../../launcher/arguments.js';
 import { controlSocketIn, DEFAULT_FILE, defaultRuntimeDirectory } from '../../launcher/places.js';
 import { EXIT_CODES } from '../../server/exit-codes.js';
 import { CliError } from '../cli-error.js';
 import { type CliCommand, command } from '../command.js';
 import { type CliContext, print, printJson, printNotice, table } from '../context.js';
-import { printable } from '../printable.js';
 
 const STATUS_MS_MAX = 10_000;
 const CONFIG = ['--config <FILE>', `File of the agent. Default: ${DEFAULT_FILE}.`] as const;
@@ -96,10 +96,10 @@ async function check(context: CliContext, file: string): Promise<void> {
     return;
   }
   const rows = Array.from(configuration.definitions.values(), ({ plan, entry }) => [
-    printable(plan.name),
+    plan.name,
     plan.user,
     plan.atOnce,
-    printable(JSON.stringify(entry.run)),
+    JSON.stringify(entry.run),
   ]);
   print(context, `${table(['function', 'user', 'at once', 'command'], rows)}\nthe file is valid`);
 }
@@ -128,7 +128,7 @@ function printStatus(context: CliContext, status: AgentStatus): void {
   const { name, state, node, error, functions } = status;
   print(context, printable(`agent ${name}: ${state}${node && `, node ${node}`}${error && `: ${error}`}`));
   const rows = functions.map((one) => [
-    printable(one.name),
+    one.name,
     one.user,
     one.state,
     one.running,

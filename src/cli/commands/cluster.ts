@@ -1,11 +1,10 @@
 import type { Client, ClusterInfo, NodeCondition, RecoveryInfo } from '../../client/index.js';
 import { clusterJson, recoveryJson } from '../../client/json-shapes.js';
-import { addClusterFlags, type ClusterFlags, withClient } from '../cluster-client.js';
+import { addClusterFlags, type ClusterFlags, clusterCommandLine, withClient } from '../cluster-client.js';
 import type { CliCommand } from '../command.js';
 import { command } from '../command.js';
 import type { CliContext } from '../context.js';
 import { print, printJson, printNotice, table } from '../context.js';
-import { credentialFlagsText } from '../credentials.js';
 import { settingsCommand } from './settings.js';
 import { canRestartCommand, upgradeCommand } from './upgrade.js';
 
@@ -195,19 +194,20 @@ function recoverCommand(context: CliContext): CliCommand {
 
 function recoveryText(info: RecoveryInfo, flags: ClusterFlags): string {
   const { node, summary, losses, clusterId } = info;
-  const credentials = credentialFlagsText(flags);
   if (clusterId !== '') {
-    const replace = info.others.map(
-      (name) => `gearmesh cluster replace ${name} --endpoint ${info.grpcAddress}${credentials}`,
+    const replace = info.others.map((name) =>
+      clusterCommandLine(
+        { ...flags, endpoint: [info.grpcAddress] },
+        { name: 'cluster replace', args: [name] },
+      ),
     );
     const next = replace.length === 0 ? [] : ['add the other nodes again with:', ...replace];
     return [`the cluster continues on ${node} with ${summary}`, ...next].join('\n');
   }
-  const endpoints = (flags.endpoint ?? []).map((endpoint) => ` --endpoint ${endpoint}`).join('');
   return [
     `the data of ${node} would restore ${summary}`,
     ...losses.map((loss) => `- ${loss}`),
     'nothing was changed; to continue the cluster from this data, run:',
-    `gearmesh cluster recover ${node}${endpoints}${credentials} --yes`,
+    `${clusterCommandLine(flags, { name: 'cluster recover', args: [node] })} --yes`,
   ].join('\n');
 }

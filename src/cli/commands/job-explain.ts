@@ -1,13 +1,13 @@
+import { printable } from '../../base/printable.js';
 import type { GearmeshError, QueueInfo } from '../../client/index.js';
 import { heldJson, placeJson } from '../../client/json-shapes.js';
-import { addClusterFlags, type ClusterFlags, withClient } from '../cluster-client.js';
+import { addClusterFlags, type ClusterFlags, nextCommand, withClient } from '../cluster-client.js';
 import { leaderlessStatus } from '../cluster-status.js';
 import type { CliCommand } from '../command.js';
 import { command } from '../command.js';
 import type { CliContext } from '../context.js';
 import { print, printJson } from '../context.js';
 import { explainJob, type Reason } from '../explain.js';
-import { printable } from '../printable.js';
 import { isTerminal, timeText } from '../terminal.js';
 
 const NOTES = `For a queued job, the command shows the job's place in line, and the limit that holds the job back.
@@ -43,7 +43,10 @@ export function explainCommand(context: CliContext): CliCommand {
             if (error.reason === 'NOT_FOUND') return null;
             throw error;
           });
-        const reasons: Reason[] = explainJob(job, queue, (moment) => sentenceTime(context, moment));
+        const reasons: Reason[] = explainJob(job, queue, {
+          time: (moment) => sentenceTime(context, moment),
+          command: (next) => nextCommand(context, flags, next),
+        });
         if (leaderless !== null) {
           const text = `the cluster has no leader (${leaderless}): no jobs start`;
           reasons.unshift({ code: 'NO_LEADER', text });

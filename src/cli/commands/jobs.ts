@@ -6,10 +6,9 @@ import { addClusterFlags, type ClusterFlags, withClient } from '../cluster-clien
 import type { CliCommand } from '../command.js';
 import { command } from '../command.js';
 import type { CliContext } from '../context.js';
-import { fieldsText, print, printChunks, printJson, printNotice, table } from '../context.js';
+import { fieldsText, print, printJson, printNotice, printStyled, table } from '../context.js';
 import { followJob, waitLimitOf } from '../follow-job.js';
-import { printable } from '../printable.js';
-import { stateText, timeText } from '../terminal.js';
+import { ContentPrinter, stateCell, timeText } from '../terminal.js';
 import { nonEmpty, oneOf, someOf, wholeNumber } from '../values.js';
 import { cancelCommand, deleteCommand, retryCommand } from './job-changes.js';
 import { explainCommand } from './job-explain.js';
@@ -86,7 +85,7 @@ function listCommand(context: CliContext): CliCommand {
         }
         if (flags.json) printJson(context, { jobs: jobs.map((job) => jobJson(job, false)), more });
         else {
-          print(context, jobTable(context, jobs));
+          printStyled(context, jobTable(context, jobs));
           if (more) printNotice(context, `more jobs match: show them with a --limit above ${flags.limit}`);
         }
       }),
@@ -98,14 +97,12 @@ function jobTable(context: CliContext, jobs: readonly JobInfo[]): string {
   const rows = jobs.map((job) => [
     job.id,
     job.function,
-    ...(hasKeys ? [printable(job.key)] : []),
-    stateText(context, job.state),
+    ...(hasKeys ? [job.key] : []),
+    stateCell(context, job.state),
     job.priority,
     job.attempt,
     timeText(context, job.createdAt),
-    job.error === undefined
-      ? ''
-      : printable(`${job.error.code} ${job.error.message}`.split('\n')[0]!.slice(0, 60)),
+    job.error === undefined ? '' : `${job.error.code} ${job.error.message}`.split('\n')[0]!.slice(0, 60),
   ]);
   return table(
     ['id', 'function', ...(hasKeys ? ['key'] : []), 'state', 'priority', 'attempt', 'created', 'error'],
@@ -128,7 +125,7 @@ function getCommand(context: CliContext): CliCommand {
         }
         if (flags.payload || flags.result) {
           const part = flags.payload ? 'payload' : 'result';
-          await printChunks(context, client.download(id, part, { signal: context.signal }));
+          await new ContentPrinter(context).end(client.download(id, part, { signal: context.signal }));
           return;
         }
         const job = await client.get(id, { view: 'full', signal: context.signal });

@@ -5,7 +5,6 @@ import { addClusterFlags, type ClusterFlags, withClient } from '../cluster-clien
 import { type CliCommand, command } from '../command.js';
 import { type CliContext, fieldsText, print, printJson, printNotice, table } from '../context.js';
 import { HELD_BY, limitText } from '../limit-text.js';
-import { printable } from '../printable.js';
 import { timeText } from '../terminal.js';
 import {
   countLimit,
@@ -133,7 +132,7 @@ export function keysCommand(context: CliContext): CliCommand {
 
 function keyTable(context: CliContext, keys: readonly KeyInfo[]): string {
   const rows = keys.map((key) => [
-    printable(key.key),
+    key.key,
     key.waiting,
     key.scheduled,
     key.running,

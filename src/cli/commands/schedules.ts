@@ -1,4 +1,5 @@
 import { showMs } from '../../base/durations.js';
+import { printable } from '../../base/printable.js';
 import type { ScheduleInfo } from '../../client/index.js';
 import { scheduleJson } from '../../client/json-shapes.js';
 import { addClusterFlags, type ClusterFlags, withClient } from '../cluster-client.js';
@@ -6,7 +7,6 @@ import type { CliCommand } from '../command.js';
 import { command } from '../command.js';
 import type { CliContext } from '../context.js';
 import { fieldsText, print, printJson, printNotice, table } from '../context.js';
-import { printable } from '../printable.js';
 import { wholeNumber } from '../values.js';
 import { scheduleChangeCommands } from './schedule-changes.js';
 

@@ -1,3 +1,4 @@
+import { printableLines } from '../../base/printable.js';
 import { delay } from '../../client/backoff.js';
 import type { Client } from '../../client/index.js';
 import { clusterJson, queueJson } from '../../client/json-shapes.js';
@@ -5,7 +6,7 @@ import { addClusterFlags, type ClusterFlags, withClient } from '../cluster-clien
 import type { CliCommand } from '../command.js';
 import { command } from '../command.js';
 import type { CliContext } from '../context.js';
-import { print } from '../context.js';
+import { print, printStyled } from '../context.js';
 import { CLEAR, isTerminal } from '../terminal.js';
 import { duration } from '../values.js';
 import { clusterText } from './cluster.js';
@@ -42,7 +43,7 @@ export function statusCommand(context: CliContext): CliCommand {
         while (!signal.aborted) {
           try {
             const text = await statusText(context, client, flags);
-            print(context, `${isTerminal(context) ? CLEAR : ''}${text}`);
+            printStyled(context, `${isTerminal(context) ? CLEAR : ''}${printableLines(text)}`);
           } catch (error) {
             if (!signal.aborted) throw error;
           }

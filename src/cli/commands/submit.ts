@@ -28,8 +28,8 @@ indefinitely for the first data on standard input. After that, it fails if no da
 limits both waits. The maximum size of a payload is the cluster setting limits.blob-bytes-max.
 
 Without --wait, the command prints the id of the job as soon as the job is on disk on a majority of the nodes. With --wait, it
-prints the data that the worker sends while the job runs, and then the result, both without changes. Ctrl-C and --timeout end the
-wait, not the job.
+prints the data that the worker sends while the job runs, and then the result. A file or pipe gets their exact bytes; on a
+terminal, control characters are escaped. Ctrl-C and --timeout end the wait, not the job.
 
 With --json the command prints one line of JSON. Without --wait: {"job_id","disposition","state","revision"}. With --wait, if the
 job succeeded: {"job_id","state","attempt","content_type","result"}. With --wait, if the job failed, was cancelled or expired:

@@ -1,3 +1,4 @@
+import { printable } from '../../base/printable.js';
 import type { CallerInfo } from '../../client/index.js';
 import { callerJson } from '../../client/json-shapes.js';
 import { ADMIN } from '../../state/access/types.js';
@@ -5,7 +6,6 @@ import { grantTable } from '../access/grants.js';
 import { addClusterFlags, type ClusterFlags, withClient } from '../cluster-client.js';
 import { type CliCommand, command } from '../command.js';
 import { type CliContext, fieldsText, print, printJson } from '../context.js';
-import { printable } from '../printable.js';
 import { timeText } from '../terminal.js';
 
 const MODES: { readonly [mode in CallerInfo['mode']]: string } = {

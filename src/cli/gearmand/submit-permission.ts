@@ -1,8 +1,8 @@
+import { printable } from '../../base/printable.js';
 import type { CallerInfo } from '../../client/index.js';
 import { matches } from '../../state/access/names.js';
 import { ADMIN } from '../../state/access/types.js';
 import { CliError } from '../cli-error.js';
-import { printable } from '../printable.js';
 
 /**
  * Throws CliError if the node would deny the jobs of one of the functions. A job that is taken from the gearmand and then denied

@@ -24,14 +24,16 @@ export function toWidth(text: string, width: number): string {
   return toWidth(`${head(text, width - 1).text}…`, width);
 }
 
-/** Returns `text + tail` as one line if it fits. Otherwise breaks it once, if possible at a space, and never within the tail. */
-export function twoLines(text: string, tail: string, width: number): string[] {
+/** Breaks `text + tail` into at most `most` lines, if possible at spaces, and never within the tail. The last line may be too wide. */
+export function wrapped(text: string, tail: string, width: number, most: number): string[] {
   const both = text + tail;
   const { length } = head(both, width).text;
-  if (length === both.length) return [both];
+  if (length === both.length || most === 1) return [both];
   const space = both.lastIndexOf(' ', Math.min(length, text.length));
-  const at = space > length / 2 ? space : length;
-  return [both.slice(0, at), `  ${both.slice(at).trimStart()}`];
+  const at = space > length / 2 ? space : Math.min(length, text.length);
+  const rest = text.slice(at).trimStart();
+  const next = rest === '' ? [`  ${tail.trimStart()}`] : wrapped(`  ${rest}`, tail, width, most - 1);
+  return [both.slice(0, at), ...next];
 }
 
 /** Draws values in at most `width` cells. A cell shows the largest of its values, or a space if all are gaps (null). */

@@ -1,8 +1,8 @@
 import type { Key } from 'node:readline';
+import { printable } from '../../base/printable.js';
 import { LIMITS } from '../../live/protocol.js';
 import { FUNCTION_SORTS } from '../../live/view-types.js';
 import type { CliContext } from '../context.js';
-import { printable } from '../printable.js';
 import type { Board, Selection } from './board.js';
 import type { Feed } from './feed.js';
 import { boardLines, type Line, sourceText, timeOfDay } from './frame.js';

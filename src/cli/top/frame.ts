@@ -1,9 +1,10 @@
 /** Lays the board out as lines of text. */
+
+import { printable } from '../../base/printable.js';
 import { counted, labelOf, roughly, rounded, whole } from '../../live/phrases.js';
 import type { FunctionRow, FunctionSort, Overview, Status } from '../../live/view-types.js';
-import { printable } from '../printable.js';
 import type { Board, Selection } from './board.js';
-import { sparkline, toWidth, twoLines } from './cells.js';
+import { sparkline, toWidth, wrapped } from './cells.js';
 
 export interface Line {
   /** Contains no control characters. */
@@ -12,6 +13,7 @@ export interface Line {
 }
 
 const PROBLEMS_MAX = 3;
+const SENTENCE_LINES_MAX = 4;
 const NAME_WIDTH_MIN = 20;
 const NAME_WIDTH_MAX = 48;
 const TILE_WIDTH_MIN = 11;
@@ -90,11 +92,14 @@ function sinceText(since: number, now: number): string {
 }
 
 function problemLines({ problems, problemCount, healthy, now }: Status, width: number): Line[] {
-  if (problems.length === 0) return [{ text: `● ${printable(healthy)}`, tone: 'healthy' }];
-  const lines = problems.slice(0, PROBLEMS_MAX).flatMap(({ severity, text, since }): Line[] => {
-    const sentence = `${severity === 'error' ? '✖' : '▲'} ${printable(text)}`;
-    return twoLines(sentence, sinceText(since, now), width).map((part) => ({ text: part, tone: severity }));
-  });
+  const sentence = (text: string, tail: string, tone: Line['tone']): Line[] =>
+    wrapped(printable(text), tail, width, SENTENCE_LINES_MAX).map((part) => ({ text: part, tone }));
+  if (problems.length === 0) return sentence(`● ${healthy}`, '', 'healthy');
+  const lines = problems
+    .slice(0, PROBLEMS_MAX)
+    .flatMap(({ severity, text, since }) =>
+      sentence(`${severity === 'error' ? '✖' : '▲'} ${text}`, sinceText(since, now), severity),
+    );
   if (problemCount > PROBLEMS_MAX)
     lines.push({ text: `  and ${counted(problemCount - PROBLEMS_MAX, 'more problem')}` });
   return lines;

@@ -1,4 +1,6 @@
 /** All actions: the request, the confirmation, and the command that does the same. */
+
+import type { Command } from '../../base/command-line.js';
 import { counted, labelOf } from '../../live/phrases.js';
 import type { Ask } from '../../live/protocol.js';
 import type {
@@ -10,7 +12,6 @@ import type {
   ScheduleAction,
   ScheduleRow,
 } from '../../live/view-types.js';
-import type { Command } from '../command.js';
 import { shortId } from '../format.js';
 import { functionHref, jobHref, listHref } from '../links.js';
 import { href } from '../route.js';

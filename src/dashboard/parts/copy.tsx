@@ -1,6 +1,6 @@
 import type { VNode } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
-import { type Command, commandLine } from '../command.js';
+import { type Command, commandLine } from '../../base/command-line.js';
 import { useWelcome } from '../view.js';
 
 /** Time for which a button shows the outcome of copying, ms. */
@@ -63,7 +63,10 @@ export function ShellLine({ line }: { line: string }): VNode {
   );
 }
 
-/** A command for this cluster. Its label names the environment variables that the command needs. */
+/**
+ * A command for this cluster. It names the endpoint, because the environment of the shell may name another cluster. Its label names
+ * the environment variables that the command needs.
+ */
 export function CommandLine({ label, of }: { label: string; of: Command }): VNode {
   const { cli } = useWelcome();
   const needs = [cli.needsToken && 'GEARMESH_TOKEN', cli.tls && 'GEARMESH_TLS_CA']
@@ -75,7 +78,7 @@ export function CommandLine({ label, of }: { label: string; of: Command }): VNod
         {label}
         {needs && ` (needs ${needs})`}
       </small>
-      <ShellLine line={commandLine(of, cli)} />
+      <ShellLine line={commandLine(of, { endpoint: cli.endpoint })} />
     </div>
   );
 }

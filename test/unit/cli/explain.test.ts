@@ -4,7 +4,7 @@ import { explainJob } from '../../../src/cli/explain.js';
 import type { JobInfo, QueueInfo } from '../../../src/client/index.js';
 
 const AT = new Date('2030-01-31T12:00:00Z');
-const time = (moment: Date | undefined): string => moment?.toISOString() ?? 'never';
+const formats = { time: (moment?: Date) => moment?.toISOString() ?? 'never', command: () => '' };
 const error = { code: 'E', message: 'why\nand where', details: Buffer.alloc(0) };
 const last = { number: 2, worker: 'w', node: 'n1', startedAt: AT, endedAt: AT, error };
 
@@ -51,13 +51,13 @@ test.each<[string, Partial<JobInfo>, Partial<QueueInfo>, string[]]>([
   ],
   ['its failure', { state: 'failed', attempt: 5, error, finishedAt: AT, uniqueKey: 'k' }, {}, ['ENDED']],
 ])('the explanation of a job covers %s', (_, job, queue, codes) => {
-  const reasons = explainJob({ ...JOB, ...job }, { ...QUEUE, ...queue }, time);
+  const reasons = explainJob({ ...JOB, ...job }, { ...QUEUE, ...queue }, formats);
   expect(reasons.map(({ code }) => code)).toEqual(codes);
 });
 
 test('the explanation of a backoff contains the last error and the time of the next attempt', () => {
   const job = { ...JOB, state: 'scheduled' as const, dueAt: AT, attempt: 2, attempts: [last], error };
-  expect(explainJob(job, null, time)).toEqual([
+  expect(explainJob(job, null, formats)).toEqual([
     {
       code: 'BACKOFF',
       text: 'attempt 2 of 5 failed: E why; the next attempt is due at 2030-01-31T12:00:00.000Z',
@@ -76,6 +76,9 @@ test.each<[string, Partial<JobInfo>]>([
   ['failed at noon: E why', { state: 'failed', error }],
   ['succeeded at noon', { state: 'succeeded' }],
 ])('a job with a failed attempt is explained by the cause of its end: %s', (expected, ended) => {
-  const [reason] = explainJob({ ...JOB, attempt: 2, attempts: [last], ...ended }, null, () => 'noon');
+  const [reason] = explainJob({ ...JOB, attempt: 2, attempts: [last], ...ended }, null, {
+    ...formats,
+    time: () => 'noon',
+  });
   expect(reason!.text.split(';')[0]).toBe(`the job ${expected}`);
 });

@@ -1,8 +1,9 @@
 /** Output that differs between a terminal and a pipe. */
+import { Readable } from 'node:stream';
 import { expect, test } from 'vitest';
 import type { CliContext } from '../../../src/cli/context.js';
 import { table } from '../../../src/cli/context.js';
-import { stateText, timeText } from '../../../src/cli/terminal.js';
+import { ContentPrinter, stateCell, timeText } from '../../../src/cli/terminal.js';
 import { testContext } from './context.js';
 
 const NOW = Date.parse('2030-01-31T12:00:00Z');
@@ -26,17 +27,31 @@ test.each([
 });
 
 test('states have colours only on a terminal, and colours do not affect the alignment of columns', () => {
-  expect(stateText(testContext().context, 'failed')).toBe('failed');
-  expect(stateText(terminal({ NO_COLOR: '1' }), 'failed')).toBe('failed');
-  const failed = stateText(terminal(), 'failed');
-  expect(failed).toBe('\u001b[31mfailed\u001b[0m');
+  expect(stateCell(testContext().context, 'failed')).toBe('failed');
+  expect(stateCell(terminal({ NO_COLOR: '1' }), 'failed')).toBe('failed');
   expect(
     table(
       ['state', 'n'],
       [
-        [failed, 'a'],
+        [stateCell(terminal(), 'failed'), 'a'],
         ['queued', 'b'],
       ],
     ),
-  ).toBe(`state   n\n${failed}  a\nqueued  b`);
+  ).toBe('state   n\n\u001b[31mfailed\u001b[0m  a\nqueued  b');
+});
+
+test('a cell can neither begin a line nor move the next column', () => {
+  expect(table(['a', 'b'], [['\n\u202e', 'c']])).toBe('a             b\n\\u000a\\u202e  c');
+});
+
+test.each([
+  [true, 'ü\\u001b[2J\\u202e\n\tb\\u000dc\n'],
+  [false, 'ü\u001b[2J\u202e\r\n\tb\rc'],
+])('the content of a job is escaped only on a terminal: %s', async (isTTY, expected) => {
+  const { context, out } = testContext();
+  Object.assign(context.stdout, { isTTY });
+  const bytes = Buffer.from('ü\u001b[2J\u202e\r\n\tb\rc');
+  const chunks = isTTY ? [...bytes].map((byte) => Uint8Array.of(byte)) : [bytes];
+  await new ContentPrinter(context).end(Readable.from(chunks));
+  expect(out()).toBe(expected);
 });

@@ -57,6 +57,15 @@ test('a busy cluster fits into 80 columns, and the first sentence is complete', 
   expect(lines.at(-1)).toMatch(/^send-the-we… \(limited\) 10,048,112 +117 min +12,000 +1,000 +84 120,400$/);
 });
 
+test.each([60, 40])('the first sentence is complete in %i columns', (width) => {
+  const name = 'send-the-weekly-newsletter-to-all-customers-now';
+  const lines = linesOf(name, width, 22).slice(0, 4);
+  expect(lines.filter((line) => line.length > width)).toEqual([]);
+  expect(lines.join('').replaceAll(' ', '')).toContain(
+    `${name}isfailing:84of120attemptsinthelastminute(SMTP_DOWN).Since03:04`,
+  );
+});
+
 test('a narrow terminal keeps the sorted column, and any size can be drawn', () => {
   expect(linesOf('mail', 44, 12)).toContainEqual(expect.stringMatching(/^Function +Waiting ↓Failed\/min$/));
   expect(linesOf('mail', 1, 1)).toHaveLength(1);

@@ -69,3 +69,14 @@ describe('the log format text', () => {
     expect(second).toBe('    Error: disk gone');
   });
 });
+
+it.each(['json', 'text'] as const)(
+  'the log format %s escapes characters that control a terminal',
+  (format) => {
+    const { log, lines } = capture({ format });
+    const text = 'a\u009b\u202e\u2028';
+    log.error('node.failed', { text, err: new Error(`\u001b${text}`) }, text);
+    expect(lines[0]!.replaceAll('\n', '')).not.toMatch(/[\p{C}\p{Zl}]/u);
+    expect(lines[0]).toContain('"a\\u009b\\u202e\\u2028"');
+  },
+);

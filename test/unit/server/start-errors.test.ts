@@ -40,7 +40,7 @@ test('the remedy for a folder of another user contains both users and the comman
   expect(remedy).toContain(
     `runs as user 10001:10002 and has no permission to use ${directory}, which belongs to ${uid}:${gid}`,
   );
-  expect(remedy).toContain(`mkdir -p '${data}' && chown -R 10001:10002 '${data}'`);
+  expect(remedy).toContain(`mkdir -p ${data} && chown -R 10001:10002 ${data}`);
   expect(remedy).toContain('fsGroup: 10002');
 });
 

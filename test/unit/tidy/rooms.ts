@@ -232,7 +232,7 @@ export const ROOMS: Readonly<Record<string, Room>> = {
   },
   'src/dashboard': {
     purpose: 'the pages of the dashboard, which run in a browser',
-    imports: ['live/protocol', 'live/view-types', 'live/phrases'],
+    imports: ['base/command-line', 'live/protocol', 'live/view-types', 'live/phrases'],
     packages: ['preact', 'uplot'],
   },
   'src/config': {

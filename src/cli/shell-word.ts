@@ -1,4 +1,0 @@
-/** Returns the text as one word of a POSIX shell command, in quotes if it needs them. */
-export function shellWord(text: string): string {
-  return /^[\w./-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
-}
