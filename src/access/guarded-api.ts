@@ -3,7 +3,16 @@ import type { Guard } from './guard.js';
 import { createBlob, readBlob } from './guarded-blobs.js';
 import { change } from './guarded-change.js';
 import { guardedFlow } from './guarded-flow.js';
-import { findJob, getJob, listJobs, listSchedules, onlyReadable, readable, submit } from './guarded-jobs.js';
+import {
+  changeJobs,
+  findJob,
+  getJob,
+  listJobs,
+  listSchedules,
+  onlyReadable,
+  readable,
+  submit,
+} from './guarded-jobs.js';
 import { extendLeases, leaseJobs, settle } from './guarded-leases.js';
 import { listQueues, QueueReadings, visibleSessions } from './guarded-queues.js';
 import { attachSession, openSession } from './guarded-session.js';
@@ -32,6 +41,7 @@ const RULES: Rules = {
   getJob,
   findJob,
   listJobs,
+  changeJobs,
   watchJob,
   createBlob,
   readBlob,

@@ -1,5 +1,7 @@
 import type { Scope } from '../node/contract/access.js';
+import { BULK_PERMISSIONS, type BulkRequest, type BulkStep } from '../node/contract/bulk.js';
 import type {
+  CallOptions,
   JobReadOptions,
   JobReference,
   PlacedJob,
@@ -134,6 +136,24 @@ export function listJobs(guard: Guard, query: JobQuery, read: ReadOptions): Prom
     next: canMatch(guard, query.namespace, query.function) ? next : 0,
   });
   return guard.read('readJobs', read, () => guard.node.listJobs(query, read), show);
+}
+
+/** Without a function in its filter, a bulk change selects the jobs of those functions for which the caller has the permission. */
+export function changeJobs(guard: Guard, request: BulkRequest, call: CallOptions): Promise<BulkStep> {
+  const { judge, node } = guard;
+  const permission = BULK_PERMISSIONS[request.action];
+  const { namespace, function: fn } = request.filter;
+  const check = (): Refusal | null =>
+    fn === '' && judge.checked.grantsWith(permission).some((grant) => matches(grant.namespace, namespace))
+      ? null
+      : judge.check(permission, { namespace, fn: fn || '*' });
+  const among = (name: string): boolean => judge.effective.allows(permission, namespace, name);
+  return guard.audited(check, call, (audited) =>
+    node.changeJobs(
+      judge.effective.everywhere(permission) ? request : { ...request, filter: { ...request.filter, among } },
+      audited,
+    ),
+  );
 }
 
 export function listSchedules(guard: Guard, query: ScheduleQuery, read: ReadOptions): Promise<SchedulePage> {

@@ -72,3 +72,8 @@ export class ContentPrinter {
 
 /** Clears a terminal and moves the cursor to the first line (ECMA-48: CUP, ED). */
 export const CLEAR = '\u001b[H\u001b[2J';
+
+/** Replaces the current line of standard error if that is a terminal (ECMA-48: EL). '' erases it. */
+export function showStatus({ stderr }: CliContext, text: string): void {
+  if ('isTTY' in stderr && stderr.isTTY === true) stderr.write(`\r${text}\u001b[K`);
+}

@@ -1,13 +1,15 @@
-import { JobOrder, JobServiceService } from '../../proto/gen/gearmesh/v1/job.js';
+import { JobAction, JobOrder, JobServiceService, ListJobsRequest } from '../../proto/gen/gearmesh/v1/job.js';
 import { Access } from './access.js';
 import { endpointList } from './addresses.js';
+import { type BulkOptions, type BulkResult, changeMany } from './bulk.js';
 import { type Calls, unary } from './calls.js';
 import { Cluster } from './cluster.js';
-import { fromJob, toDuration, toState } from './convert.js';
+import { converted, fromJob, toDuration } from './convert.js';
 import { Credentials } from './credentials.js';
 import { Cursor, EndpointPool } from './endpoints.js';
 import type { GearmeshError } from './errors.js';
 import { LevelCheck, olderNodeError } from './feature-level.js';
+import { hasNewCondition, JOB_FILTER, type JobFilter, toFilter } from './job-filter.js';
 import {
   CALL_OPTIONS,
   ENDPOINT_ORDERS,
@@ -28,10 +30,10 @@ import { Schedules } from './schedules.js';
 import { type JobInput, Submissions, type SubmitManyOptions } from './submissions.js';
 import type {
   CallOptions,
+  CancelOptions,
   Change,
   ClientOptions,
   JobInfo,
-  JobState,
   ReadOptions,
   SubmitOptions,
   SubmitResult,
@@ -46,31 +48,11 @@ export interface GetOptions extends ReadOptions {
   readonly view?: 'basic' | 'full';
 }
 
-export interface ListOptions extends GetOptions {
-  /** Only jobs of this function. Default: all functions. */
-  readonly function?: string;
-  /** Only jobs in these states. Default: all states. */
-  readonly states?: readonly JobState[];
-  /** Only jobs with this unique key. Default: all jobs. */
-  readonly uniqueKey?: string;
-  /** Only jobs with this key. Default: all jobs. */
-  readonly key?: string;
-  /** Only jobs that this schedule submitted. Default: all jobs. */
-  readonly scheduleId?: string;
+export interface ListOptions extends GetOptions, JobFilter {
   /** Order by time of acceptance. Default `oldest-first`. */
   readonly order?: 'oldest-first' | 'newest-first';
   /** Jobs per request, 1 to 1,000. Default 100. */
   readonly pageSize?: number;
-}
-
-export interface CancelOptions extends CallOptions {
-  /** Text for the worker and for operators, up to 4 KiB. */
-  readonly reason?: string;
-  /**
-   * Time for which a running job may continue, milliseconds. Up to 365 days; 0: its lease ends at once. Default: the
-   * cluster's setting, 30 s.
-   */
-  readonly graceMs?: number;
 }
 
 export interface WatchOptions extends ReadOptions {}
@@ -94,11 +76,7 @@ const JOB_INPUT: Known<JobInput> = { ...JOB_OPTIONS, function: true, payload: tr
 const GET_OPTIONS: Known<GetOptions> = { ...READ_OPTIONS, view: VIEWS };
 const LIST_OPTIONS: Known<ListOptions> = {
   ...GET_OPTIONS,
-  function: true,
-  states: true,
-  uniqueKey: true,
-  key: true,
-  scheduleId: true,
+  ...JOB_FILTER,
   order: ['oldest-first', 'newest-first'],
   pageSize: true,
 };
@@ -262,21 +240,28 @@ export class Client {
   /** Iterates over jobs, oldest first by default. Pages are fetched on demand; `timeoutMs` applies to each page. */
   async *list(options: ListOptions = {}): AsyncGenerator<JobInfo, void, undefined> {
     warnOfUnknown('client.list', options, LIST_OPTIONS);
-    const request = {
+    const { function: fn, uniqueKey, key, scheduleId } = options;
+    // For these conditions, '' means any value.
+    const released = {
+      function: fn || undefined,
+      uniqueKey: uniqueKey || undefined,
+      key: key || undefined,
+      scheduleId: scheduleId || undefined,
+    };
+    const filter = converted(() => toFilter({ ...options, ...released }));
+    const needsFilter = hasNewCondition(options);
+    const request = ListJobsRequest.create({
+      ...(needsFilter ? { filter } : filter),
       namespace: this.namespace,
-      function: options.function ?? '',
-      states: (options.states ?? []).map(toState),
-      uniqueKey: options.uniqueKey ?? '',
-      key: options.key || undefined,
-      scheduleId: options.scheduleId || undefined,
       pageSize: options.pageSize ?? 0,
       view: toView(options),
       ...toRead(options),
       order: options.order === 'newest-first' ? JobOrder.NEWEST_FIRST : JobOrder.UNSPECIFIED,
-    };
+    });
     const read = (pageToken: string) =>
       unary(this.#calls, JobServiceService.listJobs, { ...request, pageToken }, options, 'read');
     for await (const page of pages(read)) {
+      if (needsFilter && !page.filtered) throw olderNodeError('this filter needs release 0.3.0');
       for (const job of page.jobs) {
         // An older node ignores these filters, and returns all jobs without the fields.
         if ((options.key && job.key === '') || (options.scheduleId && job.scheduleId === ''))
@@ -312,6 +297,34 @@ export class Client {
     warnOfUnknown('client.delete', options, CALL_OPTIONS);
     const request = { namespace: this.namespace, jobId };
     return unary(this.#calls, JobServiceService.deleteJob, request, options, 'repeatable');
+  }
+
+  /**
+   * Cancels the scheduled, queued and running jobs that the filter selects, and starts none of them. Like `retryMany` and
+   * `deleteMany`, it continues at another node if one fails. It rejects with INVALID_FIELD if the filter has no condition, or one
+   * without a value, and with WRONG_STATE below feature level 5.
+   *
+   * @example
+   * await client.cancelMany({ function: 'mail', key: 'acme' }, { reason: 'account closed' });
+   */
+  cancelMany(filter: JobFilter, options: BulkOptions & CancelOptions = {}): Promise<BulkResult> {
+    return changeMany(this.#calls, this.namespace, JobAction.CANCEL, filter, options);
+  }
+
+  /**
+   * Queues the failed, cancelled and expired jobs that the filter selects again, the oldest first. Stops with LIMIT_REACHED at a
+   * job for which its queue has no room.
+   *
+   * @example
+   * const { changed } = await client.retryMany({ function: 'mail', states: ['failed'], errorCode: 'SMTP_DOWN' });
+   */
+  retryMany(filter: JobFilter, options: BulkOptions = {}): Promise<BulkResult> {
+    return changeMany(this.#calls, this.namespace, JobAction.RETRY, filter, options);
+  }
+
+  /** Deletes the ended jobs that the filter selects, and their results. */
+  deleteMany(filter: JobFilter, options: BulkOptions = {}): Promise<BulkResult> {
+    return changeMany(this.#calls, this.namespace, JobAction.DELETE, filter, options);
   }
 
   /** Waits for pending submissions, stops following jobs, and closes the connections. Jobs in the cluster continue. */

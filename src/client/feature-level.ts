@@ -6,10 +6,9 @@ import { type Calls, unary } from './calls.js';
 import { AbortedError, GearmeshError, timedOut } from './errors.js';
 import type { CallOptions } from './types.js';
 
-/** Error for a node of a release without feature level 4. A newer node below that level also answers with WRONG_STATE. */
-export function olderNodeError(): GearmeshError {
-  const message =
-    'keys, limits and cron schedules need feature level 4, and the node runs an older release: upgrade all nodes';
+/** Error for a node of a release without a feature. A newer node below the feature's level also answers with WRONG_STATE. */
+export function olderNodeError(need = 'keys, limits and cron schedules need feature level 4'): GearmeshError {
+  const message = `${need}, and the node runs an older release: upgrade all nodes`;
   return new GearmeshError('FAILED_PRECONDITION', 'WRONG_STATE', message);
 }
 

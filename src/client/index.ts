@@ -20,8 +20,8 @@
  */
 export type { Access } from './access.js';
 export type * from './access-types.js';
+export type { BulkOptions, BulkResult } from './bulk.js';
 export {
-  type CancelOptions,
   Client,
   type GetOptions,
   type JobInput,
@@ -43,6 +43,7 @@ export {
   type Reason,
   type StatusCode,
 } from './errors.js';
+export type { JobFilter } from './job-filter.js';
 export type * from './limit-types.js';
 export {
   decodeJson,

@@ -83,6 +83,7 @@ export function jobJson(job: JobInfo, full: boolean): object {
     cancel_requested: job.cancelRequested,
     cancel_reason: job.cancelReason,
     error: errorJson(job.error, full),
+    error_signature: job.errorSignature,
     attempts: job.attempts.map((a) => ({
       number: a.number,
       worker: a.worker,

@@ -257,6 +257,8 @@ export interface JobInfo extends SubmittedFields {
   readonly resultSize: number;
   readonly resultContentType: string;
   readonly error: JobErrorInfo | undefined;
+  /** Code and message of `error`, with `*` in place of numbers, ids and addresses; '' without an error. */
+  readonly errorSignature: string;
   /** Number of data chunks that the last attempt sent, as its worker reported with the outcome. */
   readonly dataCount: number;
   /** Handle of the job for Gearman clients. */
@@ -408,4 +410,14 @@ export interface ClusterInfo {
   readonly featureLevelRaiseInMs: number | undefined;
   /** Members that prevent the raise, each with the reason in parentheses. */
   readonly featureLevelWaitsFor: readonly string[];
+}
+
+export interface CancelOptions extends CallOptions {
+  /** Text for the worker and for operators, up to 4 KiB. */
+  readonly reason?: string;
+  /**
+   * Time for which a running job may continue, milliseconds. Up to 365 days; 0: its lease ends at once. Default: the
+   * cluster's setting, 30 s.
+   */
+  readonly graceMs?: number;
 }

@@ -77,7 +77,7 @@ const jobs: readonly ScrapedMetric[] = [
   ),
   total(
     'gearmesh_jobs_retried_total',
-    'Retries: further attempts after a failed one, and calls of RetryJob.',
+    'Retries: further attempts after a failed one, and retries by hand.',
     'retried',
   ),
   total('gearmesh_attempts_failed_total', 'Failed attempts.', 'failedAttempts'),

@@ -9,6 +9,7 @@ import {
   UnknownCommandError,
 } from './codec.js';
 import * as access from './commands/access.js';
+import * as changeJobs from './commands/change-jobs.js';
 import * as cluster from './commands/cluster.js';
 import type { CommandKind } from './commands/declare.js';
 import * as flow from './commands/flow.js';
@@ -38,6 +39,7 @@ const ASSIGNMENTS_PER_STEP = 5;
 /** The files that declare commands. */
 const FILES = [
   access,
+  changeJobs,
   cluster,
   flow,
   jobs,

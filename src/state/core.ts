@@ -21,12 +21,12 @@ import type {
   ScheduleQuery,
   SnapshotCursor,
 } from './interface.js';
+import { type JobFilter, matchingJobs, type SeqPage, selectJobs } from './job-filter.js';
 import { holderOf } from './jobs/leases.js';
 import { findRecord, recordOf } from './jobs/record.js';
 import { FIRST_LEVEL } from './levels.js';
 import { assignmentBytes } from './matching/assignment-bytes.js';
 import { startNewCluster } from './new-cluster.js';
-import { newestJobs } from './newest-jobs.js';
 import { listQueues, queueView, queueViews, tally } from './queue-views.js';
 import type { ScheduleSummary } from './schedules/types.js';
 import { listSchedules, scheduleView } from './schedules/views.js';
@@ -50,16 +50,7 @@ import type {
   SessionView,
   Settings,
 } from './types.js';
-import {
-  assignedJob,
-  endedView,
-  jobState,
-  jobView,
-  leaseEndWall,
-  listJobs,
-  sessionView,
-  waitedUs,
-} from './views.js';
+import { assignedJob, endedView, jobState, jobView, leaseEndWall, sessionView, waitedUs } from './views.js';
 
 export interface CoreOptions {
   readonly payloads: BodyStore;
@@ -251,7 +242,20 @@ class StateMachine implements Core {
   }
 
   listJobs(query: JobQuery): JobPage {
-    return query.newestFirst ? newestJobs(this.#state, query) : listJobs(this.#state, query);
+    const { seqs, next } = this.selectJobs(query);
+    return { jobs: seqs.map((seq) => jobView(this.#state, seq)!), next };
+  }
+
+  selectJobs(query: JobQuery): SeqPage {
+    return selectJobs(this.#state, query);
+  }
+
+  matchingJobs(filter: JobFilter, seqs: readonly number[]): number[] {
+    return matchingJobs(this.#state, filter, seqs);
+  }
+
+  get lastJob(): number {
+    return this.#state.lastJob;
   }
 
   placeInLine(seq: number): PlaceInLine | null {

@@ -2,6 +2,7 @@ import type { ByteWriter } from '../base/bytes.js';
 import type { AccessView } from './access/access-state.js';
 import type { Scope } from './access/types.js';
 import type { Inspector } from './inspect/types.js';
+import type { JobFilter, JobQuery, SeqPage } from './job-filter.js';
 import type { ScheduleSummary } from './schedules/types.js';
 import type { QueueCounters } from './tally.js';
 import type {
@@ -97,25 +98,7 @@ export interface Restorer {
   cancel(): void;
 }
 
-export interface JobQuery {
-  readonly namespace: string;
-  /** '': all functions. */
-  readonly function: string;
-  /** Empty: all states. */
-  readonly states: readonly JobState[];
-  /** '': any key. */
-  readonly uniqueKey: string;
-  /** Absent or '': any key, any schedule. */
-  readonly key?: string | undefined;
-  readonly scheduleId?: string | undefined;
-  readonly pageSize: number;
-  /** To continue a listing, pass `next` from the previous result. 0 starts a new listing. */
-  readonly after: number;
-  /** Maximum number of records that this call examines. */
-  readonly budget: number;
-  /** True: from the newest job to the oldest. Default: from the oldest to the newest. */
-  readonly newestFirst?: boolean;
-}
+export type { JobQuery };
 
 export interface JobPage {
   readonly jobs: readonly JobView[];
@@ -247,6 +230,12 @@ export interface Core {
   leaseEndWall(token: number): number;
   readonly inspector: Inspector;
   listJobs(query: JobQuery): JobPage;
+  /** As `listJobs`, without building views. */
+  selectJobs(query: JobQuery): SeqPage;
+  /** Returns those of `seqs` whose jobs exist and match. */
+  matchingJobs(filter: JobFilter, seqs: readonly number[]): number[];
+  /** Seq of the job that was accepted last. */
+  readonly lastJob: number;
   /** Null unless the job is queued without a lease. Examines a bounded number of jobs, but too many for each job of a listing. */
   placeInLine(seq: number): PlaceInLine | null;
   /** A key that is not in use has the default values. */

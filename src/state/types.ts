@@ -23,6 +23,16 @@ export const JOB_STATES = [
 ] as const;
 export type JobState = (typeof JOB_STATES)[number];
 
+/** What a bulk change can do. The positions are stored in the log. */
+export const BULK_ACTIONS = ['cancel', 'retry', 'delete'] as const;
+export type BulkAction = (typeof BULK_ACTIONS)[number];
+/** States of the jobs that each action can change. */
+export const BULK_STATES: Record<BulkAction, readonly JobState[]> = {
+  cancel: ['scheduled', 'queued', 'running'],
+  retry: ['failed', 'cancelled', 'expired'],
+  delete: ['succeeded', 'failed', 'cancelled', 'expired'],
+};
+
 export interface RetryPolicy {
   /** Number of attempts, the first included. 0: the default in the replicated settings. */
   readonly maxAttempts: number;

@@ -3,18 +3,9 @@ import type { Submission } from './bodies.js';
 import { readResult, readSubmission } from './bodies.js';
 import { ALIAS, Dedupe } from './dedupe.js';
 import { heldOfJob } from './flow/views.js';
-import type { JobPage as JobListing, JobQuery } from './interface.js';
 import { dueOf } from './jobs/due.js';
-import {
-  FLAG_FOREGROUND,
-  JOBS_PER_PAGE,
-  PAYLOAD,
-  RESULT,
-  RUNNING,
-  SCHEDULED,
-  SUCCEEDED,
-} from './jobs/fields.js';
-import { findRecord, type JobRecord, recordIn, recordOf } from './jobs/record.js';
+import { FLAG_FOREGROUND, PAYLOAD, RESULT, RUNNING, SCHEDULED, SUCCEEDED } from './jobs/fields.js';
+import { findRecord, type JobRecord, recordOf } from './jobs/record.js';
 import { ownRetry } from './jobs/retry-policy.js';
 import { waiterCount } from './jobs/waiters.js';
 import type { Session } from './matching/class.js';
@@ -198,45 +189,6 @@ export function endedView(
   const tomb = state.dedupe.findSeq(seq);
   if (tomb === null || tomb.state === ALIAS) return null;
   return { id: ulidOf((word) => tomb.id(word)), state: JOB_STATES[tomb.state]!, revision: tomb.revision };
-}
-
-export function listJobs(state: State, query: JobQuery): JobListing {
-  const jobs: JobView[] = [];
-  let mask = 0;
-  for (const wanted of query.states) mask |= 1 << JOB_STATES.indexOf(wanted);
-  let budget = query.budget;
-  let after = query.after;
-  for (;;) {
-    const page = state.jobs.peekFrom(Math.floor((after + 1) / JOBS_PER_PAGE));
-    if (page === null) return { jobs, next: 0 };
-    // A page on disk is not loaded if none of its jobs is in a requested state.
-    if (page.spilledTo !== null && mask !== 0 && (mask & page.statesOnDisk) === 0) {
-      after = page.first + JOBS_PER_PAGE - 1;
-      budget -= page.count;
-      if (budget <= 0) return { jobs, next: after };
-      continue;
-    }
-    state.jobs.ensureLoaded(page);
-    for (let seq = Math.max(after + 1, page.first); seq < page.first + JOBS_PER_PAGE; seq++) {
-      after = seq;
-      const job = recordIn(state, page, seq);
-      if (job === null) continue;
-      if (matches(query, mask, job)) jobs.push(jobView(state, seq)!);
-      if (--budget <= 0 || jobs.length >= query.pageSize) return { jobs, next: after };
-    }
-  }
-}
-
-/** True if the query selects the job. `mask`: one bit for each requested state; 0: all states. */
-export function matches(query: JobQuery, mask: number, job: JobRecord): boolean {
-  if (mask !== 0 && (mask & (1 << job.state)) === 0) return false;
-  const { fn } = job;
-  if (fn.namespace !== query.namespace || fn.dropped) return false;
-  if (query.function !== '' && fn.name !== query.function) return false;
-  const { key = '', scheduleId = '' } = query;
-  if (key !== '' && job.key?.text !== key) return false;
-  if (scheduleId !== '' && job.cohort?.scheduleId !== scheduleId) return false;
-  return query.uniqueKey === '' || job.extras?.uniqueKey === query.uniqueKey;
 }
 
 export function sessionView(session: Session): SessionView {

@@ -9,6 +9,7 @@ import { HELP, type Options, readOptions } from './options.js';
 import { PEERS } from './peers/index.js';
 import { Report } from './report.js';
 import { TURN } from './turn.js';
+import { bulkRetry } from './workloads/bulk.js';
 import { commandRoundTrips } from './workloads/commands.js';
 import { deep, deepest } from './workloads/deep.js';
 import { frozen, killed, stopped } from './workloads/failover.js';
@@ -43,6 +44,7 @@ const ONCE: readonly (readonly [readonly string[], (context: Context) => Promise
   [['W16'], keysCost],
   [['W17'], midnight],
   [['W18'], viewed],
+  [['W19'], bulkRetry],
 ];
 /** Workloads that the function `turns` runs on one shared cluster. */
 const IN_TURNS: readonly string[] = [...TURN, 'W3f', 'W10a', 'W10b', 'W10c', 'syncs'];

@@ -49,6 +49,7 @@ systems run the same workloads in turn.
   W16  CPU per job with 100,000 keys, relative to jobs without keys
   W17  longest event loop delay while 10,000 schedules are due in the same second
   W18  CPU of 64 open dashboard pages; first view and submissions with 10,000 functions and --scale jobs
+  W19  bulk retry of --scale jobs: delay of other submissions, and continuation after the leader is killed
   syncs  calls of fdatasync and fsync per accepted job, counted by strace, if installed
   floor  cost of plain gRPC, ws and fdatasync with the message sizes of W1
 `;
@@ -87,6 +88,7 @@ const WORKLOADS = [
     'W16',
     'W17',
     'W18',
+    'W19',
     'syncs',
     'floor',
   ],

@@ -186,7 +186,11 @@ const COMMANDS: Readonly<Record<string, Expected>> = {
   },
   [`gearmesh jobs retry ${SHOWN_ID}`]: { before: cancelledJob },
   'gearmesh jobs retry --function reverse --state failed': { stdout: /^\d+ jobs? queued again$/ },
+  "gearmesh jobs retry --signature 'Error: connect ECONNREFUSED *' --since 12h --dry-run": {
+    stdout: /^0 jobs would be queued again$/,
+  },
   [`gearmesh jobs delete ${SHOWN_ID}`]: { before: endedJob },
+  'gearmesh jobs delete --state failed --until 7d --yes': { stdout: /^0 jobs deleted$/ },
   'gearmesh queues list': { stdout: /reverse/ },
   'gearmesh queues pause reverse': {},
   'gearmesh queues limit sync --running 200 --key-running 5 --key-rate 100/min': {

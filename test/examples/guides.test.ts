@@ -12,7 +12,7 @@ import { ENTRY, ROOT } from '../support/root.js';
 import { ShellLine } from '../support/shell.js';
 import { codeBlocks, section } from '../support/shell-examples.js';
 
-const GUIDES = ['limits', 'schedules'];
+const GUIDES = ['limits', 'many-jobs', 'schedules'];
 let cluster: RealCluster;
 /** Inside the package, so that programs can import the package by its name. */
 let folder: string;

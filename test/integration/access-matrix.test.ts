@@ -165,6 +165,15 @@ const ROWS: Readonly<Record<string, Row>> = {
   'JobService/CancelJob': { ...CANCEL, request: job },
   'JobService/RetryJob': { ...OPERATE, request: cancelledJob },
   'JobService/DeleteJob': { ...OPERATE, request: cancelledJob },
+  'JobService/ChangeJobs': {
+    ...CANCEL,
+    outside: 'PERMISSION_DENIED',
+    request: ({ namespace, function: fn }) => ({
+      namespace,
+      filter: { function: fn },
+      action: 'JOB_ACTION_CANCEL',
+    }),
+  },
   'WorkerService/Work': {
     ...TAKE,
     request: (t) => ({ hello: { ...poll(t), functions: [{ name: t.function }] } }),

@@ -1,58 +1,61 @@
-import type { Client, JobState } from '../../client/index.js';
-import { type Change, changeJobs } from '../change-jobs.js';
+import { printable } from '../../base/printable.js';
+import type {
+  BulkOptions,
+  BulkResult,
+  Change,
+  Client,
+  GearmeshError,
+  JobFilter,
+} from '../../client/index.js';
+import { hasNewCondition } from '../../client/job-filter.js';
+import { BULK_STATES, type BulkAction } from '../../state/types.js';
 import { CliError } from '../cli-error.js';
-import { addClusterFlags, type ClusterFlags, withClient } from '../cluster-client.js';
+import { addClusterFlags, type ClusterFlags, namespaceOf, withClient } from '../cluster-client.js';
 import type { CliCommand } from '../command.js';
 import { command } from '../command.js';
+import { confirm } from '../confirm.js';
 import type { CliContext } from '../context.js';
-import { print, printJson } from '../context.js';
+import { print, printJson, printNotice } from '../context.js';
+import { addFilterFlags, type FilterFlags, filterOf } from '../filter-flags.js';
+import { changeOneByOne, type Totals } from '../one-by-one.js';
 import { counted } from '../plural.js';
-import { duration, nonEmpty, someOf } from '../values.js';
+import { showStatus } from '../terminal.js';
+import { duration } from '../values.js';
 
-interface FilterFlags extends ClusterFlags {
-  readonly function?: string;
-  readonly state?: readonly JobState[];
-  readonly unique?: string;
-  readonly key?: string;
-  readonly schedule?: string;
-}
-
-interface CancelFlags extends FilterFlags {
+interface ChangeFlags extends ClusterFlags, FilterFlags {
+  readonly dryRun?: boolean;
+  readonly yes?: boolean;
   readonly reason?: string;
   readonly grace?: number;
 }
 
-const LIVE = ['scheduled', 'queued', 'running'] as const;
-const RETRYABLE = ['failed', 'cancelled', 'expired'] as const;
-
-/** Describes a command that can change several jobs. */
-interface BulkChange {
-  /** States that are selected without --state. */
-  readonly states: readonly JobState[];
-  /** Printed after the number of changed jobs. */
-  readonly done: string;
-  /** Printed after the number of skipped jobs. */
-  readonly whySkipped: string;
+/** How a command changes one job, and many. */
+interface Action {
+  readonly name: BulkAction;
+  readonly one: (client: Client, id: string, signal: AbortSignal) => Promise<Change>;
+  readonly many: (client: Client, filter: JobFilter, options: BulkOptions) => Promise<BulkResult>;
 }
 
-const CANCEL: BulkChange = { states: LIVE, done: 'cancelled or asked to stop', whySkipped: 'already ended' };
-const RETRY: BulkChange = {
-  states: RETRYABLE,
-  done: 'queued again',
-  whySkipped: 'unique key in use, or state changed in the meantime',
+/** Printed after the numbers of changed and of skipped jobs. */
+const TEXTS: Record<BulkAction, { readonly done: string; readonly whySkipped: string }> = {
+  cancel: { done: 'cancelled or asked to stop', whySkipped: 'state changed in the meantime' },
+  retry: { done: 'queued again', whySkipped: 'unique key in use, or state changed in the meantime' },
+  delete: { done: 'deleted', whySkipped: 'retried or deleted in the meantime' },
 };
 
 export function cancelCommand(context: CliContext): CliCommand {
-  const cancel = command(
-    'cancel',
-    'Cancel jobs. Queued and scheduled jobs end immediately; the workers of running jobs are asked to stop.',
-  );
-  return addClusterFlags(filters(cancel, LIVE))
+  const summary =
+    'Cancel jobs. Queued and scheduled jobs end immediately; the workers of running jobs are asked to stop.';
+  return changeCommand('cancel', summary)
     .option('--reason <TEXT>', 'Reason for the cancellation, which the worker receives.')
     .option(
       '--grace <DURATION>',
       'Time that the worker has to stop before its lease is revoked. Default: the cluster setting jobs.cancel-grace-ms.',
       duration,
+    )
+    .option(
+      '--yes',
+      'Do not ask. The command asks only with --error, --signature, --meta, --since or --until.',
     )
     .example(
       'gearmesh jobs cancel 01JZ0000000000000000000000 --reason "no longer needed"',
@@ -62,66 +65,69 @@ export function cancelCommand(context: CliContext): CliCommand {
       'gearmesh jobs cancel --function reverse --state scheduled',
       'Cancel all scheduled jobs of a function',
     )
-    .action((id: string | undefined, flags: CancelFlags) =>
-      change(context, id, flags, CANCEL, (client, job, signal) =>
-        client.cancel(job, { reason: flags.reason, graceMs: flags.grace, signal }),
-      ),
-    );
+    .action((id: string | undefined, flags: ChangeFlags) => {
+      const how = { reason: flags.reason, graceMs: flags.grace };
+      return change(context, id, flags, {
+        name: 'cancel',
+        one: (client, job, signal) => client.cancel(job, { ...how, signal }),
+        many: (client, filter, options) => client.cancelMany(filter, { ...how, ...options }),
+      });
+    });
 }
 
 export function retryCommand(context: CliContext): CliCommand {
-  const retry = command('retry', 'Retry jobs that failed, were cancelled or expired.');
-  return addClusterFlags(filters(retry, RETRYABLE))
+  return changeCommand('retry', 'Retry jobs that failed, were cancelled or expired.')
     .example('gearmesh jobs retry 01JZ0000000000000000000000', 'Retry a job')
     .example('gearmesh jobs retry --function reverse --state failed', 'Retry all failed jobs of a function')
-    .action((id: string | undefined, flags: FilterFlags) =>
-      change(context, id, flags, RETRY, (client, job, signal) => client.retry(job, { signal })),
+    .example(
+      "gearmesh jobs retry --signature 'Error: connect ECONNREFUSED *' --since 12h --dry-run",
+      'Count the jobs that failed with this error in the last 12 hours',
+    )
+    .action((id: string | undefined, flags: ChangeFlags) =>
+      change(context, id, flags, {
+        name: 'retry',
+        one: (client, job, signal) => client.retry(job, { signal }),
+        many: (client, filter, options) => client.retryMany(filter, options),
+      }),
     );
 }
 
 export function deleteCommand(context: CliContext): CliCommand {
-  const remove = command('delete', 'Delete a job that has ended, with its result.');
-  return addClusterFlags(remove.argument('<id>', 'Id of the job.'))
+  return changeCommand('delete', 'Delete jobs that have ended, with their results.')
+    .option('--yes', 'Do not ask. The command asks only without an id.')
     .example('gearmesh jobs delete 01JZ0000000000000000000000', 'Delete a job')
-    .action((id: string, flags: ClusterFlags) =>
-      withClient(context, flags, async (client) =>
-        printChange(context, flags, id, await client.delete(id, { signal: context.signal })),
-      ),
+    .example(
+      'gearmesh jobs delete --state failed --until 7d --yes',
+      'Delete the jobs that failed more than a week ago',
+    )
+    .action((id: string | undefined, flags: ChangeFlags) =>
+      change(context, id, flags, {
+        name: 'delete',
+        one: (client, job, signal) => client.delete(job, { signal }),
+        many: (client, filter, options) => client.deleteMany(filter, options),
+      }),
     );
 }
 
-function filters(each: CliCommand, states: readonly JobState[]): CliCommand {
-  return each
-    .argument(
-      '[id]',
-      'Id of the job. To change several jobs, omit the id and select the jobs with --function, --state, --key or --schedule.',
-    )
-    .option('--function <NAME>', 'Select jobs of this function.')
-    .option(
-      '--state <STATE>',
-      `Select jobs in this state. Separate several states by commas. Default: ${states.join(', ')}.`,
-      someOf(...states),
-    )
-    .option('--key <KEY>', 'Select jobs with this key.', nonEmpty)
-    .option('--schedule <ID>', 'Select jobs that this schedule submitted.', nonEmpty)
-    .option('--unique <KEY>', 'Select jobs with this unique key. Requires --function.');
-}
-
-function printChange(context: CliContext, flags: ClusterFlags, id: string, { revision }: Change): void {
-  if (flags.json) printJson(context, { job_id: id, revision });
-  else print(context, id);
+function changeCommand(name: BulkAction, summary: string): CliCommand {
+  const each = command(name, summary).argument(
+    '[id]',
+    'Id of the job. To change several jobs, omit the id and select them with flags. A job must match all of them.',
+  );
+  return addClusterFlags(addFilterFlags(each, BULK_STATES[name])).option(
+    '--dry-run',
+    'Print the number of selected jobs, and change nothing.',
+  );
 }
 
 async function change(
   context: CliContext,
   id: string | undefined,
-  flags: FilterFlags,
-  { states, done, whySkipped }: BulkChange,
-  each: (client: Client, id: string, signal: AbortSignal) => Promise<Change>,
+  flags: ChangeFlags,
+  action: Action,
 ): Promise<void> {
-  const isFiltered = [flags.function, flags.state, flags.unique, flags.key, flags.schedule].some(
-    (flag) => flag !== undefined,
-  );
+  const filter = filterOf(flags);
+  const isFiltered = Object.keys(filter).length > 0;
   if (id === undefined && !isFiltered) {
     throw new CliError('USAGE', 'no jobs are selected', 'give a job id, --function or --state');
   }
@@ -133,25 +139,79 @@ async function change(
   }
   const { signal } = context;
   await withClient(context, flags, async (client) => {
-    if (id !== undefined) {
-      printChange(context, flags, id, await each(client, id, signal));
-      return;
+    if (id === undefined) {
+      printTotals(context, flags, action, await changeMany(context, client, flags, action, filter));
+    } else if (flags.dryRun) {
+      const { state } = await client.get(id, { signal });
+      const changed = BULK_STATES[action.name].includes(state) ? 1 : 0;
+      printTotals(context, flags, action, { changed, skipped: 0, isExact: true, revision: '' });
+    } else {
+      const { revision } = await action.one(client, id, signal);
+      if (flags.json) printJson(context, { job_id: id, revision });
+      else print(context, id);
     }
-    const filter = {
-      function: flags.function,
-      states: flags.state ?? states,
-      uniqueKey: flags.unique,
-      key: flags.key,
-      scheduleId: flags.schedule,
-    };
-    const { jobs, missed, revision } = await changeJobs(client, filter, signal, (job) =>
-      each(client, job, signal),
-    );
-    if (flags.json) {
-      printJson(context, { jobs, missed, revision });
-      return;
-    }
-    const others = missed === 0 ? '' : `; ${missed} skipped (${whySkipped})`;
-    print(context, `${counted(jobs, 'job')} ${done}${others}`);
   });
+}
+
+async function changeMany(
+  context: CliContext,
+  client: Client,
+  flags: ChangeFlags,
+  action: Action,
+  filter: JobFilter,
+): Promise<Totals> {
+  const { signal } = context;
+  const { name } = action;
+  const { dryRun = false } = flags;
+  // Scripts rely on the forms of earlier releases: these never ask, and work at every feature level.
+  const isReleased = name !== 'delete' && !hasNewCondition(filter);
+  let asOf: string | undefined;
+  if (!isReleased && name !== 'retry' && !dryRun && !flags.yes) {
+    const found = await action.many(client, filter, { dryRun: true, signal });
+    if (found.changed === 0) return found;
+    await confirm(
+      context,
+      `${name} ${counted(found.changed, 'job')} in the namespace ${printable(namespaceOf(context, flags))}`,
+    );
+    asOf = found.asOf;
+  }
+  let changed = 0;
+  const onProgress = (totals: BulkResult): void => {
+    changed = totals.changed;
+    showStatus(context, `${counted(changed, 'job')} ${dryRun ? 'selected' : TEXTS[name].done} so far`);
+  };
+  try {
+    return await action
+      .many(client, filter, { dryRun, asOf, onProgress, signal })
+      .finally(() => showStatus(context, ''));
+  } catch (error) {
+    if (changed > 0 && !dryRun)
+      printNotice(context, `${counted(changed, 'job')} ${TEXTS[name].done} before this error:`);
+    if (!isReleased || (error as GearmeshError).reason !== 'WRONG_STATE') throw error;
+  }
+  const order = name === 'cancel' ? 'newest-first' : 'oldest-first';
+  return changeOneByOne(client, { states: BULK_STATES[name], ...filter, order, signal }, async (id) =>
+    dryRun ? { revision: '' } : action.one(client, id, signal),
+  );
+}
+
+function printTotals(context: CliContext, flags: ChangeFlags, { name }: Action, totals: Totals): void {
+  const { changed, skipped, isExact, revision } = totals;
+  const { dryRun = false } = flags;
+  if (flags.json) {
+    printJson(context, {
+      jobs: changed,
+      missed: skipped,
+      revision: revision || null,
+      exact: isExact,
+      dry_run: dryRun,
+    });
+    return;
+  }
+  const { done, whySkipped } = TEXTS[name];
+  const others = skipped === 0 ? '' : `; ${skipped} skipped (${whySkipped})`;
+  print(
+    context,
+    `${isExact ? '' : 'at least '}${counted(changed, 'job')} ${dryRun ? 'would be ' : ''}${done}${others}`,
+  );
 }

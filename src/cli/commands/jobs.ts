@@ -7,9 +7,10 @@ import type { CliCommand } from '../command.js';
 import { command } from '../command.js';
 import type { CliContext } from '../context.js';
 import { fieldsText, print, printJson, printNotice, printStyled, table } from '../context.js';
+import { addFilterFlags, type FilterFlags, filterOf } from '../filter-flags.js';
 import { followJob, waitLimitOf } from '../follow-job.js';
 import { ContentPrinter, stateCell, timeText } from '../terminal.js';
-import { nonEmpty, oneOf, someOf, wholeNumber } from '../values.js';
+import { oneOf, wholeNumber } from '../values.js';
 import { cancelCommand, deleteCommand, retryCommand } from './job-changes.js';
 import { explainCommand } from './job-explain.js';
 
@@ -27,27 +28,16 @@ export function jobsCommand(context: CliContext): CliCommand {
   return jobs;
 }
 
-interface ListFlags extends ClusterFlags {
-  readonly function?: string;
-  readonly state?: readonly JobInfo['state'][];
-  readonly unique?: string;
-  readonly key?: string;
-  readonly schedule?: string;
+interface ListFlags extends ClusterFlags, FilterFlags {
   readonly order?: 'newest' | 'oldest';
   readonly limit: number;
 }
 
 function listCommand(context: CliContext): CliCommand {
-  const list = command('list', 'List jobs, the newest first. With --json, the oldest first.')
-    .option('--function <NAME>', 'Show only jobs of this function.')
-    .option(
-      '--state <STATE>',
-      `Show only jobs in this state. Separate several states by commas. The states are ${JOB_STATES.join(', ')}.`,
-      someOf(...JOB_STATES),
-    )
-    .option('--unique <KEY>', 'Show only jobs with this unique key.')
-    .option('--key <KEY>', 'Show only jobs with this key.', nonEmpty)
-    .option('--schedule <ID>', 'Show only jobs that this schedule submitted.', nonEmpty)
+  const list = addFilterFlags(
+    command('list', 'List jobs, the newest first. With --json, the oldest first.'),
+    JOB_STATES,
+  )
     .option(
       '--order <ORDER>',
       'Which jobs are listed first: newest or oldest. Default: newest, or oldest with --json.',
@@ -69,11 +59,7 @@ function listCommand(context: CliContext): CliCommand {
         // Scripts written for release 0.1.0 expect the oldest job first in JSON.
         const order = flags.order ?? (flags.json ? 'oldest' : 'newest');
         const query = {
-          function: flags.function,
-          states: flags.state,
-          uniqueKey: flags.unique,
-          key: flags.key,
-          scheduleId: flags.schedule,
+          ...filterOf(flags),
           order: order === 'newest' ? ('newest-first' as const) : ('oldest-first' as const),
           pageSize: Math.min(flags.limit + 1, 1_000),
           signal: context.signal,

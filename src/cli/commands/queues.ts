@@ -1,4 +1,4 @@
-import type { JobState, QueueInfo } from '../../client/index.js';
+import type { Client, GearmeshError, JobState, QueueInfo } from '../../client/index.js';
 import { queueJson } from '../../client/json-shapes.js';
 import { JOB_STATES } from '../../state/types.js';
 import { addClusterFlags, type ClusterFlags, withClient } from '../cluster-client.js';
@@ -98,6 +98,7 @@ function pauseCommand(context: CliContext, name: 'pause' | 'resume', summary: st
 
 interface PurgeFlags extends ClusterFlags {
   readonly state?: readonly JobState[];
+  readonly dryRun?: boolean;
 }
 
 function purgeCommand(context: CliContext): CliCommand {
@@ -111,17 +112,41 @@ function purgeCommand(context: CliContext): CliCommand {
       '--state <STATE>',
       `Delete jobs in this state. Separate several states by commas. The states are ${states.join(', ')}. Default: scheduled and queued.`,
       someOf(...states),
-    );
+    )
+    .option('--dry-run', 'Print the number of selected jobs, and change nothing.');
   return addClusterFlags(purge)
     .example('gearmesh queues purge reverse', 'Delete all queued and scheduled jobs')
     .example('gearmesh queues purge reverse --state failed', 'Delete the failed jobs')
     .action((fn: string, flags: PurgeFlags) =>
       withClient(context, flags, async (client) => {
+        if (flags.dryRun) {
+          const jobs = await countJobs(context, client, fn, flags.state ?? ['scheduled', 'queued']);
+          if (flags.json) printJson(context, { function: fn, jobs, revision: null, dry_run: true });
+          else print(context, `${fn}: ${counted(jobs, 'job')} would be deleted`);
+          return;
+        }
         const { jobs, revision } = await client.queues.purge(fn, flags.state, { signal: context.signal });
         if (flags.json) printJson(context, { function: fn, jobs, revision });
         else print(context, `${fn}: ${counted(jobs, 'job')} deleted`);
       }),
     );
+}
+
+/** Like a purge, finds no jobs for an unknown function. */
+async function countJobs(
+  { signal }: CliContext,
+  client: Client,
+  fn: string,
+  states: readonly JobState[],
+): Promise<number> {
+  try {
+    const { waiting, scheduled, running, kept } = await client.queues.get(fn, { signal });
+    const counts = { ...kept, scheduled, running, queued: waiting.high + waiting.normal + waiting.low };
+    return [...new Set(states)].reduce((sum, state) => sum + counts[state], 0);
+  } catch (error) {
+    if ((error as GearmeshError).reason === 'NOT_FOUND') return 0;
+    throw error;
+  }
 }
 
 const DROP_NOTES = 'If the function is used again, it gets a new queue without limits.';

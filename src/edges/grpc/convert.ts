@@ -18,6 +18,7 @@ import {
 import type { Complete, Exhaustive } from '../../base/fields.js';
 import { gearmanHandle } from '../../base/gearman-handle.js';
 import type { Assignment, PlacedJob } from '../../node/contract/interface.js';
+import { errorSignature } from '../../state/jobs/error-signature.js';
 import type {
   AssignedJob,
   Attempt,
@@ -159,6 +160,7 @@ export function toJob(
     resultSize: job.resultBlob?.size ?? job.result.length,
     resultContentType: job.resultContentType,
     error: toJobError(job.error, full),
+    errorSignature: job.error === null ? '' : errorSignature(job.error),
     dataCount: job.dataCount,
     gearmanHandle: gearmanHandle(cluster, job.seq),
     revision: toRevision(job.revision),

@@ -13,20 +13,15 @@ import {
   type RetryJobResponse,
 } from '../../../proto/gen/gearmesh/v1/job.js';
 import type { ChangeResult } from '../../node/contract/interface.js';
-import type { JobState } from '../../state/types.js';
 import type { Handlers } from './add-service.js';
 import type { Call } from './call.js';
-import { fromState, toJob } from './convert.js';
+import { changeJobs } from './change-jobs.js';
+import { toJob } from './convert.js';
 import type { Deps } from './deps.js';
 import { runJob, watchJob } from './follow.js';
+import { checkFilter, isEmpty, ownConditions } from './job-filter.js';
 import { rethrowForJob } from './job-steps.js';
-import {
-  DURATION_MS_MAX,
-  JOBS_PAGE_DEFAULT,
-  JOBS_PAGE_MAX,
-  TEXT_BYTES_MAX,
-  UNIQUE_KEY_BYTES_MAX,
-} from './limits.js';
+import { DURATION_MS_MAX, JOBS_PAGE_DEFAULT, JOBS_PAGE_MAX, TEXT_BYTES_MAX } from './limits.js';
 import { checkPageToken, fillPage, nextPageToken, readOptions } from './read-options.js';
 import { toRevision } from './revision.js';
 import { submitJob, submitJobs } from './submit.js';
@@ -44,6 +39,7 @@ export const jobHandlers: Handlers<typeof JobServiceService> = {
   cancelJob,
   retryJob,
   deleteJob,
+  changeJobs,
 };
 
 export function checkView(checker: Checker, view: ViewKind): ViewKind {
@@ -65,62 +61,32 @@ async function getJob(deps: Deps, request: GetJobRequest, call: Call): Promise<J
   );
 }
 
-/** Checks and converts a filter by states, without duplicates. Adds a violation for each unknown state. */
-export function checkStates(checker: Checker, states: readonly number[]): JobState[] {
-  const out = new Set<JobState>();
-  states.forEach((state, i) => {
-    const jobState = fromState(state);
-    if (jobState === undefined) checker.add(`states[${i}]`, 'is not a state of a job');
-    else out.add(jobState);
-  });
-  return [...out];
-}
-
 async function listJobs(deps: Deps, request: ListJobsRequest, call: Call): Promise<ListJobsResponse> {
   const checker = new Checker();
   const namespace = checker.namespace('namespace', request.namespace);
-  const fn = checker.optionalName('function', request.function);
-  const states = checkStates(checker, request.states);
-  const uniqueKey = checker.text('unique_key', request.uniqueKey, UNIQUE_KEY_BYTES_MAX);
-  const key = request.key ? checker.optionalName('key', request.key) : undefined;
-  const scheduleId = request.scheduleId ? checker.jobId('schedule_id', request.scheduleId) : undefined;
+  const own = ownConditions(request);
+  const filtered = request.filter !== undefined;
+  if (filtered && !isEmpty(own)) checker.add('filter', 'cannot be combined with the other filters');
+  const filter = checkFilter(checker, namespace, filtered ? 'filter' : '', request.filter ?? own);
   const pageSize = checker.count('page_size', request.pageSize, 0, JOBS_PAGE_MAX) || JOBS_PAGE_DEFAULT;
   const view = checkView(checker, request.view);
   const read = readOptions(checker, request, call);
   if (JobOrder[request.order] === undefined) checker.add('order', 'is not a known order');
   const newestFirst = request.order === JobOrder.NEWEST_FIRST;
-  const query: unknown[] = [
-    'jobs',
-    namespace,
-    fn,
-    [...states].sort(),
-    uniqueKey,
-    ...(newestFirst ? ['newest'] : []),
-  ];
+  const { function: fn, states, uniqueKey, key, scheduleId } = filter;
+  const query: unknown[] = ['jobs', namespace, fn, states, uniqueKey, ...(newestFirst ? ['newest'] : [])];
   // Without these filters, a token stays valid at nodes of earlier releases.
   if (key !== undefined || scheduleId !== undefined) query.push([key ?? '', scheduleId ?? '']);
+  if (filtered) query.push(filter);
   const after = checkPageToken(checker, query, request.pageToken);
   checker.throwIfInvalid();
 
-  const page = await deps.api.listJobs(
-    {
-      namespace,
-      function: fn,
-      states,
-      uniqueKey,
-      key,
-      scheduleId,
-      pageSize,
-      after,
-      budget: deps.limits.listBudget,
-      newestFirst,
-    },
-    read,
-  );
+  const budget = deps.limits.listBudget;
+  const page = await deps.api.listJobs({ ...filter, pageSize, after, budget, newestFirst }, read);
   const [jobs, next] = fillPage(page.jobs, page.next, deps.limits.pageBytes, Job, (job) =>
     toJob(job, view, deps.api.clusterName),
   );
-  return { jobs, nextPageToken: nextPageToken(query, next) };
+  return { jobs, nextPageToken: nextPageToken(query, next), filtered };
 }
 
 function toChangeResponse(result: ChangeResult): { revision: string } {

@@ -42,6 +42,8 @@ const OWN_ROWS: readonly Row[] = [
     watchJob: 'readJobs',
     getJob: 'readJobs',
     listJobs: 'readJobs',
+    // Every role that may retry or delete jobs may also cancel them.
+    changeJobs: 'cancel',
   }),
   ...rows(WorkerServiceService, {
     work: 'work',

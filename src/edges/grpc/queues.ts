@@ -22,7 +22,7 @@ import type { Call } from './call.js';
 import { toQueue } from './convert.js';
 import type { Deps } from './deps.js';
 import { listKeys, setKeyLimits, setQueueFlow } from './flow.js';
-import { checkStates } from './jobs.js';
+import { checkStates } from './job-filter.js';
 import { QUEUES_PAGE_DEFAULT, QUEUES_PAGE_MAX } from './limits.js';
 import { namespaceOrAll, readOptions } from './read-options.js';
 import { parsePageToken, toPageToken, toRevision } from './revision.js';

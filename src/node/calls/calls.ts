@@ -25,6 +25,7 @@ import { DEFAULT_SETTINGS, FLOW_LEVEL } from '../../state/types.js';
 import type { ClusterRecovery } from '../cluster/cluster-recovery.js';
 import type { AccessApi } from '../contract/access.js';
 import { queueError } from '../contract/answers.js';
+import type { BulkRequest, BulkStep } from '../contract/bulk.js';
 import type { DiskSpace } from '../contract/disk-space.js';
 import type { FlowApi } from '../contract/flow.js';
 import type {
@@ -65,6 +66,7 @@ import { pausesKey } from '../contract/outcome-parts.js';
 import type { Preview, PreviewQuery } from '../contract/schedules.js';
 import type { PeerRequests } from '../replication/peer-requests.js';
 import { logRequest } from './audit.js';
+import { bulkStep } from './bulk-calls.js';
 import { CallTimes } from './call-times.js';
 import { clusterView } from './cluster-view.js';
 import { FlowCalls } from './flow-calls.js';
@@ -214,6 +216,10 @@ export abstract class NodeCalls implements NodeApi {
     await waitForState(running.engine.reads, read);
     if (query.key || query.scheduleId) needsLevel(running, FLOW_LEVEL, 'a filter by key or schedule');
     return running.booted.core.listJobs({ ...query, budget: Math.min(query.budget, LIST_BUDGET) });
+  }
+
+  changeJobs(request: BulkRequest, call: CallOptions): Promise<BulkStep> {
+    return bulkStep(() => this.requireOpen(), request, call);
   }
 
   async watchJob(namespace: string, id: string, watcher: JobWatcher, read: ReadOptions): Promise<Watch> {

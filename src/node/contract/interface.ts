@@ -25,6 +25,7 @@ import type {
   Settings,
 } from '../../state/types.js';
 import type { AccessApi } from './access.js';
+import type { BulkRequest, BulkStep } from './bulk.js';
 import type { CallOptions, JobReadOptions, ReadOptions } from './call-options.js';
 import type { ClusterView, LeadershipResult, LevelResult, Recovery } from './cluster.js';
 import type { DiskSpace } from './disk-space.js';
@@ -77,6 +78,8 @@ export interface NodeApi {
   /** Returns the job with this seq, or the first unfinished job with this unique key, of any function. Null if none exists. */
   findJob(namespace: string, by: JobReference, read: ReadOptions): Promise<JobView | null>;
   listJobs(query: JobQuery, read: ReadOptions): Promise<JobPage>;
+  /** Takes one step of a bulk change. A repetition of a step changes no job twice, but does not count the jobs of the first try. */
+  changeJobs(request: BulkRequest, call: CallOptions): Promise<BulkStep>;
 
   /** Follows a job from its current state on. Events may arrive before the promise resolves, but never during the call itself. */
   watchJob(namespace: string, id: string, watcher: JobWatcher, read: ReadOptions): Promise<Watch>;

@@ -9,15 +9,17 @@ import { newExtras } from '../jobs/extras.js';
 import { CANCELLED, FAILED, FLAG_CANCEL, QUEUED, RUNNING } from '../jobs/fields.js';
 import { addToTotal, clearRunner, enterState } from '../jobs/lifecycle.js';
 import { endWaiting, queue } from '../jobs/queueing.js';
-import { recordOf } from '../jobs/record.js';
+import { type JobRecord, recordOf } from '../jobs/record.js';
 import { changeWaiters } from '../jobs/waiters.js';
 import { CORRECTED_LEVEL } from '../levels.js';
 import { record } from '../record-format.js';
 import { ID } from '../shared-formats.js';
+import type { State } from '../state.js';
 import { mixText } from '../tables/hash.js';
+import type { CommandResult } from '../types.js';
 import { declare } from './declare.js';
 import { findJob } from './job-id.js';
-import { answer, refuse, refuseLimit } from './result.js';
+import { answer, limitRefusal, refuse } from './result.js';
 import { countedJobs, QUEUE_LIMIT, uniqueHolder } from './submit.js';
 
 const JOB = record({ namespace: text, id: ID });
@@ -42,31 +44,37 @@ export const cancel = declare({
       answer(state, { seq });
     } else if (job.state > RUNNING) {
       refuse(state, 'WRONG_STATE');
-    } else if (job.state < RUNNING) {
-      answer(state, { seq, value: 1 });
-      endWaiting(state, seq, CANCELLED, reason);
     } else {
-      state.pages.touch(job.page);
-      const extras = job.ensureExtras();
-      if (!job.isCancelRequested) extras.cancelReason = reason;
-      job.flags |= FLAG_CANCEL;
-      if (graceMs === 0) {
-        answer(state, { seq, value: 1 });
-        loseLease(state, seq, 'cancelled', null);
-        return;
-      }
-      const due = state.elapsedUs + graceMs * 1000;
-      if (extras.cancelDueUs === 0 || due < extras.cancelDueUs) extras.cancelDueUs = due;
-      job.revision = state.index;
-      setTimer(state, job);
       answer(state, { seq, value: 1 });
-      const session = state.sessions.get(job.session)!;
-      const { token } = job;
-      state.effects.cancelRequested(session.id, session.epoch, seq, token, reason, graceMs);
-      state.effects.job(seq, 'cancelling');
+      cancelLive(state, job, reason, graceMs);
     }
   },
 });
+
+/** Cancels a job that has not ended. */
+export function cancelLive(state: State, job: JobRecord, reason: string, graceMs: number): void {
+  const { seq } = job;
+  if (job.state < RUNNING) {
+    endWaiting(state, seq, CANCELLED, reason);
+    return;
+  }
+  state.pages.touch(job.page);
+  const extras = job.ensureExtras();
+  if (!job.isCancelRequested) extras.cancelReason = reason;
+  job.flags |= FLAG_CANCEL;
+  if (graceMs === 0) {
+    loseLease(state, seq, 'cancelled', null);
+    return;
+  }
+  const due = state.elapsedUs + graceMs * 1000;
+  if (extras.cancelDueUs === 0 || due < extras.cancelDueUs) extras.cancelDueUs = due;
+  job.revision = state.index;
+  setTimer(state, job);
+  const session = state.sessions.get(job.session)!;
+  const { token } = job;
+  state.effects.cancelRequested(session.id, session.epoch, seq, token, reason, graceMs);
+  state.effects.job(seq, 'cancelling');
+}
 
 /**
  * Queues a failed, cancelled or expired job again, like a new job. It keeps its id, its creation time, and its options except the
@@ -84,58 +92,56 @@ export const retry = declare({
       return;
     }
     const job = recordOf(state, seq);
-    const { fn } = job;
-    const before = job.extras;
-    const uniqueKey = before?.uniqueKey ?? '';
-    // The jobs behind a stopped key can fill a limit or hold the unique key, and they end only after this retry.
-    const isExempt = state.level >= CORRECTED_LEVEL && job.stopsKey;
-    if (job.state < FAILED || (!isExempt && uniqueHolder(state, fn, uniqueKey) !== 0)) {
-      refuse(state, 'WRONG_STATE');
-      return;
-    }
-    if (!isExempt && countedJobs(state, null) >= state.settings.jobsMax) {
-      refuseLimit(state, 'jobsMax');
-      return;
-    }
-    if (!isExempt && countedJobs(state, fn) >= state.settings.jobsPerFunctionMax) {
-      refuseLimit(state, 'jobsPerFunctionMax');
-      return;
-    }
-    const limit = fn.jobsMax[job.priority];
-    if (!isExempt && limit !== 0 && countedJobs(state, fn) >= limit) {
-      answer(state, { refusal: 'LIMIT_REACHED', limit: QUEUE_LIMIT, limitValue: limit });
-      return;
-    }
-    if (job.key?.isCounted === false && keysFull(state)) {
-      refuseLimit(state, 'keysMax');
-      return;
-    }
-    state.pages.touch(job.page);
-    unlistEnded(state, job);
-    clearRunner(state, job);
-    if (before !== null) {
-      // The start deadline is not kept, even if it has not passed yet.
-      job.page.setExtras(job.row, {
-        ...newExtras(),
-        uniqueKey,
-        retry: before.retry,
-        payloadBlob: before.payloadBlob,
-      });
-      if (uniqueKey !== '') state.uniqueKeys.add(mixText(uniqueKey, fn.id), seq);
-    }
-    job.flags &= ~FLAG_CANCEL;
-    job.attempt = 0;
-    job.dataCount = 0;
-    job.finishedWall = 0;
-    addToTotal(state, fn, TOTAL.retried);
-    enterState(state, job, QUEUED);
-    if (job.cohort !== null) state.cohorts.countLive(job.cohort, 1);
-    if (job.key !== null) retryInKey(state, job, job.key);
-    answer(state, { seq, value: 1 });
-    state.effects.job(seq, 'queued');
-    queue(state, job);
+    const refusal = retryRefusal(state, job);
+    answer(state, refusal ?? { seq, value: 1 });
+    if (refusal === null) queueAgain(state, job);
   },
 });
+
+/** Returns null if the job can be retried. */
+export function retryRefusal(state: State, job: JobRecord): Partial<CommandResult> | null {
+  const { fn } = job;
+  if (job.state < FAILED) return { refusal: 'WRONG_STATE' };
+  // The jobs behind a stopped key can fill a limit or hold the unique key, and they end only after this retry.
+  if (state.level >= CORRECTED_LEVEL && job.stopsKey) return null;
+  if (uniqueHolder(state, fn, job.extras?.uniqueKey ?? '') !== 0) return { refusal: 'WRONG_STATE' };
+  if (countedJobs(state, null) >= state.settings.jobsMax) return limitRefusal(state, 'jobsMax');
+  if (countedJobs(state, fn) >= state.settings.jobsPerFunctionMax)
+    return limitRefusal(state, 'jobsPerFunctionMax');
+  const limit = fn.jobsMax[job.priority];
+  if (limit !== 0 && countedJobs(state, fn) >= limit)
+    return { refusal: 'LIMIT_REACHED', limit: QUEUE_LIMIT, limitValue: limit };
+  return job.key?.isCounted === false && keysFull(state) ? limitRefusal(state, 'keysMax') : null;
+}
+
+/** Retries a job that `retryRefusal` has accepted. */
+export function queueAgain(state: State, job: JobRecord): void {
+  const { fn, seq, extras: before } = job;
+  const uniqueKey = before?.uniqueKey ?? '';
+  state.pages.touch(job.page);
+  unlistEnded(state, job);
+  clearRunner(state, job);
+  if (before !== null) {
+    // The start deadline is not kept, even if it has not passed yet.
+    job.page.setExtras(job.row, {
+      ...newExtras(),
+      uniqueKey,
+      retry: before.retry,
+      payloadBlob: before.payloadBlob,
+    });
+    if (uniqueKey !== '') state.uniqueKeys.add(mixText(uniqueKey, fn.id), seq);
+  }
+  job.flags &= ~FLAG_CANCEL;
+  job.attempt = 0;
+  job.dataCount = 0;
+  job.finishedWall = 0;
+  addToTotal(state, fn, TOTAL.retried);
+  enterState(state, job, QUEUED);
+  if (job.cohort !== null) state.cohorts.countLive(job.cohort, 1);
+  if (job.key !== null) retryInKey(state, job, job.key);
+  state.effects.job(seq, 'queued');
+  queue(state, job);
+}
 
 /** Deletes the record of an ended job. Its id is remembered for the dedupe window. */
 export const deleteJob = declare({

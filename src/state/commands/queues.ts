@@ -1,14 +1,14 @@
 import { NO_FLOW } from '../flow/types.js';
 import { setFlow } from '../flow/upkeep.js';
-import { bool, converted, text, u32 } from '../format.js';
+import { bool, text, u32 } from '../format.js';
 import { type FunctionState, JOBS_MAX } from '../functions.js';
+import { STATES } from '../job-filter.js';
 import { EXPIRED, QUEUED, RUNNING, SCHEDULED, SUCCEEDED } from '../jobs/fields.js';
 import { reopen } from '../matching/match.js';
 import { record } from '../record-format.js';
 import type { State } from '../state.js';
 import { addSweep, CLOSES, SWEEP } from '../sweep.js';
 import { dropPurges } from '../sweeps.js';
-import { JOB_STATES, type JobState } from '../types.js';
 import { declare } from './declare.js';
 import { answer, refuse, refuseLimit } from './result.js';
 import { functionsFull } from './submit.js';
@@ -18,13 +18,6 @@ const CLOSING_LEVEL = 2;
 const WAITING = (1 << SCHEDULED) | (1 << QUEUED);
 
 export const QUEUE = record({ namespace: text, fn: text });
-
-/** Read as a mask, with one bit for each state. */
-const STATES = converted(
-  u32,
-  (states: readonly JobState[]) => states.reduce((mask, one) => mask | (1 << JOB_STATES.indexOf(one)), 0),
-  (mask) => mask,
-);
 
 /** Creates a function before its first job or worker. An existing function is not changed. */
 export const queueCreate = declare({

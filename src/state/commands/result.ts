@@ -15,8 +15,12 @@ export function refuse(state: State, refusal: Refusal): void {
   answer(state, { refusal });
 }
 
+export function limitRefusal(state: State, limit: keyof Settings): Partial<CommandResult> {
+  return { refusal: 'LIMIT_REACHED', limit, limitValue: state.settings[limit] };
+}
+
 export function refuseLimit(state: State, limit: keyof Settings): void {
-  answer(state, { refusal: 'LIMIT_REACHED', limit, limitValue: state.settings[limit] });
+  answer(state, limitRefusal(state, limit));
 }
 
 /** Appends a record to the audit log, and reports it to the node that received the call. */

@@ -1,6 +1,7 @@
 import type { Edit, Mutant } from '../mutant.js';
 
 const SLOTS = 'test/unit/state/flow-slots.test.ts';
+const BULK = 'test/unit/state/change-jobs.test.ts';
 const CRON = 'test/unit/base/cron.test.ts';
 
 function shownBy(file: string, title: string, name: string, rule: string, edit: Edit): Mutant {
@@ -29,6 +30,20 @@ export const FLOW_EVENTS: readonly Mutant[] = [
     'failed job releases its key',
     'with `stopAfterFailure`, a failed job keeps the lock of its key',
     { text: 'if (hasLock && job.state === FAILED &&', replacement: 'if (hasLock && job.state === -1 &&' },
+  ),
+  shownBy(
+    BULK,
+    'spares the job that locks its key',
+    'bulk cancel frees a key early',
+    'a bulk cancellation starts none of the jobs that it selects',
+    { text: 'return job.token !== 0 || job.key?.lock === job.seq;', replacement: 'return job.token !== 0;' },
+  ),
+  shownBy(
+    BULK,
+    'changes a job only if it still matches',
+    'bulk change without a second check',
+    'a bulk change leaves a job that has changed since it was selected',
+    { text: 'if (job.revision > revisionMax || !hasError(', replacement: 'if (!hasError(' },
   ),
   shownBy(
     CRON,

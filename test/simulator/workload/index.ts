@@ -7,6 +7,7 @@ import { AccessControl } from '../access/control.js';
 import type { SimCluster } from '../cluster.js';
 import type { ScheduleScribe } from '../journal/schedule-scribe.js';
 import type { Load } from '../plan.js';
+import { BulkOperator } from './bulk-operator.js';
 import { SimClient } from './client.js';
 import { WorkloadContext } from './context.js';
 import { CronClient } from './cron-client.js';
@@ -46,6 +47,7 @@ export class Workload {
   readonly #operator: Operator;
   readonly #scheduler: ScheduleClient;
   readonly #flowOperator: FlowOperator | null;
+  readonly #bulkOperator: BulkOperator | null;
   readonly #cron: CronClient | null;
   readonly #scheduleScribe: ScheduleScribe | undefined;
 
@@ -65,6 +67,7 @@ export class Workload {
     // Without loads, nothing further draws random numbers, so that recorded seeds repeat their runs.
     this.#flowOperator = loads.length > 0 ? new FlowOperator(context) : null;
     this.#cron = scheduleScribe === undefined ? null : new CronClient(context, scheduleScribe);
+    this.#bulkOperator = loads.length > 0 ? new BulkOperator(context) : null;
     this.#scheduleScribe = scheduleScribe;
   }
 
@@ -137,6 +140,7 @@ export class Workload {
     context.runInBackground('operator', this.#operator.run());
     context.runInBackground('scheduler', this.#scheduler.run());
     if (this.#flowOperator !== null) context.runInBackground('operator', this.#flowOperator.run());
+    if (this.#bulkOperator !== null) context.runInBackground('operator', this.#bulkOperator.run());
     if (this.#cron !== null) context.runInBackground('scheduler', this.#cron.run());
   }
 

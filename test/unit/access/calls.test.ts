@@ -1,6 +1,8 @@
 import { beforeEach, expect, it } from 'vitest';
 import { parseCalendar } from '../../../src/base/calendar.js';
+import type { BulkPosition } from '../../../src/node/contract/bulk.js';
 import type { NodeApi, QueueName, QueuePage } from '../../../src/node/contract/interface.js';
+import { BULK_STATES } from '../../../src/state/types.js';
 import {
   AccessFixture,
   codeOf,
@@ -319,5 +321,35 @@ it('the mode count executes each call unfiltered and counts it once', async () =
   expect(f.gate().counts()).toEqual([
     { code: 'UNAUTHENTICATED', refused: 1, wouldRefuse: 5 },
     { code: 'PERMISSION_DENIED', refused: 0, wouldRefuse: 1 },
+  ]);
+});
+
+it('a bulk change affects only the functions of its caller, and is audited once', async () => {
+  const [mail, pay] = [await f.job('mail'), await f.job('pay')];
+  const jobOf = (id: string) => f.core(f.follower).findJob('default', id)!;
+  const request = (action: 'cancel' | 'retry', filter = {}, position: BulkPosition | null = null) => ({
+    action,
+    filter: { ...JOBS, states: BULK_STATES[action], ...filter },
+    ...{ reason: '', graceMs: 0, dryRun: false, asOf: null, position },
+  });
+  const { api } = await f.caller('shop', ['submitter', 'mail']);
+  for (const refused of [
+    request('retry'),
+    request('cancel', { function: 'pay' }),
+    request('cancel', { namespace: 'other' }),
+  ])
+    expect(await f.code(api.changeJobs(refused, {}))).toBe('PERMISSION_DENIED');
+  const step = await f.settled(api.changeJobs(request('cancel'), {}));
+  expect(step).toMatchObject({ changed: 1, isDone: true });
+  // A caller can write any seq into its position.
+  await f.settled(api.changeJobs(request('cancel', {}, { ...step, deferred: [jobOf(pay).seq] }), {}));
+  expect([jobOf(mail).state, jobOf(pay).state]).toEqual(['cancelled', 'queued']);
+  const records = await f.settled(f.admin.access.listAudit(0, 100, LATEST));
+  expect(records.filter(({ action }) => action.startsWith('jobs.'))).toMatchObject([
+    {
+      principal: 'token:shop',
+      action: 'jobs.cancel',
+      target: 'namespace=default states=scheduled,queued,running',
+    },
   ]);
 });

@@ -338,7 +338,14 @@ export interface Job {
    * Position of the QUEUED job, even if a limit holds it back. Only in the response of GetJob. Changes without a new
    * `revision`.
    */
-  place: PlaceInLine | undefined;
+  place:
+    | PlaceInLine
+    | undefined;
+  /**
+   * Code and message of `error`, with `*` in place of numbers, ids and addresses. Errors with the same cause usually have
+   * the same signature. Empty without an error, and from nodes of releases 0.1.0 and 0.2.0.
+   */
+  errorSignature: string;
 }
 
 export interface Job_MetadataEntry {
@@ -1049,6 +1056,7 @@ function createBaseJob(): Job {
     nominalAt: undefined,
     held: undefined,
     place: undefined,
+    errorSignature: "",
   };
 }
 
@@ -1173,6 +1181,9 @@ export const Job: MessageFns<Job> = {
     }
     if (message.place !== undefined) {
       PlaceInLine.encode(message.place, writer.uint32(354).fork()).join();
+    }
+    if (message.errorSignature !== "") {
+      writer.uint32(362).string(message.errorSignature);
     }
     return writer;
   },
@@ -1513,6 +1524,14 @@ export const Job: MessageFns<Job> = {
             message.place = PlaceInLine.decode(reader, reader.uint32());
             continue;
           }
+          case 45: {
+            if (tag !== 362) {
+              break;
+            }
+
+            message.errorSignature = reader.string(true);
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1606,6 +1625,7 @@ export const Job: MessageFns<Job> = {
     message.place = (object.place !== undefined && object.place !== null)
       ? PlaceInLine.fromPartial(object.place)
       : undefined;
+    message.errorSignature = object.errorSignature ?? "";
     return message;
   },
 };

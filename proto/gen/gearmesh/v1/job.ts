@@ -85,6 +85,18 @@ export enum JobOrder {
   NEWEST_FIRST = 2,
 }
 
+/** Change that ChangeJobs makes to each job. */
+export enum JobAction {
+  /** UNSPECIFIED - Invalid. */
+  UNSPECIFIED = 0,
+  /** CANCEL - As CancelJob. Selects scheduled, queued and running jobs. */
+  CANCEL = 1,
+  /** RETRY - As RetryJob, the oldest job first. Selects failed, cancelled and expired jobs. */
+  RETRY = 2,
+  /** DELETE - As DeleteJob. Selects jobs that have ended. */
+  DELETE = 3,
+}
+
 /** Job to submit. */
 export interface JobSpec {
   /**
@@ -339,6 +351,49 @@ export interface GetJobRequest {
   minRevision: string;
 }
 
+/** Selects the jobs that meet all conditions. A text that is present must not be empty. */
+export interface JobFilter {
+  /** Name of the function. */
+  function?:
+    | string
+    | undefined;
+  /** States, of which the job has one. */
+  states: JobState[];
+  /** Unique key. */
+  uniqueKey?:
+    | string
+    | undefined;
+  /** Key. */
+  key?:
+    | string
+    | undefined;
+  /** Id of the schedule that created the job. */
+  scheduleId?:
+    | string
+    | undefined;
+  /** Code of the job's `error`. */
+  errorCode?:
+    | string
+    | undefined;
+  /** The job's `error_signature`. `CODE: message` of an error selects all errors with its signature. */
+  errorSignature?:
+    | string
+    | undefined;
+  /** Pairs that the metadata of the job must contain. */
+  metadata: { [key: string]: string };
+  /** The job has ended at or after this time. For an unfinished job, the time of its acceptance counts. */
+  since:
+    | Timestamp
+    | undefined;
+  /** As `since`: before this time. */
+  until: Timestamp | undefined;
+}
+
+export interface JobFilter_MetadataEntry {
+  key: string;
+  value: string;
+}
+
 /** Request message for ListJobs. A job is returned if it matches all filters. */
 export interface ListJobsRequest {
   /** Namespace of the jobs. Default `default`. */
@@ -373,7 +428,14 @@ export interface ListJobsRequest {
     | string
     | undefined;
   /** Filter: key. Absent or empty: any. Requires feature level 4. */
-  key?: string | undefined;
+  key?:
+    | string
+    | undefined;
+  /**
+   * Filter with further conditions. Cannot be combined with the other filters of this message. Nodes of releases 0.1.0 and
+   * 0.2.0 ignore this field: check `filtered` in the response.
+   */
+  filter: JobFilter | undefined;
 }
 
 /** Response message for ListJobs. */
@@ -382,6 +444,8 @@ export interface ListJobsResponse {
   jobs: Job[];
   /** `page_token` for the next page. Empty: this is the last page. */
   nextPageToken: string;
+  /** True if the node has applied the field `filter` of the request. */
+  filtered: boolean;
 }
 
 /** Request message for CancelJob. */
@@ -430,6 +494,50 @@ export interface DeleteJobRequest {
 /** Response message for DeleteJob. */
 export interface DeleteJobResponse {
   /** Log position of the change. Opaque. */
+  revision: string;
+}
+
+/** Request message for ChangeJobs. */
+export interface ChangeJobsRequest {
+  /** Namespace of the jobs. Default `default`. */
+  namespace: string;
+  /** Jobs to change. Required, with at least one condition. `states` must be among the states that the action selects. */
+  filter:
+    | JobFilter
+    | undefined;
+  /** Change to make. Required. */
+  action: JobAction;
+  /** Only for JOB_ACTION_CANCEL: as in CancelJobRequest. */
+  reason: string;
+  /** Only for JOB_ACTION_CANCEL: as in CancelJobRequest. */
+  grace:
+    | Duration
+    | undefined;
+  /** If true, the jobs are only counted. Default false. */
+  dryRun: boolean;
+  /**
+   * Jobs that were accepted or have ended after this moment are not selected. Copy `as_of` from the response of a dry run,
+   * or of a change that was interrupted. Empty: the moment of the first call.
+   */
+  asOf: string;
+  /**
+   * `next_page_token` of the previous call. Namespace, filter, action and `dry_run` must be the same as in that call. A call
+   * with an unknown outcome can be repeated: it changes no job twice, but `changed` may then be too low. Empty: the first call.
+   */
+  pageToken: string;
+}
+
+/** Response message for ChangeJobs. */
+export interface ChangeJobsResponse {
+  /** Number of jobs that this call and the previous ones have changed. In a dry run: that they have selected. */
+  changed: number;
+  /** Number of selected jobs that were not changed: they no longer matched, or the unique key of a job to retry was in use. */
+  skipped: number;
+  /** `page_token` for the next call. Empty: the change is complete. */
+  nextPageToken: string;
+  /** Moment at which the jobs were selected. Opaque. */
+  asOf: string;
+  /** Log position of the latest change. Empty if no job was changed. Opaque. */
   revision: string;
 }
 
@@ -1859,6 +1967,276 @@ export const GetJobRequest: MessageFns<GetJobRequest> = {
   },
 };
 
+function createBaseJobFilter(): JobFilter {
+  return {
+    function: undefined,
+    states: [],
+    uniqueKey: undefined,
+    key: undefined,
+    scheduleId: undefined,
+    errorCode: undefined,
+    errorSignature: undefined,
+    metadata: {},
+    since: undefined,
+    until: undefined,
+  };
+}
+
+export const JobFilter: MessageFns<JobFilter> = {
+  encode(message: JobFilter, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.function !== undefined) {
+      writer.uint32(10).string(message.function);
+    }
+    if (message.states.length !== 0) {
+      writer.uint32(18).fork();
+      for (const v of message.states) {
+        writer.int32(v);
+      }
+      writer.join();
+    }
+    if (message.uniqueKey !== undefined) {
+      writer.uint32(26).string(message.uniqueKey);
+    }
+    if (message.key !== undefined) {
+      writer.uint32(34).string(message.key);
+    }
+    if (message.scheduleId !== undefined) {
+      writer.uint32(42).string(message.scheduleId);
+    }
+    if (message.errorCode !== undefined) {
+      writer.uint32(50).string(message.errorCode);
+    }
+    if (message.errorSignature !== undefined) {
+      writer.uint32(58).string(message.errorSignature);
+    }
+    globalThis.Object.entries(message.metadata).forEach(([key, value]: [string, string]) => {
+      JobFilter_MetadataEntry.encode({ key: key as any, value }, writer.uint32(66).fork()).join();
+    });
+    if (message.since !== undefined) {
+      Timestamp.encode(message.since, writer.uint32(74).fork()).join();
+    }
+    if (message.until !== undefined) {
+      Timestamp.encode(message.until, writer.uint32(82).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): JobFilter {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseJobFilter();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.function = reader.string(true);
+            continue;
+          }
+          case 2: {
+            if (tag === 16) {
+              message.states.push(reader.int32() as any);
+
+              continue;
+            }
+
+            if (tag === 18) {
+              const end2 = reader.uint32() + reader.pos;
+              while (reader.pos < end2) {
+                message.states.push(reader.int32() as any);
+              }
+
+              continue;
+            }
+
+            break;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.uniqueKey = reader.string(true);
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.key = reader.string(true);
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.scheduleId = reader.string(true);
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.errorCode = reader.string(true);
+            continue;
+          }
+          case 7: {
+            if (tag !== 58) {
+              break;
+            }
+
+            message.errorSignature = reader.string(true);
+            continue;
+          }
+          case 8: {
+            if (tag !== 66) {
+              break;
+            }
+
+            const entry8 = JobFilter_MetadataEntry.decode(reader, reader.uint32());
+            if (entry8.value !== undefined) {
+              setEntry(message.metadata, entry8.key, entry8.value);
+            }
+            continue;
+          }
+          case 9: {
+            if (tag !== 74) {
+              break;
+            }
+
+            message.since = Timestamp.decode(reader, reader.uint32());
+            continue;
+          }
+          case 10: {
+            if (tag !== 82) {
+              break;
+            }
+
+            message.until = Timestamp.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<JobFilter>): JobFilter {
+    return JobFilter.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<JobFilter>): JobFilter {
+    const message = createBaseJobFilter();
+    message.function = object.function ?? undefined;
+    message.states = object.states?.map((e) => e) || [];
+    message.uniqueKey = object.uniqueKey ?? undefined;
+    message.key = object.key ?? undefined;
+    message.scheduleId = object.scheduleId ?? undefined;
+    message.errorCode = object.errorCode ?? undefined;
+    message.errorSignature = object.errorSignature ?? undefined;
+    message.metadata = (globalThis.Object.entries(object.metadata ?? {}) as [string, string][]).reduce(
+      (acc: { [key: string]: string }, [key, value]: [string, string]) => {
+        if (value !== undefined) {
+          acc[key] = globalThis.String(value);
+        }
+        return acc;
+      },
+      {},
+    );
+    message.since = (object.since !== undefined && object.since !== null)
+      ? Timestamp.fromPartial(object.since)
+      : undefined;
+    message.until = (object.until !== undefined && object.until !== null)
+      ? Timestamp.fromPartial(object.until)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseJobFilter_MetadataEntry(): JobFilter_MetadataEntry {
+  return { key: "", value: "" };
+}
+
+export const JobFilter_MetadataEntry: MessageFns<JobFilter_MetadataEntry> = {
+  encode(message: JobFilter_MetadataEntry, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.key !== "") {
+      writer.uint32(10).string(message.key);
+    }
+    if (message.value !== "") {
+      writer.uint32(18).string(message.value);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): JobFilter_MetadataEntry {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseJobFilter_MetadataEntry();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.key = reader.string(true);
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.value = reader.string(true);
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<JobFilter_MetadataEntry>): JobFilter_MetadataEntry {
+    return JobFilter_MetadataEntry.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<JobFilter_MetadataEntry>): JobFilter_MetadataEntry {
+    const message = createBaseJobFilter_MetadataEntry();
+    message.key = object.key ?? "";
+    message.value = object.value ?? "";
+    return message;
+  },
+};
+
 function createBaseListJobsRequest(): ListJobsRequest {
   return {
     namespace: "",
@@ -1873,6 +2251,7 @@ function createBaseListJobsRequest(): ListJobsRequest {
     order: 0,
     scheduleId: undefined,
     key: undefined,
+    filter: undefined,
   };
 }
 
@@ -1917,6 +2296,9 @@ export const ListJobsRequest: MessageFns<ListJobsRequest> = {
     }
     if (message.key !== undefined) {
       writer.uint32(106).string(message.key);
+    }
+    if (message.filter !== undefined) {
+      JobFilter.encode(message.filter, writer.uint32(114).fork()).join();
     }
     return writer;
   },
@@ -2040,6 +2422,14 @@ export const ListJobsRequest: MessageFns<ListJobsRequest> = {
             message.key = reader.string(true);
             continue;
           }
+          case 14: {
+            if (tag !== 114) {
+              break;
+            }
+
+            message.filter = JobFilter.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2069,12 +2459,15 @@ export const ListJobsRequest: MessageFns<ListJobsRequest> = {
     message.order = object.order ?? 0;
     message.scheduleId = object.scheduleId ?? undefined;
     message.key = object.key ?? undefined;
+    message.filter = (object.filter !== undefined && object.filter !== null)
+      ? JobFilter.fromPartial(object.filter)
+      : undefined;
     return message;
   },
 };
 
 function createBaseListJobsResponse(): ListJobsResponse {
-  return { jobs: [], nextPageToken: "" };
+  return { jobs: [], nextPageToken: "", filtered: false };
 }
 
 export const ListJobsResponse: MessageFns<ListJobsResponse> = {
@@ -2084,6 +2477,9 @@ export const ListJobsResponse: MessageFns<ListJobsResponse> = {
     }
     if (message.nextPageToken !== "") {
       writer.uint32(18).string(message.nextPageToken);
+    }
+    if (message.filtered !== false) {
+      writer.uint32(24).bool(message.filtered);
     }
     return writer;
   },
@@ -2117,6 +2513,14 @@ export const ListJobsResponse: MessageFns<ListJobsResponse> = {
             message.nextPageToken = reader.string(true);
             continue;
           }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.filtered = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2136,6 +2540,7 @@ export const ListJobsResponse: MessageFns<ListJobsResponse> = {
     const message = createBaseListJobsResponse();
     message.jobs = object.jobs?.map((e) => Job.fromPartial(e)) || [];
     message.nextPageToken = object.nextPageToken ?? "";
+    message.filtered = object.filtered ?? false;
     return message;
   },
 };
@@ -2532,6 +2937,261 @@ export const DeleteJobResponse: MessageFns<DeleteJobResponse> = {
   },
 };
 
+function createBaseChangeJobsRequest(): ChangeJobsRequest {
+  return {
+    namespace: "",
+    filter: undefined,
+    action: 0,
+    reason: "",
+    grace: undefined,
+    dryRun: false,
+    asOf: "",
+    pageToken: "",
+  };
+}
+
+export const ChangeJobsRequest: MessageFns<ChangeJobsRequest> = {
+  encode(message: ChangeJobsRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.namespace !== "") {
+      writer.uint32(10).string(message.namespace);
+    }
+    if (message.filter !== undefined) {
+      JobFilter.encode(message.filter, writer.uint32(18).fork()).join();
+    }
+    if (message.action !== 0) {
+      writer.uint32(24).int32(message.action);
+    }
+    if (message.reason !== "") {
+      writer.uint32(34).string(message.reason);
+    }
+    if (message.grace !== undefined) {
+      Duration.encode(message.grace, writer.uint32(42).fork()).join();
+    }
+    if (message.dryRun !== false) {
+      writer.uint32(48).bool(message.dryRun);
+    }
+    if (message.asOf !== "") {
+      writer.uint32(58).string(message.asOf);
+    }
+    if (message.pageToken !== "") {
+      writer.uint32(66).string(message.pageToken);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ChangeJobsRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseChangeJobsRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.namespace = reader.string(true);
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.filter = JobFilter.decode(reader, reader.uint32());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.action = reader.int32() as any;
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.reason = reader.string(true);
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.grace = Duration.decode(reader, reader.uint32());
+            continue;
+          }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.dryRun = reader.bool();
+            continue;
+          }
+          case 7: {
+            if (tag !== 58) {
+              break;
+            }
+
+            message.asOf = reader.string(true);
+            continue;
+          }
+          case 8: {
+            if (tag !== 66) {
+              break;
+            }
+
+            message.pageToken = reader.string(true);
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<ChangeJobsRequest>): ChangeJobsRequest {
+    return ChangeJobsRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ChangeJobsRequest>): ChangeJobsRequest {
+    const message = createBaseChangeJobsRequest();
+    message.namespace = object.namespace ?? "";
+    message.filter = (object.filter !== undefined && object.filter !== null)
+      ? JobFilter.fromPartial(object.filter)
+      : undefined;
+    message.action = object.action ?? 0;
+    message.reason = object.reason ?? "";
+    message.grace = (object.grace !== undefined && object.grace !== null)
+      ? Duration.fromPartial(object.grace)
+      : undefined;
+    message.dryRun = object.dryRun ?? false;
+    message.asOf = object.asOf ?? "";
+    message.pageToken = object.pageToken ?? "";
+    return message;
+  },
+};
+
+function createBaseChangeJobsResponse(): ChangeJobsResponse {
+  return { changed: 0, skipped: 0, nextPageToken: "", asOf: "", revision: "" };
+}
+
+export const ChangeJobsResponse: MessageFns<ChangeJobsResponse> = {
+  encode(message: ChangeJobsResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.changed !== 0) {
+      writer.uint32(8).uint64(message.changed);
+    }
+    if (message.skipped !== 0) {
+      writer.uint32(16).uint64(message.skipped);
+    }
+    if (message.nextPageToken !== "") {
+      writer.uint32(26).string(message.nextPageToken);
+    }
+    if (message.asOf !== "") {
+      writer.uint32(34).string(message.asOf);
+    }
+    if (message.revision !== "") {
+      writer.uint32(42).string(message.revision);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ChangeJobsResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseChangeJobsResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.changed = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.skipped = longToNumber(reader.uint64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.nextPageToken = reader.string(true);
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.asOf = reader.string(true);
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.revision = reader.string(true);
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<ChangeJobsResponse>): ChangeJobsResponse {
+    return ChangeJobsResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ChangeJobsResponse>): ChangeJobsResponse {
+    const message = createBaseChangeJobsResponse();
+    message.changed = object.changed ?? 0;
+    message.skipped = object.skipped ?? 0;
+    message.nextPageToken = object.nextPageToken ?? "";
+    message.asOf = object.asOf ?? "";
+    message.revision = object.revision ?? "";
+    return message;
+  },
+};
+
 /** Submits, follows, reads, cancels, retries and deletes jobs. */
 export type JobServiceService = typeof JobServiceService;
 export const JobServiceService = {
@@ -2663,6 +3323,21 @@ export const JobServiceService = {
     responseSerialize: (value: DeleteJobResponse): Buffer => toBuffer(DeleteJobResponse, value),
     responseDeserialize: (value: Buffer): DeleteJobResponse => fromBuffer(DeleteJobResponse, value),
   },
+  /**
+   * Cancels, retries or deletes the jobs that a filter selects. Each call changes up to 1,000 jobs. Repeat it with
+   * `next_page_token`, at any node, until that token is empty. A job is changed only if it still matches at that moment. A
+   * cancellation starts none of the jobs that it selects. Retrying and deleting need the permission of RetryJob. Requires
+   * feature level 5. Errors: INVALID_FIELD, WRONG_STATE, LIMIT_REACHED, NO_LEADER, OUTCOME_UNKNOWN.
+   */
+  changeJobs: {
+    path: "/gearmesh.v1.JobService/ChangeJobs" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: ChangeJobsRequest): Buffer => toBuffer(ChangeJobsRequest, value),
+    requestDeserialize: (value: Buffer): ChangeJobsRequest => fromBuffer(ChangeJobsRequest, value),
+    responseSerialize: (value: ChangeJobsResponse): Buffer => toBuffer(ChangeJobsResponse, value),
+    responseDeserialize: (value: Buffer): ChangeJobsResponse => fromBuffer(ChangeJobsResponse, value),
+  },
 } as const;
 
 export interface JobServiceServer extends UntypedServiceImplementation {
@@ -2714,6 +3389,13 @@ export interface JobServiceServer extends UntypedServiceImplementation {
   retryJob: handleUnaryCall<RetryJobRequest, RetryJobResponse>;
   /** Deletes a job that has ended, and its result. Errors: as for CancelJob. */
   deleteJob: handleUnaryCall<DeleteJobRequest, DeleteJobResponse>;
+  /**
+   * Cancels, retries or deletes the jobs that a filter selects. Each call changes up to 1,000 jobs. Repeat it with
+   * `next_page_token`, at any node, until that token is empty. A job is changed only if it still matches at that moment. A
+   * cancellation starts none of the jobs that it selects. Retrying and deleting need the permission of RetryJob. Requires
+   * feature level 5. Errors: INVALID_FIELD, WRONG_STATE, LIMIT_REACHED, NO_LEADER, OUTCOME_UNKNOWN.
+   */
+  changeJobs: handleUnaryCall<ChangeJobsRequest, ChangeJobsResponse>;
 }
 
 export interface JobServiceClient extends Client {
@@ -2867,6 +3549,27 @@ export interface JobServiceClient extends Client {
     metadata: Metadata,
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: DeleteJobResponse) => void,
+  ): ClientUnaryCall;
+  /**
+   * Cancels, retries or deletes the jobs that a filter selects. Each call changes up to 1,000 jobs. Repeat it with
+   * `next_page_token`, at any node, until that token is empty. A job is changed only if it still matches at that moment. A
+   * cancellation starts none of the jobs that it selects. Retrying and deleting need the permission of RetryJob. Requires
+   * feature level 5. Errors: INVALID_FIELD, WRONG_STATE, LIMIT_REACHED, NO_LEADER, OUTCOME_UNKNOWN.
+   */
+  changeJobs(
+    request: ChangeJobsRequest,
+    callback: (error: ServiceError | null, response: ChangeJobsResponse) => void,
+  ): ClientUnaryCall;
+  changeJobs(
+    request: ChangeJobsRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: ChangeJobsResponse) => void,
+  ): ClientUnaryCall;
+  changeJobs(
+    request: ChangeJobsRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: ChangeJobsResponse) => void,
   ): ClientUnaryCall;
 }
 

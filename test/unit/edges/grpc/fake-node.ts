@@ -344,6 +344,11 @@ export class FakeNode implements NodeApi {
     this.note('listJobs', query);
     return { jobs: this.jobs, next: this.nextSeq };
   }
+  async changeJobs(request: Parameters<NodeApi['changeJobs']>[0]) {
+    this.note('changeJobs', request);
+    const asOf = { lastJob: 1, index: 100 };
+    return { asOf, after: 0, deferred: [], changed: 1, skipped: 0, revision: 101, isDone: true };
+  }
   /** Results of operations. A test replaces one to control it. */
   readonly answers: Answers = {
     cancelJob: () => ({ revision: 101, value: 0 }),

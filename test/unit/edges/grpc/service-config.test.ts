@@ -38,6 +38,7 @@ const NOT_RETRIED = [
   'CancelJob',
   'RetryJob',
   'DeleteJob',
+  'ChangeJobs',
   'SendData',
   'PauseQueue',
   'ResumeQueue',

@@ -1,0 +1,81 @@
+/** The flags with which `jobs list`, `cancel`, `retry` and `delete` select jobs. */
+import { InvalidArgumentError } from 'commander';
+import { parseMs } from '../base/durations.js';
+import type { Complete } from '../base/fields.js';
+import type { JobFilter, JobState } from '../client/index.js';
+import type { CliCommand } from './command.js';
+import { dateTime } from './local-time.js';
+import { metadataEntry, nonEmpty, someOf } from './values.js';
+
+export interface FilterFlags {
+  readonly function?: string;
+  readonly state?: readonly JobState[];
+  readonly unique?: string;
+  readonly key?: string;
+  readonly schedule?: string;
+  readonly error?: string;
+  readonly signature?: string;
+  readonly meta?: Record<string, string>;
+  readonly since?: Date;
+  readonly until?: Date;
+}
+
+/** `states`: those that the command can select. */
+export function addFilterFlags(command: CliCommand, states: readonly JobState[]): CliCommand {
+  return command
+    .option('--function <NAME>', 'Select jobs of this function.', nonEmpty)
+    .option(
+      '--state <STATE>',
+      `Select jobs in this state. Separate several states by commas. Default: ${states.join(', ')}.`,
+      someOf(...states),
+    )
+    .option('--key <KEY>', 'Select jobs with this key.', nonEmpty)
+    .option('--schedule <ID>', 'Select jobs that this schedule submitted.', nonEmpty)
+    .option('--unique <KEY>', 'Select jobs with this unique key.', nonEmpty)
+    .option('--error <CODE>', 'Select jobs whose latest error has exactly this code.', nonEmpty)
+    .option(
+      '--signature <TEXT>',
+      'Select jobs whose latest error is like "CODE: message", except for numbers, ids and addresses.',
+      nonEmpty,
+    )
+    .option(
+      '-m, --meta <KEY=VALUE>',
+      'Select jobs with this metadata. Repeat the flag for several entries.',
+      metadataEntry,
+    )
+    .option(
+      '--since <TIME>',
+      'Select jobs that ended at or after this time, e.g. 2030-01-31T12:00, or 2h for two hours ago. For an unfinished job, the time of its acceptance counts.',
+      pastTime,
+    )
+    .option('--until <TIME>', 'As --since: before this time.', pastTime);
+}
+
+function pastTime(text: string): Date {
+  const agoMs = /\D$/.test(text) ? parseMs(text) : undefined;
+  if (agoMs !== undefined) return new Date(Math.max(0, Date.now() - agoMs));
+  try {
+    return dateTime(text);
+  } catch {
+    throw new InvalidArgumentError(
+      'Expected a day or a time, e.g. 2030-01-31 or 2030-01-31T12:00Z, or a duration with a unit, e.g. 2h.',
+    );
+  }
+}
+
+/** Returns a filter with only the conditions that were given. */
+export function filterOf(flags: FilterFlags): JobFilter {
+  const filter: Complete<JobFilter> = {
+    function: flags.function,
+    states: flags.state,
+    uniqueKey: flags.unique,
+    key: flags.key,
+    scheduleId: flags.schedule,
+    errorCode: flags.error,
+    errorSignature: flags.signature,
+    metadata: flags.meta,
+    since: flags.since,
+    until: flags.until,
+  };
+  return Object.fromEntries(Object.entries(filter).filter(([, value]) => value !== undefined));
+}

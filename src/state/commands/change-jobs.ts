@@ -1,0 +1,69 @@
+import { bool, count, list, oneOf, text } from '../format.js';
+import { STATES } from '../job-filter.js';
+import { deleteEnded } from '../jobs/ended.js';
+import { errorTest } from '../jobs/error-signature.js';
+import { RUNNING } from '../jobs/fields.js';
+import { findRecord, type JobRecord } from '../jobs/record.js';
+import { record } from '../record-format.js';
+import { BULK_ACTIONS } from '../types.js';
+import { declare } from './declare.js';
+import { cancelLive, queueAgain, retryRefusal } from './jobs.js';
+import { answer } from './result.js';
+
+export const BULK_LEVEL = 5;
+
+/** True if the end of this live job may let another one start: it has a lease, or the lock of an ordered key. */
+function holdsBack(job: JobRecord): boolean {
+  return job.token !== 0 || job.key?.lock === job.seq;
+}
+
+/**
+ * One step of a bulk change. A node has selected the jobs, and the command checks again those conditions of the filter that can
+ * have changed since. No job is assigned while the command cancels, so it starts none of its own jobs.
+ *
+ * Answer: `value` is the number of changed jobs. If a limit ends a retry early, `seq` is the first job that it did not reach. The
+ * command is refused for the limit if it changed no job before.
+ */
+export const changeJobs = declare({
+  number: 57,
+  level: BULK_LEVEL,
+  fields: record({
+    action: oneOf('bulk action', BULK_ACTIONS),
+    seqs: list(count),
+    states: STATES,
+    revisionMax: count,
+    errorCode: text,
+    errorSignature: text,
+    // For `cancel`. With `sparesHolders`, the jobs that hold others back stay as they are.
+    reason: text,
+    graceMs: count,
+    sparesHolders: bool,
+  }),
+  answers: 1,
+  apply(state, { action, seqs, states, revisionMax, errorCode, errorSignature, ...cancel }) {
+    const hasError = errorTest(errorCode, errorSignature);
+    let value = 0;
+    for (const seq of seqs) {
+      const job = findRecord(state, seq);
+      if (job === null || job.fn.dropped || (states & (1 << job.state)) === 0) continue;
+      if (job.revision > revisionMax || !hasError(job.extras?.error ?? null)) continue;
+      if (action === 'cancel') {
+        if (job.state > RUNNING || (cancel.sparesHolders && holdsBack(job))) continue;
+        cancelLive(state, job, cancel.reason, cancel.graceMs);
+      } else if (action === 'delete') {
+        if (job.state <= RUNNING) continue;
+        deleteEnded(state, seq);
+      } else {
+        const refusal = retryRefusal(state, job);
+        if (refusal?.refusal === 'LIMIT_REACHED') {
+          answer(state, value === 0 ? refusal : { value, seq });
+          return;
+        }
+        if (refusal !== null) continue;
+        queueAgain(state, job);
+      }
+      value++;
+    }
+    answer(state, { value });
+  },
+});

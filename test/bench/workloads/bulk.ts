@@ -1,0 +1,75 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { BulkResult } from '../../../src/client/index.js';
+import type { RealCluster } from '../../support/real-cluster.js';
+import { fillQueue, waiting } from '../bench-cluster.js';
+import { startCluster } from '../clusters.js';
+import type { Context } from '../context.js';
+import { percentile, sorted, spin } from '../gauge.js';
+import { Pace } from '../load.js';
+
+const RETRIED = 'retried';
+/** Rate of the other submissions, per second. */
+const RATE = 500;
+const DAY_MS = 86_400_000;
+
+/** Retries `scale` jobs twice: once while other submissions are timed, and once while the leader is killed. */
+export async function bulkRetry({ report, options }: Context): Promise<void> {
+  const { scale } = options;
+  const cluster = await startCluster();
+  const client = cluster.client();
+  const filter = { function: RETRIED };
+  try {
+    await client.cluster.changeSettings({ retentionMs: DAY_MS, retainedJobsMax: 2 * scale });
+    await fillQueue(cluster, RETRIED, scale);
+    await client.cancelMany(filter);
+    const spinBefore = spin();
+    const idle = await submissionsDuring(cluster, () => sleep(options.seconds * 1_000));
+    const busy = await submissionsDuring(cluster, () => client.retryMany(filter));
+    const spinAfter = spin();
+
+    await client.cancelMany(filter);
+    const leader = await cluster.leader();
+    const atLeader = cluster.client({ first: leader.name, order: 'listed' });
+    let killed: Promise<unknown> | undefined;
+    const onProgress = ({ changed }: BulkResult): void => {
+      if (changed >= scale / 2) killed ??= sleep(1).then(() => leader.end('SIGKILL'));
+    };
+    await atLeader.retryMany(filter, { onProgress }).finally(() => atLeader.close());
+    await killed;
+    leader.start();
+    await cluster.ready();
+    const { retried } = (await client.queues.get(RETRIED)).totals;
+    if (retried !== 2 * scale || (await waiting(cluster, [RETRIED])) !== scale)
+      throw new Error(`two retries of ${scale} jobs queued ${retried}`);
+    await cluster.agreedHash();
+    report.add(
+      'W19',
+      `bulk retry of ${scale} jobs in ${busy.seconds.toFixed(1)} s: other submissions p99 ${busy.p99.toFixed(1)} ms, ` +
+        `without it ${idle.p99.toFixed(1)} ms; with the leader killed, each job was retried once`,
+      { delay: busy.p99 - idle.p99, p99: busy.p99, seconds: busy.seconds },
+      { speed: { spinBefore, spinAfter } },
+    );
+  } finally {
+    await client.close();
+    await cluster.remove();
+  }
+}
+
+/** Returns the 99th percentile of the durations of submissions that are sent during `work`, in milliseconds. */
+async function submissionsDuring(
+  cluster: RealCluster,
+  work: () => Promise<unknown>,
+): Promise<{ p99: number; seconds: number }> {
+  const pace = await Pace.start(cluster, { perSecond: RATE, connections: 1 });
+  try {
+    // The first submissions wait for the connection.
+    await sleep(500);
+    const from = Date.now();
+    await work();
+    const seconds = (Date.now() - from) / 1_000;
+    const { at, waits } = await pace.stop();
+    return { p99: percentile(sorted(waits.filter((_, i) => at[i]! >= from)), 99), seconds };
+  } finally {
+    pace.kill();
+  }
+}

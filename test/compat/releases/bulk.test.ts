@@ -1,0 +1,28 @@
+import { join } from 'node:path';
+import { expect, it, onTestFinished } from 'vitest';
+import { RealCluster } from '../../support/real-cluster.js';
+import { unpackProgram } from '../../support/releases/recorded.js';
+import { gearmesh } from '../../unit/cli/context.js';
+
+/** Goal: while a cluster is being upgraded, the released commands for many jobs work, and no new condition is ignored. */
+it('below feature level 5, jobs are cancelled and retried one by one at a node of either release', async () => {
+  const cluster = await RealCluster.prepare({ flags: ['--feature-level-max=4'] });
+  onTestFinished(() => cluster.remove());
+  cluster.node('n2').program = unpackProgram('0.2.0', join(cluster.directory, 'program'));
+  await cluster.launch();
+  const client = cluster.client();
+  onTestFinished(() => client.close());
+  for (const fn of ['n1', 'n2']) {
+    const cli = (line: string) =>
+      gearmesh([...line.split(' '), '--function', fn, '-e', cluster.node(fn).grpc]);
+    await client.submitMany([{ function: fn }, { function: fn }]);
+    expect((await cli('jobs cancel --dry-run')).out).toMatch(/^2 jobs would be cancelled/);
+    expect((await cli('jobs cancel')).out).toMatch(/^2 jobs cancelled/);
+    for (const line of ['jobs retry --error OTHER', 'jobs delete --yes'])
+      expect(await cli(line)).toMatchObject({ code: 7, err: expect.stringContaining('feature level 5') });
+    const list = await cli('jobs list --json --error OTHER');
+    expect(list).toMatchObject(fn === 'n1' ? { out: '{"jobs":[],"more":false}\n' } : { code: 7, out: '' });
+    expect((await cli('jobs retry')).out).toBe('2 jobs queued again\n');
+  }
+  await cluster.agreedHash();
+});

@@ -1,0 +1,83 @@
+import type { BulkRequest, BulkStep } from '../../../src/node/contract/bulk.js';
+import { BULK_ACTIONS, BULK_STATES } from '../../../src/state/types.js';
+import type { SeededRandom } from '../random.js';
+import type { Reply, WorkloadContext } from './context.js';
+import { drawKey } from './keys.js';
+import { LIMITED_FUNCTIONS, NAMESPACE, PURGED_FUNCTION } from './specs.js';
+
+const USER = 'operator';
+/** Longest time between two bulk changes, in milliseconds. */
+const ACTION_MS = 6_000;
+/** Steps in a row that may fail before the operator gives up. */
+const TRIES = 3;
+
+/** An operator that cancels, retries and deletes jobs by filter, each step at a random node. */
+export class BulkOperator {
+  readonly #context: WorkloadContext;
+  readonly #random: SeededRandom;
+
+  constructor(context: WorkloadContext) {
+    this.#context = context;
+    this.#random = context.random.fork();
+  }
+
+  async run(): Promise<void> {
+    const context = this.#context;
+    for (;;) {
+      await context.world.sleep(this.#random.between(1, ACTION_MS));
+      if (context.phase !== 'active') return;
+      await this.#change();
+    }
+  }
+
+  async #change(): Promise<void> {
+    const random = this.#random;
+    const action = random.pick(BULK_ACTIONS);
+    // The checker accepts a change of each job that a filter may select, so the filters are narrow.
+    const key = drawKey(random, this.#context.world.now);
+    const fn = key === '' ? PURGED_FUNCTION : random.pick(LIMITED_FUNCTIONS);
+    const filter = { namespace: NAMESPACE, function: fn, key, states: BULK_STATES[action], uniqueKey: '' };
+    const graceMs = random.pick([0, 300]);
+    const request = { action, filter, reason: 'in bulk', graceMs, dryRun: true, asOf: null, position: null };
+    const counted = await this.#complete(request);
+    if (counted === null) return;
+    const { asOf } = counted;
+    const done = await this.#complete({ ...request, asOf, dryRun: false });
+    // A job that is retried by hand can match a cancellation again.
+    if (done === null || action === 'cancel') return;
+    const left = (await this.#complete({ ...request, asOf }))?.changed ?? 0;
+    if (done.changed > counted.changed || left > done.skipped)
+      this.#context.violations.push(
+        `a bulk ${action} of ${counted.changed} jobs changed ${done.changed}, skipped ${done.skipped} and left ${left}`,
+      );
+  }
+
+  /** Returns the last step; null if the change was given up. */
+  async #complete(first: BulkRequest): Promise<BulkStep | null> {
+    const context = this.#context;
+    let position: BulkStep | null = null;
+    for (let failures = 0; failures < TRIES && context.phase === 'active'; ) {
+      const request: BulkRequest = { ...first, position };
+      const reply = await context.callAnyNode(
+        USER,
+        this.#random,
+        (node, call) => node.changeJobs(request, call),
+        (answer) => this.#record(request, answer),
+      );
+      failures = reply?.value ? 0 : failures + 1;
+      position = reply?.value ?? position;
+      if (position?.isDone) return position;
+    }
+    return null;
+  }
+
+  /** A step does not name its jobs. `asOf` excludes all that are submitted later. */
+  #record({ action, filter, dryRun }: BulkRequest, { node, begin, end, fate }: Reply<BulkStep>): void {
+    if (dryRun || fate === 'not-applied') return;
+    const context = this.#context;
+    for (const { spec } of context.ledger.submitted.values()) {
+      if (spec.function !== filter.function || (filter.key !== '' && spec.key !== filter.key)) continue;
+      context.record({ type: action, by: USER, node, begin, end, fate: 'unknown', error: '', job: spec.id });
+    }
+  }
+}
