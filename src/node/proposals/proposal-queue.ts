@@ -141,7 +141,7 @@ export class ProposalQueue {
 
   /**
    * Adds a proposal to the next batch, or fails it at once if the queue is full or closed. Returns a function that withdraws the
-   * proposal if its caller gives up. That function returns false if the proposal may still be applied, or has already failed.
+   * proposal if its caller gives up. That function returns false if the proposal was or may be applied, or has already failed.
    */
   propose(proposal: Proposal): () => boolean {
     if (this.#closed !== null) {
@@ -168,13 +168,13 @@ export class ProposalQueue {
     return () => {
       this.#unpackUnsent();
       const at = this.#waiting.indexOf(proposal);
-      if (at < 0 || this.#maybeApplied.has(proposal)) {
+      if (at < 0) {
         this.#abandoned.add(proposal);
         return false;
       }
       this.#waiting.splice(at, 1);
       this.#waitingBytes -= proposal.bytes;
-      return true;
+      return !this.#maybeApplied.has(proposal);
     };
   }
 
@@ -243,6 +243,8 @@ export class ProposalQueue {
     const requeued: Proposal[] = [];
     for (const batch of flight) {
       for (const { proposal } of batch.calls) {
+        // Its caller has given up. A late repetition could undo the changes that the caller has made since.
+        if (this.#abandoned.has(proposal)) continue;
         if (applied === 'none' || proposal.repeatable) {
           requeued.push(proposal);
           if (applied === 'unknown') {

@@ -166,7 +166,8 @@ describe('the proposal queue', () => {
 
   it('never reports a call as not applied if it may have been', () => {
     proposals.begin(machine.nodeUp('n1'));
-    const withdraw = call('sent', { repeatable: true });
+    call('sent', { repeatable: true });
+    const withdraw = call('given up', { repeatable: true });
     proposals.flush();
     proposals.retire('unknown');
     const withdrawNew = call('new');
@@ -176,6 +177,25 @@ describe('the proposal queue', () => {
     proposals.close();
     expect(results).toEqual(['sent OUTCOME_UNKNOWN UNKNOWN', 'other SHUTTING_DOWN NOT_APPLIED']);
   });
+
+  it.each(['none', 'unknown'] as const)(
+    'does not propose a call again whose caller gave up (applied: %s)',
+    (applied) => {
+      proposals.begin(machine.nodeUp('n1'));
+      const withdrawEarly = call('early', { repeatable: true });
+      const withdrawLate = call('late', { repeatable: true });
+      call('patient', { repeatable: true });
+      proposals.flush();
+      expect(withdrawEarly()).toBe(false);
+      proposals.retire(applied);
+      expect(withdrawLate()).toBe(applied === 'none');
+      sent = [];
+      proposals.begin(machine.nodeUp('n1', 2));
+      proposals.flush();
+      apply();
+      expect([results, proposals.pendingBytes]).toEqual([['patient done'], 0]);
+    },
+  );
 
   it('encodes no batch without a leader, so that waiting calls can be withdrawn', () => {
     proposals.begin(machine.nodeUp('n1'));
