@@ -74,6 +74,7 @@ export const LOG_EVENTS = {
 
   'snapshot.taken': 'snapshot taken',
   'snapshot.disk_full': 'the disk is full: a snapshot could not be stored',
+  'snapshot.no_descriptors': 'no file descriptor is free: a snapshot could not be stored',
   'snapshot.damaged': 'the newest snapshot is damaged',
   'snapshot.removal_failed': 'old snapshots could not be removed',
   'snapshot.sending': 'sending a snapshot to a node that is behind',

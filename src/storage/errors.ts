@@ -42,6 +42,11 @@ function systemCode(cause: unknown): string {
   return cause instanceof Error && 'code' in cause ? String(cause.code) : '';
 }
 
+/** True if a file could not be opened because the process or the system has no free file descriptor. */
+export function lacksDescriptors(error: unknown): boolean {
+  return ['EMFILE', 'ENFILE'].includes(systemCode(error instanceof StorageError ? error.cause : error));
+}
+
 /** Converts an error of the disk to a `StorageError`. `doing` names the action that failed, e.g. `writing the log`. */
 export function diskError(doing: string, cause: unknown): StorageError {
   if (cause instanceof StorageError) return cause;

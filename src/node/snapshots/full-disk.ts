@@ -1,6 +1,6 @@
 import type { Clock, Timer } from '../../base/clock.js';
 import type { Log } from '../../base/log.js';
-import { StorageError } from '../../storage/index.js';
+import { lacksDescriptors, StorageError } from '../../storage/index.js';
 import type { NodeObserver } from '../contract/options.js';
 
 /** Delay before the next snapshot after the first failure. It doubles with each further failure, up to `DELAY_MAX_MS`. */
@@ -18,8 +18,8 @@ export interface FullDiskParts {
 }
 
 /**
- * Delays snapshots after one was abandoned because the disk is full. The delay doubles with each failure. The log can still be
- * written, because its files are allocated in advance.
+ * Delays snapshots after one was abandoned because the disk is full or no file descriptor is free. The delay doubles with each
+ * failure. The log can still be written, because its files are allocated in advance.
  */
 export class FullDisk {
   readonly #parts: FullDiskParts;
@@ -36,11 +36,12 @@ export class FullDisk {
   }
 
   /**
-   * Starts the delay if `error` means that the disk is full, and logs it with `fields` and the free space. Returns false for any
-   * other error.
+   * Starts the delay if `error` has one of these causes, and logs it with `fields`. Returns false for any other error.
    */
   handle(error: unknown, fields: object): boolean {
-    if (!(error instanceof StorageError) || error.code !== 'FULL') return false;
+    const isFull = error instanceof StorageError && error.code === 'FULL';
+    if (!isFull && !lacksDescriptors(error)) return false;
+    const reason = (error as Error).message;
     const { clock, log, observer, freeBytes, retry } = this.#parts;
     const againMs = this.#delayMs;
     this.#delayMs = Math.min(againMs * 2, DELAY_MAX_MS);
@@ -51,8 +52,9 @@ export class FullDisk {
     });
     observer.snapshotFailed();
     const logFull = (free: number | null): void =>
-      log.error('snapshot.disk_full', { ...fields, free, againMs, reason: error.message });
-    freeBytes().then(logFull, () => logFull(null));
+      log.error('snapshot.disk_full', { ...fields, free, againMs, reason });
+    if (isFull) freeBytes().then(logFull, () => logFull(null));
+    else log.error('snapshot.no_descriptors', { ...fields, againMs, reason });
     return true;
   }
 

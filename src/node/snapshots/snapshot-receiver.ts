@@ -150,7 +150,7 @@ export class SnapshotReceiver {
       return;
     }
     if (this.#parts.fullDisk.isWaiting) {
-      this.#report(from, frame.transfer, 0, 'the disk is full');
+      this.#report(from, frame.transfer, 0, 'the disk is full, or no file descriptor is free');
       return;
     }
     const before = Promise.all([this.#parts.storeFree(), this.#abandoned]);

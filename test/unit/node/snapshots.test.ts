@@ -167,7 +167,7 @@ describe('the transfer of a snapshot', () => {
     sent = 0;
     sender.start('n2', message, message.snapshot!);
     await pass(world, 100);
-    expect(answers).toMatchObject([{ piece: 0, refusal: 'the disk is full' }]);
+    expect(answers).toMatchObject([{ piece: 0, refusal: 'the disk is full, or no file descriptor is free' }]);
     disk.fullAfter(Number.POSITIVE_INFINITY);
     await pass(world, 5_000);
     expect(sender.isDelayed('n2')).toBe(false);
@@ -178,8 +178,8 @@ describe('the transfer of a snapshot', () => {
   });
 });
 
-describe('a node whose disk is full', () => {
-  it('continues without a snapshot, and takes one once there is space', async () => {
+describe('a node whose disk is full, or that has no free file descriptor', () => {
+  it('continues without a snapshot, and takes one once that is possible', async () => {
     const world = newWorld();
     const lines: string[] = [];
     const noted = world.note.bind(world);
@@ -237,7 +237,17 @@ describe('a node whose disk is full', () => {
     expect(node.booted!.store.newest!.mark.index).toBe(1);
 
     one!.disk.fullAfter(Number.POSITIVE_INFINITY);
+    const usual = one!.disk.before;
+    one!.disk.before = (operation) => {
+      if (operation.kind !== 'open' || !operation.path.includes('/snapshots/')) return usual?.(operation);
+      throw Object.assign(new Error('too many open files'), { code: 'EMFILE' });
+    };
     await pass(world, 20_000);
+    expect(lines.filter((line) => line.includes('snapshot.no_descriptors'))).not.toEqual([]);
+    expect(one!.fatal).toBeNull();
+
+    one!.disk.before = usual;
+    await pass(world, 60_000);
     expect(node.booted!.store.newest!.mark.index).toBeGreaterThan(40);
     expect(node.booted!.core.counts().jobs).toBe(40);
     one!.kill();
