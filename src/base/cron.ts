@@ -28,7 +28,7 @@ export interface Cron extends Calendar {
   readonly last: number;
   /** 1 if a match of one of the two day fields is sufficient, 0 if both must match. */
   readonly eitherDay: number;
-  /** 1 if the hour field does not begin with `*`. */
+  /** 1 if the policies for gaps and folds apply. The parser sets it unless the hour field begins with `*`: see `newTiming`. */
   readonly fixedHour: number;
 }
 

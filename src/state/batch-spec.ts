@@ -117,7 +117,7 @@ export function writeSpec(
 /** Namespace and function of the last job, and the cached CRC-32 of these names; 0: not cached. */
 const last = { namespace: '', fn: '', crc: 0 };
 
-function namesCrc(namespace: string, fn: string): number {
+export function namesCrc(namespace: string, fn: string): number {
   if (fn !== last.fn || namespace !== last.namespace || last.crc === 0) {
     last.namespace = namespace;
     last.fn = fn;

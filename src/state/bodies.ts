@@ -62,6 +62,12 @@ export function writeSubmission(
   writer: ByteWriter,
   spec: Exhaustive<JobSpec, keyof Submission, InRecord | Timing>,
 ): void {
+  writeMeta(writer, spec);
+  writer.raw(spec.payload);
+}
+
+/** Appends the part of a submission's body that precedes the payload. */
+export function writeMeta(writer: ByteWriter, spec: Omit<Submission, 'payload'>): void {
   const start = writer.length;
   const isTypeAlone = spec.traceparent === '' && spec.metadata.length === 0;
   const head = isTypeAlone ? shortHead(spec.contentType) : null;
@@ -76,7 +82,6 @@ export function writeSubmission(
     }
     writer.u32At(start, writer.length - start - 4);
   }
-  writer.raw(spec.payload);
 }
 
 /** Appends the body of a result, without a length prefix. */
@@ -136,6 +141,15 @@ export function readSubmission(body: Uint8Array): Submission {
   const metadata: [string, string][] = [];
   for (let count = reader.u32(); count > 0; count--) metadata.push([reader.string(), reader.string()]);
   return { contentType, traceparent, metadata, payload: reader.raw(reader.left) };
+}
+
+/** Reads only the lengths in the meta. */
+export function hasTraceparent(body: Uint8Array): boolean {
+  if (body.length < 4 || shortType(body) !== null) return false;
+  const reader = new ByteReader(body);
+  reader.u32();
+  reader.bytes();
+  return reader.bytes().length > 0;
 }
 
 export function readResult(body: Uint8Array): { readonly contentType: string; readonly result: Uint8Array } {

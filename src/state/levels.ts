@@ -19,6 +19,14 @@
  * - 5, open until the next release:
  *   - The command `changeJobs`.
  *   - A failed job that stops its key can be retried despite limits on jobs, and despite a live job with its unique key.
+ *     `retainedJobsMax` and `retainedBytesMax` do not delete it (`FLAG_SPARED`).
+ *   - A submission does not join a job that a running purge selects.
+ *   - Of several due times, a schedule with a unique key or the overlap policy `skip` fires the newest, not the oldest.
+ *   - A repetition of a submission, or of the creation or update of a schedule, may have another traceparent, but no other
+ *     options (`repetition.ts`). This changes the flags of jobs, and the digests in tombstones and in the extras of schedules.
+ *   - A new cron expression whose minute field begins with `*` ignores the policies for gaps and folds.
+ *   - The backoff keeps growing after attempt 64.
+ *   - A job that is cancelled between two attempts has the error CANCELLED, not that of its last attempt.
  */
 export const FIRST_LEVEL = 1;
 

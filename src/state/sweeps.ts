@@ -165,11 +165,12 @@ export function dropPurges(state: State, fn: FunctionState): void {
   if (fn.purging) state.sweeps = state.sweeps.filter((sweep) => !closesQueue(sweep, fn));
 }
 
-/** Called when a scheduled job becomes due. Removes the job if a running purge selects it. Returns false if the job stays. */
-export function purgeDue(state: State, fn: FunctionState, seq: number, order: number): boolean {
+/** Removes a waiting job at once if a running purge selects it. Returns false if the job stays. */
+export function purgeEarly(state: State, fn: FunctionState, seq: number): boolean {
   if (!fn.purging) return false;
+  const { state: number, order } = recordOf(state, seq);
   const isPurged = (sweep: Sweep): boolean =>
-    closesQueue(sweep, fn) && (sweep.detail & (1 << SCHEDULED)) !== 0 && order <= sweep.cursor;
+    closesQueue(sweep, fn) && (sweep.detail & (1 << number)) !== 0 && order <= sweep.cursor;
   if (!state.sweeps.some(isPurged)) return false;
   removeWaiting(state, seq);
   return true;

@@ -2,7 +2,7 @@ import { CACHED_KEYS, PREFETCHED, prefetchDeletions } from './flow/prefetch.js';
 import { gatesDueUs, reviewDue } from './flow/upkeep.js';
 import type { NextDue } from './interface.js';
 import { LEASE_ENDED, loseLease, TIMED_OUT } from './jobs/attempts.js';
-import { deleteEnded, deleteOldest, endedCount, firstEndedWall } from './jobs/ended.js';
+import { deleteEnded, deleteOldest, endedCount, evictFrom, firstEndedWall } from './jobs/ended.js';
 import { EXPIRED, QUEUED, RUNNING, SCHEDULED } from './jobs/fields.js';
 import { unqueue } from './jobs/lifecycle.js';
 import { endWaiting, queue } from './jobs/queueing.js';
@@ -14,7 +14,7 @@ import { fireSchedule } from './schedules/fire.js';
 import { beginClose, releaseJobs } from './sessions-end.js';
 import type { State } from './state.js';
 import { addSweep, SWEEP } from './sweep.js';
-import { purgeDue } from './sweeps.js';
+import { purgeEarly } from './sweeps.js';
 
 /** Minimum time for which an ended job is kept when `retainedBytesMax` is exceeded, so that its caller can fetch the result. */
 const FETCH_MS = 60_000;
@@ -46,7 +46,7 @@ export function fireDue(state: State): void {
   deleteExpired(state, state.endedFailed, state.settings.failedRetentionMs);
   while (endedCount(state) > state.settings.retainedJobsMax && state.stepsLeft-- > 0) deleteOldest(state);
   while (byteLimitDueWall(state) <= state.wall && state.stepsLeft-- > 0) {
-    deleteEnded(state, state.retained.largest(state.functions)!.head);
+    evictFrom(state, state.retained.largest(state.functions)!);
   }
   state.dedupe.expire(state.wall, state.settings);
   if (state.opened.length > 0) matchAll(state);
@@ -141,7 +141,7 @@ function fireWall(state: State, seq: number): void {
 
 /** Queues a scheduled job whose time has come. */
 function queueScheduled(state: State, job: JobRecord): void {
-  if (purgeDue(state, job.fn, job.seq, job.order)) return;
+  if (purgeEarly(state, job.fn, job.seq)) return;
   state.pages.touch(job.page);
   unqueue(state, job);
   job.dueUs = 0;

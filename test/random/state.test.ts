@@ -17,6 +17,7 @@ import {
 } from '../../src/state/index.js';
 import { JOBS_PER_PAGE, M_FIELDS } from '../../src/state/jobs/fields.js';
 import { NO_MORE } from '../../src/state/jobs/page.js';
+import { CORRECTED_LEVEL } from '../../src/state/levels.js';
 import { byLane, ONLY_SEED } from '../support/lane.js';
 import { accessContent, randomAccessChange } from '../unit/state/access-fixture.js';
 import { CoreChecker } from '../unit/state/core-checker.js';
@@ -199,6 +200,7 @@ class History {
           : s.a % 5 === 2
             ? ENDLESS_RETRY
             : null,
+      traceparent: s.a % 3 === 0 ? `span ${s.c}` : '',
       seed: s.b,
       key: fixture.core.level < FLOW_LEVEL ? '' : KEYS[(s.a + s.c * 2) % KEYS.length],
     };
@@ -608,7 +610,7 @@ describe('random histories', () => {
       fc.property(fc.array(fc.noBias(step), { minLength: 150, maxLength: 250, size: 'max' }), (steps) => {
         const history = new History();
         const { fixture } = history;
-        fixture.do((b) => b.level(FLOW_LEVEL));
+        fixture.do((b) => b.level(steps.length % 3 === 0 ? FLOW_LEVEL : CORRECTED_LEVEL));
         fixture.do((b) => b.settings({ keysMax: 8 }));
         fixture.do((b) => b.queueFlow('default', 'f', { ordered: true }));
         for (const s of steps) {

@@ -96,7 +96,8 @@ export async function runPlan(plan: SimPlan, options: RunOptions = {}): Promise<
     for (const node of cluster.nodes) node.checksCallers = true;
   } else if (plan.faults.includes('upgrade') && plan.loads.length > 0) {
     // Only one node is old, so that the level of the loads is reached during the run.
-    world.random.pick(cluster.nodes).featureLevelMax = world.random.pick([FIRST_LEVEL, FLOW_LEVEL - 1]);
+    const older = [FIRST_LEVEL, FLOW_LEVEL - 1, FLOW_LEVEL].filter((level) => level !== plan.level);
+    world.random.pick(cluster.nodes).featureLevelMax = world.random.pick(older);
   } else if (plan.faults.includes('upgrade')) {
     // A run with upgrades starts with the first version.
     for (const node of cluster.nodes) node.featureLevelMax = FIRST_LEVEL;

@@ -1,4 +1,5 @@
 import type { Core } from '../../src/state/interface.js';
+import { CORRECTED_LEVEL } from '../../src/state/levels.js';
 import type { JobView } from '../../src/state/types.js';
 import { flowViolations } from './flow-invariants.js';
 
@@ -38,6 +39,8 @@ export function checkTables(name: string, core: Core, report: Report): void {
     if (job.uniqueKey === '') continue;
     const key = JSON.stringify([job.namespace, job.function, job.uniqueKey]);
     const other = keys.get(key);
+    // The retry of a job that stopped its key ignores the unique key. The checker of the history covers jobs with keys.
+    if (job.key && core.level >= CORRECTED_LEVEL) continue;
     if (other !== undefined)
       report('unique-key', `${job.id} and ${other} are both live with the unique key ${job.uniqueKey} ${at}`);
     keys.set(key, job.id);
@@ -78,6 +81,8 @@ export class Limits {
     checkLimit('bytes of blobs', counts.blobBytes, settings.blobsTotalBytesMax);
     const isOutOfReach = settings.jobsPerFunctionMax > counts.jobs + NEW_JOBS_MAX;
     for (const queue of isOutOfReach ? [] : core.queues(null)) {
+      // The retry of a job that stopped its key ignores the limit.
+      if (queue.flow?.stopAfterFailure === true) continue;
       const waiting = queue.waiting[0] + queue.waiting[1] + queue.waiting[2];
       const live = waiting + queue.scheduled + queue.running;
       checkLimit(`live jobs of ${queue.namespace}/${queue.function}`, live, settings.jobsPerFunctionMax);

@@ -138,7 +138,7 @@ export async function previewSchedule(
     anchorWall = schedule.anchorWall;
   }
   const { times, zoneDataVersion } = await api.previewSchedule(
-    { timing, anchorWall, afterWall, count },
+    { timing, isStored: request.scheduleId !== '', anchorWall, afterWall, count },
     { signal },
   );
   return {

@@ -7,13 +7,13 @@ import { toTemplate } from './convert.js';
 import { toTiming } from './schedule-timing.js';
 
 /**
- * Returns the paths of the fields in which a requested schedule differs from the existing one with the same unique key. Ignores
- * metadata and trace context, because they can describe the caller and therefore differ between requests for the same schedule.
+ * Returns the paths of the fields in which a requested schedule differs from the existing one with the same id or unique key.
+ * Ignores the trace context, which differs between requests, and the pause, which is no part of the declaration.
  */
 export function changedFields(requested: ScheduleSpec, request: ProtoSpec, existing: ScheduleView): string[] {
   const [wanted, stored] = [toTemplate(requested.job, JobView.FULL), toTemplate(existing, JobView.FULL)];
   const isSame = (field: keyof ProtoSpec): boolean => {
-    if (field === 'metadata' || field === 'traceparent') return true;
+    if (field === 'traceparent') return true;
     if (field === 'payload') return Buffer.compare(wanted.payload, stored.payload) === 0;
     if (field === 'retry') return isSameRetry(request.retry, wanted.retry, stored.retry);
     return isDeepStrictEqual(wanted[field], stored[field]);
@@ -45,14 +45,14 @@ function pathsOfChanged<Message extends object>(
 }
 
 /**
- * Compares only the fields that the request sets. The other fields hold the defaults of the cluster, which may have changed since
+ * Compares only those fields of the backoff that the request sets. The others hold the defaults of the cluster, which may have changed since
  * the schedule was created.
  */
 function isSameRetry(requested?: RetryPolicy, wanted?: RetryPolicy, stored?: RetryPolicy): boolean {
   if (requested === undefined || wanted === undefined || stored === undefined) return wanted === stored;
   const isSame = (field: keyof RetryPolicy): boolean => isDeepStrictEqual(wanted[field], stored[field]);
   return (
-    (requested.maxAttempts === 0 || isSame('maxAttempts')) &&
+    isSame('maxAttempts') &&
     (requested.initialBackoff === undefined || isSame('initialBackoff')) &&
     (requested.maxBackoff === undefined || isSame('maxBackoff')) &&
     (requested.multiplier === 0 || isSame('multiplier')) &&

@@ -94,10 +94,12 @@ async function createSchedule(
     ...(request.paused ? { paused: true } : {}),
   };
   const result = await api.change('createSchedule', { namespace, spec }, { signal: call.signal });
-  if (result.disposition === 'coalesced') {
+  if (result.disposition !== 'created') {
     const read = { consistency: 'eventual', minRevision: result.revision, signal: call.signal } as const;
     const existing = await api.getSchedule(namespace, result.id, read).catch(nullIfNotFound);
-    const fields = existing === null ? [] : changedFields(spec, request.job!, existing);
+    // A repeated creation also succeeds after an update.
+    const isComparable = existing !== null && (result.disposition === 'coalesced' || existing.version === 1);
+    const fields = isComparable ? changedFields(spec, request.job!, existing) : [];
     if (fields.length > 0) throw differsError(spec.job, result.id, fields);
   }
   return {
@@ -115,9 +117,11 @@ function nullIfNotFound(error: unknown): null {
 }
 
 function differsError(job: JobSpec, scheduleId: string, fields: readonly string[]): GearmeshError {
-  const conflict = `schedule ${scheduleId} of ${job.function} already has the unique key "${job.uniqueKey}", but differs in ${fields.join(', ')}`;
+  const [taken, other] =
+    job.id === scheduleId ? ['exists', 'id'] : [`has the unique key "${job.uniqueKey}"`, 'unique key'];
+  const conflict = `schedule ${scheduleId} of ${job.function} already ${taken}, but differs in ${fields.join(', ')}`;
   return new GearmeshError('ID_REUSED', {
-    message: `${conflict}: delete it first, update it, or use another unique key`,
+    message: `${conflict}: delete it first, update it, or use another ${other}`,
     metadata: { scheduleId },
   });
 }

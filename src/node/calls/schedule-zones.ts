@@ -3,6 +3,7 @@ import { nextKnownTime } from '../../base/cron-timing.js';
 import { offsetAt, type Zone, type ZoneData } from '../../base/zone.js';
 import { coveredUntil, sampleZone } from '../../base/zone-data.js';
 import type { Core } from '../../state/interface.js';
+import { newTiming } from '../../state/schedules/types.js';
 import { invalidField } from '../contract/operations/schedule-errors.js';
 import type { Preview, PreviewQuery } from '../contract/schedules.js';
 
@@ -19,7 +20,9 @@ export class OwnZones {
   ) {}
 
   /** Returns the next times of a timing. */
-  async preview(core: Core, { timing, anchorWall, afterWall, count }: PreviewQuery): Promise<Preview> {
+  async preview(core: Core, query: PreviewQuery): Promise<Preview> {
+    const { anchorWall, afterWall, count } = query;
+    const timing = query.isStored === true ? query.timing : newTiming(core.level, query.timing);
     const zone = core.scheduleSummary.zone(timing.timeZone) ?? (await this.read(timing.timeZone, core.wall));
     const times: Preview['times'][number][] = [];
     while (times.length < count) {

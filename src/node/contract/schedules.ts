@@ -19,6 +19,8 @@ export interface TriggerResult {
 
 export interface PreviewQuery {
   readonly timing: Timing;
+  /** True for the timing of an existing schedule. */
+  readonly isStored?: boolean;
   /** See `Times.anchorWall`. */
   readonly anchorWall: number;
   readonly afterWall: number;

@@ -37,7 +37,7 @@ export const scheduleAct = declare({
   apply(state, request) {
     const { kind, requestId } = request;
     const { startWall, endWall } = kind === 'backfill' ? request : { startWall: 0, endWall: 0 };
-    applyOnce(state, request, digestOf(null, [ACTION[kind], startWall, endWall]), (schedule) => {
+    applyOnce(state, request, [digestOf(null, [ACTION[kind], startWall, endWall])], (schedule) => {
       if (kind === 'trigger') return trigger(state, schedule, requestId);
       if (kind === 'backfill') return backfill(state, schedule, requestId, startWall, endWall);
       return setPaused(state, schedule, kind === 'pause');

@@ -3,11 +3,14 @@ import { nextKnownTime, type Timing } from '../../base/cron-timing.js';
 import { SPEC_FLAG } from '../codec.js';
 import { ALIAS } from '../dedupe.js';
 import { type ReadOf, text } from '../format.js';
+import { CORRECTED_LEVEL } from '../levels.js';
 import { record } from '../record-format.js';
+import { digestWithTrace, untracedDigest } from '../repetition.js';
 import { digestOf } from '../schedules/format.js';
 import { plan } from '../schedules/plan.js';
 import { digestWith, type Schedule, type ScheduleContent } from '../schedules/table.js';
-import { PROBLEM } from '../schedules/types.js';
+import { newTiming, PROBLEM } from '../schedules/types.js';
+import { scheduleView } from '../schedules/views.js';
 import { CALENDAR } from '../shared-formats.js';
 import type { State } from '../state.js';
 import type { JobId } from '../tables/hash.js';
@@ -48,9 +51,10 @@ export function createOnce(state: State, creation: Creation, options: Options | 
   const { namespace, fn: name, calendar, job: spec } = creation;
   const { auditedCall } = state;
   state.auditedCall = null;
-  const timing = options?.timing ?? null;
-  const digest = timing === null ? digestWith(spec.digest, calendar) : digestOf(timing, [spec.digest]);
-  if (answerKnownId(state, spec, digest)) return;
+  const timing = options?.timing ? newTiming(state.level, options.timing) : null;
+  const digests = digestsOf(state, creation, options);
+  const digest = digests[0]!;
+  if (answerKnownId(state, spec, digests)) return;
   const { settings } = state;
   const refusal = state.schedules.bySameTail(spec) === null ? idRefusal(state, spec) : 'ID_REUSED';
   const neverFires = timing === null && nextFiring(calendar, state.wall) === 0;
@@ -76,8 +80,9 @@ export function createOnce(state: State, creation: Creation, options: Options | 
     refuseLimit(state, 'schedulesMax');
   } else {
     const schedule = create(state, creation);
-    if (options !== null)
+    if (options !== null || state.level >= CORRECTED_LEVEL)
       Object.assign(schedule.ensureExtras(), options, {
+        timing,
         key: spec.key,
         createDigest: digest,
         anchorWall: state.wall,
@@ -88,11 +93,41 @@ export function createOnce(state: State, creation: Creation, options: Options | 
   }
 }
 
+/**
+ * Returns the digest of a creation, followed by the digests that it can have got at a lower feature level. Of the retry policy,
+ * only the number of attempts counts: the other fields can hold defaults of the cluster, which change while a schedule exists.
+ */
+function digestsOf(
+  state: State,
+  { namespace, fn: name, calendar, job }: Creation,
+  options: Options | null,
+): number[] {
+  const { timing = null, paused = false } = options ?? {};
+  const withTimes = (digest: number): number =>
+    timing === null ? digestWith(digest, calendar) : digestOf(timing, [digest]);
+  if (state.level < CORRECTED_LEVEL) return [withTimes(job.digest)];
+  const fn = { namespace, name };
+  const untraced = withTimes(untracedDigest(fn, job));
+  const known = state.schedules.byId(job);
+  const firstTrace = known === null ? '' : scheduleView(state, known).traceparent;
+  return [
+    digestOf(null, [
+      untraced,
+      Number(paused),
+      job.retry?.maxAttempts ?? -1,
+      job.runTimeoutMs,
+      job.retentionMs,
+    ]),
+    withTimes(job.digest),
+    withTimes(digestWithTrace(fn, job, firstTrace)),
+  ];
+}
+
 /** Answers a command whose id is known. Returns false for a new id. */
-function answerKnownId(state: State, spec: SubmittedSpec, digest: number): boolean {
+function answerKnownId(state: State, spec: SubmittedSpec, digests: readonly number[]): boolean {
   const schedule = state.schedules.byId(spec);
   if (schedule !== null) {
-    if (schedule.createDigest === digest) answer(state, { value: SAME_ID, seq: schedule.seq });
+    if (digests.includes(schedule.createDigest)) answer(state, { value: SAME_ID, seq: schedule.seq });
     else refuse(state, 'ID_REUSED');
     return true;
   }
@@ -100,7 +135,7 @@ function answerKnownId(state: State, spec: SubmittedSpec, digest: number): boole
   const tomb = state.dedupe.findId(spec.a, spec.b, spec.c, spec.d);
   if (tomb === null) return false;
   const joined = state.schedules.get(tomb.seq) !== null;
-  if (tomb.digest !== digest) refuse(state, 'ID_REUSED');
+  if (!digests.includes(tomb.digest)) refuse(state, 'ID_REUSED');
   else answer(state, { value: joined ? COALESCED : SAME_ID, seq: tomb.seq });
   return true;
 }

@@ -22,19 +22,22 @@ export const ACTION = { create: 1, update: 2, pause: 3, resume: 4, trigger: 5, b
 export type Result = Partial<CommandResult>;
 
 /**
- * Carries out a request once, and answers it. A tombstone keeps the answer for repetitions. `contentDigest` covers the action and
- * its fields. `change` either returns a refusal, or touches and changes the schedule. Refusals and repetitions are not audited.
+ * Carries out a request once, and answers it. A tombstone keeps the answer for repetitions. The first of `contentDigests` covers the
+ * action and its fields; a further one is its value at a lower feature level.
+ * `change` either returns a refusal, or touches and changes the schedule. Refusals and repetitions are not audited.
  */
 export function applyOnce(
   state: State,
   { namespace, id, requestId }: ReadOf<typeof REQUEST>,
-  contentDigest: number,
+  contentDigests: readonly number[],
   change: (schedule: Schedule) => Result,
 ): void {
   const { auditedCall, settings } = state;
   state.auditedCall = null;
   const { a, b, c, d } = requestId;
-  const digest = digestOf(null, [contentDigest, mixText(namespace, 1), id.a, id.b, id.c, id.d]);
+  const digests = contentDigests.map((one) =>
+    digestOf(null, [one, mixText(namespace, 1), id.a, id.b, id.c, id.d]),
+  );
   const tomb = state.dedupe.findId(a, b, c, d);
   const schedule = state.schedules.byId(id);
   if (tomb !== null) {
@@ -43,7 +46,7 @@ export function applyOnce(
       value: tomb.token,
       epoch: tomb.outcome || DISPOSITIONS.indexOf('same-id'),
     };
-    answer(state, tomb.state === ALIAS && tomb.digest === digest ? first : { refusal: 'ID_REUSED' });
+    answer(state, tomb.state === ALIAS && digests.includes(tomb.digest) ? first : { refusal: 'ID_REUSED' });
   } else if (schedule === null || schedule.content.namespace !== namespace) {
     // A request that is too old may have been applied before its schedule was deleted.
     answer(state, { refusal: idRefusal(state, requestId) ?? 'NOT_FOUND' });
@@ -51,7 +54,7 @@ export function applyOnce(
     const result = refusalOfId(state, requestId) ?? change(schedule);
     if (result.refusal === undefined) {
       const { seq = schedule.seq, value = 0, epoch = 0 } = result;
-      state.dedupe.add(state.wall, settings, a, b, c, d, seq, ALIAS, value, state.index, digest, epoch);
+      state.dedupe.add(state.wall, settings, a, b, c, d, seq, ALIAS, value, state.index, digests[0]!, epoch);
       state.auditedCall = auditedCall;
       plan(state, schedule);
     }

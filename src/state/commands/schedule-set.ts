@@ -3,11 +3,19 @@ import type { Timing } from '../../base/cron-timing.js';
 import { offsetAt } from '../../base/zone.js';
 import { variants } from '../codec.js';
 import { bool, count, optional, type ReadOf, text } from '../format.js';
+import { CORRECTED_LEVEL } from '../levels.js';
 import { record } from '../record-format.js';
+import { repetitionDigest } from '../repetition.js';
 import { digestOf, TIMING } from '../schedules/format.js';
 import { jitterDelayMs, timesOf, touchSchedule } from '../schedules/plan.js';
 import type { Schedule } from '../schedules/table.js';
-import { PROBLEM, type ScheduleChange, type ScheduleRequest, TIMING_LEVEL } from '../schedules/types.js';
+import {
+  newTiming,
+  PROBLEM,
+  type ScheduleChange,
+  type ScheduleRequest,
+  TIMING_LEVEL,
+} from '../schedules/types.js';
 import type { State } from '../state.js';
 import type { JobSpec, ScheduleSpec } from '../types.js';
 import { type Command, declare } from './declare.js';
@@ -54,8 +62,14 @@ export function updateOf(request: ScheduleRequest, { job, ...change }: ScheduleC
 }
 
 function update(state: State, request: ReadOf<typeof UPDATE>): void {
-  const { expectedVersion, timing, job } = request;
-  applyOnce(state, request, digestOf(timing, [ACTION.update, job?.spec.digest ?? -1]), (schedule) => {
+  const { namespace, expectedVersion, job } = request;
+  const digests = [digestOf(request.timing, [ACTION.update, job?.spec.digest ?? -1])];
+  if (state.level >= CORRECTED_LEVEL) {
+    const jobDigest = job === null ? -1 : repetitionDigest(state, { namespace, name: job.name }, job.spec);
+    digests.unshift(digestOf(request.timing, [ACTION.update, jobDigest, expectedVersion]));
+  }
+  applyOnce(state, request, digests, (schedule) => {
+    const timing = request.timing === null ? null : updatedTiming(state, schedule, request.timing);
     if (expectedVersion !== 0 && expectedVersion !== (schedule.extras?.version ?? 1)) {
       return { refusal: 'WRONG_STATE', value: PROBLEM.otherVersion };
     }
@@ -69,6 +83,14 @@ function update(state: State, request: ReadOf<typeof UPDATE>): void {
     if (job !== null) setTemplate(state, schedule, job.spec);
     return {};
   });
+}
+
+/** An unchanged expression keeps its meaning, which depends on the feature level at which it was stored. */
+function updatedTiming(state: State, { extras }: Schedule, timing: Timing): Timing {
+  const stored = extras?.timing;
+  const isKept =
+    state.level >= CORRECTED_LEVEL && stored?.expression.toLowerCase() === timing.expression.toLowerCase();
+  return isKept ? { ...timing, cron: stored.cron } : newTiming(state.level, timing);
 }
 
 function refusalOfTemplate(

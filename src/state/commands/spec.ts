@@ -20,8 +20,7 @@ export class SubmittedSpec implements JobId {
   c = 0;
   d = 0;
   /**
-   * CRC-32 of namespace, function, unique key, blob, body, priority and key. If the id is already known, the digest shows whether this
-   * is a repeated submission or a different job.
+   * CRC-32 of namespace, function, unique key, blob, body, priority and key. See `repetition.ts`.
    */
   digest = 0;
   seed = 0;
@@ -42,6 +41,10 @@ export class SubmittedSpec implements JobId {
   body: Uint8Array = new Uint8Array(0);
   /** Size of the payload within `body`. A payload that is stored as a blob does not count. */
   payloadBytes = 0;
+
+  get priority(): number {
+    return this.flags & SPEC_FLAG.priority;
+  }
 
   read(reader: ByteReader): this {
     this.a = reader.u32();

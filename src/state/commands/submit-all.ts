@@ -2,6 +2,7 @@ import type { ByteReader } from '../../base/bytes.js';
 import { blobLimit } from '../blob-claims.js';
 import { isKeyInUse, keysFull } from '../flow/job-steps.js';
 import { recordSubmitter } from '../jobs/waiters.js';
+import { repeats, repetitionDigest } from '../repetition.js';
 import type { State } from '../state.js';
 import { SubmittedSpec } from './spec.js';
 import {
@@ -49,9 +50,10 @@ export function submitAll(state: State, reader: ByteReader): void {
     return;
   }
   for (const { name, spec, verdict, isNew } of items) {
+    const names = { namespace, name };
     // Checked again, because an earlier item of this command may have the same id or unique key.
-    if (!isNew || isKnownId(state, spec, verdict)) {
-      if (isKnownId(state, spec, verdict)) recordSubmitter(state, verdict.seq, submitterWaits(spec));
+    if (!isNew || isKnownId(state, names, spec, verdict)) {
+      if (isKnownId(state, names, spec, verdict)) recordSubmitter(state, verdict.seq, submitterWaits(spec));
       answerSubmission(state, verdict);
       continue;
     }
@@ -66,7 +68,7 @@ export function submitAll(state: State, reader: ByteReader): void {
 /** Checks all items and sets their verdicts. Returns false if one is refused. All new jobs count together against the limits. */
 function checkAll(state: State, namespace: string, items: readonly Item[]): boolean {
   const { settings } = state;
-  const digests = new Map<string, number>();
+  const byId = new Map<string, Item>();
   const keys = new Set<string>();
   const perFunction = new Map<string, number>();
   const newKeys = new Set<string>();
@@ -78,14 +80,16 @@ function checkAll(state: State, namespace: string, items: readonly Item[]): bool
   let isAccepted = true;
   for (const item of items) {
     const { name, spec, verdict } = item;
-    if (!isKnownId(state, spec, verdict)) {
+    const names = { namespace, name };
+    if (!isKnownId(state, names, spec, verdict)) {
       const id = `${spec.a}/${spec.b}/${spec.c}/${spec.d}`;
-      const earlierDigest = digests.get(id);
-      item.isNew = earlierDigest === undefined;
-      if (earlierDigest !== undefined) {
-        verdict.refusal = earlierDigest === spec.digest ? null : 'ID_REUSED';
+      const earlier = byId.get(id);
+      item.isNew = earlier === undefined;
+      if (earlier !== undefined) {
+        const known = repetitionDigest(state, { namespace, name: earlier.name }, earlier.spec);
+        verdict.refusal = repeats(state, names, spec, known) ? null : 'ID_REUSED';
       } else {
-        digests.set(id, spec.digest);
+        byId.set(id, item);
         const fn = state.functions.find(namespace, name);
         checkSubmission(state, namespace, name, fn, spec, verdict);
         const key = spec.uniqueKey === '' ? '' : `${name}\u0000${spec.uniqueKey}`;

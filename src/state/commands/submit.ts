@@ -12,6 +12,7 @@ import {
   FLAG_ENDLESS,
   FLAG_FOREGROUND,
   FLAG_PRIORITY_SHIFT,
+  OPTIONS_DIGEST_SHIFT,
   PAYLOAD,
   QUEUED,
 } from '../jobs/fields.js';
@@ -20,7 +21,16 @@ import { endWaiting, queue, schedule } from '../jobs/queueing.js';
 import { addRecord, recordOf } from '../jobs/record.js';
 import { isEndless } from '../jobs/retry-policy.js';
 import { changeCount as countWaiters, recordSubmitter } from '../jobs/waiters.js';
+import { CORRECTED_LEVEL } from '../levels.js';
+import {
+  type FunctionName,
+  optionsDigest,
+  repeats,
+  repetitionDigest,
+  repetitionDigestOfJob,
+} from '../repetition.js';
 import type { State } from '../state.js';
+import { purgeEarly } from '../sweeps.js';
 import { type JobId, mixId, mixText } from '../tables/hash.js';
 import type { Disposition, PriorityRank, Refusal, Settings } from '../types.js';
 import { SubmittedSpec } from './spec.js';
@@ -34,6 +44,7 @@ const specs = Array.from({ length: PREFETCHED }, () => new SubmittedSpec());
 export function submit(state: State, reader: ByteReader): void {
   const namespace = reader.string();
   const name = reader.string();
+  const names = { namespace, name };
   let fn = state.functions.find(namespace, name);
   const group = (fn?.flow?.keys ?? 0) > CACHED_KEYS ? PREFETCHED : 1;
   for (let left = reader.u32(); left > 0; left -= group) {
@@ -43,7 +54,7 @@ export function submit(state: State, reader: ByteReader): void {
     for (let i = 0; i < count; i++) {
       const spec = specs[i]!;
       const answer = verdict;
-      if (!isKnownId(state, spec, answer)) {
+      if (!isKnownId(state, names, spec, answer)) {
         checkSubmission(state, namespace, name, fn, spec, answer);
         if (answer.refusal === null) {
           fn ??= state.functions.create(namespace, name);
@@ -101,19 +112,19 @@ export function answerSubmission(state: State, answer: Verdict): void {
 }
 
 /**
- * Returns true if an earlier submission had the same id, and then sets the verdict. The verdict is the existing job if the
- * digests of both submissions are equal, otherwise the refusal ID_REUSED.
+ * Returns true if an earlier submission had the same id, and then sets the verdict. The verdict is the existing job for a
+ * repetition, otherwise the refusal ID_REUSED.
  */
-export function isKnownId(state: State, spec: SubmittedSpec, into: Verdict): boolean {
+export function isKnownId(state: State, fn: FunctionName, spec: SubmittedSpec, into: Verdict): boolean {
   const seq = state.ids.find(mixId(spec.a, spec.b, spec.c, spec.d), spec, state.idMatches);
   if (seq !== 0) {
-    const same = recordOf(state, seq).digest === spec.digest;
+    const same = repeats(state, fn, spec, repetitionDigestOfJob(state, recordOf(state, seq)));
     return setVerdict(into, 'same-id', seq, same ? null : 'ID_REUSED');
   }
   const tomb = state.dedupe.findId(spec.a, spec.b, spec.c, spec.d);
   if (tomb === null) return false;
   const disposition = tomb.state === ALIAS ? 'coalesced' : 'same-id';
-  return setVerdict(into, disposition, tomb.seq, tomb.digest === spec.digest ? null : 'ID_REUSED');
+  return setVerdict(into, disposition, tomb.seq, repeats(state, fn, spec, tomb.digest) ? null : 'ID_REUSED');
 }
 
 /** Checks a submission with an unknown id. Sets the verdict: create a job, join one, or refuse. */
@@ -158,7 +169,7 @@ export function checkRoom(
   } else if (!state.dedupe.makeRoom(state.wall, settings, 1)) {
     refuseByLimit(into, 'dedupeEntriesMax', settings.dedupeEntriesMax);
   } else {
-    const holder = fn === null ? 0 : uniqueHolder(state, fn, spec.uniqueKey);
+    const holder = fn === null ? 0 : jobToJoin(state, fn, spec.uniqueKey);
     if (holder !== 0) {
       setVerdict(into, 'coalesced', holder, null);
     } else if (fn === null && state.functions.find(namespace, name) === null && functionsFull(state, 0)) {
@@ -236,6 +247,13 @@ export function uniqueHolder(state: State, fn: FunctionState, uniqueKey: string)
   return newest;
 }
 
+/** As `uniqueHolder`, but first removes a job that a running purge selects. A later submission must not be lost with it. */
+function jobToJoin(state: State, fn: FunctionState, uniqueKey: string): number {
+  const seq = uniqueHolder(state, fn, uniqueKey);
+  const isPurged = seq !== 0 && state.level >= CORRECTED_LEVEL && purgeEarly(state, fn, seq);
+  return isPurged ? jobToJoin(state, fn, uniqueKey) : seq;
+}
+
 /** Carries out an accepted submission: creates the job, or records that the submission joined another one. */
 export function acceptSubmission(
   state: State,
@@ -244,7 +262,8 @@ export function acceptSubmission(
   answer: Verdict,
 ): void {
   if (answer.disposition === 'coalesced') {
-    const { a, b, c, d, digest } = spec;
+    const { a, b, c, d } = spec;
+    const digest = repetitionDigest(state, fn, spec);
     state.dedupe.add(state.wall, state.settings, a, b, c, d, answer.seq, ALIAS, 0, state.index, digest, 0);
     addToTotal(state, fn, TOTAL.coalesced);
     recordSubmitter(state, answer.seq, submitterWaits(spec));
@@ -270,6 +289,7 @@ function create(state: State, fn: FunctionState, spec: SubmittedSpec, answer: Ve
     ((spec.flags & SPEC_FLAG.priority) << FLAG_PRIORITY_SHIFT) |
     ((spec.flags & SPEC_FLAG.foreground) !== 0 ? FLAG_FOREGROUND : 0) |
     (endless ? FLAG_ENDLESS : 0) |
+    (state.level < CORRECTED_LEVEL ? 0 : optionsDigest(spec) << OPTIONS_DIGEST_SHIFT) |
     QUEUED;
   job.createdWall = state.wall;
   job.createdUs = state.elapsedUs;

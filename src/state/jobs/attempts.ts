@@ -1,4 +1,5 @@
 import { TOTAL } from '../functions.js';
+import { CORRECTED_LEVEL } from '../levels.js';
 import { removeIfDone } from '../matching/classes.js';
 import type { State } from '../state.js';
 import { mix32 } from '../tables/hash.js';
@@ -140,8 +141,9 @@ function backoffMs(state: State, own: RetryPolicy | null, attempt: number, seed:
   const policy = own ?? state.settings;
   const { maxBackoffMs, multiplierPermille, jitterPermille } = policy;
   let backoff = Math.min(policy.initialBackoffMs, maxBackoffMs);
-  // The backoff stops growing at attempt 64, even if a small multiplier has not yet brought it to the maximum.
-  for (let i = 1; i < attempt && i < 64 && backoff < maxBackoffMs; i++) {
+  const last = state.level < CORRECTED_LEVEL ? Math.min(attempt, 64) : attempt;
+  for (let i = 1, before = -1; i < last && backoff !== before; i++) {
+    before = backoff;
     backoff = Math.min(Math.floor((backoff * multiplierPermille) / 1000), maxBackoffMs);
   }
   const hash = mix32(seed ^ Math.imul(attempt, 0x9e3779b1));

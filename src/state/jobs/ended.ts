@@ -1,11 +1,13 @@
 import { releaseBlobs } from '../blob-claims.js';
 import { endInKey, releaseOwner } from '../flow/job-steps.js';
 import { TOTAL } from '../functions.js';
+import { CORRECTED_LEVEL } from '../levels.js';
+import { repetitionDigestOfJob } from '../repetition.js';
 import type { State } from '../state.js';
 import { mixId, mixText } from '../tables/hash.js';
 import { clearTimer, setTimer } from './due.js';
 import { NO_WAITERS } from './extras.js';
-import { CANCELLED, FAILED, SUCCEEDED } from './fields.js';
+import { CANCELLED, FAILED, FLAG_SPARED, SUCCEEDED } from './fields.js';
 import { addToTotal, clearRunner, enterState } from './lifecycle.js';
 import { type JobRecord, recordOf } from './record.js';
 import type { JobList } from './table.js';
@@ -78,16 +80,23 @@ function endedList(state: State, job: JobRecord): JobList {
   return job.state === FAILED ? state.endedFailed : state.endedDefault;
 }
 
-/** Wall ms at which the first job of a list of ended jobs ended. The list must not be empty. */
+/** The first job of a list of ended jobs that is not spared. */
+function firstCounted(state: State, list: JobList): number {
+  return list.lastSpared === 0 ? list.head : state.jobs.next(list, list.lastSpared);
+}
+
+/** Wall ms at which `firstCounted` ended. That job must exist. */
 export function firstEndedWall(state: State, list: JobList): number {
+  if (list.lastSpared !== 0) return recordOf(state, firstCounted(state, list)).finishedWall;
   if (list.firstEndedWall === 0) {
     list.firstEndedWall = recordOf(state, list.head).finishedWall;
   }
   return list.firstEndedWall;
 }
 
+/** Number of ended jobs that count for `retainedJobsMax`. */
 export function endedCount(state: State): number {
-  return state.endedDefault.size + state.endedFailed.size + state.endedCustom.size;
+  return state.endedDefault.size + state.endedFailed.size + state.endedCustom.size - state.retained.spared;
 }
 
 /**
@@ -96,8 +105,33 @@ export function endedCount(state: State): number {
  * feature level 1, the job that ended first in the whole cluster is deleted.
  */
 export function deleteOldest(state: State): void {
-  const oldest = state.level >= 2 ? (state.retained.most(state.functions)?.head ?? 0) : firstEnded(state);
-  if (oldest !== 0) deleteEnded(state, oldest);
+  if (state.level >= 2) evictFrom(state, state.retained.most(state.functions)!);
+  else deleteEnded(state, firstEnded(state));
+}
+
+/** Deletes the oldest job of a group. A job that stops its key is spared instead, because its deletion would continue the key. */
+export function evictFrom(state: State, group: JobList): void {
+  const job = recordOf(state, firstCounted(state, group));
+  if (state.level < CORRECTED_LEVEL || !job.stopsKey) {
+    deleteEnded(state, job.seq);
+    return;
+  }
+  state.pages.touch(job.page);
+  countEnded(state, job, -1);
+  job.flags |= FLAG_SPARED;
+  countEnded(state, job, 1);
+}
+
+/** Adds a listed job to the amounts of ended jobs, or subtracts it. */
+function countEnded(state: State, job: JobRecord, jobs: 1 | -1): void {
+  if (!job.isSpared) {
+    state.retained.change(job.fn, job.state, jobs, retainedBytes(state, job));
+    return;
+  }
+  const list = job.fn.endedList(FAILED);
+  state.retained.spared += jobs;
+  if (jobs === 1) list.lastSpared = job.seq;
+  else if (list.lastSpared === job.seq) list.lastSpared = state.jobs.previous(list, job.seq);
 }
 
 function firstEnded(state: State): number {
@@ -122,16 +156,17 @@ export function listEnded(state: State, job: JobRecord): void {
   const endState = job.state;
   state.jobs.push(endedList(state, job), job);
   state.jobs.push(job.fn.endedList(endState), job);
-  state.retained.change(job.fn, endState, 1, retainedBytes(state, job));
+  countEnded(state, job, 1);
 }
 
 /** Removes an ended job from the lists of ended jobs. */
 export function unlistEnded(state: State, job: JobRecord): void {
   clearTimer(state, job);
+  countEnded(state, job, -1);
+  job.flags &= ~FLAG_SPARED;
   const endState = job.state;
   state.jobs.unlink(endedList(state, job), job);
   state.jobs.unlink(job.fn.endedList(endState), job);
-  state.retained.change(job.fn, endState, -1, retainedBytes(state, job));
   job.rankHandle = 0;
 }
 
@@ -155,7 +190,7 @@ function replaceByTombstone(state: State, job: JobRecord): void {
     was,
     job.lastToken,
     job.lastToken === 0 ? job.revision : job.lastRevision,
-    job.digest,
+    repetitionDigestOfJob(state, job),
     job.outcomeDigest,
   );
   clearRunner(state, job);

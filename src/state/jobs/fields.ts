@@ -14,7 +14,7 @@ export const JOBS_PER_PAGE = 256;
 
 /** Replicated words. */
 export const U_ID = 0; // 4 words: the bytes of the ULID, little-endian
-export const U_DIGEST = 4; // CRC-32 of the submission, by which a repetition is recognised
+export const U_DIGEST = 4; // CRC-32 of the submission: see repetition.ts
 export const U_OWNER = 5; // id of the function, or FIRST_KEY + id of the key, or FIRST_COHORT + id of the cohort
 export const U_FLAGS = 6;
 export const U_SEED = 7; // seed of the backoff jitter
@@ -97,3 +97,8 @@ export const FLAG_ACKED = 128;
 export const FLAG_ENDLESS = 256;
 /** The job has its own retention, M_RETENTION. */
 export const FLAG_RETENTION = 512;
+/** The limits on ended jobs neither count nor delete this job, because it stopped its key when its turn came. */
+export const FLAG_SPARED = 1024;
+/** The 20 bits from this one on hold `optionsDigest` of the submission; 0 for a job from below `CORRECTED_LEVEL`. */
+export const OPTIONS_DIGEST_SHIFT = 11;
+export const OPTIONS_DIGEST_MAX = 2 ** 20 - 1;

@@ -1,4 +1,5 @@
 import { joinLane } from '../flow/job-steps.js';
+import { CORRECTED_LEVEL } from '../levels.js';
 import { announceJob } from '../matching/availability.js';
 import type { Session } from '../matching/class.js';
 import { removeIfDone } from '../matching/classes.js';
@@ -69,6 +70,8 @@ export function endWaiting(
   }
   const extras = job.ensureExtras();
   if (next === CANCELLED) extras.cancelReason = reason;
+  // The error of an earlier attempt stays in the history.
+  if (state.level >= CORRECTED_LEVEL) extras.error = null;
   extras.error ??=
     next === CANCELLED ? { code: 'CANCELLED', message: reason, details: Buffer.alloc(0) } : NOT_STARTED;
   end(state, job, next);

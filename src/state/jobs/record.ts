@@ -16,6 +16,7 @@ import {
   FLAG_CANCEL,
   FLAG_PRIORITY_SHIFT,
   FLAG_RETENTION,
+  FLAG_SPARED,
   FLAG_STATE,
   L_PREV,
   M_ATTEMPT,
@@ -37,6 +38,7 @@ import {
   M_STARTED_WALL,
   M_TIMER,
   M_TOKEN,
+  OPTIONS_DIGEST_SHIFT,
   QUEUED,
   U_DIGEST,
   U_FIELDS,
@@ -137,6 +139,14 @@ export class JobRecord implements JobPlace {
 
   get isAcknowledged(): boolean {
     return (this.flags & FLAG_ACKED) !== 0;
+  }
+
+  get isSpared(): boolean {
+    return (this.flags & FLAG_SPARED) !== 0;
+  }
+
+  get optionsDigest(): number {
+    return this.flags >>> OPTIONS_DIGEST_SHIFT;
   }
 
   get isCancelRequested(): boolean {

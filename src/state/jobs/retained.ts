@@ -17,6 +17,8 @@ const BYTES = 1;
 export class RetainedJobs {
   /** Size of the payloads and results of all ended jobs. */
   bytes = 0;
+  /** Number of jobs with `FLAG_SPARED`. No other amount includes them. */
+  spared = 0;
   readonly #byJobs = new TimerHeap();
   readonly #byBytes = new TimerHeap();
   /** Number and bytes of the ended jobs, by function and end state. */

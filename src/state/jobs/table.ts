@@ -28,6 +28,8 @@ export class JobList {
    * because the record of that job may be on disk.
    */
   firstEndedWall = 0;
+  /** For the failed jobs of a function: the last job with `FLAG_SPARED`; 0: none. These jobs form the start of the list. */
+  lastSpared = 0;
 
   /** Column that links to the previous job. The next column links to the next job. */
   readonly column: number;

@@ -1,6 +1,7 @@
 import { previousFiring } from '../../base/calendar.js';
 import { beforeNewest, countTimes, nextTime, type Times } from '../../base/cron-timing.js';
 import { offsetAt } from '../../base/zone.js';
+import { CORRECTED_LEVEL } from '../levels.js';
 import type { State } from '../state.js';
 import type { ScheduleExtras } from './extras.js';
 import { idAt, requestedIdAt } from './ids.js';
@@ -91,8 +92,33 @@ function addMissed(state: State, schedule: Schedule, count: number): void {
   state.schedules.shared.touch().missed += count;
 }
 
-function fireInZone(state: State, schedule: Schedule, { zone }: Times, nominal: number): void {
-  schedule.ensureExtras().lastOffsetMs = offsetAt(zone, nominal);
+/**
+ * Returns the due time to fire, from `oldest` on. A schedule that has one job at a time fires only the newest, because a job for
+ * an older time would displace it. Counts the older times as the policy would.
+ */
+function chooseTime(state: State, schedule: Schedule, times: Times, oldest: number): number {
+  const skips = times.timing.overlap === 'skip';
+  if (state.level < CORRECTED_LEVEL || (!skips && schedule.content.uniqueKey === '')) return oldest;
+  const now = Math.floor(state.wall) - jitterDelayMs(schedule);
+  const older = countTimes(times, oldest, now);
+  if (older === 0) return oldest;
+  if (skips) {
+    addOverlapped(state, schedule, older);
+  } else {
+    schedule.coalesced += older;
+    state.firingsCoalesced += older;
+  }
+  return nextTime(times, beforeNewest(times, oldest, now, 1));
+}
+
+function addOverlapped(state: State, schedule: Schedule, count: number): void {
+  schedule.ensureExtras().overlapped += count;
+  state.schedules.shared.touch().overlapped += count;
+}
+
+function fireInZone(state: State, schedule: Schedule, times: Times, oldest: number): void {
+  const nominal = chooseTime(state, schedule, times, oldest);
+  schedule.ensureExtras().lastOffsetMs = offsetAt(times.zone, nominal);
   fireAt(state, schedule, nominal);
 }
 
@@ -102,8 +128,7 @@ function fireAt(state: State, schedule: Schedule, nominal: number): void {
   schedule.lastWall = nominal;
   shared.lateMs = state.wall - nominal - jitterDelayMs(schedule);
   if (wouldOverlap(state, schedule)) {
-    schedule.ensureExtras().overlapped++;
-    shared.touch().overlapped++;
+    addOverlapped(state, schedule, 1);
   } else {
     submitChecked(state, schedule, checkJob(state, schedule, idAt(schedule.content, nominal)));
   }

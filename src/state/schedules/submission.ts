@@ -29,7 +29,7 @@ export function checkJob(state: State, schedule: Schedule, id: JobId): Verdict {
   fill(state, schedule, id);
   const verdict = newVerdict();
   // The id is already known only if a client has chosen it for a job of its own.
-  if (isKnownId(state, job, verdict)) verdict.refusal = 'ID_REUSED';
+  if (isKnownId(state, { namespace, name }, job, verdict)) verdict.refusal = 'ID_REUSED';
   else checkRoom(state, namespace, name, state.functions.find(namespace, name), job, verdict);
   return verdict;
 }

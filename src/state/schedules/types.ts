@@ -1,11 +1,23 @@
 import type { Timing } from '../../base/cron-timing.js';
 import type { Zone } from '../../base/zone.js';
+import { CORRECTED_LEVEL } from '../levels.js';
 
 /** First feature level with the commands `zone`, `scheduleSet` and `scheduleAct`. */
 export const TIMING_LEVEL = 4;
 /** Maximum number of unfinished backfills of one schedule, and of times in one backfill. */
 export const BACKFILLS_MAX = 8;
 export const BACKFILL_TIMES_MAX = 100_000;
+
+/**
+ * Returns a parsed timing as a new schedule stores it at this feature level. As in Debian's cron, an expression whose minute field
+ * begins with `*` follows the clock through gaps and folds. The parser leaves that rule out, so that the commands for a text,
+ * and their digests, are the same in all versions.
+ */
+export function newTiming(level: number, timing: Timing): Timing {
+  const { cron, expression } = timing;
+  if (level < CORRECTED_LEVEL || cron === null || expression.split(' ').at(-5)?.[0] !== '*') return timing;
+  return { ...timing, cron: { ...cron, fixedHour: 0 } };
+}
 
 /** Reason for the refusal of a command on a schedule, in the `value` of its answer. */
 export const PROBLEM = {

@@ -18,7 +18,7 @@ export interface ScheduleSettings {
   readonly schedule: string;
   /** Seconds of each local minute at which the schedule fires; empty for an interval. */
   readonly seconds: readonly number[];
-  /** True if the hour field does not begin with `*`, so that `gap` and `fold` apply. */
+  /** True if `gap` and `fold` apply. */
   readonly hasFixedHours: boolean;
   /** Interval, counted from the second of `anchorWall`; 0 for a cron expression. */
   readonly everyMs: number;
@@ -46,6 +46,8 @@ export interface Firing {
   readonly nominalWall: number;
   /** False for the jobs of triggers and backfills. */
   readonly isRegular: boolean;
+  /** True from feature level 5 on: with the overlap policy `skip`, only the newest due time gets a job. */
+  readonly prefersNewest?: boolean;
 }
 
 export type ScheduleEvent =

@@ -55,7 +55,11 @@ class ScheduleModel {
     return reason;
   }
 
-  #whyWrong({ nominalWall, isRegular }: Firing, zone: ZoneRules | undefined, wall: number): string | null {
+  #whyWrong(
+    { nominalWall, isRegular, prefersNewest }: Firing,
+    zone: ZoneRules | undefined,
+    wall: number,
+  ): string | null {
     const { settings, live } = this;
     if (settings.overlap === 'skip' && live.size > 0) return `${[...live].join(', ')} had not ended`;
     if (!isRegular) return null;
@@ -63,6 +67,9 @@ class ScheduleModel {
     if (!isTimeOf(settings, zone, nominalWall)) return 'this is none of its times';
     if (nominalWall + settings.delayMs > wall) return 'this time had not come';
     if (nominalWall <= this.#doneWall) return `its times up to ${this.#doneWall} were over`;
+    const mustBeNewest = prefersNewest === true && settings.overlap === 'skip';
+    if (mustBeNewest && timesOf(settings, zone, nominalWall, wall - settings.delayMs).length > 0)
+      return 'a newer time was due';
     // In a fold, local times may repeat. `isTimeOf` has checked that case.
     const isMonotonic = settings.hasFixedHours && zone !== undefined && zone.after >= zone.before;
     if (isMonotonic && localTime(zone, nominalWall) <= this.#lastLocal) return 'this local time was over';

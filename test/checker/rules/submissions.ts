@@ -16,6 +16,12 @@ export function sameId(history: JobHistory, { jobs }: JobHistories): Violation[]
   if (first !== undefined && second !== undefined) {
     add(`${job} was created twice: ${describeEvent(first)}, and ${describeEvent(second)}`, first, second);
   }
+  const refused = history.submits.find((one) => one.error === 'ID_REUSED');
+  if (
+    refused !== undefined &&
+    history.submits.every((one) => sameKey(one, refused) && one.payload === refused.payload)
+  )
+    add(`a repetition was rejected: ${describeEvent(refused)}`, refused);
   const joined = answered.filter((one) => one.answer!.disposition === 'coalesced');
   for (const one of answered) {
     const { disposition, job: other } = one.answer!;

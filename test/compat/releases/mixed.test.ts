@@ -1,8 +1,11 @@
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
+import { SUPPORTED_LEVEL } from '../../../src/state/levels.js';
 import { RandomWork } from '../../releases/record/random-work.js';
 import { SeededRandom } from '../../simulator/random.js';
+import { until } from '../../support/real-cluster.js';
 import { differences, readContents } from '../../support/releases/contents.js';
+import { survivesEviction, useCorrections } from '../../support/releases/corrections.js';
 import { useAccess, useKeys, useTimings } from '../../support/releases/features.js';
 import {
   administrator,
@@ -11,9 +14,11 @@ import {
   releasedPrograms,
   unpackProgram,
 } from '../../support/releases/recorded.js';
+import { ENTRY } from '../../support/root.js';
 
 const CALLERS = 4;
 const CALLS = 100;
+const RAISE_MS = 30_000;
 
 /**
  * Goal: a release and the present program read each other's log commands alike. Recorded logs cannot show that, because they
@@ -52,3 +57,63 @@ it.each(releasedPrograms().filter((version) => LEVELS[version]! >= 4))(
     }
   },
 );
+
+/** Goal: the corrections of feature level 5 change nothing while release 0.2.0 is a member, and apply after the raise. */
+it('a cluster keeps the faults of level 4 with a node of release 0.2.0, and corrects them after the raise', async () => {
+  const cluster = await prepareAdministered({});
+  const released = cluster.node('n2');
+  released.program = unpackProgram('0.2.0', join(cluster.directory, 'program'));
+  await cluster.launch();
+  const [first, second, third] = [
+    administrator(cluster, 'first', 'n1'),
+    administrator(cluster, 'second', 'n2'),
+    administrator(cluster, 'third', 'n1'),
+  ];
+  try {
+    const faults = {
+      newSpan: 'ID_REUSED',
+      otherDelay: 'same-id',
+      scheduleWithNewSpan: 'ID_REUSED',
+      storedTimesInFold: 2,
+      newTimesInFold: 2,
+      retryOfStoppingJob: 'WRONG_STATE',
+      errorOfCancelledJob: 'DOWN',
+    };
+    expect(await survivesEviction(first)).toBe(false);
+    const before = await Promise.all([first, second].map(useCorrections));
+    for (const { answers } of before)
+      expect(answers).toEqual({ ...faults, backoffGrows: false, runsNewestTime: false });
+    await cluster.agreedHash();
+
+    await released.end('SIGTERM');
+    released.program = ENTRY;
+    released.start();
+    await released.ready();
+    await until(
+      RAISE_MS,
+      async () =>
+        (await first.client.cluster.raiseFeatureLevel().catch(() => null))?.featureLevel === SUPPORTED_LEVEL,
+    );
+
+    const corrected = {
+      newSpan: 'same-id',
+      scheduleWithNewSpan: 'same-id',
+      newTimesInFold: 4,
+      retryOfStoppingJob: 'OK',
+    };
+    for (const { again } of before) expect(await again()).toEqual({ ...faults, ...corrected });
+    expect((await useCorrections(third)).answers).toEqual({
+      ...corrected,
+      otherDelay: 'ID_REUSED',
+      storedTimesInFold: 4,
+      backoffGrows: true,
+      runsNewestTime: true,
+      errorOfCancelledJob: 'CANCELLED',
+    });
+    expect(await survivesEviction(third)).toBe(true);
+    await cluster.agreedHash();
+  } finally {
+    await Promise.all([first, second, third].map(({ client }) => client.close()));
+    await cluster.remove();
+  }
+});

@@ -1,4 +1,5 @@
 import type { Core } from '../../../src/state/interface.js';
+import { CORRECTED_LEVEL } from '../../../src/state/levels.js';
 import type { Effects, ScheduleView } from '../../../src/state/types.js';
 import type { JournalEntry } from '../../checker/journal/journal.js';
 import type { Firing, ScheduleEvent, ScheduleSettings } from '../../checker/journal/schedule-events.js';
@@ -11,6 +12,9 @@ interface KnownSchedule {
   settings: ScheduleSettings | null;
   version: number;
   skipped: number;
+  expression: string;
+  /** See `meaningOf`. */
+  countsMinutes: boolean;
 }
 
 /** Records the settings and the jobs of schedules with a timing, and the versions of the time zones. */
@@ -20,10 +24,12 @@ export class ScheduleScribe implements Scribe<ScheduleEvent> {
   readonly #zoneVersions = new Map<string, string>();
   /** By the seq of the job. */
   readonly #firings = new Map<number, Firing>();
+  /** Feature level at the last call of `finish`. */
+  #level = 0;
 
   /** Call it before the schedule is created. */
   follow(id: string): void {
-    this.#schedules.set(id, { settings: null, version: 0, skipped: 0 });
+    this.#schedules.set(id, { settings: null, version: 0, skipped: 0, expression: '', countsMinutes: false });
   }
 
   listen(core: Core, events: ScheduleEvent[]): Partial<Effects> {
@@ -53,9 +59,16 @@ export class ScheduleScribe implements Scribe<ScheduleEvent> {
       for (; known.skipped < view.skipped; known.skipped++) events.push({ type: 'rejected', schedule });
       if (view.version === known.version && view.paused === known.settings?.paused) continue;
       known.version = view.version;
-      known.settings = settingsOf(view);
+      const { expression, cron } = view.timing!;
+      // If the level has just been raised, only the stored timing shows whether the raise came first.
+      if (expression !== known.expression)
+        known.countsMinutes =
+          this.#level >= CORRECTED_LEVEL || (core.level >= CORRECTED_LEVEL && cron?.fixedHour === 0);
+      known.expression = expression;
+      known.settings = settingsOf(view, known.countsMinutes);
       events.push(known.settings);
     }
+    this.#level = core.level;
   }
 
   #accepted(core: Core, seq: number, events: ScheduleEvent[]): void {
@@ -64,7 +77,14 @@ export class ScheduleScribe implements Scribe<ScheduleEvent> {
     // A command earlier in this entry may have changed the schedule.
     this.finish(core, events);
     const isRegular = job.slice(TIME_LENGTH) === schedule.slice(TIME_LENGTH);
-    const firing: Firing = { type: 'fired', schedule, job, nominalWall, isRegular };
+    const firing: Firing = {
+      type: 'fired',
+      schedule,
+      job,
+      nominalWall,
+      isRegular,
+      prefersNewest: core.level >= CORRECTED_LEVEL,
+    };
     this.#firings.set(seq, firing);
     events.push(firing);
   }
@@ -75,12 +95,15 @@ export class ScheduleScribe implements Scribe<ScheduleEvent> {
   }
 }
 
-function settingsOf({ id, timing, anchorWall, jitterDelayMs, paused }: ScheduleView): ScheduleSettings {
+function settingsOf(
+  { id, timing, anchorWall, jitterDelayMs, paused }: ScheduleView,
+  countsMinutes: boolean,
+): ScheduleSettings {
   const { expression, everyMs, timeZone, gap, fold, overlap, endWall, catchUpMax, catchUpWindowMs } = timing!;
   return {
     type: 'schedule',
     schedule: id,
-    ...meaningOf(expression),
+    ...meaningOf(expression, countsMinutes),
     everyMs,
     anchorWall,
     zone: timeZone,

@@ -95,7 +95,11 @@ export class WorkloadContext {
 
   /** True if a running node has reached the feature level of keys, limits and timings. Other nodes may still lag. */
   get hasFlowLevel(): boolean {
-    return this.cluster.nodes.some(({ node }) => (node?.booted?.core.level ?? 0) >= FLOW_LEVEL);
+    return this.hasLevel(FLOW_LEVEL);
+  }
+
+  hasLevel(level: number): boolean {
+    return this.cluster.nodes.some(({ node }) => (node?.booted?.core.level ?? 0) >= level);
   }
 
   record(event: HistoryEvent): void {

@@ -145,7 +145,8 @@ export class CronClient {
     );
     if (view === null) return null;
     const { id, timing, paused, version } = view;
-    const seen = { id, timing, paused, version };
+    // The parsed expression depends on the feature level. The journal checks the times that result from it.
+    const seen = { id, timing: { ...timing, cron: schedule.timing.cron }, paused, version };
     if (!isDeepStrictEqual(seen, schedule) || view.jitterDelayMs > schedule.timing.jitterMs) {
       this.#context.violations.push(
         `a schedule was set to ${JSON.stringify(schedule)}, but is ${JSON.stringify(seen)} with a delay of ${view.jitterDelayMs} ms`,

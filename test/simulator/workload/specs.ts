@@ -1,4 +1,5 @@
 import { UlidSource } from '../../../src/base/ulid.js';
+import { CORRECTED_LEVEL } from '../../../src/state/levels.js';
 import {
   type BlobRef,
   ENDLESS_RETRY,
@@ -35,6 +36,11 @@ const FILLER_MAX = 120;
 /** Retention periods of ended jobs, in milliseconds. The short ones end during the run. */
 const RETENTIONS_MS = [200, 2_000, 10_000, 60_000, 3_600_000];
 
+/** Returns the job with the traceparent of this span. */
+export function withSpan(spec: JobSpec, span: number): JobSpec {
+  return { ...spec, traceparent: `00-${'1'.repeat(32)}-${String(span + 1).padStart(16, '0')}-01` };
+}
+
 /** Creates the job specifications of one client. */
 export class SpecSource {
   readonly #context: WorkloadContext;
@@ -57,7 +63,9 @@ export class SpecSource {
     const key = hasKey ? drawKey(this.#random, world.now) : '';
     // A key disappears only with the last record of its jobs.
     const retention = key.startsWith(GUEST) ? { retentionMs: this.#random.pick([200, 2_000]) } : {};
-    const spec = this.create({ key, ...retention, ...fields });
+    const plain = this.create({ key, ...retention, ...fields });
+    const isTraced = plain.seed % 3 === 0 && this.#context.hasLevel(CORRECTED_LEVEL);
+    const spec = isTraced ? withSpan(plain, 0) : plain;
     this.#context.ledger.add(spec, world.now);
     return spec;
   }

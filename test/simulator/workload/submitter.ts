@@ -5,7 +5,7 @@ import type { SimNode } from '../cluster.js';
 import type { SeededRandom } from '../random.js';
 import { EPOCH_WALL_MS } from '../world.js';
 import type { Reply, WorkloadContext } from './context.js';
-import { NAMESPACE } from './specs.js';
+import { NAMESPACE, withSpan } from './specs.js';
 import { textOf } from './text.js';
 
 /** Range of the delay before a submission is repeated, in milliseconds. */
@@ -85,11 +85,13 @@ export class Submitter {
     const stream = isOrdered ? `${this.#client}@${target.name}.${target.processNumber}` : call;
     const first = this.#position;
     this.#position += specs.length;
+    // Tracing libraries give each try its own span.
+    const sent = specs.map((spec) => (spec.traceparent === '' ? spec : withSpan(spec, this.#calls)));
     return this.#context.call(
       this.#client,
       target,
       (node, { signal }) =>
-        node.submit(NAMESPACE, specs, { allOrNothing: options.allOrNothing, signal: signal! }),
+        node.submit(NAMESPACE, sent, { allOrNothing: options.allOrNothing, signal: signal! }),
       (reply) => {
         specs.forEach((spec, i) => {
           const result = reply.value?.[i] ?? null;

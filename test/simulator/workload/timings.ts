@@ -16,10 +16,11 @@ const FIXED_HOURS = '0-23';
 
 /** Draws a timing that fires every few seconds. `wall`: the current time. */
 export function drawTiming(random: SeededRandom, wall: number): Timing {
-  const hours = random.chance(700) ? FIXED_HOURS : '*';
+  const share = random.below(1_000);
+  const minutesAndHours = `${share < 500 ? '0-59' : '*'} ${share < 700 ? FIXED_HOURS : '*'}`;
   const text = random.chance(150)
     ? `@every ${random.pick([2, 7])}s`
-    : `${random.pick(Object.keys(SECONDS))} * ${hours} * * *`;
+    : `${random.pick(Object.keys(SECONDS))} ${minutesAndHours} * * *`;
   return {
     ...DEFAULT_TIMING,
     ...parseCron(text),
@@ -34,9 +35,12 @@ export function drawTiming(random: SeededRandom, wall: number): Timing {
   };
 }
 
-/** Returns the meaning of an expression from `drawTiming`. */
-export function meaningOf(expression: string): Pick<ScheduleSettings, 'seconds' | 'hasFixedHours'> {
-  const [second = '', , hours] = expression.split(' ');
+/** Returns the meaning of an expression from `drawTiming`. `countsMinutes`: it was stored at feature level 5 or higher. */
+export function meaningOf(
+  expression: string,
+  countsMinutes: boolean,
+): Pick<ScheduleSettings, 'seconds' | 'hasFixedHours'> {
+  const [second = '', minutes, hours] = expression.split(' ');
   const seconds = Array.from({ length: 60 }, (_, i) => i).filter((i) => SECONDS[second]?.(i));
-  return { seconds, hasFixedHours: hours === FIXED_HOURS };
+  return { seconds, hasFixedHours: hours === FIXED_HOURS && !(countsMinutes && minutes === '*') };
 }

@@ -27,6 +27,11 @@ describe('same-id', () => {
     rejects('same-id', [submit('a', [0, 10]), submit('a', [5, 15])]);
   });
 
+  it('rejects ID_REUSED for a repetition', () => {
+    const refused = submit('a', [20, 30], { fate: 'not-applied', error: 'ID_REUSED', answer: null });
+    expect(rejects('same-id', [submit('a', [0, 10]), refused])[0]).toContain('a repetition was rejected');
+  });
+
   it('rejects that a job is created although it exists', () => {
     rejects('same-id', [submit('a', [0, 10], again), submit('a', [20, 30])]);
     rejects('same-id', [submit('a', [0, null]), lease('a', 10, 1), submit('a', [20, 30])]);

@@ -1,5 +1,6 @@
 import { expect } from 'vitest';
 import { type Core, JOB_STATES, type JobView } from '../../../src/state/index.js';
+import { CORRECTED_LEVEL } from '../../../src/state/levels.js';
 import { flowViolations } from '../../simulator/flow-invariants.js';
 
 const ENDED = new Set(['succeeded', 'failed', 'cancelled', 'expired']);
@@ -12,6 +13,8 @@ export class CoreChecker {
   /** Summary of each ended job by its seq, to detect a later change. */
   readonly #ends = new Map<number, string>();
   readonly #ids = new Set<string>();
+  /** Jobs that have stopped their key, from `CORRECTED_LEVEL` on. Limits and unique keys do not apply to them. */
+  readonly #exempt = new Set<number>();
   #lastToken = 0;
   /** Blobs that were added and not released, with their sizes. */
   readonly #blobs = new Map<string, number>();
@@ -32,6 +35,10 @@ export class CoreChecker {
   check(lines: readonly string[]): void {
     for (const line of lines) this.#note(line);
     const jobs = this.#jobs();
+    for (const { seq, id, namespace, function: fn, key, state } of jobs) {
+      if (state !== 'failed' || !key || this.#core.level < CORRECTED_LEVEL) continue;
+      if (this.#core.key(namespace, fn, key).held?.blockedBy === id) this.#exempt.add(seq);
+    }
     this.#checkStates(jobs);
     this.#checkLeases(jobs);
     this.#checkAssigned(jobs);
@@ -40,7 +47,7 @@ export class CoreChecker {
     this.#checkBlobs(jobs);
     expect(flowViolations(this.#core)).toEqual([]);
     const { settings } = this.#core;
-    const live = jobs.filter(({ state }) => !ENDED.has(state)).length;
+    const live = jobs.filter(({ state, seq }) => !ENDED.has(state) && !this.#exempt.has(seq)).length;
     expect(live).toBeLessThanOrEqual(settings.jobsMax);
     expect(this.#core.counts().sessions).toBeLessThanOrEqual(settings.sessionsMax);
     expect(this.#core.counts().functions).toBeLessThanOrEqual(settings.functionsMax);
@@ -136,9 +143,9 @@ export class CoreChecker {
       if (before !== undefined) expect(now, 'an outcome does not change').toBe(before);
       this.#ends.set(job.seq, now);
     }
-    expect(jobs.filter(({ state }) => ENDED.has(state)).length).toBeLessThanOrEqual(
-      this.#core.settings.retainedJobsMax + (this.#core.nextDue().hasWork ? 100 : 0),
-    );
+    expect(
+      jobs.filter(({ state, seq }) => ENDED.has(state) && !this.#exempt.has(seq)).length,
+    ).toBeLessThanOrEqual(this.#core.settings.retainedJobsMax + (this.#core.nextDue().hasWork ? 100 : 0));
   }
 
   /** Checks that the worker of a job receives the same values as the view of the job. */
@@ -192,7 +199,7 @@ export class CoreChecker {
   #checkUniqueKeys(jobs: readonly JobView[]): void {
     const seen = new Set<string>();
     for (const job of jobs) {
-      if (job.uniqueKey === '' || ENDED.has(job.state)) continue;
+      if (job.uniqueKey === '' || ENDED.has(job.state) || this.#exempt.has(job.seq)) continue;
       const key = `${job.namespace}/${job.function}/${job.uniqueKey}`;
       expect(seen.has(key), `one live job for ${key}`).toBe(false);
       seen.add(key);

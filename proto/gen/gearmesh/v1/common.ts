@@ -136,7 +136,7 @@ export interface RetryPolicy {
     | undefined;
   /**
    * Factor by which each backoff is longer than the previous one, in steps of 0.001. 1 to 1,000. Default 2.
-   * Each backoff is rounded down to whole milliseconds. After the 64th attempt, the backoff no longer grows.
+   * Each backoff is rounded down to whole milliseconds. Below feature level 5, it stops growing at the 64th attempt.
    */
   multiplier: number;
   /**

@@ -102,7 +102,8 @@ export interface JobSpec {
   /**
    * Id of the job: a ULID, 26 characters, chosen by the caller. The timestamp in the id must be the current time. The id
    * makes repeated submissions safe: a submission with the id and the content of an earlier job returns that job. With
-   * different content, it is rejected with ID_REUSED. The cluster remembers the id for the dedupe window (default 5 min),
+   * different content, it is rejected with ID_REUSED. From feature level 5 on, the content is every field except `traceparent`.
+   * Below it, the content includes `traceparent`, but not the times, `retry` and `result_retention`. The cluster remembers the id for the dedupe window (default 5 min),
    * counted from the time in the id. After that, an id that the cluster no longer knows is rejected with ID_TOO_OLD. An id
    * whose time is more than 60 s ahead of the cluster is rejected with ID_IN_FUTURE. Empty: the node chooses an id, and a
    * repeated submission creates another job.
@@ -3302,7 +3303,8 @@ export const JobServiceService = {
   /**
    * Queues a failed, cancelled or expired job again, with its full number of attempts and without its start deadline.
    * The call fails with WRONG_STATE if the job is in another state, or if an unfinished job of the function has the same
-   * unique key. Errors: as for CancelJob, and LIMIT_REACHED.
+   * unique key. From feature level 5 on, neither a unique key nor a limit prevents the retry of a failed job that stops its
+   * key. Errors: as for CancelJob, and LIMIT_REACHED.
    */
   retryJob: {
     path: "/gearmesh.v1.JobService/RetryJob" as const,
@@ -3384,7 +3386,8 @@ export interface JobServiceServer extends UntypedServiceImplementation {
   /**
    * Queues a failed, cancelled or expired job again, with its full number of attempts and without its start deadline.
    * The call fails with WRONG_STATE if the job is in another state, or if an unfinished job of the function has the same
-   * unique key. Errors: as for CancelJob, and LIMIT_REACHED.
+   * unique key. From feature level 5 on, neither a unique key nor a limit prevents the retry of a failed job that stops its
+   * key. Errors: as for CancelJob, and LIMIT_REACHED.
    */
   retryJob: handleUnaryCall<RetryJobRequest, RetryJobResponse>;
   /** Deletes a job that has ended, and its result. Errors: as for CancelJob. */
@@ -3517,7 +3520,8 @@ export interface JobServiceClient extends Client {
   /**
    * Queues a failed, cancelled or expired job again, with its full number of attempts and without its start deadline.
    * The call fails with WRONG_STATE if the job is in another state, or if an unfinished job of the function has the same
-   * unique key. Errors: as for CancelJob, and LIMIT_REACHED.
+   * unique key. From feature level 5 on, neither a unique key nor a limit prevents the retry of a failed job that stops its
+   * key. Errors: as for CancelJob, and LIMIT_REACHED.
    */
   retryJob(
     request: RetryJobRequest,

@@ -33,8 +33,9 @@ export const protobufFileName = "gearmesh/v1/schedule.proto";
 /** Schedules: recurring jobs, submitted at the times of a cron expression, an interval or a calendar. */
 
 /**
- * Policy for local times that do not exist because the clocks go forward. It applies only if the hour field does not begin
- * with `*`. Other expressions get no job for such times.
+ * Policy for local times that do not exist because the clocks go forward. It applies only if neither the minute nor the
+ * hour field begins with `*`. Other expressions get no job for such times. In an expression that was stored below feature
+ * level 5, only the hour field counts.
  */
 export enum Gap {
   /** UNSPECIFIED - Same as GAP_RUN_AFTER. */
@@ -46,8 +47,8 @@ export enum Gap {
 }
 
 /**
- * Policy for local times that occur twice because the clocks go back. It applies only if the hour field does not begin
- * with `*`. Other expressions get a job both times.
+ * Policy for local times that occur twice because the clocks go back. It applies to the same expressions as Gap.
+ * Other expressions get a job both times.
  */
 export enum Fold {
   /** UNSPECIFIED - Same as FOLD_FIRST. */
@@ -2745,7 +2746,7 @@ export type ScheduleServiceService = typeof ScheduleServiceService;
 export const ScheduleServiceService = {
   /**
    * Creates a schedule. Returns after the schedule is on disk on a majority of the nodes. If another schedule of the
-   * function has the same unique key, that schedule is returned. It must equal the request, apart from metadata and trace
+   * function has the same unique key, that schedule is returned. It must equal the request, apart from `paused` and the trace
    * context; otherwise the call fails with ID_REUSED. The error metadata then contain the id of the existing schedule as
    * `scheduleId`. To change that schedule, use UpdateSchedule. Errors: INVALID_FIELD, PAYLOAD_TOO_LARGE, ID_REUSED,
    * ID_TOO_OLD, ID_IN_FUTURE, LIMIT_REACHED, WRONG_STATE, NO_LEADER, OUTCOME_UNKNOWN.
@@ -2887,7 +2888,7 @@ export const ScheduleServiceService = {
 export interface ScheduleServiceServer extends UntypedServiceImplementation {
   /**
    * Creates a schedule. Returns after the schedule is on disk on a majority of the nodes. If another schedule of the
-   * function has the same unique key, that schedule is returned. It must equal the request, apart from metadata and trace
+   * function has the same unique key, that schedule is returned. It must equal the request, apart from `paused` and the trace
    * context; otherwise the call fails with ID_REUSED. The error metadata then contain the id of the existing schedule as
    * `scheduleId`. To change that schedule, use UpdateSchedule. Errors: INVALID_FIELD, PAYLOAD_TOO_LARGE, ID_REUSED,
    * ID_TOO_OLD, ID_IN_FUTURE, LIMIT_REACHED, WRONG_STATE, NO_LEADER, OUTCOME_UNKNOWN.
@@ -2933,7 +2934,7 @@ export interface ScheduleServiceServer extends UntypedServiceImplementation {
 export interface ScheduleServiceClient extends Client {
   /**
    * Creates a schedule. Returns after the schedule is on disk on a majority of the nodes. If another schedule of the
-   * function has the same unique key, that schedule is returned. It must equal the request, apart from metadata and trace
+   * function has the same unique key, that schedule is returned. It must equal the request, apart from `paused` and the trace
    * context; otherwise the call fails with ID_REUSED. The error metadata then contain the id of the existing schedule as
    * `scheduleId`. To change that schedule, use UpdateSchedule. Errors: INVALID_FIELD, PAYLOAD_TOO_LARGE, ID_REUSED,
    * ID_TOO_OLD, ID_IN_FUTURE, LIMIT_REACHED, WRONG_STATE, NO_LEADER, OUTCOME_UNKNOWN.

@@ -89,7 +89,7 @@ test('CreateSchedule passes every field to the node', async () => {
 });
 
 test('CreateSchedule without id and calendar gets an id from the node and runs every minute', async () => {
-  fixture.node.scheduleAnswer = async () => ({ id: JOB_ID, seq: 7, disposition: 'same-id', revision: 9 });
+  fixture.node.scheduleAnswer = async () => ({ id: JOB_ID, seq: 7, disposition: 'created', revision: 9 });
   const request = CreateScheduleRequest.create({ job: JobSpec.create({ function: 'f' }) });
   const made = await unary(fixture.schedule, createSchedule, request);
   expect(fixture.node.calls.at(-1)).toMatchObject([
@@ -99,7 +99,7 @@ test('CreateSchedule without id and calendar gets an id from the node and runs e
   const { job, calendar } = fixture.node.scheduled.at(-1)!;
   expect(job).toMatchObject({ id: OTHER_ID, retry: null, retentionMs: -1 });
   expect(Object.values(formatCalendar(calendar))).toEqual(['*', '*', '*', '*', '*']);
-  expect(made).toMatchObject({ scheduleId: JOB_ID, disposition: Disposition.SAME_ID });
+  expect(made).toMatchObject({ scheduleId: JOB_ID, disposition: Disposition.CREATED });
 });
 
 test('CreateSchedule with an existing unique key returns the existing schedule, or fails if the schedules differ', async () => {
@@ -115,7 +115,8 @@ test('CreateSchedule with an existing unique key returns the existing schedule, 
     function: existing.function,
     payload: existing.payload,
     contentType: existing.contentType,
-    metadata: { host: 'another one' },
+    metadata: Object.fromEntries(existing.metadata),
+    traceparent: '00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203339-01',
     priority: Priority.LOW,
     uniqueKey: existing.uniqueKey,
     // The fields that are not set are not compared: their defaults may have changed.
@@ -133,6 +134,8 @@ test('CreateSchedule with an existing unique key returns the existing schedule, 
     [{}, { dayOfWeek: 'mon' }, 'calendar.day_of_week'],
     [{ payload: Buffer.from('other') }, {}, 'job.payload'],
     [{ retry: RetryPolicy.create({ maxAttempts: 4 }) }, {}, 'job.retry'],
+    [{ retry: RetryPolicy.create() }, {}, 'job.retry'],
+    [{ metadata: { host: 'another one' } }, {}, 'job.metadata'],
     [{ retry: undefined }, {}, 'job.retry'],
     [{ priority: Priority.HIGH }, {}, 'job.priority'],
   ] as const) {
@@ -140,6 +143,12 @@ test('CreateSchedule with an existing unique key returns the existing schedule, 
     expect(error).toMatchObject({ reason: 'ID_REUSED', metadata: { scheduleId: OTHER_ID } });
     await expect(ask(change, when)).rejects.toThrow(`differs in ${field}: delete it first`);
   }
+  // The same applies to the id of a schedule, until the schedule is updated.
+  fixture.node.scheduleAnswer = async () => ({ id: OTHER_ID, seq: 43, disposition: 'same-id', revision: 9 });
+  const retry = RetryPolicy.create({ maxAttempts: 3, multiplier: 9 });
+  await expect(ask({ retry })).rejects.toThrow('differs in job.retry');
+  fixture.node.scheduleViews = [{ ...existing, version: 2 }];
+  expect(await ask({ retry })).toMatchObject({ disposition: Disposition.SAME_ID });
   fixture.node.scheduleViews = [scheduleView()];
 });
 

@@ -1,0 +1,95 @@
+import { crc32 } from 'node:zlib';
+import { ByteWriter } from '../base/bytes.js';
+import { keyDigest, namesCrc } from './batch-spec.js';
+import { BLOB_CONTENT } from './blob-refs.js';
+import { hasTraceparent, readSubmission, writeMeta } from './bodies.js';
+import type { SubmittedSpec } from './commands/spec.js';
+import { OPTIONS_DIGEST_MAX, PAYLOAD } from './jobs/fields.js';
+import type { JobRecord } from './jobs/record.js';
+import { CORRECTED_LEVEL } from './levels.js';
+import { SUBMITTED_RETRY } from './shared-formats.js';
+import type { State } from './state.js';
+
+/*
+ * Decides whether a submission with a known id is a repetition. The digest from `batch-spec.ts` is the checksum of the stored
+ * body, so it covers the traceparent and none of the options. Below `CORRECTED_LEVEL` it decides alone. From that level on, the
+ * traceparent is left out, because each try can have its own, and the options count.
+ */
+
+export interface FunctionName {
+  readonly namespace: string;
+  readonly name: string;
+}
+
+type Content = Pick<SubmittedSpec, 'body' | 'uniqueKey' | 'key' | 'priority'> & {
+  readonly payloadBlob: Parameters<typeof BLOB_CONTENT.write>[1] | null;
+};
+
+const scratch = new ByteWriter(1024);
+
+/** The digest that a submission would have with this traceparent. */
+export function digestWithTrace(fn: FunctionName, content: Content, traceparent: string): number {
+  const submission = readSubmission(content.body);
+  const { payload } = submission;
+  scratch.reset();
+  if (content.uniqueKey !== '') scratch.string(content.uniqueKey);
+  if (content.payloadBlob !== null) BLOB_CONTENT.write(scratch, content.payloadBlob);
+  const bodyAt = scratch.length;
+  scratch.u32(0);
+  writeMeta(scratch, { ...submission, traceparent });
+  scratch.u32At(bodyAt, scratch.length - bodyAt - 4 + payload.length);
+  const head = crc32(scratch.view(), namesCrc(fn.namespace, fn.name));
+  const crc = payload.length === 0 ? head : crc32(payload, head);
+  return (crc ^ content.priority ^ keyDigest(content.key)) >>> 0;
+}
+
+export function untracedDigest(fn: FunctionName, spec: SubmittedSpec): number {
+  return hasTraceparent(spec.body) ? digestWithTrace(fn, spec, '') : spec.digest;
+}
+
+function untracedDigestOfJob(job: JobRecord): number {
+  const handle = job.body(PAYLOAD);
+  const body = handle === 0 ? null : job.page.payloads.get(handle);
+  if (body === null || !hasTraceparent(body)) return job.digest;
+  const { uniqueKey = '', payloadBlob = null } = job.extras ?? {};
+  const key = job.key?.text ?? '';
+  return digestWithTrace(job.fn, { body, uniqueKey, key, priority: job.priority, payloadBlob }, '');
+}
+
+/** Digest of the times, the retry policy and the retention, from 1 (no such option) to `OPTIONS_DIGEST_MAX`. */
+export function optionsDigest(spec: SubmittedSpec): number {
+  const { runAtWall, delayMs, runTimeoutMs, startDeadlineWall, retentionMs, retry } = spec;
+  if (retry === null && retentionMs < 0 && runAtWall + delayMs + runTimeoutMs + startDeadlineWall === 0)
+    return 1;
+  scratch.reset();
+  for (const value of [runAtWall, delayMs, runTimeoutMs, startDeadlineWall, retentionMs]) scratch.f64(value);
+  if (retry !== null) SUBMITTED_RETRY.write(scratch, retry);
+  return 2 + (crc32(scratch.view()) % (OPTIONS_DIGEST_MAX - 1));
+}
+
+/** Unknown options (0) leave the digest as it is. */
+function withOptions(digest: number, options: number): number {
+  return (digest ^ Math.imul(options, 0x9e3779b1)) >>> 0;
+}
+
+/** The digest that a submission and its repetitions share. */
+export function repetitionDigest(state: State, fn: FunctionName, spec: SubmittedSpec): number {
+  return state.level < CORRECTED_LEVEL
+    ? spec.digest
+    : withOptions(untracedDigest(fn, spec), optionsDigest(spec));
+}
+
+/** As `repetitionDigest`, for the submission that created a job. */
+export function repetitionDigestOfJob(state: State, job: JobRecord): number {
+  return state.level < CORRECTED_LEVEL
+    ? job.digest
+    : withOptions(untracedDigestOfJob(job), job.optionsDigest);
+}
+
+/** True if the submission repeats the one with the digest `known`, which can date from a lower feature level. */
+export function repeats(state: State, fn: FunctionName, spec: SubmittedSpec, known: number): boolean {
+  if (known === spec.digest) return true;
+  if (state.level < CORRECTED_LEVEL) return false;
+  const untraced = untracedDigest(fn, spec);
+  return known === untraced || known === withOptions(untraced, optionsDigest(spec));
+}
