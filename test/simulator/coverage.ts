@@ -32,6 +32,7 @@ export const STATES = [
   'keyedLeases',
   'limitChanges',
   'keyPauses',
+  'jobsChangedInBulk',
   'cronJobs',
   'cronCatchUps',
   'triggeredAndBackfilledJobs',

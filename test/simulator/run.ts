@@ -158,6 +158,7 @@ export async function runPlan(plan: SimPlan, options: RunOptions = {}): Promise<
   );
   for (const text of cluster.diverged) invariants.report('replicas-differ', text);
   journal?.countStates(coverage);
+  coverage.reached('jobsChangedInBulk', workload.changedInBulk);
   coverage.reached('framesLost', cluster.network.lost);
   coverage.reached('connectionsLost', cluster.network.brokenConnections);
   coverage.reached('unsyncedBytesLost', cluster.unsyncedBytesLost);

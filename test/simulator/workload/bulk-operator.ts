@@ -13,6 +13,7 @@ const TRIES = 3;
 
 /** An operator that cancels, retries and deletes jobs by filter, each step at a random node. */
 export class BulkOperator {
+  changed = 0;
   readonly #context: WorkloadContext;
   readonly #random: SeededRandom;
 
@@ -43,6 +44,7 @@ export class BulkOperator {
     if (counted === null) return;
     const { asOf } = counted;
     const done = await this.#complete({ ...request, asOf, dryRun: false });
+    this.changed += done?.changed ?? 0;
     // A job that is retried by hand can match a cancellation again.
     if (done === null || action === 'cancel') return;
     const left = (await this.#complete({ ...request, asOf }))?.changed ?? 0;

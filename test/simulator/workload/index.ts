@@ -91,6 +91,11 @@ export class Workload {
     return this.#context.operations;
   }
 
+  /** Number of jobs that completed bulk changes have changed. */
+  get changedInBulk(): number {
+    return this.#bulkOperator?.changed ?? 0;
+  }
+
   /** Number of jobs whose submission was acknowledged. */
   get acknowledged(): number {
     return this.#context.ledger.accepted.length;
