@@ -410,8 +410,15 @@ export class Connection
     const { clock, limits } = this.deps;
     const end = (): void => {
       this.#socket.end();
-      // Destroys the socket if the client does not read its last answer.
-      this.#slowTimer = clock.setTimer(limits.slowReaderMs, () => this.#socket.destroy());
+      destroyWhenIdle();
+    };
+    // A client may take any time for its last answers, as long as it keeps reading.
+    const destroyWhenIdle = (): void => {
+      const sent = sentBytes(this.#socket);
+      this.#slowTimer = clock.setTimer(limits.slowReaderMs, () => {
+        if (this.#socket.writableLength > 0 && sentBytes(this.#socket) > sent) destroyWhenIdle();
+        else this.#socket.destroy();
+      });
     };
     this.#out.end(() => {
       this.#slowTimer?.cancel();

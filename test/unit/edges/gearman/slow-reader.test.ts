@@ -24,7 +24,7 @@ async function requestLongAnswer(isTls: boolean) {
   const { certFile, keyFile } = await ca.node('n1');
   const front = await openTestFront(isTls ? { cert: certFile, key: keyFile } : {});
   const path = join(certificates.folder, 'socket');
-  const listener = createServer().listen(path);
+  const listener = createServer({ allowHalfOpen: true }).listen(path);
   const fixture = new GatewayFixture({
     front: front.gearman,
     limitConnections: (server) => listener.on('connection', (socket) => server.emit('connection', socket)),
@@ -70,4 +70,17 @@ describe.each([false, true])('a client with a long answer (TLS: %s)', (isTls) =>
     clock.advance(2 * slowReaderMs);
     await expect.poll(() => accepted.destroyed, { timeout: 30_000 }).toBe(true);
   });
+});
+
+// Without TLS: a paused TLS client of Node.js loses its input when it closes its side.
+it('a client that closes its side and then reads slowly gets the whole answer', async () => {
+  const { client, clock } = await requestLongAnswer(false);
+  client.end();
+  let bytes = 0;
+  for await (const chunk of client) {
+    const endsPart = (bytes % PART_BYTES) + chunk.length >= PART_BYTES;
+    bytes += chunk.length;
+    if (endsPart) clock.advance(slowReaderMs);
+  }
+  expect(bytes).toBeGreaterThan(ANSWER_BYTES);
 });
