@@ -1,6 +1,15 @@
 #!/usr/bin/env node
 import { fileURLToPath } from 'node:url';
+import { isSupportedNode, NODE_VERSIONS } from '../src/base/node-versions.js';
 import { launcherFlags } from '../src/launcher/arguments.js';
+
+if (!isSupportedNode(process.versions.node)) {
+  const problem = `Node.js ${process.versions.node} is not supported: use Node.js ${NODE_VERSIONS}`;
+  // Without this function, the modules of the program fail to load.
+  const canRun = 'crc32' in (await import('node:zlib'));
+  process.stderr.write(`${canRun ? 'warning' : 'gearmesh'}: ${problem}\n`);
+  if (!canRun) process.exit(1);
+}
 
 const entry = fileURLToPath(import.meta.url);
 const [name, ...args] = process.argv.slice(2);

@@ -34,8 +34,9 @@ ENV NODE_ENV=production \
 USER 10001:10001
 WORKDIR /data
 VOLUME /data
-# gRPC, other nodes, HTTP (dashboard, HTTP API, metrics, probes), Gearman
-EXPOSE 7730 7731 7732 4730
+# gRPC and HTTP (dashboard, HTTP API, metrics, probes). The ports for other nodes and for Gearman are on loopback until you set
+# --listen-peer=0.0.0.0:7731 or --listen-gearman=0.0.0.0:4730; then publish them yourself.
+EXPOSE 7730 7732
 # The probes answer in plain text and without a credential, also at a port with TLS.
 HEALTHCHECK --interval=10s --timeout=5s --start-period=30s --retries=3 \
   CMD ["node", "-e", "fetch('http://127.0.0.1:' + process.env.GEARMESH_LISTEN_HTTP.split(':').pop() + '/livez').then((answer) => process.exit(answer.ok ? 0 : 1), () => process.exit(1))"]

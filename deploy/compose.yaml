@@ -2,7 +2,7 @@
 #   gearmesh certs create deploy/secrets --node nodes=n0,n1,n2 --client prometheus
 #   gearmesh access secret deploy/secrets/admin.token
 #   docker compose -f deploy/compose.yaml up --build
-# To run commands as the administrator:
+# Without an installed command gearmesh, run "npm ci" first and write "npx gearmesh". To run commands as the administrator:
 #   export GEARMESH_TLS_CA=deploy/secrets/ca.crt GEARMESH_TOKEN_FILE=deploy/secrets/admin.token
 # gRPC: localhost:7730, :7740, :7750. Give clients all three addresses, so that they continue when a node stops.
 # Dashboard, metrics and probes: https://localhost:7732, :7742, :7752. Prometheus: localhost:9090. Grafana: localhost:3000.
@@ -11,9 +11,8 @@ name: gearmesh
 
 x-program: &program
   image: gearmesh:0.3.0-dev
-  build:
-    context: ..
-    dockerfile: deploy/Dockerfile
+  # No registry has this image. Only copy-secrets builds it, because simultaneous builds of one tag can fail.
+  pull_policy: never
   read_only: true
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
@@ -53,6 +52,9 @@ services:
   #   docker compose -f deploy/compose.yaml run --rm copy-secrets
   copy-secrets:
     <<: *program
+    build:
+      context: ..
+      dockerfile: deploy/Dockerfile
     user: "0:0"
     cap_add: [CHOWN, DAC_OVERRIDE, FOWNER]
     network_mode: none
@@ -78,19 +80,28 @@ services:
   n0:
     <<: *node
     hostname: n0
-    environment: { <<: *administrator, GEARMESH_ADVERTISE_HTTP: "localhost:7732" }
+    environment:
+      <<: *administrator
+      GEARMESH_ADVERTISE_GRPC: localhost:7730
+      GEARMESH_ADVERTISE_HTTP: localhost:7732
     volumes: ["n0:/data", "node-secrets:/run/gearmesh:ro"]
     ports: ["127.0.0.1:7730:7730", "127.0.0.1:7732:7732"]
   n1:
     <<: *node
     hostname: n1
-    environment: { <<: *administrator, GEARMESH_ADVERTISE_HTTP: "localhost:7742" }
+    environment:
+      <<: *administrator
+      GEARMESH_ADVERTISE_GRPC: localhost:7740
+      GEARMESH_ADVERTISE_HTTP: localhost:7742
     volumes: ["n1:/data", "node-secrets:/run/gearmesh:ro"]
     ports: ["127.0.0.1:7740:7730", "127.0.0.1:7742:7732"]
   n2:
     <<: *node
     hostname: n2
-    environment: { <<: *administrator, GEARMESH_ADVERTISE_HTTP: "localhost:7752" }
+    environment:
+      <<: *administrator
+      GEARMESH_ADVERTISE_GRPC: localhost:7750
+      GEARMESH_ADVERTISE_HTTP: localhost:7752
     volumes: ["n2:/data", "node-secrets:/run/gearmesh:ro"]
     ports: ["127.0.0.1:7750:7730", "127.0.0.1:7752:7732"]
 
@@ -130,6 +141,9 @@ services:
       GF_AUTH_ANONYMOUS_ENABLED: "true"
       GF_AUTH_ANONYMOUS_ORG_ROLE: Viewer
       GF_AUTH_DISABLE_LOGIN_FORM: "true"
+      # Otherwise the HTTP API accepts admin:admin. Volumes of earlier releases already contain that user.
+      GF_AUTH_BASIC_ENABLED: "false"
+      GF_SECURITY_DISABLE_INITIAL_ADMIN_CREATION: "true"
       GF_ANALYTICS_REPORTING_ENABLED: "false"
       GF_ANALYTICS_CHECK_FOR_UPDATES: "false"
       GF_DASHBOARDS_DEFAULT_HOME_DASHBOARD_PATH: /etc/grafana/dashboards/gearmesh.json

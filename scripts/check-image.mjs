@@ -98,10 +98,6 @@ function checkContents(folder, image) {
     /^[1-9]\d*(:[1-9]\d*)?$/.test(image.user),
     `the user of the image is a number and not root: ${image.user}`,
   );
-  expect(
-    [7730, 7731, 7732, 4730].every((port) => image.ports.includes(port)),
-    'the image exposes its ports',
-  );
 }
 
 async function checkRunningNode(folder) {

@@ -3,8 +3,8 @@ import { collectDefaultMetrics, type Metric, Registry } from 'prom-client';
 import { SCRAPED_METRICS } from './definitions.js';
 import { FunctionFold } from './fold.js';
 import { Counter, Histogram, LabelledCounter, type Sample } from './instruments.js';
-import { COUNTERS, EVENT_LOOP, HISTOGRAMS } from './recorded-metrics.js';
-import type { MetricInfo, Scrape } from './scraped-metric.js';
+import { COUNTERS, EVENT_LOOP, EVENT_LOOP_QUANTILES, HISTOGRAMS } from './recorded-metrics.js';
+import { type MetricInfo, plain, type Scrape } from './scraped-metric.js';
 import type { MetricsSource } from './source.js';
 
 export interface MetricsOptions {
@@ -111,7 +111,15 @@ class Metrics implements NodeMetrics {
     this.#registerCounter(COUNTERS.httpCalls, this.#httpCalls);
     this.#registerCounter(COUNTERS.gearmanPackets, this.#gearmanPackets);
     this.#registerCounter(COUNTERS.gearmanErrors, this.#gearmanErrors);
-    this.#register(EVENT_LOOP, () => this.#loopSamples());
+    this.#register(EVENT_LOOP, () =>
+      EVENT_LOOP_QUANTILES.map(({ quantile }) => ({
+        labels: { quantile: String(quantile) },
+        value: this.#loopDelay(quantile),
+      })),
+    );
+    for (const { quantile, name, help } of EVENT_LOOP_QUANTILES) {
+      this.#register({ name, help, type: 'gauge', labels: [] }, () => plain(this.#loopDelay(quantile)));
+    }
     collectDefaultMetrics({ register: this.#registry });
     this.#loop.enable();
   }
@@ -134,6 +142,7 @@ class Metrics implements NodeMetrics {
     // This call reads all samples synchronously, so they belong to the same moment. Only the queues were read earlier.
     const text = this.#registry.metrics();
     this.#scrape = null;
+    this.#loop.reset();
     return text;
   }
 
@@ -242,17 +251,11 @@ class Metrics implements NodeMetrics {
     this.#register({ ...of, type: 'counter' }, () => counter.samples());
   }
 
-  #loopSamples(): readonly Sample[] {
-    const loop = this.#loop;
+  /** Returns seconds. */
+  #loopDelay(quantile: number): number {
+    if (this.#loop.count === 0) return 0;
     // The histogram contains the time between two wake-ups. Subtract the interval of the timer to get the delay.
-    const seconds = (ns: number) => Math.max(0, ns / 1e9 - EVENT_LOOP_RESOLUTION_MS / 1_000);
-    const samples = [0.5, 0.99].map((quantile) => ({
-      labels: { quantile: String(quantile) },
-      value: loop.count === 0 ? 0 : seconds(loop.percentile(quantile * 100)),
-    }));
-    samples.push({ labels: { quantile: '1' }, value: loop.count === 0 ? 0 : seconds(loop.max) });
-    loop.reset();
-    return samples;
+    return Math.max(0, this.#loop.percentile(quantile * 100) / 1e9 - EVENT_LOOP_RESOLUTION_MS / 1_000);
   }
 }
 

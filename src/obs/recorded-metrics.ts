@@ -101,6 +101,16 @@ export const COUNTERS = {
 export const EVENT_LOOP = {
   name: 'gearmesh_event_loop_delay_seconds',
   type: 'gauge',
-  help: 'Delay of the event loop since the previous scrape, by quantile; "1" is the maximum.',
+  help: 'Delay of the event loop since the previous scrape, by quantile; "1" is the maximum. Prometheus reserves this label for summaries; since release 0.3.0, the next three metrics have the same values without it.',
   labels: ['quantile'],
 } as const satisfies MetricInfo;
+
+/** The values of `EVENT_LOOP`, each as a metric of its own. */
+export const EVENT_LOOP_QUANTILES = [
+  { quantile: 0.5, name: 'gearmesh_event_loop_delay_p50_seconds', what: 'Median' },
+  { quantile: 0.99, name: 'gearmesh_event_loop_delay_p99_seconds', what: '99th percentile' },
+  { quantile: 1, name: 'gearmesh_event_loop_delay_max_seconds', what: 'Maximum' },
+].map(({ what, ...rest }) => ({
+  ...rest,
+  help: `${what} of the delay of the event loop since the previous scrape.`,
+}));

@@ -1,4 +1,5 @@
 /** Goal: a command runs with exactly the rights that its entry names, and each way to end has the documented effect. */
+
 import { execFileSync } from 'node:child_process';
 import { createHash, randomBytes } from 'node:crypto';
 import {
@@ -16,6 +17,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { CliProcess } from '../support/cli.js';
 import { freePorts } from '../support/ports.js';
+import { metricComplaints, whyNoPromtool } from '../support/promtool.js';
 import { ROOT } from '../support/root.js';
 import { Fixture } from './fixture.js';
 import { eventually, Host, isAlive, lacks, ONCE, procFile, sh, statusFields } from './host.js';
@@ -424,6 +426,7 @@ describe.skipIf(lacks())('commands (tested only as root)', () => {
     );
     expect(status.restarts).toBe(0);
     const page = await (await fetch(`http://${metrics}/metrics`)).text();
+    if (whyNoPromtool() === null) expect(metricComplaints(page)).toEqual([]);
     const { succeeded } = await host.function('cat');
     expect(page).toContain(
       `gearmesh_agent_attempts_total{function="cat",outcome="succeeded"} ${succeeded}\n`,

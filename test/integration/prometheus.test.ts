@@ -8,7 +8,7 @@ import { stringify } from 'yaml';
 import { RULES_PATH, readRules } from '../support/alert-rules.js';
 import { dashboardQueries, readDashboard } from '../support/dashboard.js';
 import { freePorts } from '../support/ports.js';
-import { whyNoPromtool } from '../support/promtool.js';
+import { metricComplaints, whyNoPromtool } from '../support/promtool.js';
 import { RealCluster, until } from '../support/real-cluster.js';
 import { ROOT } from '../support/root.js';
 
@@ -108,6 +108,22 @@ describe.skipIf(missing !== null)(`Prometheus${missing === null ? '' : ` (skippe
     );
     const answers = await Promise.all(queries.map(async (text) => ({ text, ...(await query(text)) })));
     expect(answers.filter(({ status }) => status !== 'success')).toEqual([]);
+  });
+
+  it('objects only to released names, whose values also have a correct name', async () => {
+    const page = await (await fetch(`http://${cluster.node('n1').http}/metrics`)).text();
+    const names = metricComplaints(page).map((line) => line.split(' ')[0]);
+    const standard = ['handles', 'requests', 'resources'].map((name) => `nodejs_active_${name}`);
+    expect([...new Set(names)]).toEqual([
+      'gearmesh_event_loop_delay_seconds',
+      ...standard.map((name) => `${name}_total`),
+    ]);
+    for (const name of standard) expect(page).toContain(`# TYPE ${name} gauge\n`);
+    const lines = page.split('\n');
+    for (const [quantile, part] of Object.entries({ 0.5: 'p50', 0.99: 'p99', 1: 'max' })) {
+      const released = lines.find((line) => line.startsWith(`${names[0]}{quantile="${quantile}"}`));
+      expect(lines).toContain(`gearmesh_event_loop_delay_${part}_seconds ${released!.split(' ')[1]}`);
+    }
   });
 
   it('detects a node that is down', async () => {

@@ -10,6 +10,9 @@ interface Mount {
 }
 
 export interface Service {
+  readonly image: string;
+  readonly build?: object;
+  readonly pull_policy?: string;
   readonly command: readonly string[];
   readonly environment?: Readonly<Record<string, string>>;
   readonly hostname?: string;

@@ -34,3 +34,9 @@ export function testRules(test: Readonly<Record<string, unknown>>): string {
     rmSync(folder, { recursive: true });
   }
 }
+
+/** Returns the complaints of promtool about a page of metrics, one for each line. */
+export function metricComplaints(page: string): string[] {
+  const { stdout, stderr } = spawnSync('promtool', ['check', 'metrics'], { input: page, encoding: 'utf8' });
+  return `${stdout}${stderr}`.split('\n').filter((line) => line !== '');
+}

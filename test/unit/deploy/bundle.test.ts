@@ -80,6 +80,13 @@ describe('the bundle', () => {
     expect(check.stdout).toContain('settings are valid');
   });
 
+  it('warns on a version of Node.js that is not supported', () => {
+    const pretend = "data:text/javascript,Object.defineProperty(process.versions,'node',{value:'23.1.0'})";
+    const { stderr, status } = node('--import', pretend, join(out, 'gearmesh.mjs'), 'version');
+    expect(stderr).toMatch(/^warning: Node.js 23.1.0 is not supported: use Node.js 20 /);
+    expect(status).toBe(0);
+  });
+
   it('creates certificates, and loads the packages for that only then', () => {
     const folder = mkdtempSync(join(tmpdir(), 'gearmesh-bundle-certs-'));
     onTestFinished(() => rmSync(folder, { recursive: true }));

@@ -91,6 +91,12 @@ describe('deploy/Dockerfile', () => {
     expect(advertise.grpc).toEqual({ host: '127.0.0.1', port: 7730 });
     expect(values['data-dir'].startsWith('/data/')).toBe(true);
   });
+
+  it('exposes exactly the ports that listen beyond loopback', () => {
+    const { values } = loadServerConfig({ flags: { insecure: true }, environment: image.env }, 'host');
+    const listeners = (['grpc', 'peer', 'http', 'gearman'] as const).map((name) => values[`listen-${name}`]!);
+    expect(image.ports).toEqual(listeners.filter(({ host }) => host === '0.0.0.0').map(({ port }) => port));
+  });
 });
 
 describe('deploy/compose.yaml', () => {
@@ -99,7 +105,7 @@ describe('deploy/compose.yaml', () => {
 
   it('starts three nodes with valid settings that list one another as peers', () => {
     expect(nodes.map(([name]) => name)).toEqual(['n0', 'n1', 'n2']);
-    for (const [name, { command, hostname, stop_grace_period, read_only }] of nodes) {
+    for (const [name, { command, hostname, environment, ports, stop_grace_period, read_only }] of nodes) {
       expect(hostname).toBe(name);
       expect(command[0]).toBe('server');
       const flags = Object.fromEntries(
@@ -109,17 +115,34 @@ describe('deploy/compose.yaml', () => {
         }),
       );
       expect(Object.keys(flags).filter((key) => !(key in OPTIONS))).toEqual([]);
-      const config = loadServerConfig({ flags, environment: image.env }, name);
+      const config = loadServerConfig({ flags, environment: { ...image.env, ...environment } }, name);
       expect(config.id).toBe(name);
       expect(config.values.insecure).toBe(false);
       expect(certifiedHosts).toContain(config.advertise.peer.host);
       expect(config.peers).toEqual(['n0', 'n1', 'n2'].map((host) => ({ name: host, host, port: 7731 })));
-      expect(config.advertise.grpc).toEqual({ host: name, port: 7730 });
+      for (const listener of ['grpc', 'http'] as const) {
+        const { host, port } = config.advertise[listener];
+        expect(host).toBe('localhost');
+        expect(ports).toContain(`127.0.0.1:${port}:${config.values[`listen-${listener}`].port}`);
+      }
       expect(Number.parseInt(stop_grace_period!, 10) * 1_000).toBeGreaterThan(
         config.values['drain-timeout-ms'],
       );
       expect(read_only).toBe(true);
     }
+  });
+
+  it('builds the image once, and never pulls it', () => {
+    const own = Object.entries(compose.services).filter(([, one]) => one.image.startsWith('gearmesh:'));
+    expect(own.filter(([, one]) => one.build !== undefined).map(([name]) => name)).toEqual(['copy-secrets']);
+    expect(new Set(own.map(([, one]) => one.pull_policy))).toEqual(new Set(['never']));
+  });
+
+  it('switches off both ways in which Grafana accepts a password', () => {
+    expect(compose.services.grafana!.environment).toMatchObject({
+      GF_AUTH_DISABLE_LOGIN_FORM: 'true',
+      GF_AUTH_BASIC_ENABLED: 'false',
+    });
   });
 
   it('publishes ports only on loopback and mounts only existing files', () => {

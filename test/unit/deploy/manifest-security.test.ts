@@ -1,5 +1,9 @@
+import { execFileSync } from 'node:child_process';
+import { mkdtempSync, rmSync } from 'node:fs';
 import { isIP } from 'node:net';
-import { describe, expect, it } from 'vitest';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import { nodeSubject } from '../../../src/cli/certs/subjects.js';
 import { faultsAfter, objects, replaceArgument, resourcesOf, set, type Tree } from './manifests.js';
 import { script, textOf } from './scripts.js';
@@ -72,6 +76,15 @@ describe('the commands of docs/operating/kubernetes.md', () => {
       set('spec.ipAddresses', hosts.filter(isIP))(one);
     });
     expect(found).toBe('');
+  });
+
+  it('store the token for Prometheus without a line feed', () => {
+    const cwd = mkdtempSync(join(tmpdir(), 'gearmesh-metrics-'));
+    onTestFinished(() => rmSync(cwd, { recursive: true }));
+    const [commands] = /(?<=### Metrics\n.*?\n\n) {4}.*?\n\n/s.exec(page)!;
+    const standIns = `admin() { echo gm_secret; }; kubectl() { for last; do :; done; cat "\${last##*=}"; }`;
+    const input = `mkdir secrets; ${standIns}\n${commands}`;
+    expect(execFileSync('sh', { cwd, input, encoding: 'utf8' })).toBe('gm_secret');
   });
 
   it('create exactly the Secrets and keys that the manifests use', () => {

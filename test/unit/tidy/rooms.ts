@@ -330,7 +330,11 @@ export const ROOMS: Readonly<Record<string, Room>> = {
     ],
     packages: ['node:*', 'commander', 'ws', '@peculiar/x509', 'reflect-metadata'],
   },
-  cmd: { purpose: 'the entry point', imports: ['cli', 'launcher', 'agent'], packages: ['node:*'] },
+  cmd: {
+    purpose: 'the entry point',
+    imports: ['base/node-versions', 'cli', 'launcher', 'agent'],
+    packages: ['node:*'],
+  },
   proto: {
     purpose: 'the public API in protobuf, and the code generated from it',
     imports: [],
