@@ -11,6 +11,8 @@ export class CliCommand extends Command {
   readonly examples: Example[] = [];
   /** Longer description for `--help` and docs/reference/cli.md. */
   notes = '';
+  /** Names of the flags whose empty value has a meaning for this command. */
+  readonly emptyFlags: string[] = [];
 
   override createCommand(name?: string): CliCommand {
     return new CliCommand(name);

@@ -22,6 +22,7 @@ import { versionCommand } from './commands/version.js';
 import { whoamiCommand } from './commands/whoami.js';
 import { workCommand } from './commands/work.js';
 import type { CliContext } from './context.js';
+import { checkValues } from './doubtful-values.js';
 
 const NO_TOKEN_FLAG =
   "error: unknown option '--token': use --token-file FILE, or the variable GEARMESH_TOKEN\n";
@@ -61,6 +62,7 @@ export function program(context: CliContext): CliCommand {
 /** Makes commander throw errors instead of exiting, and write to the streams of the context. */
 function prepare(each: CliCommand, context: CliContext): void {
   each.exitOverride();
+  checkValues(each, context);
   each.configureOutput({
     writeOut: (text) => context.stdout.write(text),
     writeErr: (text) => context.stderr.write(printableLines(text)),

@@ -1,8 +1,8 @@
-import { closeSync, createReadStream, fstatSync, openSync } from 'node:fs';
-import { addAbortSignal } from 'node:stream';
-import type { PayloadStream } from '../client/index.js';
+import { accessSync, constants, createReadStream, statSync } from 'node:fs';
+import { addAbortSignal, type Readable } from 'node:stream';
 import { CliError } from './cli-error.js';
 import type { CliContext } from './context.js';
+import { fileProblem } from './text-file.js';
 
 /**
  * Returns the payload of a job: the argument, the content of the file, or standard input. The argument `-` selects standard
@@ -13,7 +13,7 @@ export function readPayload(
   context: CliContext,
   argument: string | undefined,
   file: string | undefined,
-): string | Uint8Array | PayloadStream {
+): string | Uint8Array | Readable | (() => Readable) {
   if (argument !== undefined && file !== undefined) {
     throw new CliError(
       'USAGE',
@@ -38,18 +38,25 @@ export async function readWholePayload(
 ): Promise<string | Uint8Array | undefined> {
   if (argument === undefined && file === undefined) return undefined;
   const payload = readPayload(context, argument, file);
-  if (typeof payload === 'string') return payload;
+  if (typeof payload === 'string' || payload instanceof Uint8Array) return payload;
   const chunks: Buffer[] = [];
   let bytes = 0;
-  for await (const chunk of typeof payload === 'function'
-    ? payload()
-    : addAbortSignal(context.signal, context.stdin)) {
+  for await (const chunk of addAbortSignal(
+    context.signal,
+    typeof payload === 'function' ? payload() : payload,
+  )) {
     chunks.push(Buffer.from(chunk));
     bytes += chunks.at(-1)!.length;
-    if (bytes > WHOLE_BYTES_MAX)
-      throw new CliError('LIMIT', 'the payload is larger than the cluster setting limits.payload-bytes-max');
+    if (bytes > WHOLE_BYTES_MAX) throw payloadTooLarge(file, 'limits.payload-bytes-max');
   }
   return Buffer.concat(chunks);
+}
+
+/** Returns the error for a payload above the cluster setting `limit`. Only the size of a regular file is known. */
+export function payloadTooLarge(file: string | undefined, limit: string): CliError {
+  const about = file === undefined || file === '-' ? undefined : statSync(file, { throwIfNoEntry: false });
+  const subject = about?.isFile() ? `${file} has ${about.size} bytes, which` : 'the payload';
+  return new CliError('LIMIT', `${subject} is larger than the cluster setting ${limit}`);
 }
 
 const INPUT_EVENTS = ['readable', 'end', 'error', 'close'] as const;
@@ -71,15 +78,18 @@ export function waitForInput({ stdin, signal }: Pick<CliContext, 'stdin' | 'sign
   });
 }
 
-/** Returns a function that opens the file; the SDK calls it again for each retry. Throws CliError if the file is unreadable. */
-function readFile(path: string): PayloadStream {
+/**
+ * Returns a function that opens the file; the SDK calls it again for each retry. For a pipe or a device, returns a stream, because
+ * a retry would get only the rest of its data. Throws CliError if the file is unreadable.
+ */
+function readFile(path: string): Readable | (() => Readable) {
   try {
-    const opened = openSync(path, 'r');
-    const isDirectory = fstatSync(opened).isDirectory();
-    closeSync(opened);
-    if (isDirectory) throw new Error(`${path} is a directory`);
+    accessSync(path, constants.R_OK);
+    const about = statSync(path);
+    if (about.isDirectory()) throw new Error('it is a directory');
+    const open = (): Readable => createReadStream(path);
+    return about.isFile() ? open : open();
   } catch (error) {
-    throw new CliError('USAGE', error instanceof Error ? error.message : String(error));
+    throw new CliError('USAGE', `--file: cannot read "${path}": ${fileProblem(error)}`);
   }
-  return () => createReadStream(path);
 }

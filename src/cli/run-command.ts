@@ -1,7 +1,9 @@
 import { spawn } from 'node:child_process';
+import { existsSync } from 'node:fs';
 import type { Socket } from 'node:net';
 import { PassThrough, type Readable, type Writable } from 'node:stream';
 import { setImmediate as nextTurn } from 'node:timers/promises';
+import { IGNORE_REAL_TIME_SIGNALS } from '../launcher/real-time-signals.js';
 
 export interface CommandRun {
   readonly command: string;
@@ -31,6 +33,7 @@ export interface RunningCommand {
   end(): void;
 }
 
+const SHELL = '/bin/sh';
 const TAIL_BYTES = 4_096;
 /** Interval between checks whether a process group has ended after SIGTERM. */
 const CHECK_INTERVAL_MS = 50;
@@ -42,7 +45,7 @@ const runningGroups = new Set<number>();
 export function runCommand(run: CommandRun): RunningCommand {
   // In a separate process group, the command does not receive Ctrl-C from the terminal, so the worker can let it finish. Signals to
   // the group also reach the children of the command.
-  const child = spawn(run.command, run.args, {
+  const child = spawn(...startLine(run), {
     stdio: ['pipe', 'pipe', 'pipe'],
     detached: true,
     env: run.environment as NodeJS.ProcessEnv,
@@ -82,6 +85,14 @@ export function runCommand(run: CommandRun): RunningCommand {
   run.signal.addEventListener('abort', end, { once: true });
   if (run.signal.aborted) end();
   return { output, result, end };
+}
+
+/** Returns the program and its arguments. On Linux, `sh` prepares the signals and replaces itself with the command. */
+function startLine({ command, args, environment }: CommandRun): [string, readonly string[]] {
+  // Some shells drop variables with other names, such as "discovery.type".
+  const keepsEnvironment = Object.keys(environment).every((name) => /^[A-Za-z_]\w*$/.test(name));
+  if (process.platform !== 'linux' || !keepsEnvironment || !existsSync(SHELL)) return [command, args];
+  return [SHELL, ['-c', `${IGNORE_REAL_TIME_SIGNALS} 2>/dev/null; exec "$@"`, 'sh', command, ...args]];
 }
 
 /**

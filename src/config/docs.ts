@@ -34,7 +34,10 @@ limits:
 
 A node does not start with an invalid value. The error names the setting, the value, its source and the expected values. An
 unknown key in the file is an error too; an unknown \`GEARMESH_…\` variable only causes a warning.
-\`gearmesh server --check\` prints the same errors and warnings without starting a node.
+\`gearmesh server --check\` prints the same errors and warnings without starting a node. It also reads and checks the files with
+certificates, keys and tokens, so run it as the user of the node. It opens no port, and does not contact an OIDC issuer.
+
+The file can have up to 1 MiB. Put text in quotes if YAML would read it as a number, such as \`id: "007"\`.
 
 A duration is a number of milliseconds, or a number with a unit: \`ms\`, \`s\`, \`m\` (or \`min\`, minutes), \`h\` or \`d\` (days), for
 example \`10m\`. A size is a number of bytes, or a number with \`KiB\`, \`MiB\` or \`GiB\`. An address is \`host:port\`, with an IPv6

@@ -1,10 +1,9 @@
-import { readFileSync } from 'node:fs';
-import { parseDocument } from 'yaml';
-import { decodeText } from '../base/decode-text.js';
+import { type Document, parseDocument, visit } from 'yaml';
 import { suggestion } from '../base/similar.js';
 import { misplacedSpace, unreadableCharacter } from './file-text.js';
 import type { Option } from './option.js';
 import { environmentNameOf, flagOf } from './options.js';
+import { readLimitedText } from './read-file.js';
 
 type Table = Readonly<Record<string, Option<unknown>>>;
 
@@ -40,6 +39,8 @@ export class ConfigError extends Error {
     this.problems = problems;
   }
 }
+
+const FILE_MIB_MAX = 1;
 
 /** Variables that other parts of Gearmesh read or set. They cause no warning. */
 const OTHER_ENVIRONMENT = new Set([
@@ -85,6 +86,9 @@ export function loadValues<T extends Table>(table: T, sources: Sources): Loaded<
       const shown = option.secret ? '(secret)' : JSON.stringify(found.text);
       problems.push(`${key} = ${shown} (from ${found.from}): expected ${option.expected}`);
       continue;
+    }
+    if (found.kind === 'flag' && found.text === '' && option.show(option.default) === '') {
+      warnings.push(`${found.from} is empty, so the node runs without this setting`);
     }
     values[key] = value;
     origins[key] = found.kind;
@@ -137,14 +141,13 @@ function unknownEnvironment(table: Table, environment: Sources['environment']): 
  */
 function readYaml(path: string, table: Table, problems: string[], warnings: string[]): Map<string, string> {
   const found = new Map<string, string>();
-  let bytes: Uint8Array;
+  let text: string;
   try {
-    bytes = readFileSync(path);
+    text = readLimitedText(path, FILE_MIB_MAX);
   } catch (error) {
     problems.push(`config = ${JSON.stringify(path)}: expected a readable YAML file (${messageOf(error)})`);
     return found;
   }
-  const text = decodeText(bytes);
   const wrong = settingsIn(text, path, table, found);
   // Invisible white space may have caused the errors, and the messages of the parser would not mention it.
   const space = wrong.length > 0 ? misplacedSpace(text) : null;
@@ -158,11 +161,19 @@ function readYaml(path: string, table: Table, problems: string[], warnings: stri
 
 /** Adds the settings of the text to `found`. Returns the errors. */
 function settingsIn(text: string, path: string, table: Table, found: Map<string, string>): string[] {
-  const document = parseDocument(text);
-  if (document.errors.length > 0) {
-    return document.errors.map((error) => `file ${path}: ${error.message.split('\n')[0]}`);
+  const document = parseDocument(text, { logLevel: 'error' });
+  // The parser only warns of a tag such as !secret, and then uses the text after it.
+  const errors = [
+    ...document.errors,
+    ...document.warnings.filter(({ code }) => code === 'TAG_RESOLVE_FAILED'),
+  ];
+  if (errors.length > 0) return errors.map((error) => `file ${path}: ${error.message.split('\n')[0]}`);
+  let content: unknown;
+  try {
+    content = withSpellings(document).toJS();
+  } catch (error) {
+    return [`file ${path}: ${messageOf(error)}; put a value that begins with * in quotes`];
   }
-  const content: unknown = document.toJS();
   if (content === null || content === undefined) return [];
   if (!isObject(content)) return [`file ${path}: expected "key: value" lines`];
   const problems: string[] = [];
@@ -176,14 +187,45 @@ function settingsIn(text: string, path: string, table: Table, found: Map<string,
         return;
       }
       const plain = plainText(option, value);
-      if (plain === undefined) {
+      if (value instanceof Respelled && plain === undefined) {
+        problems.push(
+          `${key} = ${value.written} (from file ${path}): YAML reads this as ${value.read}: put text in quotes, and write numbers with digits only`,
+        );
+      } else if (plain === undefined) {
         const shown = option.secret ? '(secret)' : JSON.stringify(value);
         problems.push(`${key} = ${shown} (from file ${path}): expected ${option.expected}`);
+      } else if ((found.get(key) ?? plain) !== plain) {
+        problems.push(`${key} has two different values (from file ${path})`);
       } else found.set(key, plain);
     },
     table,
   );
   return problems;
+}
+
+/** A number or boolean of YAML that is spelled otherwise in the file, such as 007, 1.10 or 1e6. */
+class Respelled {
+  readonly written: string;
+  readonly read: string;
+
+  constructor(written: string, read: string) {
+    this.written = written;
+    this.read = read;
+  }
+}
+
+/** Replaces the values of the document that would lose their spelling by `Respelled`. */
+function withSpellings(document: Document): Document {
+  visit(document, {
+    Scalar(place, node) {
+      const { value, source = '' } = node;
+      const isConverted = typeof value === 'number' || typeof value === 'boolean';
+      if (place === 'value' && isConverted && String(value) !== source) {
+        node.value = new Respelled(source, String(value));
+      }
+    },
+  });
+  return document;
 }
 
 /** Calls `leaf` for each value. `limits: {jobs-max: 1}` and `limits.jobs-max: 1` give the same key. */
@@ -207,6 +249,10 @@ function walk(
 function plainText(option: Option<unknown>, value: unknown): string | undefined {
   if (typeof value === 'string') return value;
   if (typeof value === 'number' || typeof value === 'boolean') return String(value);
+  // The point in 10.000 may be a separator of thousands.
+  if (value instanceof Respelled) {
+    return option.type === 'text' || /\.\d{3}$/.test(value.written) ? undefined : value.read;
+  }
   if (option.type !== 'peers') return undefined;
   if (Array.isArray(value)) return value.every((v) => typeof v === 'string') ? value.join(',') : undefined;
   if (!isObject(value)) return undefined;
@@ -216,7 +262,7 @@ function plainText(option: Option<unknown>, value: unknown): string | undefined 
 }
 
 function isObject(value: unknown): value is Readonly<Record<string, unknown>> {
-  return typeof value === 'object' && value !== null && !Array.isArray(value);
+  return typeof value === 'object' && value !== null && Object.getPrototypeOf(value) === Object.prototype;
 }
 
 function messageOf(error: unknown): string {

@@ -17,6 +17,7 @@ export function launcherFlags(args: string[]): LauncherFlags | null {
         'delegated-cgroup': { type: 'boolean' },
       },
     });
+    if (Object.values(values).includes('')) return null;
     return {
       config: values.config,
       runtimeDir: values['runtime-dir'],

@@ -1,9 +1,11 @@
 /** The programs through which a command starts. Each replaces itself with the next, so all have one process id. */
+
 import { type Account, asUser } from './accounts.js';
 import type { FunctionEntry, Limits } from './file-format.js';
 import { scriptFileOf } from './interpreters.js';
 import { messageOf } from './log.js';
 import type { FunctionPlan } from './messages.js';
+import { IGNORE_REAL_TIME_SIGNALS } from './real-time-signals.js';
 import { outputOf, SYSTEM_PATH, tool } from './tools.js';
 
 /** A function whose entry has passed all checks. */
@@ -41,17 +43,11 @@ shift 3
 if [ ! -f "$1" ] || [ ! -x "$1" ]; then printf 'cannot execute %s' "$1" >&2; exit 1; fi`;
 
 /**
- * Node.js reports an end by one of these signals as exit code 0, which would turn a partial output into a result. Commands
- * therefore ignore them, unless they install a handler. The C library does not let a program ignore 32 and 33.
- */
-const REAL_TIME_SIGNALS = Array.from({ length: 31 }, (_, index) => 34 + index);
-
-/**
  * Runs as the user, and evaluates no text of the job or the file. Descriptor 2 is a socket to the launcher until the command
  * starts; descriptor 4 then takes its place. If the launcher ends before the last line of the environment, nothing is started.
  */
 const START = `
-trap '' ${REAL_TIME_SIGNALS.join(' ')}
+${IGNORE_REAL_TIME_SIGNALS}
 printf '\\001' >&2
 gearmesh_entry=PATH
 while :; do

@@ -1,4 +1,5 @@
 import { openAdminTokenFile } from '../access/credentials/admin-token-file.js';
+import { openKeySource } from '../access/credentials/key-source.js';
 import { openOidc } from '../access/credentials/oidc.js';
 import { createGate } from '../access/gate.js';
 import type { Gate } from '../access/types.js';
@@ -20,8 +21,16 @@ export interface Security {
   close(): void;
 }
 
-/** Reads the certificates, tokens and keys that the configuration names. Rejects if a file cannot be used. */
-export async function openSecurity(config: ServerConfig, clock: Clock, log: Log): Promise<Security> {
+/**
+ * Reads the certificates, tokens and keys that the configuration names. Rejects if a file cannot be used. `isCheck`: the caller
+ * only closes the result, so the OIDC issuer gets no request.
+ */
+export async function openSecurity(
+  config: ServerConfig,
+  clock: Clock,
+  log: Log,
+  isCheck = false,
+): Promise<Security> {
   const { values, advertise } = config;
   const { insecure } = values;
   const opened: { close(): void }[] = [];
@@ -55,7 +64,8 @@ export async function openSecurity(config: ServerConfig, clock: Clock, log: Log)
       caFile: values['oidc-ca'],
       tokenFile: values['oidc-token-file'],
     };
-    const jwts = oidc.issuer === '' ? null : keep(await openOidc({ ...oidc, clock, log }));
+    if (isCheck && oidc.issuer !== '') await openKeySource({ ...oidc, clock, log });
+    const jwts = isCheck || oidc.issuer === '' ? null : keep(await openOidc({ ...oidc, clock, log }));
     const rules = {
       insecure,
       isConfigured: hasCredentials(values),

@@ -1,6 +1,10 @@
 /** Goal: keys, limits and schedules work through the SDK and the command line, and a change affects only what it names. */
+
 import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
+import { mkdtempSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import type { Client, JobInfo, ListOptions } from '../../src/client/index.js';
 import { JobIdGenerator } from '../../src/client/ulid.js';
@@ -381,5 +385,32 @@ describe('names with special characters', () => {
     expect(JSON.parse(await cli('status --json')).queues).toContainEqual(
       expect.objectContaining({ function: fn }),
     );
+  });
+});
+
+describe('mistakes', () => {
+  it.each(['pause typo1', 'limit typo2 --running 1', 'key typo3 k --weight 2'])(
+    '"queues %s" reports that it has created a queue, and how to delete it',
+    async (line) => {
+      const { err } = await attempt(`queues ${line}`);
+      expect(await attempt(`queues ${line}`)).toMatchObject({ code: 0, err: '' });
+      await cli(/had no queue.*: gearmesh (.*)/.exec(err)![1]!);
+      expect(await cli('queues list')).not.toContain('typo');
+    },
+  );
+
+  it('a file above the limit is reported with its size', async () => {
+    const folder = mkdtempSync(join(tmpdir(), 'gearmesh-file-'));
+    onTestFinished(() => rmSync(folder, { recursive: true }));
+    const file = join(folder, 'large');
+    writeFileSync(file, '');
+    truncateSync(file, 2 ** 30);
+    await cli('cluster settings set limits.blob-bytes-max=2MiB');
+    for (const line of ['submit large --file', 'schedules create large --every 1h --file']) {
+      const { code, err } = await attempt(line, file);
+      expect({ code, err }).toEqual({ code: 8, err: expect.stringContaining(`has ${2 ** 30} bytes`) });
+    }
+    const endless = await attempt('submit large --file /dev/zero');
+    expect(endless.err).toContain('the payload is larger than the cluster setting limits.blob-bytes-max');
   });
 });

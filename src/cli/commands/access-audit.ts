@@ -94,6 +94,9 @@ function recordText({ number, wall, outcome, principal, address, action, target 
   );
 }
 
+/** A string of Node.js holds just below 512 MiB. */
+const EXPORT_MIB_MAX = 511;
+
 function verifyCommand(context: CliContext): CliCommand {
   return command('verify', 'Check the hash chain of an exported audit log. Needs no cluster.')
     .argument('<file>', 'Output of "gearmesh access audit --json".')
@@ -103,7 +106,7 @@ function verifyCommand(context: CliContext): CliCommand {
     .action((path: string, _flags: unknown, self: CliCommand) => {
       // Commander assigns --json to the parent command, which has the same flag.
       const { json } = self.optsWithGlobals<AuditFlags>();
-      const result = verifyExport(readTextFile('audit export', path));
+      const result = verifyExport(readTextFile('audit export', path, EXPORT_MIB_MAX));
       if (result.problem !== null) {
         const { line, text } = result.problem;
         if (json) printJson(context, { verified: false, problem: result.problem });

@@ -5,16 +5,9 @@ import { addClusterFlags, type ClusterFlags, withClient } from '../cluster-clien
 import { type CliCommand, command } from '../command.js';
 import { type CliContext, fieldsText, print, printJson, printNotice, table } from '../context.js';
 import { HELD_BY, limitText } from '../limit-text.js';
+import { changeQueue } from '../new-queue.js';
 import { timeText } from '../terminal.js';
-import {
-  countLimit,
-  durationWithUnit,
-  ifAnyGiven,
-  nonEmpty,
-  oneOf,
-  rateLimit,
-  wholeNumber,
-} from '../values.js';
+import { countLimit, durationWithUnit, ifAnyGiven, oneOf, rateLimit, wholeNumber } from '../values.js';
 
 interface RateFlags extends ClusterFlags {
   readonly running?: number;
@@ -73,7 +66,9 @@ export function limitCommand(context: CliContext): CliCommand {
           }),
           ...ifAnyGiven({ high: jobsMax, normal: jobsMax, low: jobsMax }),
         });
-        const change = changes && (await client.queues.limit(fn, changes, { signal }));
+        const change =
+          changes &&
+          (await changeQueue(context, flags, client, fn, () => client.queues.limit(fn, changes, { signal })));
         const queue = await client.queues.get(fn, { signal });
         if (!flags.json) return print(context, limitsText(queue));
         printJson(context, {
@@ -163,7 +158,7 @@ export function keyCommand(context: CliContext): CliCommand {
     'Show or change the limits, weight and pause of one key. Properties without a flag keep their values.',
   )
     .argument('<function>', 'Function of the queue.')
-    .argument('<key>', 'The key.', nonEmpty)
+    .argument('<key>', 'The key.')
     .option('--running <N>', 'Maximum number of running jobs of this key.', countLimit)
     .option('--rate <RATE>', 'Maximum rate at which the jobs of this key start.', rateLimit)
     .addOption(
@@ -193,7 +188,11 @@ export function keyCommand(context: CliContext): CliCommand {
           weight: flags.weight,
           pauseMs: flags.resume ? 0 : flags.pause,
         });
-        const change = changes && (await client.queues.limitKey(fn, name, changes, { signal }));
+        const change =
+          changes &&
+          (await changeQueue(context, flags, client, fn, () =>
+            client.queues.limitKey(fn, name, changes, { signal }),
+          ));
         const key = await client.queues.getKey(fn, name, { signal });
         if (flags.json)
           printJson(context, { function: fn, ...keyJson(key), revision: change?.revision ?? null });

@@ -6,6 +6,7 @@ import type { CliCommand } from '../command.js';
 import { command } from '../command.js';
 import type { CliContext } from '../context.js';
 import { print, printJson, table } from '../context.js';
+import { changeQueue } from '../new-queue.js';
 import { counted } from '../plural.js';
 import { timeText } from '../terminal.js';
 import { someOf } from '../values.js';
@@ -89,7 +90,9 @@ function pauseCommand(context: CliContext, name: 'pause' | 'resume', summary: st
     )
     .action((fn: string, flags: ClusterFlags) =>
       withClient(context, flags, async (client) => {
-        const { revision } = await client.queues[name](fn, { signal: context.signal });
+        const { revision } = await changeQueue(context, flags, client, fn, () =>
+          client.queues[name](fn, { signal: context.signal }),
+        );
         if (flags.json) printJson(context, { function: fn, paused: name === 'pause', revision });
         else print(context, `${fn}: ${name === 'pause' ? 'paused' : 'resumed'}`);
       }),

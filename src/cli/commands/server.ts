@@ -2,8 +2,17 @@ import { statSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { Option } from 'commander';
 import { nextTurn } from '../../base/clock.js';
+import { type Log, SILENT_LOG } from '../../base/log.js';
+import { logMessage } from '../../base/log-events.js';
 import { systemClock } from '../../base/system-clock.js';
-import { flagOf, isReplicated, loadServerConfig, OPTIONS } from '../../config/index.js';
+import {
+  ConfigError,
+  flagOf,
+  isReplicated,
+  loadServerConfig,
+  OPTIONS,
+  type ServerConfig,
+} from '../../config/index.js';
 import type { Option as ConfigOption } from '../../config/option.js';
 import { engineFlags, missingFlags } from '../../server/engine-flags.js';
 import type { MemoryPlan } from '../../server/memory/memory-plan.js';
@@ -21,7 +30,7 @@ SIGTERM or SIGINT starts an orderly stop, with exit code 0. A second signal stop
 export function serverCommand(context: CliContext): CliCommand {
   const server = command('server', 'Run a node.')
     .option('--config <FILE>', 'Path of a YAML file with settings.')
-    .option('--check', 'Check the settings without starting the node.')
+    .option('--check', 'Check the settings, certificates, keys and token files without starting the node.')
     .note(NOTES)
     .example('gearmesh server --data-dir .gearmesh/n1', 'Run a single node on the loopback interface')
     .example(
@@ -35,6 +44,7 @@ export function serverCommand(context: CliContext): CliCommand {
   for (const [key, setting] of Object.entries(OPTIONS)) {
     const option = optionFor(key, setting);
     server.addOption(option);
+    server.emptyFlags.push(option.name());
     keys.set(option.attributeName(), key);
   }
   return server.action(async (given: Record<string, string | boolean | undefined>) => {
@@ -44,11 +54,7 @@ export function serverCommand(context: CliContext): CliCommand {
     const memory = serverMemory(
       loadServerConfig({ flags, environment: context.environment, file }, hostname()),
     );
-    if (given.check === true) {
-      for (const warning of memory.config.warnings) printNotice(context, `warning: ${warning}`);
-      print(context, 'the settings are valid');
-      return;
-    }
+    if (given.check === true) return check(context, memory.config);
     // A restart by `restartIfNeeded` would lose a signal that has just arrived. Wait a turn, so that its handler runs first.
     await nextTurn(systemClock);
     if (!context.signal.aborted && canReadAgain(file ?? context.environment.GEARMESH_CONFIG)) {
@@ -58,6 +64,20 @@ export function serverCommand(context: CliContext): CliCommand {
     const { runServer } = await import('../../server/server-main.js');
     context.exitCode = await runServer(memory, context);
   });
+}
+
+/** Prints the warnings of a start. Throws ConfigError if a file with certificates or credentials cannot be used. */
+async function check(context: CliContext, config: ServerConfig): Promise<void> {
+  for (const warning of config.warnings) printNotice(context, `warning: ${warning}`);
+  const warn: Log['warn'] = (event, _, detail) =>
+    printNotice(context, `warning: ${logMessage(event, detail)}`);
+  const { openSecurity } = await import('../../server/security.js');
+  try {
+    (await openSecurity(config, systemClock, { ...SILENT_LOG, warn, error: warn }, true)).close();
+  } catch (error) {
+    throw new ConfigError([(error as Error).message]);
+  }
+  print(context, 'the settings are valid');
 }
 
 /** Returns false if the restarted program could not read the configuration file again, because it is a pipe, for example. */

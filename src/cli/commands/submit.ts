@@ -9,7 +9,7 @@ import { print, printJson, printNotice } from '../context.js';
 import { followJob, waitLimitOf, warnWithoutWorker } from '../follow-job.js';
 import { addJobFlags, type JobFlags, optionsOfJobFlags } from '../job-flags.js';
 import { dateTime } from '../local-time.js';
-import { readPayload, waitForInput } from '../read-payload.js';
+import { payloadTooLarge, readPayload, waitForInput } from '../read-payload.js';
 import { duration } from '../values.js';
 
 interface SubmitFlags extends ClusterFlags, JobFlags {
@@ -126,6 +126,10 @@ async function submitJob(
     try {
       await submitted(client);
     } catch (error) {
+      if (error instanceof GearmeshError && error.metadata.limit === 'limits.blob-bytes-max') {
+        // The node knows only the size of the part that it has received.
+        throw payloadTooLarge(flags.file, `${error.metadata.limit} (${error.metadata.value} bytes)`);
+      }
       const isLost = error instanceof GearmeshError && error.outcome === 'UNKNOWN' && !accepted;
       if (!isLost || error.metadata.jobId === undefined) throw error;
       const { exit, message } = cliError(error);

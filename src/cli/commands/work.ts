@@ -41,6 +41,9 @@ last 4 KiB of its standard error become the error message of the job.
     otherwise      the attempt fails, and the job is retried according to its retry policy; this includes
                    exit code 75 (EX_TEMPFAIL) and commands that are ended by a signal
 
+On Linux, commands ignore the real-time signals 34 to 64, because Node.js reports an end by such a signal as exit code 0. This
+requires /bin/sh, and an environment whose names consist of letters, digits and "_".
+
 The command has these environment variables: GEARMESH_JOB_ID, GEARMESH_FUNCTION, GEARMESH_NAMESPACE, GEARMESH_ATTEMPT and
 GEARMESH_LEASE_TOKEN. The lease token is a number that increases with each lease in the cluster: other systems can use it to reject
 writes of an older attempt. The command does not inherit GEARMESH_TOKEN, GEARMESH_TOKEN_FILE, GEARMESH_CLIENT_CERT and

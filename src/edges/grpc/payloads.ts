@@ -72,7 +72,7 @@ class Upload {
     this.#receivedBytes += data.length;
     const tooLarge =
       blobTooLarge('size', this.#declaredSize, settings) ??
-      blobTooLarge('data', this.#receivedBytes, settings);
+      blobTooLarge('data', this.#receivedBytes, settings, true);
     if (tooLarge !== null) throw tooLarge;
     if (this.#declaredSize > 0 && this.#receivedBytes > this.#declaredSize) throw this.#sizeMismatch();
     this.#writer ??= await api.createBlob(this.#declaredSize || -1, { signal: this.#requests.signal });

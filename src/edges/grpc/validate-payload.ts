@@ -28,11 +28,21 @@ export function payloadTooLarge(
   );
 }
 
-/** Returns an error if an uploaded payload or result is over its limit. */
-export function blobTooLarge(field: string, size: number, settings: Settings): GearmeshError | null {
+/** Returns an error if an uploaded payload or result is over its limit. `isPart`: more bytes may follow. */
+export function blobTooLarge(
+  field: string,
+  size: number,
+  settings: Settings,
+  isPart = false,
+): GearmeshError | null {
   const most = settings.blobBytesMax;
   if (size <= most) return null;
-  return tooLarge('blobBytesMax', most, `${field} has ${size} bytes, the limit is ${most}`, field);
+  return tooLarge(
+    'blobBytesMax',
+    most,
+    `${field} has ${isPart ? 'at least ' : ''}${size} bytes, the limit is ${most}`,
+    field,
+  );
 }
 
 /**

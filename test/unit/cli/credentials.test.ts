@@ -1,5 +1,7 @@
-import { rmSync } from 'node:fs';
-import { afterAll, expect, test } from 'vitest';
+import { once } from 'node:events';
+import { rmSync, truncateSync } from 'node:fs';
+import { type AddressInfo, connect, createServer } from 'node:net';
+import { afterAll, expect, onTestFinished, test } from 'vitest';
 import { connectionOf } from '../../../src/cli/connection.js';
 import { type CredentialFlags, credentialsOf } from '../../../src/cli/credentials.js';
 import { devSecurity } from '../../../src/cli/dev-security.js';
@@ -10,6 +12,8 @@ const files = new TestCertificates();
 afterAll(() => files.remove());
 const ca = await files.ca();
 const [old, renewed] = await Promise.all([ca.client('billing'), ca.client('billing')]);
+const huge = files.write('huge', '');
+truncateSync(huge, 2 ** 30);
 const SECRET = `gm_0123456789abcdef_${'s'.repeat(43)}`;
 
 /** Returns the value that the SDK would get from an option now. */
@@ -69,7 +73,9 @@ test('a token for another machine requires TLS, and the variables of the server 
 
 test.each([
   ['no such file or directory', ['--token-file', `${files.folder}/missing`]],
-  ['--token-file: cannot read ""', ['--token-file', '']],
+  ['--token-file is empty', ['--token-file', '']],
+  ['larger than 4 MiB', ['--token-file', '/dev/zero']],
+  ['larger than 4 MiB', ['--tls-ca', huge]],
   ['contains no token', ['--token-file', files.write('empty', '\n')]],
   ['does not begin with a token', ['--token-file', files.write('header', `Bearer ${SECRET}`)]],
   ['it may be a secret', ['--token-file', SECRET]],
@@ -97,4 +103,44 @@ test('"dev" suggests the flags that its nodes need, and names the variables of a
     clientFlags: ' --tls-ca ca.crt',
     unset: [],
   });
+});
+
+const node = await ca.node('127.0.0.1');
+const PAIR = ['--tls-cert', node.certFile, '--tls-key', node.keyFile];
+const OIDC = ['--oidc-issuer', 'https://127.0.0.1:1', '--oidc-audience', 'a'];
+
+test.each([
+  ['larger than 1 MiB', ['--config', huge]],
+  ['larger than 1 MiB', ['--config', '/dev/zero']],
+  ['at most 4 MiB', ['--tls-cert', huge, '--tls-key', node.keyFile]],
+  ['tls-key', ['--tls-cert', node.certFile, '--tls-key', old.keyFile]],
+  ['tls-client-ca', [...PAIR, '--tls-client-ca', node.keyFile]],
+  ['does not exist', [...PAIR, '--tls-peer-ca', `${files.folder}/missing`]],
+  ['at least 32 characters', ['--admin-token-file', files.write('short', 'a')]],
+  ['expected a regular file', ['--admin-token-file', '/dev/zero']],
+  ['oidc-jwks', [...OIDC, '--oidc-jwks', huge]],
+  ['oidc-ca', [...OIDC, '--oidc-ca', node.keyFile]],
+])('"server --check" rejects a file that a start would reject: %s', async (message, flags) => {
+  expect(await gearmesh(['server', '--check', ...flags])).toEqual({
+    code: 2,
+    out: '',
+    err: expect.stringContaining(message),
+  });
+});
+
+test('"server --check" prints the warnings of a start, and does not contact the issuer', async () => {
+  const issuer = createServer().listen(0, '127.0.0.1');
+  onTestFinished(() => void issuer.close());
+  await once(issuer, 'listening');
+  const { port } = issuer.address() as AddressInfo;
+  const first = once(issuer, 'connection');
+  const oidc = ['--oidc-issuer', `http://127.0.0.1:${port}`, '--oidc-audience', 'a'];
+  const flags = [...PAIR, ...oidc, '--advertise-grpc', 'other:7730', '--admin-token-file', ''];
+  const { code, err } = await gearmesh(['server', '--check', ...flags]);
+  expect(code, err).toBe(0);
+  expect(err).toMatch(/^warning: flag --admin-token-file is empty.*\nwarning: .*host other/);
+  const own = connect(port, '127.0.0.1');
+  onTestFinished(() => void own.destroy());
+  await once(own, 'connect');
+  expect(await first).toMatchObject([{ remotePort: own.localPort }]);
 });

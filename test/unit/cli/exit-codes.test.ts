@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { cliError, EXIT_OF_REASON } from '../../../src/cli/cluster-client.js';
 import { GearmeshError } from '../../../src/client/index.js';
+import { launcherFlags } from '../../../src/launcher/arguments.js';
 import { EXIT_CODES } from '../../../src/server/exit-codes.js';
 import { ERRORS } from '../../../src/state/errors.js';
 import { gearmesh } from './context.js';
@@ -132,4 +133,30 @@ describe('command lines', () => {
     expect((await gearmesh(args)).code).toBe(0);
     expect((await gearmesh(['server', ...args])).code).toBe(0);
   });
+});
+
+test.each([
+  ['--namespace', 'queues drop f -n _'],
+  ['--key', 'submit f x --key _'],
+  ['--unique', 'submit f x --unique='],
+  ['--endpoint', 'queues list --endpoint _'],
+  ['--zone', 'schedules create f --every 1h --zone _'],
+  ['<node>', 'cluster transfer _'],
+  ['<key>', 'queues key f _'],
+])('an empty value is rejected: %s', async (name, line) => {
+  const words = line.split(' ').map((word) => (word === '_' ? '' : word));
+  const { code, err } = await gearmesh([...words, ...UNREACHABLE]);
+  expect({ code, err }).toEqual({ code: 2, err: expect.stringContaining(`${name} is empty`) });
+});
+
+test('the launcher leaves an empty flag to the full command line, which rejects it', async () => {
+  expect(launcherFlags(['--runtime-dir', ''])).toBeNull();
+  expect((await gearmesh(['agent', '--runtime-dir', ''])).err).toContain('--runtime-dir is empty');
+});
+
+test('a duration without a unit causes a warning unless it has whole seconds', async () => {
+  const { err } = await gearmesh(['submit', 'f', '--delay', '3600', '--keep', '5000', '--attempts', '0']);
+  expect(err).toMatch(
+    /^warning: --delay 3600 means 3600ms; for seconds, write 3600s\nerror: option '--attempts/,
+  );
 });

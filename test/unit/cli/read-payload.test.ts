@@ -1,7 +1,8 @@
 import { PassThrough, Readable } from 'node:stream';
 import { expect, it } from 'vitest';
-import { waitForInput } from '../../../src/cli/read-payload.js';
+import { readPayload, waitForInput } from '../../../src/cli/read-payload.js';
 import { isPending } from '../../support/pending.js';
+import { testContext } from './context.js';
 
 /** Goal: the command waits until standard input has data, and loses none of it. */
 async function all(stream: Readable): Promise<string> {
@@ -47,4 +48,12 @@ it('stops waiting when its signal is aborted', async () => {
   stop.abort();
   expect(await isPending(waiting)).toBe(false);
   expect(await isPending(waitForInput(context))).toBe(false);
+});
+
+it('lets a retry open only a regular file again', () => {
+  const { context } = testContext();
+  expect(readPayload(context, undefined, process.execPath)).toBeTypeOf('function');
+  const device = readPayload(context, undefined, '/dev/null');
+  expect(device).toBeInstanceOf(Readable);
+  (device as Readable).destroy();
 });

@@ -155,6 +155,18 @@ test('a command whose input fails is terminated, and the run rejects with the er
   await expect(running).rejects.toThrow('the payload is gone');
 });
 
-test('running a command that does not exist rejects', async () => {
-  await expect(node('', { command: '/nowhere/at-all' })).rejects.toMatchObject({ code: 'ENOENT' });
+test('a command that does not exist fails, with or without the shell', async () => {
+  const missing = node('', { command: '/nowhere/at-all', environment: { 'a.b': 'c' } });
+  await expect(missing).rejects.toMatchObject({ code: 'ENOENT' });
+  const { code } = await node('', { command: '/nowhere/at-all', environment: {} }).catch((error) => error);
+  expect(code).toBe(process.platform === 'linux' ? 127 : 'ENOENT');
 });
+
+test.runIf(process.platform === 'linux')(
+  'a real-time signal cannot turn a partial output into a result',
+  async () => {
+    const args = ['-c', 'printf a; kill -40 $$; printf b'];
+    const { code, output } = await node('', { command: 'sh', args, environment: { PATH: process.env.PATH } });
+    expect({ code, output: String(output) }).toEqual({ code: 0, output: 'ab' });
+  },
+);

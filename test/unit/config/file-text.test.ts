@@ -90,3 +90,20 @@ describe('tabs and no-break spaces', () => {
     expect(problems(`${valid}idd: n1\n`)).toEqual(['unknown setting idd (from file F): did you mean id?']);
   });
 });
+
+test.each([
+  ['id: 007', 'id = 007 (from file F): YAML reads this as 7'],
+  ['cluster-name: 1.10', 'YAML reads this as 1.1'],
+  ['oidc-audience: 290107465421398017', 'YAML reads this as 290107465421398000'],
+  ['limits: { jobs-max: 10.000 }', 'YAML reads this as 10:'],
+  ['limits: { jobs-max: 1 }\nlimits.jobs-max: 2', 'limits.jobs-max has two different values'],
+  ['data-dir: !env DATA', 'Unresolved tag: !env'],
+  ['dashboard-hosts: *.example.com', 'put a value that begins with * in quotes'],
+])('a value that YAML would change is rejected: %s', (text, problem) => {
+  expect(problems(text)).toEqual([expect.stringContaining(problem)]);
+});
+
+test('other spellings of a value are accepted if their meaning is certain', () => {
+  const { values } = load('id: "007"\ncluster-name: 7\ninsecure: True\nlimits: { jobs-max: 1e6 }');
+  expect(values).toMatchObject({ id: '007', 'cluster-name': '7', insecure: true, 'limits.jobs-max': 1e6 });
+});

@@ -75,7 +75,7 @@ class Intake {
     const { api, exchange, bodyBytes } = this.#call;
     const settings = api.settings();
     if (size <= settings.payloadBytesMax) return;
-    const tooLarge = blobTooLarge('body', size, settings);
+    const tooLarge = blobTooLarge('body', size, settings, size !== exchange.bodySize);
     if (tooLarge !== null) throw tooLarge;
     if (this.#writer !== null) return;
     this.#writer = await exchange.step((call) => api.createBlob(exchange.bodySize, call));
