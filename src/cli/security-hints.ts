@@ -6,7 +6,7 @@ const TLS_HINTS: Readonly<Record<string, string>> = {
     'add --tls-ca FILE with the CA of the cluster, or --tls-ca system for a public CA (variable: GEARMESH_TLS_CA)',
   'not-offered':
     'check --endpoint; for a cluster without TLS, remove the flags --tls-…, GEARMESH_TLS_CA and GEARMESH_CLIENT_…',
-  untrusted: '--tls-ca or GEARMESH_TLS_CA must name the root CA of the certificate of the node',
+  untrusted: '--tls-ca or GEARMESH_TLS_CA must name the CA of the certificate of the node',
   host: '--endpoint must name a host of the certificate; "gearmesh certs show HOST:PORT" lists them',
   expired: 'check the clock of this machine, or renew the --tls-cert of the node',
   'client-certificate':

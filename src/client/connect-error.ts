@@ -30,7 +30,7 @@ export class TlsMismatchError extends ConnectError {}
 const CURES: Readonly<Record<TlsProblem, string>> = {
   required: 'set the option tls',
   'not-offered': 'check the port, remove the option tls, or give the node a certificate',
-  untrusted: 'set tls.ca to the root CA of the server certificate of the node',
+  untrusted: 'set tls.ca to the CA of the server certificate of the node',
   host: 'connect to a host that the certificate names, or set tls.serverName',
   expired: 'renew the certificate, or correct the clock of this machine',
   'client-certificate': 'set tls.cert and tls.key to a certificate that the server accepts',

@@ -37,7 +37,8 @@ export class TlsSettings {
     // `createSecureContext` ignores CAs that it cannot parse.
     if (ca !== undefined) parsed('tls.ca: not a certificate', () => new X509Certificate(ca));
     this.#context = parsed('tls.cert, tls.key: expected a certificate and its unencrypted key', () =>
-      createSecureContext({ ca, cert, key }),
+      // An intermediate CA in `ca` needs no root, which would make its sibling CAs trusted too.
+      createSecureContext({ ca, cert, key, allowPartialTrustChain: ca !== undefined }),
     );
   }
 

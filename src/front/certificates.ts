@@ -82,6 +82,8 @@ export function parseSides(files: TlsFiles, texts: TlsTexts): TlsSides {
     const trusted = files[ca] === '' ? null : certificateFile(ca);
     const options = {
       ...PROTOCOL,
+      // An intermediate CA in the file needs no root, which would make its sibling CAs trusted too.
+      allowPartialTrustChain: true,
       cert: own.certificates.join(''),
       key: texts[key],
       ca: trusted?.certificates.map(String) ?? [],

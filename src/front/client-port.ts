@@ -4,7 +4,7 @@ import type { TLSSocket } from 'node:tls';
 import type { Clock, Timer } from '../base/clock.js';
 import type { Remote } from '../base/remote.js';
 import type { TlsSide } from './certificates.js';
-import { callerName, expiryOf, fingerprintOf, leadsToRoot, NAME_BYTES_MAX } from './identity.js';
+import { callerName, expiryOf, fingerprintOf, leadsToCa, NAME_BYTES_MAX } from './identity.js';
 import { plainRemote } from './plain-port.js';
 import { TlsListener, type TlsListenerParts } from './tls-listener.js';
 import type { FrontPort } from './types.js';
@@ -46,7 +46,7 @@ export class ClientPort extends TlsListener implements FrontPort {
     [...this.#identified].forEach(([socket, client], index, all) => {
       client.timer ??= this.#clock.setTimer(Math.floor((DISCONNECT_MS * index) / all.length), () => {
         client.timer = null;
-        if (!leadsToRoot(client.certificate, this.#side.trusted?.certificates ?? [])) socket.destroy();
+        if (!leadsToCa(client.certificate, this.#side.trusted?.certificates ?? [])) socket.destroy();
       });
     });
   }

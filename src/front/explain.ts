@@ -31,7 +31,6 @@ export function explainVerification(code: string, caSetting: string): string | n
     case 'INVALID_PURPOSE':
       return 'the certificate lacks a usage: clients need "client auth", nodes need "server auth" and "client auth"';
     case 'UNABLE_TO_GET_ISSUER_CERT':
-      return `${caSetting} contains the intermediate CA of the certificate, but not its root CA`;
     case 'UNABLE_TO_VERIFY_LEAF_SIGNATURE':
     case 'UNABLE_TO_GET_ISSUER_CERT_LOCALLY':
     case 'SELF_SIGNED_CERT_IN_CHAIN':

@@ -77,8 +77,8 @@ export function expiryOf(certificate: X509Certificate): number {
   return Date.parse(certificate.validTo);
 }
 
-/** Returns true if signatures lead from the certificate to a root among `cas`. Does not check validity or usage. */
-export function leadsToRoot(
+/** Returns true if signatures lead from the certificate to one of `cas`. Does not check validity or usage. */
+export function leadsToCa(
   certificate: X509Certificate,
   cas: readonly X509Certificate[],
   intermediates: readonly X509Certificate[] = [],
@@ -87,7 +87,7 @@ export function leadsToRoot(
   for (const one of reached) {
     for (const issuer of [...cas, ...intermediates]) {
       if (!one.checkIssued(issuer) || !one.verify(issuer.publicKey)) continue;
-      if (cas.includes(issuer) && issuer.checkIssued(issuer)) return true;
+      if (cas.includes(issuer)) return true;
       reached.add(issuer);
     }
   }

@@ -1,5 +1,11 @@
 import type { Server, Socket } from 'node:net';
-import { createServer, type SecureContextOptions, type TLSSocket, type Server as TlsServer } from 'node:tls';
+import {
+  createServer,
+  type SecureContext,
+  type SecureContextOptions,
+  type TLSSocket,
+  type Server as TlsServer,
+} from 'node:tls';
 import type { Clock, Timer } from '../base/clock.js';
 import type { Log } from '../base/log.js';
 import type { LogEvent } from '../base/log-events.js';
@@ -89,6 +95,7 @@ export abstract class TlsListener {
       // `admit` decides. Node.js would close the connection without reporting the reason.
       rejectUnauthorized: false,
     });
+    allowPartialTrustChain(this.#tls);
     this.#tls.on('secureConnection', (socket) => this.#secured(socket));
     this.#tls.on('tlsClientError', (error, socket) =>
       this.#fail(tcpSocketOf(socket), explainHandshake(error)),
@@ -118,6 +125,7 @@ export abstract class TlsListener {
   /** Uses other certificates for future handshakes. A handshake in progress still trusts a removed CA, and is therefore ended. */
   protected replaceCertificates(options: SecureContextOptions, isCaRemoved: boolean): void {
     this.#tls.setSecureContext(options);
+    allowPartialTrustChain(this.#tls);
     if (!isCaRemoved) return;
     for (const socket of this.#pending.started) this.#fail(socket, 'a CA was removed during the handshake');
   }
@@ -254,6 +262,12 @@ export abstract class TlsListener {
 
 /** Handles the error of a socket, which 'close' follows. */
 function ignore(): void {}
+
+/** A TLS server of Node.js drops the option of this name when it creates its context, and has no public way to that context. */
+function allowPartialTrustChain(server: TlsServer): void {
+  const { _sharedCreds } = server as TlsServer & { readonly _sharedCreds?: SecureContext };
+  _sharedCreds?.context.setAllowPartialTrustChain?.();
+}
 
 /** Node.js has no public way from a TLS socket to the socket that it wraps, and a failed socket has lost its address. */
 function tcpSocketOf(socket: TLSSocket): Socket {

@@ -1,6 +1,6 @@
 import type { Log } from '../base/log.js';
 import { type CertificateFile, describeFile, type TlsSides } from './certificates.js';
-import { allowsUsage, hostProblem, leadsToRoot, type Usage } from './identity.js';
+import { allowsUsage, hostProblem, leadsToCa, type Usage } from './identity.js';
 import type { FrontOptions } from './types.js';
 
 const HOUR_MS = 3_600_000;
@@ -30,11 +30,8 @@ export function warnUnsuitable({ clients, peers }: TlsSides, { hosts, clock, log
   if (peers === null) return;
   check(peers.own, 'peer', ['server', 'client']);
   const [certificate, ...intermediates] = peers.own.certificates;
-  if (!leadsToRoot(certificate, peers.trusted?.certificates ?? [], intermediates)) {
-    warn(
-      peers.own,
-      'no root CA in tls-peer-ca issued the certificate, or an intermediate certificate is missing',
-    );
+  if (!leadsToCa(certificate, peers.trusted?.certificates ?? [], intermediates)) {
+    warn(peers.own, 'no CA in tls-peer-ca issued the certificate, or an intermediate certificate is missing');
   }
 }
 

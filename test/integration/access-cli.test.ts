@@ -206,7 +206,7 @@ test.each(['queues list', 'submit f x', 'submit f x --wait', 'work f -- env'])(
       [{ GEARMESH_TOKEN: 'wrong' }, 6, '--token-file'],
       [{ GEARMESH_TOKEN: await secure.token(line.replaceAll(' ', ''), []) }, 6, 'gearmesh access grant'],
       [{ GEARMESH_TLS_CA: '' }, 4, 'add --tls-ca'],
-      [{ GEARMESH_TLS_CA: 'system' }, 4, 'must name the root CA'],
+      [{ GEARMESH_TLS_CA: 'system' }, 4, 'must name the CA'],
     ] as const;
     for (const [variables, code, cure] of cases) {
       const done = await gearmesh(line.split(' '), { environment: { ...environmentOf(''), ...variables } });

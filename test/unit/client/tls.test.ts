@@ -9,7 +9,7 @@ import { Credentials } from '../../../src/client/credentials.js';
 import { Client, type ClientOptions, type TlsOptions } from '../../../src/client/index.js';
 import { Link } from '../../../src/client/link.js';
 import { Worker } from '../../../src/worker/index.js';
-import { EXPIRED, type TestCertificate, TestCertificates } from '../../support/certificates.js';
+import { EXPIRED, type TestCa, type TestCertificate, TestCertificates } from '../../support/certificates.js';
 import { ScriptedNode, unauthenticated } from './scripted-node.js';
 
 const certificates = new TestCertificates();
@@ -180,4 +180,15 @@ test('closing a link closes a connection that waits for its handshake', async ()
   const queued = sockets.at(-1)!.resume();
   link.close();
   await expect.poll(() => queued.destroyed, { timeout: 30_000 }).toBe(true);
+});
+
+test('an intermediate CA in tls.ca is trusted without its root, and its sibling is not', async () => {
+  const [own, sibling] = [await certificates.ca('own', {}, ca), await certificates.ca('sibling', {}, ca)];
+  const getFrom = async (issuer: TestCa): Promise<unknown> => {
+    const pair = await issuer.node('n1');
+    const node = await serve({ ...pair, cert: pair.cert + issuer.cert });
+    return connect({ endpoints: node.address, tls: { ca: own.cert } }).get('j');
+  };
+  expect(await getFrom(own)).toMatchObject({ id: 'j' });
+  await expect(getFrom(sibling)).rejects.toThrow('not trusted');
 });

@@ -4,7 +4,7 @@ import type { ConnectionOptions } from 'node:tls';
 import { describe, expect, test } from 'vitest';
 import type { Remote } from '../../../src/base/remote.js';
 import type { CertificateSpec } from '../../../src/cli/certs/issue.js';
-import { EXPIRED } from '../../support/certificates.js';
+import { EXPIRED, type TestCa } from '../../support/certificates.js';
 import {
   ca,
   closed,
@@ -128,6 +128,57 @@ test('an intermediate CA can issue certificates, but a client cannot', async () 
     return (await remoteWith({ cert: cert + issuer.cert, key })).certificate?.name;
   };
   expect([await nameBy('ca'), await nameBy(['client'])]).toEqual(['billing', undefined]);
+});
+
+describe('an intermediate CA without its root', async () => {
+  const [own, sibling] = [await folder.ca('own', {}, ca), await folder.ca('sibling', {}, ca)];
+  const chained = async (issuer: TestCa) => {
+    const { cert, key } = await issuer.node('n2');
+    return { cert: cert + issuer.cert + ca.cert, key };
+  };
+
+  test('is trusted at the ports, also after a reload, but neither its sibling nor its root', async () => {
+    const { listen, front, logged } = await open({
+      ...(await chained(own)),
+      clientCa: own.cert + foreignCa.cert,
+      peerCa: own.cert,
+    });
+    const [grpc, peer] = [await listen('grpc'), await listen('peer')];
+    const isAccepted = async (pair: ConnectionOptions): Promise<boolean[]> => {
+      await echoes(secure(grpc.port, pair));
+      const isPeer = await echoes(secure(peer.port, pair)).then(
+        () => true,
+        () => false,
+      );
+      return [front.grpc.remoteOf(grpc.sockets.at(-1)!).certificate !== null, isPeer];
+    };
+    for (const clientCa of [own.cert + foreignCa.cert, own.cert]) {
+      folder.write('clientCa', clientCa);
+      await front.reload();
+      expect(await isAccepted(await own.node('n2'))).toEqual([true, true]);
+      expect(await isAccepted(await chained(own))).toEqual([true, true]);
+      expect(await isAccepted(await chained(sibling))).toEqual([false, false]);
+      expect(await isAccepted(n1)).toEqual([false, false]);
+    }
+    expect(logged('tls.unsuitable')).toEqual([]);
+  });
+
+  test('is trusted by a node that dials, but not its sibling', async () => {
+    const { front } = await open({ ...(await chained(own)), peerCa: own.cert });
+    const dial = async (issuer: TestCa): Promise<void> => {
+      const { port } = await (await open(await chained(issuer))).listen('peer');
+      await once(owned(front.peer.connect(HOST, port)), 'secureConnect');
+    };
+    await dial(own);
+    await expect(dial(sibling)).rejects.toMatchObject({ code: 'SELF_SIGNED_CERT_IN_CHAIN' });
+  });
+
+  test('is not trusted after its expiry', async () => {
+    const expired = await folder.ca('expired', EXPIRED, ca);
+    expect((await remoteWith(await expired.client('x'), expired.cert)).certificateProblem).toContain(
+      'expired',
+    );
+  });
 });
 
 test('without tls-client-ca, no certificate identifies a caller', async () => {

@@ -195,6 +195,6 @@ test('a missing usage and a foreign CA of the own certificate are logged after a
   await front.reload();
   expect(logged('tls.unsuitable')).toEqual([
     expect.stringContaining('"client auth"'),
-    expect.stringContaining('no root CA in tls-peer-ca'),
+    expect.stringContaining('no CA in tls-peer-ca'),
   ]);
 });
