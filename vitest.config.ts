@@ -8,6 +8,7 @@ const ISOLATED = [
   // They replace modules.
   'test/unit/storage/real-directories.test.ts',
   'test/torture/checksums-off.test.ts',
+  'test/unit/access/credentials/egress-proxy.test.ts',
   // They count executed blocks of code, measure the heap, or change flags of V8.
   'test/unit/state/{flow-cost,jobs,matching,memory,queue-pages}.test.ts',
   'test/unit/node/access-source.test.ts',

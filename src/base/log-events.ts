@@ -125,6 +125,7 @@ export const LOG_EVENTS = {
   'access.admin_tokens_failed': 'the file with the administrator tokens cannot be used',
   'access.keys_loaded': 'new keys of the JWT issuer are in use',
   'access.keys_failed': 'the keys of the JWT issuer cannot be read; the previous keys stay in use',
+  'access.no_groups': 'JWTs are accepted, but none has had a group in the claim that oidc-groups-claim names',
 
   'call.encoding_failed': 'a call failed because it could not be encoded; other calls are not affected',
 

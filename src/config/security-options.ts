@@ -66,7 +66,7 @@ export const SECURITY_OPTIONS = {
   }),
   'oidc-groups-claim': claim(
     'CLAIM',
-    'Claim of a JWT that lists the groups of the caller. Empty: groups are ignored.',
+    'Claim of a JWT that lists the groups of the caller. Dots lead into nested claims, as in realm_access.roles, unless a claim has the whole name. Empty: groups are ignored.',
   ),
   'oidc-ca': file(
     'Access',

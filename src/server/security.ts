@@ -63,6 +63,7 @@ export async function openSecurity(
       groupsClaim: values['oidc-groups-claim'],
       caFile: values['oidc-ca'],
       tokenFile: values['oidc-token-file'],
+      environment: process.env,
     };
     if (isCheck && oidc.issuer !== '') await openKeySource({ ...oidc, clock, log });
     const jwts = isCheck || oidc.issuer === '' ? null : keep(await openOidc({ ...oidc, clock, log }));

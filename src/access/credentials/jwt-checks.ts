@@ -120,9 +120,19 @@ function wallOf(claims: JWTPayload, name: 'exp' | 'nbf'): number {
   return Math.floor(seconds * 1_000);
 }
 
+/** Returns the value at a path such as `realm_access.roles`. A name can itself contain dots: a whole path counts first. */
+function claimAt(claims: unknown, path: string): unknown {
+  if (typeof claims !== 'object' || claims === null) return undefined;
+  if (Object.hasOwn(claims, path)) return Reflect.get(claims, path);
+  return Object.entries(claims)
+    .filter(([name]) => path.startsWith(`${name}.`))
+    .map(([name, inner]) => claimAt(inner, path.slice(name.length + 1)))
+    .find((value) => value !== undefined);
+}
+
 /** Omits groups whose name no grant can contain. */
 function groupsOf(claims: JWTPayload, claim: string): string[] {
-  const names: unknown[] = [claims[claim] ?? []].flat();
+  const names: unknown[] = [claimAt(claims, claim) ?? []].flat();
   if (names.length > GROUPS_MAX || names.some((name) => typeof name !== 'string')) {
     throw invalidJwt(
       `has an invalid claim ${quote(claim)}: expected a list of at most ${GROUPS_MAX} group names`,

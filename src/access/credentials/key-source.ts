@@ -2,6 +2,7 @@ import { X509Certificate } from 'node:crypto';
 import type { JWK } from 'jose';
 import { isTokenText } from './bearer-token.js';
 import { download } from './download.js';
+import { isLoopback } from './egress-proxy.js';
 import type { OidcOptions } from './oidc-options.js';
 import { quote } from './quote.js';
 import { readTextFile, settingError } from './text-file.js';
@@ -49,14 +50,14 @@ async function readKeyFile(path: string): Promise<JWK[]> {
 }
 
 async function fetchKeys(options: OidcOptions, configured: URL, signal: AbortSignal): Promise<JWK[]> {
-  const { issuer, jwks, clock } = options;
+  const { issuer, jwks, clock, environment } = options;
   const ca = await readCa(options.caFile);
   const secret = await readToken(options.tokenFile);
   const get = async <T>(url: URL, parse: (text: string) => T): Promise<T> => {
     // A discovery document can name any server. Only the server that the operator configured gets the token.
     const token = url.origin === configured.origin ? secret : undefined;
     try {
-      return parse(await download(url, { ca, token, clock, signal }));
+      return parse(await download(url, { ca, token, environment, clock, signal }));
     } catch (error) {
       throw new Error(`${quote(url.origin + url.pathname)}: ${(error as Error).message}`);
     }
@@ -71,8 +72,9 @@ function secureUrl(text: unknown, allowsHttp: boolean): URL | null {
   if (typeof text !== 'string' || !URL.canParse(text)) return null;
   const url = new URL(text);
   if (url.username !== '' || url.password !== '') return null;
-  const isLoopback = /^(localhost|\[::1\]|127(\.\d+){3})$/.test(url.hostname);
-  return url.protocol === 'https:' || (url.protocol === 'http:' && allowsHttp && isLoopback) ? url : null;
+  return url.protocol === 'https:' || (url.protocol === 'http:' && allowsHttp && isLoopback(url))
+    ? url
+    : null;
 }
 
 /** Returns the URL of the keys. The document must name the configured issuer (OpenID Connect Discovery 1.0, section 4.3). */

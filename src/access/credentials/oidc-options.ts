@@ -1,6 +1,8 @@
 import type { Clock } from '../../base/clock.js';
 import type { Log } from '../../base/log.js';
 
+export type Environment = Readonly<Record<string, string | undefined>>;
+
 /** The settings `oidc-…`. '': not set. */
 export interface OidcOptions {
   readonly issuer: string;
@@ -10,6 +12,8 @@ export interface OidcOptions {
   readonly groupsClaim: string;
   readonly caFile: string;
   readonly tokenFile: string;
+  /** Variables of the process, which can name a proxy. */
+  readonly environment: Environment;
   readonly clock: Clock;
   readonly log: Log;
 }

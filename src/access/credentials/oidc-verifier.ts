@@ -6,6 +6,8 @@ import { IssuerKeys } from './issuer-keys.js';
 import { checkClaims, checkExpiry, checkSignature, invalidJwt } from './jwt-checks.js';
 import type { KeySource } from './key-source.js';
 import type { OidcOptions } from './oidc-options.js';
+import { problemLog } from './problem-log.js';
+import { quote } from './quote.js';
 import { Slots } from './slots.js';
 
 const TOKEN_LENGTH_MAX = 16_384;
@@ -23,10 +25,14 @@ export class OidcVerifier implements JwtVerifier {
   readonly #signatures = new Slots(VERIFICATIONS_MAX, WAITING_MAX);
   /** Tokens that wait for the issuer have their own limit, so that they do not delay tokens with a known key. */
   readonly #keyWaits = new Slots(WAITING_MAX, 0);
+  /** Null once a token has had groups, which proves the setting right. Single callers may well have none. */
+  #reportNoGroups: ((problem: string) => void) | null;
 
   constructor(options: OidcOptions, source: KeySource) {
     this.#options = options;
     this.#keys = new IssuerKeys(source, options.clock, options.log, () => this.#cache.clear());
+    this.#reportNoGroups =
+      options.groupsClaim === '' ? null : problemLog(options.clock, options.log, 'access.no_groups');
   }
 
   verify(token: string): Identity | Promise<Identity> {
@@ -54,6 +60,7 @@ export class OidcVerifier implements JwtVerifier {
       case 'valid':
         checkExpiry(claimed.expiresWall, this.#options.clock.wallMs());
         this.#cache.add(digest, claimed);
+        this.#checkGroups(claimed);
         return claimed;
       case 'invalid':
         throw invalidJwt('has an invalid signature; send the token exactly as the issuer created it');
@@ -68,6 +75,11 @@ export class OidcVerifier implements JwtVerifier {
         return this.#confirm(token, digest, claimed, false);
       }
     }
+  }
+
+  #checkGroups({ groups }: Identity): void {
+    if (groups.length > 0) this.#reportNoGroups = null;
+    this.#reportNoGroups?.(`check that the issuer adds the claim ${quote(this.#options.groupsClaim)}`);
   }
 
   #unknownKey(): GearmeshError {

@@ -26,6 +26,7 @@ async function setUp(scheme: 'http' | 'https' = 'http') {
       groupsClaim: 'groups',
       caFile: ca?.certFile ?? '',
       tokenFile: '',
+      environment: {},
       clock,
       log,
     };
@@ -61,6 +62,29 @@ describe('a JWT', () => {
       ]);
     },
   );
+
+  it.each([
+    ['realm_access.roles', { realm_access: { roles: ['dev'] } }],
+    [
+      'resource_access.jobs.example.roles',
+      { resource_access: { jobs: {}, 'jobs.example': { roles: ['dev'] } } },
+    ],
+    ['https://example.com/groups', { 'https://example.com/groups': ['dev'] }],
+    ['a.b', { a: { b: ['nested'] }, 'a.b': ['dev'] }],
+  ])('has its groups in the claim %s', async (groupsClaim, claims) => {
+    const { issuer, open } = await setUp();
+    expect((await (await open({ groupsClaim })).verify(issuer.token(claims))).groups).toEqual(['group:dev']);
+  });
+
+  it('without groups is logged once a minute, until another one has groups', async () => {
+    const { around, issuer, clock, open } = await setUp();
+    const { verify } = await open({ groupsClaim: 'constructor.roles' });
+    for (const sub of ['a', 'b']) expect((await verify(issuer.token({ sub }))).groups).toEqual([]);
+    await verify(issuer.token({ constructor: { roles: ['dev'] } }));
+    clock.advance(61_000);
+    await verify();
+    expect(around.warnings).toEqual([expect.stringContaining('the claim "constructor.roles"')]);
+  });
 
   it('of a Kubernetes service account is verified with the CA and the current token of the pod', async () => {
     const { issuer, clock, files, open } = await setUp('https');
@@ -184,7 +208,7 @@ describe('the keys of the issuer', () => {
     expect(await verify()).toMatchObject(ALICE);
     clock.advance(5_000);
     await expect(waiting).rejects.toMatchObject(UNAVAILABLE);
-    expect(around.warnings[0]).toContain('no complete response within 5000 ms');
+    expect(around.warnings.at(-1)).toContain('no complete response within 5000 ms');
   });
 
   it('are read from a file, where a removed key also revokes cached tokens', async () => {
