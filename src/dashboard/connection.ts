@@ -15,6 +15,8 @@ import { recall, remember, Store } from './store.js';
 const RETRY_MS = { first: 100, most: 5_000 };
 /** A node sends the view `status` every second. After this time without a message, the node counts as failed, ms. */
 const SILENCE_MS = 6_000;
+/** Delays of the attempts to get a fresh JWT from a proxy, ms. By the clock of the proxy, the old one may expire a little later. */
+const RENEWAL_MS = [0, 1_000, 3_000];
 
 export interface Link {
   /** `lost`: attempts to connect continue. `sign-in` and `outdated` wait for the user. */
@@ -48,6 +50,8 @@ class Connection {
   /** 0: the address of the page. Otherwise the position in `#others` plus one. */
   #target = 0;
   #failures = 0;
+  /** Attempts that are left to continue with a fresh JWT. Null unless a node has withdrawn its last welcome. */
+  #renewals: number[] | null = null;
   #lastId = 0;
   #socket: WebSocket | null = null;
   /** Waits for silence while there is a socket, and for the next attempt while there is none. */
@@ -67,6 +71,7 @@ class Connection {
   /** Discards all data, and connects with a token, or without one for null. */
   signIn(token: string | null): void {
     this.#setToken(token);
+    this.#renewals = null;
     this.#close();
     this.link.set({ phase: 'connecting', welcome: null, refusal: '' });
     this.#open();
@@ -127,6 +132,7 @@ class Connection {
 
   #receive(message: Exclude<NodeMessage, { refused: Failure }>): void {
     if ('you' in message) {
+      this.#renewals = null;
       this.firstVersion ||= message.version;
       this.link.set({ phase: 'live', welcome: message, refusal: '' });
       this.#followVisibility();
@@ -151,15 +157,19 @@ class Connection {
 
   #expectMessage(): void {
     clearTimeout(this.#timer);
-    if (document.hidden && this.link.value.phase === 'live') return;
+    if (document.hidden && this.link.value.phase === 'live' && this.#renewals === null) return;
     this.#timer = setTimeout(() => this.#ended(CLOSE.tryAnother, ''), SILENCE_MS);
   }
 
   #ended(code: number, refusal: string): void {
     this.#close();
+    // The data stays only during the first attempt of a renewal.
+    if (this.#renewals !== null)
+      this.link.set({ phase: 'connecting', welcome: null, refusal: this.link.value.refusal });
     const before = this.link.value;
+    if (code === CLOSE.unauthenticated && this.#renew()) return;
     if (code === CLOSE.unauthenticated || code === CLOSE.denied) {
-      const isFirstVisit = !this.hasToken && code === CLOSE.unauthenticated;
+      const isFirstVisit = !this.hasToken && this.#renewals === null && code === CLOSE.unauthenticated;
       this.#setToken(null);
       this.link.set({ phase: 'sign-in', welcome: null, refusal, isFirstVisit });
       return;
@@ -179,6 +189,14 @@ class Connection {
     }
     const delayMs = Math.min(RETRY_MS.most, RETRY_MS.first * 2 ** Math.floor(this.#failures++ / count));
     this.#timer = setTimeout(() => this.#open(), delayMs * (0.5 + Math.random()));
+  }
+
+  /** A page without a token may have got its credential from a proxy, which adds a fresh one to each new connection. */
+  #renew(): boolean {
+    if (!this.hasToken && this.link.value.phase === 'live') this.#renewals = [...RENEWAL_MS];
+    const delayMs = this.#renewals?.shift();
+    if (delayMs !== undefined) this.#timer = setTimeout(() => this.#open(), delayMs);
+    return delayMs !== undefined;
   }
 
   #close(): void {

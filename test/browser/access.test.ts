@@ -1,18 +1,26 @@
 /** Goal: with TLS and access control, a page shows and offers only what its token and the settings of its node permit. */
-import { beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { MockIssuer } from '../support/issuer.js';
 import { SecureCluster } from '../support/secure-cluster.js';
 import { NO_CHROMIUM } from './chromium.js';
-import { paste, useStage } from './stage.js';
+import { openThroughProxy } from './proxy.js';
+import { PATIENT, paste, useStage } from './stage.js';
 
 describe.skipIf(NO_CHROMIUM)('the dashboard of a secured cluster', () => {
   let secure: SecureCluster;
+  let issuer: MockIssuer;
   let jobId = '';
   const stage = useStage(async () => {
-    secure = await SecureCluster.prepare();
+    issuer = await MockIssuer.start();
+    secure = await SecureCluster.prepare({
+      flags: ['--oidc-issuer', issuer.url, '--oidc-audience', issuer.audience],
+    });
     const restricted = secure.cluster.node('n3');
     restricted.flags = [...restricted.flags, '--dashboard=read-only', '--dashboard-payloads=false'];
     return secure.cluster;
   });
+
+  afterAll(() => issuer?.close());
 
   beforeAll(async () => {
     const { client } = stage.shop;
@@ -101,6 +109,29 @@ describe.skipIf(NO_CHROMIUM)('the dashboard of a secured cluster', () => {
     expect(tab.received.join()).not.toContain('payroll');
     await shop.client.access.revokeToken('mail-team');
     await tab.shows('Sign in to Gearmesh');
+  });
+
+  test('continues with each fresh JWT of a proxy, and stops when the proxy has none', async () => {
+    const { tab, cluster } = stage;
+    await secure.grant('oidc:alice', [{ role: 'viewer' }]);
+    const tokens: string[] = [];
+    let renews = true;
+    await openThroughProxy(tab, cluster.node('n1'), {
+      tls: { ...(await secure.ca.node('proxy')), ...secure.tls },
+      admit() {
+        if (renews) tokens.push(issuer.token({ exp: Date.now() / 1_000 + 5 }));
+        return { authorization: `Bearer ${tokens.at(-1)}` };
+      },
+    });
+    await tab.shows('payroll');
+    const main = await tab.page.locator('main').elementHandle();
+    const welcomes = (): number =>
+      tab.received.filter((message) => message.includes('"name":"oidc:alice"')).length;
+    await expect.poll(welcomes, PATIENT).toBeGreaterThanOrEqual(2);
+    expect(await main!.isVisible(), 'the page was not drawn anew').toBe(true);
+    renews = false;
+    await tab.shows(/JWT expired/, '[role=alert]');
+    expect(await tab.page.textContent('body')).not.toContain('payroll');
   });
 
   test('stays signed in when its node stops, and obeys the settings of each node', async () => {

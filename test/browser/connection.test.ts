@@ -1,13 +1,10 @@
 /** Goal: an open page survives new leaders and failed nodes, and never presents old data or an uncertain outcome as the truth. */
-import { once } from 'node:events';
-import { createServer, get } from 'node:http';
-import { type AddressInfo, connect } from 'node:net';
-import { type Duplex, pipeline } from 'node:stream';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { RealCluster, type RealNode } from '../support/real-cluster.js';
 import { testActions } from './action-cases.js';
 import { NO_CHROMIUM } from './chromium.js';
 import { startNodes } from './nodes.js';
+import { openThroughProxy } from './proxy.js';
 import { PATIENT, useStage } from './stage.js';
 
 describe.skipIf(NO_CHROMIUM)('an open page', () => {
@@ -39,45 +36,52 @@ describe.skipIf(NO_CHROMIUM)('an open page', () => {
 
   test('works below a path of a proxy, and calls no restart safe while the proxy fails', async () => {
     const { tab, cluster } = stage;
-    const node = { host: '127.0.0.1', port: Number(cluster.nodes[0]!.http.split(':')[1]) };
-    const inner = (url = ''): string => /^\/tools\/jobs(\/.*)/.exec(url)?.[1] ?? '/outside';
-    const sockets: Duplex[] = [];
     let isCut = false;
-    const proxy = createServer(({ url, headers }, response) => {
-      get({ ...node, path: inner(url), headers }, (answer) =>
-        answer.pipe(response.writeHead(answer.statusCode!, answer.headers)),
-      );
-    }).on('upgrade', ({ url, headers }, socket) => {
-      if (isCut) return void socket.destroy();
-      sockets.push(socket);
-      const upstream = connect(node);
-      upstream.write(
-        [
-          `GET ${inner(url)} HTTP/1.1`,
-          ...Object.entries(headers).map((pair) => pair.join(': ')),
-          '',
-          '',
-        ].join('\r\n'),
-      );
-      pipeline(socket, upstream, socket, () => {});
-    });
-    await once(proxy.listen(0, '127.0.0.1'), 'listening');
-    onTestFinished(() => void proxy.close());
-    const host = `127.0.0.1:${(proxy.address() as AddressInfo).port}`;
-    tab.hosts.add(host);
-    await tab.page.goto(`http://${host}/tools/jobs/`);
+    const cut = await openThroughProxy(tab, cluster.nodes[0]!, { admit: () => (isCut ? null : {}) });
     await tab.shows('Everything is healthy');
     await tab.go('cluster');
     await tab.shows(/can lose 1 node.*Safe/);
     // Behind a proxy, the page knows no other node. Its last data is that of a healthy cluster.
     tab.expectFailures();
     isCut = true;
-    for (const socket of sockets) socket.destroy();
+    cut();
     await tab.shows(/^ClusterThe present state is unknown/);
     expect(await tab.page.textContent('main')).not.toMatch(/lose|Safe/);
     await tab.inspect('cluster-unknown');
     isCut = false;
     await tab.shows(/can lose 1 node.*Safe/);
+  });
+
+  test('asks for a reload when it reaches a node of another version or protocol', async () => {
+    const { tab, cluster } = stage;
+    const context = await tab.page.context().browser()!.newContext();
+    onTestFinished(() => context.close());
+    const page = await context.newPage();
+    let change = (message: string): string => message;
+    let cut = async (): Promise<void> => {};
+    await page.routeWebSocket(/live$/, (socket) => {
+      const server = socket.connectToServer();
+      socket.onMessage((message) => server.send(change(String(message))));
+      server.onMessage((message) => socket.send(change(String(message))));
+      cut = () => socket.close();
+    });
+    await page.goto(`http://${cluster.nodes[0]!.http}/`);
+    for (const [from, to, text] of [
+      [/"version":"[^"]*"/, '"version":"9.9.9"', 'This node runs version 9.9.9.'],
+      [/"protocol":\d+/, '"protocol":999', 'This node runs another version.'],
+    ] as const) {
+      await page.getByText('Live from').waitFor();
+      change = (message) => message.replace(from, to);
+      await cut();
+      await page.getByText(text).waitFor();
+      change = (message) => message;
+      await Promise.all([
+        page.waitForEvent('load'),
+        page.getByRole('button', { name: 'Reload the page' }).click(),
+      ]);
+    }
+    await page.getByText('Live from').waitFor();
+    expect(await page.locator('.notice').count()).toBe(0);
   });
 
   test('continues with another node when the leader is killed, and can act there', async () => {

@@ -33,6 +33,7 @@ export function Entrance({ link: { phase, refusal, isFirstVisit } }: { link: Lin
         <p>
           Check that the node is running. A proxy must pass on WebSockets and the <code>Host</code> header. If
           it changes the header, add <code>{location.host}</code> to the setting <code>dashboard-hosts</code>.
+          If the proxy has signed you out, reload the page.
         </p>
       )}
       {phase === 'sign-in' && (
