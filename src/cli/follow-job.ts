@@ -75,8 +75,9 @@ export async function warnWithoutWorker(
   minRevision = '',
 ): Promise<void> {
   try {
-    const { workers } = await client.queues.get(fn, { consistency: 'eventual', minRevision });
-    if (workers === 0) printNotice(context, `no worker offers ${fn}: the job waits until one does`);
+    const { workers, running } = await client.queues.get(fn, { consistency: 'eventual', minRevision });
+    if (workers === 0 && running === 0)
+      printNotice(context, `no worker offers ${fn}: the job waits until one does`);
   } catch {
     // The submission has succeeded: a failure of this check must not change its outcome.
   }

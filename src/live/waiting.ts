@@ -65,9 +65,11 @@ function* queueReasons(job: WaitingJob, queue: Queue, { counted, advice }: Wordi
   const { paused, workers, credits, running, queued, jobsMax } = queue;
   const fn = job.function;
   if (paused) yield { code: 'QUEUE_PAUSED', text: `the queue is paused${advice?.['queue-paused'] ?? ''}` };
-  if (workers === 0) yield { code: 'NO_WORKER', text: `no worker offers ${fn}` };
+  // A worker that leases jobs with single calls is not connected while it works.
+  if (workers === 0 && running === 0) yield { code: 'NO_WORKER', text: `no worker offers ${fn}` };
   else if (credits === 0) {
-    const text = `no worker that offers ${fn} has free capacity (workers: ${workers}); ${counted(running, 'job is', 'jobs are')} running, ${counted(queued, 'is', 'are')} queued`;
+    const count = workers === 0 ? '' : ` (workers: ${workers})`;
+    const text = `no worker that offers ${fn} has free capacity${count}; ${counted(running, 'job is', 'jobs are')} running, ${counted(queued, 'is', 'are')} queued`;
     yield { code: 'WORKERS_BUSY', text };
   } else if (job.state === 'queued' && !paused && job.held === undefined) {
     const text = `the job is waiting for its turn; workers accept jobs of ${fn}, and ${counted(queued, 'job is', 'jobs are')} queued`;

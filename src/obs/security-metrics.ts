@@ -2,6 +2,8 @@ import { oneOf, type ScrapedMetric } from './scraped-metric.js';
 import type { PortReading } from './source.js';
 
 const MODES = ['enforce', 'count', 'off'];
+const DAY_MS = 86_400_000;
+const TOKEN_SERIES_MAX = 200;
 
 function perPort(
   name: string,
@@ -27,6 +29,25 @@ function perCode(name: string, help: string, field: 'refused' | 'wouldRefuse'): 
     labels: ['reason'],
     read: ({ source }) =>
       source.security().refusals.map((one) => ({ labels: { reason: one.code }, value: one[field] })),
+  };
+}
+
+/** Leaves out the tokens that need no renewal: those for a single task, and those that expired long ago. */
+function perToken(name: string, help: string, field: 'expiresWall' | 'lifetimeMs'): ScrapedMetric {
+  return {
+    name,
+    type: 'gauge',
+    help,
+    labels: ['token'],
+    read: ({ source }) => {
+      const oldestWall = source.wallMs() - 7 * DAY_MS;
+      return source
+        .tokens()
+        .filter(({ lifetimeMs, expiresWall }) => lifetimeMs > DAY_MS && expiresWall > oldestWall)
+        .sort((a, b) => a.expiresWall - b.expiresWall)
+        .slice(0, TOKEN_SERIES_MAX)
+        .map((one) => ({ labels: { token: one.name }, value: one[field] / 1_000 }));
+    },
   };
 }
 
@@ -64,6 +85,16 @@ export const SECURITY_METRICS: readonly ScrapedMetric[] = [
     read: ({ source }) =>
       source.security().expiries.map(({ setting, wall }) => ({ labels: { setting }, value: wall / 1_000 })),
   },
+  perToken(
+    'gearmesh_access_token_expiry_timestamp_seconds',
+    `End of the validity of an API token that was issued for more than a day, until 7 days after that end. Only the ${TOKEN_SERIES_MAX} tokens that expire first have a series.`,
+    'expiresWall',
+  ),
+  perToken(
+    'gearmesh_access_token_lifetime_seconds',
+    'Duration for which the current secret of an API token was issued, for the same tokens as the expiry.',
+    'lifetimeMs',
+  ),
   {
     name: 'gearmesh_access_mode',
     type: 'gauge',

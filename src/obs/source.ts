@@ -27,6 +27,16 @@ export interface MetricsSource {
   refusedConnections(): readonly { readonly listener: string; readonly count: number }[];
   limits(): readonly LimitReading[];
   security(): SecurityReading;
+  /** All API tokens. */
+  tokens(): readonly TokenReading[];
+}
+
+/** The current secret of an API token. Both numbers are 0 if it never expires. */
+export interface TokenReading {
+  readonly name: string;
+  /** Milliseconds since 1970-01-01 UTC. */
+  readonly expiresWall: number;
+  readonly lifetimeMs: number;
 }
 
 export interface SecurityReading {

@@ -28,6 +28,12 @@ export function metricsSource(
     droppedConnections: () => transport.droppedConnections,
     refusedFrames: () => transport.refusedFrames,
     ...listeners,
+    tokens: () =>
+      (node.booted?.core.access.tokens.all() ?? []).map(({ name, keys, lifetimeMs }) => ({
+        name,
+        expiresWall: keys[0]!.expiresWall,
+        lifetimeMs,
+      })),
     limits: () => limits(config, node, transport),
   };
 }

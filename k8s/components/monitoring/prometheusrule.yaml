@@ -108,12 +108,17 @@ spec:
               memory of a machine. Keep the folder damaged-… of the node that was in the minority.
             runbook_url: docs/operating/troubleshooting.md#replicas-differ
 
-        # While limits hold back all waiting jobs, a worker would have nothing to do.
+        # While limits hold back all waiting jobs, a worker would have nothing to do. Workers that lease jobs over HTTP or
+        # with LeaseJobs are connected only while they wait, so running and recently started jobs count as signs of a worker.
         - alert: GearmeshJobsWithoutWorkers
           expr: |
             max by (job, namespace, function) (gearmesh_queue_oldest_age_seconds) > 300
             and
             max by (job, namespace, function) (gearmesh_queue_workers) == 0
+            unless
+            max by (job, namespace, function) (gearmesh_queue_running_jobs) > 0
+            unless
+            min by (job, namespace, function) (changes(gearmesh_jobs_started_total[5m])) > 0
             unless
             max by (job, namespace, function) (sum without (reason) (gearmesh_queue_held_jobs))
             >= max by (job, namespace, function) (sum without (priority) (gearmesh_queue_waiting_jobs))
@@ -207,6 +212,20 @@ spec:
               Remaining validity of the file in {{ $labels.setting }}: {{ $value | humanizeDuration }}. New connections fail
               after the expiry.
             runbook_url: docs/operating/troubleshooting.md#a-certificate-expires
+
+        - alert: GearmeshTokenExpiring
+          expr: |
+            max by (job, token) (gearmesh_access_token_expiry_timestamp_seconds) - time()
+            < clamp_max(max by (job, token) (gearmesh_access_token_lifetime_seconds) / 5, 14 * 86400)
+          for: 5m
+          labels:
+            severity: warning
+          annotations:
+            summary: The API token {{ $labels.token }} of {{ $labels.job }} expires soon or has expired.
+            description: >-
+              Remaining validity of the token {{ $labels.token }}: {{ $value | humanizeDuration }}. Its calls fail after the
+              expiry.
+            runbook_url: docs/operating/troubleshooting.md#an-api-token-expires
 
         - alert: GearmeshAccessNotEnforced
           expr: count by (job) (gearmesh_access_mode{mode="count"} == 1)

@@ -109,7 +109,8 @@ function Figures({ of }: { of: Overview }): VNode {
       )}
       <WaitingFigure of={of} />
       <Figure label="Running" value={number(of.running)}>
-        {workers && (workers.count === 0 ? 'no workers' : `of ${counted(workers.slots, 'slot')}`)}
+        {workers &&
+          (workers.count + of.running === 0 ? 'no workers' : `of ${counted(workers.slots, 'slot')}`)}
       </Figure>
       <FailedFigure of={of} />
       {nodes ? (

@@ -265,19 +265,23 @@ describe('gearmesh jobs list', () => {
 
 describe('the warning of gearmesh submit that no worker offers the function', () => {
   test.each([
-    [0, 'queued', true],
-    [1, 'queued', false],
-    [0, 'running', false],
-  ] as const)('with %i workers and a %s job is printed: %s', async (workers, state, hasWarning) => {
-    fixture.node.queues = [queueView('f', { workers })];
-    fixture.node.submitAnswer = async ([spec]) => [
-      { jobId: spec!.id, seq: 1, disposition: 'created', state, revision: 1, error: null },
-    ];
-    const done = await gearmesh(['submit', 'f', 'x', ...at()]);
-    expect(done.code).toBe(0);
-    expect(done.err).toBe(hasWarning ? 'no worker offers f: the job waits until one does\n' : '');
-    expect((await gearmesh(['submit', 'f', 'x', '--json', ...at()])).err).toBe('');
-  });
+    [0, 0, 'queued', true],
+    [1, 0, 'queued', false],
+    [0, 1, 'queued', false],
+    [0, 0, 'running', false],
+  ] as const)(
+    'with %i workers, %i leases and a %s job is printed: %s',
+    async (workers, running, state, hasWarning) => {
+      fixture.node.queues = [queueView('f', { workers, running })];
+      fixture.node.submitAnswer = async ([spec]) => [
+        { jobId: spec!.id, seq: 1, disposition: 'created', state, revision: 1, error: null },
+      ];
+      const done = await gearmesh(['submit', 'f', 'x', ...at()]);
+      expect(done.code).toBe(0);
+      expect(done.err).toBe(hasWarning ? 'no worker offers f: the job waits until one does\n' : '');
+      expect((await gearmesh(['submit', 'f', 'x', '--json', ...at()])).err).toBe('');
+    },
+  );
 });
 
 test('gearmesh status --watch repeats the status until it is stopped', async () => {

@@ -34,9 +34,15 @@ const QUEUE = {
 
 test.each<[string, Partial<JobInfo>, Partial<QueueInfo>, string[]]>([
   ['other waiting jobs', {}, {}, ['IN_TURN']],
-  ['no worker', {}, { workers: 0, credits: 0 }, ['NO_WORKER']],
+  ['no worker', {}, { workers: 0, credits: 0, running: 0 }, ['NO_WORKER']],
+  ['a busy HTTP worker', {}, { workers: 0, credits: 0 }, ['WORKERS_BUSY']],
   ['busy workers', {}, { credits: 0 }, ['WORKERS_BUSY']],
-  ['a paused queue without workers', {}, { paused: true, workers: 0 }, ['QUEUE_PAUSED', 'NO_WORKER']],
+  [
+    'a paused queue without workers',
+    {},
+    { paused: true, workers: 0, running: 0 },
+    ['QUEUE_PAUSED', 'NO_WORKER'],
+  ],
   ['a full queue', {}, { jobsMax: { high: 0, normal: 5, low: 0 } }, ['IN_TURN', 'QUEUE_FULL']],
   ['a start deadline', { startDeadline: AT }, {}, ['IN_TURN', 'START_DEADLINE']],
   ['a unique key', { uniqueKey: 'k' }, {}, ['IN_TURN', 'UNIQUE_KEY']],

@@ -146,6 +146,19 @@ function oldCertificate(instance: string, days: number): InputSeries[] {
   ];
 }
 
+/** Returns the series of an API token that expires in `days` days, and is rotated at the scrape `END`. */
+function token(name: string, days: number, lifetimeDays: number): InputSeries[] {
+  const labels = `{job="gearmesh",instance="n1",token="${name}"}`;
+  const lifetime = `${lifetimeDays * DAY_SECONDS}x${HOUR}`;
+  return [
+    {
+      series: `gearmesh_access_token_expiry_timestamp_seconds${labels}`,
+      values: `${days * DAY_SECONDS}x${END} ${lifetime}`,
+    },
+    { series: `gearmesh_access_token_lifetime_seconds${labels}`, values: lifetime },
+  ];
+}
+
 const CASES: readonly Case[] = [
   {
     what: 'no node knows a leader',
@@ -328,6 +341,23 @@ const CASES: readonly Case[] = [
     ended: 59 * MINUTE,
   },
   {
+    what: 'a token has less than 14 days or a fifth of its lifetime left, until it is rotated',
+    alert: 'GearmeshTokenExpiring',
+    clusters: [],
+    more: [
+      ...token('long', 13, 90),
+      ...token('later', 15, 90),
+      ...token('short', 1, 7),
+      ...token('young', 2, 7),
+    ],
+    at: 6 * MINUTE,
+    fired: [
+      { labels: { job: 'gearmesh', token: 'long' }, value: '12d 23h 54m 0s' },
+      { labels: { job: 'gearmesh', token: 'short' }, value: '23h 54m 0s' },
+    ],
+    ended: END + 2,
+  },
+  {
     what: 'a node has counted unauthorised calls for a day; a recent move and the mode off cause no alert',
     alert: 'GearmeshAccessNotEnforced',
     clusters: [],
@@ -444,6 +474,19 @@ describe.skipIf(missing !== null)(`the alerts${missing === null ? '' : ` (skippe
       ]);
     expect(firedWith(5)).toBe('');
     expect(firedWith(4)).toContain('GearmeshJobsWithoutWorkers');
+  });
+
+  it.each([
+    ['a job is running', 'gearmesh_queue_running_jobs', '1x400', '0x400'],
+    ['jobs start between the scrapes', 'gearmesh_jobs_started_total', '0+1x400', '7x400'],
+  ])('do not fire for old jobs without connected workers if %s', (_what, metric, busy, idle) => {
+    const clusters = clustersWith({
+      [`gearmesh_queue_oldest_age_seconds${queue}`]: lasting(600, 0),
+      [`gearmesh_queue_workers${queue}`]: lasting(0, 2),
+    });
+    const series = `${metric}{job="gearmesh",instance="n1",namespace="default",function="resize"}`;
+    expect(anyFired(clusters, [{ series, values: busy }])).toBe('');
+    expect(anyFired(clusters, [{ series, values: idle }])).toContain('GearmeshJobsWithoutWorkers');
   });
 
   it('do not fire when the leader changes', () => {

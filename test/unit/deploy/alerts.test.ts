@@ -44,9 +44,14 @@ describe('the alert rules', () => {
         'gearmesh_access_mode',
         // Absent without TLS.
         'gearmesh_tls_certificate_expiry_timestamp_seconds',
+        // Absent without API tokens that expire.
+        'gearmesh_access_token_expiry_timestamp_seconds',
+        'gearmesh_access_token_lifetime_seconds',
         // Absent until a job or a worker names a function.
         'gearmesh_queue_oldest_age_seconds',
         'gearmesh_queue_workers',
+        'gearmesh_queue_running_jobs',
+        'gearmesh_jobs_started_total',
         'gearmesh_queue_waiting_jobs',
         // Absent while no function has limits or keys.
         'gearmesh_queue_held_jobs',

@@ -107,6 +107,7 @@ export function sourceOf(
     refusedFrames: () => 6,
     gearmanConnections: () => 7,
     refusedConnections: () => [{ listener: 'grpc', count: 3 }],
+    tokens: () => [{ name: 'billing', expiresWall: 1_900_000_000_000, lifetimeMs: 90 * 86_400_000 }],
     security: () => ({
       ports: [{ port: 'grpc', plain: 2, handshakes: 40, failedHandshakes: 1, waiting: 5 }],
       expiries: [{ setting: 'tls-cert', wall: 1_900_000_000_000 }],
