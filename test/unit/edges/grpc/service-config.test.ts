@@ -8,6 +8,7 @@ import { ScheduleServiceService } from '../../../../proto/gen/gearmesh/v1/schedu
 import { WorkerServiceService } from '../../../../proto/gen/gearmesh/v1/worker.js';
 
 interface ServiceConfig {
+  readonly healthCheckConfig: { readonly serviceName: string };
   readonly methodConfig: readonly {
     readonly name: readonly { readonly service: string; readonly method: string }[];
     readonly retryPolicy: { readonly retryableStatusCodes: readonly string[] };
@@ -74,4 +75,8 @@ test('the published service config retries exactly the methods that can be repea
   for (const { retryPolicy } of config.methodConfig) {
     expect(retryPolicy.retryableStatusCodes).toEqual(['UNAVAILABLE']);
   }
+});
+
+test('the service config checks the health of the service that accepts jobs, which reports a full disk', () => {
+  expect(JobServiceService.submitJob.path).toBe(`/${config.healthCheckConfig.serviceName}/SubmitJob`);
 });
