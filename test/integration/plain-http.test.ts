@@ -4,6 +4,7 @@ import { createHash, randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import type { IncomingMessage } from 'node:http';
 import { Agent } from 'node:https';
+import { deflateSync, gzipSync } from 'node:zlib';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Client } from '../../src/client/index.js';
 import { ROUTES } from '../../src/edges/http/v1/routes.js';
@@ -177,13 +178,26 @@ describe('options', () => {
   });
 });
 
+it('the metrics name the API tokens that will need a renewal', async () => {
+  const { token } = await client.access.createToken('renewed', { lifetimeMs: 30 * 86_400_000 });
+  await client.access.createToken('hourly', { lifetimeMs: 3_600_000 });
+  const lines = async (): Promise<string[]> =>
+    (await node.text('/metrics')).match(/^gearmesh_access_token_.*/gm) ?? [];
+  await expect
+    .poll(lines, { timeout: WAIT_MS })
+    .toEqual([
+      `gearmesh_access_token_expiry_timestamp_seconds{token="renewed"} ${token.expiresAt!.getTime() / 1_000}`,
+      'gearmesh_access_token_lifetime_seconds{token="renewed"} 2592000',
+    ]);
+});
+
 describe('jobs', () => {
   it('are submitted once for each id, in their namespace', async () => {
     const id = await http.submit('once?namespace=shop', 'a');
     const again = `POST submit/once?namespace=shop&id=${id}`;
     expect(await http.call(again, 'a')).toMatchObject({
       json: { id, disposition: 'same-id' },
-      headers: { location: `/v1/jobs/${id}?namespace=shop` },
+      headers: { location: `../jobs/${id}?namespace=shop` },
     });
     expect(await http.call(again, 'b')).toMatchObject({ status: 409, json: { reason: 'ID_REUSED' } });
     expect((await http.call(`GET jobs/${id}`)).status).toBe(404);
@@ -261,6 +275,17 @@ describe('leases', () => {
     const statuses: number[] = [];
     for (const action of ['done', 'done', 'extend']) statuses.push((await http.call(to(action))).status);
     expect(statuses).toEqual([204, 204, 409]);
+  });
+
+  it('end with the run timeout at the latest, also after an extension', async () => {
+    await http.submit('timed?run-timeout=10m');
+    const { to, headers } = await http.lease('timed&for=1h');
+    const endAfter = async (duration: string): Promise<unknown> =>
+      (await http.call(`${to('extend')}&for=${duration}`)).headers['gearmesh-ends'];
+    expect(await endAfter('2h')).toBe(headers['gearmesh-ends']);
+    expect(Date.parse(String(await endAfter('1m')))).toBeLessThan(
+      Date.parse(String(headers['gearmesh-ends'])),
+    );
   });
 
   it('do not go to a worker that has disconnected, and the job of a disconnected client stays', async () => {
@@ -350,6 +375,59 @@ describe('large bodies', () => {
     expect(
       (await http.call('POST submit/f', Buffer.alloc(8 * MIB), { 'transfer-encoding': 'chunked' })).status,
     ).toBe(413);
+  });
+});
+
+describe('compressed bodies', () => {
+  const GZIP = { 'content-encoding': 'gzip' };
+  beforeAll(() => client.cluster.changeSettings({ blobBytesMax: BLOB_MIB_MAX * MIB }));
+
+  it.each([
+    ['gzip', gzipSync, 10],
+    ['X-Gzip, identity', gzipSync, 2 * MIB],
+    ['deflate', deflateSync, MIB],
+  ])('arrive decoded as payload, message and result: %s', async (coding, compress, size) => {
+    const content = randomBytes(size).toString('hex').slice(0, size);
+    const headers = { 'content-encoding': coding };
+    const running = http.call('POST run/coded', compress(content), headers);
+    const { id, body, to } = await http.lease('coded');
+    await http.call(to('progress'), compress('half'), headers);
+    expect((await http.call(`GET jobs/${id}`, '', headers)).json).toMatchObject({
+      progress: { message: 'half' },
+    });
+    await http.call(to('done'), compress(body), headers);
+    expect((await running).body === content).toBe(true);
+  });
+
+  it.each([
+    [415, 'must be one of gzip, deflate', 'x', { 'content-encoding': 'zstd' }],
+    [415, 'must be one of gzip, deflate', gzipSync(gzipSync('x')), { 'content-encoding': 'gzip, gzip' }],
+    [501, 'must be chunked', gzipSync('x'), { 'transfer-encoding': 'gzip, chunked' }],
+    [400, 'incorrect header check', 'plain text', GZIP],
+    [400, 'unexpected end', gzipSync('cut off').subarray(0, -4), GZIP],
+    [
+      400,
+      'further bytes',
+      Buffer.concat([deflateSync('a'), deflateSync('b')]),
+      { 'content-encoding': 'deflate' },
+    ],
+    // 4 GiB of zeros.
+    [413, 'grows more than 100 times', Buffer.concat(Array(4_096).fill(gzipSync(Buffer.alloc(MIB)))), GZIP],
+  ])('are refused with %i: %s', async (status, message, body, headers) => {
+    const answer = await http.call('POST submit/undecoded', body, headers);
+    expect(answer).toMatchObject({ status, json: { message: expect.stringContaining(message) } });
+    expect(answer.headers['accept-encoding']).toBe(status === 415 ? 'gzip, deflate' : undefined);
+    await expect(client.queues.get('undecoded')).rejects.toMatchObject({ reason: 'NOT_FOUND' });
+    await until(WAIT_MS, async () => (await metric('gearmesh_blob_uploads')) === 0);
+  });
+
+  it('count with their decoded size towards the limits', async () => {
+    await client.cluster.changeSettings({ blobBytesMax: MIB });
+    const answer = await http.call('POST submit/undecoded', gzipSync(Buffer.alloc(MIB + 1)), GZIP);
+    expect(answer.status).toBe(413);
+    expect((await http.call(`POST jobs/${UNKNOWN}/cancel`, gzipSync('x'.repeat(5_000)), GZIP)).status).toBe(
+      400,
+    );
   });
 });
 

@@ -26,6 +26,11 @@ async function load(path: string): Promise<PageFile> {
   return { plain, compressed: await promisify(gzip)(plain), etag };
 }
 
+/** Compares the list in If-None-Match with a weak entity tag (RFC 9110, 13.1.2). */
+function matches(list: string, etag: string): boolean {
+  return list === '*' || list.includes(etag.slice('W/'.length));
+}
+
 /** Serves the files of the dashboard. Each is read at its first request. */
 export class PageFiles {
   readonly #directory: string;
@@ -48,11 +53,11 @@ export class PageFiles {
         `cannot read dashboard/${name}: the folder "dashboard" must be next to gearmesh.mjs\n`,
       );
     }
-    const isCompressed = /\bgzip\b(?!\s*;\s*q=0(\.0*)?\s*(,|$))/.test(
+    const isCompressed = /\bgzip\b(?!\s*;\s*q=0(\.0*)?\s*(,|$))/i.test(
       String(request.headers['accept-encoding']),
     );
     // The page itself is always sent, because its policy changes with the members.
-    const isKnown = path !== '/' && request.headers['if-none-match'] === file.etag;
+    const isKnown = path !== '/' && matches(request.headers['if-none-match'] ?? '', file.etag);
     return {
       status: isKnown ? 304 : 200,
       contentType: PAGE_FILES[path]!,

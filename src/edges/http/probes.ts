@@ -43,8 +43,8 @@ const REASON_BY_DISK_SPACE: Readonly<Record<NodeApi['diskSpace'], string>> = {
  * `live`: the node has not stopped. An answer also proves that the event loop runs. If this probe fails, the process must be
  * restarted.
  *
- * `started`: the data on disk has been read. A node that waits for other nodes counts as started; otherwise nodes that wait for
- * each other would be restarted forever.
+ * `started`: the data directory is open. A node that loads its state or waits for other nodes counts as started; otherwise a
+ * large state, or nodes that wait for each other, would cause restarts forever.
  *
  * `ready`: the node should receive traffic.
  */

@@ -14,7 +14,7 @@ import { type LiveSocketParts, liveSockets } from './live-sockets.js';
 import { PAGE_FILES, PageFiles } from './page-files.js';
 import { Probes, type Verdict } from './probes.js';
 import { RequestAccess, TLS_REQUIRED } from './request-access.js';
-import { HttpRequest, hasBody, pathOf, refuseUpgrade } from './upgrades.js';
+import { HttpRequest, hasBody, normalizeTarget, pathOf, refuseUpgrade } from './upgrades.js';
 import { PlainApi, type PlainMetrics, sendError } from './v1/index.js';
 
 export interface HttpOptions {
@@ -47,7 +47,10 @@ export interface HttpLimits {
   readonly headerBytesMax: number;
   /** Time limit for receiving the headers of a request. */
   readonly headersTimeoutMs: number;
-  /** Time for which a connection stays open after a response, waiting for the next request. */
+  /**
+   * Time for which a connection stays open after a response, waiting for the next request. It exceeds the 60 to 90 s of common
+   * proxies: a proxy answers 502 if the node closes a connection at the moment of a request.
+   */
   readonly keepAliveMs: number;
   /** A connection without any traffic for this time is closed, for example if the client does not read. */
   readonly idleTimeoutMs: number;
@@ -64,7 +67,7 @@ const DEFAULT_HTTP_LIMITS: HttpLimits = {
   unansweredMax: 32,
   headerBytesMax: 32_768,
   headersTimeoutMs: 5_000,
-  keepAliveMs: 15_000,
+  keepAliveMs: 120_000,
   idleTimeoutMs: 30_000,
   checkIntervalMs: 1_000,
   metricsCacheMs: 100,
@@ -219,7 +222,7 @@ class NodeHttpServer implements HttpServer {
       answer: async (request) => refusal(request, null) ?? NO_UPGRADE,
     });
     this.#server.on('upgrade', (request, socket, head) => {
-      const answer = refusal(request, browser.originProblem(request));
+      const answer = normalizeTarget(request) ?? refusal(request, browser.originProblem(request));
       if (answer === null) accept(request, head);
       else refuseUpgrade(request, answer);
       if (socket.writable || socket.destroyed) return;
@@ -230,10 +233,11 @@ class NodeHttpServer implements HttpServer {
   }
 
   #receive(request: IncomingMessage, response: ServerResponse): void {
+    const refusal = normalizeTarget(request);
     if (!this.#tryCount(request.socket, response)) request.socket.destroy();
-    else if (/^\/v1(\/|$)/.test(pathOf(request)) && !this.#access.lacksTls(request))
+    else if (refusal === null && /^\/v1(\/|$)/.test(pathOf(request)) && !this.#access.lacksTls(request))
       void this.#callApi(request, response);
-    else void this.#handle(request, response);
+    else void this.#handle(request, response, refusal);
   }
 
   async #callApi(request: IncomingMessage, response: ServerResponse): Promise<void> {
@@ -272,13 +276,13 @@ class NodeHttpServer implements HttpServer {
     return true;
   }
 
-  async #handle(request: IncomingMessage, response: ServerResponse): Promise<void> {
+  async #handle(request: IncomingMessage, response: ServerResponse, refusal: Answer | null): Promise<void> {
     // No route reads a request body. A client that sends a body gets its answer, and the connection is closed.
     if (hasBody(request)) response.setHeader('connection', 'close');
     response.on('error', () => {}); // The client has disconnected.
     let answer: Answer;
     try {
-      answer = await this.#answer(request);
+      answer = refusal ?? (await this.#answer(request));
     } catch (error) {
       this.#options.log.error('http.request_failed', { err: error, path: pathOf(request) });
       answer = textAnswer(500, 'internal error: a defect in Gearmesh; see the log of the node\n');

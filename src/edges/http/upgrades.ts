@@ -1,8 +1,24 @@
 import { IncomingMessage, STATUS_CODES } from 'node:http';
-import type { Answer } from './answer.js';
+import { type Answer, textAnswer } from './answer.js';
+
+/** Scheme and host of a request target in absolute form, such as `http://host/path`. */
+const ABSOLUTE_FORM = /^https?:\/\/([^/?]*)\/?/i;
 
 export function pathOf(request: IncomingMessage): string {
-  return (request.url ?? '/').split('?', 1)[0]!;
+  return (request.url ?? '/').replace(ABSOLUTE_FORM, '/').split('?', 1)[0]!;
+}
+
+/**
+ * Moves the host of a target in absolute form to the header Host (RFC 9112, 3.2). Returns the refusal of a request with several
+ * such headers, because a proxy may have used another one; otherwise null.
+ */
+export function normalizeTarget(request: IncomingMessage): Answer | null {
+  const { url = '/', headers, rawHeaders } = request;
+  if (rawHeaders.filter((text, i) => i % 2 === 0 && /^host$/i.test(text)).length > 1)
+    return textAnswer(400, 'the header Host occurs more than once\n', { connection: 'close' });
+  const host = ABSOLUTE_FORM.exec(url)?.[1];
+  if (host !== undefined) [headers.host, request.url] = [host, url.replace(ABSOLUTE_FORM, '/')];
+  return null;
 }
 
 export function hasBody({ headers }: IncomingMessage): boolean {
@@ -28,9 +44,18 @@ export class HttpRequest extends IncomingMessage {
 }
 
 /** Answers a request for an upgrade with a text, and closes its connection. */
-export function refuseUpgrade({ socket }: IncomingMessage, { status, contentType, body }: Answer): void {
-  const head = `HTTP/1.1 ${status} ${STATUS_CODES[status]}\r\nconnection: close\r\ncontent-type: ${contentType}`;
+export function refuseUpgrade(
+  { socket }: IncomingMessage,
+  { status, contentType, body, headers }: Answer,
+): void {
+  const all = {
+    connection: 'close',
+    'content-type': contentType,
+    'content-length': Buffer.byteLength(body),
+    ...headers,
+  };
+  const lines = Object.entries(all).map(([name, value]) => `${name}: ${value}\r\n`);
   socket.on('error', () => {}); // The client has disconnected.
-  socket.write(`${head}\r\ncontent-length: ${Buffer.byteLength(body)}\r\n\r\n${body}`);
+  socket.write(`HTTP/1.1 ${status} ${STATUS_CODES[status]}\r\n${lines.join('')}\r\n${body}`);
   socket.destroySoon();
 }

@@ -9,6 +9,7 @@ import type { CallOptions, ExtendResult, OutcomeResult, ReportedProgress } from 
 import type { Engine } from '../engine/engine.js';
 import type { ProposalQueue } from '../proposals/proposal-queue.js';
 import { propose, proposeCommand } from '../proposals/propose.js';
+import { deadlineOf } from '../serving/local-session.js';
 import type { CallParts } from './job-calls.js';
 
 /** Settles an attempt for a worker without a stream. If the result is a blob, first checks that a majority stores it. */
@@ -96,10 +97,14 @@ export function extendLeases(
         ...leaseExtend({ tokens, durationMs }),
         repeatable: true,
         command: (position, result) => {
-          ends[position] =
-            result.refusal === null
-              ? core.wall + durationMs
-              : refusalError(result.refusal, result.limit, result.limitValue);
+          if (result.refusal !== null) {
+            ends[position] = refusalError(result.refusal, result.limit, result.limitValue);
+            return;
+          }
+          const end = core.wall + durationMs;
+          const seq = core.seqOfToken(tokens[position]!);
+          const job = seq === 0 ? null : core.assignedJob(seq);
+          ends[position] = job === null ? end : deadlineOf(job, end);
         },
         done: (revision) => resolve({ ends, revision }),
         failed: reject,

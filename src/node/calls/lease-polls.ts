@@ -196,9 +196,7 @@ export class LeasePolls {
       const seq = core.seqOfToken(token);
       const job = seq === 0 ? null : core.assignedJob(seq);
       if (job === null) continue;
-      const ends = core.leaseEndWall(token);
-      const timeout = deadlineOf(job);
-      const deadlineWall = ends > 0 && timeout > 0 ? Math.min(ends, timeout) : Math.max(ends, timeout);
+      const deadlineWall = deadlineOf(job, core.leaseEndWall(token));
       jobs.push({ token, attempt: job.attempt, deadlineWall, job });
     }
     return jobs;

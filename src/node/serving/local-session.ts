@@ -355,7 +355,9 @@ export function sessionContinues(why: string): GearmeshError {
   return new GearmeshError('NO_LEADER', { message: `${why}: resume the session at any node` });
 }
 
-/** End of the run timeout in wall ms; 0 if the job has no run timeout. */
-export function deadlineOf(job: { runTimeoutMs: number; startedWall: number }): number {
-  return job.runTimeoutMs > 0 ? job.startedWall + job.runTimeoutMs : 0;
+/** End of the run timeout or of a lease of fixed duration, whichever is earlier, in wall ms; 0 if the job has neither. */
+export function deadlineOf(job: { runTimeoutMs: number; startedWall: number }, leaseEndWall = 0): number {
+  if (job.runTimeoutMs <= 0) return leaseEndWall;
+  const timeoutWall = job.startedWall + job.runTimeoutMs;
+  return leaseEndWall > 0 ? Math.min(leaseEndWall, timeoutWall) : timeoutWall;
 }

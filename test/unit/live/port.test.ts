@@ -143,7 +143,7 @@ describe('the HTTP port', () => {
     const { at } = await start();
     const script = await fetch(`http://${at}/app.js`);
     expect([script.headers.get('content-encoding'), await script.text()]).toEqual(['gzip', 'app.js']);
-    const headers = { 'if-none-match': script.headers.get('etag')! };
+    const headers = { 'if-none-match': `"other", ${script.headers.get('etag')}` };
     expect(await httpRequest(`http://${at}/app.js`, { headers })).toMatchObject({ status: 304, body: '' });
     expect((await httpRequest(`http://${at}/app.css`)).body).toContain('cannot read dashboard/app.css');
   });

@@ -475,7 +475,7 @@ export interface ExtendLeasesResponse {
 export interface LeaseExtension {
   /** Token of the lease. */
   leaseToken: number;
-  /** New end of the lease. Absent if `error` is set. */
+  /** New end of the lease, at the latest that of the run timeout. Absent if `error` is set. */
   deadline:
     | Timestamp
     | undefined;

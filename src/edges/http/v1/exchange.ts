@@ -3,6 +3,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Clock } from '../../../base/clock.js';
 import type { CallOptions } from '../../../node/contract/interface.js';
 import { GearmeshError } from '../../../state/errors.js';
+import { contentCoding, decode } from './codings.js';
 import type { PlainLimits } from './limits.js';
 import { type Headers, type Reply, writeHead } from './responses.js';
 
@@ -31,10 +32,11 @@ export class Exchange {
     return this.#controller.signal;
   }
 
-  /** Size of the request body in bytes; -1 if the client has not announced it. */
+  /** Size of the decoded request body in bytes; -1 if it is not known in advance. */
   get bodySize(): number {
     const { headers } = this.request;
-    return headers['transfer-encoding'] === undefined ? Number(headers['content-length'] ?? 0) : -1;
+    const size = headers['transfer-encoding'] === undefined ? Number(headers['content-length'] ?? 0) : -1;
+    return size > 0 && contentCoding(this.request) !== '' ? -1 : size;
   }
 
   abort(reason: GearmeshError): void {
@@ -63,8 +65,14 @@ export class Exchange {
     });
   }
 
-  /** Yields the request body. Unlike the iterator of the request, it leaves the connection open for an error. */
-  async *body(): AsyncIterable<Buffer> {
+  /** Yields the decoded request body. */
+  body(): AsyncIterable<Buffer> {
+    const coding = this.bodySize === 0 ? '' : contentCoding(this.request);
+    return coding === '' ? this.#received() : decode(this.#received(), coding);
+  }
+
+  /** Unlike the iterator of the request, this one leaves the connection open for an error. */
+  async *#received(): AsyncIterable<Buffer> {
     const { request, clock } = this;
     const { clientMs } = this.#limits;
     if (this.bodySize === 0) return;

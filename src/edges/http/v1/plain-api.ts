@@ -6,6 +6,7 @@ import { GearmeshError } from '../../../state/errors.js';
 import { invalid } from '../../grpc/validate.js';
 import type { RequestAccess } from '../request-access.js';
 import type { Call } from './call.js';
+import { codingRefusal } from './codings.js';
 import { requireNoBody } from './content.js';
 import { Exchange } from './exchange.js';
 import { Budget, DEFAULT_PLAIN_LIMITS, type PlainLimits } from './limits.js';
@@ -128,6 +129,8 @@ export class PlainApi {
       const { headers, body } = errorReply(request, invalid('method', `must be ${route.method}`));
       return { status: 405, headers: { ...headers, Allow: methods.join(', ') }, body };
     }
+    const refusal = exchange.bodySize === 0 ? null : codingRefusal(request);
+    if (refusal !== null) return refusal;
     const caller = await this.#parts.access.caller(request);
     const options = new Options(query, route.options);
     const namespace = options.namespace('namespace', options.read('namespace') ?? '');

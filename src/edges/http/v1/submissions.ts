@@ -27,9 +27,13 @@ function submitBody(call: Call, spec: JobSpec): Promise<SubmitResult> {
   });
 }
 
-function locationHeaders({ namespace }: Call, id: string): Headers {
+/** `Location` is relative to the request, so that it is also right below the path of a proxy. */
+function locationHeaders({ namespace, exchange }: Call, id: string): Headers {
+  const [path = ''] = exchange.request.url!.split('?', 1);
+  // A function name can contain slashes.
+  const toRoot = '../'.repeat(path.slice('/v1/'.length).split('/').length - 1);
   const query = namespace === 'default' ? '' : `?namespace=${encodeURIComponent(namespace)}`;
-  return { 'Gearmesh-Job': id, Location: `/v1/jobs/${id}${query}` };
+  return { 'Gearmesh-Job': id, Location: `${toRoot}jobs/${id}${query}` };
 }
 
 export async function submit(call: Call): Promise<Reply> {

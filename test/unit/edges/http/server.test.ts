@@ -1,4 +1,5 @@
 import { randomBytes } from 'node:crypto';
+import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { afterEach, describe, expect, it } from 'vitest';
 import type { Clock } from '../../../../src/base/clock.js';
@@ -250,6 +251,31 @@ describe('the HTTP server', () => {
     expect(response.headers.get('allow')).toBe('GET, HEAD');
     expect(await response.text()).toContain('/readyz supports only GET, HEAD');
   });
+
+  it('keeps an idle connection for longer than proxies do, and not just for the idle timeout', async () => {
+    const { server } = await start({ idleTimeoutMs: 200 });
+    const { socket, end } = await connectTo(server);
+    socket.write('GET /v1/none HTTP/1.1\r\nHost: localhost\r\n\r\n');
+    await once(socket, 'data');
+    // A connection that was opened later, and has sent nothing, ends first.
+    await (await connectTo(server)).end;
+    socket.write('GET /livez HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n');
+    expect(await end).toMatch(/Keep-Alive: timeout=120\r\n.*200 OK/s);
+  });
+
+  it.each([
+    ['http://localhost/livez?format=json', 'Host: other', /^HTTP\/1.1 200.*"ok":true/s],
+    ['HTTP://localhost:1/v1/none', 'Host: other', /^HTTP\/1.1 404.*no call has this path/s],
+    ['http://other/v1/none', 'Host: localhost', /^HTTP\/1.1 403.*the name other/s],
+    ['/v1/none', 'Host: localhost\r\nhost: other', /^HTTP\/1.1 400.*Host occurs more than once/s],
+  ])(
+    'takes the host from a target in absolute form, or from one header: %s',
+    async (target, host, answer) => {
+      const { socket, end } = await connectTo((await start()).server);
+      socket.write(`GET ${target} HTTP/1.1\r\n${host}\r\nConnection: close\r\n\r\n`);
+      expect(await end).toMatch(answer);
+    },
+  );
 
   it('answers HEAD without a body', async () => {
     const { server } = await start();
