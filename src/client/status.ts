@@ -27,6 +27,11 @@ const CONNECTION_LOST_CODES = new Set<number>([
  */
 const REFUSED = /^Stream refused by server$|^Write error: .*\bNGHTTP2_REFUSED_STREAM$/;
 
+/** Message of grpc-js for a request that exceeds the size limit of a proxy. A node never sends this status. */
+const PROXY_LIMIT = 'Received HTTP status code 413';
+/** Message of grpc-js for a stream that a proxy ended after the response had begun. */
+const PROXY_RESET = /^Received RST_STREAM with code 2\b/;
+
 /** Reasons of temporary errors, which a retry at another node may avoid. */
 const TEMPORARY_REASONS = new Set<Reason>([
   'NO_LEADER',
@@ -52,11 +57,23 @@ export function errorOfCall(status: CallStatus): GearmeshError {
     const decoded = decodeStatus(trailer);
     if (decoded !== null) return errorOfStatus(decoded);
   }
+  if (status.details.startsWith(PROXY_LIMIT)) {
+    const message = `a proxy rejected the request as too large (HTTP status 413): remove its limit for request bodies, in nginx with "client_max_body_size 0"`;
+    return new GearmeshError('RESOURCE_EXHAUSTED', 'PAYLOAD_TOO_LARGE', message, { outcome: 'UNKNOWN' });
+  }
   const code = codeName(status.code);
   if (CONNECTION_LOST_CODES.has(status.code)) {
-    return new GearmeshError('UNAVAILABLE', 'CONNECTION_LOST', `the connection was lost: ${status.details}`, {
-      outcome: REFUSED.test(status.details) ? 'NOT_APPLIED' : 'UNKNOWN',
-    });
+    const hint = PROXY_RESET.test(status.details)
+      ? '; if a proxy is in between, it must not limit the size or duration of requests'
+      : '';
+    return new GearmeshError(
+      'UNAVAILABLE',
+      'CONNECTION_LOST',
+      `the connection was lost: ${status.details}${hint}`,
+      {
+        outcome: REFUSED.test(status.details) ? 'NOT_APPLIED' : 'UNKNOWN',
+      },
+    );
   }
   if (status.code === grpcStatus.DEADLINE_EXCEEDED) {
     return new GearmeshError(code, 'TIMED_OUT', status.details, { outcome: 'UNKNOWN' });

@@ -27,11 +27,15 @@ export class PlainHttp {
     const { token, ...options } = this.#options;
     const send = this.#origin.startsWith('https:') ? tlsRequest : plainRequest;
     const all = token === undefined ? headers : { ...headers, authorization: `Bearer ${token}` };
+    const below = new URL(this.#origin).pathname.replace(/\/$/, '');
     // Tests destroy requests on purpose. `answerOf` still reports errors.
-    return send(this.#origin, { agent: false, ...options, method, path: `/v1/${path}`, headers: all }).on(
-      'error',
-      () => {},
-    );
+    return send(this.#origin, {
+      agent: false,
+      ...options,
+      method,
+      path: `${below}/v1/${path}`,
+      headers: all,
+    }).on('error', () => {});
   }
 
   call(call: string, body: string | Buffer = '', headers: Headers = {}): Promise<PlainAnswer> {
