@@ -72,6 +72,25 @@ describe('names and ids that are not text', () => {
 });
 
 describe('a job', () => {
+  it.each([1, 300 << 10])(
+    'has ended at every node once its worker has ECHO_RES after a result of %i bytes',
+    async (bytes) => {
+      const fn = newFunction();
+      const [client, worker] = [await at(1), (await at(2)).send('CAN_DO', fn)];
+      for (let i = 0; i < 5; i++) {
+        const handle = await client.submit('SUBMIT_JOB_BG', fn, fn, 'x');
+        await worker.grab();
+        await worker
+          .sendTogether(['WORK_COMPLETE', handle, Buffer.alloc(bytes)], ['ECHO_REQ', ''])
+          .expect('ECHO_RES');
+        client.sendTogether(['GET_STATUS', handle], ['GET_STATUS_UNIQUE', fn]);
+        for (let answers = 0; answers < 2; answers++)
+          expect(argsOf(await client.next(), 5).slice(1, 3)).toEqual(['0', '0']);
+        expect(await client.text('status', 'list')).toContain(`${fn}\t0\t0\t1`);
+      }
+    },
+  );
+
   it('reaches an idle worker in time although many other sleeping workers do not respond', async () => {
     const fn = newFunction();
     // These workers are woken and never respond. If the cluster waited for each of them in turn, the test would time out.

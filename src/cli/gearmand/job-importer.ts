@@ -298,7 +298,9 @@ export class JobImporter {
     this.counts.waiting++;
     this.#fill();
     try {
-      await this.#pending.get(spec.function)?.large;
+      // Without a large submission, nothing is awaited: the next background job would overtake this one.
+      const large = this.#pending.get(spec.function)?.large;
+      if (large !== undefined) await large;
       const run =
         before !== undefined
           ? client.watch(before, { signal })

@@ -103,9 +103,9 @@ export class Connection
     return this.#worker;
   }
 
-  readonly whenFunctionsApplied = (done: () => void): void => {
+  readonly whenApplied = (done: () => void): void => {
     if (this.#worker === null) done();
-    else this.#worker.whenFunctionsApplied(done);
+    else this.#worker.whenApplied(done);
   };
 
   get session(): number {
@@ -164,7 +164,8 @@ export class Connection
   text(line: string): void {
     this.deps.metrics?.gearmanPacket('text');
     this.#usesText = true;
-    const enqueue = (): void => this.answers.whenFirst((answer) => void this.#answerText(line, answer));
+    const enqueue = (): void =>
+      this.answers.whenFirst((answer) => this.whenApplied(() => void this.#answerText(line, answer)));
     const failed = (error: WireError): void => {
       if (error.code === 'UNAUTHENTICATED') this.#rejectInOrder(error);
       else this.answers.slot()(this.#countedLine(errorLine(error.code, error.text)));

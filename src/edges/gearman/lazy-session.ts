@@ -15,9 +15,8 @@ export class LazySession {
   /** Port of the latest attachment. Assignments, lost leases and `closed` events of earlier attachments are ignored. */
   #port: SessionPort | null = null;
   #buffered: ((session: WorkerSession) => void)[] = [];
-  /** Function changes that are not applied yet, including the opening of the session. */
-  #pendingChanges = 0;
-  #whenApplied: (() => void)[] = [];
+  /** Changes that are not applied yet: the opening of the session, its functions, progress and outcomes. */
+  readonly #changes = new Set<Promise<void>>();
 
   /** `onRefused` is called if the cluster refuses the worker or its functions. */
   constructor(deps: Deps, onRefused: (error: unknown) => void) {
@@ -42,7 +41,7 @@ export class LazySession {
 
   open(o: OpenSession, port: SessionPort): void {
     this.#isOpening = true;
-    this.#trackChange(
+    this.trackChange(
       this.#deps.api.openSession(o, this.#currentOnly(port)).then(
         (session) => this.#opened(session),
         (error: unknown) => this.#failed(error),
@@ -115,31 +114,25 @@ export class LazySession {
   }
 
   changeFunctions(functions: readonly FunctionSpec[]): void {
-    this.whenOpen((session) => this.#trackChange(session.changeFunctions(functions).catch(this.#onRefused)));
+    this.whenOpen((session) => this.trackChange(session.changeFunctions(functions).catch(this.#onRefused)));
   }
 
-  /**
-   * Calls `done` once the cluster has applied all function changes so far, or after `readWaitMs`. After such a timeout, `done` is
-   * called a second time when the changes are applied.
-   */
-  whenFunctionsApplied(done: () => void): void {
-    if (this.#pendingChanges === 0) {
+  /** Calls `done` once the cluster has applied all changes so far, or after `readWaitMs`. */
+  whenApplied(done: () => void): void {
+    if (this.#changes.size === 0) {
       done();
       return;
     }
     const { clock, limits } = this.#deps;
-    const timer = clock.setTimer(limits.readWaitMs, done);
-    this.#whenApplied.push(() => {
-      timer.cancel();
-      done();
-    });
+    void new Promise<unknown>((resolve) => {
+      const timer = clock.setTimer(limits.readWaitMs, () => resolve(null));
+      void Promise.all(this.#changes).then(() => resolve(timer.cancel()));
+    }).then(done);
   }
 
-  #trackChange(change: Promise<void>): void {
-    this.#pendingChanges++;
-    void change.then(() => {
-      if (--this.#pendingChanges > 0) return;
-      for (const done of this.#whenApplied.splice(0)) done();
-    });
+  /** Registers a change for `whenApplied`. The promise must not reject. */
+  trackChange(change: Promise<void>): void {
+    this.#changes.add(change);
+    void change.then(() => this.#changes.delete(change));
   }
 }

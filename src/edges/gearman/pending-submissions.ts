@@ -20,16 +20,19 @@ export interface SubmissionSlot {
 
 /**
  * Submissions of one connection that were not sent to the cluster yet, in order. Submissions that arrive together are
- * sent in one call. Submissions behind an incomplete one wait until it is complete, so that the jobs keep their order
- * in the queue.
+ * sent in one call. Submissions behind a large one wait until the cluster has answered it, so that the jobs keep their order in
+ * the queue. The node would propose the large one later if it had to count the copies of its payload again.
  */
 export class PendingSubmissions {
   #waiting: Submission[] = [];
-  #incomplete = 0;
+  /** Number of large submissions in `#waiting`. */
+  #large = 0;
+  /** True from the removal of a large submission until `answered`. */
+  #isBlocked = false;
 
   /** Number of submissions that wait for their own payload or an earlier one. */
   get held(): number {
-    return this.#incomplete === 0 ? 0 : this.#waiting.length;
+    return this.#large === 0 && !this.#isBlocked ? 0 : this.#waiting.length;
   }
 
   add(spec: JobSpec, answer: Answer): void {
@@ -43,28 +46,39 @@ export class PendingSubmissions {
   reserve(answer: Answer, changed: () => void, refused: (error: WireError) => void): SubmissionSlot {
     const submission: Submission = { spec: null, upload: null, answer };
     this.#waiting.push(submission);
-    this.#incomplete++;
+    this.#large++;
     return {
       fill: (spec, upload) => {
         submission.spec = spec;
         submission.upload = upload;
-        this.#incomplete--;
         changed();
       },
       refuse: (error) => {
         this.#waiting = this.#waiting.filter((other) => other !== submission);
-        this.#incomplete--;
+        this.#large--;
         refused(error);
         changed();
       },
     };
   }
 
-  /** Removes and returns all submissions before the first incomplete one. */
+  /** Removes and returns the submissions that may be sent now. Only the last of them can be large. */
   takeComplete(): readonly Submission[] {
     const waiting = this.#waiting;
-    const end = this.#incomplete === 0 ? waiting.length : waiting.findIndex(({ spec }) => spec === null);
-    this.#waiting = end === waiting.length ? [] : waiting.slice(end);
-    return end === waiting.length ? waiting : waiting.slice(0, end);
+    if (this.#isBlocked) return [];
+    if (this.#large === 0) {
+      this.#waiting = [];
+      return waiting;
+    }
+    const large = waiting.findIndex(({ spec, upload }) => spec === null || upload !== null);
+    if (waiting[large]!.spec === null) return waiting.splice(0, large);
+    this.#large--;
+    this.#isBlocked = true;
+    return waiting.splice(0, large + 1);
+  }
+
+  /** Reports that the cluster has answered the large submission. */
+  answered(): void {
+    this.#isBlocked = false;
   }
 }

@@ -22,9 +22,9 @@ export interface RequestContext {
   /** Handles no further request until `check` has passed, and calls `passed` first. A failed check ends the connection. */
   continueAfter(check: Promise<void>, passed: () => void): void;
   /**
-   * Calls `done` once the cluster has applied the functions of this connection's worker, at once if it already has.
+   * Calls `done` once the cluster has applied what the worker of this connection has sent, at once if it already has.
    */
-  readonly whenFunctionsApplied: (done: () => void) => void;
+  readonly whenApplied: (done: () => void) => void;
 }
 
 /** A request: the number of its arguments and its handler. */
@@ -86,11 +86,11 @@ export const REQUESTS: ReadonlyMap<number, Request> = new Map<PacketType, Reques
   [PACKET_TYPE.ALL_YOURS, { args: 1, handle: () => {} }],
 ]);
 
-/** Workers use ECHO_RES as confirmation that the server has registered their functions. */
-function echo({ answers, whenFunctionsApplied }: RequestContext, [data]: readonly Buffer[]): void {
+/** Workers use ECHO_RES as confirmation that the server has their functions and outcomes. */
+function echo({ answers, whenApplied }: RequestContext, [data]: readonly Buffer[]): void {
   const answer = answers.slot();
   const out = response(PACKET_TYPE.ECHO_RES, [data!]);
-  whenFunctionsApplied(() => answer(out));
+  whenApplied(() => answer(out));
 }
 
 function option(from: RequestContext, [name]: readonly Buffer[]): void {
@@ -189,10 +189,14 @@ function statusFields(job: JobView | null): StatusFields {
 type FormatStatus = (job: JobView | null, schedule: boolean) => Buffer;
 
 /** Answers a status request once all earlier requests of this connection are answered. */
-function answerStatus({ deps, answers }: RequestContext, by: JobReference | null, make: FormatStatus): void {
+function answerStatus(
+  { deps, answers, whenApplied }: RequestContext,
+  by: JobReference | null,
+  make: FormatStatus,
+): void {
   answers.whenFirst((answer) => {
     if (by === null) answer(make(null, false));
-    else void findAndAnswer(deps, by, make, answer);
+    else whenApplied(() => void findAndAnswer(deps, by, make, answer));
   });
 }
 

@@ -64,11 +64,16 @@ export class Submitter {
   /** Reserves the place of a submission whose large payload is still being received. */
   slot(): SubmissionSlot {
     const answer = this.#port.answers.slot();
-    const changed = (): void => {
-      this.flush();
-      this.#port.updateReading();
-    };
-    return this.#submissions.reserve(answer, changed, (error) => answer(this.#port.countedError(error)));
+    return this.#submissions.reserve(
+      answer,
+      () => this.#continue(),
+      (error) => answer(this.#port.countedError(error)),
+    );
+  }
+
+  #continue(): void {
+    this.flush();
+    this.#port.updateReading();
   }
 
   /** Sends the complete submissions to the cluster in one call. */
@@ -78,7 +83,7 @@ export class Submitter {
     const { api, clock, limits } = this.#deps;
     const timeout = timeoutSignal(clock, limits.submitWaitMs);
     const specs = submissions.map(({ spec }) => spec!);
-    api.submit(NAMESPACE, specs, { allOrNothing: false, signal: timeout.signal }).then(
+    const answered = api.submit(NAMESPACE, specs, { allOrNothing: false, signal: timeout.signal }).then(
       (results) => {
         timeout.cancel();
         results.forEach(({ error, seq, jobId, revision, disposition }, i) => {
@@ -99,6 +104,11 @@ export class Submitter {
         }
       },
     );
+    if (submissions.at(-1)!.upload === null) return;
+    void answered.then(() => {
+      this.#submissions.answered();
+      this.#continue();
+    });
   }
 
   /** Creates a schedule. Its handle looks like the handle of a job, but the client gets no events for it. */

@@ -61,8 +61,8 @@ export class GearmanWorker implements SessionPort {
   #reserved: HeldJob | null = null;
   #reserveEnd: Timer | null = null;
   readonly #held = new Map<string, HeldJob>();
-  /** Jobs whose large result has arrived completely but is not settled yet. */
-  readonly #storing = new Set<HeldJob>();
+  /** Jobs whose large result has arrived completely but is not settled yet, each with the function that reports its end. */
+  readonly #storing = new Map<HeldJob, () => void>();
   readonly #failedByException = new Set<string>();
   readonly #grabs: GrabQueue;
   #isDraining = false;
@@ -123,10 +123,10 @@ export class GearmanWorker implements SessionPort {
       this.#releaseReserved('the worker no longer offers the function');
   }
 
-  /** Calls `done` once the cluster has applied all function changes so far. */
-  whenFunctionsApplied(done: () => void): void {
-    this.sendFunctions();
-    this.#session.whenFunctionsApplied(done);
+  /** Calls `done` once the cluster has applied the functions, progress and outcomes that the worker has sent so far. */
+  whenApplied(done: () => void): void {
+    this.endOfRead();
+    this.#session.whenApplied(done);
   }
 
   grab(kind: GrabKind, answer: Answer): void {
@@ -209,7 +209,7 @@ export class GearmanWorker implements SessionPort {
     if (held === null) return null;
     // The worker can send nothing more about the job.
     this.#forget(held);
-    this.#storing.add(held);
+    this.#session.trackChange(new Promise((resolve) => this.#storing.set(held, resolve)));
     return held;
   }
 
@@ -223,11 +223,10 @@ export class GearmanWorker implements SessionPort {
 
   /** The result could not be stored. The job is released, because the job itself has not failed. */
   resultNotStored(held: HeldJob | null, error: WireError): void {
-    if (held === null || !this.#storing.delete(held)) return;
+    if (held === null || !this.#storing.has(held)) return;
     this.#port.error(error);
     this.#release(held, `the result could not be stored: ${error.text}`);
-    this.#closeIfIdle();
-    this.#detachIfDone();
+    this.#settled(held, null);
   }
 
   fail(handle: string): void {
@@ -418,20 +417,14 @@ export class GearmanWorker implements SessionPort {
     // Each report enters the replicated log, so that a status request at any node returns the latest progress.
     const { api, reports } = this.#deps;
     const reported = api.reportProgress(token, numerator, denominator, message, {});
-    reports.add(reported.then(({ applied }) => applied, nothing));
+    const applied = reported.then((report) => report.applied, nothing);
+    reports.add(applied);
+    this.#session.trackChange(applied);
   }
 
   #fail(held: HeldJob, error: JobError): void {
-    const { token, jobId, nextChunk } = held;
-    this.#settle(held, {
-      kind: 'fail',
-      token,
-      jobId,
-      error,
-      retryable: false,
-      retryAfterMs: 0,
-      dataCount: nextChunk,
-    });
+    const { token, jobId, nextChunk: dataCount } = held;
+    this.#settle(held, { kind: 'fail', token, jobId, error, retryable: false, retryAfterMs: 0, dataCount });
   }
 
   #complete(held: HeldJob, result: Buffer, resultBlob: BlobRef | null, upload?: Upload): void {
@@ -453,29 +446,27 @@ export class GearmanWorker implements SessionPort {
     const renewsCredit = !this.#hasCredit && this.#reserved === null && !this.#isDraining && !this.#isEnded;
     if (renewsCredit) this.#pendingCredits++;
     const outcomes = pending.map(({ outcome }) => outcome);
-    this.#session.current!.settle(outcomes, renewsCredit ? this.#grant() : 0, this.#grabs.count > 0).then(
+    const credit = renewsCredit ? this.#grant() : 0;
+    const applied = this.#session.current!.settle(outcomes, credit, this.#grabs.count > 0).then(
       (results) => {
         if (renewsCredit) this.#creditApplied();
         results.forEach(({ error }, i) => {
           const { held, upload } = pending[i]!;
-          if (error !== null) {
-            upload?.discard();
-            this.#port.error(wireError(error));
-          }
-          this.#settled(held);
+          if (error !== null) upload?.discard();
+          this.#settled(held, error);
         });
       },
       (error: unknown) => {
         if (renewsCredit) this.#creditApplied();
-        for (const { held } of pending) {
-          this.#port.error(wireError(error));
-          this.#settled(held);
-        }
+        for (const { held } of pending) this.#settled(held, error);
       },
     );
+    this.#session.trackChange(applied);
   }
 
-  #settled(held: HeldJob): void {
+  #settled(held: HeldJob, error: unknown): void {
+    if (error !== null) this.#port.error(wireError(error));
+    this.#storing.get(held)?.();
     // Detaching the session earlier would end the lease while the node may still be fetching the blob of the result.
     if (this.#storing.delete(held)) this.#detachIfDone();
     this.#closeIfIdle();

@@ -51,6 +51,21 @@ async function worker(token: number, payload?: Buffer): Promise<{ raw: RawGearma
 }
 
 describe('a large submission', () => {
+  it('is answered by the cluster before the next job of its connection is submitted', async () => {
+    const { node } = fixture;
+    const held: (() => void)[] = [];
+    node.submitAnswer = (specs) =>
+      new Promise((resolve) => held.push(() => resolve(specs.map(() => created(42)))));
+    const raw = await fixture.open();
+    raw.sendTogether(['SUBMIT_JOB_BG', 'f', 'large', bytesOf(2_000)], ['SUBMIT_JOB_BG', 'f', 'small', '']);
+    for (const [i, uniqueKey] of ['large', 'small'].entries()) {
+      await node.until(() => held.length > i);
+      expect(node.submitted.slice(i)).toMatchObject([[{ uniqueKey }]]);
+      held[i]!();
+      await raw.expect('JOB_CREATED');
+    }
+  });
+
   it('becomes a job with a blob, and later packets are answered', async () => {
     const { node } = fixture;
     const payload = bytesOf(3 << 20);
