@@ -122,7 +122,7 @@ export class Client {
     this.#pool = new EndpointPool({
       endpoints,
       credentials: new Credentials(options, endpoints),
-      channelOptions: options.channelOptions ?? {},
+      channelOptions: { ...options.channelOptions },
       connectTimeoutMs: positive('connectTimeoutMs', options.connectTimeoutMs ?? CONNECT_TIMEOUT_MS),
       refusedMs: positiveIfSet('refusedMs', options.refusedMs),
       callsPerConnection: positiveIfSet('callsPerConnection', options.callsPerConnection),
@@ -156,7 +156,10 @@ export class Client {
 
   /**
    * Submits a job. Resolves once the job is on disk on a majority of the nodes. Jobs submitted in the same turn of
-   * the event loop are sent in one message.
+   * the event loop are sent in one message. The call copies the payload, so its buffer may be reused at once.
+   *
+   * Jobs with the same function and key are accepted in the order of the calls of `submit`, `submitMany` and `run`. While a job
+   * waits for an earlier upload, `timeoutMs` limits the time without progress.
    *
    * A payload that is too large for a message is uploaded first. If the node fails, the upload is repeated at another node. For
    * uploads and streams, `timeoutMs` limits the time without progress. Rejects with PayloadLostError if a stream would have to be

@@ -23,7 +23,7 @@ import type { Timestamp } from '../../proto/gen/google/protobuf/timestamp.js';
 import type { Complete, Exhaustive } from '../base/fields.js';
 import { GearmeshError } from './errors.js';
 import type { HeldInfo, Limit } from './limit-types.js';
-import { encodePayload, type PayloadInput } from './payload.js';
+import { ownPayload, type PayloadInput } from './payload.js';
 import type {
   ClusterInfo,
   JobErrorInfo,
@@ -167,7 +167,7 @@ export function toSpec(
   const key = o.key ?? '';
   if (typeof key !== 'string')
     throw new TypeError(`key: expected a string, not a value of the type ${typeof key}`);
-  const { bytes, contentType } = encodePayload(payload, o.contentType);
+  const { bytes, contentType } = ownPayload(payload, o.contentType);
   return {
     id,
     function: fn,

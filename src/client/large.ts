@@ -7,6 +7,7 @@ import type { Cursor, Opened } from './endpoints.js';
 import { GearmeshError } from './errors.js';
 import type { LevelCheck } from './feature-level.js';
 import { FullDisks } from './full-disks.js';
+import type { Turn } from './order.js';
 import { Renewal } from './renewal.js';
 import type { Source } from './source.js';
 import { errorOfStatus, isRetryable } from './status.js';
@@ -18,6 +19,8 @@ import { isUploadRetryable, upload, uploadError } from './upload.js';
 export const PAYLOAD_BYTES_MAX = 64 << 20;
 /** Default of the cluster's limit for payloads in messages, bytes. */
 export const INLINE_BYTES = 256 << 10;
+/** Size of a payload that any practical limit permits in a message, bytes. */
+const SAFE_BYTES = 1 << 10;
 /** Name of the limit in errors about payloads that must be uploaded instead. */
 const INLINE_LIMIT = 'limits.payload-bytes-max';
 /** Number of retries after which an upload fails, even if each attempt makes progress. */
@@ -30,6 +33,8 @@ export interface TransferOptions {
   /** True if time spent waiting for data from the source does not count towards `timeoutMs`. */
   readonly allowsSilentSource?: boolean;
   readonly signal?: AbortSignal;
+  /** Turn for which the call waits after the upload. */
+  readonly turn?: Turn | null;
 }
 
 /**
@@ -60,7 +65,7 @@ export async function uploadAndUse<R>(
 async function tryNodes<R>(
   cursor: Cursor,
   source: Source,
-  { timeoutMs, allowsSilentSource, signal }: TransferOptions,
+  { timeoutMs, allowsSilentSource, signal, turn }: TransferOptions,
   use: UseBlob<R>,
 ): Promise<R> {
   const full = new FullDisks(cursor.endpoints);
@@ -70,6 +75,7 @@ async function tryNodes<R>(
   let until = performance.now() + timeoutMs;
   const onProgress = (): void => {
     until = performance.now() + timeoutMs;
+    turn?.order.progressed();
   };
   for (let tries = 0; ; tries++) {
     const opened = await renewal.open(until, tries, signal).catch((error: GearmeshError) => {
@@ -83,8 +89,10 @@ async function tryNodes<R>(
         signal,
         onProgress,
       });
+      await turn?.untilClear({ timeoutMs, signal });
+      until = performance.now() + timeoutMs;
       isUploaded = true;
-      const answer = await use(opened, blob, performance.now() + timeoutMs);
+      const answer = await use(opened, blob, until);
       cursor.succeeded(opened.endpoint);
       return answer;
     } catch (thrown) {
@@ -113,9 +121,10 @@ export class LargePayloads {
   readonly #namespace: string;
   readonly #timeoutMs: number;
   readonly #bytesMax: number;
-  readonly #pending = new Set<Promise<unknown>>();
   /** Largest payload that is sent in a message, bytes. Adjusted when a server reports another limit. */
   inlineBytesMax = INLINE_BYTES;
+  /** Largest payload that the cluster is expected to accept in a message, bytes. Lower until a node has answered. */
+  safeBytesMax = SAFE_BYTES;
 
   constructor(
     cursor: Cursor,
@@ -138,8 +147,14 @@ export class LargePayloads {
     if (!(error instanceof GearmeshError) || error.metadata.limit !== INLINE_LIMIT) return false;
     const limit = Number(error.metadata.value);
     if (!(limit > 0)) return false;
-    this.inlineBytesMax = limit;
+    this.inlineBytesMax = this.safeBytesMax = limit;
     return true;
+  }
+
+  /** Adopts the limit in the result of a frame. Older nodes send 0. */
+  confirmInlineLimit(limit: number): void {
+    if (limit > 0) this.inlineBytesMax = Math.min(limit, INLINE_BYTES);
+    this.safeBytesMax = this.inlineBytesMax;
   }
 
   /**
@@ -168,15 +183,9 @@ export class LargePayloads {
         job = { ...job, id: this.#ids.next() };
       }
     };
-    const done = uploadAndUse(this.#cursor, source, transfer, use).catch((error: GearmeshError) => {
+    return uploadAndUse(this.#cursor, source, transfer, use).catch((error: GearmeshError) => {
       throw error.withId('jobId', job.id);
     });
-    this.#pending.add(done);
-    const forget = (): void => {
-      this.#pending.delete(done);
-    };
-    done.then(forget, forget);
-    return done;
   }
 
   /** Returns the error of the submitted job, or null if it was accepted. Also passes the server time to the id generator. */
@@ -205,11 +214,6 @@ export class LargePayloads {
   async fetch(jobId: string, part: DownloadTarget['part'], size: number): Promise<Uint8Array> {
     if (size > this.#bytesMax) throw tooLargeForMemory(part, size, this.#bytesMax);
     return collect(this.stream(jobId, part));
-  }
-
-  /** Resolves when no submission is pending. */
-  async drained(): Promise<void> {
-    await Promise.allSettled(this.#pending);
   }
 }
 

@@ -1,5 +1,7 @@
+import { isAnyArrayBuffer, isDataView, isUint8Array } from 'node:util/types';
+
 /** Payload or result of a job. Bytes and strings are sent as they are, other values as JSON. */
-export type PayloadInput = Uint8Array | string | JsonValue;
+export type PayloadInput = Uint8Array | ArrayBuffer | DataView | string | JsonValue;
 
 /**
  * Stream of bytes or text, such as a `Readable`, or a function that opens one. Only a function allows a retry at
@@ -30,7 +32,7 @@ export interface EncodedPayload {
 }
 
 /**
- * Encodes a value. The media type is `application/octet-stream` for `Uint8Array`, `text/plain; charset=utf-8` for
+ * Encodes a value. The media type is `application/octet-stream` for bytes, `text/plain; charset=utf-8` for
  * strings, `application/json` for other values, and '' for `undefined`, which has no bytes. `contentType` overrides
  * the media type, not the encoding. Throws TypeError if the value cannot be written as JSON.
  */
@@ -39,10 +41,25 @@ export function encodePayload(value: PayloadInput | undefined, contentType?: str
   if (typeof value === 'string') {
     return { bytes: encoder.encode(value), contentType: contentType ?? TEXT_TYPE };
   }
-  if (value instanceof Uint8Array) return { bytes: value, contentType: contentType ?? BYTES_TYPE };
+  const bytes = bytesOf(value);
+  if (bytes !== null) return { bytes, contentType: contentType ?? BYTES_TYPE };
   const json = JSON.stringify(value) as string | undefined;
   if (json === undefined) throw new TypeError(`a ${typeof value} cannot be a payload`);
   return { bytes: encoder.encode(json), contentType: contentType ?? JSON_TYPE };
+}
+
+/** As `encodePayload`, but never shares memory with the value, so that the caller may reuse its buffer. */
+export function ownPayload(value: PayloadInput | undefined, contentType?: string): EncodedPayload {
+  const encoded = encodePayload(value, contentType);
+  return bytesOf(value) === null ? encoded : { ...encoded, bytes: Buffer.from(encoded.bytes) };
+}
+
+/** Returns a view of the bytes of a value; null if the value is not binary. JSON would turn a buffer or `DataView` into `{}`. */
+export function bytesOf(value: unknown): Uint8Array | null {
+  if (typeof value !== 'object') return null;
+  if (isUint8Array(value)) return value;
+  if (isDataView(value)) return new Uint8Array(value.buffer, value.byteOffset, value.byteLength);
+  return isAnyArrayBuffer(value) ? new Uint8Array(value) : null;
 }
 
 export function isStream(value: unknown): value is PayloadStream {

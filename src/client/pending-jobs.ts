@@ -1,30 +1,43 @@
-import type { JobSpec, SubmitResult as WireResult } from '../../proto/gen/gearmesh/v1/job.js';
-import { fromSubmitResult } from './convert.js';
-import { type GearmeshError, type Outcome, timedOut } from './errors.js';
+import type { JobEvent, JobSpec } from '../../proto/gen/gearmesh/v1/job.js';
+import type { Opened } from './endpoints.js';
+import type { GearmeshError, Outcome } from './errors.js';
+import type { CallLimits, Turn, Wave } from './order.js';
+import type { Source } from './source.js';
 import type { SubmitResult } from './types.js';
+import type { JobIdGenerator } from './ulid.js';
 
 /** Estimated size of a job in a frame without its function, payload, keys and metadata, bytes. */
 const OVERHEAD_BYTES = 96;
 
-/** A submission that has not been answered. It waits in a lane, is sent once or more, and is settled once. */
+/** A submission that has not been answered. It may wait for its turn and in a lane, is sent once or more, and is settled once. */
 export abstract class PendingJob {
   spec: JobSpec;
   /** Estimated size in a frame, bytes. */
-  readonly bytes: number;
+  bytes: number;
+  readonly call: CallLimits;
   /** Deadline by `performance.now()`. */
-  readonly until: number;
+  until: number;
   /** True if the SDK generated the id. The SDK may then replace the id, as long as the job was certainly not accepted. */
   readonly ownId: boolean;
   /** Number of times the job was sent. */
   sends = 0;
+  /** True while the job is in an unanswered frame. */
+  inFlight = false;
   /** True if the cluster may have accepted the job, although no submission was confirmed. */
   inDoubt = false;
+  /** True if the job is sent by a call of its own, which observes the signal and the time limit. */
+  isApart = false;
   settled = false;
+  /** Passes when the job is settled. Null if no later job waits for that. */
+  turn: Turn | null = null;
+  /** Null unless the job is in a lane. */
+  wave: Wave | null = null;
   /** Called once, when the job is settled. */
   onSettled: (() => void) | null = null;
 
-  constructor(spec: JobSpec, until: number, ownId: boolean) {
+  constructor(spec: JobSpec, ownId: boolean, call: CallLimits, until: number) {
     this.spec = spec;
+    this.call = call;
     this.until = until;
     this.ownId = ownId;
     let bytes = OVERHEAD_BYTES + spec.function.length + spec.payload.length + spec.uniqueKey.length;
@@ -33,27 +46,70 @@ export abstract class PendingJob {
     this.bytes = bytes;
   }
 
-  succeed(result: WireResult): void {
-    if (this.settled) return;
-    this.settled = true;
-    this.onSettled?.();
-    this.resolved(fromSubmitResult(result));
+  /** Null for a background job. */
+  get follower(): Follower | null {
+    return null;
+  }
+
+  setPayload(payload: Uint8Array): void {
+    this.bytes += payload.length - this.spec.payload.length;
+    this.spec = { ...this.spec, payload };
+  }
+
+  /** Replaces an unsent id of the SDK that the cluster might reject, because later jobs would overtake the job meanwhile. */
+  renewId(ids: JobIdGenerator): void {
+    if (!this.ownId || this.sends > 0) return;
+    const id = ids.renewed(this.spec.id);
+    if (id !== this.spec.id) this.spec = { ...this.spec, id };
+  }
+
+  succeed(result: SubmitResult): void {
+    this.turn?.order.progressed();
+    if (this.settle()) this.resolved(result);
   }
 
   fail(error: GearmeshError): void {
-    if (this.settled) return;
-    this.settled = true;
-    this.onSettled?.();
-    this.rejected((this.inDoubt ? error.inDoubt() : error).withId('jobId', this.spec.id));
+    if (this.settle()) this.rejected((this.inDoubt ? error.inDoubt() : error).withId('jobId', this.spec.id));
   }
 
-  /** Outcome to report if the caller stops waiting now. `inFlight`: the job was sent and has no answer. */
-  outcome(inFlight: boolean): Outcome {
-    return this.inDoubt || inFlight ? 'UNKNOWN' : 'NOT_APPLIED';
+  /** Rejects a job whose caller has stopped waiting. `error` creates the error for the given outcome. */
+  abandon(error: (outcome: Outcome) => GearmeshError): void {
+    if (!this.settled && !this.isApart)
+      this.fail(error(this.inFlight || this.inDoubt ? 'UNKNOWN' : 'NOT_APPLIED'));
+  }
+
+  /** Marks the job as settled, without a result for its caller. Returns false if it was settled before. */
+  settle(): boolean {
+    if (this.settled) return false;
+    this.settled = true;
+    this.onSettled?.();
+    this.leaveLane();
+    this.turn?.pass();
+    return true;
+  }
+
+  leaveLane(): void {
+    const { wave } = this;
+    this.wave = null;
+    if (wave !== null && --wave.unsettled === 0) wave.onSettled?.();
   }
 
   protected abstract resolved(result: SubmitResult): void;
   protected abstract rejected(error: GearmeshError): void;
+}
+
+/** The run of a foreground job. */
+export interface Follower {
+  /** The stream of the lane has accepted the job, and will deliver its events until `unfollow` is called. */
+  attached(unfollow: () => void): void;
+  event(event: JobEvent): void;
+  /** The stream delivers no further events. Without an error, its node can still be used. */
+  detached(opened: Opened, error: GearmeshError | null): void;
+  /**
+   * Submits the job with RunJob, after the upload of `source` and after the job's turn, if there are any. Settles the job. Calls
+   * `onDone` when the lane may continue.
+   */
+  runApart(source: Source | null, onDone?: () => void): void;
 }
 
 /** A submission with its own promise. */
@@ -63,12 +119,12 @@ export class SingleJob extends PendingJob {
 
   constructor(
     spec: JobSpec,
-    until: number,
     ownId: boolean,
+    call: CallLimits,
     resolve: (result: SubmitResult) => void,
     reject: (error: GearmeshError) => void,
   ) {
-    super(spec, until, ownId);
+    super(spec, ownId, call, performance.now() + call.timeoutMs);
     this.#resolve = resolve;
     this.#reject = reject;
   }
@@ -82,17 +138,33 @@ export class SingleJob extends PendingJob {
   }
 }
 
+/** The submission of a run. */
+export class ForegroundJob extends SingleJob {
+  readonly #follower: Follower;
+
+  constructor(follower: Follower, ...job: ConstructorParameters<typeof SingleJob>) {
+    super(...job);
+    this.#follower = follower;
+  }
+
+  override get follower(): Follower {
+    return this.#follower;
+  }
+}
+
 /** Submissions that share one promise. The promise never rejects: errors are part of the results. */
 export class JobGroup {
   readonly results: Promise<(SubmitResult | GearmeshError)[]>;
-  /** Called for a job that has failed. Must call `put` for this index, at once or after another attempt. */
-  readonly onRejected: (index: number, job: PendingJob, error: GearmeshError) => void;
+  readonly call: CallLimits;
+  /** Deadline by `performance.now()`. */
+  readonly until: number;
   readonly #slots: (SubmitResult | GearmeshError)[];
   #done!: (results: (SubmitResult | GearmeshError)[]) => void;
   #left: number;
 
-  constructor(count: number, onRejected: JobGroup['onRejected']) {
-    this.onRejected = onRejected;
+  constructor(count: number, call: CallLimits) {
+    this.call = call;
+    this.until = performance.now() + call.timeoutMs;
     this.#slots = new Array<SubmitResult | GearmeshError>(count);
     this.#left = count;
     this.results = new Promise((resolve) => {
@@ -111,8 +183,8 @@ export class GroupedJob extends PendingJob {
   readonly #group: JobGroup;
   readonly #index: number;
 
-  constructor(spec: JobSpec, until: number, ownId: boolean, group: JobGroup, index: number) {
-    super(spec, until, ownId);
+  constructor(spec: JobSpec, ownId: boolean, group: JobGroup, index: number) {
+    super(spec, ownId, group.call, group.until);
     this.#group = group;
     this.#index = index;
   }
@@ -122,33 +194,6 @@ export class GroupedJob extends PendingJob {
   }
 
   protected override rejected(error: GearmeshError): void {
-    this.#group.onRejected(this.#index, this, error);
+    this.#group.put(this.#index, error);
   }
-}
-
-/** Jobs of one frame. `atomic`: a complete all-or-nothing group, which is neither split nor merged with other jobs. */
-export interface Batch {
-  readonly jobs: PendingJob[];
-  readonly atomic: boolean;
-}
-
-export function sizeOf(batch: Batch): number {
-  let bytes = 0;
-  for (const job of batch.jobs) bytes += job.bytes;
-  return bytes;
-}
-
-export function markInDoubt(batch: Batch): void {
-  for (const job of batch.jobs) job.inDoubt = true;
-}
-
-/** Rejects the jobs whose deadline has passed. Returns the next deadline, or Infinity. */
-export function expire(batch: Batch, now: number, inFlight: boolean, cause?: GearmeshError): number {
-  let next = Infinity;
-  for (const job of batch.jobs) {
-    if (job.settled) continue;
-    if (job.until <= now) job.fail(timedOut('the submission', job.outcome(inFlight), cause));
-    else if (job.until < next) next = job.until;
-  }
-  return next;
 }

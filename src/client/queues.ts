@@ -137,6 +137,7 @@ export class Queues {
       };
     });
     const request = { namespace: this.#namespace, function: fn, flow };
+    const jobsMax = { ...limits };
     const change = await unaryOfLevel4(
       this.#calls,
       QueueServiceService.setQueueFlow,
@@ -145,7 +146,7 @@ export class Queues {
       'repeatable',
     );
     if (!namesJobsMax) return change;
-    return this.#limitJobs(fn, limits, options).catch((error: GearmeshError) => {
+    return this.#limitJobs(fn, jobsMax, options).catch((error: GearmeshError) => {
       throw error.inDoubt(); // the first change was applied
     });
   }

@@ -50,6 +50,11 @@ export class Renewal {
     return this.#opened;
   }
 
+  /** Continues a call that has used a connection of another caller. */
+  adopt(opened: Opened): void {
+    this.#opened = opened;
+  }
+
   async #renew(rejection: GearmeshError, until: number, signal?: AbortSignal): Promise<void> {
     const { pool } = this.#cursor;
     const opened = this.#opened!;

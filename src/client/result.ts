@@ -1,4 +1,12 @@
+import { JobState } from '../../proto/gen/gearmesh/v1/common.js';
 import type { JobEvent } from '../../proto/gen/gearmesh/v1/job.js';
+import {
+  JobCancelledError,
+  type JobEnd,
+  type JobEndedError,
+  JobExpiredError,
+  JobFailedError,
+} from './errors.js';
 import { decodeJson, decodePayload, decodeText } from './payload.js';
 
 /** Access to results that are too large for a message. */
@@ -66,4 +74,18 @@ export class JobResult {
     if (this.#inline !== null) yield this.#inline;
     else yield* this.#host.stream(this.jobId, 'result');
   }
+}
+
+/** Returns the error for the end of a job that did not succeed. */
+export function endError(event: JobEvent): JobEndedError {
+  const end: JobEnd = {
+    jobId: event.jobId,
+    attempt: event.attempt,
+    errorCode: event.error?.code ?? '',
+    errorMessage: event.error?.message ?? '',
+    details: event.error?.details ?? new Uint8Array(0),
+  };
+  if (event.state === JobState.CANCELLED) return new JobCancelledError(end);
+  if (event.state === JobState.EXPIRED) return new JobExpiredError(end);
+  return new JobFailedError(end);
 }

@@ -10,30 +10,23 @@ import { serverStream } from './calls.js';
 import { isTlsError } from './connect-error.js';
 import { timestampMs } from './convert.js';
 import type { Cursor, Opened } from './endpoints.js';
-import {
-  AbortedError,
-  closedError,
-  GearmeshError,
-  JobCancelledError,
-  type JobEnd,
-  type JobEndedError,
-  JobExpiredError,
-  JobFailedError,
-  timedOut,
-} from './errors.js';
+import { AbortedError, closedError, GearmeshError, type Outcome, timedOut } from './errors.js';
 import type { LevelCheck } from './feature-level.js';
 import { FullDisks } from './full-disks.js';
 import type { LargePayloads } from './large.js';
+import type { CallLimits } from './order.js';
 import type { PayloadStream } from './payload.js';
-import { toRead } from './reads.js';
+import { type Follower, ForegroundJob } from './pending-jobs.js';
+import type { toRead } from './reads.js';
 import { Renewal } from './renewal.js';
-import { JobResult } from './result.js';
+import { endError, JobResult } from './result.js';
+import { EventBacklog } from './run-backlog.js';
 import { EventBuffer, type RunEvent } from './run-events.js';
 import { EventReader } from './run-reader.js';
-import { bytesSource, type Source, toBytesOrSource } from './source.js';
-import { type CallStatus, errorOfCall, isAccessError, isRetryable } from './status.js';
+import { bytesSource, type Source } from './source.js';
+import { type CallStatus, endedEarlyError, errorOfCall, isAccessError, isRetryable } from './status.js';
 import { timerMs } from './timers.js';
-import type { Change, ReadOptions, SubmitResult } from './types.js';
+import type { Change, SubmitResult } from './types.js';
 import type { JobIdGenerator } from './ulid.js';
 import { isUploadRetryable, uploadError } from './upload.js';
 
@@ -44,8 +37,10 @@ export interface RunHost {
   readonly namespace: string;
   readonly large: LargePayloads;
   readonly level: LevelCheck;
-  /** Submits a job. With a `source`, its content is uploaded as the payload. */
-  submit(spec: JobSpec, source: Source | null, timeoutMs: number, signal: AbortSignal): Promise<SubmitResult>;
+  /** Submits a job behind the earlier ones of the client. `stream` is its payload. */
+  submit(job: ForegroundJob, stream: PayloadStream | null): void;
+  /** Submits a background job with a new id, without waiting for a turn. A `source` is uploaded as the payload. */
+  resubmit(spec: JobSpec, source: Source | null, call: CallLimits): Promise<SubmitResult>;
   cancel(jobId: string, reason: string): Promise<Change>;
   /** Called once, when the run has ended. */
   ended(run: Run): void;
@@ -60,9 +55,15 @@ export interface RunStart {
   readonly jobId: string;
   /** True if the SDK generated the job id. */
   readonly ownId: boolean;
-  readonly read: ReadOptions;
-  /** Longest time without an answer from any node, milliseconds. */
-  readonly timeoutMs: number;
+  readonly read: ReturnType<typeof toRead>;
+  /** `timeoutMs` is the longest time without an answer from any node. */
+  readonly call: CallLimits;
+}
+
+/** End of one try to submit or follow the job. `hasEvents` is true if at least one event arrived. */
+interface Interruption {
+  readonly error: GearmeshError;
+  readonly hasEvents: boolean;
 }
 
 /**
@@ -72,8 +73,8 @@ export interface RunStart {
  * data is reported as a `gap`. The iteration ends after the event `ended`, also for a failed job. It throws only if
  * the job cannot be followed any longer.
  *
- * Without an iteration, the run buffers the latest 256 events. A slow iteration pauses the stream of events, which also delays
- * `result`.
+ * Without an iteration, the run buffers the latest 256 events. A slow iteration delays `result`, but no other run. If it falls
+ * behind by megabytes, it gets a `gap` instead of further data.
  */
 export class Run implements AsyncIterable<RunEvent> {
   /**
@@ -85,7 +86,18 @@ export class Run implements AsyncIterable<RunEvent> {
   readonly #start: RunStart;
   readonly #buffer: EventBuffer;
   readonly #reader = new EventReader();
-  readonly #stop = new AbortController();
+  /** Events of a shared stream that wait for a slow iteration. */
+  readonly #backlog = new EventBacklog((event) => this.#handleEvent(event));
+  /** Created on first use, because a run on a shared stream needs none. */
+  #stop: AbortController | null = null;
+  /** Actions for the end of the run. */
+  readonly #cleanups: (() => void)[] = [];
+  /** Submission, until it is settled. */
+  #job: ForegroundJob | null = null;
+  /** Lets the lane continue that waits for the call of RunJob. */
+  #resumeLane: (() => void) | null = null;
+  /** Result of a submission on a shared stream. */
+  #disposition: SubmitResult['disposition'] | undefined;
   #resolve!: (result: JobResult) => void;
   #reject!: (error: GearmeshError) => void;
   #jobId: string;
@@ -109,42 +121,45 @@ export class Run implements AsyncIterable<RunEvent> {
     this.#jobId = start.jobId;
     this.#accepted = start.spec === null;
     this.#buffer = new EventBuffer(
-      () => this.#stream?.pause(),
-      () => this.#stream?.resume(),
+      () => (this.#stream ?? this.#backlog).pause(),
+      () => {
+        this.#backlog.resume();
+        this.#stream?.resume();
+      },
     );
     this.result = new Promise((resolve, reject) => {
       this.#resolve = resolve;
       this.#reject = reject;
     });
     this.result.catch(() => {}); // callers that only iterate may ignore the result
-    const { signal } = start.read;
+    const { signal } = start.call;
     if (signal !== undefined) {
-      const onAbort = (): void => this.#fail(new AbortedError(signal, this.#outcome()));
+      const onAbort = (): void => this.#abandon((outcome) => new AbortedError(signal, outcome));
       if (signal.aborted) queueMicrotask(onAbort);
-      else {
-        signal.addEventListener('abort', onAbort, { once: true });
-        this.#stop.signal.addEventListener('abort', () => signal.removeEventListener('abort', onAbort));
-      }
+      signal.addEventListener('abort', onAbort, { once: true });
+      this.#cleanups.push(() => signal.removeEventListener('abort', onAbort));
     }
-    void this.#follow();
+    if (start.spec === null) void this.#follow();
+    else this.#submit(start.spec);
   }
 
   /**
-   * Id of the job. Changes if the submission was coalesced with another job, or was repeated with a new id because the local
-   * clock is wrong.
+   * Id of the job. Changes if the submission was coalesced with another job. An id of the SDK also changes if the local clock is
+   * wrong, or if the submission waits for minutes.
    */
   get jobId(): string {
-    return this.#jobId;
+    return this.#job?.spec.id ?? this.#jobId;
   }
 
-  /** Requests the cancellation of the job. The end of the job still arrives as an event. */
-  cancel(reason = ''): Promise<Change> {
-    return this.#host.cancel(this.#jobId, reason);
+  /** Requests the cancellation of the job, once it has been submitted. The end of the job still arrives as an event. */
+  async cancel(reason = ''): Promise<Change> {
+    if (this.#job !== null) await new Promise<void>((resolve) => this.#whenSubmitted(resolve));
+    return this.#host.cancel(this.jobId, reason);
   }
 
   /** Stops following the job. The job itself continues, and `result` rejects with CLOSED. */
   close(): void {
-    this.#fail(closedError(this.#outcome()));
+    this.#abandon(closedError);
   }
 
   [Symbol.asyncIterator](): AsyncIterator<RunEvent> {
@@ -160,30 +175,104 @@ export class Run implements AsyncIterable<RunEvent> {
     return this.#sends > 0 && mayBeAccepted ? 'UNKNOWN' : 'NOT_APPLIED';
   }
 
-  async #follow(): Promise<void> {
-    const { timeoutMs, spec } = this.#start;
-    await this.#preparePayload();
-    if (this.#source?.repeatable === false) await this.#host.cursor.pool.updateCredentials();
-    const renewal = new Renewal(this.#host.cursor);
-    const full = new FullDisks(this.#host.cursor.endpoints);
-    let until = performance.now() + timeoutMs;
-    let tries = 0;
-    if (spec !== null && !this.#settled && this.#host.level.isNeededFor(spec)) {
-      const checked = this.#host.level.require(spec.function, { timeoutMs, signal: this.#stop.signal });
+  /** Aborted when the run ends. */
+  get #signal(): AbortSignal {
+    this.#stop ??= new AbortController();
+    return this.#stop.signal;
+  }
+
+  #submit(spec: JobSpec): void {
+    const { stream, ownId, call } = this.#start;
+    const follower: Follower = {
+      attached: (unfollow) => this.#cleanups.push(unfollow),
+      event: (event) => this.#backlog.push(event),
+      detached: (opened, error) => {
+        this.#backlog.flush();
+        void this.#follow(error === null ? null : { opened, error, hasEvents: true });
+      },
+      runApart: (source, onDone) => void this.#runApart(source, onDone),
+    };
+    const accepted = (result: SubmitResult): void => {
+      this.#disposition = result.disposition;
+      this.#sends = job.sends;
+      this.#accept(result.jobId);
+    };
+    const rejected = (error: GearmeshError): void => {
+      this.#jobId = job.spec.id;
+      // If no node could be reached in time, the cause is the more helpful error.
+      const cause =
+        error.reason === 'TIMED_OUT' && error.cause instanceof GearmeshError ? error.cause : error;
+      this.#fail(error.outcome === 'UNKNOWN' ? cause.inDoubt() : cause);
+    };
+    const limits = { timeoutMs: call.timeoutMs, signal: stream === null ? undefined : this.#signal };
+    const job: ForegroundJob = new ForegroundJob(follower, spec, ownId, limits, accepted, rejected);
+    this.#job = job;
+    this.#host.submit(job, stream);
+  }
+
+  /** Calls `action` when the submission is settled. */
+  #whenSubmitted(action: () => void): void {
+    const job = this.#job!;
+    const earlier = job.onSettled;
+    job.onSettled = () => {
+      earlier?.();
+      action();
+    };
+  }
+
+  #accept(jobId: string): void {
+    this.#accepted = true;
+    this.#jobId = jobId;
+    this.#job?.turn?.order.progressed();
+    this.#job?.settle();
+    this.#job = this.#spec = null;
+  }
+
+  async #runApart(source: Source | null, onDone?: () => void): Promise<void> {
+    const { level, cursor } = this.#host;
+    const job = this.#job!;
+    job.isApart = true;
+    this.#inDoubt = job.inDoubt;
+    this.#sends = job.inDoubt ? job.sends : 0;
+    this.#source = source;
+    this.#spec = source === null ? job.spec : { ...job.spec, payload: NO_BYTES };
+    if (onDone !== undefined) {
+      this.#resumeLane = onDone;
+      this.#whenSubmitted(onDone);
+    }
+    if (source?.repeatable === false) await cursor.pool.updateCredentials();
+    if (level.isNeededFor(job.spec)) {
+      const checked = level.require(job.spec.function, {
+        timeoutMs: job.call.timeoutMs,
+        signal: this.#signal,
+      });
       await checked.catch((error: GearmeshError) => this.#fail(error));
     }
-    while (!this.#settled) {
-      let opened: Opened | null = null;
+    await this.#follow(null, source === null ? job.until : undefined);
+  }
+
+  /** Submits or watches the job with calls of its own. `lost`: the shared stream that has followed the job so far. */
+  async #follow(
+    lost: (Interruption & { readonly opened: Opened }) | null = null,
+    until = performance.now() + this.#start.call.timeoutMs,
+  ): Promise<void> {
+    const { timeoutMs } = this.#start.call;
+    const renewal = new Renewal(this.#host.cursor);
+    const full = new FullDisks(this.#host.cursor.endpoints);
+    const extend = (): void => {
+      until = performance.now() + timeoutMs;
+    };
+    let tries = 0;
+    if (lost !== null) renewal.adopt(lost.opened);
+    for (let given = lost; !this.#settled; given = null) {
       try {
-        opened = await renewal.open(until, tries, this.#stop.signal);
+        const opened = given?.opened ?? (await renewal.open(until, tries, this.#signal));
         if (this.#settled) return;
-        if (!opened.link.hasRoom(opened.client)) continue;
-        const { error, hasEvents } = await this.#attempt(opened, until, (extended) => {
-          until = extended;
-        });
+        if (given === null && !opened.link.hasRoom(opened.client)) continue;
+        const { error, hasEvents } = given ?? (await this.#attempt(opened, until, extend));
         if (this.#settled) return;
         if (hasEvents) {
-          until = performance.now() + timeoutMs;
+          extend();
           tries = 0;
           renewal.accepted();
         }
@@ -207,57 +296,25 @@ export class Run implements AsyncIterable<RunEvent> {
     }
   }
 
-  /**
-   * Reads a payload stream up to the size limit for payloads in messages. A payload above that limit is uploaded later, whether
-   * it is a stream or already in memory.
-   */
-  async #preparePayload(): Promise<void> {
-    const { stream } = this.#start;
-    if (stream === null) {
-      const { payload } = this.#spec ?? {};
-      if (payload !== undefined && payload.length > this.#host.large.inlineBytesMax)
-        this.#uploadInstead(payload);
-      return;
-    }
-    try {
-      const transfer = { idleMs: this.#start.timeoutMs, signal: this.#stop.signal };
-      const content = await toBytesOrSource(stream, this.#host.large.inlineBytesMax, transfer);
-      if (content instanceof Uint8Array) this.#spec = { ...this.#spec!, payload: content };
-      else this.#source = content;
-      // The run ended while the stream was read.
-      if (this.#settled) this.#source?.close();
-    } catch (error) {
-      this.#fail(error as GearmeshError);
-    }
-  }
-
-  #uploadInstead(payload: Uint8Array): void {
-    this.#source = bytesSource(payload);
-    this.#spec = { ...this.#spec!, payload: NO_BYTES };
-  }
-
-  /**
-   * Uploads the payload if necessary, then submits or watches the job. Calls `setUntil` with a later deadline whenever the
-   * upload makes progress.
-   */
-  async #attempt(
-    opened: Opened,
-    until: number,
-    setUntil: (until: number) => void,
-  ): Promise<{ error: GearmeshError; hasEvents: boolean }> {
+  /** Uploads the payload if necessary, then submits or watches the job. Calls `extend` whenever the upload makes progress. */
+  async #attempt(opened: Opened, until: number, extend: () => void): Promise<Interruption> {
     const source = this.#source;
     if (this.#accepted || source === null) return this.#readStream(opened, until);
-    const { timeoutMs } = this.#start;
-    const transfer = { timeoutMs, signal: this.#stop.signal };
+    const { turn } = this.#job!;
+    const transfer = { timeoutMs: this.#start.call.timeoutMs, signal: this.#signal };
     try {
-      const extend = (): void => setUntil(performance.now() + timeoutMs);
-      const payloadBlob = await this.#host.large.upload(opened, source, transfer, extend);
+      const payloadBlob = await this.#host.large.upload(opened, source, transfer, () => {
+        extend();
+        turn?.order.progressed();
+      });
       this.#spec = { ...this.#spec!, payloadBlob };
+      await turn?.untilClear(transfer);
       extend();
     } catch (error) {
       return { error: (error as GearmeshError).certain(), hasEvents: false };
     }
-    return this.#readStream(opened, performance.now() + timeoutMs);
+    if (this.#settled) return { error: closedError('NOT_APPLIED'), hasEvents: false };
+    return this.#readStream(opened, performance.now() + transfer.timeoutMs);
   }
 
   #isRetryable(error: GearmeshError): boolean {
@@ -284,21 +341,23 @@ export class Run implements AsyncIterable<RunEvent> {
    */
   #switchToUpload(error: GearmeshError): boolean {
     if (this.#accepted || this.#source !== null || !this.#host.large.learnInlineLimit(error)) return false;
-    this.#uploadInstead(this.#spec!.payload);
+    this.#source = bytesSource(this.#spec!.payload);
+    this.#spec = { ...this.#spec!, payload: NO_BYTES };
     return true;
   }
 
-  /** Reads one stream to its end. `hasEvents` is true if at least one event arrived. */
-  #readStream(opened: Opened, until: number): Promise<{ error: GearmeshError; hasEvents: boolean }> {
-    const { namespace, cursor } = this.#host;
+  /** Reads one stream to its end. */
+  #readStream(opened: Opened, until: number): Promise<Interruption> {
+    const { namespace, cursor, ids } = this.#host;
     const { read } = this.#start;
-    const spec = this.#accepted ? null : this.#spec;
+    const job = this.#job;
     let stream: ClientReadableStream<JobEvent>;
-    if (spec === null) {
-      const request = { namespace, jobId: this.#jobId, ...toRead(read) };
+    if (job === null) {
+      const request = { namespace, jobId: this.#jobId, ...read };
       stream = serverStream(opened.client, JobServiceService.watchJob, request);
     } else {
-      this.#sends++;
+      if (this.#sends++ === 0) job.renewId(ids);
+      const spec = { ...this.#spec!, id: job.spec.id };
       stream = serverStream(opened.client, JobServiceService.runJob, { namespace, job: spec });
     }
     this.#stream = stream;
@@ -313,7 +372,7 @@ export class Run implements AsyncIterable<RunEvent> {
       );
       const end = (error: GearmeshError): void => {
         clearTimeout(timer);
-        this.#stop.signal.removeEventListener('abort', onStop);
+        this.#signal.removeEventListener('abort', onStop);
         if (this.#stream === stream) this.#stream = null;
         resolve({ error, hasEvents });
       };
@@ -321,7 +380,7 @@ export class Run implements AsyncIterable<RunEvent> {
         end(closedError('UNKNOWN'));
         stream.cancel();
       };
-      this.#stop.signal.addEventListener('abort', onStop, { once: true });
+      this.#signal.addEventListener('abort', onStop, { once: true });
       stream.on('data', (event: JobEvent) => {
         if (this.#stream !== stream) return;
         if (!hasEvents) {
@@ -334,23 +393,24 @@ export class Run implements AsyncIterable<RunEvent> {
       stream.on('error', () => {}); // the 'status' event always follows, with the same error
       stream.on('status', (status: CallStatus) => {
         if (this.#stream !== stream) return;
-        if (status.code !== 0) return end(errorOfCall(status));
-        end(
-          new GearmeshError('UNAVAILABLE', 'CONNECTION_LOST', 'the stream ended before the job did', {
-            outcome: 'UNKNOWN',
-          }),
-        );
+        end(status.code === 0 ? endedEarlyError() : errorOfCall(status));
       });
     });
   }
 
   #handleEvent(event: JobEvent): void {
+    if (this.#settled) return;
     if (event.kind === JobEventKind.ACCEPTED) {
-      this.#accepted = true;
-      this.#jobId = event.jobId;
+      this.#accept(event.jobId);
       if (event.serverTime !== undefined) this.#host.ids.observe(timestampMs(event.serverTime));
     }
-    this.#reader.read(event, (shown) => this.#buffer.push(shown));
+    const disposition = this.#disposition;
+    this.#reader.read(event, (shown) => {
+      // WatchJob does not know the result of the submission.
+      this.#buffer.push(
+        shown.type === 'accepted' && disposition !== undefined ? { ...shown, disposition } : shown,
+      );
+    });
     if (event.kind === JobEventKind.ENDED) this.#handleEnd(event);
   }
 
@@ -364,12 +424,17 @@ export class Run implements AsyncIterable<RunEvent> {
     this.#buffer.end(null);
   }
 
+  #abandon(error: (outcome: Outcome) => GearmeshError): void {
+    this.#job?.abandon(error);
+    if (!this.#settled) this.#fail(error(this.#outcome()));
+  }
+
   #fail(error: GearmeshError): void {
     if (this.#settled) return;
     // A submitted job continues although its caller can no longer follow it.
     const isCutOff = (isAccessError(error) || isTlsError(error)) && this.#outcome() === 'UNKNOWN';
     const known = this.#inDoubt || isCutOff ? error.inDoubt() : error;
-    const final = this.#start.spec === null ? known : known.withId('jobId', this.#jobId);
+    const final = this.#start.spec === null ? known : known.withId('jobId', this.jobId);
     this.#settle(() => this.#reject(final));
     this.#buffer.end(final);
   }
@@ -378,7 +443,11 @@ export class Run implements AsyncIterable<RunEvent> {
     if (this.#settled) return;
     this.#settled = true;
     action();
-    this.#stop.abort();
+    this.#jobId = this.jobId;
+    this.#job?.settle();
+    this.#job = null;
+    this.#stop?.abort();
+    for (const cleanup of this.#cleanups) cleanup();
     this.#source?.close();
     this.#host.ended(this);
   }
@@ -402,9 +471,10 @@ export class Run implements AsyncIterable<RunEvent> {
     // If the run ends before the answer arrives, the outcome is unknown. If the submission fails, its error carries the outcome.
     this.#inDoubt = true;
     try {
-      const result = await this.#host.submit(this.#spec!, source, timeoutMs, this.#stop.signal);
-      this.#jobId = result.jobId;
-      this.#accepted = true;
+      this.#resumeLane?.();
+      this.#accept(
+        (await this.#host.resubmit(this.#spec!, source, { timeoutMs, signal: this.#signal })).jobId,
+      );
     } finally {
       this.#inDoubt = false;
     }
@@ -412,16 +482,3 @@ export class Run implements AsyncIterable<RunEvent> {
 }
 
 const NO_BYTES = new Uint8Array(0);
-
-function endError(event: JobEvent): JobEndedError {
-  const end: JobEnd = {
-    jobId: event.jobId,
-    attempt: event.attempt,
-    errorCode: event.error?.code ?? '',
-    errorMessage: event.error?.message ?? '',
-    details: event.error?.details ?? new Uint8Array(0),
-  };
-  if (event.state === WireState.CANCELLED) return new JobCancelledError(end);
-  if (event.state === WireState.EXPIRED) return new JobExpiredError(end);
-  return new JobFailedError(end);
-}

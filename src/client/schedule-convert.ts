@@ -1,3 +1,4 @@
+import { isDate } from 'node:util/types';
 import { JobSpec } from '../../proto/gen/gearmesh/v1/job.js';
 import {
   Fold,
@@ -17,6 +18,7 @@ import {
   toTimestamp,
 } from './convert.js';
 import { type Known, rejectUnknown } from './known-options.js';
+import { ownPayload } from './payload.js';
 import type { Calendar, ChangesOf, ScheduleChanges, ScheduleInfo, Timing } from './schedule-types.js';
 import type { JobOptions, RetryPolicy } from './types.js';
 import { weekday } from './weekday.js';
@@ -108,12 +110,27 @@ function fromTiming(timing: WireTiming): Timing {
   };
 }
 
-/** Applies changes to a schedule that was read in the view `full`. Returns the parts that have changes. Throws like `toTiming`. */
+/** Returns a copy that the caller can no longer modify, with the payload as bytes. Throws TypeError. */
+export function ownChanges(changes: ScheduleChanges): ScheduleChanges {
+  rejectUnknown('changes', changes, { timing: true, payload: true, job: true });
+  const { timing, job } = deepCopy({ timing: changes.timing, job: changes.job });
+  if (job !== undefined) rejectUnknown('job', job, JOB_CHANGES);
+  if (changes.payload === undefined) return { timing, job };
+  const { bytes, contentType } = ownPayload(changes.payload, job?.contentType ?? undefined);
+  return { timing, payload: bytes, job: { ...job, contentType } };
+}
+
+function deepCopy<T>(value: T): T {
+  if (isDate(value)) return new Date(value) as T;
+  if (typeof value !== 'object' || value === null) return value;
+  return Object.fromEntries(Object.entries(value).map(([name, one]) => [name, deepCopy(one)])) as T;
+}
+
+/** Applies the result of `ownChanges` to a schedule in the view `full`. Returns the changed parts. Throws like `toTiming`. */
 export function toUpdate(
   schedule: ScheduleInfo,
   changes: ScheduleChanges,
 ): { timing: WireTiming | undefined; job: JobSpec | undefined } {
-  rejectUnknown('changes', changes, { timing: true, payload: true, job: true });
   const { timing, payload, job } = changes;
   return {
     timing: timing === undefined ? undefined : changedTiming(schedule.timing ?? {}, timing),
@@ -129,10 +146,8 @@ function changedTiming(before: Timing, changes: ChangesOf<Timing>): WireTiming {
 }
 
 function changedJob(schedule: ScheduleInfo, { payload, job = {} }: ScheduleChanges): JobSpec {
-  rejectUnknown('job', job, JOB_CHANGES);
   const retry = job.retry && changed<RetryPolicy>(schedule.retry ?? {}, job.retry);
-  const before = payload === undefined ? schedule : { ...schedule, contentType: undefined };
-  const options = changed<JobOptions>(before, { ...job, retry });
+  const options = changed<JobOptions>(schedule, { ...job, retry });
   return toSpec('', schedule.function, payload === undefined ? schedule.payload : payload, options);
 }
 

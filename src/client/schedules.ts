@@ -21,6 +21,7 @@ import {
   CALENDAR,
   fromSchedule,
   isTiming,
+  ownChanges,
   rejectTimingFields,
   toCalendar,
   toTiming,
@@ -118,12 +119,13 @@ export class Schedules {
    */
   async update(scheduleId: string, changes: ScheduleChanges, options: CallOptions = {}): Promise<Change> {
     warnOfUnknown('schedules.update', options, CALL_OPTIONS);
-    warnOfUnknown('schedules.update', { retry: changes?.job?.retry }, { retry: RETRY_OPTIONS });
+    const own = converted(() => ownChanges(changes));
+    warnOfUnknown('schedules.update', { retry: own.job?.retry }, { retry: RETRY_OPTIONS });
     const read = (): Promise<WireSchedule> => this.#read(scheduleId, { ...options, view: 'full' });
     let schedule = await read();
     for (let tries = 1; ; tries++) {
       const expectedVersion = schedule.version;
-      const update = converted(() => toUpdate(fromSchedule(schedule), changes));
+      const update = converted(() => toUpdate(fromSchedule(schedule), own));
       try {
         return await this.#change(
           ScheduleServiceService.updateSchedule,

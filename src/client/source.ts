@@ -1,5 +1,5 @@
 import { AbortedError, GearmeshError, timedOut } from './errors.js';
-import type { PayloadStream } from './payload.js';
+import { bytesOf, type PayloadStream } from './payload.js';
 import { timerMs } from './timers.js';
 
 /** Size limit of the server for one message of an upload, bytes. */
@@ -63,6 +63,8 @@ export interface StreamReadOptions {
   /** Longest time without data from the stream, milliseconds. Default: no limit. */
   readonly idleMs?: number;
   readonly signal?: AbortSignal;
+  /** Called whenever data arrives. */
+  readonly onData?: () => void;
 }
 
 /**
@@ -107,7 +109,10 @@ export async function toBytesOrSource(
 }
 
 /** Returns the next chunk. Rejects if the time limit has passed or the signal is aborted. */
-function nextWithin(reader: SourceReader, { idleMs, signal }: StreamReadOptions): Promise<Uint8Array | null> {
+function nextWithin(
+  reader: SourceReader,
+  { idleMs, signal, onData }: StreamReadOptions,
+): Promise<Uint8Array | null> {
   return new Promise((resolve, reject) => {
     const stop = (): void => reject(new AbortedError(signal!, 'NOT_APPLIED'));
     const late = (): void => reject(timedOut('the payload stream', 'NOT_APPLIED'));
@@ -115,7 +120,10 @@ function nextWithin(reader: SourceReader, { idleMs, signal }: StreamReadOptions)
     if (signal?.aborted) stop();
     else signal?.addEventListener('abort', stop, { once: true });
     reader
-      .next(() => timer?.refresh())
+      .next(() => {
+        timer?.refresh();
+        onData?.();
+      })
       .then(resolve, reject)
       .finally(() => {
         clearTimeout(timer);
@@ -134,7 +142,10 @@ function withHead(head: Uint8Array[], rest: SourceReader): SourceReader {
   };
 }
 
-/** Splits and merges the chunks of a stream into chunks of similar size. */
+/**
+ * Splits and merges the chunks of a stream into chunks of similar size. It copies each chunk before it asks for the next,
+ * because the stream may fill the same buffer again.
+ */
 class StreamReader implements SourceReader {
   readonly #stream: AsyncIterable<Uint8Array | string>;
   readonly #chunks: AsyncIterator<Uint8Array | string>;
@@ -163,9 +174,9 @@ class StreamReader implements SourceReader {
         this.#ended = true;
         continue;
       }
-      this.#last = typeof value === 'string' ? encoder.encode(value) : value;
-      if (!(this.#last instanceof Uint8Array))
-        throw new TypeError('a payload stream must yield bytes or text');
+      const bytes = typeof value === 'string' ? encoder.encode(value) : bytesOf(value);
+      if (bytes === null) throw new TypeError('a payload stream must yield bytes or text');
+      this.#last = bytes;
     }
   }
 
@@ -190,11 +201,11 @@ class StreamReader implements SourceReader {
     if (last.length >= CHUNK_BYTES_MAX || this.#isSplit) {
       this.#last = last.subarray(CHUNK_BYTES_MAX);
       this.#isSplit = this.#last.length > 0;
-      return last.subarray(0, CHUNK_BYTES_MAX);
+      return Buffer.from(last.subarray(0, CHUNK_BYTES_MAX));
     }
     this.#last = NO_BYTES;
     if (last.length > 0) {
-      this.#small.push(last);
+      this.#small.push(Buffer.from(last));
       this.#bytes += last.length;
     }
     return null;

@@ -81,6 +81,13 @@ export function errorOfCall(status: CallStatus): GearmeshError {
   return new GearmeshError(code, 'OTHER', status.details);
 }
 
+/** Returns the error for a stream that a node has ended before the end of a job that it follows. */
+export function endedEarlyError(): GearmeshError {
+  return new GearmeshError('UNAVAILABLE', 'CONNECTION_LOST', 'the stream ended before the job did', {
+    outcome: 'UNKNOWN',
+  });
+}
+
 /** Converts a `google.rpc.Status`, from the trailer of a call or from a single result. */
 export function errorOfStatus(status: Status): GearmeshError {
   let reason: Reason = 'OTHER';

@@ -2,14 +2,16 @@ import type { JobSpec } from '../../proto/gen/gearmesh/v1/job.js';
 import type { Calls } from './calls.js';
 import { invalidValue, toSpec } from './convert.js';
 import type { Cursor } from './endpoints.js';
-import { AbortedError, closedError, GearmeshError } from './errors.js';
+import { AbortedError, closedError, GearmeshError, timedOut } from './errors.js';
 import type { LevelCheck } from './feature-level.js';
 import type { LargePayloads } from './large.js';
+import { type CallLimits, Order, type Turn } from './order.js';
 import { isStream, type PayloadInput, type PayloadStream, STREAM_TYPE } from './payload.js';
 import { GroupedJob, JobGroup, type PendingJob, SingleJob } from './pending-jobs.js';
-import { Run, type RunHost } from './run.js';
+import { toRead } from './reads.js';
+import { Run, type RunHost, type RunStart } from './run.js';
 import { bytesSource, type Source, toBytesOrSource } from './source.js';
-import { Submitter } from './submitter.js';
+import { Submitter, type SubmitterHost } from './submitter.js';
 import type { CallOptions, JobOptions, ReadOptions, SubmitOptions, SubmitResult } from './types.js';
 import type { JobIdGenerator } from './ulid.js';
 
@@ -36,26 +38,61 @@ interface SubmissionsHost extends Pick<RunHost, 'level' | 'ids' | 'large' | 'nam
 
 const NO_BYTES = new Uint8Array(0);
 
-/** Submits and follows the jobs of one client. `Client` documents the methods. */
+/**
+ * Submits and follows the jobs of one client. `Client` documents the methods.
+ *
+ * A job goes into a lane, or is sent *apart*: by a call of its own, after the upload of its payload. `Order` keeps the order
+ * between both ways.
+ */
 export class Submissions {
-  readonly #host: SubmissionsHost;
   readonly #level: LevelCheck;
   readonly #ids: JobIdGenerator;
-  readonly #lanes: Submitter[];
   readonly #large: LargePayloads;
-  readonly #runs = new Set<Run>();
   readonly #timeoutMs: number;
+  readonly #lanes: Submitter[];
+  readonly #order = new Order();
+  readonly #runHost: RunHost;
+  readonly #runs = new Set<Run>();
   /** Lane for the submissions of the current turn of the event loop. Null before the first submission of the turn. */
-  #turnLane: Submitter | null = null;
+  #currentLane: Submitter | null = null;
   #closed = false;
 
-  constructor(host: SubmissionsHost) {
-    this.#host = host;
-    this.#level = host.level;
-    this.#ids = host.ids;
-    this.#large = host.large;
-    this.#timeoutMs = host.calls.timeoutMs;
-    this.#lanes = host.lanes.map((cursor) => new Submitter(cursor, host.ids, host.namespace));
+  constructor({ calls, lanes, level, ids, large, namespace, cancel }: SubmissionsHost) {
+    this.#level = level;
+    this.#ids = ids;
+    this.#large = large;
+    this.#timeoutMs = calls.timeoutMs;
+    const laneHost: SubmitterHost = {
+      ids,
+      namespace,
+      answered: (payloadBytesMax) => large.confirmInlineLimit(payloadBytesMax),
+      upload: (job, error) => {
+        if (!large.learnInlineLimit(error)) return false;
+        job.turn ??= this.#order.take([job.spec]);
+        job.leaveLane();
+        this.#sendApart(job, bytesSource(job.spec.payload));
+        return true;
+      },
+    };
+    this.#lanes = lanes.map((cursor) => new Submitter(cursor, laneHost));
+    this.#runHost = {
+      cursor: calls.cursor,
+      ids,
+      namespace,
+      large,
+      level,
+      cancel,
+      submit: (job, stream) => this.#submit(job, stream),
+      resubmit: (spec, source, call) =>
+        source !== null
+          ? large.submit(spec, true, source, call)
+          : new Promise((resolve, reject) => {
+              const job = new SingleJob({ ...spec, id: ids.next() }, true, call, resolve, reject);
+              observeSignal(job);
+              this.#enterLane(job);
+            }),
+      ended: (run) => this.#runs.delete(run),
+    };
   }
 
   submit(
@@ -63,50 +100,38 @@ export class Submissions {
     payload: PayloadInput | PayloadStream | undefined,
     options: SubmitOptions,
   ): Promise<SubmitResult> {
-    let spec: JobSpec;
-    try {
-      spec = this.#spec(options.id ?? this.#ids.next(), fn, payload, options);
-    } catch (error) {
-      return Promise.reject(error);
-    }
-    const ownId = options.id === undefined;
-    if (isStream(payload)) return this.#submitStream(spec, ownId, payload, options);
-    return this.#submitBytes(spec, ownId, options);
+    return new Promise((resolve, reject) => {
+      const spec = this.#spec(fn, payload, options);
+      const job = new SingleJob(spec, options.id === undefined, this.#limits(options), resolve, reject);
+      if (this.#closed) job.fail(closedError('NOT_APPLIED'));
+      else observeSignal(job);
+      this.#submit(job, isStream(payload) ? payload : null);
+    });
   }
 
   async submitMany(
-    jobs: readonly JobInput[],
+    inputs: readonly JobInput[],
     options: SubmitManyOptions,
   ): Promise<(SubmitResult | GearmeshError)[]> {
-    if (jobs.length === 0) return [];
+    if (inputs.length === 0) return [];
     const { signal, allOrNothing = false } = options;
     if (this.#closed) throw closedError('NOT_APPLIED');
     if (signal?.aborted) throw new AbortedError(signal, 'NOT_APPLIED');
-    const until = performance.now() + (options.timeoutMs ?? this.#timeoutMs);
-    const lane = this.#lane();
-    const upload = (index: number, spec: JobSpec, ownId: boolean): void => {
-      const put = (result: SubmitResult | GearmeshError): void => group.put(index, result);
-      this.#submitLarge(spec, ownId, bytesSource(spec.payload), options).then(put, put);
-    };
-    const group = new JobGroup(jobs.length, (index, { spec, ownId }, error) => {
-      if (!allOrNothing && this.#large.learnInlineLimit(error)) upload(index, spec, ownId);
-      else group.put(index, error);
+    const group = new JobGroup(inputs.length, this.#limits(options));
+    const jobs = inputs.map((input, i) => {
+      if (isStream(input.payload))
+        throw invalidValue(new TypeError(`jobs[${i}].payload: a stream needs submit or run`));
+      return new GroupedJob(
+        this.#spec(input.function, input.payload, input),
+        input.id === undefined,
+        group,
+        i,
+      );
     });
-    const members: PendingJob[] = [];
-    for (const [i, job] of jobs.entries()) {
-      const spec = this.#spec(job.id ?? this.#ids.next(), job.function, job.payload, job);
-      const ownId = job.id === undefined;
-      if (!allOrNothing && spec.payload.length > this.#large.inlineBytesMax) upload(i, spec, ownId);
-      else members.push(new GroupedJob(spec, until, ownId, group, i));
-    }
-    for (const member of members) {
-      if (this.#level.isNeededFor(member.spec))
-        this.#checkLevel(lane, member, allOrNothing ? members : [member]);
-    }
-    if (allOrNothing) lane.addAtomic(members);
-    else for (const member of members) lane.add(member);
+    if (allOrNothing) this.#submitAtomic(jobs);
+    else for (const job of jobs) this.#submit(job, null);
     const stop = (): void => {
-      for (const member of members) lane.abandon(member, (outcome) => new AbortedError(signal!, outcome));
+      for (const job of jobs) job.abandon((outcome) => new AbortedError(signal!, outcome));
     };
     signal?.addEventListener('abort', stop, { once: true });
     const results = await group.results;
@@ -119,30 +144,26 @@ export class Submissions {
   }
 
   run(fn: string, payload: PayloadInput | PayloadStream | undefined, options: SubmitOptions): Run {
-    const id = options.id ?? this.#ids.next();
-    const spec = this.#spec(id, fn, payload, options);
-    return this.#run(spec, isStream(payload) ? payload : null, id, options.id === undefined, options);
+    const spec = this.#spec(fn, payload, options);
+    const stream = isStream(payload) ? payload : null;
+    return this.#run({ spec, stream, jobId: spec.id, ownId: options.id === undefined }, options);
   }
 
   watch(jobId: string, options: ReadOptions): Run {
-    return this.#run(null, null, jobId, false, options);
+    return this.#run({ spec: null, stream: null, jobId, ownId: false }, options);
   }
 
   /** Stops following jobs, and waits for pending submissions. */
   async close(): Promise<void> {
     this.#closed = true;
     for (const run of [...this.#runs]) run.close();
-    await Promise.all([this.#large.drained(), ...this.#lanes.map((lane) => lane.drained())]);
+    await this.#order.drained();
     for (const lane of this.#lanes) lane.close();
   }
 
-  #spec(
-    id: string,
-    fn: string,
-    payload: PayloadInput | PayloadStream | undefined,
-    options: JobOptions,
-  ): JobSpec {
+  #spec(fn: string, payload: PayloadInput | PayloadStream | undefined, options: JobOptions): JobSpec {
     try {
+      const id = options.id ?? this.#ids.next();
       if (!isStream(payload)) return toSpec(id, fn, payload, options);
       return toSpec(id, fn, NO_BYTES, { ...options, contentType: options.contentType ?? STREAM_TYPE });
     } catch (error) {
@@ -150,99 +171,153 @@ export class Submissions {
     }
   }
 
-  async #submitStream(
-    spec: JobSpec,
-    ownId: boolean,
-    stream: PayloadStream,
-    options: CallOptions,
-  ): Promise<SubmitResult> {
-    const { timeoutMs = this.#timeoutMs, signal } = options;
-    const content = await toBytesOrSource(stream, this.#large.inlineBytesMax, { idleMs: timeoutMs, signal });
-    if (content instanceof Uint8Array)
-      return this.#submitBytes({ ...spec, payload: content }, ownId, options);
-    return this.#submitLarge(spec, ownId, content, options);
+  #limits({ timeoutMs, signal }: CallOptions): CallLimits {
+    return { timeoutMs: timeoutMs ?? this.#timeoutMs, signal };
   }
 
-  #submitLarge(spec: JobSpec, ownId: boolean, source: Source, options: CallOptions): Promise<SubmitResult> {
-    if (this.#closed) {
-      source.close();
-      return Promise.reject(closedError('NOT_APPLIED'));
-    }
-    const { timeoutMs = this.#timeoutMs, signal } = options;
-    return this.#large.submit(spec, ownId, source, { timeoutMs, signal });
-  }
-
-  /** Sends the payload in the message, or uploads it first if it exceeds the cluster's limit for messages. */
-  #submitBytes(spec: JobSpec, ownId: boolean, options: CallOptions): Promise<SubmitResult> {
-    if (spec.payload.length > this.#large.inlineBytesMax)
-      return this.#submitLarge(spec, ownId, bytesSource(spec.payload), options);
-    const { timeoutMs, signal } = options;
-    if (this.#closed) return Promise.reject(closedError('NOT_APPLIED'));
-    if (signal?.aborted) return Promise.reject(new AbortedError(signal, 'NOT_APPLIED'));
-    const until = performance.now() + (timeoutMs ?? this.#timeoutMs);
-    return new Promise((resolve, reject) => {
-      const job = new SingleJob(spec, until, ownId, resolve, (error) => {
-        if (this.#large.learnInlineLimit(error))
-          resolve(this.#submitLarge(spec, ownId, bytesSource(spec.payload), options));
-        else reject(error);
-      });
-      const lane = this.#lane();
-      if (this.#level.isNeededFor(spec)) this.#checkLevel(lane, job, [job]);
-      lane.add(job);
-      if (signal === undefined) return;
-      const stop = (): void => lane.abandon(job, (outcome) => new AbortedError(signal, outcome));
-      signal.addEventListener('abort', stop, { once: true });
-      job.onSettled = () => signal.removeEventListener('abort', stop);
-    });
-  }
-
-  /** Delays the lane until it is known that the cluster supports the key of `job`. If it does not, the `affected` jobs fail. */
-  #checkLevel(lane: Submitter, job: PendingJob, affected: readonly PendingJob[]): void {
-    void lane.hold(this.#level.probe(job.spec.function, job.until - performance.now()), affected);
-  }
-
-  /**
-   * Returns the lane for a submission. All submissions of one turn of the event loop use the same lane, so that they share
-   * frames. Each turn picks the lane with the fewest unanswered jobs.
-   */
-  #lane(): Submitter {
-    if (this.#lanes.length === 1) return this.#lanes[0]!;
-    if (this.#turnLane !== null) return this.#turnLane;
-    let best = this.#lanes[0]!;
-    for (const lane of this.#lanes) if (lane.load < best.load) best = lane;
-    this.#turnLane = best;
-    setImmediate(() => {
-      this.#turnLane = null;
-    });
-    return best;
-  }
-
-  #run(
-    spec: JobSpec | null,
-    stream: PayloadStream | null,
-    jobId: string,
-    ownId: boolean,
-    read: ReadOptions,
-  ): Run {
+  #run(job: Omit<RunStart, 'read' | 'call'>, options: ReadOptions): Run {
     if (this.#closed) throw closedError('NOT_APPLIED');
-    const host: RunHost = {
-      cursor: this.#host.calls.cursor,
-      ids: this.#ids,
-      namespace: this.#host.namespace,
-      large: this.#large,
-      level: this.#level,
-      submit: (job, source, timeoutMs, signal) =>
-        source === null
-          ? this.#submitBytes({ ...job, id: this.#ids.next() }, true, { timeoutMs, signal })
-          : this.#submitLarge(job, true, source, { timeoutMs, signal }),
-      cancel: this.#host.cancel,
-      ended: (run) => this.#runs.delete(run),
-    };
-    const timeoutMs = read.timeoutMs ?? this.#timeoutMs;
-    const run = new Run(host, { spec, stream, jobId, ownId, read, timeoutMs });
+    const run = new Run(this.#runHost, { ...job, read: toRead(options), call: this.#limits(options) });
     this.#runs.add(run);
     return run;
   }
+
+  #submit(job: PendingJob, stream: PayloadStream | null): void {
+    if (
+      stream === null &&
+      job.spec.payload.length <= this.#large.safeBytesMax &&
+      this.#order.isFree(job.spec)
+    ) {
+      this.#enterLane(job);
+      return;
+    }
+    job.turn = this.#order.take([job.spec]);
+    // The stream of a settled job is opened too, so that it gets closed.
+    if (stream !== null) void this.#read(job, stream);
+    if (job.settled) job.turn.pass();
+    else if (stream === null) this.#sendInTurn(job, job.turn);
+  }
+
+  /** Reads a payload stream until it ends or proves too large for a message. */
+  async #read(job: PendingJob, stream: PayloadStream): Promise<void> {
+    const { timeoutMs, signal } = job.call;
+    try {
+      const options = { idleMs: timeoutMs, signal, onData: this.#order.progressed };
+      const content = await toBytesOrSource(stream, this.#large.inlineBytesMax, options);
+      if (!(content instanceof Uint8Array)) return this.#sendApart(job, content);
+      if (job.settled) return;
+      job.setPayload(content);
+      job.until = performance.now() + timeoutMs;
+      this.#sendInTurn(job, job.turn!);
+    } catch (error) {
+      job.fail(error as GearmeshError);
+    }
+  }
+
+  #sendInTurn(job: PendingJob, turn: Turn): void {
+    const { payload } = job.spec;
+    const send = (): void => {
+      if (payload.length > this.#large.inlineBytesMax) {
+        this.#sendApart(job, bytesSource(payload));
+        return;
+      }
+      this.#enterLane(job);
+      // If the cluster may demand an upload, later jobs wait for its answer.
+      if (payload.length > this.#large.safeBytesMax) return;
+      job.turn = null;
+      turn.pass();
+    };
+    if (payload.length > this.#large.inlineBytesMax) send();
+    else this.#whenDue(turn, [job], send);
+  }
+
+  #submitAtomic(jobs: PendingJob[]): void {
+    const send = (): void => {
+      const lane = this.#lane(jobs.some((job) => job.spec.key !== undefined));
+      for (const job of jobs) this.#admit(lane, job, jobs);
+      lane.addAtomic(jobs);
+    };
+    if (jobs.every((job) => this.#order.isFree(job.spec))) {
+      send();
+      return;
+    }
+    const turn = this.#order.take(jobs.map((job) => job.spec));
+    jobs[0]!.turn = turn;
+    this.#whenDue(turn, jobs, () => {
+      send();
+      turn.pass();
+    });
+  }
+
+  /** Calls `send` when the turn of the jobs is due, unless they are settled or time out before. */
+  #whenDue(turn: Turn, jobs: readonly PendingJob[], send: () => void): void {
+    const { until, call } = jobs[0]!;
+    const onDue = (): void => {
+      for (const job of jobs) {
+        job.until = this.#order.deadline(until, call.timeoutMs);
+        job.renewId(this.#ids);
+      }
+      send();
+    };
+    const onLate = (): void => {
+      for (const job of jobs) job.fail(timedOut('the submission', 'NOT_APPLIED'));
+    };
+    turn.whenDueOrLate(until, call.timeoutMs, onDue, onLate);
+  }
+
+  #sendApart(job: PendingJob, source: Source): void {
+    const { spec, ownId, call, turn, follower } = job;
+    if (job.settled) source.close();
+    else if (follower !== null) follower.runApart(source);
+    else {
+      job.isApart = true;
+      // An id that may have been accepted must not be replaced.
+      this.#large.submit(spec, ownId && !job.inDoubt, source, { ...call, turn }).then(
+        (result) => job.succeed(result),
+        (error: GearmeshError) => job.fail(error),
+      );
+    }
+  }
+
+  #enterLane(job: PendingJob): void {
+    if (job.settled) return;
+    const lane = this.#lane(job.spec.key !== undefined);
+    this.#admit(lane, job, null);
+    lane.add(job);
+  }
+
+  /** Counts a job of a lane. Delays the lane until it is known that the cluster supports its key; if not, its group fails. */
+  #admit(lane: Submitter, job: PendingJob, group: readonly PendingJob[] | null): void {
+    job.wave = this.#order.enterLane();
+    if (!this.#level.isNeededFor(job.spec)) return;
+    void lane.hold(this.#level.probe(job.spec.function, job.until - performance.now()), group ?? [job]);
+  }
+
+  /**
+   * Returns the lane for a submission. Jobs with a key use the first lane, so that they keep their order. All others of one turn
+   * of the event loop use the same lane, so that they share frames. Each turn picks the lane with the fewest unanswered jobs.
+   */
+  #lane(hasKey: boolean): Submitter {
+    if (hasKey || this.#lanes.length === 1) return this.#lanes[0]!;
+    if (this.#currentLane !== null) return this.#currentLane;
+    let best = this.#lanes[0]!;
+    for (const lane of this.#lanes) if (lane.load < best.load) best = lane;
+    this.#currentLane = best;
+    setImmediate(() => {
+      this.#currentLane = null;
+    });
+    return best;
+  }
+}
+
+/** Rejects a job when the signal of its call is aborted, possibly at once. */
+function observeSignal(job: PendingJob): void {
+  const { signal } = job.call;
+  if (signal === undefined) return;
+  const stop = (): void => job.abandon((outcome) => new AbortedError(signal, outcome));
+  signal.addEventListener('abort', stop, { once: true });
+  job.onSettled = () => signal.removeEventListener('abort', stop);
+  if (signal.aborted) stop();
 }
 
 function firstRefusal(results: readonly (SubmitResult | GearmeshError)[]): GearmeshError | null {

@@ -1,24 +1,17 @@
-import type { ClientDuplexStream } from '@grpc/grpc-js';
-import {
-  JobServiceService,
-  type SubmitFrame,
-  type SubmitFrameResult,
-} from '../../proto/gen/gearmesh/v1/job.js';
-import { duplex } from './calls.js';
-import { timestampMs } from './convert.js';
+import type { SubmitFrameResult } from '../../proto/gen/gearmesh/v1/job.js';
+import { type Batch, BatchQueue, expire, FRAME_BYTES_MAX, markInDoubt, sizeOf } from './batches.js';
+import { fromSubmitResult, timestampMs } from './convert.js';
 import type { Cursor, Opened } from './endpoints.js';
-import { closedError, GearmeshError } from './errors.js';
+import { GearmeshError } from './errors.js';
 import { FullDisks, isDiskFull } from './full-disks.js';
-import { type Batch, expire, markInDoubt, type PendingJob, sizeOf } from './pending-jobs.js';
+import { lineOf } from './order.js';
+import type { PendingJob } from './pending-jobs.js';
 import { Renewal } from './renewal.js';
-import { type CallStatus, errorOfCall, errorOfStatus, isAccessError, isRetryable } from './status.js';
+import { errorOfStatus, isAccessError, isRetryable } from './status.js';
+import { SubmitChannel } from './submit-channel.js';
 import { timerMs } from './timers.js';
 import type { JobIdGenerator } from './ulid.js';
 
-/** Largest number of jobs in a frame. */
-const FRAME_JOBS_MAX = 1_000;
-/** Approximate size limit of a frame, bytes. A larger job gets its own frame. */
-const FRAME_BYTES_MAX = 512 << 10;
 /** Largest number of unanswered frames. Further frames would only queue up in the node. */
 const FRAMES_IN_FLIGHT_MAX = 32;
 /**
@@ -28,11 +21,24 @@ const FRAMES_IN_FLIGHT_MAX = 32;
 const ANSWER_MS_MAX = 10_000;
 
 interface Frame {
+  /** Has no jobs if the frame only finds out whether the node can follow jobs. */
   readonly batch: Batch;
+  readonly follow: readonly number[];
   readonly sentAt: number;
 }
 
-type Stream = ClientDuplexStream<SubmitFrame, SubmitFrameResult>;
+/** Parts of the client that a lane uses. */
+export interface SubmitterHost {
+  readonly ids: JobIdGenerator;
+  readonly namespace: string;
+  /** A node has answered with its limit for payloads in messages, bytes; 0 from an older node. */
+  answered(payloadBytesMax: number): void;
+  /** Takes over a rejected job if its payload must be uploaded. Returns false for any other error. */
+  upload(job: PendingJob, error: GearmeshError): boolean;
+}
+
+const isAny = (): boolean => true;
+const isBackground = (job: PendingJob): boolean => job.follower === null;
 
 /**
  * Sends the submissions of one lane (see `EndpointPool`) over a long-lived SubmitStream to one endpoint.
@@ -41,64 +47,55 @@ type Stream = ClientDuplexStream<SubmitFrame, SubmitFrameResult>;
  * are pipelined. If the stream breaks, all unanswered jobs are sent to the next endpoint, in the same order and with
  * the same ids. For an id that was accepted before, the server returns the existing job.
  *
+ * The stream also carries foreground jobs. For a node of release 0.1.0 or 0.2.0, the lane pauses while they use RunJob.
+ *
  *   idle --add--> scheduled --turn ends--> opening --connected--> open --broken--> opening …
  */
 export class Submitter {
   readonly #cursor: Cursor;
   readonly #renewal: Renewal;
-  readonly #ids: JobIdGenerator;
-  readonly #namespace: string;
-  /** Jobs to send or to send again. An atomic batch is a separate entry. */
-  #queue: Batch[] = [];
+  readonly #host: SubmitterHost;
+  readonly #queue = new BatchQueue();
   readonly #inFlight = new Map<number, Frame>();
   #inFlightJobs = 0;
-  #queuedJobs = 0;
-  #stream: Stream | null = null;
+  #channel: SubmitChannel | null = null;
   #endpoint = 0;
   #opening = false;
-  /** True while the stream's buffer is full. */
-  #blocked = false;
   /** True if `#flush` will run at the end of this turn. */
   #scheduled = false;
   #closed = false;
   /** Number of unsettled conditions of `hold`. */
   #holds = 0;
   #nextFrameId = 1;
+  #nextFollowNumber = 1;
   #timer: NodeJS.Timeout | null = null;
   /** Time at which `#timer` fires, by `performance.now()`. Infinity: no timer is set. */
   #timerAt = Infinity;
-  #drainWaiters: (() => void)[] = [];
   readonly #fullDisks: FullDisks;
-  /**
-   * Number of batches that the current endpoint rejected because its disk is full. They wait at the head of the queue. If there
-   * are any, the stream moves to another endpoint once all frames are answered.
-   */
-  #refusedForDisk = 0;
+  /** True if the current endpoint has rejected a batch because its disk is full. The lane moves once all frames are answered. */
+  #isRefusedForDisk = false;
 
-  constructor(cursor: Cursor, ids: JobIdGenerator, namespace: string) {
+  constructor(cursor: Cursor, host: SubmitterHost) {
     this.#cursor = cursor;
     this.#renewal = new Renewal(cursor);
-    this.#ids = ids;
-    this.#namespace = namespace;
+    this.#host = host;
     this.#fullDisks = new FullDisks(cursor.endpoints);
   }
 
   /** Number of unanswered jobs. */
   get load(): number {
-    return this.#queuedJobs + this.#inFlightJobs;
+    return this.#queue.size + this.#inFlightJobs;
   }
 
   add(job: PendingJob): void {
-    const last = this.#queue[this.#queue.length - 1];
-    if (last !== undefined && !last.atomic) last.jobs.push(job);
-    else this.#queue.push({ jobs: [job], atomic: false });
-    this.#added(1, job.until);
+    this.#queue.add(job);
+    this.#added(job.until);
   }
 
   /** Adds an all-or-nothing group, which is sent in one frame. */
   addAtomic(jobs: PendingJob[]): void {
-    this.#queue.push({ jobs, atomic: true });
-    this.#added(jobs.length, jobs[0]!.until);
+    this.#queue.addAtomic(jobs);
+    this.#added(jobs[0]!.until);
   }
 
   /** Sends nothing until the condition has settled, so that all jobs keep their order. If it rejects, `jobs` fail. */
@@ -109,48 +106,19 @@ export class Submitter {
     } catch (error) {
       for (const job of jobs) job.fail(error as GearmeshError);
     }
-    if (--this.#holds > 0) return;
-    this.#resolveIfSettled();
-    this.#schedule();
+    if (--this.#holds === 0) this.#schedule();
   }
 
-  /** Rejects a job whose caller has stopped waiting. `error` creates the error for the given outcome. */
-  abandon(job: PendingJob, error: (outcome: 'NOT_APPLIED' | 'UNKNOWN') => GearmeshError): void {
-    if (job.settled) return;
-    let inFlight = false;
-    for (const frame of this.#inFlight.values()) inFlight ||= frame.batch.jobs.includes(job);
-    job.fail(error(job.outcome(inFlight)));
-    this.#resolveIfSettled();
-  }
-
-  /** Resolves when every job is settled. Does not wait for the answers to abandoned jobs. */
-  drained(): Promise<void> {
-    if (this.load === 0 || this.#isSettled()) return Promise.resolve();
-    return new Promise((resolve) => this.#drainWaiters.push(resolve));
-  }
-
-  /** Closes the stream and rejects all unsettled jobs. */
+  /** Closes the stream. All jobs must be settled. */
   close(): void {
     this.#closed = true;
     if (this.#timer !== null) clearTimeout(this.#timer);
     this.#timer = null;
-    const stream = this.#stream;
-    this.#stream = null;
-    stream?.end();
-    for (const frame of this.#inFlight.values()) {
-      for (const job of frame.batch.jobs) job.fail(closedError('UNKNOWN'));
-    }
-    for (const batch of this.#queue) {
-      for (const job of batch.jobs) job.fail(closedError(job.outcome(false)));
-    }
-    this.#inFlight.clear();
-    this.#queue = [];
-    this.#inFlightJobs = this.#queuedJobs = 0;
-    this.#resolveDrained();
+    this.#channel?.leave('end');
+    this.#channel = null;
   }
 
-  #added(count: number, until: number): void {
-    this.#queuedJobs += count;
+  #added(until: number): void {
     if (until < this.#timerAt) this.#setTimer(until);
     this.#schedule();
   }
@@ -163,93 +131,79 @@ export class Submitter {
 
   readonly #flush = (): void => {
     this.#scheduled = false;
-    if (this.#closed || this.#queue.length === 0) return;
-    if (this.#stream === null) {
+    if (this.#closed || this.#queue.size === 0) return;
+    const channel = this.#channel;
+    if (channel === null) {
       void this.#open();
       return;
     }
     if (this.#holds > 0) return;
-    if (this.#cursor.isAwayFromLeader || this.#refusedForDisk > 0) {
-      // The stream moves only after all answers have arrived, so that jobs keep their order.
-      if (this.#inFlight.size === 0) this.#switchEndpoint();
+    const mustMove = this.#cursor.isAwayFromLeader || this.#isRefusedForDisk;
+    // The lane moves or repeats jobs only after all answers have arrived, so that jobs keep their order.
+    if ((mustMove || this.#queue.hasReturned) && this.#inFlight.size > 0) return;
+    this.#queue.rewind();
+    if (mustMove) {
+      this.#switchEndpoint();
       return;
     }
-    while (this.#stream !== null && !this.#blocked && this.#inFlight.size < FRAMES_IN_FLIGHT_MAX) {
-      const batch = this.#nextBatch();
+    while (!channel.isBlocked && this.#inFlight.size < FRAMES_IN_FLIGHT_MAX) {
+      const batch = this.#queue.take(channel.canFollow ? isAny : isBackground);
       if (batch === null) break;
-      this.#send(this.#stream, batch);
+      this.#send(channel, batch);
     }
-    if (this.load === 0) this.#resolveDrained();
+    if (this.#queue.size === 0 || this.#inFlight.size > 0 || channel.canFollow) return;
+    // The next job is a foreground job.
+    if (channel.canFollow === undefined) this.#send(channel, { jobs: [], atomic: false });
+    else this.#runApart();
   };
 
   #switchEndpoint(): void {
-    if (this.#refusedForDisk > 0) this.#cursor.failed(this.#endpoint);
-    this.#refusedForDisk = 0;
-    this.#stream?.end();
-    this.#stream = null;
+    if (this.#isRefusedForDisk) this.#cursor.failed(this.#endpoint);
+    this.#isRefusedForDisk = false;
+    this.#channel?.leave('end');
+    this.#channel = null;
     void this.#open();
   }
 
-  /** Takes the jobs of the next frame from the queue. Skips settled jobs. */
-  #nextBatch(): Batch | null {
-    const jobs: PendingJob[] = [];
-    let bytes = 0;
-    while (this.#queue.length > 0) {
-      const head = this.#queue[0]!;
-      if (head.atomic) {
-        if (jobs.length > 0) break;
-        this.#queue.shift();
-        this.#queuedJobs -= head.jobs.length;
-        if (head.jobs.every((job) => job.settled)) continue;
-        return head;
-      }
-      let taken = 0;
-      let full = false;
-      for (const job of head.jobs) {
-        if (!job.settled) {
-          full = jobs.length > 0 && (jobs.length >= FRAME_JOBS_MAX || bytes + job.bytes > FRAME_BYTES_MAX);
-          if (full) break;
-          jobs.push(job);
-          bytes += job.bytes;
-        }
-        taken++;
-      }
-      this.#queuedJobs -= taken;
-      if (!full) this.#queue.shift();
-      else if (taken > 0) this.#queue[0] = { jobs: head.jobs.slice(taken), atomic: false };
-      if (full) break;
+  /** Submits the next foreground jobs with RunJob. Concurrent calls can overtake each other, so each line gets only one. */
+  #runApart(): void {
+    const lines = new Set<string>();
+    const isNext = (job: PendingJob): boolean =>
+      job.follower !== null && lines.size < lines.add(lineOf(job.spec)).size;
+    for (const job of this.#queue.take(isNext)?.jobs ?? []) {
+      void this.hold(new Promise((resolve) => job.follower!.runApart(null, resolve)), []);
     }
-    return jobs.length === 0 ? null : { jobs, atomic: false };
   }
 
-  #send(stream: Stream, batch: Batch): void {
-    const { jobs } = batch;
+  #send(channel: SubmitChannel, batch: Batch): void {
+    const { jobs, atomic: allOrNothing } = batch;
     const frameId = this.#nextFrameId++;
-    const specs = new Array<SubmitFrame['jobs'][number]>(jobs.length);
-    for (let i = 0; i < jobs.length; i++) {
-      const job = jobs[i]!;
+    let follow: number[] = [];
+    const specs = jobs.map((job, i) => {
       job.sends++;
-      specs[i] = job.spec;
-    }
+      job.inFlight = true;
+      if (job.follower !== null) {
+        if (follow.length === 0) follow = new Array<number>(jobs.length).fill(0);
+        follow[i] = this.#nextFollowNumber++;
+      }
+      return job.spec;
+    });
     const sentAt = performance.now();
-    this.#inFlight.set(frameId, { batch, sentAt });
+    this.#inFlight.set(frameId, { batch, follow, sentAt });
     this.#inFlightJobs += jobs.length;
     if (sentAt + ANSWER_MS_MAX < this.#timerAt) this.#setTimer(sentAt + ANSWER_MS_MAX);
-    this.#blocked = !stream.write({
-      frameId,
-      namespace: this.#namespace,
-      jobs: specs,
-      allOrNothing: batch.atomic,
-    });
+    const { namespace } = this.#host;
+    channel.send({ frameId, namespace, jobs: specs, allOrNothing, keepOrder: true, follow, unfollow: [] });
   }
 
   async #open(): Promise<void> {
     if (this.#opening) return;
     this.#opening = true;
     let opened: Opened | null = null;
-    while (opened === null && !this.#closed && this.#queuedJobs > 0) {
+    while (opened === null && !this.#closed && this.#queue.size > 0) {
       // Tries to connect until the latest deadline of any job. `#checkDeadlines` rejects the jobs with earlier deadlines.
-      const until = this.#latestDeadline();
+      let until = 0;
+      for (const job of this.#queue.unsettled()) until = Math.max(until, job.until);
       try {
         opened = await this.#renewal.open(until, 0);
       } catch (thrown) {
@@ -265,64 +219,48 @@ export class Submitter {
     this.#flush();
   }
 
-  #latestDeadline(): number {
-    let until = 0;
-    for (const batch of this.#queue) {
-      for (const job of batch.jobs) if (!job.settled && job.until > until) until = job.until;
-    }
-    return until;
+  #attach(opened: Opened): void {
+    const channel: SubmitChannel = new SubmitChannel(opened, {
+      result: (result) => this.#handleResult(channel, result),
+      drain: this.#flush,
+      ended: (error) => {
+        // If access ends in the middle of a stream, unanswered frames may have been applied.
+        const isCutOff = error !== null && channel.canFollow !== undefined && isAccessError(error);
+        this.#leaveStream(isCutOff ? error.inDoubt() : error);
+      },
+    });
+    this.#channel = channel;
+    this.#endpoint = opened.endpoint;
   }
 
-  #attach({ client, endpoint }: Opened): void {
-    const stream = duplex(client, JobServiceService.submitStream);
-    this.#stream = stream;
-    this.#endpoint = endpoint;
-    this.#blocked = false;
-    let isAdmitted = false;
-    stream.on('data', (result: SubmitFrameResult) => {
-      isAdmitted = true;
-      if (this.#stream === stream) this.#handleResult(result);
-    });
-    stream.on('drain', () => {
-      if (this.#stream !== stream) return;
-      this.#blocked = false;
-      this.#flush();
-    });
-    stream.on('error', () => {}); // the 'status' event always follows, with the same error
-    stream.on('status', (status: CallStatus) => {
-      if (this.#stream !== stream) return;
-      const error = status.code === 0 ? null : errorOfCall(status);
-      // If access ends in the middle of a stream, unanswered frames may have been applied.
-      this.#leaveStream(error !== null && isAdmitted && isAccessError(error) ? error.inDoubt() : error);
-    });
-  }
-
-  #handleResult(result: SubmitFrameResult): void {
-    if (result.serverTime !== undefined) this.#ids.observe(timestampMs(result.serverTime));
+  #handleResult(channel: SubmitChannel, result: SubmitFrameResult): void {
+    const { ids } = this.#host;
+    if (result.serverTime !== undefined && ids.observe(timestampMs(result.serverTime)))
+      for (const job of this.#queue.unsettled()) job.renewId(ids);
     const frame = this.#inFlight.get(result.frameId);
     if (frame === undefined) return;
-    const error = result.error === undefined ? null : errorOfStatus(result.error);
     this.#inFlight.delete(result.frameId);
-    const { jobs, atomic } = frame.batch;
-    this.#inFlightJobs -= jobs.length;
-    if (error !== null && this.#mayResend(error)) {
-      if (error.outcome === 'UNKNOWN') markInDoubt(frame.batch);
-      this.#leaveStream(error, frame.batch);
-      return;
-    }
-    if (error !== null && this.#mayFitElsewhere(error)) {
-      this.#queue.splice(this.#refusedForDisk++, 0, frame.batch);
-      this.#queuedJobs += jobs.length;
-    } else if (error !== null) {
-      this.#cursor.succeeded(this.#endpoint);
-      for (const job of jobs) job.fail(error);
-      if (this.#inFlight.size === 0) this.#fullDisks.reset();
-    } else {
+    const { batch } = frame;
+    this.#inFlightJobs -= batch.jobs.length;
+    if (this.#queue.size > 0) this.#schedule();
+    if (batch.jobs.length === 0) return;
+    const error = result.error === undefined ? null : errorOfStatus(result.error);
+    if (error === null) {
       this.#fullDisks.reset();
-      this.#settle(jobs, atomic, result);
+      this.#host.answered(result.payloadBytesMax);
+      this.#settle(channel, frame, result);
+    } else if (this.#mayResend(error)) {
+      if (error.outcome === 'UNKNOWN') markInDoubt(batch);
+      this.#leaveStream(error, batch);
+    } else if (this.#mayFitElsewhere(error)) {
+      this.#isRefusedForDisk = true;
+      this.#queue.putBack(batch);
+      this.#schedule();
+    } else {
+      this.#cursor.succeeded(this.#endpoint);
+      for (const job of batch.jobs) job.fail(error);
+      if (this.#inFlight.size === 0) this.#fullDisks.reset();
     }
-    if (this.#queue.length > 0) this.#schedule();
-    else if (this.#inFlightJobs === 0) this.#resolveDrained();
   }
 
   /**
@@ -331,8 +269,7 @@ export class Submitter {
    */
   #mayFitElsewhere(error: GearmeshError): boolean {
     return (
-      (this.#refusedForDisk > 0 && isDiskFull(error)) ||
-      this.#fullDisks.mayFitElsewhere(error, this.#endpoint)
+      (this.#isRefusedForDisk && isDiskFull(error)) || this.#fullDisks.mayFitElsewhere(error, this.#endpoint)
     );
   }
 
@@ -340,14 +277,19 @@ export class Submitter {
     return isRetryable(error) || this.#renewal.canResolve(error);
   }
 
-  #settle(jobs: PendingJob[], atomic: boolean, result: SubmitFrameResult): void {
+  #settle(channel: SubmitChannel, { batch, follow }: Frame, result: SubmitFrameResult): void {
+    const { jobs, atomic } = batch;
     let retries: PendingJob[] | null = null;
     let cause: GearmeshError | null = null;
     for (let i = 0; i < jobs.length; i++) {
       const job = jobs[i]!;
       const answer = result.results[i];
       if (answer?.error === undefined && answer !== undefined) {
-        job.succeed(answer);
+        if (job.follower !== null) {
+          if (job.settled) channel.unfollow(follow[i]!);
+          else channel.follow(follow[i]!, job.follower);
+        }
+        job.succeed(fromSubmitResult(answer));
         continue;
       }
       const error =
@@ -364,7 +306,7 @@ export class Submitter {
       } else if (this.#correctId(job, error, atomic)) {
         retries ??= [];
         retries.push(job);
-      } else {
+      } else if (atomic || job.settled || !this.#host.upload(job, error)) {
         job.fail(error);
       }
     }
@@ -376,8 +318,8 @@ export class Submitter {
     this.#cursor.succeeded(this.#endpoint);
     this.#renewal.accepted();
     if (resent === null) return;
-    this.#queue.splice(this.#refusedForDisk, 0, resent);
-    this.#queuedJobs += resent.jobs.length;
+    this.#queue.putBack(resent);
+    this.#schedule();
   }
 
   /**
@@ -388,7 +330,7 @@ export class Submitter {
   #correctId(job: PendingJob, error: GearmeshError, atomic: boolean): boolean {
     if (error.reason !== 'ID_TOO_OLD' && error.reason !== 'ID_IN_FUTURE') return false;
     if (atomic || !job.ownId || job.sends !== 1) return false;
-    job.spec = { ...job.spec, id: this.#ids.next() };
+    job.spec = { ...job.spec, id: this.#host.ids.next() };
     return true;
   }
 
@@ -398,9 +340,11 @@ export class Submitter {
    * batches are sent to the same endpoint with the next credential.
    */
   #leaveStream(error: GearmeshError | null, first: Batch | null = null): void {
-    const stream = this.#stream;
-    this.#stream = null;
-    stream?.cancel();
+    const channel = this.#channel!;
+    this.#channel = null;
+    // A node that has answered may still deliver the events of followed jobs.
+    if (first === null) channel.cancel();
+    else channel.leave('cancel');
     const renews = error !== null && (first !== null || this.load > 0) && this.#renewal.shouldRepeat(error);
     if (!renews) this.#cursor.failed(this.#endpoint);
     const final = error !== null && !renews && !isRetryable(error);
@@ -409,24 +353,23 @@ export class Submitter {
     const isRefused = first === null && (final || renews);
     // The server ends the stream if a message exceeds its size limit. Only the oversized batches fail then.
     const tooLarge = final && error.code === 'RESOURCE_EXHAUSTED' && this.#oversized();
-    const resent: Batch[] = first === null ? [] : [first];
-    this.#queuedJobs += first?.jobs.length ?? 0;
+    if (first !== null) this.#queue.putBack(first);
     for (const { batch } of this.#inFlight.values()) {
       if (final && (!tooLarge || sizeOf(batch) > FRAME_BYTES_MAX)) {
         for (const job of batch.jobs) job.fail(isRefused ? error : error.inDoubt());
+        // The queued jobs have waited for the answer to this empty frame.
+        if (batch.jobs.length === 0) this.#failQueued(error.certain());
         continue;
       }
       // The batch may have been applied before the stream ended.
       if (!isRefused || tooLarge || error?.outcome === 'UNKNOWN') markInDoubt(batch);
-      resent.push(batch);
-      this.#queuedJobs += batch.jobs.length;
+      if (batch.jobs.length > 0) this.#queue.putBack(batch);
     }
     this.#inFlight.clear();
     this.#inFlightJobs = 0;
-    this.#queue.splice(this.#refusedForDisk, 0, ...resent);
-    this.#refusedForDisk = 0;
-    if (this.#queue.length > 0) void this.#open();
-    else this.#resolveDrained();
+    this.#queue.rewind();
+    this.#isRefusedForDisk = false;
+    if (this.#queue.size > 0) void this.#open();
   }
 
   #oversized(): boolean {
@@ -435,10 +378,7 @@ export class Submitter {
   }
 
   #failQueued(error: GearmeshError): void {
-    for (const batch of this.#queue) for (const job of batch.jobs) job.fail(error);
-    this.#queue = [];
-    this.#queuedJobs = 0;
-    this.#resolveDrained();
+    for (const job of this.#queue.clear()) job.fail(error);
   }
 
   #setTimer(at: number): void {
@@ -462,31 +402,12 @@ export class Submitter {
     let stalled = false;
     for (const { batch, sentAt } of this.#inFlight.values()) {
       stalled ||= now >= sentAt + ANSWER_MS_MAX;
-      next = Math.min(next, sentAt + ANSWER_MS_MAX, expire(batch, now, true, cause));
+      next = Math.min(next, sentAt + ANSWER_MS_MAX, expire(batch, now, cause));
     }
-    for (const batch of this.#queue) next = Math.min(next, expire(batch, now, false, cause));
-    if (next < Infinity) this.#setTimer(Math.max(next, now + 1));
-    if (this.#queue.every((batch) => batch.jobs.every((job) => job.settled))) {
-      this.#queue = [];
-      this.#queuedJobs = 0;
-    }
+    for (const batch of this.#queue.batches) next = Math.min(next, expire(batch, now, cause));
+    // An expired job may have let a later one into the lane, which has set the timer.
+    if (next < this.#timerAt) this.#setTimer(Math.max(next, now + 1));
+    if (this.#queue.unsettled().next().done) this.#queue.clear();
     if (stalled) this.#leaveStream(null);
-    else this.#resolveIfSettled();
-  }
-
-  #isSettled(): boolean {
-    const isDone = ({ jobs }: Batch): boolean => jobs.every((job) => job.settled);
-    return this.#queue.every(isDone) && [...this.#inFlight.values()].every(({ batch }) => isDone(batch));
-  }
-
-  #resolveIfSettled(): void {
-    if (this.#drainWaiters.length > 0 && this.#isSettled()) this.#resolveDrained();
-  }
-
-  #resolveDrained(): void {
-    const waiting = this.#drainWaiters;
-    if (waiting.length === 0) return;
-    this.#drainWaiters = [];
-    for (const resolve of waiting) resolve();
   }
 }

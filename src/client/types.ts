@@ -112,11 +112,12 @@ export interface ClientOptions extends SecurityOptions {
   readonly endpoints: string | readonly string[];
   /** Namespace of all calls. Default `default`. */
   readonly namespace?: string;
-  /** Number of HTTP/2 connections for submissions. Jobs keep their order only within one connection. Default 1. */
+  /** Number of HTTP/2 connections for submissions. With more than one, only jobs with a `key` keep their order. Default 1. */
   readonly connections?: number;
   /**
-   * Maximum number of followed jobs, uploads and downloads on one HTTP/2 connection. Above it, another connection is opened.
-   * Default 900, because a node accepts 1,000 concurrent calls on a connection. Some proxies accept 100.
+   * Maximum number of uploads, downloads and jobs that are followed by a call of their own, on one HTTP/2 connection. Above it,
+   * another connection is opened. Default 900, because a node accepts 1,000 concurrent calls on a connection. Some proxies
+   * accept 100.
    */
   readonly callsPerConnection?: number;
   /** Choice of the endpoint. Default `random`. */

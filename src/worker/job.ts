@@ -134,14 +134,14 @@ export interface JobContext {
   /** Media type of the result. Set it to override the one derived from the returned value. */
   resultContentType: string | undefined;
   /**
-   * Reports progress as two whole numbers; `denominator` is 0 if the total is unknown. Of several reports in one turn
-   * of the event loop, only the last one is sent. Throws RangeError or TypeError for invalid values.
+   * Reports progress; `denominator` is 0 if the total is unknown. Of several reports in one turn of the event loop, only the
+   * last one is sent. Never throws: fractions are rounded, to percent if the total is below 100, and invalid numbers count as 0.
    */
   progress(numerator: number, denominator: number, message?: string): void;
   /**
    * Sends a data chunk to the clients that follow the job. Chunks are not stored, and are dropped if too many are
    * waiting. Await the promise, which resolves when there is room for more. Rejects if the chunk exceeds the
-   * cluster's limit for payloads in messages.
+   * cluster's limit for payloads in messages. The call copies the chunk, so its buffer may be reused at once.
    */
   data(chunk: Uint8Array | string): Promise<void>;
   /**

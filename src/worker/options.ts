@@ -53,7 +53,7 @@ export function poolOf(options: WorkerOptions): EndpointPool {
   return new EndpointPool({
     endpoints,
     credentials: new Credentials(options, endpoints),
-    channelOptions: options.channelOptions ?? {},
+    channelOptions: { ...options.channelOptions },
     connectTimeoutMs: positive('connectTimeoutMs', options.connectTimeoutMs ?? CONNECT_TIMEOUT_MS),
   });
 }

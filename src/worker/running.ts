@@ -1,12 +1,12 @@
-import { isUint8Array } from 'node:util/types';
 import { type Assignment, type JobOutcome, OutcomeKind } from '../../proto/gen/gearmesh/v1/worker.js';
 import { toDuration } from '../client/convert.js';
 import { GearmeshError } from '../client/errors.js';
 import { warnOfUnknown } from '../client/known-options.js';
 import {
+  bytesOf,
   type EncodedPayload,
-  encodePayload,
   isStream,
+  ownPayload,
   type PayloadInput,
   type PayloadStream,
   STREAM_TYPE,
@@ -16,7 +16,8 @@ import { JobAbortedError, NonRetryableError, RetryAfter } from './errors.js';
 import { Job, type JobContext, type LaterOptions } from './job.js';
 import type { LargeResult, LargeTransfers } from './large.js';
 import type { Outbox } from './outbox.js';
-import { type Thrown, withReadableErrors } from './thrown.js';
+import { wholeProgress } from './progress.js';
+import { describe, invalidResult, type Thrown, UnsendableError, withReadableErrors } from './thrown.js';
 
 /** Longest delay of setTimeout, milliseconds. */
 const TIMER_MS_MAX = 2 ** 31 - 1;
@@ -90,29 +91,26 @@ export class Running implements JobContext {
     return this.#abort.signal;
   }
 
-  progress(numerator: number, denominator: number, message = ''): void {
-    if (!isCount(numerator) || !isCount(denominator)) {
-      throw new RangeError(`progress ${numerator}/${denominator}: both must be whole numbers of at least 0`);
-    }
-    if (typeof message !== 'string') throw new TypeError('the message of progress must be a string');
+  progress(numerator: number, denominator: number, message?: string): void {
     if (!this.live) return;
-    const { outbox } = this.#host;
-    outbox.progress(this.leaseToken, numerator, denominator, truncate(message, TEXT_BYTES_MAX));
+    const [done, total] = wholeProgress(numerator, denominator);
+    const text = typeof message === 'string' ? message : describe(message ?? '');
+    this.#host.outbox.progress(this.leaseToken, done, total, truncate(text, TEXT_BYTES_MAX));
     this.#host.produced();
   }
 
   data(chunk: Uint8Array | string): Promise<void> {
-    const bytes = typeof chunk === 'string' ? encoder.encode(chunk) : chunk;
-    if (!isUint8Array(bytes)) {
-      return Promise.reject(new TypeError('a chunk of data must be a string or a Uint8Array'));
-    }
+    const bytes = typeof chunk === 'string' ? encoder.encode(chunk) : bytesOf(chunk);
+    if (bytes === null)
+      return refused(new UnsendableError('INVALID_DATA', 'a chunk of data must be a string or a Uint8Array'));
     const { outbox, payloadBytesMax } = this.#host;
     if (bytes.length > payloadBytesMax) {
       const message = `the data chunk has ${bytes.length} bytes; the limit is ${payloadBytesMax}`;
-      return Promise.reject(new GearmeshError('INVALID_ARGUMENT', 'PAYLOAD_TOO_LARGE', message));
+      return refused(new GearmeshError('INVALID_ARGUMENT', 'PAYLOAD_TOO_LARGE', message));
     }
     if (!this.live) return Promise.resolve();
-    outbox.data(this.leaseToken, this.#chunks++, bytes); // a dropped chunk keeps its number, so that clients notice the gap
+    // A dropped chunk keeps its number, so that clients notice the gap.
+    outbox.data(this.leaseToken, this.#chunks++, typeof chunk === 'string' ? bytes : Buffer.from(bytes));
     this.#host.produced();
     return outbox.untilRoom(this.signal);
   }
@@ -158,12 +156,17 @@ export class Running implements JobContext {
    * and resolves with null. Throws or rejects if the result cannot be encoded, exceeds a limit, or cannot be uploaded.
    */
   complete(result: PayloadInput | PayloadStream | undefined): JobOutcome | Promise<JobOutcome | null> {
-    const { resultContentType } = this;
-    if (resultContentType !== undefined && typeof resultContentType !== 'string') {
-      throw new TypeError('resultContentType must be a string');
+    let content: EncodedPayload;
+    try {
+      const { resultContentType: type } = this;
+      if (type !== undefined && typeof type !== 'string')
+        throw new TypeError('resultContentType must be a string');
+      if (isStream(result)) return this.#readStream(result).then((read) => this.#completed(read));
+      content = ownPayload(result, type);
+    } catch (error) {
+      throw invalidResult(error);
     }
-    if (isStream(result)) return this.#readStream(result).then((content) => this.#completed(content));
-    return this.#completed(this.#encode(result));
+    return this.#completed(this.#bySize(content));
   }
 
   #completed(result: EncodedPayload | LargeResult): JobOutcome | Promise<null> {
@@ -173,11 +176,15 @@ export class Running implements JobContext {
     }
     const leased = { jobId: this.job.id, leaseToken: this.leaseToken };
     const { large } = this.#host;
-    return large.complete(leased, this.#chunks, result, this.#inactiveSignal()).then(() => null);
+    return large.complete(leased, this.#chunks, result, this.#inactiveSignal()).then(
+      () => null,
+      (error: GearmeshError) => {
+        throw error.reason === 'INVALID_FIELD' ? invalidResult(error) : error;
+      },
+    );
   }
 
-  #encode(result: PayloadInput | undefined): EncodedPayload | LargeResult {
-    const encoded = encodePayload(result, this.resultContentType);
+  #bySize(encoded: EncodedPayload): EncodedPayload | LargeResult {
     const { bytes, contentType } = encoded;
     const { payloadBytesMax, blobBytesMax } = this.#host;
     if (bytes.length <= payloadBytesMax) return encoded;
@@ -259,8 +266,11 @@ export function bareOutcome(
   };
 }
 
-function isCount(value: number): boolean {
-  return Number.isSafeInteger(value) && value >= 0;
+/** Returns a rejection that does not end the process, with all its jobs, if the handler does not await it. */
+function refused(error: Error): Promise<never> {
+  const rejected = Promise.reject(error);
+  rejected.catch(() => {});
+  return rejected;
 }
 
 /** Shortens a text to the size limit in UTF-8. */

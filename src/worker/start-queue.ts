@@ -41,12 +41,14 @@ export class StartQueue<T> {
     setImmediate(() => setImmediate(this.#next));
   };
 
-  readonly #next = (): void => {
+  readonly #next = async (): Promise<void> => {
     const began = performance.now();
     let now = began;
     let started = 0;
     while (started < this.#waiting.length && now - began < TURN_MS) {
       this.#start(this.#waiting[started++]!);
+      // Lets the worker take the result of a handler that has returned, because the next one may reuse its buffer.
+      await undefined;
       now = performance.now();
     }
     this.#waiting = this.#waiting.slice(started);

@@ -1,12 +1,26 @@
 import { inspect } from 'node:util';
 import { isUint8Array } from 'node:util/types';
 import { GearmeshError } from '../client/errors.js';
-import type { PayloadStream } from '../client/payload.js';
+import { bytesOf, type PayloadStream } from '../client/payload.js';
 import { PayloadStreamError } from '../client/source.js';
 import { NonRetryableError, ReleaseJob, RetryAfter } from './errors.js';
 
 /** Longest retry delay that the cluster accepts, milliseconds. */
 const RETRY_DELAY_MS_MAX = 365 * 86_400_000;
+
+/** A handler has produced a value that cannot be sent. Another attempt would repeat the work and fail in the same way. */
+export class UnsendableError extends TypeError {
+  readonly code: 'INVALID_RESULT' | 'INVALID_DATA';
+
+  constructor(code: UnsendableError['code'], message: string, cause?: unknown) {
+    super(message, cause === undefined ? undefined : { cause });
+    this.code = code;
+  }
+}
+
+export function invalidResult(cause: unknown): UnsendableError {
+  return new UnsendableError('INVALID_RESULT', `the result cannot be sent: ${asError(cause).message}`, cause);
+}
 
 /** Error thrown by a handler, converted to values that can be sent. */
 export interface Thrown {
@@ -39,8 +53,8 @@ export function readThrown(given: unknown): Thrown {
     error: thrown === given ? source : asError(given),
     code: tooLarge ? 'PAYLOAD_TOO_LARGE' : text(code) || text(name),
     message: text(property(source, 'message')),
-    details: isUint8Array(details) ? details : undefined,
-    retryable: !(tooLarge || isA(thrown, NonRetryableError)),
+    details: isUint8Array(details) ? copyOf(details) : undefined,
+    retryable: !(tooLarge || isA(thrown, NonRetryableError) || isA(thrown, UnsendableError)),
     retryAfterMs:
       typeof delay === 'number' && delay >= 0 ? Math.min(Math.ceil(delay), RETRY_DELAY_MS_MAX) : undefined,
     releases: isA(thrown, ReleaseJob),
@@ -69,11 +83,15 @@ export function withReadableErrors(stream: PayloadStream): PayloadStream {
 }
 
 function wrapped(stream: Chunks): Chunks {
+  if (typeof stream?.[Symbol.asyncIterator] !== 'function')
+    throw invalidResult('it is a function that does not return a stream');
   const chunks = stream[Symbol.asyncIterator]();
   const iterator: AsyncIterator<Uint8Array | string> = {
     next: async () => {
       try {
-        return await chunks.next();
+        const next = await chunks.next();
+        if (next.done || typeof next.value === 'string' || bytesOf(next.value) !== null) return next;
+        throw invalidResult('its stream must yield bytes or text');
       } catch (error) {
         throw asError(error);
       }
@@ -86,6 +104,15 @@ function wrapped(stream: Chunks): Chunks {
     // `destroy` is the only way to abort a pending read of a Readable.
     ...(typeof destroy === 'function' && { destroy: () => destroy.call(stream) }),
   };
+}
+
+/** Returns undefined for bytes whose buffer was transferred to another thread. */
+function copyOf(bytes: Uint8Array): Uint8Array | undefined {
+  try {
+    return new Uint8Array(bytes);
+  } catch {
+    return undefined;
+  }
 }
 
 function isA<T>(value: unknown, type: abstract new (...args: never[]) => T): value is T {
@@ -109,7 +136,7 @@ function text(value: unknown): string {
 }
 
 /** Converts a value to text. Shows its structure if the conversion is only '[object …]'. */
-function describe(value: unknown): string {
+export function describe(value: unknown): string {
   try {
     const converted = String(value);
     if (!converted.startsWith('[object ')) return converted;

@@ -58,7 +58,8 @@ export interface HandleOptions {
 
 /**
  * Runs a job. The returned value is the result of the job; a result that is too large for a message is uploaded. If
- * the handler, or a stream that it returns, throws an error, the attempt fails.
+ * the handler, or a stream that it returns, throws an error, the attempt fails. A result that cannot be encoded or is too large
+ * fails the job without a retry, with the code INVALID_RESULT or PAYLOAD_TOO_LARGE.
  */
 export type Handler = (job: Job, ctx: JobContext) => HandlerResult | Promise<HandlerResult>;
 

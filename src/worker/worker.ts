@@ -131,7 +131,7 @@ export class Worker extends EventEmitter<WorkerEvents> {
       failed: (error, final) => this.#connectionFailed(error, final),
     });
     if (options.resume === undefined) return;
-    this.#connection.inherit(options.resume);
+    this.#connection.inherit({ id: options.resume.id, secret: Buffer.from(options.resume.secret) });
     this.#changed = true;
   }
 

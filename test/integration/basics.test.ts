@@ -4,6 +4,7 @@ import { LeaseJobsRequest, WorkerServiceService } from '../../proto/gen/gearmesh
 import type { Client, JobInfo, RunEvent } from '../../src/client/index.js';
 import { type Handler, JobAbortedError, NonRetryableError, Worker } from '../../src/worker/index.js';
 import { Gate } from '../support/gate.js';
+import { expectOrderOfSubmissions } from '../support/order.js';
 import { completeJob, rawCall, refusal } from '../support/raw.js';
 import { RealCluster, until } from '../support/real-cluster.js';
 
@@ -65,6 +66,12 @@ async function eventsOf(run: AsyncIterable<RunEvent>): Promise<RunEvent[]> {
 const reverse: Handler = (job) => [...job.text()].reverse().join('');
 
 describe('submitting a job', () => {
+  it('keeps the order of one client, whatever the call and the size', async () => {
+    await expectOrderOfSubmissions(n1, 'in-order');
+    const spread = cluster.client({ connections: 3 });
+    await expectOrderOfSubmissions(spread, 'in-order-by-key', 'k').finally(() => spread.close());
+  });
+
   it('does not log a line for each job', async () => {
     await work('quiet', reverse, { concurrency: 16 });
     const lines = () => cluster.nodes.map((node) => node.log().split('\n').length);

@@ -183,12 +183,14 @@ export class ResponseStream<A> extends Call {
     return this.sendBytes(this.#encode(message));
   }
 
-  sendBytes(bytes: Buffer): boolean {
+  /** As `send`. Calls `onWritten` when the message has been written to the connection. */
+  sendBytes(bytes: Buffer, onWritten?: () => void): boolean {
     if (this.isEnded) return true;
     this.#waitingBytes += bytes.length;
     return this.#grpc.write(bytes, () => {
       this.#waitingBytes -= bytes.length;
       this.#checkRoom?.();
+      onWritten?.();
     });
   }
 

@@ -72,6 +72,12 @@ const KINDS: { readonly [kind in JobEventKindForWatchers]: JobEventKind } = {
 
 const NO_BYTES = new Uint8Array(0);
 
+/** Receiver of the events of one job: its own call, or its share of a SubmitStream. */
+export interface EventReceiver
+  extends Pick<ResponseStream<JobEvent>, 'waitingBytes' | 'onDrain' | 'end' | 'fail'> {
+  send(event: JobEvent): void;
+}
+
 /** Data chunks of one attempt that a slow client will not receive, `from` and `to` included. */
 interface Gap {
   readonly attempt: number;
@@ -84,16 +90,16 @@ interface Gap {
  * progress is dropped, and data chunks are replaced by a gap, which is sent when there is room again. Changes of the job's state
  * are always sent.
  */
-class JobEventSender implements JobWatcher {
+export class JobEventSender implements JobWatcher {
   readonly #deps: Deps;
   readonly #id: string;
   readonly #disposition: Disposition;
-  readonly #out: ResponseStream<JobEvent>;
+  readonly #out: EventReceiver;
   #gap: Gap | null = null;
   /** Attempt of the latest change of state. Progress events belong to it. */
   #attempt = 0;
 
-  constructor(deps: Deps, id: string, disposition: Disposition, out: ResponseStream<JobEvent>) {
+  constructor(deps: Deps, id: string, disposition: Disposition, out: EventReceiver) {
     this.#deps = deps;
     this.#id = id;
     this.#disposition = disposition;

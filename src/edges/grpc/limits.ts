@@ -27,6 +27,10 @@ export interface ApiLimits {
   readonly heartbeatMs: number;
   /** Maximum number of bytes that wait for a client that follows a job. Above it, data chunks are replaced by a gap. */
   readonly followBytesMax: number;
+  /** Maximum number of jobs that one SubmitStream follows. The client follows further jobs with WatchJob. */
+  readonly followedPerStreamMax: number;
+  /** Maximum size of the unsent events of one SubmitStream, bytes. Above it, a job with a new event is no longer followed. */
+  readonly followedBytesPerStreamMax: number;
   /** Approximate maximum size of one page of a list, bytes. */
   readonly pageBytes: number;
   /** Maximum number of records that are searched for one page of jobs or schedules. */
@@ -76,6 +80,8 @@ export const DEFAULT_API_LIMITS: ApiLimits = {
   slowReaderMs: 30_000,
   heartbeatMs: 5_000,
   followBytesMax: 1 << 20,
+  followedPerStreamMax: 100_000,
+  followedBytesPerStreamMax: 32 << 20,
   pageBytes: 1 << 20,
   listBudget: 10_000,
   connectionsMax: 50_000,

@@ -1,18 +1,24 @@
+import { status } from '@grpc/grpc-js';
 import {
   type SubmitFrame,
   SubmitFrameResult,
   type SubmitResult,
 } from '../../../proto/gen/gearmesh/v1/job.js';
+import type { Status } from '../../../proto/gen/google/rpc/status.js';
 import { toBuffer } from '../../../proto/gen/to-buffer.js';
+import { GearmeshError } from '../../state/errors.js';
 import { type Duplex, shuttingDownError } from './call.js';
 import type { Deps } from './deps.js';
 import { toItemStatus } from './errors.js';
+import { FollowedJobs } from './followed-jobs.js';
 import { submitMany } from './submit.js';
 import { toTimestamp } from './time.js';
 
+/** Number of answers that a client may leave unread before its stream is no longer read. */
+const UNWRITTEN_ANSWERS_MAX = 16;
+
 /** Frame whose answer was not sent yet. */
-interface Pending {
-  readonly frameId: number;
+interface Pending extends Pick<SubmitFrame, 'frameId' | 'keepOrder' | 'follow'> {
   /** Total size of the payloads in the frame. */
   readonly bytes: number;
   /** Encoded answer. Null until the node has returned the results. */
@@ -25,6 +31,8 @@ interface Pending {
  *
  *     reading ──(too many frames or bytes pending, or the client reads slowly)──▶ paused ──(below the limits)──▶ reading
  *        └──(half close, or the node shuts down)──▶ ending ──(all frames answered)──▶ ended
+ *
+ * After a half close, the stream also waits for the end of the jobs that it follows.
  */
 export function submitStream(deps: Deps, duplex: Duplex<SubmitFrame, SubmitFrameResult>): void {
   new SubmitSession(deps, duplex).start();
@@ -38,12 +46,16 @@ class SubmitSession {
   #head = 0;
   #pendingBytes = 0;
   #isPaused = false;
-  #isWriteBlocked = false;
+  #unwrittenAnswers = 0;
   #isEnding = false;
+  /** True after a temporary error in a frame with `keep_order`. No further job is submitted. */
+  #isInterrupted = false;
+  readonly #followed: FollowedJobs;
 
   constructor(deps: Deps, duplex: Duplex<SubmitFrame, SubmitFrameResult>) {
     this.#deps = deps;
     this.#duplex = duplex;
+    this.#followed = new FollowedJobs(deps, duplex, () => this.#endWhenDone());
   }
 
   start(): void {
@@ -53,54 +65,61 @@ class SubmitSession {
     };
     this.#deps.draining.addEventListener('abort', drain, { once: true });
     this.#duplex.onEnd(() => this.#deps.draining.removeEventListener('abort', drain));
-    this.#duplex.onDrain(() => {
-      this.#isWriteBlocked = false;
-      this.#updateFlow();
-    });
     this.#duplex.listen((frame) => this.#submit(frame), drain);
   }
 
   #submit(frame: SubmitFrame): void {
     let bytes = 0;
     for (const job of frame.jobs) bytes += job.payload.length;
-    const pending: Pending = { frameId: frame.frameId, bytes, answer: null };
+    const { frameId, keepOrder, follow } = frame;
+    const pending: Pending = { frameId, keepOrder, follow, bytes, answer: null };
     this.#pending.push(pending);
     this.#pendingBytes += bytes;
-    if (this.#isEnding) {
-      this.#settle(pending, this.#errorAnswer(pending, shuttingDownError()));
-      return;
+    for (const number of frame.unfollow) this.#followed.delete(number);
+    if (this.#isEnding) this.#fail(pending, shuttingDownError());
+    else if (keepOrder && frame.jobs.length === 0) this.#settle(pending, []);
+    else if (this.#isInterrupted) this.#fail(pending, interruptedError());
+    else {
+      submitMany(this.#deps, frame, this.#duplex.signal, (number, namespace, result) => {
+        if (!this.#isInterrupted) this.#followed.add(number, namespace, result);
+      }).then(
+        (results) =>
+          this.#isInterrupted ? this.#fail(pending, interruptedError()) : this.#settle(pending, results),
+        (error: unknown) => this.#fail(pending, this.#isInterrupted ? interruptedError() : error),
+      );
+      this.#updateFlow();
     }
-    submitMany(this.#deps, frame, this.#duplex.signal).then(
-      (results) => this.#settle(pending, this.#answer(pending, results)),
-      (error: unknown) => this.#settle(pending, this.#errorAnswer(pending, error)),
-    );
-    this.#updateFlow();
   }
 
-  #answer(pending: Pending, results: SubmitResult[]): Buffer {
-    const serverTime = toTimestamp(this.#deps.api.wallMs());
-    return toBuffer(SubmitFrameResult, { frameId: pending.frameId, results, serverTime, error: undefined });
-  }
-
-  #errorAnswer(pending: Pending, error: unknown): Buffer {
-    const serverTime = toTimestamp(this.#deps.api.wallMs());
-    return toBuffer(SubmitFrameResult, {
-      frameId: pending.frameId,
-      results: [],
-      serverTime,
-      error: toItemStatus(this.#deps, error),
-    });
+  #fail(pending: Pending, error: unknown): void {
+    this.#settle(pending, [], toItemStatus(this.#deps, error));
   }
 
   /** Stores an answer, then sends all answers that are next in order. */
-  #settle(pending: Pending, answer: Buffer): void {
-    pending.answer = answer;
+  #settle(pending: Pending, results: SubmitResult[], error?: Status): void {
+    const { api } = this.#deps;
+    const { frameId, keepOrder } = pending;
+    if (keepOrder && (isTemporary(error) || results.some((result) => isTemporary(result.error)))) {
+      this.#isInterrupted = true;
+      // Withdraws the frames that still wait for a leader.
+      this.#duplex.abort();
+    }
+    pending.answer = toBuffer(SubmitFrameResult, {
+      frameId,
+      results,
+      serverTime: toTimestamp(api.wallMs()),
+      error,
+      payloadBytesMax: keepOrder ? api.settings().payloadBytesMax : 0,
+      events: [],
+    });
     while (this.#head < this.#pending.length) {
       const next = this.#pending[this.#head]!;
       if (next.answer === null) break;
       this.#head++;
       this.#pendingBytes -= next.bytes;
-      if (!this.#duplex.sendBytes(next.answer)) this.#isWriteBlocked = true;
+      this.#unwrittenAnswers++;
+      this.#duplex.sendBytes(next.answer, this.#written);
+      this.#followed.release(next.follow);
     }
     if (this.#head === this.#pending.length || this.#head > 1_000) {
       this.#pending = this.#pending.slice(this.#head);
@@ -110,10 +129,15 @@ class SubmitSession {
     this.#endWhenDone();
   }
 
+  readonly #written = (): void => {
+    this.#unwrittenAnswers--;
+    this.#updateFlow();
+  };
+
   #updateFlow(): void {
     const { submitFramesInFlightMax, submitBytesInFlightMax } = this.#deps.limits;
     const isFull =
-      this.#isWriteBlocked ||
+      this.#unwrittenAnswers >= UNWRITTEN_ANSWERS_MAX ||
       this.#pending.length - this.#head >= submitFramesInFlightMax ||
       this.#pendingBytes >= submitBytesInFlightMax;
     if (isFull === this.#isPaused) return;
@@ -124,7 +148,21 @@ class SubmitSession {
 
   #endWhenDone(): void {
     if (!this.#isEnding || this.#head < this.#pending.length) return;
-    if (this.#deps.draining.aborted) this.#duplex.fail(shuttingDownError());
-    else this.#duplex.end();
+    if (this.#deps.draining.aborted) {
+      this.#followed.flush();
+      this.#duplex.fail(shuttingDownError());
+    } else if (this.#followed.size === 0) this.#duplex.end();
   }
+}
+
+/** True for the errors after which a client sends a job again. */
+function isTemporary(error: Status | undefined): boolean {
+  return error?.code === status.UNAVAILABLE || error?.code === status.ABORTED;
+}
+
+function interruptedError(): GearmeshError {
+  return new GearmeshError('OUTCOME_UNKNOWN', {
+    message:
+      'another frame of this stream has failed: send the jobs again on a new stream, with the same ids',
+  });
 }

@@ -59,7 +59,7 @@ export async function submitJobs(
 
 /**
  * Submits jobs of one namespace in one call. An invalid job gets an error as its result, and the others are submitted. With
- * `allOrNothing`, an invalid job rejects the whole call.
+ * `allOrNothing`, an invalid job rejects the whole call. `onFollowed` is called for each accepted job with a number in `follow`.
  */
 export async function submitMany(
   deps: Deps,
@@ -67,25 +67,32 @@ export async function submitMany(
     readonly namespace: string;
     readonly jobs: readonly ProtoSpec[];
     readonly allOrNothing: boolean;
+    readonly follow?: readonly number[];
   },
   signal: AbortSignal,
+  onFollowed?: (number: number, namespace: string, result: NodeResult) => void,
 ): Promise<SubmitResult[]> {
-  const { jobs, allOrNothing } = request;
+  const { jobs, allOrNothing, follow = [] } = request;
   const checker = new Checker();
   const namespace = checker.namespace('namespace', request.namespace);
   if (jobs.length === 0) checker.add('jobs', 'is required');
   const maxJobs = deps.limits.jobsPerCallMax;
   if (jobs.length > maxJobs) checker.add('jobs', `has ${jobs.length} elements, the limit is ${maxJobs}`);
+  if (follow.length > 0 && follow.length !== jobs.length)
+    checker.add('follow', 'must be empty or have one number for each job');
   checker.throwIfInvalid();
 
-  const { valid, rejected } = checkAll(deps, checker, jobs, allOrNothing);
+  const { valid, rejected } = checkAll(deps, checker, jobs, allOrNothing, follow);
   const submitted =
     valid.length === 0 ? [] : await deps.api.submit(namespace, valid, { allOrNothing, signal });
-  if (rejected === null) return submitted.map((result) => toResult(deps, result));
   let next = 0;
   return jobs.map((_, i) => {
-    const error = rejected.get(i);
-    return error === undefined ? toResult(deps, submitted[next++]!) : rejectedResult(deps, error);
+    const error = rejected?.get(i);
+    if (error !== undefined) return rejectedResult(deps, error);
+    const result = submitted[next++]!;
+    if (i < follow.length && follow[i] !== 0 && result.error === null)
+      onFollowed?.(follow[i]!, namespace, result);
+    return toResult(deps, result);
   });
 }
 
@@ -98,17 +105,21 @@ function checkAll(
   checker: Checker,
   jobs: readonly ProtoSpec[],
   allOrNothing: boolean,
+  follow: readonly number[],
 ): { valid: JobSpec[]; rejected: Map<number, GearmeshError> | null } {
   const settings = deps.api.settings();
   const valid: JobSpec[] = [];
   let rejected: Map<number, GearmeshError> | null = null;
   for (let i = 0; i < jobs.length; i++) {
     const job = jobs[i]!;
-    checker.within('jobs', i);
-    const spec = checkJobSpec(checker, deps.api, settings, job, false);
+    const isFollowed = i < follow.length && follow[i] !== 0;
+    // The errors of a followed job name its fields as those of RunJob do.
+    if (isFollowed) checker.within('job');
+    else checker.within('jobs', i);
+    const spec = checkJobSpec(checker, deps.api, settings, job, isFollowed);
     let error: GearmeshError | null = null;
     if (job.payload.length > settings.payloadBytesMax || job.payloadBlob !== undefined) {
-      error = specTooLarge(`jobs[${i}]`, job, settings);
+      error = specTooLarge(isFollowed ? 'job' : `jobs[${i}]`, job, settings);
     }
     if (allOrNothing) {
       if (error !== null) throw error;

@@ -3,6 +3,7 @@ import { expect, it } from 'vitest';
 import { SUPPORTED_LEVEL } from '../../../src/state/levels.js';
 import { RandomWork } from '../../releases/record/random-work.js';
 import { SeededRandom } from '../../simulator/random.js';
+import { expectOrderOfSubmissions } from '../../support/order.js';
 import { until } from '../../support/real-cluster.js';
 import { differences, readContents } from '../../support/releases/contents.js';
 import { survivesEviction, useCorrections } from '../../support/releases/corrections.js';
@@ -42,6 +43,10 @@ it.each(releasedPrograms().filter((version) => LEVELS[version]! >= 4))(
       await cluster.agreedHash();
       const [present, released] = await Promise.all(cluster.endpoints.slice(0, 2).map(readContents));
       expect(differences(released, present)).toEqual([]);
+
+      // The SDK uses RunJob at a released node.
+      const { client } = administrator(cluster, 'order', 'n2');
+      await expectOrderOfSubmissions(client, 'in-order', 'k').finally(() => client.close());
 
       const work = new RandomWork(cluster, new SeededRandom(1));
       work.level = LEVELS[version]!;

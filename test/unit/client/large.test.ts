@@ -8,7 +8,11 @@ import { Readable } from 'node:stream';
 import { status } from '@grpc/grpc-js';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { JobState } from '../../../proto/gen/gearmesh/v1/common.js';
-import { JobEventKind as Kind, type SubmitJobsRequest } from '../../../proto/gen/gearmesh/v1/job.js';
+import {
+  JobEventKind as Kind,
+  SubmitFrameResult,
+  type SubmitJobsRequest,
+} from '../../../proto/gen/gearmesh/v1/job.js';
 import { PayloadPart } from '../../../proto/gen/gearmesh/v1/payloads.js';
 import { Client, GearmeshError, PayloadLostError, PayloadStreamError } from '../../../src/client/index.js';
 import { created, noLeader, refusal, ScriptedNode } from './scripted-node.js';
@@ -120,12 +124,7 @@ describe('a large payload', () => {
     const error = refusal(status.RESOURCE_EXHAUSTED, 'PAYLOAD_TOO_LARGE', {
       metadata: { limit: 'limits.payload-bytes-max', value: '50000' },
     });
-    stream.send({
-      frameId: frame.frameId,
-      results: [created('', { error })],
-      serverTime: undefined,
-      error: undefined,
-    });
+    stream.send(SubmitFrameResult.create({ frameId: frame.frameId, results: [created('', { error })] }));
     await (await a.uploads.next()).take();
     await done;
     // The client remembers the limit.
@@ -141,12 +140,7 @@ describe('a large payload', () => {
     ]);
     const stream = await a.submits.next();
     const frame = await stream.frames.next();
-    stream.send({
-      frameId: frame.frameId,
-      results: [created('small')],
-      serverTime: undefined,
-      error: undefined,
-    });
+    stream.send(SubmitFrameResult.create({ frameId: frame.frameId, results: [created('small')] }));
     await (await a.uploads.next()).take();
     const results = await all;
     expect(results.map((one) => (one as { jobId: string }).jobId)).toEqual([
@@ -185,7 +179,7 @@ describe('a small payload that exceeds limits.payload-bytes-max', () => {
     const results = jobs.map((job) =>
       job.payload.length > LIMIT_BYTES ? created('', { error }) : created('small'),
     );
-    stream.send({ frameId, results, serverTime: undefined, error: undefined });
+    stream.send(SubmitFrameResult.create({ frameId, results }));
     await (await a.uploads.next()).take();
   }
 
@@ -215,7 +209,7 @@ describe('a payload stream', () => {
     const stream = await a.submits.next();
     const frame = await stream.frames.next();
     expect(Buffer.from(frame.jobs[0]!.payload).toString()).toBe('Hello World!');
-    stream.send({ frameId: frame.frameId, results: [created('s')], serverTime: undefined, error: undefined });
+    stream.send(SubmitFrameResult.create({ frameId: frame.frameId, results: [created('s')] }));
     await short;
     const bytes = randomBytes(1_000_001);
     for (const chunkBytes of [999, 128 << 10, 700_000]) {
@@ -366,7 +360,7 @@ describe('a payload stream that becomes silent', () => {
     const stream = await a.submits.next();
     const frame = await stream.frames.next();
     expect(Buffer.from(frame.jobs[0]!.payload).toString()).toBe('x'.repeat(10));
-    stream.send({ frameId: frame.frameId, results: [created('t')], serverTime: undefined, error: undefined });
+    stream.send(SubmitFrameResult.create({ frameId: frame.frameId, results: [created('t')] }));
     await done;
   });
 });
@@ -404,7 +398,7 @@ describe('a run', () => {
       });
       const stream = await Promise.race([a.submits.next(), secondUpload]);
       const { frameId, jobs } = await stream.frames.next();
-      stream.send({ frameId, results: [created(jobs[0]!.id)], serverTime: undefined, error: undefined });
+      stream.send(SubmitFrameResult.create({ frameId, results: [created(jobs[0]!.id)] }));
       expect(jobs[0]!.payloadBlob).toMatchObject({ id: blob.id, size: LARGE_BYTES });
       expect((await a.watches.next()).request.jobId).toBe(jobs[0]!.id);
     },

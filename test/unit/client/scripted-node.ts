@@ -22,7 +22,7 @@ import {
   JobServiceService,
   type RunJobRequest,
   type SubmitFrame,
-  type SubmitFrameResult,
+  SubmitFrameResult,
   type SubmitResult,
   type WatchJobRequest,
 } from '../../../proto/gen/gearmesh/v1/job.js';
@@ -71,9 +71,10 @@ export class ScriptedStream<Q, R> {
   readonly ended: Promise<void>;
   readonly #call: ServerDuplexStream<Q, R>;
 
-  constructor(call: ServerDuplexStream<Q, R>) {
+  /** @param answered returns true for a frame that the test need not answer */
+  constructor(call: ServerDuplexStream<Q, R>, answered = (_frame: Q): boolean => false) {
     this.#call = call;
-    call.on('data', (frame: Q) => this.frames.push(frame));
+    call.on('data', (frame: Q) => answered(frame) || this.frames.push(frame));
     call.on('error', () => {});
     this.ended = new Promise((resolve) => {
       call.on('end', resolve);
@@ -171,6 +172,8 @@ export class ScriptedNode {
   readonly calls: string[] = [];
   /** Header `authorization` of all received calls and streams; '' if absent. */
   readonly headers: string[] = [];
+  /** False: the node acts as one of release 0.2.0, so that clients use RunJob. */
+  canFollow = false;
   readonly #credentials: ServerCredentials;
   #server!: Server;
   #port = 0;
@@ -212,7 +215,9 @@ export class ScriptedNode {
     this.#server = server;
     const methods: Record<string, UntypedHandleCall> = {
       submitStream: ((call: ServerDuplexStream<SubmitFrame, SubmitFrameResult>) =>
-        this.submits.push(new ScriptedStream(call))) as UntypedHandleCall,
+        this.submits.push(
+          new ScriptedStream(call, (frame) => this.#answerProbe(call, frame)),
+        )) as UntypedHandleCall,
       runJob: follow(this.runs, (event) => JobEvent.fromPartial(event)),
       watchJob: follow(this.watches, (event) => JobEvent.fromPartial(event)),
       downloadPayload: follow(this.downloads, (piece) => DownloadPayloadResponse.fromPartial(piece)),
@@ -242,6 +247,14 @@ export class ScriptedNode {
         error === null ? resolve(port) : reject(error),
       );
     });
+  }
+
+  /** Answers the empty frame with which a client finds out whether the stream can follow jobs. */
+  #answerProbe(call: ServerDuplexStream<SubmitFrame, SubmitFrameResult>, frame: SubmitFrame): boolean {
+    if (frame.jobs.length > 0 || frame.unfollow.length > 0) return false;
+    const error = refusal(status.INVALID_ARGUMENT, 'INVALID_FIELD');
+    call.write(accepted(frame, this.canFollow ? { payloadBytesMax: 256 << 10 } : { error }));
+    return true;
   }
 
   #plain(name: string): UntypedHandleCall {
@@ -333,11 +346,6 @@ export function created(jobId: string, more: Partial<SubmitResult> = {}): Submit
 
 /** Creates the answer that accepts every job of a frame. */
 export function accepted(frame: SubmitFrame, more: Partial<SubmitFrameResult> = {}): SubmitFrameResult {
-  return {
-    frameId: frame.frameId,
-    results: frame.jobs.map((job) => created(job.id)),
-    serverTime: undefined,
-    error: undefined,
-    ...more,
-  };
+  const results = frame.jobs.map((job) => created(job.id));
+  return SubmitFrameResult.create({ frameId: frame.frameId, results, ...more });
 }

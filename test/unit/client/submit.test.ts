@@ -1,6 +1,7 @@
 /** Submissions: batching, order, and retries after a failover. */
 import { status } from '@grpc/grpc-js';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { SubmitFrameResult } from '../../../proto/gen/gearmesh/v1/job.js';
 import { AbortedError, Client, GearmeshError } from '../../../src/client/index.js';
 import { accepted, created, noLeader, refusal, ScriptedNode } from './scripted-node.js';
 
@@ -383,12 +384,13 @@ describe('a wrong clock', () => {
     const frame = await stream.frames.next();
     const error = refusal(status.FAILED_PRECONDITION, 'ID_TOO_OLD');
     const ahead = Math.floor(Date.now() / 1_000) + 86_400;
-    stream.send({
-      frameId: frame.frameId,
-      results: frame.jobs.map(() => created('', { error })),
-      serverTime: { seconds: ahead, nanos: 0 },
-      error: undefined,
-    });
+    stream.send(
+      SubmitFrameResult.create({
+        frameId: frame.frameId,
+        results: frame.jobs.map(() => created('', { error })),
+        serverTime: { seconds: ahead, nanos: 0 },
+      }),
+    );
     const again = await stream.frames.next();
     expect(again.jobs).toHaveLength(1);
     expect(again.jobs[0]!.id > frame.jobs[0]!.id).toBe(true);

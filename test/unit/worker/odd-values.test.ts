@@ -1,6 +1,6 @@
 /**
  * Goal: whatever a handler throws, returns or passes to its context, only its own job fails, with that error. The
- * worker and its other jobs continue.
+ * worker and its other jobs continue. Finished work is not repeated for a value that cannot be sent.
  */
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { OutcomeKind } from '../../../proto/gen/gearmesh/v1/worker.js';
@@ -11,6 +11,7 @@ import {
   RetryAfter,
   Worker,
 } from '../../../src/worker/index.js';
+import { wholeProgress } from '../../../src/worker/progress.js';
 import { ScriptedNode } from '../client/scripted-node.js';
 import { assignment, result, WorkSession } from './work-session.js';
 
@@ -135,9 +136,9 @@ test('a retry delay is limited to the longest one that the cluster accepts', asy
 test.each<[string, () => unknown]>([
   ['a circular object', () => circular],
   ['a BigInt', () => 1n],
+  ['an object whose toJSON throws', () => ({ toJSON: broken })],
   ['a symbol', () => Symbol('s')],
   ['a proxy whose traps throw', () => hostile],
-  ['an object that only looks like bytes', () => Object.create(Uint8Array.prototype)],
   [
     'an object whose getter throws null',
     () => ({
@@ -171,9 +172,11 @@ test.each<[string, () => unknown]>([
         yield 5;
       },
   ],
-])('a handler fails only its own job if it returns %s', async (_, value) => {
+])('a handler fails only its own job if it returns %s', async (name, value) => {
   const failed = await failure(value as Handler);
-  expect(failed.error?.code).not.toBe('');
+  // These values run code of the handler, which throws.
+  const isThrown = /traps|thenable|hostile/.test(name);
+  expect([failed.retryable, failed.error?.code === 'INVALID_RESULT']).toEqual([isThrown, !isThrown]);
 });
 
 test.each<[string, Handler, RegExp]>([
@@ -185,14 +188,61 @@ test.each<[string, Handler, RegExp]>([
     },
     /resultContentType/,
   ],
-  ['a message of progress', (_job, ctx) => ctx.progress(1, 2, ['x'] as never), /message of progress/],
   ['a chunk of data', (_job, ctx) => ctx.data({ length: 1 } as never) as Promise<never>, /chunk of data/],
 ])(
   'a handler fails only its own job if it passes an object to its context as %s',
   async (_, handler, message) => {
-    expect((await failure(handler)).error?.message).toMatch(message);
+    expect(await failure(handler)).toMatchObject({
+      retryable: false,
+      error: { message: expect.stringMatching(message) },
+    });
   },
 );
+
+test.each<[unknown, unknown, number, number]>([
+  [3, 4, 3, 4],
+  [33.3, 100, 33, 100],
+  [99.9, 100, 99, 100],
+  [0.29, 1, 29, 100],
+  [2.5, 2.5, 100, 100],
+  [1_500.6, 2_000.4, 1_501, 2_000],
+  [1.6, undefined, 2, 0],
+  [Number.NaN, Number.POSITIVE_INFINITY, 0, 0],
+  [-1, 5, 0, 5],
+  [1e300, 1e-300, 0, 100],
+  [1e300, 1, Number.MAX_SAFE_INTEGER, 1],
+  ['3', 4n, 3, 4],
+  [Symbol('s'), null, 0, 0],
+])('progress number %# becomes whole', (numerator, denominator, ...whole) => {
+  expect(wholeProgress(numerator, denominator)).toEqual(whole);
+});
+
+test('odd reports do not fail a job, and handlers may share a buffer', async () => {
+  await worker.stop();
+  worker = new Worker({ endpoints: [server.address], concurrency: 3 });
+  const buffer = Buffer.alloc(1);
+  worker.handle('f', async (_job, ctx) => {
+    ctx.progress(33.3, 100, circular as never);
+    void ctx.data(new Uint8Array(1 << 20));
+    void ctx.data(buffer.fill(10 * ctx.leaseToken));
+    buffer.fill(ctx.leaseToken);
+    if (ctx.leaseToken === 2) throw new NonRetryableError('\ud800'.repeat(5_000), { details: buffer });
+    return buffer;
+  });
+  void worker.start();
+  const node = await WorkSession.welcome(server);
+  node.send({ assignments: [1, 2, 3].map((token) => assignment(token, { function: 'f' })) });
+  const frames = [];
+  while (frames.flatMap(({ outcomes }) => outcomes).length < 3) frames.push(await node.next());
+  const outcomes = frames.flatMap((frame) => frame.outcomes);
+  expect(outcomes.map((one) => (one.error?.details ?? one.result)[0])).toEqual([1, 2, 3]);
+  expect(Buffer.byteLength(outcomes[1]!.error!.message)).toBeLessThanOrEqual(4_096);
+  expect(frames.flatMap(({ data }) => data.map(({ chunks }) => chunks[0]![0]))).toEqual([10, 20, 30]);
+  expect(frames.flatMap(({ progress }) => progress)[0]?.progress).toMatchObject({
+    numerator: 33,
+    message: expect.stringContaining('Circular'),
+  });
+});
 
 test('handle throws for an invalid function name, handler or limit', () => {
   const handler = () => undefined;

@@ -116,7 +116,7 @@ describe('jobs', () => {
     let most = 0;
     worker.handle('f', async () => {
       most = Math.max(most, ++running);
-      await Promise.resolve();
+      await new Promise(setImmediate);
       running--;
     });
     const node = await attached(worker);

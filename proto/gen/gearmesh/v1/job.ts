@@ -245,13 +245,28 @@ export interface SubmitFrame {
   frameId: number;
   /** Namespace of all jobs. Default `default`. */
   namespace: string;
-  /** Jobs to submit, 1 to 10,000. The frame must fit into one message (4 MiB). */
+  /** Jobs to submit, 1 to 10,000; with `keep_order` also none. The frame must fit into one message (4 MiB). */
   jobs: JobSpec[];
   /** Same as in SubmitJobsRequest, for this frame. */
   allOrNothing: boolean;
+  /**
+   * If true, and this frame or one of its jobs fails with UNAVAILABLE or OUTCOME_UNKNOWN, the stream submits no further jobs.
+   * All other unanswered frames with jobs, and all later ones, then fail with OUTCOME_UNKNOWN. Send them again on a new stream:
+   * no job has overtaken another. Followed jobs are not affected. Nodes of releases 0.1.0 and 0.2.0 ignore this field.
+   */
+  keepOrder: boolean;
+  /**
+   * Empty, or one number below 2^53 for each job. A job with a number other than 0 is checked, submitted and followed as by
+   * RunJob. If it is accepted, its events follow the result of the frame, in `SubmitFrameResult.events`. A number that is in use
+   * passes to the new job. Nodes of releases 0.1.0 and 0.2.0 ignore this field, so first wait for a result with
+   * `payload_bytes_max`, for example that of a frame without jobs.
+   */
+  follow: number[];
+  /** Numbers of followed jobs whose events are no longer needed. The jobs continue. Unknown numbers are ignored. */
+  unfollow: number[];
 }
 
-/** Result of one frame. */
+/** Result of one frame, or events of followed jobs. */
 export interface SubmitFrameResult {
   /** `frame_id` of the frame. */
   frameId: number;
@@ -262,6 +277,30 @@ export interface SubmitFrameResult {
     | Timestamp
     | undefined;
   /** Error of the whole frame. Absent if each job has its own result. */
+  error:
+    | Status
+    | undefined;
+  /**
+   * The cluster's limit for payloads in messages, bytes. Only for a frame with `keep_order`. 0 from nodes of releases 0.1.0
+   * and 0.2.0.
+   */
+  payloadBytesMax: number;
+  /** Events of followed jobs. A message with events has no other fields, and is not the result of a frame. */
+  events: FollowedEvent[];
+}
+
+/** Event of a job that a SubmitStream follows. The last one for a job has the kind ENDED, or has no `event`. */
+export interface FollowedEvent {
+  /** Number of the job in `SubmitFrame.follow`. */
+  number: number;
+  /** Event, as in RunJob. Absent: the stream no longer follows the job. */
+  event:
+    | JobEvent
+    | undefined;
+  /**
+   * Error with which RunJob would have ended. If `event` and `error` are both absent, the stream follows 100,000 jobs or holds
+   * 32 MiB of unread events: continue with WatchJob.
+   */
   error: Status | undefined;
 }
 
@@ -1221,7 +1260,7 @@ export const SubmitJobsResponse: MessageFns<SubmitJobsResponse> = {
 };
 
 function createBaseSubmitFrame(): SubmitFrame {
-  return { frameId: 0, namespace: "", jobs: [], allOrNothing: false };
+  return { frameId: 0, namespace: "", jobs: [], allOrNothing: false, keepOrder: false, follow: [], unfollow: [] };
 }
 
 export const SubmitFrame: MessageFns<SubmitFrame> = {
@@ -1237,6 +1276,23 @@ export const SubmitFrame: MessageFns<SubmitFrame> = {
     }
     if (message.allOrNothing !== false) {
       writer.uint32(32).bool(message.allOrNothing);
+    }
+    if (message.keepOrder !== false) {
+      writer.uint32(40).bool(message.keepOrder);
+    }
+    if (message.follow.length !== 0) {
+      writer.uint32(50).fork();
+      for (const v of message.follow) {
+        writer.uint64(v);
+      }
+      writer.join();
+    }
+    if (message.unfollow.length !== 0) {
+      writer.uint32(58).fork();
+      for (const v of message.unfollow) {
+        writer.uint64(v);
+      }
+      writer.join();
     }
     return writer;
   },
@@ -1286,6 +1342,50 @@ export const SubmitFrame: MessageFns<SubmitFrame> = {
             message.allOrNothing = reader.bool();
             continue;
           }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.keepOrder = reader.bool();
+            continue;
+          }
+          case 6: {
+            if (tag === 48) {
+              message.follow.push(longToNumber(reader.uint64()));
+
+              continue;
+            }
+
+            if (tag === 50) {
+              const end2 = reader.uint32() + reader.pos;
+              while (reader.pos < end2) {
+                message.follow.push(longToNumber(reader.uint64()));
+              }
+
+              continue;
+            }
+
+            break;
+          }
+          case 7: {
+            if (tag === 56) {
+              message.unfollow.push(longToNumber(reader.uint64()));
+
+              continue;
+            }
+
+            if (tag === 58) {
+              const end2 = reader.uint32() + reader.pos;
+              while (reader.pos < end2) {
+                message.unfollow.push(longToNumber(reader.uint64()));
+              }
+
+              continue;
+            }
+
+            break;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1307,12 +1407,15 @@ export const SubmitFrame: MessageFns<SubmitFrame> = {
     message.namespace = object.namespace ?? "";
     message.jobs = object.jobs?.map((e) => JobSpec.fromPartial(e)) || [];
     message.allOrNothing = object.allOrNothing ?? false;
+    message.keepOrder = object.keepOrder ?? false;
+    message.follow = object.follow?.map((e) => e) || [];
+    message.unfollow = object.unfollow?.map((e) => e) || [];
     return message;
   },
 };
 
 function createBaseSubmitFrameResult(): SubmitFrameResult {
-  return { frameId: 0, results: [], serverTime: undefined, error: undefined };
+  return { frameId: 0, results: [], serverTime: undefined, error: undefined, payloadBytesMax: 0, events: [] };
 }
 
 export const SubmitFrameResult: MessageFns<SubmitFrameResult> = {
@@ -1328,6 +1431,12 @@ export const SubmitFrameResult: MessageFns<SubmitFrameResult> = {
     }
     if (message.error !== undefined) {
       Status.encode(message.error, writer.uint32(34).fork()).join();
+    }
+    if (message.payloadBytesMax !== 0) {
+      writer.uint32(40).uint32(message.payloadBytesMax);
+    }
+    for (const v of message.events) {
+      FollowedEvent.encode(v!, writer.uint32(50).fork()).join();
     }
     return writer;
   },
@@ -1377,6 +1486,22 @@ export const SubmitFrameResult: MessageFns<SubmitFrameResult> = {
             message.error = Status.decode(reader, reader.uint32());
             continue;
           }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.payloadBytesMax = reader.uint32();
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.events.push(FollowedEvent.decode(reader, reader.uint32()));
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1398,6 +1523,91 @@ export const SubmitFrameResult: MessageFns<SubmitFrameResult> = {
     message.results = object.results?.map((e) => SubmitResult.fromPartial(e)) || [];
     message.serverTime = (object.serverTime !== undefined && object.serverTime !== null)
       ? Timestamp.fromPartial(object.serverTime)
+      : undefined;
+    message.error = (object.error !== undefined && object.error !== null)
+      ? Status.fromPartial(object.error)
+      : undefined;
+    message.payloadBytesMax = object.payloadBytesMax ?? 0;
+    message.events = object.events?.map((e) => FollowedEvent.fromPartial(e)) || [];
+    return message;
+  },
+};
+
+function createBaseFollowedEvent(): FollowedEvent {
+  return { number: 0, event: undefined, error: undefined };
+}
+
+export const FollowedEvent: MessageFns<FollowedEvent> = {
+  encode(message: FollowedEvent, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.number !== 0) {
+      writer.uint32(8).uint64(message.number);
+    }
+    if (message.event !== undefined) {
+      JobEvent.encode(message.event, writer.uint32(18).fork()).join();
+    }
+    if (message.error !== undefined) {
+      Status.encode(message.error, writer.uint32(26).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): FollowedEvent {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseFollowedEvent();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.number = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.event = JobEvent.decode(reader, reader.uint32());
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.error = Status.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<FollowedEvent>): FollowedEvent {
+    return FollowedEvent.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<FollowedEvent>): FollowedEvent {
+    const message = createBaseFollowedEvent();
+    message.number = object.number ?? 0;
+    message.event = (object.event !== undefined && object.event !== null)
+      ? JobEvent.fromPartial(object.event)
       : undefined;
     message.error = (object.error !== undefined && object.error !== null)
       ? Status.fromPartial(object.error)
@@ -3226,7 +3436,8 @@ export const JobServiceService = {
   },
   /**
    * Submits jobs over a long-lived stream, with the highest throughput. Send frames of many jobs without waiting for their
-   * results. Results arrive in the order of the frames. An error of one frame does not end the stream.
+   * results. Results arrive in the order of the frames. An error of one frame does not end the stream. The stream can also
+   * carry the events of its jobs, which costs less than a call of RunJob for each: see `SubmitFrame.follow`.
    */
   submitStream: {
     path: "/gearmesh.v1.JobService/SubmitStream" as const,
@@ -3357,7 +3568,8 @@ export interface JobServiceServer extends UntypedServiceImplementation {
   submitJobs: handleUnaryCall<SubmitJobsRequest, SubmitJobsResponse>;
   /**
    * Submits jobs over a long-lived stream, with the highest throughput. Send frames of many jobs without waiting for their
-   * results. Results arrive in the order of the frames. An error of one frame does not end the stream.
+   * results. Results arrive in the order of the frames. An error of one frame does not end the stream. The stream can also
+   * carry the events of its jobs, which costs less than a call of RunJob for each: see `SubmitFrame.follow`.
    */
   submitStream: handleBidiStreamingCall<SubmitFrame, SubmitFrameResult>;
   /**
@@ -3444,7 +3656,8 @@ export interface JobServiceClient extends Client {
   ): ClientUnaryCall;
   /**
    * Submits jobs over a long-lived stream, with the highest throughput. Send frames of many jobs without waiting for their
-   * results. Results arrive in the order of the frames. An error of one frame does not end the stream.
+   * results. Results arrive in the order of the frames. An error of one frame does not end the stream. The stream can also
+   * carry the events of its jobs, which costs less than a call of RunJob for each: see `SubmitFrame.follow`.
    */
   submitStream(): ClientDuplexStream<SubmitFrame, SubmitFrameResult>;
   submitStream(options: Partial<CallOptions>): ClientDuplexStream<SubmitFrame, SubmitFrameResult>;

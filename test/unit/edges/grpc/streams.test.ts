@@ -114,6 +114,118 @@ describe('SubmitStream', () => {
   });
 });
 
+describe('SubmitStream with keep_order and follow', () => {
+  const frame = (frameId: number, ...follow: number[]) =>
+    SubmitFrame.create({
+      frameId,
+      keepOrder: true,
+      follow,
+      jobs: follow.map(() => ({ function: 'f', resultRetention: { seconds: 1 } })),
+    });
+  const ended = jobView({ state: 'succeeded' });
+
+  /** Opens a stream whose first frame has jobs with these numbers. */
+  async function following(...numbers: number[]) {
+    const stream = fixture.job.submitStream();
+    const answers = new Answers(stream);
+    stream.write(frame(1, ...numbers));
+    await answers.count(1);
+    return { stream, answers, events: () => answers.all.flatMap((answer) => answer.events) };
+  }
+
+  test('submits a followed job as RunJob does, and ends after the last event', async () => {
+    const { stream, answers, events } = await following(0, 7, 8);
+    expect(fixture.node.submitted[0]).toMatchObject([
+      { foreground: false, retentionMs: 1_000 },
+      { foreground: true, retentionMs: 10_000 },
+      { foreground: true },
+    ]);
+    stream.end(SubmitFrame.create({ keepOrder: true, unfollow: [8, 9] }));
+    await answers.count(2);
+    expect(answers.all[1]).toMatchObject({ error: undefined, payloadBytesMax: 256 << 10 });
+    expect(fixture.node.watchesClosed).toBe(1);
+    for (const watcher of fixture.node.watchers) watcher.state('ended', ended);
+    expect(await answers.end).toBeNull();
+    expect(events()).toMatchObject([{ number: 7, event: { kind: JobEventKind.ENDED } }]);
+  });
+
+  test('sends no event before the result of its frame', async () => {
+    const held = holdSubmissions();
+    const stream = fixture.job.submitStream();
+    const answers = new Answers(stream);
+    stream.write(frame(1, 0));
+    stream.end(frame(2, 1));
+    await fixture.node.until(() => held.length === 2);
+    held[1]!();
+    await fixture.node.until(() => fixture.node.watchers.length === 1);
+    fixture.node.watchers[0]!.state('ended', ended);
+    await new Promise(setImmediate);
+    held[0]!();
+    await answers.end;
+    expect(answers.all.map(({ frameId }) => frameId)).toEqual([1, 2, 0]);
+  });
+
+  test('lets a job with much data neither delay another job nor cause gaps in its data', async () => {
+    const { stream, answers, events } = await following(1, 2);
+    const [busy, quiet] = fixture.node.watchers;
+    for (let i = 0; i < 10; i++) busy!.data(1, i, [Buffer.alloc(70_000)]);
+    quiet!.data(1, 0, [Buffer.alloc(1)]);
+    for (const watcher of [busy, quiet]) watcher!.state('ended', ended);
+    stream.end();
+    await answers.end;
+    expect(
+      events()
+        .map(({ number, event }) => `${number} ${JobEventKind[event!.kind]}`)
+        .join(),
+    ).toBe('1 DATA,1 DATA,2 DATA,2 ENDED,1 DATA,1 DATA_GAP,1 ENDED');
+  });
+
+  test('hands jobs over to WatchJob at its limits, and reports the error of one job', async () => {
+    await fixture.stop();
+    fixture = await startGrpcFixture({
+      limits: { followedPerStreamMax: 2, followedBytesPerStreamMax: 1_000 },
+    });
+    const { stream, answers, events } = await following(1, 2, 3);
+    const [first, second] = fixture.node.watchers;
+    for (let i = 0; i < 3; i++) first!.data(1, i, [Buffer.alloc(1_000)]);
+    second!.failed(new GearmeshError('NOT_FOUND'));
+    stream.end();
+    await answers.end;
+    expect(events().map(({ number, event, error }) => [number, event?.kind, error?.code])).toEqual([
+      [3, undefined, undefined],
+      [1, JobEventKind.DATA, undefined],
+      [1, undefined, undefined],
+      [2, undefined, status.NOT_FOUND],
+    ]);
+    expect(fixture.node.watchesClosed).toBe(2);
+  });
+
+  test('submits nothing after a temporary error, and still sends events', async () => {
+    const { stream, answers, events } = await following(1);
+    fixture.node.submitAnswer = () => Promise.reject(new GearmeshError('NO_LEADER'));
+    for (const id of [2, 3]) {
+      stream.write(frame(id, 0));
+      await answers.count(id);
+    }
+    expect(answers.all.slice(1).map(({ error }) => detailsOfStatus(error!).reason)).toEqual([
+      'NO_LEADER',
+      'OUTCOME_UNKNOWN',
+    ]);
+    expect(fixture.node.submitted).toHaveLength(2);
+    fixture.node.watchers[0]!.state('ended', ended);
+    await fixture.server.drain('test');
+    await answers.end;
+    expect(events()).toHaveLength(1);
+  });
+
+  test('rejects numbers that do not match the jobs', async () => {
+    const { stream, answers } = await following();
+    stream.end({ ...frame(2, 1), follow: [1, 2] });
+    await answers.end;
+    expect(detailsOfStatus(answers.all[1]!.error!).fields).toEqual(['follow']);
+  });
+});
+
 describe('RunJob and WatchJob', () => {
   const kinds = (answers: Answers<{ kind: JobEventKind }>) =>
     answers.all.map(({ kind }) => JobEventKind[kind]);
