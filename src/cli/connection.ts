@@ -37,8 +37,7 @@ export function endpointList(text: string): string[] {
 /** Returns the addresses of --endpoint, of GEARMESH_ENDPOINT, or the default. Throws CliError for an invalid address. */
 function endpointsOf(context: CliContext, flags: ConnectionFlags): readonly string[] {
   const given = endpointList(context.environment.GEARMESH_ENDPOINT ?? '');
-  const isFlag = flags.endpoint !== undefined;
-  if (flags.endpoint?.length === 0) throw new CliError('USAGE', '--endpoint: expected HOST:PORT');
+  const isFlag = flags.endpoint !== undefined && flags.endpoint.length > 0;
   const endpoints = isFlag ? flags.endpoint : given.length > 0 ? given : [DEFAULT_ENDPOINT];
   const problem = endpoints.map(addressProblem).find((found) => found !== null);
   if (problem === undefined) return endpoints;

@@ -19,9 +19,8 @@ Scripts can rely on the exit codes below and on the JSON of \`--json\`, to which
 contains only the result of a command. Messages for people go to standard error. In text, characters that control a terminal or
 the direction of writing appear as escape sequences such as \`\\u202e\`.
 
-An empty flag or argument is an error, because it usually comes from a shell variable that is not set. The exceptions are payloads,
-the arguments of another program, \`--reason\`, \`--filter\`, \`--content-type\`, \`schedules update --key\` and the settings of
-\`gearmesh server\`. An empty environment variable counts as unset.
+An empty flag or argument usually comes from a shell variable that is not set, and causes a warning. It is an error for \`jobs
+cancel\`, \`retry\` and \`delete\`, for \`queues purge\` and \`drop\`, and for \`access\` and \`agent\`. An empty environment variable counts as unset.
 
 Commands find the cluster with \`--endpoint\` or \`GEARMESH_ENDPOINT\`; the default is \`127.0.0.1:7730\`. With the addresses of
 several nodes, separated by commas, a command still works when one of them is down. Commands use a proxy only if the environment

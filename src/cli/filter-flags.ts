@@ -23,7 +23,7 @@ export interface FilterFlags {
 /** `states`: those that the command can select. */
 export function addFilterFlags(command: CliCommand, states: readonly JobState[]): CliCommand {
   return command
-    .option('--function <NAME>', 'Select jobs of this function.', nonEmpty)
+    .option('--function <NAME>', 'Select jobs of this function.')
     .option(
       '--state <STATE>',
       `Select jobs in this state. Separate several states by commas. Default: ${states.join(', ')}.`,
@@ -31,7 +31,7 @@ export function addFilterFlags(command: CliCommand, states: readonly JobState[])
     )
     .option('--key <KEY>', 'Select jobs with this key.', nonEmpty)
     .option('--schedule <ID>', 'Select jobs that this schedule submitted.', nonEmpty)
-    .option('--unique <KEY>', 'Select jobs with this unique key.', nonEmpty)
+    .option('--unique <KEY>', 'Select jobs with this unique key.')
     .option('--error <CODE>', 'Select jobs whose latest error has exactly this code.', nonEmpty)
     .option(
       '--signature <TEXT>',

@@ -122,7 +122,7 @@ describe('the filter', () => {
   it.each(['function', 'unique', 'key', 'schedule', 'state', 'error', 'signature', 'meta', 'since', 'until'])(
     'rejects an empty --%s',
     async (flag) => {
-      for (const name of ['list', 'cancel', 'retry', 'delete']) {
+      for (const name of ['cancel', 'retry', 'delete']) {
         const { code, err } = await cli(`jobs ${name} --function mail --${flag}`, '');
         expect([code, err]).toEqual([2, expect.stringContaining(`--${flag}`)]);
       }

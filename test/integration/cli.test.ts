@@ -209,7 +209,13 @@ describe('the commands jobs, queues, schedules and cluster', () => {
     expect(JSON.parse(retried.stdout)).toMatchObject({ jobs: 2, missed: 0, revision: expect.any(String) });
     expect(await inState('cancelled')).toEqual([]);
     const none = await gearmesh(['jobs', 'retry', '--function', 'many', '--json', ...at]);
-    expect(JSON.parse(none.stdout)).toEqual({ jobs: 0, missed: 0, revision: null });
+    expect(JSON.parse(none.stdout)).toEqual({
+      jobs: 0,
+      missed: 0,
+      revision: null,
+      exact: true,
+      dry_run: false,
+    });
     for (const words of [[], [other, '--function', 'others'], ['--unique', 'k']]) {
       expect((await gearmesh(['jobs', 'cancel', ...words, ...at])).code).toBe(2);
     }

@@ -136,17 +136,19 @@ describe('command lines', () => {
 });
 
 test.each([
-  ['--namespace', 'queues drop f -n _'],
-  ['--key', 'submit f x --key _'],
-  ['--unique', 'submit f x --unique='],
-  ['--endpoint', 'queues list --endpoint _'],
-  ['--zone', 'schedules create f --every 1h --zone _'],
-  ['<node>', 'cluster transfer _'],
-  ['<key>', 'queues key f _'],
-])('an empty value is rejected: %s', async (name, line) => {
+  ['error', '--namespace', 'queues drop f -n _'],
+  ['error', '--namespace', 'jobs cancel --function f -n _'],
+  ['error', '<function>', 'queues purge _'],
+  ['error', '--namespace', 'access grant cert:a viewer --namespace _'],
+  ['warning', '--key', 'submit f x --key _'],
+  ['warning', '--unique', 'submit f x --unique='],
+  ['warning', '--function', 'jobs list --function _'],
+  ['warning', '<node>', 'cluster transfer _'],
+])('an empty value causes the %s for %s in "%s"', async (kind, name, line) => {
   const words = line.split(' ').map((word) => (word === '_' ? '' : word));
   const { code, err } = await gearmesh([...words, ...UNREACHABLE]);
-  expect({ code, err }).toEqual({ code: 2, err: expect.stringContaining(`${name} is empty`) });
+  expect(err).toMatch(new RegExp(`^${kind}: .*${name} is empty`));
+  expect(code === 2).toBe(kind === 'error');
 });
 
 test('the launcher leaves an empty flag to the full command line, which rejects it', async () => {
