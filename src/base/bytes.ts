@@ -69,7 +69,7 @@ export class ByteWriter {
   string(value: string): void {
     const maxBytes = value.length * 3;
     this.#reserve(4 + maxBytes);
-    const written = this.#buffer.write(value, this.#at + 4, maxBytes, 'utf8');
+    const written = maxBytes === 0 ? 0 : this.#buffer.write(value, this.#at + 4, maxBytes, 'utf8');
     this.#numbers.setUint32(this.#at, written, true);
     this.#at += 4 + written;
   }
@@ -158,6 +158,7 @@ export class ByteReader {
 
   string(): string {
     const length = this.u32();
+    if (length === 0) return '';
     this.#checkAvailable(length);
     const value = this.#buffer.toString('utf8', this.#at, this.#at + length);
     this.#at += length;

@@ -23,9 +23,14 @@ export const text: Format<string> = {
   read: (reader) => reader.string(),
 };
 
+const NO_BYTES = Buffer.alloc(0);
+
 export const bytes: Format<Buffer, Uint8Array> = {
   write: (out, value) => out.bytes(value),
-  read: (reader) => Buffer.from(reader.bytes()),
+  read(reader) {
+    const length = reader.u32();
+    return length === 0 ? NO_BYTES : Buffer.from(reader.raw(length));
+  },
 };
 
 /** Reads a whole number from 0 to 2^53 - 1, the range of all counters in the log. */

@@ -3,9 +3,10 @@ import { STATES } from '../job-filter.js';
 import { deleteEnded } from '../jobs/ended.js';
 import { errorTest } from '../jobs/error-signature.js';
 import { RUNNING } from '../jobs/fields.js';
+import type { JobPage } from '../jobs/page.js';
 import { findRecord, type JobRecord } from '../jobs/record.js';
 import { record } from '../record-format.js';
-import { BULK_ACTIONS } from '../types.js';
+import { BULK_ACTIONS, type CommandResult } from '../types.js';
 import { declare } from './declare.js';
 import { cancelLive, queueAgain, retryRefusal } from './jobs.js';
 import { answer } from './result.js';
@@ -42,7 +43,9 @@ export const changeJobs = declare({
   answers: 1,
   apply(state, { action, seqs, states, revisionMax, errorCode, errorSignature, ...cancel }) {
     const hasError = errorTest(errorCode, errorSignature);
+    const pages = new Set<JobPage>();
     let value = 0;
+    let result: Partial<CommandResult> = {};
     for (const seq of seqs) {
       const job = findRecord(state, seq);
       if (job === null || job.fn.dropped || (states & (1 << job.state)) === 0) continue;
@@ -56,14 +59,17 @@ export const changeJobs = declare({
       } else {
         const refusal = retryRefusal(state, job);
         if (refusal?.refusal === 'LIMIT_REACHED') {
-          answer(state, value === 0 ? refusal : { value, seq });
-          return;
+          result = value === 0 ? refusal : { seq };
+          break;
         }
         if (refusal !== null) continue;
         queueAgain(state, job);
       }
+      pages.add(job.page);
       value++;
     }
-    answer(state, { value });
+    // Otherwise the next state hash would stop the node until it has hashed the pages of all steps.
+    for (const page of pages) state.pages.updateHash(page);
+    answer(state, { ...result, value });
   },
 });

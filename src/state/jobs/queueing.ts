@@ -8,7 +8,7 @@ import type { State } from '../state.js';
 import { setTimer } from './due.js';
 import { end } from './ended.js';
 import { CANCELLED, type EXPIRED, QUEUED, SCHEDULED } from './fields.js';
-import { unassign } from './leases.js';
+import { NO_DETAILS, unassign } from './leases.js';
 import { enterState, NOT_STARTED, rank, unqueue } from './lifecycle.js';
 import { type JobRecord, recordOf } from './record.js';
 
@@ -73,7 +73,7 @@ export function endWaiting(
   // The error of an earlier attempt stays in the history.
   if (state.level >= CORRECTED_LEVEL) extras.error = null;
   extras.error ??=
-    next === CANCELLED ? { code: 'CANCELLED', message: reason, details: Buffer.alloc(0) } : NOT_STARTED;
+    next === CANCELLED ? { code: 'CANCELLED', message: reason, details: NO_DETAILS } : NOT_STARTED;
   end(state, job, next);
   if (holder !== null) removeIfDone(state, holder);
 }

@@ -174,7 +174,7 @@ export class Pages {
     this.beingWritten = null;
   }
 
-  /** Updates the hash of a page before it moves to disk, so that `stateHash` does not have to load it. */
+  /** Updates the hash of a page now, so that `stateHash` does not have to load or hash it. A further change needs a new `touch`. */
   updateHash(page: StatePage): void {
     if (page.isHashStale) this.#rehashPage(page);
   }

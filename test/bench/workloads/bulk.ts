@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { BulkResult } from '../../../src/client/index.js';
-import type { RealCluster } from '../../support/real-cluster.js';
+import { type RealCluster, until } from '../../support/real-cluster.js';
 import { fillQueue, waiting } from '../bench-cluster.js';
 import { startCluster } from '../clusters.js';
 import type { Context } from '../context.js';
@@ -10,6 +10,7 @@ import { Pace } from '../load.js';
 const RETRIED = 'retried';
 /** Rate of the other submissions, per second. */
 const RATE = 500;
+const READY_MS = 300_000;
 const DAY_MS = 86_400_000;
 
 /** Retries `scale` jobs twice: once while other submissions are timed, and once while the leader is killed. */
@@ -37,7 +38,7 @@ export async function bulkRetry({ report, options }: Context): Promise<void> {
     await atLeader.retryMany(filter, { onProgress }).finally(() => atLeader.close());
     await killed;
     leader.start();
-    await cluster.ready();
+    await until(READY_MS, async () => (await leader.probe('/readyz')) === 200);
     const { retried } = (await client.queues.get(RETRIED)).totals;
     if (retried !== 2 * scale || (await waiting(cluster, [RETRIED])) !== scale)
       throw new Error(`two retries of ${scale} jobs queued ${retried}`);
