@@ -12,7 +12,7 @@ import { JOB_FILTER, type JobFilter, toFilter } from './job-filter.js';
 import { CALL_OPTIONS, type Known, rejectUnknown } from './known-options.js';
 import type { CallOptions, CancelOptions } from './types.js';
 
-/** `timeoutMs` applies to each step of up to 1,000 jobs. `signal` stops the change; changed jobs stay changed. */
+/** `timeoutMs` applies to each step of up to 250 jobs. `signal` stops the change; changed jobs stay changed. */
 export interface BulkOptions extends CallOptions {
   /** True: the jobs are only counted. Default false. */
   readonly dryRun?: boolean;

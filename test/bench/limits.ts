@@ -75,7 +75,7 @@ export const LIMITS: Readonly<Record<string, readonly Limit[]>> = {
   W14: ['submitCpu', 'cycleCpu'].map((figure) => ({ figure, unit: ' × plain text', most: 1.1 })),
   W16: [{ figure: 'cycleCpu', unit: ' × without keys', most: 1.5 }],
   W17: [{ figure: 'loopMax', unit: ' ms', most: 50 }],
-  W19: [{ figure: 'delay', unit: ' ms', most: 50 }],
+  W19: [{ figure: 'p99', unit: ' ms', most: 50 }],
 };
 
 /** Returns whether the figures are within the limit, and the value of the limit. */

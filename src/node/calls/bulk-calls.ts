@@ -1,3 +1,4 @@
+import type { Clock } from '../../base/clock.js';
 import { BULK_LEVEL, changeJobs } from '../../state/commands/change-jobs.js';
 import type { JobFilter } from '../../state/job-filter.js';
 import { type BulkPosition, type BulkRequest, type BulkStep, DEFERRED_MAX } from '../contract/bulk.js';
@@ -9,20 +10,32 @@ import { needsLevel } from './needs-level.js';
 import type { Running } from './running.js';
 
 /** A step changes at most this many jobs, and examines at most this many records. Each takes a few milliseconds. */
-const STEP_JOBS = 1_000;
+const STEP_JOBS = 250;
 const STEP_BUDGET = 20_000;
+const REST_MS_MAX = 100;
 
 /**
- * Takes one step of a bulk change.
- *
- * A retry goes from the oldest job to the newest, so that the jobs keep their order. A cancellation must not start a job that it
- * selects. It goes from the newest to the oldest, so that no job moves up in its line, and ends with the jobs that hold others back.
+ * Takes one step of a bulk change. Before it answers, the node rests for as long as the step took, so that the change leaves half
+ * of the time to other calls, and slows down when the cluster is busy.
  */
 export async function bulkStep(
   running: () => Running,
+  clock: Clock,
   request: BulkRequest,
   call: CallOptions,
 ): Promise<BulkStep> {
+  const began = clock.monotonicMs();
+  const step = await takeStep(running, request, call);
+  const restMs = Math.min(clock.monotonicMs() - began, REST_MS_MAX);
+  if (!step.isDone) await new Promise<void>((resolve) => clock.setTimer(restMs, resolve));
+  return step;
+}
+
+/**
+ * A retry goes from the oldest job to the newest, so that the jobs keep their order. A cancellation must not start a job that it
+ * selects. It goes from the newest to the oldest, so that no job moves up in its line, and ends with the jobs that hold others back.
+ */
+async function takeStep(running: () => Running, request: BulkRequest, call: CallOptions): Promise<BulkStep> {
   await running().engine.reads.linearizable(call.signal);
   needsLevel(running(), BULK_LEVEL, 'a bulk change');
   const { booted, engine } = running();

@@ -219,7 +219,7 @@ export abstract class NodeCalls implements NodeApi {
   }
 
   changeJobs(request: BulkRequest, call: CallOptions): Promise<BulkStep> {
-    return bulkStep(() => this.requireOpen(), request, call);
+    return bulkStep(() => this.requireOpen(), this.options.clock, request, call);
   }
 
   async watchJob(namespace: string, id: string, watcher: JobWatcher, read: ReadOptions): Promise<Watch> {

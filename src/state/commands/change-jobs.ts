@@ -68,8 +68,9 @@ export const changeJobs = declare({
       pages.add(job.page);
       value++;
     }
-    // Otherwise the next state hash would stop the node until it has hashed the pages of all steps.
-    for (const page of pages) state.pages.updateHash(page);
+    // Otherwise the next state hash would stop the node until it has hashed the pages of all steps. The next step
+    // continues in the last page.
+    for (const page of [...pages].slice(0, -1)) state.pages.updateHash(page);
     answer(state, { ...result, value });
   },
 });

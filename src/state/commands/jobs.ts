@@ -123,12 +123,13 @@ export function queueAgain(state: State, job: JobRecord): void {
   clearRunner(state, job);
   if (before !== null) {
     // The start deadline is not kept, even if it has not passed yet.
-    job.page.setExtras(job.row, {
-      ...newExtras(),
-      uniqueKey,
-      retry: before.retry,
-      payloadBlob: before.payloadBlob,
-    });
+    const { retry, payloadBlob } = before;
+    const isPlain =
+      state.level >= CORRECTED_LEVEL && uniqueKey === '' && retry === null && payloadBlob === null;
+    job.page.setExtras(
+      job.row,
+      isPlain ? null : Object.assign(newExtras(), { uniqueKey, retry, payloadBlob }),
+    );
     if (uniqueKey !== '') state.uniqueKeys.add(mixText(uniqueKey, fn.id), seq);
   }
   job.flags &= ~FLAG_CANCEL;

@@ -166,9 +166,9 @@ export class JobPage extends StatePage implements BodySource {
     return this.extras === null ? null : (this.extras[row] ?? null);
   }
 
-  setExtras(row: number, extras: Extras): void {
+  setExtras(row: number, extras: Extras | null): void {
     this.extras ??= new Array<Extras | null>(this.#capacity).fill(null);
-    if (this.extras[row] === null) this.#memoryUse.bytes += EXTRAS_BYTES;
+    this.#memoryUse.bytes += EXTRAS_BYTES * (Number(extras !== null) - Number(this.extras[row] !== null));
     this.extras[row] = extras;
   }
 

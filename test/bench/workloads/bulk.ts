@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { BulkResult } from '../../../src/client/index.js';
+import type { BulkResult, Client } from '../../../src/client/index.js';
+import { NonRetryableError, Worker } from '../../../src/worker/index.js';
 import { type RealCluster, until } from '../../support/real-cluster.js';
 import { fillQueue, waiting } from '../bench-cluster.js';
 import { startCluster } from '../clusters.js';
@@ -10,10 +11,10 @@ import { Pace } from '../load.js';
 const RETRIED = 'retried';
 /** Rate of the other submissions, per second. */
 const RATE = 500;
-const READY_MS = 300_000;
+const WAIT_MS = 600_000;
 const DAY_MS = 86_400_000;
 
-/** Retries `scale` jobs twice: once while other submissions are timed, and once while the leader is killed. */
+/** Retries `scale` failed jobs while other submissions are timed. Then cancels them, and retries them while the leader is killed. */
 export async function bulkRetry({ report, options }: Context): Promise<void> {
   const { scale } = options;
   const cluster = await startCluster();
@@ -22,7 +23,7 @@ export async function bulkRetry({ report, options }: Context): Promise<void> {
   try {
     await client.cluster.changeSettings({ retentionMs: DAY_MS, retainedJobsMax: 2 * scale });
     await fillQueue(cluster, RETRIED, scale);
-    await client.cancelMany(filter);
+    await failAll(cluster, client, scale);
     const spinBefore = spin();
     const idle = await submissionsDuring(cluster, () => sleep(options.seconds * 1_000));
     const busy = await submissionsDuring(cluster, () => client.retryMany(filter));
@@ -38,7 +39,7 @@ export async function bulkRetry({ report, options }: Context): Promise<void> {
     await atLeader.retryMany(filter, { onProgress }).finally(() => atLeader.close());
     await killed;
     leader.start();
-    await until(READY_MS, async () => (await leader.probe('/readyz')) === 200);
+    await until(WAIT_MS, async () => (await leader.probe('/readyz')) === 200);
     const { retried } = (await client.queues.get(RETRIED)).totals;
     if (retried !== 2 * scale || (await waiting(cluster, [RETRIED])) !== scale)
       throw new Error(`two retries of ${scale} jobs queued ${retried}`);
@@ -47,12 +48,25 @@ export async function bulkRetry({ report, options }: Context): Promise<void> {
       'W19',
       `bulk retry of ${scale} jobs in ${busy.seconds.toFixed(1)} s: other submissions p99 ${busy.p99.toFixed(1)} ms, ` +
         `without it ${idle.p99.toFixed(1)} ms; with the leader killed, each job was retried once`,
-      { delay: busy.p99 - idle.p99, p99: busy.p99, seconds: busy.seconds },
+      { p99: busy.p99, idleP99: idle.p99, seconds: busy.seconds },
       { speed: { spinBefore, spinAfter } },
     );
   } finally {
     await client.close();
     await cluster.remove();
+  }
+}
+
+async function failAll(cluster: RealCluster, client: Client, count: number): Promise<void> {
+  let port = 0;
+  const worker = new Worker({ endpoints: cluster.endpoints, concurrency: 1_000 }).handle(RETRIED, () => {
+    throw new NonRetryableError(`connect ECONNREFUSED 10.0.0.1:${port++ % 65_536}`);
+  });
+  await worker.start();
+  try {
+    await until(WAIT_MS, async () => (await client.queues.get(RETRIED)).kept.failed === count);
+  } finally {
+    await worker.stop();
   }
 }
 

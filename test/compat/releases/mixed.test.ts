@@ -19,6 +19,8 @@ import { ENTRY } from '../../support/root.js';
 
 const CALLERS = 4;
 const CALLS = 100;
+
+const withoutNewFields = (name: string, value: unknown) => (name === 'errorSignature' ? undefined : value);
 const RAISE_MS = 30_000;
 
 /**
@@ -42,7 +44,8 @@ it.each(releasedPrograms().filter((version) => LEVELS[version]! >= 4))(
       await Promise.all(['n1', 'n2'].map(useFeatures));
       await cluster.agreedHash();
       const [present, released] = await Promise.all(cluster.endpoints.slice(0, 2).map(readContents));
-      expect(differences(released, present)).toEqual([]);
+      // The SDK reads a field that the release does not send as ''.
+      expect(differences(JSON.parse(JSON.stringify(released, withoutNewFields)), present)).toEqual([]);
 
       // The SDK uses RunJob at a released node.
       const { client } = administrator(cluster, 'order', 'n2');

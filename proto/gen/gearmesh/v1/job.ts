@@ -3537,7 +3537,7 @@ export const JobServiceService = {
     responseDeserialize: (value: Buffer): DeleteJobResponse => fromBuffer(DeleteJobResponse, value),
   },
   /**
-   * Cancels, retries or deletes the jobs that a filter selects. Each call changes up to 1,000 jobs. Repeat it with
+   * Cancels, retries or deletes the jobs that a filter selects. Each call changes up to 250 jobs. Repeat it with
    * `next_page_token`, at any node, until that token is empty. A job is changed only if it still matches at that moment. A
    * cancellation starts none of the jobs that it selects. Retrying and deleting need the permission of RetryJob. Requires
    * feature level 5. Errors: INVALID_FIELD, WRONG_STATE, LIMIT_REACHED, NO_LEADER, OUTCOME_UNKNOWN.
@@ -3605,7 +3605,7 @@ export interface JobServiceServer extends UntypedServiceImplementation {
   /** Deletes a job that has ended, and its result. Errors: as for CancelJob. */
   deleteJob: handleUnaryCall<DeleteJobRequest, DeleteJobResponse>;
   /**
-   * Cancels, retries or deletes the jobs that a filter selects. Each call changes up to 1,000 jobs. Repeat it with
+   * Cancels, retries or deletes the jobs that a filter selects. Each call changes up to 250 jobs. Repeat it with
    * `next_page_token`, at any node, until that token is empty. A job is changed only if it still matches at that moment. A
    * cancellation starts none of the jobs that it selects. Retrying and deleting need the permission of RetryJob. Requires
    * feature level 5. Errors: INVALID_FIELD, WRONG_STATE, LIMIT_REACHED, NO_LEADER, OUTCOME_UNKNOWN.
@@ -3768,7 +3768,7 @@ export interface JobServiceClient extends Client {
     callback: (error: ServiceError | null, response: DeleteJobResponse) => void,
   ): ClientUnaryCall;
   /**
-   * Cancels, retries or deletes the jobs that a filter selects. Each call changes up to 1,000 jobs. Repeat it with
+   * Cancels, retries or deletes the jobs that a filter selects. Each call changes up to 250 jobs. Repeat it with
    * `next_page_token`, at any node, until that token is empty. A job is changed only if it still matches at that moment. A
    * cancellation starts none of the jobs that it selects. Retrying and deleting need the permission of RetryJob. Requires
    * feature level 5. Errors: INVALID_FIELD, WRONG_STATE, LIMIT_REACHED, NO_LEADER, OUTCOME_UNKNOWN.
