@@ -9,6 +9,7 @@ import type { JobRecord } from './jobs/record.js';
 import { CORRECTED_LEVEL } from './levels.js';
 import { SUBMITTED_RETRY } from './shared-formats.js';
 import type { State } from './state.js';
+import { FOLLOWED_RETENTION_MS_MIN } from './types.js';
 
 /*
  * Decides whether a submission with a known id is a repetition. The digest from `batch-spec.ts` is the checksum of the stored
@@ -62,7 +63,9 @@ export function optionsDigest(spec: SubmittedSpec): number {
   if (retry === null && retentionMs < 0 && runAtWall + delayMs + runTimeoutMs + startDeadlineWall === 0)
     return 1;
   scratch.reset();
-  for (const value of [runAtWall, delayMs, runTimeoutMs, startDeadlineWall, retentionMs]) scratch.f64(value);
+  // A node raises the retention of a followed job, and a submission may repeat such a job.
+  const keptMs = retentionMs < 0 ? retentionMs : Math.max(retentionMs, FOLLOWED_RETENTION_MS_MIN);
+  for (const value of [runAtWall, delayMs, runTimeoutMs, startDeadlineWall, keptMs]) scratch.f64(value);
   if (retry !== null) SUBMITTED_RETRY.write(scratch, retry);
   return 2 + (crc32(scratch.view()) % (OPTIONS_DIGEST_MAX - 1));
 }

@@ -23,6 +23,12 @@ export const JOB_STATES = [
 ] as const;
 export type JobState = (typeof JOB_STATES)[number];
 
+/**
+ * Shortest retention that a RunJob request can set, milliseconds. Lower values are raised, so that the client can still get the
+ * result after a lost connection.
+ */
+export const FOLLOWED_RETENTION_MS_MIN = 10_000;
+
 /** What a bulk change can do. The positions are stored in the log. */
 export const BULK_ACTIONS = ['cancel', 'retry', 'delete'] as const;
 export type BulkAction = (typeof BULK_ACTIONS)[number];

@@ -55,8 +55,9 @@ export async function expectAllDone(cluster: RealCluster, ids: readonly string[]
       const missing = ids.filter((id) => states.get(id) !== 'succeeded');
       if (missing.length === 0) continue;
       const shown = missing.slice(0, 5).map((id) => `${id} ${states.get(id) ?? 'unknown'}`);
+      const queues = JSON.stringify(await client.queues.list());
       throw new Error(
-        `${missing.length} of ${ids.length} jobs not done at ${node.name}: ${shown.join(', ')}, …`,
+        `${missing.length} of ${ids.length} jobs not done at ${node.name}: ${shown.join(', ')}, …\n${queues}\n${cluster.logs()}`,
       );
     } finally {
       await client.close();

@@ -126,11 +126,6 @@ export const LEASE_BYTES_MAX = 64 << 20;
 export const LEASE_HEAD_BYTES = 128;
 export const HEARTBEAT_MS_MIN = SECOND;
 export const HEARTBEAT_MS_MAX = 600 * SECOND;
-/**
- * Shortest retention that a RunJob request can set, milliseconds. Lower values are raised, so that the client can still get the
- * result after a lost connection.
- */
-export const FOLLOWED_RETENTION_MS_MIN = 10 * SECOND;
 export const JOBS_PAGE_DEFAULT = 100;
 export const JOBS_PAGE_MAX = 1_000;
 export const SCHEDULES_PAGE_DEFAULT = 100;

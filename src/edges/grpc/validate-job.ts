@@ -4,14 +4,14 @@ import type { JobSpec as ProtoSpec } from '../../../proto/gen/gearmesh/v1/job.js
 import type { Complete, Exhaustive } from '../../base/fields.js';
 import type { NodeApi } from '../../node/contract/interface.js';
 import type { GearmeshError } from '../../state/errors.js';
-import type { JobSpec, PriorityRank, RetryPolicy, Settings } from '../../state/types.js';
 import {
-  DELAY_MS_MAX,
-  DURATION_MS_MAX,
   FOLLOWED_RETENTION_MS_MIN,
-  METADATA_BYTES_MAX,
-  UNIQUE_KEY_BYTES_MAX,
-} from './limits.js';
+  type JobSpec,
+  type PriorityRank,
+  type RetryPolicy,
+  type Settings,
+} from '../../state/types.js';
+import { DELAY_MS_MAX, DURATION_MS_MAX, METADATA_BYTES_MAX, UNIQUE_KEY_BYTES_MAX } from './limits.js';
 import { type Checker, utf8Length } from './validate.js';
 import { blobTooLarge, checkBlob, payloadTooLarge } from './validate-payload.js';
 

@@ -15,8 +15,8 @@ const STEP_BUDGET = 20_000;
 const REST_MS_MAX = 100;
 
 /**
- * Takes one step of a bulk change. Before it answers, the node rests for as long as the step took, so that the change leaves half
- * of the time to other calls, and slows down when the cluster is busy.
+ * Takes one step of a bulk change. Before it answers, the node rests twice as long as the step took, so that the change leaves
+ * most of the time to other calls, and slows down when the cluster is busy.
  */
 export async function bulkStep(
   running: () => Running,
@@ -26,7 +26,7 @@ export async function bulkStep(
 ): Promise<BulkStep> {
   const began = clock.monotonicMs();
   const step = await takeStep(running, request, call);
-  const restMs = Math.min(clock.monotonicMs() - began, REST_MS_MAX);
+  const restMs = Math.min(2 * (clock.monotonicMs() - began), REST_MS_MAX);
   if (!step.isDone) await new Promise<void>((resolve) => clock.setTimer(restMs, resolve));
   return step;
 }

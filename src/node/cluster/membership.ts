@@ -102,7 +102,9 @@ class Replacement {
       return false;
     }
     await this.#adopt(hello.diskId);
-    if (this.#caughtUp(raftId) && (await this.#hasBlobs())) {
+    const isReady = this.#caughtUp(raftId) && (await this.#hasBlobs());
+    // The promotion of an earlier step may have been applied during the wait.
+    if (isReady && consensus.status().membership.learners.includes(raftId)) {
       this.#propose([{ kind: 'promote', id: raftId }], engine.cluster.members, `${this.#name} has caught up`);
     }
     return false;

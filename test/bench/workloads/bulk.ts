@@ -12,18 +12,22 @@ const RETRIED = 'retried';
 /** Rate of the other submissions, per second. */
 const RATE = 500;
 const WAIT_MS = 600_000;
+/** The log of the preparation would cause snapshots during the measurement. That of the retry has only 8 bytes for each job. */
+const NO_SNAPSHOTS = ['--snapshot-log-bytes', '64GiB'];
 const DAY_MS = 86_400_000;
 
 /** Retries `scale` failed jobs while other submissions are timed. Then cancels them, and retries them while the leader is killed. */
 export async function bulkRetry({ report, options }: Context): Promise<void> {
   const { scale } = options;
-  const cluster = await startCluster();
+  const cluster = await startCluster({ flags: NO_SNAPSHOTS });
   const client = cluster.client();
   const filter = { function: RETRIED };
   try {
     await client.cluster.changeSettings({ retentionMs: DAY_MS, retainedJobsMax: 2 * scale });
     await fillQueue(cluster, RETRIED, scale);
     await failAll(cluster, client, scale);
+    // The nodes hash the pages of the preparation when the log stops growing.
+    await cluster.agreedHash();
     const spinBefore = spin();
     const idle = await submissionsDuring(cluster, () => sleep(options.seconds * 1_000));
     const busy = await submissionsDuring(cluster, () => client.retryMany(filter));
