@@ -46,10 +46,16 @@ export async function expectAllDone(cluster: RealCluster, ids: readonly string[]
     const client = cluster.client({ only: node.name });
     try {
       // The queues are cheap to poll. The jobs themselves are read only once.
-      await until(DONE_MS, async () => {
-        const queues = await client.queues.list();
-        return queues.every(({ waiting, running }) => waiting.normal + running === 0);
-      }).catch(() => {});
+      const unfinished = async (): Promise<number> =>
+        (await client.queues.list()).reduce((sum, { waiting, running }) => sum + waiting.normal + running, 0);
+      // A busy machine may need longer than `DONE_MS`, so the wait ends early only if no job ends.
+      for (let before = Number.POSITIVE_INFINITY, left = Number.MAX_VALUE; left > 0 && left < before; ) {
+        before = left;
+        await until(DONE_MS, async () => {
+          left = await unfinished();
+          return left === 0;
+        }).catch(() => {});
+      }
       const states = new Map<string, string>();
       for await (const job of client.list({ pageSize: 1_000 })) states.set(job.id, job.state);
       const missing = ids.filter((id) => states.get(id) !== 'succeeded');
