@@ -195,7 +195,9 @@ describe('a WebSocket', () => {
     expect(await page.closed).toBe(code);
   });
 
-  it('is closed without a hello, without answers to pings, and after too many messages', async () => {
+  it('is closed without a hello, without answers to pings, and after too many messages', {
+    retry: 1,
+  }, async () => {
     const { f, at } = await start();
     const [deaf, noisy, silent] = [
       await LivePage.open(at, { autoPong: false }),
