@@ -106,6 +106,8 @@ export interface Cluster {
     | undefined;
   /** Members that prevent the raise, each followed by the reason in parentheses. */
   featureLevelWaitsFor: string[];
+  /** Time up to which the newest backup contains all changes, as NoteBackup has recorded it. Absent if no backup is recorded. */
+  lastBackupAt: Timestamp | undefined;
 }
 
 /** Member of the cluster. */
@@ -523,6 +525,7 @@ function createBaseCluster(): Cluster {
     nextFeatureLevel: 0,
     featureLevelRaiseIn: undefined,
     featureLevelWaitsFor: [],
+    lastBackupAt: undefined,
   };
 }
 
@@ -560,6 +563,9 @@ export const Cluster: MessageFns<Cluster> = {
     }
     for (const v of message.featureLevelWaitsFor) {
       writer.uint32(90).string(v!);
+    }
+    if (message.lastBackupAt !== undefined) {
+      Timestamp.encode(message.lastBackupAt, writer.uint32(114).fork()).join();
     }
     return writer;
   },
@@ -665,6 +671,14 @@ export const Cluster: MessageFns<Cluster> = {
             message.featureLevelWaitsFor.push(reader.string(true));
             continue;
           }
+          case 14: {
+            if (tag !== 114) {
+              break;
+            }
+
+            message.lastBackupAt = Timestamp.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -695,6 +709,9 @@ export const Cluster: MessageFns<Cluster> = {
       ? Duration.fromPartial(object.featureLevelRaiseIn)
       : undefined;
     message.featureLevelWaitsFor = object.featureLevelWaitsFor?.map((e) => e) || [];
+    message.lastBackupAt = (object.lastBackupAt !== undefined && object.lastBackupAt !== null)
+      ? Timestamp.fromPartial(object.lastBackupAt)
+      : undefined;
     return message;
   },
 };
