@@ -254,6 +254,18 @@ groups:
             The move to TLS and access control is incomplete. Number of nodes that only count unauthorised calls: {{ $value }}.
           runbook_url: docs/operating/troubleshooting.md#access-control-is-not-enforced
 
+      # A daily backup has two hours to complete. A cluster that never had a backup reports the time 0.
+      - alert: GearmeshBackupOld
+        expr: time() - (max by (job) (gearmesh_last_backup_timestamp_seconds) > 0) > 26 * 3600
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: Cluster {{ $labels.job }} has had no backup for more than a day.
+          description: >-
+            Age of the newest backup: {{ $value | humanizeDuration }}. A loss of all disks would lose the changes of this time.
+          runbook_url: docs/operating/troubleshooting.md#the-last-backup-is-old
+
       # Every cluster has these metrics. Without one of them, an alert above could never fire.
       - alert: GearmeshMetricsMissing
         expr: |

@@ -78,6 +78,7 @@ function whyWaiting(job: JobInfo, queue: QueueInfo | null, { time, command }: Fo
 function adviceFor({ function: fn, key, held }: JobInfo, command: Formats['command']): Wording['advice'] {
   return {
     'queue-paused': `; to resume it: ${command({ name: 'queues resume', args: [fn] })}`,
+    restored: `; to resume all such queues: ${command({ name: 'queues resume', flags: { restored: true } })}`,
     'key-paused': `; to end the pause: ${command({ name: 'queues key', args: [fn, key], flags: { resume: true } })}`,
     'key-failed': `: ${command({ name: 'jobs retry', args: [held?.blockedBy ?? ''] })}`,
   };

@@ -397,6 +397,7 @@ export function fromQueue(queue: WireQueue): QueueInfo {
     workers: queue.workers,
     credits: queue.credits,
     paused: queue.paused,
+    pausedByRestore: queue.pausedByRestore,
     jobsMax: { high: queue.jobsMaxHigh, normal: queue.jobsMaxNormal, low: queue.jobsMaxLow },
     flow: {
       all: fromLimit(queue.flow?.all),
@@ -444,6 +445,7 @@ export function fromCluster({ featureLevelRaiseIn, ...cluster }: WireCluster): C
     ...cluster,
     featureLevel: Math.max(1, cluster.featureLevel),
     nextFeatureLevel: Math.max(1, cluster.nextFeatureLevel),
+    lastBackupAt: fromTimestamp(cluster.lastBackupAt),
     featureLevelRaiseInMs: fromDuration(featureLevelRaiseIn),
     nodes: cluster.nodes.map((node) => ({
       ...node,

@@ -265,6 +265,7 @@ export function queueJson(queue: QueueInfo): object {
     namespace: queue.namespace,
     function: queue.function,
     paused: queue.paused,
+    paused_by_restore: queue.pausedByRestore,
     waiting: queue.waiting,
     scheduled: queue.scheduled,
     running: queue.running,
@@ -372,6 +373,7 @@ export function clusterJson(cluster: ClusterInfo): object {
     next_feature_level: cluster.nextFeatureLevel,
     feature_level_raise_in_ms: cluster.featureLevelRaiseInMs ?? null,
     feature_level_waits_for: cluster.featureLevelWaitsFor,
+    last_backup_at: iso(cluster.lastBackupAt),
     nodes: cluster.nodes.map((node) => ({
       id: node.name,
       role: node.role,

@@ -100,6 +100,15 @@ export class Queues {
   }
 
   /**
+   * Resumes the queues that a restore from a backup has paused, in all namespaces, and resolves with their number. A queue that
+   * `pause` has paused stays paused. Needs the role `admin`.
+   */
+  resumeRestored(options: CallOptions = {}): Promise<Change & { readonly queues: number }> {
+    warnOfUnknown('queues.resumeRestored', options, CALL_OPTIONS);
+    return unary(this.#calls, QueueServiceService.resumeRestored, {}, options, 'repeatable');
+  }
+
+  /**
    * Deletes the jobs in the given states; the state `running` is not allowed. Resolves with the number of deleted jobs. Large
    * queues are emptied in the background. If the call was retried after a lost connection, the number covers only the jobs that
    * were left. Throws RangeError for an unknown state.

@@ -279,6 +279,8 @@ export interface QueueInfo {
   /** Jobs that these workers could accept now. */
   readonly credits: number;
   readonly paused: boolean;
+  /** True if the queue is paused because the cluster was restored from a backup: see `queues.resumeRestored`. */
+  readonly pausedByRestore: boolean;
   /** Limits set with `queues.limit`. The priority of a submitted job selects the limit that applies. 0: no limit. */
   readonly jobsMax: { readonly high: number; readonly normal: number; readonly low: number };
   /** Concurrency limits, rate limits and order, as set with `queues.limit`. */
@@ -406,6 +408,8 @@ export interface ClusterInfo {
   readonly featureLevelRaiseInMs: number | undefined;
   /** Members that prevent the raise, each with the reason in parentheses. */
   readonly featureLevelWaitsFor: readonly string[];
+  /** Time up to which the newest backup contains all changes. Undefined if no backup is recorded. */
+  readonly lastBackupAt: Date | undefined;
 }
 
 export interface CancelOptions extends CallOptions {

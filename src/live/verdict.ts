@@ -14,6 +14,7 @@ export interface FunctionFacts extends FunctionName {
   readonly oldestAt: number;
   readonly workers: number;
   readonly paused: boolean;
+  readonly pausedByRestore?: boolean;
   /** Failed attempts, and all ended attempts, in the last minute. */
   readonly failedPerMinute: number;
   readonly attemptsPerMinute: number;
@@ -200,7 +201,7 @@ function functionProblems(fn: FunctionFacts, now: number): Finding[] {
   const problem = queueProblem(fn, now);
   if (problem === null) return found;
   const texts = {
-    paused: `is paused: ${jobsAre(waiting)} waiting`,
+    paused: `is paused${fn.pausedByRestore ? ' by a restore' : ''}: ${jobsAre(waiting)} waiting`,
     'no-workers': `has no workers: ${jobsAre(waiting)} waiting`,
     blocked: `is blocked: ${jobsAre(fn.blocked ?? 0)} waiting behind a failed job of the same key`,
     slow: `is slow: the oldest job has been waiting for ${roughly(now - oldestAt)}`,

@@ -13,7 +13,7 @@ export interface Wording {
   /** A time in the future, with its preposition. */
   when(preposition: 'at' | 'until', wall: number): string;
   /** The end of a text, which shows how to remove the cause. */
-  readonly advice?: { readonly [cause in 'queue-paused' | 'key-paused' | 'key-failed']: string };
+  readonly advice?: { readonly [cause in 'queue-paused' | 'restored' | 'key-paused' | 'key-failed']: string };
 }
 
 type Owner = Pick<JobView, 'function' | 'key'>;
@@ -21,7 +21,7 @@ type Owner = Pick<JobView, 'function' | 'key'>;
 type Hold = Omit<Held, 'reason'> & { readonly reason: Held['reason'] | 'other' };
 type WaitingJob = Owner & Pick<JobView, 'state'> & { readonly held?: Hold };
 /** `jobsMax` is the limit for the priority of the job. */
-type Queue = Pick<QueueView, 'paused' | 'workers' | 'credits' | 'running' | 'scheduled'> &
+type Queue = Pick<QueueView, 'paused' | 'pausedByRestore' | 'workers' | 'credits' | 'running' | 'scheduled'> &
   Record<'queued' | 'jobsMax', number>;
 
 /** Returns the reasons why a queued or scheduled job has not started, the most important first. */
@@ -64,7 +64,13 @@ export function heldText(owner: Owner, held: Hold, { counted, when, advice }: Wo
 function* queueReasons(job: WaitingJob, queue: Queue, { counted, advice }: Wording): Generator<WaitReason> {
   const { paused, workers, credits, running, queued, jobsMax } = queue;
   const fn = job.function;
-  if (paused) yield { code: 'QUEUE_PAUSED', text: `the queue is paused${advice?.['queue-paused'] ?? ''}` };
+  if (queue.pausedByRestore === true) {
+    yield {
+      code: 'QUEUE_PAUSED',
+      text: `a restore from a backup has paused the queue${advice?.restored ?? ''}`,
+    };
+  } else if (paused)
+    yield { code: 'QUEUE_PAUSED', text: `the queue is paused${advice?.['queue-paused'] ?? ''}` };
   // A worker that leases jobs with single calls is not connected while it works.
   if (workers === 0 && running === 0) yield { code: 'NO_WORKER', text: `no worker offers ${fn}` };
   else if (credits === 0) {

@@ -276,6 +276,11 @@ const raft: readonly ScrapedMetric[] = [
 ];
 
 const storage: readonly ScrapedMetric[] = [
+  ofState(
+    'gearmesh_last_backup_timestamp_seconds',
+    'Time up to which the newest backup contains all changes. 0: no backup is recorded.',
+    (s) => s.lastBackupWall / 1000,
+  ),
   ofState('gearmesh_wal_bytes', 'Size of the log on disk.', (s) => s.storage.walBytes),
   ofState('gearmesh_wal_segments', 'Number of files of the log.', (s) => s.storage.walSegments),
   gauge(

@@ -131,6 +131,8 @@ export interface StateReading {
   readonly hash: { readonly index: number; readonly agrees: boolean; readonly disagreements: number };
   /** Feature level of the cluster, and the highest level that this node supports. */
   readonly featureLevel: { readonly cluster: number; readonly node: number };
+  /** Wall ms up to which the newest backup contains all changes; 0: no backup is recorded. */
+  readonly lastBackupWall: number;
 }
 
 export interface PeerReading {

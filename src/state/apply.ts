@@ -9,6 +9,7 @@ import {
   UnknownCommandError,
 } from './codec.js';
 import * as access from './commands/access.js';
+import * as backups from './commands/backups.js';
 import * as changeJobs from './commands/change-jobs.js';
 import * as cluster from './commands/cluster.js';
 import type { CommandKind } from './commands/declare.js';
@@ -44,6 +45,7 @@ const ASSIGNMENTS_PER_STEP = 5;
 /** The files that declare commands. */
 const FILES = [
   access,
+  backups,
   changeJobs,
   cluster,
   flow,
@@ -92,6 +94,7 @@ export function applyEntry(state: State, index: number, entry: Uint8Array, effec
   state.effects = effects;
   state.elapsedUs = Math.max(state.elapsedUs, stamp(reader));
   state.wall = Math.max(state.wall, stamp(reader));
+  if (state.restoredWall === Number.POSITIVE_INFINITY) state.restoredWall = state.wall;
   state.stepsLeft = state.settings.sweepSteps;
   state.assignmentsLeft = state.settings.sweepSteps * ASSIGNMENTS_PER_STEP;
   fireDue(state);

@@ -128,6 +128,16 @@ export function encodeEntry(elapsedUs: number, wall: number, batches: readonly U
   return out;
 }
 
+/** Returns the wall ms in an entry of `encodeEntry`. Null for an empty entry, which has no time. */
+export function entryWall(entry: Uint8Array): number | null {
+  if (entry.length === 0) return null;
+  const reader = new ByteReader(entry);
+  const version = reader.u8();
+  if (version !== ENTRY_VERSION) throw new UnknownCommandError('entry version', version);
+  reader.f64();
+  return reader.f64();
+}
+
 /** Encodes the batch that starts an incarnation of a node. */
 export function encodeNodeUp(node: NodeUp): Buffer {
   const writer = new ByteWriter(256);

@@ -1,5 +1,5 @@
 import { isUlid } from '../base/ulid.js';
-import type { AccessView } from './access/access-state.js';
+import type { AccessCopy, AccessView } from './access/access-state.js';
 import { ACCESS_LEVEL, type Scope } from './access/types.js';
 import { advanceTo, applyEntry } from './apply.js';
 import { findJob, findTombstone } from './commands/job-id.js';
@@ -18,6 +18,7 @@ import type {
   NextDue,
   QueuePage,
   QueueQuery,
+  Restore,
   Restorer,
   SchedulePage,
   ScheduleQuery,
@@ -28,7 +29,7 @@ import { holderOf } from './jobs/leases.js';
 import { findRecord, recordOf } from './jobs/record.js';
 import { FIRST_LEVEL } from './levels.js';
 import { assignmentBytes } from './matching/assignment-bytes.js';
-import { startNewCluster } from './new-cluster.js';
+import { startNewCluster, startRestoredCluster } from './new-cluster.js';
 import { listQueues, queueView, queueViews, tally } from './queue-views.js';
 import type { ScheduleSummary } from './schedules/types.js';
 import { listSchedules, scheduleView } from './schedules/views.js';
@@ -146,9 +147,21 @@ class StateMachine implements Core {
     return this.#state.lostData;
   }
 
-  startNewCluster(index: number, members: Uint8Array): void {
+  startNewCluster(index: number, members: Uint8Array, wall = 0): void {
     advanceTo(this.#state, index);
-    startNewCluster(this.#state, members);
+    startNewCluster(this.#state, members, wall);
+  }
+
+  startRestoredCluster(restore: Restore): void {
+    startRestoredCluster(this.#state, restore);
+  }
+
+  exportAccess(): AccessCopy {
+    return this.#state.access.copy();
+  }
+
+  get lastBackupWall(): number {
+    return this.#state.lastBackupWall;
   }
 
   blobs(): Iterable<BlobRef> {

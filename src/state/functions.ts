@@ -36,6 +36,8 @@ type JobsMax = readonly [high: number, normal: number, low: number];
 /** A function of a namespace, and its queue. */
 export class FunctionState {
   paused = false;
+  /** True if `paused` was set by a restore from a backup, not by an operator. */
+  pausedByRestore = false;
   /** True while waiting jobs are being purged: no job is assigned. Derived from the sweeps. */
   purging = false;
   /** True after the function was dropped. It is hidden from clients, and exists only until its ended jobs are removed. */
@@ -195,6 +197,7 @@ const FUNCTION = record(
     hasFlow: bit,
     defaults: unless(null, QUEUE_DEFAULTS),
     failedEvicted: unless(0, f64),
+    pausedByRestore: bit,
   }),
   { jobsMax: JOBS_MAX, totals: repeated(f64, TOTALS) },
   storedIf('hasFlow', 'flow', FLOW),

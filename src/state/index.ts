@@ -1,7 +1,14 @@
 export { createBatchBuilder } from './batch-builder.js';
 export { isBlobRef, sameBlob } from './blob-refs.js';
 export { COPY_COUNT_VALID_MS } from './blob-table.js';
-export { checkBatch, encodeEntry, encodeNodeUp, readBatchHead, UnknownCommandError } from './codec.js';
+export {
+  checkBatch,
+  encodeEntry,
+  encodeNodeUp,
+  entryWall,
+  readBatchHead,
+  UnknownCommandError,
+} from './codec.js';
 export { createCore } from './core.js';
 export * from './errors.js';
 export type * from './interface.js';

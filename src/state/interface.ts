@@ -1,5 +1,5 @@
 import type { ByteWriter } from '../base/bytes.js';
-import type { AccessView } from './access/access-state.js';
+import type { AccessCopy, AccessView } from './access/access-state.js';
 import type { Scope } from './access/types.js';
 import type { Inspector } from './inspect/types.js';
 import type { JobFilter, JobQuery, SeqPage } from './job-filter.js';
@@ -105,7 +105,7 @@ export interface Restorer {
   cancel(): void;
 }
 
-export type { JobQuery };
+export type { AccessCopy, JobQuery };
 
 export interface JobPage {
   readonly jobs: readonly JobView[];
@@ -150,6 +150,16 @@ export interface QueuePage {
   readonly queues: readonly QueueView[];
   /** Pass this value as `after` to continue the listing. Null if the listing is complete. */
   readonly next: QueueName | null;
+}
+
+/** How a state from a backup becomes a new cluster. */
+export interface Restore {
+  /** The present time, wall ms. */
+  readonly wall: number;
+  /** See `Core.setMembers`. */
+  readonly members: Uint8Array;
+  /** A copy replaces the tokens, grants and audit records of the state. `drop`: see `AccessState.dropTokens`. */
+  readonly access: AccessCopy | 'keep' | 'drop';
 }
 
 /** Due time of the next timer on each clock; Infinity if that clock has no timer. */
@@ -336,9 +346,20 @@ export interface Core {
   readonly lostData: Readonly<LostData> | null;
   /**
    * Turns the restored state into that of a new cluster, at a log index above all earlier ones. Removes sessions, leases and
-   * nodes; new jobs and leases get higher numbers than all earlier ones. Throws RangeError after 255 such recoveries.
+   * nodes; new jobs and leases get higher numbers than all earlier ones. Throws RangeError after 255 such recoveries. A state
+   * from a backup has no such limit, and needs the present time in `wall`.
    */
-  startNewCluster(index: number, members: Uint8Array): void;
+  startNewCluster(index: number, members: Uint8Array, wall?: number): void;
+  /**
+   * As `startNewCluster`, for a state from a backup. Also raises the feature level and pauses all queues. Schedules skip their
+   * times up to the next entry. Log indexes, seqs and lease tokens continue above those of every cluster that was restored
+   * earlier. Throws RangeError, and changes nothing, if `restore.wall` is not later than the state.
+   */
+  startRestoredCluster(restore: Restore): void;
+  /** Returns a copy that stays valid when the state is dropped. */
+  exportAccess(): AccessCopy;
+  /** Wall ms up to which the newest backup contains all changes; 0: no backup is recorded. */
+  readonly lastBackupWall: number;
 
   beginSnapshot(): SnapshotCursor;
   /** Drops the current state and starts to restore a snapshot. */

@@ -34,11 +34,15 @@
  *   - Sets of schedules: the command `scheduleApply`, and the set and name in the record of a schedule.
  *   - The backoff keeps growing after attempt 64.
  *   - A job that is cancelled between two attempts has the error CANCELLED, not that of its last attempt.
+ *   - Backups: the commands `noteBackup` and `resumeRestored`, two times in `meta`, and the flag `pausedByRestore` of functions.
  */
 export const FIRST_LEVEL = 1;
 
 /** First feature level with the corrections that are listed for level 5. */
 export const CORRECTED_LEVEL = 5;
+
+/** First feature level that records backups and restores. */
+export const BACKUP_LEVEL = 5;
 
 /** Highest feature level that this version supports. */
 export const SUPPORTED_LEVEL = 5;

@@ -1,4 +1,8 @@
+import { advanceTo } from './apply.js';
+import { functionsFull } from './commands/submit.js';
+import type { Restore } from './interface.js';
 import { startWaiterGrace } from './jobs/waiters.js';
+import { SUPPORTED_LEVEL } from './levels.js';
 import { beginClose, releaseJobs } from './sessions-end.js';
 import { numberBase, type State } from './state.js';
 import type { Effects } from './types.js';
@@ -29,22 +33,70 @@ export const NO_EFFECTS: Effects = {
 /**
  * Turns the state into that of a new cluster, starting at the current log index. Removes the sessions and nodes of the old
  * cluster. Running jobs are queued again, and the lost attempt does not count. New jobs and leases get higher numbers than all
- * earlier ones.
+ * earlier ones. `wall`: the present time, which only a state from a backup needs.
  */
-export function startNewCluster(state: State, members: Uint8Array): void {
-  const epoch = state.restoreEpoch + 1;
-  if (epoch >= EPOCHS) throw new RangeError(`a cluster can be recovered ${EPOCHS - 1} times at most`);
+export function startNewCluster(state: State, members: Uint8Array, wall: number): void {
+  if (state.restoredWall === 0) {
+    const epoch = state.restoreEpoch + 1;
+    if (epoch >= EPOCHS) throw new RangeError(`a cluster can be recovered ${EPOCHS - 1} times at most`);
+    state.restoreEpoch = epoch;
+    state.lastJob = numberBase(state.partition, epoch);
+  } else {
+    state.lastJob = Math.max(numberAt(Math.max(wall, state.wall + 1)), state.lastJob, state.lastToken);
+  }
+  state.lastToken = state.lastJob;
   endSessions(state);
   for (const node of state.nodes.all()) if (node.up) startWaiterGrace(state, node);
   state.nodes.clear();
   if (state.lostData?.ids === true) state.dedupe.refuseBefore(state.wall + 1);
   if (state.lostData?.access === true) state.access.lockDown();
   state.lostData = null;
-  state.restoreEpoch = epoch;
-  state.lastJob = numberBase(state.partition, epoch);
-  state.lastToken = state.lastJob;
   state.configuration = state.index;
   state.members = Buffer.from(members);
+}
+
+/**
+ * The number from which a cluster that is restored at this time counts its log indexes, jobs and leases: the time in µs. A backup
+ * does not know the clusters that were restored from it before, so only the time can order them. A cluster stays below the number
+ * of any later restore, unless it uses more than a million numbers per second on average. The numbers of the restore epochs are
+ * below 2^48, which is a time in 1978.
+ */
+function numberAt(wall: number): number {
+  return Math.floor(wall) * 1000;
+}
+
+/** As `startNewCluster`, for a state from a backup: see `Core.startRestoredCluster`. */
+export function startRestoredCluster(state: State, { wall, members, access }: Restore): void {
+  const index = numberAt(wall);
+  if (wall <= state.wall || index <= state.index || !Number.isSafeInteger(index)) {
+    throw new RangeError(
+      `the clock of this machine is wrong: the backup is from ${new Date(state.wall).toISOString()}`,
+    );
+  }
+  advanceTo(state, index);
+  state.level = SUPPORTED_LEVEL;
+  state.lastBackupWall = state.wall;
+  state.restoredWall = Number.POSITIVE_INFINITY;
+  startNewCluster(state, members, wall);
+  if (access === 'drop') state.access.dropTokens();
+  else if (access !== 'keep') state.access.replaceBy(access);
+  pauseAll(state);
+}
+
+/** Pauses all functions, including those that only a schedule names. */
+function pauseAll(state: State): void {
+  const { functions } = state;
+  for (const { content } of state.schedules.all()) {
+    if (functions.find(content.namespace, content.function) === null && !functionsFull(state, 0)) {
+      functions.create(content.namespace, content.function);
+    }
+  }
+  for (const fn of functions.all()) {
+    if (fn.paused) continue;
+    state.pages.touch(fn.page);
+    fn.paused = true;
+    fn.pausedByRestore = true;
+  }
 }
 
 /** Closes all sessions. They are all marked as closing first, so that a released job is not assigned to another session. */

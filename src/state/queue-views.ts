@@ -21,8 +21,13 @@ export function queueView(state: State, fn: FunctionState): QueueView {
 
 function detailsOf(fn: FunctionState): QueueDetails | null {
   const flow = flowView(fn);
-  const { defaults } = fn;
-  return flow === null && defaults === null ? null : { ...(flow && { flow }), ...(defaults && { defaults }) };
+  const { defaults, pausedByRestore } = fn;
+  if (flow === null && defaults === null && !pausedByRestore) return null;
+  return {
+    ...(flow && { flow }),
+    ...(defaults && { defaults }),
+    ...(pausedByRestore && { pausedByRestore }),
+  };
 }
 
 /** The queues of a namespace (null: of all namespaces), ascending by namespace and function. */

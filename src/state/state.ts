@@ -18,7 +18,7 @@ import { U_FIELDS, U_ID } from './jobs/fields.js';
 import { RetainedJobs } from './jobs/retained.js';
 import { SpillPolicy } from './jobs/spill-policy.js';
 import { JobList, JobTable } from './jobs/table.js';
-import { FIRST_LEVEL, SUPPORTED_LEVEL } from './levels.js';
+import { BACKUP_LEVEL, FIRST_LEVEL, SUPPORTED_LEVEL } from './levels.js';
 import type { Session, SessionClass } from './matching/class.js';
 import { type NodeState, NodeTable } from './nodes.js';
 import { record } from './record-format.js';
@@ -44,7 +44,8 @@ const META = 'meta';
 /**
  * The seqs of jobs and the lease tokens are counted up from this number. From the highest bit down, a seq or token has 5 bits for
  * the partition (always 0 so far), 8 for the restore epoch and 40 for the counter. A recovery raises the restore epoch, so the
- * numbers after it are higher than all earlier ones.
+ * numbers after it are higher than all earlier ones. A cluster that comes from a backup uses all 53 bits as one counter: see
+ * `numberAt`.
  */
 export function numberBase(partition: number, restoreEpoch: number): number {
   return (partition * 256 + restoreEpoch) * 2 ** 40;
@@ -59,7 +60,7 @@ export class State {
   /** Feature level, see `levels.ts`. */
   level: number;
   partition = 0;
-  /** Number of times that a new cluster was started from this state: see `startNewCluster`. */
+  /** Number of recoveries of this state before its first restore from a backup: see `startNewCluster`. */
   restoreEpoch = 0;
   elapsedUs = 0;
   wall = 0;
@@ -81,6 +82,10 @@ export class State {
   jobsNotNeeded = 0;
   jobsSuperseded = 0;
   jobsReplaced = 0;
+  /** Wall ms up to which the newest backup contains all changes; 0: no backup is recorded. */
+  lastBackupWall = 0;
+  /** Wall ms of the first entry after the latest restore from a backup. Infinity until that entry; 0: never restored. */
+  restoredWall = 0;
   members: Buffer = Buffer.alloc(0);
   /** Log index of the last membership change. */
   configuration = 0;
@@ -209,8 +214,8 @@ export function readLevel(reader: ByteReader): number {
 }
 
 /**
- * The page `meta` has: format, level, name of the cluster, log index, `COUNTERS`, `SETTING_VALUES`, `UNFINISHED`, and from
- * `GROUP_LEVEL` on `GROUP_COUNTERS`.
+ * The page `meta` has: format, level, name of the cluster, log index, `COUNTERS`, `SETTING_VALUES`, `UNFINISHED`, from
+ * `GROUP_LEVEL` on `GROUP_COUNTERS`, and from `BACKUP_LEVEL` on `BACKUP_TIMES`.
  */
 const COUNTERS = record({
   partition: f64,
@@ -241,6 +246,7 @@ const GROUP_COUNTERS = record({
   jobsSuperseded: f64,
   jobsReplaced: f64,
 });
+const BACKUP_TIMES = record({ lastBackupWall: f64, restoredWall: f64 });
 
 /** Page with counters, clocks, settings, members and sweeps. */
 class MetaPage extends PlainPage {
@@ -264,6 +270,7 @@ class MetaPage extends PlainPage {
     );
     UNFINISHED.write(writer, state);
     if (state.level >= GROUP_LEVEL) GROUP_COUNTERS.write(writer, state);
+    if (state.level >= BACKUP_LEVEL) BACKUP_TIMES.write(writer, state);
   }
 
   restore(reader: ByteReader): void {
@@ -279,5 +286,6 @@ class MetaPage extends PlainPage {
     state.settings = { ...state.settings, ...Object.fromEntries(values.map((value, i) => [keys[i], value])) };
     UNFINISHED.readInto(reader, state);
     if (state.level >= GROUP_LEVEL) GROUP_COUNTERS.readInto(reader, state);
+    if (state.level >= BACKUP_LEVEL) BACKUP_TIMES.readInto(reader, state);
   }
 }

@@ -18,7 +18,7 @@ export const COLUMN = {
 export const COLUMNS = 28;
 
 /** The fields of a queue that are no counters, and that few queues have. */
-export type QueueDetails = Pick<QueueView, 'flow' | 'defaults'>;
+export type QueueDetails = Pick<QueueView, 'flow' | 'defaults' | 'pausedByRestore'>;
 
 /** Counters of queues in rows of numbers, so that no object is created for each queue. */
 export class QueueCounters {

@@ -282,6 +282,8 @@ export interface QueueView {
   readonly workers: number;
   readonly credits: number;
   readonly paused: boolean;
+  /** True if a restore from a backup has paused the queue; otherwise absent. */
+  readonly pausedByRestore?: boolean | undefined;
   /** Limits on the number of live jobs, for submissions of high, normal and low priority; 0: no limit. */
   readonly jobsMax: readonly [number, number, number];
   /** Totals since the function was created, equal on all nodes. */

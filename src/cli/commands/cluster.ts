@@ -5,6 +5,7 @@ import type { CliCommand } from '../command.js';
 import { command } from '../command.js';
 import type { CliContext } from '../context.js';
 import { print, printJson, printNotice, table } from '../context.js';
+import { timeText } from '../terminal.js';
 import { settingsCommand } from './settings.js';
 import { canRestartCommand, upgradeCommand } from './upgrade.js';
 
@@ -52,7 +53,7 @@ function statusCommand(context: CliContext): CliCommand {
         const consistency = flags.eventual ? 'eventual' : 'linearizable';
         const info = await client.cluster.get({ consistency, signal: context.signal });
         if (flags.json) printJson(context, clusterJson(info));
-        else print(context, clusterText(info));
+        else print(context, clusterText(context, info));
       }),
     );
 }
@@ -79,7 +80,7 @@ function levelText(info: ClusterInfo): string {
   return `${now}; level ${nextFeatureLevel}${minutes === null ? ' is due' : ` in ${minutes} min, no rollback after it`}`;
 }
 
-export function clusterText(info: ClusterInfo): string {
+export function clusterText(context: CliContext, info: ClusterInfo): string {
   const rows = info.nodes.map((n) => [
     n.name,
     n.role,
@@ -94,6 +95,7 @@ export function clusterText(info: ClusterInfo): string {
   const lines = [
     `cluster ${info.name} (${info.id}), ${leader}, term ${info.term}`,
     levelText(info),
+    ...(info.lastBackupAt === undefined ? [] : [`last backup ${timeText(context, info.lastBackupAt)}`]),
     '',
     table(['node', 'role', 'condition', 'applied', 'committed', 'state hash', 'gRPC', 'version'], rows),
   ];

@@ -26,14 +26,8 @@ export function queuesCommand(context: CliContext): CliCommand {
   queues.addCommand(limitCommand(context).onEmpty('warn'));
   queues.addCommand(keysCommand(context).onEmpty('warn'));
   queues.addCommand(keyCommand(context).onEmpty('warn'));
-  queues.addCommand(
-    pauseCommand(
-      context,
-      'pause',
-      'Pause a queue: no more jobs of the function start. Running jobs continue.',
-    ).onEmpty('warn'),
-  );
-  queues.addCommand(pauseCommand(context, 'resume', 'Resume a paused queue.').onEmpty('warn'));
+  queues.addCommand(pauseCommand(context).onEmpty('warn'));
+  queues.addCommand(resumeCommand(context).onEmpty('warn'));
   queues.addCommand(purgeCommand(context));
   queues.addCommand(dropCommand(context));
   return queues;
@@ -85,10 +79,10 @@ export function queueTable(
   return table(withNamespace ? ['namespace', ...head] : head, rows);
 }
 
-function remarks({ paused, held, unacknowledged, defaults }: QueueInfo): string {
+function remarks({ paused, pausedByRestore, held, unacknowledged, defaults }: QueueInfo): string {
   const own = defaultsText(defaults);
   const parts = [
-    paused ? 'paused' : held > 0 && `${held} held by limits`,
+    pausedByRestore ? 'paused by a restore' : paused ? 'paused' : held > 0 && `${held} held by limits`,
     unacknowledged > 0 && counted(unacknowledged, 'unacknowledged failure'),
     own !== '' && `defaults: ${own}`,
   ];
@@ -114,7 +108,7 @@ function queueText(context: CliContext, flags: ClusterFlags, queue: QueueInfo): 
   const failures = { name: 'jobs failures', flags: { function: queue.function } };
   return fieldsText({
     function: queue.function,
-    paused: queue.paused ? 'yes' : '',
+    paused: queue.pausedByRestore ? 'yes, by a restore' : queue.paused ? 'yes' : '',
     workers: queue.workers,
     jobs: `${queued} queued, ${queue.scheduled} scheduled, ${queue.running} running`,
     'held by limits': queue.held || '',
@@ -127,21 +121,49 @@ function queueText(context: CliContext, flags: ClusterFlags, queue: QueueInfo): 
   });
 }
 
-function pauseCommand(context: CliContext, name: 'pause' | 'resume', summary: string): CliCommand {
-  return addClusterFlags(command(name, summary).argument('<function>', 'Function of the queue.'))
-    .example(
-      `gearmesh queues ${name} reverse`,
-      `${name === 'pause' ? 'Pause' : 'Resume'} the queue of "reverse"`,
-    )
-    .action((fn: string, flags: ClusterFlags) =>
-      withClient(context, flags, async (client) => {
-        const { revision } = await changeQueue(context, flags, client, fn, () =>
-          client.queues[name](fn, { signal: context.signal }),
-        );
-        if (flags.json) printJson(context, { function: fn, paused: name === 'pause', revision });
-        else print(context, `${fn}: ${name === 'pause' ? 'paused' : 'resumed'}`);
-      }),
+function pauseCommand(context: CliContext): CliCommand {
+  const pause = command('pause', 'Pause a queue: no more jobs of the function start. Running jobs continue.');
+  return addClusterFlags(pause.argument('<function>', 'Function of the queue.'))
+    .example('gearmesh queues pause reverse', 'Pause the queue of "reverse"')
+    .action((fn: string, flags: ClusterFlags) => setPaused(context, flags, fn, 'pause'));
+}
+
+function resumeCommand(context: CliContext): CliCommand {
+  const resume = command('resume', 'Resume a paused queue.')
+    .argument('[function]', 'Function of the queue. Required without --restored.')
+    .option(
+      '--restored',
+      'Resume the queues that "gearmesh backup restore" has paused, in all namespaces. Queues that "gearmesh queues pause" has paused stay paused.',
     );
+  return addClusterFlags(resume)
+    .example('gearmesh queues resume reverse', 'Resume the queue of "reverse"')
+    .example('gearmesh queues resume --restored', 'Let jobs start again after a restore')
+    .action((fn: string | undefined, flags: ClusterFlags & { readonly restored?: boolean }) => {
+      if ((fn === undefined) === (flags.restored === undefined)) {
+        resume.error('error: name a function, or pass --restored without one');
+      }
+      if (fn !== undefined) return setPaused(context, flags, fn, 'resume');
+      return withClient(context, flags, async (client) => {
+        const { queues, revision } = await client.queues.resumeRestored({ signal: context.signal });
+        if (flags.json) printJson(context, { queues, revision });
+        else print(context, `${counted(queues, 'queue')} resumed`);
+      });
+    });
+}
+
+function setPaused(
+  context: CliContext,
+  flags: ClusterFlags,
+  fn: string,
+  name: 'pause' | 'resume',
+): Promise<void> {
+  return withClient(context, flags, async (client) => {
+    const { revision } = await changeQueue(context, flags, client, fn, () =>
+      client.queues[name](fn, { signal: context.signal }),
+    );
+    if (flags.json) printJson(context, { function: fn, paused: name === 'pause', revision });
+    else print(context, `${fn}: ${name === 'pause' ? 'paused' : 'resumed'}`);
+  });
 }
 
 interface PurgeFlags extends ClusterFlags {

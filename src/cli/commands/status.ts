@@ -61,5 +61,5 @@ async function statusText(context: CliContext, client: Client, flags: StatusFlag
     client.queues.list({ allNamespaces: true, consistency, signal }),
   ]);
   if (flags.json) return JSON.stringify({ ...clusterJson(cluster), queues: queues.map(queueJson) });
-  return `${clusterText(cluster)}\n\n${queues.length === 0 ? 'no queues yet' : queueTable(context, queues, true)}`;
+  return `${clusterText(context, cluster)}\n\n${queues.length === 0 ? 'no queues yet' : queueTable(context, queues, true)}`;
 }

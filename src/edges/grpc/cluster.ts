@@ -100,7 +100,7 @@ async function getCluster(deps: Deps, request: GetClusterRequest, call: Call): P
     featureLevelRaiseIn:
       cluster.featureLevel.inMs === null ? undefined : toDuration(Math.ceil(cluster.featureLevel.inMs)),
     featureLevelWaitsFor: [...cluster.featureLevel.waitsFor],
-    lastBackupAt: undefined,
+    lastBackupAt: toTimestampIfSet(cluster.lastBackupWall),
   };
 }
 

@@ -321,6 +321,7 @@ export function toQueue(queue: QueueView): Queue {
     workers: queue.workers,
     credits: queue.credits,
     paused: queue.paused,
+    pausedByRestore: queue.pausedByRestore === true,
     totals: { ...queue.totals },
     jobsMaxHigh: queue.jobsMax[0],
     jobsMaxNormal: queue.jobsMax[1],

@@ -35,6 +35,10 @@ export const queueHandlers: Handlers<typeof QueueServiceService> = {
   getQueue,
   pauseQueue: (deps, request, call) => setPaused(deps, request, true, call),
   resumeQueue: (deps, request, call) => setPaused(deps, request, false, call),
+  async resumeRestored({ api }, _request, { signal }) {
+    const { revision, value } = await api.change('resumeRestored', {}, { signal });
+    return { revision: toRevision(revision), queues: value };
+  },
   purgeQueue,
   setQueueLimits,
   setQueueFlow,

@@ -36,6 +36,7 @@ export class FunctionFigures implements Figures, FunctionFacts {
   oldestAt = 0;
   workers = 0;
   paused = false;
+  pausedByRestore = false;
   unacknowledged = 0;
   /** Growth of the counters in the last interval. */
   accepted = 0;
@@ -121,6 +122,7 @@ export class FunctionFigures implements Figures, FunctionFacts {
     this.oldestAt = queue.oldestWaitingWall;
     this.workers = queue.workers;
     this.paused = queue.paused;
+    this.pausedByRestore = queue.pausedByRestore === true;
     this.unacknowledged = queue.unacknowledged;
   }
 

@@ -140,6 +140,9 @@ function clusterDefaults(settings: Settings): QueueDefaults {
 function forecast(fn: FunctionFigures): string {
   const { waiting, held, clearedPerSecond: rate } = fn;
   if (waiting === 0) return 'No jobs are waiting.';
+  if (fn.pausedByRestore) {
+    return 'A restore from a backup has paused the function. "gearmesh queues resume --restored" resumes all such functions.';
+  }
   if (fn.paused) return 'No job starts until the function is resumed.';
   if (fn.queueProblem === 'no-workers') return 'No job starts until a worker connects.';
   if (rate > 0) return `Empty in ${roughly(Math.max(2_000, (1_000 * waiting) / rate))} at the current rate.`;

@@ -80,6 +80,7 @@ export function clusterView(
     members: engine.members.map(member),
     nodes,
     featureLevel: engine.duties.levels.view(),
+    lastBackupWall: core.lastBackupWall,
     hashDisagreement:
       disagreement === null
         ? null

@@ -35,7 +35,7 @@ export async function writeRecovered(
   const members = [...salvaged.members.filter((member) => member.name !== name), own];
   members.sort((a, b) => (a.name < b.name ? -1 : 1));
   const index = salvaged.nextIndex + INDEX_JUMP;
-  salvaged.core.startNewCluster(index, encodeMembers(members));
+  salvaged.core.startNewCluster(index, encodeMembers(members), options.clock.wallMs());
   const mark: SnapshotMark = {
     index,
     term: salvaged.nextTerm,

@@ -71,6 +71,8 @@ export interface ClusterView {
   /** Describes replicas whose state hashes differ; null if all compared hashes are equal. */
   readonly hashDisagreement: string | null;
   readonly featureLevel: FeatureLevelView;
+  /** See `Core.lastBackupWall`. */
+  readonly lastBackupWall: number;
 }
 
 /** What a recovery from the data of one node would restore, and what would be lost. */

@@ -53,6 +53,7 @@ export const PERMISSIONS = {
     action: 'read the status, settings and metrics of the cluster',
   },
   administer: { roles: [], scope: 'cluster', action: 'change the cluster' },
+  backUp: { roles: [], scope: 'cluster', action: 'back up the cluster' },
   manageAccess: { roles: [], scope: 'cluster', action: 'manage access' },
 } as const satisfies Record<string, PermissionRule>;
 

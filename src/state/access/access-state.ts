@@ -1,8 +1,9 @@
 import { type Pages, PlainPage } from '../snapshot/page.js';
 import { AuditLog } from './audit-log.js';
 import { Grants } from './grants.js';
-import { ApiTokens } from './tokens.js';
-import type { AccessTables, Grant, TokenKey } from './types.js';
+import { TOKEN_PREFIX } from './names.js';
+import { ApiTokens, type Token } from './tokens.js';
+import type { AccessTables, AuditRecord, Grant, TokenKey } from './types.js';
 
 /** The parts of `AccessState` that a node may read. */
 export interface AccessView extends AccessTables {
@@ -11,6 +12,14 @@ export interface AccessView extends AccessTables {
   readonly tokens: Pick<ApiTokens, 'get' | 'all'>;
   readonly grants: Pick<Grants, 'size' | 'all'>;
   readonly audit: Pick<AuditLog, 'list'>;
+}
+
+/** The content of an `AccessState`. */
+export interface AccessCopy {
+  readonly tokens: readonly Token[];
+  readonly grants: readonly Grant[];
+  readonly audit: readonly AuditRecord[];
+  readonly enforced: boolean;
 }
 
 /** Exists while the flag `enforced` is set. The page has no content, so damage to it cannot clear the flag. */
@@ -70,8 +79,39 @@ export class AccessState implements AccessView {
    * trusted, because the replay of the log refuses the revocations of an administrator whose token or grant is missing.
    */
   lockDown(): void {
+    this.#deleteTokensAndGrants();
+    this.setEnforced(true);
+  }
+
+  /** Deletes all tokens with their grants. If there were any, sets `enforced`: the tokens may have kept access control on. */
+  dropTokens(): void {
+    for (const { name } of this.tokens.all()) {
+      this.tokens.delete(name);
+      for (const grant of this.grants.of(TOKEN_PREFIX + name)) this.grants.delete(grant);
+      this.setEnforced(true);
+    }
+  }
+
+  copy(): AccessCopy {
+    const { tokens, grants, audit, enforced } = this;
+    return {
+      tokens: tokens.all(),
+      grants: grants.all(),
+      audit: audit.list(0, Number.POSITIVE_INFINITY),
+      enforced,
+    };
+  }
+
+  replaceBy({ tokens, grants, audit, enforced }: AccessCopy): void {
+    this.#deleteTokensAndGrants();
+    for (const token of tokens) this.tokens.put(token);
+    for (const grant of grants) this.grants.add(grant);
+    this.audit.continueWith(audit);
+    this.setEnforced(enforced);
+  }
+
+  #deleteTokensAndGrants(): void {
     for (const { name } of this.tokens.all()) this.tokens.delete(name);
     for (const grant of this.grants.all()) this.grants.delete(grant);
-    this.setEnforced(true);
   }
 }

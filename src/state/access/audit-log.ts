@@ -81,6 +81,16 @@ export class AuditLog {
       previous: this.#end.lastHash,
     };
     const record = { ...fields, hash: auditHash(fields) };
+    this.#add(record);
+    return record;
+  }
+
+  /** Appends the newer ones of these records, which come from a later state of the same cluster. */
+  continueWith(records: readonly AuditRecord[]): void {
+    for (const record of records) if (record.number > this.#end.lastNumber) this.#add(record);
+  }
+
+  #add(record: AuditRecord): void {
     const number = Math.floor((record.number - 1) / RECORDS_PER_PAGE);
     const newest = this.#kept.at(-1);
     const page = newest?.number === number ? newest : this.#addPage(number, this.#pages.index);
@@ -88,7 +98,6 @@ export class AuditLog {
     page.rows.push(record);
     if (this.#kept.length > PAGES_KEPT) this.#pages.drop(this.#kept.shift()!);
     this.#moveEnd(record);
-    return record;
   }
 
   /** Reads the page `audit-end` of a snapshot. Call it before `restore`. */

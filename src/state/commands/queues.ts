@@ -32,7 +32,10 @@ export const queueCreate = declare({
   },
 });
 
-/** Pauses or resumes a queue. A paused queue accepts jobs but assigns none. A function can be paused before its first job. */
+/**
+ * Pauses or resumes a queue. A paused queue accepts jobs but assigns none. A function can be paused before its first job. This
+ * pause replaces that of a restore, so `resumeRestored` does not end it.
+ */
 export const pause = declare({
   number: 18,
   level: 1,
@@ -42,9 +45,10 @@ export const pause = declare({
     const fn = findOrCreate(state, namespace, name);
     if (fn === null) return;
     answer(state, { value: fn.counts[QUEUED]! });
-    if (fn.paused === paused) return;
+    if (fn.paused === paused && !fn.pausedByRestore) return;
     state.pages.touch(fn.page);
     fn.paused = paused;
+    fn.pausedByRestore = false;
     reopen(state, fn);
   },
 });

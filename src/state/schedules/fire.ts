@@ -36,6 +36,7 @@ export function fireSchedule(state: State, key: number): number {
   const steps = FIRING_STEPS + (hasMissed(state, schedule) ? SEARCH_STEPS : 0);
   touchSchedule(state, schedule);
   if (nextWall === 0 || nextWall > state.wall) continueBackfill(state, schedule, extras!);
+  else if (nextWall <= state.restoredWall) skipUntilRestore(state, schedule);
   else if (extras === null || extras.timing === null) fireCalendar(state, schedule);
   else fireTiming(state, schedule, extras);
   plan(state, schedule);
@@ -49,6 +50,11 @@ export function hasMissed(state: State, schedule: Schedule): boolean {
 
 function payloadBytes(state: State, { payload }: Schedule): number {
   return payload === null ? 0 : state.payloads.length(payload.handle);
+}
+
+/** Times before the start of a restored cluster get no job, as during a pause. The old cluster may have fired them. */
+function skipUntilRestore(state: State, schedule: Schedule): void {
+  schedule.ensureExtras().doneWall = state.restoredWall - jitterDelayMs(schedule);
 }
 
 /** Of the due minutes of a calendar, only the latest one gets a job. */

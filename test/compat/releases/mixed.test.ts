@@ -28,6 +28,7 @@ const NEW_FIELDS = [
   'keptJobsMax',
   'cohortsMax',
   'windowsMax',
+  'pausedByRestore',
 ];
 const withoutNewFields = (name: string, value: unknown) => (NEW_FIELDS.includes(name) ? undefined : value);
 const RAISE_MS = 30_000;

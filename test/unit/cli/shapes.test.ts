@@ -22,6 +22,7 @@ test('the JSON of "cluster status" does not change', () => {
     nextFeatureLevel: 2,
     featureLevelRaiseInMs: undefined,
     featureLevelWaitsFor: ['n2 (0.1.0, supports level 1)'],
+    lastBackupAt: new Date(0),
     nodes: [
       {
         name: 'n1',
@@ -55,6 +56,7 @@ test('the JSON of "cluster status" does not change', () => {
     next_feature_level: 2,
     feature_level_raise_in_ms: null,
     feature_level_waits_for: ['n2 (0.1.0, supports level 1)'],
+    last_backup_at: '1970-01-01T00:00:00.000Z',
     nodes: [
       {
         id: 'n1',
@@ -84,6 +86,7 @@ test('the JSON of a cluster without a leader has null in the field "leader"', ()
   const leaderless = {
     ...{ id: '', name: '', leader: '', term: 0, answeredBy: 'n1', hashDisagreement: '', nodes: [] },
     ...{ featureLevel: 1, nextFeatureLevel: 1, featureLevelRaiseInMs: undefined, featureLevelWaitsFor: [] },
+    lastBackupAt: undefined,
   };
   expect(clusterJson(leaderless)).toMatchObject({ leader: null });
 });

@@ -391,6 +391,20 @@ const CASES: readonly Case[] = [
     ended: 26,
   },
   {
+    what: 'the daily backup fails once; a cluster that never had a backup causes no alert',
+    alert: 'GearmeshBackupOld',
+    clusters: [],
+    more: [
+      { series: 'gearmesh_last_backup_timestamp_seconds{job="gearmesh"}', values: '3600x29 104400' },
+      { series: 'gearmesh_last_backup_timestamp_seconds{job="gearmesh/daily"}', values: '1x25 86400x4' },
+      { series: 'gearmesh_last_backup_timestamp_seconds{job="gearmesh/never"}', values: '0x30' },
+    ],
+    seconds: 3_600,
+    at: 29,
+    fired: [{ labels: { job: 'gearmesh' }, value: '1d 4h 0m 0s' }],
+    ended: 30,
+  },
+  {
     what: 'a metric disappears from all nodes',
     alert: 'GearmeshMetricsMissing',
     clusters: clustersWith({ 'gearmesh_disk_low{}': (_, at) => (at >= BEGIN && at < END ? undefined : 0) }),

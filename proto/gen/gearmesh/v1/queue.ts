@@ -106,6 +106,8 @@ export interface Queue {
     | undefined;
   /** Number of stored jobs that failed and are `unacknowledged`. */
   unacknowledged: number;
+  /** True if the queue is paused because the cluster was restored from a backup: see ResumeRestored. */
+  pausedByRestore: boolean;
 }
 
 /** Defaults of a function. For an absent field, the setting of the cluster applies. */
@@ -296,6 +298,18 @@ export interface ResumeQueueRequest {
 export interface ResumeQueueResponse {
   /** Log position of the change. Opaque. */
   revision: string;
+}
+
+/** Request message for ResumeRestored. */
+export interface ResumeRestoredRequest {
+}
+
+/** Response message for ResumeRestored. */
+export interface ResumeRestoredResponse {
+  /** Log position of the change. Opaque. */
+  revision: string;
+  /** Number of resumed queues. */
+  queues: number;
 }
 
 /** Request message for PurgeQueue. */
@@ -519,6 +533,7 @@ function createBaseQueue(): Queue {
     keys: 0,
     defaults: undefined,
     unacknowledged: 0,
+    pausedByRestore: false,
   };
 }
 
@@ -595,6 +610,9 @@ export const Queue: MessageFns<Queue> = {
     }
     if (message.unacknowledged !== 0) {
       writer.uint32(192).uint64(message.unacknowledged);
+    }
+    if (message.pausedByRestore !== false) {
+      writer.uint32(200).bool(message.pausedByRestore);
     }
     return writer;
   },
@@ -804,6 +822,14 @@ export const Queue: MessageFns<Queue> = {
             message.unacknowledged = longToNumber(reader.uint64());
             continue;
           }
+          case 25: {
+            if (tag !== 200) {
+              break;
+            }
+
+            message.pausedByRestore = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -851,6 +877,7 @@ export const Queue: MessageFns<Queue> = {
       ? QueueDefaults.fromPartial(object.defaults)
       : undefined;
     message.unacknowledged = object.unacknowledged ?? 0;
+    message.pausedByRestore = object.pausedByRestore ?? false;
     return message;
   },
 };
@@ -2050,6 +2077,116 @@ export const ResumeQueueResponse: MessageFns<ResumeQueueResponse> = {
   fromPartial(object: DeepPartial<ResumeQueueResponse>): ResumeQueueResponse {
     const message = createBaseResumeQueueResponse();
     message.revision = object.revision ?? "";
+    return message;
+  },
+};
+
+function createBaseResumeRestoredRequest(): ResumeRestoredRequest {
+  return {};
+}
+
+export const ResumeRestoredRequest: MessageFns<ResumeRestoredRequest> = {
+  encode(_: ResumeRestoredRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ResumeRestoredRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseResumeRestoredRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<ResumeRestoredRequest>): ResumeRestoredRequest {
+    return ResumeRestoredRequest.fromPartial(base ?? {});
+  },
+  fromPartial(_: DeepPartial<ResumeRestoredRequest>): ResumeRestoredRequest {
+    const message = createBaseResumeRestoredRequest();
+    return message;
+  },
+};
+
+function createBaseResumeRestoredResponse(): ResumeRestoredResponse {
+  return { revision: "", queues: 0 };
+}
+
+export const ResumeRestoredResponse: MessageFns<ResumeRestoredResponse> = {
+  encode(message: ResumeRestoredResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.revision !== "") {
+      writer.uint32(10).string(message.revision);
+    }
+    if (message.queues !== 0) {
+      writer.uint32(16).uint64(message.queues);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ResumeRestoredResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseResumeRestoredResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.revision = reader.string(true);
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.queues = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<ResumeRestoredResponse>): ResumeRestoredResponse {
+    return ResumeRestoredResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ResumeRestoredResponse>): ResumeRestoredResponse {
+    const message = createBaseResumeRestoredResponse();
+    message.revision = object.revision ?? "";
+    message.queues = object.queues ?? 0;
     return message;
   },
 };
@@ -3507,6 +3644,21 @@ export const QueueServiceService = {
     responseDeserialize: (value: Buffer): ResumeQueueResponse => fromBuffer(ResumeQueueResponse, value),
   },
   /**
+   * Resumes the queues that a restore from a backup has paused, in all namespaces. A queue that PauseQueue has paused, before
+   * or after the restore, stays paused. Requires feature level 5. Errors: WRONG_STATE, NO_LEADER, OUTCOME_UNKNOWN.
+   */
+  resumeRestored: {
+    path: "/gearmesh.v1.QueueService/ResumeRestored" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: ResumeRestoredRequest): Buffer =>
+      toBuffer(ResumeRestoredRequest, value),
+    requestDeserialize: (value: Buffer): ResumeRestoredRequest => fromBuffer(ResumeRestoredRequest, value),
+    responseSerialize: (value: ResumeRestoredResponse): Buffer =>
+      toBuffer(ResumeRestoredResponse, value),
+    responseDeserialize: (value: Buffer): ResumeRestoredResponse => fromBuffer(ResumeRestoredResponse, value),
+  },
+  /**
    * Removes all jobs of a queue that are in one of the given states. Removes nothing if the function has no queue. The jobs
    * of a large queue are removed in steps after the response. Errors: INVALID_FIELD, NO_LEADER, OUTCOME_UNKNOWN.
    */
@@ -3634,6 +3786,11 @@ export interface QueueServiceServer extends UntypedServiceImplementation {
   /** Resumes a paused queue. Errors: as for PauseQueue. */
   resumeQueue: handleUnaryCall<ResumeQueueRequest, ResumeQueueResponse>;
   /**
+   * Resumes the queues that a restore from a backup has paused, in all namespaces. A queue that PauseQueue has paused, before
+   * or after the restore, stays paused. Requires feature level 5. Errors: WRONG_STATE, NO_LEADER, OUTCOME_UNKNOWN.
+   */
+  resumeRestored: handleUnaryCall<ResumeRestoredRequest, ResumeRestoredResponse>;
+  /**
    * Removes all jobs of a queue that are in one of the given states. Removes nothing if the function has no queue. The jobs
    * of a large queue are removed in steps after the response. Errors: INVALID_FIELD, NO_LEADER, OUTCOME_UNKNOWN.
    */
@@ -3742,6 +3899,25 @@ export interface QueueServiceClient extends Client {
     metadata: Metadata,
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: ResumeQueueResponse) => void,
+  ): ClientUnaryCall;
+  /**
+   * Resumes the queues that a restore from a backup has paused, in all namespaces. A queue that PauseQueue has paused, before
+   * or after the restore, stays paused. Requires feature level 5. Errors: WRONG_STATE, NO_LEADER, OUTCOME_UNKNOWN.
+   */
+  resumeRestored(
+    request: ResumeRestoredRequest,
+    callback: (error: ServiceError | null, response: ResumeRestoredResponse) => void,
+  ): ClientUnaryCall;
+  resumeRestored(
+    request: ResumeRestoredRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: ResumeRestoredResponse) => void,
+  ): ClientUnaryCall;
+  resumeRestored(
+    request: ResumeRestoredRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: ResumeRestoredResponse) => void,
   ): ClientUnaryCall;
   /**
    * Removes all jobs of a queue that are in one of the given states. Removes nothing if the function has no queue. The jobs

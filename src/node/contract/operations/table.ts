@@ -1,5 +1,6 @@
 import type { ChangeResult } from '../call-options.js';
 import { ACCESS_OPERATIONS } from './access.js';
+import { BACKUP_OPERATIONS } from './backups.js';
 import { GROUP_OPERATIONS } from './groups.js';
 import { JOB_OPERATIONS } from './jobs.js';
 import type { Operation } from './operation.js';
@@ -14,6 +15,7 @@ const ROWS = {
   ...SCHEDULE_OPERATIONS,
   ...SETTING_OPERATIONS,
   ...ACCESS_OPERATIONS,
+  ...BACKUP_OPERATIONS,
 };
 
 export type OperationName = keyof typeof ROWS;

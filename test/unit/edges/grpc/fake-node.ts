@@ -250,6 +250,7 @@ const clusterView: ClusterView = {
   ],
   nodes: [{ name: 'n1', incarnation: 1, up: true, stalled: false, grpc: 'h:1', http: 'h:2', version: '1' }],
   hashDisagreement: null,
+  lastBackupWall: 0,
   featureLevel: { level: 1, next: 2, inMs: 1_500, waitsFor: ['n2 (0.1.0, supports level 1)'] },
 };
 

@@ -54,6 +54,7 @@ const NOT_RETRIED = [
   'SendData',
   'PauseQueue',
   'ResumeQueue',
+  'ResumeRestored',
   'PurgeQueue',
   'SetQueueLimits',
   'SetQueueFlow',

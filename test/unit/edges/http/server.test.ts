@@ -46,6 +46,7 @@ async function start(limits: Partial<HttpLimits> = {}, manualClock?: ManualClock
     members: [],
     nodes: [],
     hashDisagreement: null,
+    lastBackupWall: 0,
     featureLevel: { level: 1, next: 1, inMs: null, waitsFor: [] },
   });
   const api: Pick<NodeApi, 'name' | 'phase' | 'diskSpace' | 'cluster'> = {

@@ -1,0 +1,21 @@
+import { noteBackup, resumeRestored } from '../../../state/commands/backups.js';
+import { type FieldsOf, onCluster } from './operation.js';
+
+export const BACKUP_OPERATIONS = {
+  noteBackup: onCluster({
+    permission: 'backUp',
+    // A continuous backup calls this every minute, which would displace all other audit records.
+    action: null,
+    repeatable: 'same effect',
+    plan: (note: FieldsOf<typeof noteBackup>) => ({
+      command: noteBackup(note),
+      feature: 'the record of a backup',
+    }),
+  }),
+  resumeRestored: onCluster({
+    permission: 'administer',
+    action: 'queue.resume-restored',
+    repeatable: 'same effect',
+    plan: (request: object) => ({ command: resumeRestored(request), feature: 'resuming restored queues' }),
+  }),
+};

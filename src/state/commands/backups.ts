@@ -1,0 +1,36 @@
+import { count } from '../format.js';
+import { BACKUP_LEVEL } from '../levels.js';
+import { reopen } from '../matching/match.js';
+import { record } from '../record-format.js';
+import { declare } from './declare.js';
+import { answer } from './result.js';
+
+/** Records the time up to which a backup contains all changes. The recorded time never decreases, and never lies in the future. */
+export const noteBackup = declare({
+  number: 65,
+  level: BACKUP_LEVEL,
+  fields: record({ wall: count }),
+  answers: 1,
+  apply(state, { wall }) {
+    state.lastBackupWall = Math.max(state.lastBackupWall, Math.min(wall, state.wall));
+    answer(state, {});
+  },
+});
+
+/** Resumes the queues that a restore has paused. Answer: `value` is their number. */
+export const resumeRestored = declare({
+  number: 66,
+  level: BACKUP_LEVEL,
+  fields: record({}),
+  answers: 1,
+  apply(state) {
+    const paused = state.functions.all().filter((fn) => fn.pausedByRestore);
+    answer(state, { value: paused.length });
+    for (const fn of paused) {
+      state.pages.touch(fn.page);
+      fn.paused = false;
+      fn.pausedByRestore = false;
+      reopen(state, fn);
+    }
+  },
+});
