@@ -1,5 +1,6 @@
 import type { CallOptions, NodeApi, QueueReading, ReadOptions } from '../node/contract/interface.js';
 import type { Guard } from './guard.js';
+import { guardedBackup } from './guarded-backup.js';
 import { createBlob, readBlob } from './guarded-blobs.js';
 import { change } from './guarded-change.js';
 import { guardedFlow } from './guarded-flow.js';
@@ -187,6 +188,10 @@ class GuardedApi {
 
   get flow(): NodeApi['flow'] {
     return guardedFlow(this.#guard);
+  }
+
+  get backup(): NodeApi['backup'] {
+    return guardedBackup(this.#guard);
   }
 
   get access(): NodeApi['access'] {

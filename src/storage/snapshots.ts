@@ -49,6 +49,8 @@ class PackedSnapshots implements SnapshotStore {
   /** Open packs, by number. They are read by `pages`, and by a writer that copies pages out of them. */
   readonly #files = new Map<number, Promise<OpenPack>>();
   #readers = 0;
+  /** Removal of old files that the last reader has started; null: none. */
+  #removing: Promise<void> | null = null;
   #closed = false;
 
   constructor(disk: Disk, directory: string, options: SnapshotOptions, found: FoundSnapshots) {
@@ -71,6 +73,8 @@ class PackedSnapshots implements SnapshotStore {
   }
 
   async begin(mark: SnapshotMark): Promise<SnapshotWriter> {
+    // The removal would also delete the pack of the new snapshot.
+    while (this.#removing !== null) await this.#removing;
     this.#checkOpen();
     invariant(this.#writer === null, 'snapshots are written one at a time', {});
     this.#lastNumber++;
@@ -115,7 +119,11 @@ class PackedSnapshots implements SnapshotStore {
       // If a newer snapshot was finished meanwhile, the old files were kept for this reader. The last reader removes them. If a
       // writer is active, the writer removes them when it finishes its snapshot.
       const idle = this.#readers === 0 && this.#writer === null && !this.#closed;
-      if (idle && manifest !== this.#newest) await this.#removeOld();
+      if (idle && manifest !== this.#newest) {
+        this.#removing = this.#removeOld();
+        await this.#removing;
+        this.#removing = null;
+      }
     }
   }
 

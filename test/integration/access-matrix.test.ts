@@ -297,6 +297,7 @@ const ROWS: Readonly<Record<string, Row>> = {
   'QueueService/GetQueue': { ...READ, request: queue },
   'QueueService/PauseQueue': { ...OPERATE, request: queue },
   'QueueService/ResumeQueue': { ...OPERATE, request: queue },
+  'QueueService/ResumeRestored': ADMIN,
   'QueueService/PurgeQueue': {
     ...OPERATE,
     request: async (t) => ({ ...(await queue(t)), states: ['JOB_STATE_QUEUED'] }),
@@ -368,6 +369,18 @@ const ROWS: Readonly<Record<string, Row>> = {
   'ClusterService/RaiseFeatureLevel': ADMIN,
   'ClusterService/ReplaceNode': { ...ADMIN, request: () => ({ node: 'n9' }), served: 'NOT_FOUND' },
   'ClusterService/RecoverNode': { ...ADMIN, request: () => ({ node: 'n1' }), served: 'WRONG_STATE' },
+  'BackupService/ReadState': ADMIN,
+  'BackupService/ReadLog': {
+    ...ADMIN,
+    request: () => ({ clusterId: 'other', fromIndex: 1 }),
+    served: 'WRONG_STATE',
+  },
+  'BackupService/ReadBlob': {
+    ...ADMIN,
+    request: () => ({ blob: { id: 'a'.repeat(32), size: 1, sha256: Buffer.alloc(32).toString('base64') } }),
+    served: 'NOT_FOUND',
+  },
+  'BackupService/NoteBackup': { ...ADMIN, request: () => ({ completeAt: new Date().toISOString() }) },
   'AccessService/CreateToken': { ...ADMIN, request: (t) => ({ name: t.function }) },
   'AccessService/RotateToken': { ...ADMIN, request: token },
   'AccessService/RevokeToken': { ...ADMIN, request: token },

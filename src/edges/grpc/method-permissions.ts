@@ -1,5 +1,6 @@
 import { getChannelzServiceDefinition } from '@grpc/grpc-js';
 import { AccessServiceService } from '../../../proto/gen/gearmesh/v1/access.js';
+import { BackupServiceService } from '../../../proto/gen/gearmesh/v1/backup.js';
 import { ClusterServiceService } from '../../../proto/gen/gearmesh/v1/cluster.js';
 import { GroupServiceService } from '../../../proto/gen/gearmesh/v1/group.js';
 import { JobServiceService } from '../../../proto/gen/gearmesh/v1/job.js';
@@ -80,6 +81,7 @@ const OWN_ROWS: readonly Row[] = [
     recoverNode: 'administer',
     getSettings: 'readCluster',
   }),
+  ...rows(BackupServiceService, { readState: 'backUp', readLog: 'backUp', readBlob: 'backUp' }),
   ...rows(AccessServiceService, {
     listTokens: 'manageAccess',
     listGrants: 'manageAccess',

@@ -154,7 +154,7 @@ function checkPart(job: JobView, part: PayloadPart, leaseToken: number): Gearmes
 }
 
 /** Waits while the client reads slowly. Ends the call with LIMIT_REACHED if the client reads nothing for `slowReaderMs`. */
-async function waitForReader(deps: Deps, out: ResponseStream<DownloadPayloadResponse>): Promise<void> {
+export async function waitForReader<Answer>(deps: Deps, out: ResponseStream<Answer>): Promise<void> {
   const { clock, limits } = deps;
   if (out.waitingBytes <= limits.downloadBytesWaiting) return;
   const timeout = clock.setTimer(limits.slowReaderMs, () =>

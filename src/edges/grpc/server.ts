@@ -8,6 +8,7 @@ import {
   status,
 } from '@grpc/grpc-js';
 import { AccessServiceService } from '../../../proto/gen/gearmesh/v1/access.js';
+import { BackupServiceService } from '../../../proto/gen/gearmesh/v1/backup.js';
 import { ClusterServiceService } from '../../../proto/gen/gearmesh/v1/cluster.js';
 import { GroupServiceService } from '../../../proto/gen/gearmesh/v1/group.js';
 import { JobServiceService } from '../../../proto/gen/gearmesh/v1/job.js';
@@ -27,6 +28,7 @@ import type { NodeApi } from '../../node/contract/interface.js';
 import { accessHandlers } from './access.js';
 import { addService, type ServiceHost } from './add-service.js';
 import { Admission } from './admission.js';
+import { backupHandlers } from './backup.js';
 import { channelzHandlers } from './channelz.js';
 import { clusterHandlers } from './cluster.js';
 import { Connections } from './connections.js';
@@ -158,6 +160,7 @@ function addServices(host: ServiceHost, health: Health): void {
   addService(host, ClusterServiceService, clusterHandlers);
   addService(host, ScheduleServiceService, scheduleHandlers);
   addService(host, AccessServiceService, accessHandlers);
+  addService(host, BackupServiceService, backupHandlers);
   // The standard services also work during the shutdown.
   const standard: ServiceHost = { ...host, deps: { ...host.deps, draining: new AbortController().signal } };
   addService(standard, HealthService, health.handlers);
@@ -178,6 +181,7 @@ const SERVICES = [
   ClusterServiceService,
   ScheduleServiceService,
   AccessServiceService,
+  BackupServiceService,
   HealthService,
   ServerReflectionService,
   ServerReflectionServiceAlpha,

@@ -58,6 +58,10 @@ export function checkBlob(
   if (blob === undefined) return null;
   const field = `${part}_blob`;
   if (inline.length > 0) checker.add(field, `cannot be combined with ${part}`);
+  return checkBlobRef(checker, field, blob);
+}
+
+export function checkBlobRef(checker: Checker, field: string, blob: Blob): BlobRef {
   if (!ID.test(blob.id)) checker.add(`${field}.id`, 'is not the id of an upload');
   if (blob.size === 0) checker.add(`${field}.size`, 'is required');
   if (blob.sha256.length !== DIGEST_BYTES) checker.add(`${field}.sha256`, `must have ${DIGEST_BYTES} bytes`);

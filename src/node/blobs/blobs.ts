@@ -199,11 +199,17 @@ export class Blobs {
     this.#sendDeletions();
   }
 
+  /** Deletes a released blob that was kept for a backup. */
+  deleteKept(id: string): void {
+    this.#keeper.deleteKept(id);
+  }
+
   // Events from the node.
 
   /** A job refers to the blob from now on. */
   taken(ref: BlobRef): void {
     this.#keeper.taken(ref);
+    this.#parts.noteTaken(ref);
   }
 
   /** No job refers to the blob any more. */

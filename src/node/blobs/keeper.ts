@@ -55,6 +55,8 @@ export class BlobKeeper {
   readonly #missing = new Map<string, Missing>();
   /** Complete blobs that no job refers to, with the time at which they were last needed. */
   readonly #unreferenced = new Map<string, TimeByClocks>();
+  /** Released blobs that only a backup needs. */
+  readonly #kept = new Set<string>();
   /** Damaged blobs. Their files are kept until a new copy is complete, because some of their chunks may be intact. */
   readonly #damaged = new Set<string>();
   /** Maps the id of each blob that is being fetched to a function that stops the fetch. */
@@ -106,6 +108,7 @@ export class BlobKeeper {
   resync(): void {
     const { core, store } = this.#parts;
     this.#missing.clear();
+    this.#kept.clear();
     for (const ref of core.blobs()) {
       this.#unreferenced.delete(ref.id);
       if (!this.#isIntact(ref.id)) this.#addMissing(ref);
@@ -117,6 +120,7 @@ export class BlobKeeper {
 
   /** A job refers to the blob from now on. */
   taken(ref: BlobRef): void {
+    this.#kept.delete(ref.id);
     this.#unreferenced.delete(ref.id);
     if (!this.#isIntact(ref.id)) this.#addMissing(ref);
   }
@@ -125,7 +129,13 @@ export class BlobKeeper {
   released(id: string): void {
     this.#missing.delete(id);
     this.#fetching.get(id)?.('no job needs it any more');
-    this.remove(id);
+    if (this.#parts.backupKeeps(id)) this.#kept.add(id);
+    else this.remove(id);
+  }
+
+  /** The blob stays if it has been counted or given to a job again since its release. */
+  deleteKept(id: string): void {
+    if (this.#kept.delete(id)) this.remove(id);
   }
 
   /** The blob is complete and durable on this disk. */
@@ -137,7 +147,7 @@ export class BlobKeeper {
 
   /** Restarts the time for which an unreferenced blob is kept. Called when a node has counted this copy towards a majority. */
   renewRetention(id: string): void {
-    if (this.#unreferenced.has(id)) this.#startRetention(id);
+    if (this.#kept.delete(id) || this.#unreferenced.has(id)) this.#startRetention(id);
   }
 
   /** True if the copy on this disk is known to be damaged. */

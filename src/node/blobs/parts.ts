@@ -4,6 +4,7 @@ import type { Random } from '../../base/random.js';
 import type { Membership } from '../../consensus/types.js';
 import type { Transport } from '../../peer/types.js';
 import type { Core } from '../../state/interface.js';
+import type { BlobRef } from '../../state/types.js';
 import type { BlobStore } from '../../storage/index.js';
 import type { KnownCluster } from '../contract/known-cluster.js';
 
@@ -26,6 +27,10 @@ export interface BlobsParts {
   readonly diskReserveBytes: number;
   /** Maximum number of concurrent uploads to this node. */
   readonly uploadsMax: number;
+  /** Called when a job begins to refer to a blob. */
+  readonly noteTaken: (ref: BlobRef) => void;
+  /** Called when a job releases a blob. If it returns true, the blob stays until `Blobs.deleteKept`. */
+  readonly backupKeeps: (id: string) => boolean;
   /** The disk is no longer reliable: the node must stop. */
   readonly fatal: (error: Error) => void;
 }

@@ -33,6 +33,7 @@ import {
 import type { ClusterRecovery } from '../cluster/cluster-recovery.js';
 import type { AccessApi } from '../contract/access.js';
 import { queueError } from '../contract/answers.js';
+import type { BackupApi } from '../contract/backup.js';
 import type { BulkRequest, BulkStep } from '../contract/bulk.js';
 import type { DiskSpace } from '../contract/disk-space.js';
 import type { FlowApi } from '../contract/flow.js';
@@ -74,6 +75,7 @@ import { unsupported } from '../contract/outcome-parts.js';
 import type { Preview, PreviewQuery } from '../contract/schedules.js';
 import type { PeerRequests } from '../replication/peer-requests.js';
 import { logRequest } from './audit.js';
+import { backupCalls } from './backup-calls.js';
 import { bulkStep } from './bulk-calls.js';
 import { CallTimes } from './call-times.js';
 import { clusterView } from './cluster-view.js';
@@ -105,6 +107,7 @@ export abstract class NodeCalls implements NodeApi {
     listAudit: (after, count, read) => this.#read(read, ({ access }) => access.audit.list(after, count)),
   };
   readonly flow: FlowApi;
+  readonly backup: BackupApi;
   protected readonly options: NodeOptions;
   protected readonly ulids: UlidSource;
   readonly #operations: OperationCalls;
@@ -121,6 +124,7 @@ export abstract class NodeCalls implements NodeApi {
     this.options = options;
     this.ulids = new UlidSource(options.random);
     this.flow = new FlowCalls({ requireServing: () => this.requireServing(), clock: options.clock });
+    this.backup = backupCalls(() => this.requireOpen(), options.log);
     this.#operations = new OperationCalls({
       options,
       requireOpen: () => this.requireOpen(),

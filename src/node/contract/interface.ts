@@ -31,6 +31,7 @@ import type {
   Settings,
 } from '../../state/types.js';
 import type { AccessApi } from './access.js';
+import type { BackupApi } from './backup.js';
 import type { BulkRequest, BulkStep } from './bulk.js';
 import type { CallOptions, JobReadOptions, ReadOptions } from './call-options.js';
 import type { ClusterView, LeadershipResult, LevelResult, Recovery } from './cluster.js';
@@ -58,6 +59,7 @@ export interface NodeApi {
   readonly diskSpace: DiskSpace;
   readonly access: AccessApi;
   readonly flow: FlowApi;
+  readonly backup: BackupApi;
   /** Server time, wall ms: the newest time stamp in the log, or the clock of this node if that is later. */
   wallMs(): number;
   settings(): Settings;

@@ -1,6 +1,7 @@
 import { LostEntriesError } from '../../consensus/index.js';
 import type { Leadership, RaftMessage } from '../../consensus/types.js';
 import type { PeerFrame } from '../../peer/types.js';
+import { Archive } from '../archive/archive.js';
 import { Blobs } from '../blobs/blobs.js';
 import { type DiskSpace, findDiskSpace } from '../contract/disk-space.js';
 import { KnownCluster } from '../contract/known-cluster.js';
@@ -56,6 +57,7 @@ export class Engine {
   readonly board: StatusBoard;
   readonly hashes: StateHashes;
   readonly blobs: Blobs;
+  readonly archive: Archive;
   #stopped = false;
 
   constructor(parts: EngineParts) {
@@ -85,7 +87,14 @@ export class Engine {
     this.#checks = checks;
     const board = new StatusBoard({ ...common, limitMs: options.timings.clockSkewMaxMs });
     this.board = board;
-    this.hashes = new StateHashes(() => core.stateHash());
+    const archive = new Archive({
+      ...parts,
+      ...common,
+      diskReserveBytes: options.diskReserveBytes,
+      engine: this,
+    });
+    this.archive = archive;
+    this.hashes = new StateHashes(() => archive.hashState());
     this.blobs = new Blobs({
       ...common,
       store: parts.blobStore,
@@ -96,6 +105,8 @@ export class Engine {
       freeBytes,
       diskReserveBytes: options.diskReserveBytes,
       uploadsMax: options.blobUploadsMax,
+      noteTaken: (ref) => archive.blobTaken(ref),
+      backupKeeps: (id) => archive.holds.keepsBlob(id),
     });
     const clients = new LocalClients({
       ...common,
@@ -152,6 +163,8 @@ export class Engine {
       keepLogBytes: options.keepLogBytes,
       allowLevel: parts.allowLevel,
       freeBytes,
+      begins: () => archive.snapshotBegins(),
+      keepLogFrom: (needed) => archive.holds.keepLogFrom(needed),
       arrived: (message) => {
         this.#step([message]);
         this.#replica.pump(); // Install before any other message is processed.
@@ -192,6 +205,7 @@ export class Engine {
     this.#intervals.every(STATUS_INTERVAL_MS, () => this.#runPeriodicWork());
     this.#intervals.every(ACKNOWLEDGE_MS, () => this.sessions.acknowledge());
     this.#intervals.every(BLOBS_CHECK_MS, () => this.blobs.check());
+    this.#intervals.every(BLOBS_CHECK_MS, () => this.archive.check());
     this.#intervals.every(NODE_UP_RETRY_MS, () => this.#clients.registration.proposeIfMissing());
     this.#contact.update();
     this.#turn.schedule();
@@ -207,6 +221,7 @@ export class Engine {
     this.proposals.close();
     this.reads.close();
     this.blobs.stop();
+    this.archive.stop();
     await this.snapshots.stop();
     await this.#replica.stop();
   }

@@ -40,6 +40,10 @@ export interface SnapshotsParts {
   /** Free space on the disk in bytes. */
   readonly freeBytes: () => Promise<number>;
   readonly cluster: Pick<KnownCluster, 'nameOf' | 'membership' | 'appliedTerm' | 'isDiskLow'>;
+  /** Called when a snapshot of the present state begins. */
+  readonly begins: () => void;
+  /** Returns the first log entry that stays on disk, given the first one that consensus needs. */
+  readonly keepLogFrom: (needed: number) => number;
   /** See `ReceiverParts`. */
   readonly arrived: (message: RaftMessage) => void;
   readonly fatal: (error: Error) => void;
@@ -181,6 +185,7 @@ export class Snapshots {
       allowed = core.level;
       await this.#parts.allowLevel(allowed);
     }
+    this.#parts.begins();
     const cursor = core.beginSnapshot();
     const mark: SnapshotMark = {
       index: cursor.index,
@@ -211,7 +216,7 @@ export class Snapshots {
     if (this.#stopped) return;
     // Compact consensus first, because it reads old entries from the files that `release` deletes.
     consensus.compact(mark, keepFrom);
-    await wal.release({ index: mark.index, term: mark.term }, keepFrom);
+    await wal.release({ index: mark.index, term: mark.term }, this.#parts.keepLogFrom(keepFrom));
     this.#takenMs = clock.monotonicMs();
     const info = store.newest;
     this.#parts.observer.snapshotTaken(this.#takenMs - began, info?.bytes ?? 0);

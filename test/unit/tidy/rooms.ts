@@ -75,6 +75,20 @@ export const ROOMS: Readonly<Record<string, Room>> = {
     imports: ['base', 'state', 'type consensus', 'storage', 'type peer', 'node/contract'],
     packages: ['node:*'],
   },
+  'src/node/archive': {
+    purpose: 'serves backups from the snapshots, log and payload files of this node',
+    imports: [
+      'base',
+      'state',
+      'type consensus',
+      'storage',
+      'node/contract',
+      'type node/replication',
+      'type node/snapshots',
+      'type node/blobs',
+    ],
+    packages: [],
+  },
   'src/node/proposals': {
     purpose: 'proposals of changes: the batches of this node, and their order at the leader',
     imports: [
@@ -105,6 +119,7 @@ export const ROOMS: Readonly<Record<string, Room>> = {
       'node/replication',
       'node/snapshots',
       'node/blobs',
+      'node/archive',
       'node/proposals',
       'node/serving',
     ],

@@ -276,6 +276,8 @@ export class FakeNode implements NodeApi {
   readonly clusterId = 'cid';
   readonly version = '1';
   readonly access = new FakeAccess();
+  /** Set by the tests that need it. */
+  backup!: NodeApi['backup'];
   readonly flow: NodeApi['flow'] = {
     getKey: () => Promise.reject(new Error('the fake node has no keys')),
     listKeys: async () => ({ keys: [], next: 0 }),

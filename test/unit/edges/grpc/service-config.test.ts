@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { AccessServiceService } from '../../../../proto/gen/gearmesh/v1/access.js';
+import { BackupServiceService } from '../../../../proto/gen/gearmesh/v1/backup.js';
 import { ClusterServiceService } from '../../../../proto/gen/gearmesh/v1/cluster.js';
 import { GroupServiceService } from '../../../../proto/gen/gearmesh/v1/group.js';
 import { JobServiceService } from '../../../../proto/gen/gearmesh/v1/job.js';
@@ -25,6 +26,7 @@ const SERVICES = [
   ScheduleServiceService,
   ClusterServiceService,
   AccessServiceService,
+  BackupServiceService,
 ];
 const known = SERVICES.flatMap((service) => Object.values(service).map(({ path }) => path));
 const retried = config.methodConfig.flatMap(({ name }) =>
@@ -79,6 +81,10 @@ const NOT_RETRIED = [
   'Grant',
   'Ungrant',
   'SetEnforced',
+  'ReadState',
+  'ReadLog',
+  'ReadBlob',
+  'NoteBackup',
 ];
 
 test('the published service config retries exactly the methods that can be repeated safely', () => {

@@ -63,6 +63,7 @@ test('if its disk is full and other nodes have space, a node is SERVING only for
     'gearmesh.v1.PayloadService': 'NOT_SERVING',
     'gearmesh.v1.ScheduleService': 'NOT_SERVING',
     'gearmesh.v1.AccessService': 'SERVING',
+    'gearmesh.v1.BackupService': 'SERVING',
     'gearmesh.v1.ClusterService': 'SERVING',
     'gearmesh.v1.QueueService': 'SERVING',
     'gearmesh.v1.WorkerService': 'SERVING',
@@ -122,6 +123,7 @@ test('reflection lists the services and returns files with their dependencies', 
   const services = list!.$case === 'listServicesResponse' ? list!.value.service.map(({ name }) => name) : [];
   expect(services).toEqual([
     'gearmesh.v1.AccessService',
+    'gearmesh.v1.BackupService',
     'gearmesh.v1.ClusterService',
     'gearmesh.v1.GroupService',
     'gearmesh.v1.JobService',
