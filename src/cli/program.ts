@@ -10,6 +10,7 @@ import { clusterCommand } from './commands/cluster.js';
 import { completionCommand } from './commands/completion.js';
 import { demoCommand } from './commands/demo.js';
 import { devCommand } from './commands/dev.js';
+import { doctorCommand } from './commands/doctor.js';
 import { groupsCommand } from './commands/groups.js';
 import { importCommand } from './commands/import.js';
 import { jobsCommand } from './commands/jobs.js';
@@ -52,6 +53,7 @@ export function program(context: CliContext): CliCommand {
   root.addCommand(schedulesCommand(context));
   root.addCommand(outboxCommand(context));
   root.addCommand(clusterCommand(context));
+  root.addCommand(doctorCommand(context));
   root.addCommand(accessCommand(context));
   root.addCommand(whoamiCommand(context, 'gearmesh whoami').onEmpty('warn'));
   root.addCommand(certsCommand(context));

@@ -48,6 +48,7 @@ export async function openFront(options: FrontOptions): Promise<Front> {
     counts: () => PORT_NAMES.map((port) => ({ port, ...ports[port].counts() })),
     expiries: () =>
       filesOf(reloader.sides).map(({ setting, expiresWall }) => ({ setting, wall: expiresWall })),
+    certificates: () => reloader.state,
     close(): void {
       reloader.close();
       for (const port of Object.values(ports)) port.dropPending();

@@ -10,8 +10,8 @@ import {
   type TlsTexts,
 } from './certificates.js';
 import { expiryOf, fingerprintOf } from './identity.js';
-import type { FrontOptions } from './types.js';
-import { ExpiryWarnings, warnUnsuitable } from './warnings.js';
+import type { CertificateState, FrontOptions } from './types.js';
+import { ExpiryWarnings, findUnsuitable } from './warnings.js';
 
 const RELOAD_MS = 10_000;
 /** Interval between log lines about the same problem, milliseconds. */
@@ -48,6 +48,21 @@ export class Reloader {
 
   get sides(): TlsSides {
     return this.#sides;
+  }
+
+  get state(): CertificateState {
+    return {
+      validities: filesOf(this.#sides).map((file) => {
+        const first = file.certificates.find((one) => expiryOf(one) === file.expiresWall)!;
+        return {
+          file: describeFile(file),
+          fromWall: Date.parse(first.validFrom),
+          untilWall: file.expiresWall,
+        };
+      }),
+      unsuitable: findUnsuitable(this.#sides, this.#options).map(({ text }) => text),
+      reloadProblem: this.#logged?.problem ?? null,
+    };
   }
 
   reload(): Promise<void> {
@@ -101,7 +116,8 @@ export class Reloader {
       expires: new Date(expiresWall).toISOString(),
     }));
     this.#options.log.info('tls.loaded', { files });
-    warnUnsuitable(this.#sides, this.#options);
+    for (const { setting, text } of findUnsuitable(this.#sides, this.#options))
+      this.#options.log.warn('tls.unsuitable', { setting }, text);
   }
 
   #logProblem(problem: string): void {

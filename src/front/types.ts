@@ -67,6 +67,20 @@ export interface PortCounts {
   readonly waiting: number;
 }
 
+/** What a node knows about its own certificates. Texts are for people. */
+export interface CertificateState {
+  /** For each file in use, the validity of the certificate that expires first, wall ms. */
+  readonly validities: readonly {
+    readonly file: string;
+    readonly fromWall: number;
+    readonly untilWall: number;
+  }[];
+  /** Reasons for which clients or other nodes reject a certificate, except for its expiry. */
+  readonly unsuitable: readonly string[];
+  /** Why the present files cannot be used; null if they are in use. */
+  readonly reloadProblem: string | null;
+}
+
 /** Terminates TLS for all ports of a node. */
 export interface Front {
   readonly grpc: FrontPort;
@@ -78,5 +92,6 @@ export interface Front {
   counts(): readonly PortCounts[];
   /** End of the validity (wall ms) of each file of certificates in use, by the name of its setting. */
   expiries(): readonly { readonly setting: string; readonly wall: number }[];
+  certificates(): CertificateState;
   close(): void;
 }

@@ -7,10 +7,15 @@ const HOUR_MS = 3_600_000;
 const DAY_MS = 24 * HOUR_MS;
 const WARNING_DAYS = [3, 7, 14, 30];
 
-/** Logs each reason for which the other end of a connection will reject a certificate, except for its expiry. */
-export function warnUnsuitable({ clients, peers }: TlsSides, { hosts, clock, log }: FrontOptions): void {
-  const warn = (file: CertificateFile, problem: string): void =>
-    log.warn('tls.unsuitable', { setting: file.setting }, `${describeFile(file)}: ${problem}`);
+/** Returns each reason for which the other end of a connection will reject a certificate, except for its expiry. */
+export function findUnsuitable(
+  { clients, peers }: TlsSides,
+  { hosts, clock }: FrontOptions,
+): { readonly setting: string; readonly text: string }[] {
+  const found: { setting: string; text: string }[] = [];
+  const warn = (file: CertificateFile, problem: string): void => {
+    found.push({ setting: file.setting, text: `${describeFile(file)}: ${problem}` });
+  };
   const check = (file: CertificateFile, port: keyof typeof hosts, usages: readonly Usage[]): void => {
     const [certificate] = file.certificates;
     const problem = hostProblem(certificate, hosts[port]);
@@ -27,12 +32,13 @@ export function warnUnsuitable({ clients, peers }: TlsSides, { hosts, clock, log
     }
   };
   if (clients !== null) check(clients.own, 'grpc', ['server']);
-  if (peers === null) return;
+  if (peers === null) return found;
   check(peers.own, 'peer', ['server', 'client']);
   const [certificate, ...intermediates] = peers.own.certificates;
   if (!leadsToCa(certificate, peers.trusted?.certificates ?? [], intermediates)) {
     warn(peers.own, 'no CA in tls-peer-ca issued the certificate, or an intermediate certificate is missing');
   }
+  return found;
 }
 
 /** Logs a warning 30, 14, 7 and 3 days before an expiry, and every hour from the last day on. */

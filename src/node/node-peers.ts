@@ -17,6 +17,7 @@ export interface NodePeersParts {
   /** The calls that other nodes forward to this one. */
   readonly node: Pick<NodeApi, 'raiseLevel' | 'transferLeadership' | 'replaceNode'> & {
     answerDashboard(body: unknown): unknown;
+    answerDiagnosis(): unknown;
   };
   readonly recovery: Pick<ClusterRecovery, 'clusterId' | 'answer'>;
   /** Null while no engine runs, for example before the node belongs to a cluster. */
@@ -118,6 +119,8 @@ export class NodePeers {
         return requireServing().engine.answerLeaderLost(body);
       case 'dashboard':
         return node.answerDashboard(body);
+      case 'diagnosis':
+        return node.answerDiagnosis();
       case 'supports':
         return supportedLevel(options.featureLevelMax);
       case 'checks-callers':

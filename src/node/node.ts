@@ -35,6 +35,8 @@ export class GearmeshNode extends NodeCalls {
   readonly requests: PeerRequests;
   /** Answers the requests of the dashboards of other nodes. */
   answerDashboard: (body: unknown) => unknown = () => null;
+  /** Returns the report of this node for `gearmesh doctor`, when another node requests it. */
+  answerDiagnosis: () => unknown = () => null;
   protected readonly recovery: ClusterRecovery;
   /** Resolves once the node serves for the first time. */
   readonly ready: Promise<void>;

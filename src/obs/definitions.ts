@@ -359,6 +359,14 @@ const peers: readonly ScrapedMetric[] = [
       source.peers().map((one) => ({ labels: { peer: one.peer }, value: one.connected ? 1 : 0 })),
   },
   {
+    name: 'gearmesh_peer_log_conflict',
+    type: 'gauge',
+    help: 'Normally 0. 1 while this node and the peer ignore each other, because they have committed different logs.',
+    labels: ['peer'],
+    read: ({ source }) =>
+      source.peers().map((one) => ({ labels: { peer: one.peer }, value: one.hasLogConflict ? 1 : 0 })),
+  },
+  {
     name: 'gearmesh_peer_clock_offset_seconds',
     type: 'gauge',
     help: 'Clock of the peer minus clock of this node. The measurement is accurate to half of the round-trip time.',

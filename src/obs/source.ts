@@ -142,6 +142,8 @@ export interface PeerReading {
   readonly lagEntries: number | null;
   /** Wall clock of the peer minus the clock of this node, milliseconds; null if unknown. */
   readonly clockOffsetMs: number | null;
+  /** True if the peer has committed another log than this node. */
+  readonly hasLogConflict: boolean;
 }
 
 export interface TrafficReading {

@@ -1,6 +1,6 @@
 import { get } from 'node:http';
 import { ALIVE_PATH, type PeerContext } from './context.js';
-import { connectTls, reasonOf } from './outgoing.js';
+import { codeOf, connectTls, reasonOf } from './outgoing.js';
 import type { PeerAddress } from './types.js';
 
 type AliveResult = 'alive' | 'refused' | 'timeout' | 'closed';
@@ -11,11 +11,13 @@ const ALIVE_STATUS: ReadonlySet<number> = new Set([200, 426]);
 /**
  * Checks if the process behind a peer's listener responds. Closes the connection afterwards. With TLS, any answer to the
  * handshake counts, so the result takes no more round trips than in plain text and does not depend on certificates.
+ * `onError` gets the error of a failed connection.
  */
 export function checkAlive(
   { front, clock }: PeerContext,
   address: PeerAddress,
   timeoutMs: number,
+  onError: (error: Error) => void = () => {},
 ): Promise<AliveResult> {
   return new Promise((resolve) => {
     const request = get({
@@ -36,6 +38,26 @@ export function checkAlive(
     request.on('response', (response) =>
       finish(ALIVE_STATUS.has(response.statusCode ?? 0) ? 'alive' : 'closed'),
     );
-    request.on('error', (error) => finish(reasonOf(error) === 'refused' ? 'refused' : 'closed'));
+    request.on('error', (error) => {
+      onError(error);
+      finish(reasonOf(error) === 'refused' ? 'refused' : 'closed');
+    });
   });
+}
+
+/** As `checkAlive`. Returns null if the process responds, and otherwise the reason, for people. */
+export async function portProblem(
+  context: PeerContext,
+  address: PeerAddress,
+  timeoutMs: number,
+): Promise<string | null> {
+  let code = '';
+  const result = await checkAlive(context, address, timeoutMs, (error) => {
+    code = codeOf(error);
+  });
+  if (result === 'alive') return null;
+  if (result === 'timeout') return `no response within ${timeoutMs} ms`;
+  if (result === 'refused') return 'connection refused';
+  if (code === 'ENOTFOUND' || code === 'EAI_AGAIN') return 'the host name does not resolve';
+  return code === '' ? 'the port is not the peer port of a node' : `the connection failed (${code})`;
 }

@@ -32,10 +32,24 @@ export interface PeerTraffic {
   readonly receivedFrames: number;
 }
 
+/** State of the connection to a peer. Problems are texts for people. */
+export interface PeerCheck {
+  readonly name: string;
+  readonly address: string;
+  readonly isConnected: boolean;
+  /** Why a new connection from this node does not reach the process of the peer; null if it does. */
+  readonly portProblem: string | null;
+  /** Why the last dial has failed; null if it has not, or if the peer dials this node. */
+  readonly dialProblem: string | null;
+}
+
 /** Transport over network sockets, with counters for operators. */
 export interface NetworkTransport extends Transport {
   /** Port of the listener; 0 before `listen` has resolved. */
   readonly port: number;
+  readonly connectedNames: readonly string[];
+  /** Tries the port of each named peer, whichever of the two nodes dials. Leaves out unknown names, and changes no connection. */
+  checkPeers(names: readonly string[], timeoutMs: number): Promise<PeerCheck[]>;
   traffic(): readonly PeerTraffic[];
   /** Number of connections closed because they sent malformed data, or exceeded a limit on size, time or pending handshakes. */
   readonly droppedConnections: number;

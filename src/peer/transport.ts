@@ -5,14 +5,14 @@ import type { Log } from '../base/log.js';
 import { type Random, systemRandom } from '../base/random.js';
 import type { PeerFront } from '../front/types.js';
 import { Acceptor } from './acceptor.js';
-import { checkAlive } from './alive.js';
+import { checkAlive, portProblem } from './alive.js';
 import { CLOSE } from './channel-socket.js';
 import type { PeerContext } from './context.js';
 import { authority, Dial, type DialResult } from './dialer.js';
 import { DEFAULT_PEER_LIMITS, type PeerLimits } from './limits.js';
 import { Link, type Sockets, type Tally } from './link.js';
 import { LinkRenewal } from './link-renewal.js';
-import type { NetworkTransport, PeerTraffic, TransportOptions } from './options.js';
+import type { NetworkTransport, PeerCheck, PeerTraffic, TransportOptions } from './options.js';
 import {
   CHANNELS,
   type Channel,
@@ -230,6 +230,23 @@ export class PeerTransport implements NetworkTransport {
       context.handler.lost(name, answer);
     }
     return false;
+  }
+
+  get connectedNames(): readonly string[] {
+    return [...this.#links.keys()];
+  }
+
+  checkPeers(names: readonly string[], timeoutMs: number): Promise<PeerCheck[]> {
+    const context = this.#context;
+    invariant(context !== null, 'listen is called before a check');
+    const check = async ([name, peer]: [string, Peer]): Promise<PeerCheck> => ({
+      name,
+      address: authority(peer.address),
+      portProblem: await portProblem(context, peer.address, timeoutMs),
+      isConnected: this.isConnected(name),
+      dialProblem: peer.lastLoggedText || null,
+    });
+    return Promise.all([...this.#peers].filter(([name]) => names.includes(name)).map(check));
   }
 
   traffic(): readonly PeerTraffic[] {

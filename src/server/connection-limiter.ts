@@ -72,6 +72,12 @@ export class ConnectionLimiter {
     return this.#listeners.map(({ name, refused }) => ({ listener: name, count: refused }));
   }
 
+  /** The limit of open files, and the number of open and of allowed connections of all listeners. */
+  get usage(): { filesMax: number | null; connections: number; connectionsMax: number } {
+    const connections = this.#listeners.reduce((sum, { open }) => sum + open, 0);
+    return { filesMax: this.#parts.filesMax, connections, connectionsMax: this.#max };
+  }
+
   /**
    * Adds a listener. Must be called before the server listens. The present `server.maxConnections` is the limit of this listener
    * alone. From then on, this class lowers `maxConnections` while the other listeners have many connections.

@@ -98,6 +98,7 @@ function peers(config: ServerConfig, node: GearmeshNode, transport: NetworkTrans
         connected: transport.isConnected(name),
         lagEntries: applied === undefined ? null : Math.max(0, commit - applied),
         clockOffsetMs: engine?.board.clocks.offsetMs(name) ?? null,
+        hasLogConflict: engine?.hasLogConflict(name) ?? false,
       };
     });
 }

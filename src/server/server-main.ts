@@ -54,6 +54,7 @@ export async function runServer(memory: ServerMemory, context: ProcessContext): 
     log,
     version: version(),
     openFilesMax: openFilesMax(),
+    memoryLimitBytes: memory.limitBytes,
     onFatal: (error: Error) => fail(error),
     onShutdown: () => shutDown(),
   };

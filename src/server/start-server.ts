@@ -15,6 +15,7 @@ import type { Disk } from '../storage/index.js';
 import { ClientPorts, checkFree } from './client-ports.js';
 import { ConnectionLimiter, reservedFiles } from './connection-limiter.js';
 import { startDashboard, withStartTimes } from './dashboard.js';
+import { Recent, startDiagnosis } from './diagnosis.js';
 import { metricsSource } from './metrics-source.js';
 import { openSecurity } from './security.js';
 
@@ -27,6 +28,8 @@ export interface ServerDependencies {
   readonly version: string;
   /** Largest number of open files and sockets of the process; null if unknown. */
   readonly openFilesMax: number | null;
+  /** 0: none. */
+  readonly memoryLimitBytes: number;
   /** Called after an unrecoverable error: the process must end. */
   readonly onFatal: (error: Error) => void;
   /** Called when a Gearman client sends the text command `shutdown`, if the setting `gearman-shutdown` allows it. */
@@ -77,8 +80,10 @@ export async function startServer(config: ServerConfig, deps: ServerDependencies
       if (address !== null) await checkFree(address);
     }
     const starts = new StartTimes();
-    const observer = withStartTimes(metrics, starts);
-    const node = await wireNode(config, deps, transport, observer, ports, security.checksCallers);
+    const recent = new Recent();
+    const observer = recent.observer(withStartTimes(metrics, starts));
+    const nodeDeps = { ...deps, log: recent.log(log) };
+    const node = await wireNode(config, nodeDeps, transport, observer, ports, security.checksCallers);
     opened.push(() => node.halt());
     const gate = security.gateOf(node);
     const gearman = wireGearman(
@@ -103,6 +108,8 @@ export async function startServer(config: ServerConfig, deps: ServerDependencies
     const limits = (): LimitReading[] => source.limits().filter(({ name }) => name.startsWith('limits.'));
     const { names, dashboard } = startDashboard({ ...deps, config, node, front, starts, limits });
     opened.push(async () => dashboard?.live.close());
+    const parts = { config, node, transport, front, gate, connections, source, limits, recent };
+    const diagnose = startDiagnosis({ ...deps, ...parts });
     const http = createHttpServer({
       names,
       isOpen: values['http-open'],
@@ -121,6 +128,7 @@ export async function startServer(config: ServerConfig, deps: ServerDependencies
     const grpc = createGrpcServer({
       api: node,
       gate,
+      diagnose,
       front: front.grpc,
       listen: showAddress(values['listen-grpc']),
       limitConnections: (server) => connections.limit('grpc', server),

@@ -19,7 +19,7 @@ const NOTES = 'notes';
 const NOTE_DAMAGE_EFFECT = 'the node no longer knows what it agreed with other nodes';
 const NOTE_NAME = /^[a-z0-9][a-z0-9-]{0,62}$/;
 /** Prefix of folders with data that was set aside. The first 12 digits of the old disk id follow. */
-const SET_ASIDE_PREFIX = 'damaged-';
+export const SET_ASIDE_PREFIX = 'damaged-';
 /** Folders that `setAside` moves. Blobs stay, because each is checked when it is read. */
 const SET_ASIDE_NAMES = [NOTES, 'wal', 'snapshots'];
 

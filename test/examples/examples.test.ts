@@ -291,6 +291,8 @@ const COMMANDS: Readonly<Record<string, Expected>> = {
   'gearmesh outbox schema --table shop.outbox': { stdout: /^CREATE TABLE IF NOT EXISTS shop\.outbox / },
   'gearmesh outbox relay': {},
   'gearmesh outbox status': {},
+  'gearmesh doctor': { stdout: /^ok +leader +n\d/m },
+  'gearmesh doctor --json': { stdout: /^\{"ok":true,"findings"/ },
   'gearmesh cluster status': { stdout: /leader n\d/ },
   'gearmesh cluster transfer n2': { stdout: /n2/ },
   'gearmesh cluster status --endpoint 127.0.0.1:7740 --eventual --json': { stdout: /^\{"cluster":"test"/ },

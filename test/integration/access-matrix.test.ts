@@ -381,6 +381,7 @@ const ROWS: Readonly<Record<string, Row>> = {
     served: 'NOT_FOUND',
   },
   'BackupService/NoteBackup': { ...ADMIN, request: () => ({ completeAt: new Date().toISOString() }) },
+  'DiagnosisService/Diagnose': STATUS,
   'AccessService/CreateToken': { ...ADMIN, request: (t) => ({ name: t.function }) },
   'AccessService/RotateToken': { ...ADMIN, request: token },
   'AccessService/RevokeToken': { ...ADMIN, request: token },

@@ -108,6 +108,17 @@ spec:
               memory of a machine. Keep the folder damaged-… of the node that was in the minority.
             runbook_url: docs/operating/troubleshooting.md#replicas-differ
 
+        - alert: GearmeshLogsConflict
+          expr: max by (job) (gearmesh_peer_log_conflict) == 1
+          labels:
+            severity: critical
+          annotations:
+            summary: Nodes of {{ $labels.job }} have committed different logs.
+            description: >-
+              An old copy of a disk has voted in {{ $labels.job }}, and the majority may lack accepted jobs. Keep the data of
+              the node that has no leader: it may be the only copy of these jobs.
+            runbook_url: docs/operating/troubleshooting.md#logs-conflict
+
         # While limits hold back all waiting jobs, a worker would have nothing to do. Workers that lease jobs over HTTP or
         # with LeaseJobs are connected only while they wait, so running and recently started jobs count as signs of a worker.
         - alert: GearmeshJobsWithoutWorkers

@@ -84,7 +84,10 @@ async function getCluster(deps: Deps, request: GetClusterRequest, call: Call): P
   const checker = new Checker();
   const read = readOptions(checker, request, call);
   checker.throwIfInvalid();
-  const cluster = await deps.api.cluster(read);
+  return toCluster(await deps.api.cluster(read), deps.api.name);
+}
+
+export function toCluster(cluster: ClusterView, answeredBy: string): Cluster {
   const nodes = cluster.members.map((member) => toNode(member, cluster));
   nodes.sort((a, b) => (a.name < b.name ? -1 : 1));
   return {
@@ -94,7 +97,7 @@ async function getCluster(deps: Deps, request: GetClusterRequest, call: Call): P
     term: cluster.term,
     nodes,
     hashDisagreement: cluster.hashDisagreement ?? '',
-    answeredBy: deps.api.name,
+    answeredBy,
     featureLevel: cluster.featureLevel.level,
     nextFeatureLevel: cluster.featureLevel.next,
     featureLevelRaiseIn:

@@ -15,7 +15,10 @@ import type { Deps } from './deps.js';
 const OWN_PREFIX = 'gearmesh.';
 /** Service name for the status of the whole server. */
 const WHOLE_SERVER = '';
-const CLUSTER_SERVICE = 'gearmesh.v1.ClusterService';
+const SERVICES_WITHOUT_LEADER: ReadonlySet<string> = new Set([
+  'gearmesh.v1.ClusterService',
+  'gearmesh.v1.DiagnosisService',
+]);
 /** Services that need little disk space. A node serves them even if its disk is nearly full and other nodes have space. */
 const SERVICES_WITH_LITTLE_DISK_USE: ReadonlySet<string> = new Set([
   'gearmesh.v1.WorkerService',
@@ -26,7 +29,7 @@ const SERVICES_WITH_LITTLE_DISK_USE: ReadonlySet<string> = new Set([
 /**
  * Implements grpc.health.v1. A service is SERVING while the node is ready and has known a leader within the last
  * `leaderlessMs`. Exceptions:
- * - The cluster service also works without a leader. It is SERVING until the node shuts down.
+ * - The services for the cluster and its diagnosis also work without a leader. They are SERVING until the node shuts down.
  * - While the disk is nearly full and a majority of the voters has space, services that accept new jobs are NOT_SERVING.
  * - If no majority has space, those services are SERVING: clients can still read results, and errors name the reason.
  */
@@ -93,12 +96,11 @@ export class Health {
     const isReady = isUp && api.phase === 'ready' && hasLeader;
     const acceptsJobs = isReady && api.diskSpace !== 'elsewhere';
     for (const service of this.#services) {
-      const isServing =
-        service === CLUSTER_SERVICE
-          ? isUp
-          : SERVICES_WITH_LITTLE_DISK_USE.has(service)
-            ? isReady
-            : acceptsJobs;
+      const isServing = SERVICES_WITHOUT_LEADER.has(service)
+        ? isUp
+        : SERVICES_WITH_LITTLE_DISK_USE.has(service)
+          ? isReady
+          : acceptsJobs;
       this.#set(service, isServing ? Status.SERVING : Status.NOT_SERVING);
     }
   }

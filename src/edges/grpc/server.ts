@@ -10,6 +10,7 @@ import {
 import { AccessServiceService } from '../../../proto/gen/gearmesh/v1/access.js';
 import { BackupServiceService } from '../../../proto/gen/gearmesh/v1/backup.js';
 import { ClusterServiceService } from '../../../proto/gen/gearmesh/v1/cluster.js';
+import { DiagnosisServiceService, type NodeReport } from '../../../proto/gen/gearmesh/v1/diagnosis.js';
 import { GroupServiceService } from '../../../proto/gen/gearmesh/v1/group.js';
 import { JobServiceService } from '../../../proto/gen/gearmesh/v1/job.js';
 import { PayloadServiceService } from '../../../proto/gen/gearmesh/v1/payloads.js';
@@ -50,6 +51,8 @@ export interface GrpcServerOptions {
   /** The node without access checks, for the health status. All other methods use the node through `gate`. */
   readonly api: NodeApi;
   readonly gate: Gate;
+  /** Collects the reports of this node and its peers. */
+  readonly diagnose: () => Promise<NodeReport[]>;
   readonly front: FrontPort;
   /** Address to listen on, `host:port`. Port 0 selects a free port. */
   readonly listen: string;
@@ -106,7 +109,7 @@ export function createGrpcServer(options: GrpcServerOptions): GrpcServer {
     interceptors: [addErrorDetails(deps, permissions), admission.intercept],
   });
   const health = new Health(deps, SERVICES.map(serviceName));
-  addServices({ server, deps, permissions }, health);
+  addServices({ server, deps, permissions }, health, options.diagnose);
 
   const connections = new Connections({
     server,
@@ -151,7 +154,7 @@ export function createGrpcServer(options: GrpcServerOptions): GrpcServer {
   };
 }
 
-function addServices(host: ServiceHost, health: Health): void {
+function addServices(host: ServiceHost, health: Health, diagnose: GrpcServerOptions['diagnose']): void {
   addService(host, JobServiceService, jobHandlers);
   addService(host, GroupServiceService, groupHandlers);
   addService(host, WorkerServiceService, workerHandlers);
@@ -161,6 +164,7 @@ function addServices(host: ServiceHost, health: Health): void {
   addService(host, ScheduleServiceService, scheduleHandlers);
   addService(host, AccessServiceService, accessHandlers);
   addService(host, BackupServiceService, backupHandlers);
+  addService(host, DiagnosisServiceService, { diagnose: async () => ({ reports: await diagnose() }) });
   // The standard services also work during the shutdown.
   const standard: ServiceHost = { ...host, deps: { ...host.deps, draining: new AbortController().signal } };
   addService(standard, HealthService, health.handlers);
@@ -182,6 +186,7 @@ const SERVICES = [
   ScheduleServiceService,
   AccessServiceService,
   BackupServiceService,
+  DiagnosisServiceService,
   HealthService,
   ServerReflectionService,
   ServerReflectionServiceAlpha,

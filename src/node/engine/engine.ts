@@ -235,6 +235,11 @@ export class Engine {
     return this.cluster.members;
   }
 
+  /** True while this node and a connected peer have committed different logs. */
+  hasLogConflict(name: string): boolean {
+    return this.#checks.hasConflict(name);
+  }
+
   get leaderName(): string {
     return this.cluster.leaderName;
   }

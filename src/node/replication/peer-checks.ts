@@ -15,6 +15,8 @@ interface Peer {
   passes: boolean | null;
   /** Whether this node has passed the check of the peer. Null before the first answer. */
   accepts: boolean | null;
+  /** Whether one of the two nodes has found, on this connection, that their committed logs differ. */
+  hasConflict?: true;
   held: (readonly RaftMessage[])[];
   loggedMs: number;
 }
@@ -54,6 +56,10 @@ export class PeerChecks {
   isTrusted(name: string): boolean {
     const peer = this.#peers.get(name);
     return peer?.passes === true && peer.accepts === true;
+  }
+
+  hasConflict(name: string): boolean {
+    return this.#peers.get(name)?.hasConflict === true && !this.isTrusted(name);
   }
 
   /** True once the peer has sent a status on its current connection. It then has an engine, and so checks each status that it gets. */
@@ -97,6 +103,7 @@ export class PeerChecks {
 
   #report(event: 'cluster.logs_conflict' | 'member.rolled_back', name: string, index: number): void {
     const peer = this.#peers.get(name)!;
+    if (event === 'cluster.logs_conflict') peer.hasConflict = true;
     const now = this.#parts.clock.monotonicMs();
     if (now - peer.loggedMs < REPEAT_MS) return;
     peer.loggedMs = now;

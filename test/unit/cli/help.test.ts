@@ -91,6 +91,7 @@ test('the list of commands is complete', () => {
     'cluster settings',
     'cluster settings get',
     'cluster settings set',
+    'doctor',
     'access',
     'access secret',
     'access token',

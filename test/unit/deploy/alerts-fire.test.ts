@@ -263,6 +263,14 @@ const CASES: readonly Case[] = [
     ended: END + 1,
   },
   {
+    what: 'the log of one node conflicts with that of the others',
+    alert: 'GearmeshLogsConflict',
+    clusters: clustersWith({ 'gearmesh_peer_log_conflict{peer="n1"}': lasting(1, 0) }),
+    at: BEGIN + 1,
+    fired: [{ labels: { job: 'gearmesh' } }],
+    ended: END + 1,
+  },
+  {
     what: 'failed jobs are not dealt with',
     alert: 'GearmeshJobsFailed',
     clusters: clustersWith({ [`gearmesh_queue_unacknowledged_jobs${queue}`]: lasting(562, 0) }),

@@ -39,6 +39,7 @@ describe('the alert rules', () => {
         // Absent in a cluster of one node.
         'gearmesh_peer_connected',
         'gearmesh_peer_clock_offset_seconds',
+        'gearmesh_peer_log_conflict',
         // Absent in release 0.1.0.
         'gearmesh_state_hash_disagreements_total',
         'gearmesh_access_mode',

@@ -102,8 +102,8 @@ export function sourceOf(
     },
     state,
     peers: () => [
-      { peer: 'n2', connected: true, lagEntries: 2, clockOffsetMs: -1_500 },
-      { peer: 'n3', connected: false, lagEntries: null, clockOffsetMs: null },
+      { peer: 'n2', connected: true, lagEntries: 2, clockOffsetMs: -1_500, hasLogConflict: true },
+      { peer: 'n3', connected: false, lagEntries: null, clockOffsetMs: null, hasLogConflict: false },
     ],
     traffic: () => [
       {

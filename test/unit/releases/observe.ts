@@ -68,6 +68,7 @@ export async function observe(): Promise<Observed> {
     await samples.run('status');
     await samples.run('top');
     await samples.run('cluster status');
+    await samples.run('doctor');
     await samples.run('cluster settings get');
     await samples.run('cluster settings set', ['limits.jobs-max=5000000']);
     const labelValues = fixedLabels(await (await fetch(`http://${http}/metrics`)).text());

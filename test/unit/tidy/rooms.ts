@@ -281,6 +281,19 @@ export const ROOMS: Readonly<Record<string, Room>> = {
     imports: ['base', 'state/types', CONTRACT],
     packages: ['node:*', 'pino', 'prom-client'],
   },
+  'src/doctor': {
+    purpose: 'the checks of `gearmesh doctor`: they turn facts about nodes and the cluster into findings',
+    imports: [
+      'proto',
+      'type client',
+      'live/phrases',
+      'live/restart-check',
+      'type obs',
+      'type peer',
+      ...SECURITY,
+    ],
+    packages: [],
+  },
   'src/server': {
     purpose: 'the server process: memory, file descriptors, listeners; it connects all rooms',
     imports: [
@@ -295,6 +308,8 @@ export const ROOMS: Readonly<Record<string, Room>> = {
       'access/credentials',
       'edges/*',
       'live',
+      'doctor',
+      'proto',
       'state/errors',
     ],
     packages: ['node:*'],
@@ -378,6 +393,8 @@ export const ROOMS: Readonly<Record<string, Room>> = {
       'config',
       'schedule-file',
       'outbox',
+      'doctor',
+      'proto',
       'client',
       'worker',
       'server',

@@ -32,6 +32,7 @@ export async function startGrpcFixture(options: Partial<GrpcServerOptions> = {})
   const server = createGrpcServer({
     api: node,
     gate,
+    diagnose: async () => [],
     front: plainPort(),
     listen: '127.0.0.1:0',
     log: SILENT_LOG,

@@ -3,6 +3,7 @@ import { expect, test } from 'vitest';
 import { AccessServiceService } from '../../../../proto/gen/gearmesh/v1/access.js';
 import { BackupServiceService } from '../../../../proto/gen/gearmesh/v1/backup.js';
 import { ClusterServiceService } from '../../../../proto/gen/gearmesh/v1/cluster.js';
+import { DiagnosisServiceService } from '../../../../proto/gen/gearmesh/v1/diagnosis.js';
 import { GroupServiceService } from '../../../../proto/gen/gearmesh/v1/group.js';
 import { JobServiceService } from '../../../../proto/gen/gearmesh/v1/job.js';
 import { QueueServiceService } from '../../../../proto/gen/gearmesh/v1/queue.js';
@@ -25,6 +26,7 @@ const SERVICES = [
   QueueServiceService,
   ScheduleServiceService,
   ClusterServiceService,
+  DiagnosisServiceService,
   AccessServiceService,
   BackupServiceService,
 ];

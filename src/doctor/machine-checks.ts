@@ -1,0 +1,110 @@
+/** Checks of the machine of a node: disk, clock, open files and memory. */
+import { counted, roughly, rounded, whole } from '../live/phrases.js';
+import { type Finding, findingsOf, orElse } from './finding.js';
+
+/** A disk that needs longer for half of its syncs is too slow for a log. Local SSDs need about 1 ms. */
+const SYNC_MS_MAX = 20;
+/** As in the alert GearmeshClockWrong. */
+const CLOCK_MS_MAX = 1_000;
+/** A lower limit of open files leaves room for fewer than 3,000 connections. */
+const FILES_MIN = 4_096;
+const CONNECTIONS_SHARE = 0.8;
+const MEMORY_SHARE = 0.9;
+const MIB = 2 ** 20;
+
+function size(bytes: number): string {
+  return bytes < 1_024 * MIB ? `${whole(bytes / MIB)} MiB` : `${whole(bytes / MIB / 1_024)} GiB`;
+}
+
+/** `samplesMs`: durations of the newest syncs of the log. */
+export function checkSync(node: string, samplesMs: readonly number[]): Finding[] {
+  if (samplesMs.length === 0) return [];
+  const { ok, warning } = findingsOf('disk-sync', node);
+  const median = samplesMs.toSorted((a, b) => a - b)[(samplesMs.length - 1) >> 1]!;
+  if (median <= SYNC_MS_MAX) return [ok(`${rounded(median)} ms`)];
+  return [
+    warning(
+      `a sync of the log takes ${roughly(median)} (median of ${counted(samplesMs.length, 'sync')}), and submissions wait for it`,
+      'move --data-dir to a faster disk, or stop other programs that use this disk',
+    ),
+  ];
+}
+
+export interface SpaceFacts {
+  readonly freeBytes: number;
+  readonly reserveBytes: number;
+  /** Space that the log and the next snapshot can take before the node deletes older ones. */
+  readonly growthBytes: number;
+}
+
+export function checkSpace(node: string, { freeBytes, reserveBytes, growthBytes }: SpaceFacts): Finding[] {
+  const { ok, warning, error } = findingsOf('disk-space', node);
+  const free = `${size(freeBytes)} free`;
+  const action = 'enlarge the volume or free some space: docs/operating/troubleshooting.md#a-disk-is-full';
+  if (freeBytes < reserveBytes)
+    return [error(`${free}, less than disk-reserve-bytes (${size(reserveBytes)})`, action)];
+  const neededBytes = reserveBytes + growthBytes;
+  if (freeBytes >= neededBytes) return [ok(free)];
+  return [
+    warning(`${free}; the log, the next snapshot and the reserve can need ${size(neededBytes)}`, action),
+  ];
+}
+
+/** `offsetsMs`: the known clocks of the other nodes, minus that of this node. A clock is wrong if most others differ from it. */
+export function checkClock(node: string, offsetsMs: readonly number[]): Finding[] {
+  if (offsetsMs.length === 0) return [];
+  const { ok, warning } = findingsOf('clock', node);
+  const far = offsetsMs.filter((ms) => Math.abs(ms) > CLOCK_MS_MAX);
+  if (far.length * 2 <= offsetsMs.length) return [ok('agrees with other nodes')];
+  const nearest = far.reduce((a, b) => (Math.abs(a) <= Math.abs(b) ? a : b));
+  const direction = nearest > 0 ? 'behind' : 'ahead of';
+  return [
+    warning(
+      `the clock is ${roughly(Math.abs(nearest))} ${direction} ${counted(far.length, 'other node')}`,
+      'correct the clock, and run NTP on every machine; no restart is needed',
+    ),
+  ];
+}
+
+export interface FileFacts {
+  /** Null if the limit of open files is unknown. */
+  readonly filesMax: number | null;
+  /** Connections of clients, and the number that `filesMax` leaves for them. */
+  readonly connections: number;
+  readonly connectionsMax: number;
+}
+
+export function checkFiles(node: string, { filesMax, connections, connectionsMax }: FileFacts): Finding[] {
+  const { ok, unknown, warning } = findingsOf('open-files', node);
+  if (filesMax === null)
+    return [unknown('the system has no /proc', `check that "ulimit -Hn" is at least ${FILES_MIN}`)];
+  if (filesMax >= FILES_MIN && connections <= connectionsMax * CONNECTIONS_SHARE)
+    return [ok(`limit ${whole(filesMax)}`)];
+  return [
+    warning(
+      `the limit of ${whole(filesMax)} open files allows ${whole(connectionsMax)} connections, and ${counted(connections, 'is', 'are')} open`,
+      'raise the hard limit ("ulimit -Hn", LimitNOFILE of systemd), and restart the node',
+    ),
+  ];
+}
+
+export interface MemoryFacts {
+  /** Memory limit of the node, or else the memory of the machine. */
+  readonly limitBytes: number;
+  readonly residentBytes: number;
+  /** The setting `jobs-memory-bytes`. */
+  readonly jobsBytes: number;
+}
+
+export function checkMemory(node: string, { limitBytes, residentBytes, jobsBytes }: MemoryFacts): Finding[] {
+  const { ok, warning } = findingsOf('memory', node);
+  const use = `${size(residentBytes)} of ${size(limitBytes)}`;
+  const action = 'give the node more memory, or lower jobs-memory-bytes: docs/operating/sizes.md#memory';
+  const problems: Finding[] = [];
+  if (residentBytes > limitBytes * MEMORY_SHARE) problems.push(warning(`the process uses ${use}`, action));
+  if (jobsBytes > limitBytes / 2) {
+    const text = `jobs-memory-bytes is ${size(jobsBytes)}, more than half of the memory of ${size(limitBytes)}`;
+    problems.push(warning(`${text}: a long queue can exhaust it`, action));
+  }
+  return orElse(problems, ok(use));
+}
