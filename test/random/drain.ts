@@ -7,9 +7,9 @@ export const NAMESPACES = ['default', 'other'] as const;
 const [namespace] = NAMESPACES;
 const WEEK_MS = 7 * 86_400_000;
 
-export function jobsOf(core: Core): readonly JobView[] {
+export function jobsOf(core: Core, space: string = namespace): readonly JobView[] {
   const all = { function: '', states: [], uniqueKey: '', pageSize: 1_000, after: 0, budget: 100_000 };
-  return core.listJobs({ ...all, namespace }).jobs;
+  return core.listJobs({ ...all, namespace: space }).jobs;
 }
 
 export const isLive = ({ state }: JobView): boolean => ['scheduled', 'queued', 'running'].includes(state);

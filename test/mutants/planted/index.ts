@@ -1,5 +1,6 @@
 import type { Mutant } from '../mutant.js';
 import { ACCESS } from './access.js';
+import { BACKUPS } from './backups.js';
 import { CONSENSUS } from './consensus.js';
 import { CORE } from './core.js';
 import { FLOW } from './flow.js';
@@ -23,4 +24,5 @@ export const MUTANTS: readonly Mutant[] = [
   ...SCHEDULES,
   ...REPAIRS,
   ...RELATED,
+  ...BACKUPS,
 ];

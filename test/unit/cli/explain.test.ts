@@ -98,3 +98,15 @@ test.each<[string, Partial<JobInfo>]>([
   });
   expect(reason!.text.split(';')[0]).toBe(`the job ${expected}`);
 });
+
+test('a queue that a restore has paused is named as the cause, with the command for all such queues', () => {
+  const command = (line: object): string => JSON.stringify(line);
+  const [reason] = explainJob(
+    JOB,
+    { ...QUEUE, paused: true, pausedByRestore: true },
+    { ...formats, command },
+  );
+  expect(reason!.text).toMatch(
+    /^a restore from a backup has paused the queue;.*"queues resume".*"restored":true/,
+  );
+});

@@ -36,6 +36,8 @@ describe('the alert rules', () => {
     const others = [...new Set(read)].filter((metric) => !watched.includes(metric) && !metric.includes(':'));
     expect(others.sort()).toEqual(
       [
+        // Absent in release 0.2.0.
+        'gearmesh_last_backup_timestamp_seconds',
         // Absent in a cluster of one node.
         'gearmesh_peer_connected',
         'gearmesh_peer_clock_offset_seconds',

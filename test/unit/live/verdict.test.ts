@@ -42,6 +42,10 @@ describe('the verdict', () => {
       facts({ namespace: 'shop', waiting: 1, paused: true, workers: 0 }),
     ],
     [
+      'mail is paused by a restore: 1 job is waiting.',
+      facts({ waiting: 1, paused: true, pausedByRestore: true }),
+    ],
+    [
       'mail is blocked: 2 jobs are waiting behind a failed job of the same key.',
       facts({ waiting: 5, held: 5, blocked: 2 }),
     ],

@@ -1,5 +1,6 @@
 /** Tests of incremental snapshots (rule "snapshots" in docs/internals/rules.md) with damage and power failures. */
 
+import { setImmediate } from 'node:timers/promises';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { SILENT_LOG } from '../../../src/base/log.js';
@@ -189,6 +190,30 @@ describe('the snapshot store', () => {
     expect(found).toEqual(['a', 'b', 'c']);
     expect(disk.bytes).toBeLessThan(1_000);
     expect(await content(store)).toEqual(expected({ a: page(2, 10) }));
+  });
+
+  it('keeps a snapshot that begins while the last reader removes old files', async () => {
+    const disk = new MemoryDisk();
+    let listed = (): void => {};
+    const listing = new Promise<void>((resolve) => {
+      listed = resolve;
+    });
+    const slow = disk.mount();
+    const list = slow.list.bind(slow);
+    const store = await open(slow);
+    await snapshot(store, 1, { a: page(1, 10) });
+    const reading = store.pages()[Symbol.asyncIterator]();
+    await reading.next();
+    await snapshot(store, 2, { a: page(2, 10) });
+    // The removal lists the files late, and deletes all but those of snapshot 2.
+    slow.list = (path) => listing.then(() => list(path));
+    const read = reading.next();
+    await setImmediate();
+    const written = snapshot(store, 3, { a: page(3, 10) });
+    await setImmediate();
+    listed();
+    await Promise.all([read, written]);
+    expect(await content(await open(disk))).toEqual(expected({ a: page(3, 10) }));
   });
 
   it("works on the machine's disk", () =>

@@ -63,7 +63,7 @@ test('if its disk is full and other nodes have space, a node is SERVING only for
     'gearmesh.v1.PayloadService': 'NOT_SERVING',
     'gearmesh.v1.ScheduleService': 'NOT_SERVING',
     'gearmesh.v1.AccessService': 'SERVING',
-    'gearmesh.v1.BackupService': 'SERVING',
+    'gearmesh.v1.BackupService': 'NOT_SERVING',
     'gearmesh.v1.ClusterService': 'SERVING',
     'gearmesh.v1.DiagnosisService': 'SERVING',
     'gearmesh.v1.QueueService': 'SERVING',

@@ -1,0 +1,92 @@
+import type { Mutant } from '../mutant.js';
+
+const STATE = 'test/unit/state/restored.test.ts';
+const NODE = 'test/unit/node/archive.test.ts';
+
+/** Name of the bug, a part of the title of its test that begins with the rule, the correct code, and its replacement. */
+type Row = readonly [name: string, title: string, text: string, replacement: string];
+
+function shownBy(file: string, rows: readonly Row[]): Mutant[] {
+  return rows.map(([name, title, text, replacement]) => ({
+    name,
+    rule: title.split(' - ')[0]!,
+    edits: [{ text, replacement }],
+    test: { file, title },
+  }));
+}
+
+/** Bugs in restores, and in what a node serves and keeps for backups. */
+export const BACKUPS: readonly Mutant[] = [
+  ...shownBy(STATE, [
+    [
+      'restore counts from its backup',
+      'restored numbers - continues',
+      'numberAt(Math.max(wall, state.wall + 1))',
+      'numberAt(state.wall + 1)',
+    ],
+    [
+      'restore pauses no queue',
+      'restored pause - ',
+      'fn.paused = true; fn.pausedByRestore = true;',
+      'fn.pausedByRestore = true;',
+    ],
+    ['restore takes over a pause', 'restored pause - ', 'if (fn.paused) continue;', ''],
+    [
+      'pause keeps the mark of a restore',
+      'restored pause - ',
+      'fn.paused === paused && !fn.pausedByRestore',
+      'fn.paused === paused',
+    ],
+    [
+      'schedules catch up after a restore',
+      'restored schedules - ',
+      'else if (nextWall <= state.restoredWall) skipUntilRestore(state, schedule);',
+      '',
+    ],
+    [
+      'restore revives a revoked token',
+      'restored access - comes from a state with 0',
+      'this.#deleteTokensAndGrants(); for (const token of tokens)',
+      'for (const token of tokens)',
+    ],
+    [
+      'dropped tokens open the cluster',
+      'restored access - stays enforced',
+      'this.grants.delete(grant); this.setEnforced(true); }',
+      'this.grants.delete(grant); }',
+    ],
+  ]),
+  ...shownBy(NODE, [
+    [
+      'backup from a stale node',
+      'backup reads - is refused',
+      'await engine.reads.linearizable(late.signal);',
+      '',
+    ],
+    [
+      'backup gets entries without their blobs',
+      'backup reads - gets no entries',
+      'Math.max(this.#notes.first, this.#firstOnDisk())',
+      'this.#firstOnDisk()',
+    ],
+    [
+      'log released under a backup',
+      'backup holds - the log',
+      'this.#parts.keepLogFrom(keepFrom)',
+      'keepFrom',
+    ],
+    ['blob deleted under a backup', 'backup holds - the blobs', 'this.#parts.backupKeeps(id)', 'false'],
+    [
+      'backup fills the disk',
+      'backup holds - nothing',
+      'cluster.isDiskLow ? [] : this.#holds',
+      'this.#holds',
+    ],
+  ]),
+  {
+    name: 'reader deletes a new snapshot',
+    rule: 'the removal of old packs spares a snapshot that is being written',
+    edits: [{ text: 'while (this.#removing !== null) await this.#removing;', replacement: '' }],
+    test: { file: 'test/unit/storage/snapshots.test.ts', title: 'while the last reader removes old files' },
+  },
+];
