@@ -14,6 +14,8 @@ import { Holds, type HoldsParts } from './holds.js';
 
 /** Size at which a part is sent. Each part takes one turn of the event loop, so this limits the delay for other calls. */
 const PART_BYTES = 256 * 1024;
+/** Pause after each part of a snapshot. A fast reader would otherwise take much of the node's time. */
+const PAGES_PAUSE_MS = 4;
 const BLOBS_PER_PART = 1_000;
 /** Pause of a reader that has reached the end of the log. */
 const FOLLOW_MS = 1_000;
@@ -221,7 +223,7 @@ export class Archive implements BackupApi {
       yield { pages, blobs: [] };
       pages = [];
       bytes = 0;
-      await this.#pause(0, signal);
+      await this.#pause(PAGES_PAUSE_MS, signal);
       // The store deletes no older snapshot while it has a reader.
       if (store.newest?.mark !== mark) this.#checkDisk();
     }
