@@ -257,6 +257,7 @@ const COMMANDS: Readonly<Record<string, Expected>> = {
   'gearmesh queues key sync acme --weight 3 --pause 10m': { stdout: /weight +3\npause ends / },
   'gearmesh queues list --all-namespaces --json': { stdout: /^\{"queues":\[\{.*"function":"reverse"/ },
   'gearmesh queues resume reverse': {},
+  'gearmesh queues resume --restored': { stdout: /^0 queues resumed$/ },
   'gearmesh queues purge reverse': { before: delayedJob, stdout: /^reverse: [1-9]\d* jobs? deleted$/ },
   'gearmesh queues purge reverse --state failed': { stdout: /0/ },
   'gearmesh queues drop old-report': {
