@@ -28,7 +28,7 @@ export interface ClusterFlags extends ConnectionFlags {
  * A command without --timeout fails once all nodes have refused connections for this many milliseconds. That is long enough for a
  * node to restart.
  */
-const REFUSED_MS = 2_000;
+export const REFUSED_MS = 2_000;
 
 /**
  * Adds the flags for connecting to a cluster. `json` false: the command prints no data and has no --json. `namespace` false: the

@@ -65,7 +65,7 @@ function once(text: string, previous: string | undefined): string {
   return text;
 }
 
-function pastTime(text: string): Date {
+export function pastTime(text: string): Date {
   const daysAgo = ['today', 'yesterday'].indexOf(text);
   if (daysAgo >= 0) {
     const now = new Date();

@@ -4,6 +4,7 @@ import type { CliCommand } from './command.js';
 import { command } from './command.js';
 import { accessCommand } from './commands/access.js';
 import { agentCommand } from './commands/agent.js';
+import { backupCommand } from './commands/backup.js';
 import { benchCommand } from './commands/bench.js';
 import { certsCommand } from './commands/certs.js';
 import { clusterCommand } from './commands/cluster.js';
@@ -54,6 +55,7 @@ export function program(context: CliContext): CliCommand {
   root.addCommand(outboxCommand(context));
   root.addCommand(clusterCommand(context));
   root.addCommand(doctorCommand(context));
+  root.addCommand(backupCommand(context));
   root.addCommand(accessCommand(context));
   root.addCommand(whoamiCommand(context, 'gearmesh whoami').onEmpty('warn'));
   root.addCommand(certsCommand(context));

@@ -1,10 +1,6 @@
 import { createHash } from 'node:crypto';
 import type { ClientReadableStream } from '@grpc/grpc-js';
-import {
-  type DownloadPayloadResponse,
-  PayloadPart,
-  PayloadServiceService,
-} from '../../proto/gen/gearmesh/v1/payloads.js';
+import { PayloadPart, PayloadServiceService } from '../../proto/gen/gearmesh/v1/payloads.js';
 import { serverStream } from './calls.js';
 import type { Cursor } from './endpoints.js';
 import { AbortedError, GearmeshError, timedOut } from './errors.js';
@@ -79,15 +75,15 @@ export async function* download(
   }
 }
 
-function isSlowReader(error: GearmeshError): boolean {
+export function isSlowReader(error: GearmeshError): boolean {
   return error.reason === 'LIMIT_REACHED' && error.metadata.limit === 'slow-reader-ms';
 }
 
 /** Reads the messages of a stream. The time limit applies only while a message is awaited. */
-async function* messages(
-  stream: ClientReadableStream<DownloadPayloadResponse>,
-  { idleMs, signal }: DownloadOptions,
-): AsyncGenerator<DownloadPayloadResponse, void, undefined> {
+export async function* messages<R>(
+  stream: ClientReadableStream<R>,
+  { idleMs, signal }: Omit<DownloadOptions, 'cursor'>,
+): AsyncGenerator<R, void, undefined> {
   let isLate = false;
   let timer: NodeJS.Timeout;
   const startTimer = (): void => {
@@ -103,7 +99,7 @@ async function* messages(
   try {
     for await (const message of stream) {
       clearTimeout(timer!);
-      yield message as DownloadPayloadResponse;
+      yield message as R;
       startTimer();
     }
   } catch (error) {

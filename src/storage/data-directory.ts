@@ -23,6 +23,9 @@ export const SET_ASIDE_PREFIX = 'damaged-';
 /** Folders that `setAside` moves. Blobs stay, because each is checked when it is read. */
 const SET_ASIDE_NAMES = [NOTES, 'wal', 'snapshots'];
 
+/** Folder in which `gearmesh backup restore` prepares the content of a data directory. */
+export const RESTORING = 'restoring';
+
 /** Data directory of a node, locked until `close`. */
 export interface DataDirectory {
   readonly path: string;
@@ -288,6 +291,12 @@ async function loadIdentity(disk: Disk, path: string, options: DirectoryOptions)
 }
 
 function checkNoOrphans(path: string, names: readonly string[], nodeName: string): void {
+  if (names.includes(RESTORING)) {
+    throw new StorageError(
+      'DAMAGED',
+      `a restore to ${path} was interrupted: run "gearmesh backup restore" again`,
+    );
+  }
   const orphan = names.find((name) => name === 'wal' || name === 'snapshots');
   if (orphan === undefined) return;
   throw new StorageError(

@@ -1,5 +1,6 @@
 import { raftIdFromDiskId } from '../../consensus/index.js';
 import type { SnapshotMark } from '../../consensus/types.js';
+import type { Core } from '../../state/interface.js';
 import { type DataDirectory, type Disk, openSnapshots, openWal } from '../../storage/index.js';
 import { encodeMembers, type Member } from '../contract/members.js';
 import type { NodeOptions } from '../contract/options.js';
@@ -26,7 +27,7 @@ export async function writeRecovered(
   clusterId: string,
   check: () => Promise<void>,
 ): Promise<void> {
-  const { name, disk, random, segmentBytes, advertised, log } = options;
+  const { name, disk, advertised } = options;
   const { diskId } = directory.identity;
   const raftId = raftIdFromDiskId(diskId);
   await undoRecovery(disk, directory);
@@ -36,20 +37,34 @@ export async function writeRecovered(
   members.sort((a, b) => (a.name < b.name ? -1 : 1));
   const index = salvaged.nextIndex + INDEX_JUMP;
   salvaged.core.startNewCluster(index, encodeMembers(members), options.clock.wallMs());
-  const mark: SnapshotMark = {
-    index,
-    term: salvaged.nextTerm,
-    membership: { ...NO_MEMBERS, voters: [raftId] },
-  };
-  const store = await openSnapshots(disk, directory.snapshotsPath, { log });
-  await writeState(salvaged.core, store, mark, options.clock);
-  await store.close();
-  const { wal } = await openWal(disk, directory.walPath, { segmentBytes, random, log });
-  await wal.reset(mark, { term: mark.term, vote: 0, commit: index });
-  await wal.close();
+  await writeFirstState(options, directory, salvaged.core, salvaged.nextTerm);
   await check();
   await directory.join({ id: clusterId, name: options.clusterName }, salvaged.core.level);
   await directory.writeNote(NOTE, null);
+}
+
+/** Writes the state as the first snapshot of a cluster whose only voter is this disk, and an empty log after it. */
+export async function writeFirstState(
+  {
+    disk,
+    random,
+    segmentBytes,
+    clock,
+    log,
+  }: Pick<NodeOptions, 'disk' | 'random' | 'segmentBytes' | 'clock' | 'log'>,
+  directory: DataDirectory,
+  core: Core,
+  term: number,
+): Promise<void> {
+  const index = core.appliedIndex;
+  const voters = [raftIdFromDiskId(directory.identity.diskId)];
+  const mark: SnapshotMark = { index, term, membership: { ...NO_MEMBERS, voters } };
+  const store = await openSnapshots(disk, directory.snapshotsPath, { log });
+  await writeState(core, store, mark, clock);
+  await store.close();
+  const { wal } = await openWal(disk, directory.walPath, { segmentBytes, random, log });
+  await wal.reset(mark, { term, vote: 0, commit: index });
+  await wal.close();
 }
 
 /** Deletes what an interrupted recovery wrote. If the disk already belongs to a cluster, only the note is deleted. */

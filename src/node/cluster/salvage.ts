@@ -1,21 +1,10 @@
-import type { Clock } from '../../base/clock.js';
-import { SILENT_LOG } from '../../base/log.js';
 import { ForeignStateError, NewerStateError, UnknownCommandError } from '../../state/codec.js';
-import { createCore, NO_EFFECTS } from '../../state/index.js';
 import type { Core } from '../../state/interface.js';
-import {
-  createBodyStore,
-  openBlobs,
-  openSalvage,
-  openSpill,
-  readOnlyDisk,
-  StorageError,
-} from '../../storage/index.js';
+import { openBlobs, openSalvage, readOnlyDisk, StorageError } from '../../storage/index.js';
 import type { RecoverableData } from '../contract/interface.js';
 import { decodeMembers, type Member } from '../contract/members.js';
-import type { NodeOptions } from '../contract/options.js';
-import { applyEntry } from '../replication/apply-entry.js';
-import { DamagedDiskError, restoreNewest, SLICE_MS } from '../replication/restore-snapshot.js';
+import { DamagedDiskError } from '../replication/restore-snapshot.js';
+import { type OfflineOptions, OfflineState } from './offline-state.js';
 
 /** Size of the log entries that are read at once. */
 const READ_BYTES = 1024 * 1024;
@@ -23,6 +12,8 @@ const READ_BYTES = 1024 * 1024;
 /** A state machine with everything that could be read from a node's data. */
 export interface Salvaged {
   readonly remains: RecoverableData;
+  /** True if log entries or pages are lost. */
+  readonly isDamaged: boolean;
   readonly core: Core;
   readonly members: readonly Member[];
   /** Higher than every log index in the data. */
@@ -46,32 +37,22 @@ export interface DataFolders {
  * Restores the data in these folders into a new state machine: the newest snapshot without its damaged pages, then the log up to
  * its first damage, including uncommitted entries. Does not change the data. Throws DamagedDiskError if nothing is usable.
  */
-export async function salvage(options: NodeOptions, folders: DataFolders): Promise<Salvaged> {
-  const { disk, clock, jobsMemoryBytes } = options;
+export async function salvage(options: OfflineOptions, folders: DataFolders): Promise<Salvaged> {
+  const { disk } = options;
   const data = await openSalvage(disk, folders);
-  const spill = await openSpill(disk, folders.spill, { clock, log: SILENT_LOG });
-  const core = createCore({
-    payloads: createBodyStore(),
-    spill: { store: spill, memoryBytes: jobsMemoryBytes },
-    clusterName: options.clusterName,
-  });
+  const state = await OfflineState.open(options, folders.spill);
+  const { core } = state;
   const close = async (): Promise<void> => {
     await data.close();
-    await spill.close();
-    const used = (await disk.exists(folders.spill)) ? await disk.list(folders.spill) : [];
-    for (const name of used) await disk.remove(`${folders.spill}/${name}`);
+    await state.close();
   };
   try {
     const { store, log } = data;
     if (store.newest === null) throw new DamagedDiskError('it has no readable snapshot');
-    await restoreNewest({ core, store, spill, clock, skipDamaged: true });
+    await state.load(store, true);
     const snapshotWall = core.wall;
-    const slices = new TimeSlices(clock, core);
     while (core.appliedIndex < log.last.index) {
-      for (const entry of log.read(core.appliedIndex + 1, READ_BYTES)) {
-        applyEntry(core, entry, NO_EFFECTS);
-        await slices.yieldIfDue();
-      }
+      for (const entry of log.read(core.appliedIndex + 1, READ_BYTES)) await state.apply(entry);
     }
     const blobStore = await openBlobs(readOnlyDisk(disk), folders.blobs);
     const lostBlobs = Array.from(core.blobs()).filter(({ id }) => !blobStore.has(id)).length;
@@ -91,6 +72,7 @@ export async function salvage(options: NodeOptions, folders: DataFolders): Promi
     losses.push(...accessLosses(core, log.isGone || found.lostEntries > 0));
     return {
       remains: { ...found, losses },
+      isDamaged: log.isGone || found.lostEntries > 0 || core.lostData !== null,
       core,
       members: decodeMembers(core.members) ?? [],
       nextIndex: log.newest + 1,
@@ -100,26 +82,6 @@ export async function salvage(options: NodeOptions, folders: DataFolders): Promi
   } catch (error) {
     await close();
     throw error;
-  }
-}
-
-/** Interrupts long work: lets other work run every 20 ms, and moves jobs to disk if they do not fit into memory. */
-class TimeSlices {
-  readonly #clock: Clock;
-  readonly #core: Core;
-  #end: number;
-
-  constructor(clock: Clock, core: Core) {
-    this.#clock = clock;
-    this.#core = core;
-    this.#end = clock.monotonicMs() + SLICE_MS;
-  }
-
-  async yieldIfDue(): Promise<void> {
-    while (this.#core.needsSpilling && this.#core.spillPages());
-    if (this.#clock.monotonicMs() < this.#end) return;
-    await new Promise<void>((resolve) => this.#clock.defer(resolve));
-    this.#end = this.#clock.monotonicMs() + SLICE_MS;
   }
 }
 

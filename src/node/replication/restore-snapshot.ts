@@ -1,7 +1,7 @@
 import { MalformedBytesError } from '../../base/bytes.js';
 import type { Clock } from '../../base/clock.js';
 import type { Core } from '../../state/interface.js';
-import { type OpenSpill, type SnapshotStore, StorageError } from '../../storage/index.js';
+import { type OpenSpill, StorageError } from '../../storage/index.js';
 
 /** Time after which reading or writing a whole state yields to the event loop. With millions of jobs that work takes seconds. */
 export const SLICE_MS = 20;
@@ -16,7 +16,11 @@ export class DamagedDiskError extends Error {
 
 export interface RestoreParts {
   readonly core: Core;
-  readonly store: SnapshotStore;
+  /** A `SnapshotStore`, or a base of a backup. */
+  readonly store: {
+    readonly newest: { readonly mark: { readonly index: number } } | null;
+    pages(first: string, damaged?: (key: string) => void): AsyncIterable<{ key: string; bytes: Uint8Array }>;
+  };
   readonly spill: OpenSpill;
   readonly clock: Clock;
   /** Skips damaged pages where possible: see `Core.lostData`. Only for the recovery of a cluster, never for a running member. */

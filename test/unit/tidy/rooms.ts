@@ -371,6 +371,23 @@ export const ROOMS: Readonly<Record<string, Room>> = {
     imports: ['base/ulid', 'client'],
     packages: ['node:*', 'pg'],
   },
+  'src/backup': {
+    purpose:
+      'backups in a folder or in S3: their format, and how they are written, checked, pruned and restored',
+    imports: [
+      'base',
+      'proto',
+      'client',
+      'state',
+      'consensus',
+      'storage',
+      'node/contract/members',
+      'node/cluster/offline-state',
+      'node/cluster/recovered-disk',
+      'node/cluster/salvage',
+    ],
+    packages: ['node:*', 'aws4fetch'],
+  },
   'src/cli': {
     purpose:
       'the command `gearmesh`; except for `server`, `dev` and `demo`, it uses the cluster only as a client',
@@ -395,6 +412,7 @@ export const ROOMS: Readonly<Record<string, Room>> = {
       'outbox',
       'doctor',
       'proto',
+      'backup',
       'client',
       'worker',
       'server',
