@@ -80,6 +80,7 @@ export const LIMITS: Readonly<Record<string, readonly Limit[]>> = {
   W21: [{ figure: 'cycleCpu', unit: ' × plain job', most: 1.3 }],
   W22: [{ figure: 'windowsMiB', unit: ' MiB', most: 100 }],
   W23: [{ figure: 'ratio', unit: ' × inserts', least: 1 / 3 }],
+  W24: ['createP99', 'followP99'].map((figure) => ({ figure, unit: ' × without a backup', most: 1.5 })),
 };
 
 /** Returns whether the figures are within the limit, and the value of the limit. */

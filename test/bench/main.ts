@@ -9,6 +9,7 @@ import { HELP, type Options, readOptions } from './options.js';
 import { PEERS } from './peers/index.js';
 import { Report } from './report.js';
 import { TURN } from './turn.js';
+import { backupAndRestore } from './workloads/backup.js';
 import { bulkRetry } from './workloads/bulk.js';
 import { commandRoundTrips } from './workloads/commands.js';
 import { deep, deepest } from './workloads/deep.js';
@@ -51,6 +52,7 @@ const ONCE: readonly (readonly [readonly string[], (context: Context) => Promise
   [['W21'], membersCost],
   [['W22'], windowsMemory],
   [['W23'], outbox],
+  [['W24'], backupAndRestore],
 ];
 /** Workloads that the function `turns` runs on one shared cluster. */
 const IN_TURNS: readonly string[] = [...TURN, 'W3f', 'W10a', 'W10b', 'W10c', 'syncs'];

@@ -54,6 +54,7 @@ systems run the same workloads in turn.
   W21  CPU per member of a group, relative to a plain job
   W22  memory of a million windows of unique keys
   W23  outbox, if PostgreSQL is installed: rate of the relay with a quarter of --scale rows, relative to inserts; commit to start
+  W24  backup and restore of --scale waiting jobs: time, peak memory, and p99 of other submissions relative to no backup
   syncs  calls of fdatasync and fsync per accepted job, counted by strace, if installed
   floor  cost of plain gRPC, ws and fdatasync with the message sizes of W1
 `;
@@ -97,6 +98,7 @@ const WORKLOADS = [
     'W21',
     'W22',
     'W23',
+    'W24',
     'syncs',
     'floor',
   ],

@@ -59,9 +59,9 @@ export class ShellLine {
     }
   }
 
-  /** Sends Ctrl-C. Resolves once all processes of the line have ended. */
-  stop(): Promise<ShellResult> {
-    if (!this.#isEnded) process.kill(-this.#child.pid!, 'SIGINT');
+  /** Sends Ctrl-C, or another signal. Resolves once all processes of the line have ended. */
+  stop(signal: NodeJS.Signals = 'SIGINT'): Promise<ShellResult> {
+    if (!this.#isEnded) process.kill(-this.#child.pid!, signal);
     return this.ended;
   }
 

@@ -1,4 +1,4 @@
-import { InvalidArgumentError, Option } from 'commander';
+import { type Command, InvalidArgumentError, Option } from 'commander';
 import { OPTIONS } from '../../config/index.js';
 import type { CreateFlags, FollowFlags, PruneFlags, RestoreFlags, StoreFlags } from '../backup/flags.js';
 import { addClusterFlags } from '../cluster-client.js';
@@ -35,6 +35,16 @@ export function backupCommand(context: CliContext): CliCommand {
     .addCommand(restoreCommand(context));
 }
 
+/** Commander's own check would report a misspelled flag as a missing one. */
+function requires(...names: readonly string[]): (self: Command) => void {
+  return (self) => {
+    const missing = self.options.find(
+      (option) => names.includes(option.long!) && self.getOptionValue(option.attributeName()) === undefined,
+    );
+    if (missing !== undefined) self.error(`error: ${missing.flags} is required`);
+  };
+}
+
 function withKey(each: CliCommand): CliCommand {
   return each.option(
     '--key-file <FILE>',
@@ -43,7 +53,10 @@ function withKey(each: CliCommand): CliCommand {
 }
 
 function writingCommand(name: string, summary: string): CliCommand {
-  return withKey(command(name, summary).requiredOption('--to <STORE>', STORE));
+  return withKey(command(name, summary).option('--to <STORE>', `${STORE} Required.`)).hook(
+    'preAction',
+    requires('--to'),
+  );
 }
 
 function readingCommand(name: string, summary: string): CliCommand {
@@ -102,11 +115,12 @@ function verifyCommand(context: CliContext): CliCommand {
 
 function pruneCommand(context: CliContext): CliCommand {
   return readingCommand('prune', 'Delete old backups. The newest base always stays.')
-    .requiredOption(
+    .option(
       '--keep <DURATION>',
-      'How far back a restore must remain possible, e.g. 30d.',
+      'How far back a restore must remain possible, e.g. 30d. Required.',
       durationWithUnit,
     )
+    .hook('preAction', requires('--keep'))
     .option('--dry-run', 'Only show how much would be deleted.')
     .example('gearmesh backup prune backups --keep 30d', 'Keep what a restore to the last 30 days needs')
     .action(async (store: string, flags: PruneFlags) => (await actions()).prune(context, store, flags));
@@ -114,8 +128,8 @@ function pruneCommand(context: CliContext): CliCommand {
 
 function restoreCommand(context: CliContext): CliCommand {
   return readingCommand('restore', 'Create the data directory of a new cluster from a backup.')
-    .requiredOption('--data-dir <DIR>', 'Data directory to create. It must be missing or empty.')
-    .requiredOption('--id <NAME>', 'Name of the node that will use the directory.', (text) => {
+    .option('--data-dir <DIR>', 'Data directory to create. It must be missing or empty. Required.')
+    .option('--id <NAME>', 'Name of the node that will use the directory. Required.', (text) => {
       if (OPTIONS.id.parse(text) !== undefined) return text;
       throw new InvalidArgumentError(`Expected ${OPTIONS.id.expected}.`);
     })
@@ -127,6 +141,7 @@ function restoreCommand(context: CliContext): CliCommand {
     .option('--keep-tokens', 'Keep the API tokens even if the store cannot show which were revoked later.')
     .addOption(new Option('--drop-tokens', 'Delete all API tokens.').conflicts('keepTokens'))
     .option('--if-empty', 'Succeed without a change if a node has already used the directory.')
+    .hook('preAction', requires('--data-dir', '--id'))
     .note(RESTORE_NOTES)
     .example('gearmesh backup restore backups --data-dir restored --id n1', 'Restore the latest state')
     .action(async (store: string, flags: RestoreFlags) => (await actions()).restore(context, store, flags));

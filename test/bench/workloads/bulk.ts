@@ -79,7 +79,7 @@ async function failAll(cluster: RealCluster, client: Client, count: number): Pro
 }
 
 /** Returns the 99th percentile of the durations of submissions that are sent during `work`, in milliseconds. */
-async function submissionsDuring(
+export async function submissionsDuring(
   cluster: RealCluster,
   work: () => Promise<unknown>,
 ): Promise<{ p99: number; seconds: number }> {

@@ -37,7 +37,10 @@ const LARGE_BYTES = 600 * 1024;
 const VARIANTS = new Set(['--dry-run', '--wait']);
 
 /** Commands that use no cluster. */
-const OFFLINE = new Set(['version', 'access secret', 'access audit verify', 'certs create', 'certs show']);
+const OFFLINE = new Set([
+  ...['version', 'access secret', 'access audit verify', 'certs create', 'certs show'],
+  ...['backup list', 'backup verify', 'backup prune', 'backup restore'],
+]);
 
 /** Starts a node in this process, runs every command that has `--json` except `dev` and `agent status`, and stops the node. */
 export async function observe(): Promise<Observed> {
@@ -69,6 +72,7 @@ export async function observe(): Promise<Observed> {
     await samples.run('top');
     await samples.run('cluster status');
     await samples.run('doctor');
+    await backups(samples, directory);
     await samples.run('cluster settings get');
     await samples.run('cluster settings set', ['limits.jobs-max=5000000']);
     const labelValues = fixedLabels(await (await fetch(`http://${http}/metrics`)).text());
@@ -120,6 +124,15 @@ class Samples {
     const sorted = [...this.#byCommand].sort(([a], [b]) => (a < b ? -1 : 1));
     return Object.fromEntries(sorted.map(([name, values]) => [name, fieldsOf(values)]));
   }
+}
+
+async function backups(samples: Samples, directory: string): Promise<void> {
+  const store = join(directory, 'backups');
+  await samples.run('backup create', ['--to', store]);
+  await samples.run('backup list', [store]);
+  await samples.run('backup verify', [store]);
+  await samples.run('backup prune', [store, '--keep', '1d']);
+  await samples.run('backup restore', [store, '--data-dir', join(directory, 'restored'), '--id', 'n1']);
 }
 
 /** Runs the commands for jobs on scheduled, running, succeeded and failed jobs, with text, binary and large payloads. */
