@@ -119,12 +119,12 @@ const RULES: Rules = {
   transferLeadership: (guard, to, call) =>
     administer(guard, call, (audited) => guard.node.transferLeadership(to, audited)),
   raiseLevel: (guard, call) => administer(guard, call, (audited) => guard.node.raiseLevel(audited)),
-  replaceNode: (guard, name, call, progress) =>
+  changeMembers: (guard, change, call, progress) =>
     administer(guard, call, (audited) =>
       guard.activities.during(
         () => guard.judge.check('administer'),
         audited,
-        (abortable) => guard.node.replaceNode(name, abortable, progress),
+        (abortable) => guard.node.changeMembers(change, abortable, progress),
       ),
     ),
   // A cluster that needs a recovery has no leader, so the grants in the local replica decide.

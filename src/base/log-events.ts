@@ -15,6 +15,11 @@ export const LOG_EVENTS = {
   'node.failed': 'unrecoverable error: the node exits',
   'node.draining': 'handing over leadership and workers, then waiting for running calls and jobs',
   'node.drain_incomplete': 'the drain ended before all calls and jobs were finished',
+  'node.leaving': 'the node is being removed from the cluster, and hands over its work',
+  'node.removed':
+    'the node was removed from the cluster: it serves no calls, and its data is no longer needed',
+  'node.rejoining':
+    'the node was removed from the cluster while it was stopped: it has deleted its data and asks to join',
   'node.stopping': 'the node begins to stop',
   'node.stopped': 'the node has stopped',
   'node.ready': 'the node is ready',
@@ -26,8 +31,9 @@ export const LOG_EVENTS = {
     'waiting for the founding node to propose the cluster: see the log of that node',
   'formation.member_waiting':
     'this node began to join an existing cluster and is waiting for one of its members',
-  'formation.cluster_exists':
-    'the data directory is empty and the cluster exists: waiting to be added (gearmesh cluster replace)',
+  'formation.cluster_exists': 'the data directory is empty and the cluster exists: waiting to be added',
+  'formation.no_member':
+    'no member of a cluster answers this node: check --peers, --cluster-name and the certificates, and the logs of the peers',
   'formation.founder_lost':
     'the founding node lost its data after this node had agreed to form a cluster with it. If all configured nodes are waiting like this one and ' +
     'none belongs to a cluster, no job was ever accepted: stop all nodes, empty their data directories, and start them again',
@@ -39,6 +45,8 @@ export const LOG_EVENTS = {
     'a peer has not confirmed the formation of the cluster yet; it will ask the other nodes for the result',
   'cluster.recovered': 'the cluster continues from the data of this node',
   'cluster.member_replacing': 'replacing a member',
+  'cluster.members_changing': 'the leader changes the members',
+  'cluster.members_blocked': 'the leader cannot change the members now, and tries again',
   'cluster.level_changed': 'the feature level of the cluster changed',
 
   'leader.changed': 'the cluster has a new leader',

@@ -1,3 +1,4 @@
+import type { MethodDefinition } from '@grpc/grpc-js';
 import { ClusterServiceService, type ReplaceNodeProgress } from '../../proto/gen/gearmesh/v1/cluster.js';
 import { type Calls, callOnce, serverStream, unary } from './calls.js';
 import { fromCluster, fromTimestamp } from './convert.js';
@@ -9,11 +10,12 @@ import { type CallStatus, errorOfCall } from './status.js';
 import { timerMs } from './timers.js';
 import type { CallOptions, ClusterInfo, ReadOptions, RecoveryInfo } from './types.js';
 
+/** Options of `add`, `remove`, `promote` and `replace`. */
 export interface ReplaceOptions {
   readonly signal?: AbortSignal;
   /**
    * Time limit, milliseconds. By default, the client's `timeoutMs` limits only the time for connecting to a node, and the
-   * replacement has no limit. The node may continue for a moment after the limit; a second call resumes the replacement.
+   * change has no limit. The change may continue after the limit; a second call resumes it.
    */
   readonly timeoutMs?: number;
   /** Called with a line of text for each step. */
@@ -118,16 +120,44 @@ export class Cluster {
 
   /**
    * Replaces the lost or damaged disk of a node. The node is removed, added as a learner, and becomes a voter after it
-   * has copied the state. Resolves when the node is a voter, with the revision of this change. Not retried.
+   * has copied the state. Also stores a new address of the node. Resolves when the node is a voter, with the revision of this
+   * change. Not retried.
    */
-  async replace(node: string, options: ReplaceOptions = {}): Promise<{ readonly revision: string }> {
-    warnOfUnknown('cluster.replace', options, { ...CALL_OPTIONS, onProgress: true });
+  replace(node: string, options: ReplaceOptions = {}): Promise<{ readonly revision: string }> {
+    return this.#changeNodes('replace', ClusterServiceService.replaceNode, { node }, options);
+  }
+
+  /**
+   * Adds nodes that were started with `--join`. Resolves when they have caught up. They get a vote so that the number of voters is
+   * odd. Not retried.
+   */
+  add(nodes: readonly string[], options: ReplaceOptions = {}): Promise<{ readonly revision: string }> {
+    return this.#changeNodes('add', ClusterServiceService.addNodes, { nodes: [...nodes] }, options);
+  }
+
+  /** Removes nodes. Resolves when they have handed over their work. Rejects with WRONG_STATE if no majority would remain. Not retried. */
+  remove(nodes: readonly string[], options: ReplaceOptions = {}): Promise<{ readonly revision: string }> {
+    return this.#changeNodes('remove', ClusterServiceService.removeNodes, { nodes: [...nodes] }, options);
+  }
+
+  /** Makes a learner a voter, even if the number of voters becomes even. Not retried. */
+  promote(node: string, options: ReplaceOptions = {}): Promise<{ readonly revision: string }> {
+    return this.#changeNodes('promote', ClusterServiceService.promoteNode, { node }, options);
+  }
+
+  async #changeNodes<Request>(
+    name: string,
+    method: MethodDefinition<Request, ReplaceNodeProgress>,
+    request: Request,
+    options: ReplaceOptions,
+  ): Promise<{ readonly revision: string }> {
+    warnOfUnknown(`cluster.${name}`, options, { ...CALL_OPTIONS, onProgress: true });
     const { signal, onProgress } = options;
     const until = performance.now() + (options.timeoutMs ?? this.#calls.timeoutMs);
     await this.#calls.cursor.pool.updateCredentials();
     const { client } = await this.#calls.cursor.open(until, 0, signal);
     return new Promise((resolve, reject) => {
-      const stream = serverStream(client, ClusterServiceService.replaceNode, { node });
+      const stream = serverStream(client, method, request);
       const onAbort = (): void => stream.cancel();
       const late =
         options.timeoutMs === undefined ? undefined : setTimeout(onAbort, timerMs(until - performance.now()));

@@ -373,6 +373,7 @@ export function clusterJson(cluster: ClusterInfo): object {
     next_feature_level: cluster.nextFeatureLevel,
     feature_level_raise_in_ms: cluster.featureLevelRaiseInMs ?? null,
     feature_level_waits_for: cluster.featureLevelWaitsFor,
+    joining: cluster.joining.map((node) => ({ id: node.name, peer: node.peerAddress })),
     last_backup_at: iso(cluster.lastBackupAt),
     nodes: cluster.nodes.map((node) => ({
       id: node.name,

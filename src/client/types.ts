@@ -408,6 +408,8 @@ export interface ClusterInfo {
   readonly featureLevelRaiseInMs: number | undefined;
   /** Members that prevent the raise, each with the reason in parentheses. */
   readonly featureLevelWaitsFor: readonly string[];
+  /** Nodes that wait for `add`, or for `replace` if they have the name of a member. */
+  readonly joining: readonly { readonly name: string; readonly peerAddress: string }[];
   /** Time up to which the newest backup contains all changes. Undefined if no backup is recorded. */
   readonly lastBackupAt: Date | undefined;
 }

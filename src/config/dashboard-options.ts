@@ -1,4 +1,5 @@
-import { choice, count, onOff, parseAddress, text } from './option.js';
+import { parseAddress } from '../base/address.js';
+import { choice, count, onOff, text } from './option.js';
 
 /** The entries of `dashboard-hosts`, in lower case. */
 export function hostList(value: string): string[] {

@@ -1,5 +1,5 @@
+export { showAddress } from '../base/address.js';
 export { ConfigError } from './load.js';
-export { showAddress } from './option.js';
 export { environmentNameOf, flagOf, isReplicated, OPTIONS } from './options.js';
 export type { ReplicatedOption } from './replicated.js';
 export { differentSettings, findReplicated, REPLICATED } from './replicated.js';

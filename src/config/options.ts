@@ -83,7 +83,11 @@ export const OPTIONS = {
 
   peers: peers({
     section: 'Cluster',
-    help: 'Names and peer addresses of all nodes that form the cluster, including this one. Empty: a cluster of one node.',
+    help: 'Names and peer addresses of the nodes that form the cluster, including this one unless --join is set. Empty: a cluster of one node. A member learns the addresses of nodes that were added later.',
+  }),
+  join: onOff(false, {
+    section: 'Cluster',
+    help: 'Allow this node to be missing from --peers: it then waits for "gearmesh cluster add". After its removal the node keeps running, and at its next start it deletes its data and waits again.',
   }),
   'peers-template': text('', {
     section: 'Cluster',

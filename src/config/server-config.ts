@@ -1,9 +1,10 @@
+import { type Address, parseAddress, showAddress } from '../base/address.js';
 import type { Settings } from '../state/types.js';
 import { checkExposure } from './exposure.js';
 import type { SourceKind, Sources } from './load.js';
 import { ConfigError, loadValues } from './load.js';
-import type { Address, PeerEntry } from './option.js';
-import { isName, parseAddress, showAddress } from './option.js';
+import type { PeerEntry } from './option.js';
+import { isName } from './option.js';
 import type { OptionKey, Values } from './options.js';
 import { OPTION_OF_SETTING, OPTIONS } from './options.js';
 
@@ -14,7 +15,7 @@ export interface ServerConfig {
   readonly values: Values;
   /** Source of each value. */
   readonly origins: Readonly<Record<OptionKey, SourceKind>>;
-  /** Names and peer addresses of all nodes of the cluster, including this one. */
+  /** Names and peer addresses of the nodes that form the cluster. They include this one, unless it joins later. */
   readonly peers: readonly PeerEntry[];
   /** Addresses at which clients and other nodes reach this node. */
   readonly advertise: { readonly grpc: Address; readonly peer: Address; readonly http: Address };
@@ -33,10 +34,12 @@ export function loadServerConfig(sources: Sources, hostname: string): ServerConf
 
   const id = nodeId(values, origins.id !== 'default', hostname, problems);
   const listed = peerList(values, problems);
-  const own = listed.find((p) => p.name === id);
-  if (listed.length > 0 && own === undefined) {
+  const own = listed.find((p) => p.name === id) ?? ownInTemplate(values, id);
+  if (values.join && listed.length === 0) {
+    problems.push('join: set peers or peers-template too, with at least one member of the cluster');
+  } else if (!values.join && listed.length > 0 && !listed.some((p) => p.name === id)) {
     problems.push(
-      `id = ${JSON.stringify(id)}: expected one of the names in the list of peers (${listed.map((p) => p.name).join(', ')})`,
+      `id = ${JSON.stringify(id)}: expected one of the names in the list of peers (${listed.map((p) => p.name).join(', ')}), or --join`,
     );
   }
   checkExposure(values, problems);
@@ -85,17 +88,30 @@ function peerList(values: Values, problems: string[]): readonly PeerEntry[] {
   }
   const list: PeerEntry[] = [];
   for (let i = 0; i < replicas; i++) {
-    const found = parseAddress(template.replaceAll('{i}', String(i)));
-    const name = found?.host.split('.')[0] ?? '';
-    if (found === undefined || !isName(name) || list.some((p) => p.name === name)) {
+    const peer = fromTemplate(template, i);
+    if (peer === undefined || list.some((p) => p.name === peer.name)) {
       problems.push(
         `peers-template = ${JSON.stringify(template)}: expected ${OPTIONS['peers-template'].expected}, and host names that differ before the first dot`,
       );
       return [];
     }
-    list.push({ name, ...found });
+    list.push(peer);
   }
   return list;
+}
+
+function fromTemplate(template: string, i: number): PeerEntry | undefined {
+  const found = parseAddress(template.replaceAll('{i}', String(i)));
+  const name = found?.host.split('.')[0] ?? '';
+  return found !== undefined && isName(name) ? { name, ...found } : undefined;
+}
+
+/** The address of a node whose number is beyond `replicas`. */
+function ownInTemplate(values: Values, id: string): PeerEntry | undefined {
+  const peers = (id.match(/\d+/g) ?? []).map((digits) =>
+    fromTemplate(values['peers-template'], Number(digits)),
+  );
+  return peers.find((peer) => peer?.name === id);
 }
 
 function isWildcard(host: string): boolean {

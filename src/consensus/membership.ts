@@ -13,12 +13,13 @@ export class MembershipError extends Error {
 }
 
 const format = 1;
-const changeKinds = ['add-learner', 'promote', 'remove'] as const;
+const changeKinds = ['add-learner', 'promote', 'remove', 'demote'] as const;
 
 const changeTypes: Record<MembershipChange['kind'], ConfChangeType> = {
   'add-learner': ConfChangeType.ConfChangeAddLearnerNode,
   promote: ConfChangeType.ConfChangeAddNode,
   remove: ConfChangeType.ConfChangeRemoveNode,
+  demote: ConfChangeType.ConfChangeAddLearnerNode,
 };
 
 /** Encodes a membership entry: format u8, count u32, kind u8 and id f64 for each change, then the context. */
@@ -58,7 +59,6 @@ export function membershipContext(entry: LogEntry): Uint8Array {
 
 /** Throws `MembershipError` if the changes cannot be applied to `membership`, which must not be a joint configuration. */
 export function checkChanges(membership: Membership, changes: readonly MembershipChange[]): void {
-  if (changes.length === 0) throw new MembershipError('a membership change must name at least one node');
   const voters = new Set(membership.voters);
   const learners = new Set(membership.learners);
   const named = new Set<RaftId>();
@@ -76,6 +76,11 @@ export function checkChanges(membership: Membership, changes: readonly Membershi
         if (!learners.delete(id))
           throw new MembershipError(`node ${id} is not a learner, so it cannot be promoted`);
         voters.add(id);
+        break;
+      case 'demote':
+        if (!voters.delete(id))
+          throw new MembershipError(`node ${id} is not a voter, so it cannot be demoted`);
+        learners.add(id);
         break;
       case 'remove':
         if (!voters.delete(id) && !learners.delete(id)) {

@@ -73,12 +73,16 @@ export interface RaftMessage {
 }
 
 export interface MembershipChange {
-  readonly kind: 'add-learner' | 'promote' | 'remove';
+  /** `demote` turns a voter into a learner. It needs feature level 5. */
+  readonly kind: 'add-learner' | 'promote' | 'remove' | 'demote';
   readonly id: RaftId;
 }
 
 export interface MembershipProposal {
-  /** Applied together. More than one change goes through a joint configuration. */
+  /**
+   * Applied together. More than one change goes through a joint configuration. Without any, the entry only carries `context`,
+   * which needs feature level 5.
+   */
   readonly changes: readonly MembershipChange[];
   /** Opaque bytes that are returned with the committed entry. */
   readonly context: Uint8Array;

@@ -28,6 +28,9 @@ import { DamagedDiskError } from './replication/restore-snapshot.js';
 /** Delay of the first election in a new cluster, milliseconds: time for the other members to finish the formation. */
 const FIRST_CAMPAIGN_MS = 100;
 
+/** Time for the answer to a call that removes this node itself, milliseconds. */
+const LAST_ANSWER_MS = 200;
+
 type Phase = NodeApi['phase'];
 
 /** A node from start to stop: data directory, formation of the cluster, engine, and the calls of the edges. */
@@ -56,6 +59,10 @@ export class GearmeshNode extends NodeCalls {
   protected running: Running | null = null;
   #phase: Phase = 'starting';
   #stopping: Promise<void> | null = null;
+  #draining: Promise<void> | null = null;
+  /** True once this process has served as a member that was not leaving. */
+  #hasServed = false;
+  protected isRemoved = false;
   #work: Promise<void> = Promise.resolve();
 
   constructor(options: NodeOptions, directory: DataDirectory) {
@@ -68,6 +75,7 @@ export class GearmeshNode extends NodeCalls {
       options,
       directory,
       requests: () => this.requests,
+      names: () => this.#peers.names(),
       running: () => this.running,
       formation: () => this.#formation,
       restartEmpty: () => this.#restartEmpty(() => directory.setAside()),
@@ -80,6 +88,7 @@ export class GearmeshNode extends NodeCalls {
       running: () => this.running,
       requireServing: () => this.requireServing(),
       formation: () => this.#formation,
+      membersChanged: () => this.#membersChanged(),
     });
     this.requests = this.#peers.requests;
     this.#selfReplacement = new SelfReplacement({
@@ -87,6 +96,7 @@ export class GearmeshNode extends NodeCalls {
       directory,
       requests: this.requests,
       booted: () => this.booted,
+      names: () => this.#peers.names(),
       isStopped: () => this.#isStopped(),
     });
   }
@@ -132,6 +142,7 @@ export class GearmeshNode extends NodeCalls {
   async halt(): Promise<void> {
     this.#phase = 'stopped';
     this.#formation?.stop();
+    this.#peers.discovery.stop();
     this.requests.close();
     const running = this.running;
     if (running !== null) await endWork(running);
@@ -182,8 +193,12 @@ export class GearmeshNode extends NodeCalls {
       options,
       ...booted,
       requests: this.requests,
-      membersChanged: (members) => this.#peers.membersChanged(members),
+      clusterId: this.clusterId,
+      joinRequests: this.#peers.joinRequests,
+      membersChanged: () => this.#membersChanged(),
       ready: () => {
+        if (engine.cluster.isLeaving) return;
+        this.#hasServed = true;
         if (this.#phase === 'catching-up') this.#phase = 'ready';
         this.#markReady();
       },
@@ -225,7 +240,7 @@ export class GearmeshNode extends NodeCalls {
     if (booted.core.appliedIndex === 0) options.reached?.('forming');
     this.#isLoading = true;
     this.#stateChanged();
-    this.#peers.membersChanged(engine.members);
+    this.#membersChanged();
     for (const peer of engine.members) {
       if (peer.name !== this.name && options.transport.isConnected(peer.name))
         engine.peerConnected(peer.name);
@@ -241,6 +256,48 @@ export class GearmeshNode extends NodeCalls {
       running,
       isDone: () => this.running !== running || this.#isStopped(),
       successor: () => this.bestSuccessor(),
+    });
+  }
+
+  #membersChanged(): void {
+    const { running, options } = this;
+    if (running === null || this.isRemoved) return;
+    const { engine } = running;
+    this.#peers.connectMembers();
+    if (!engine.members.some(({ name }) => name === this.name)) {
+      // Not while an entry is being applied.
+      options.clock.defer(() => this.#removed(running));
+    } else if (engine.cluster.isLeaving && !this.#hasServed) {
+      void engine.leave();
+    } else if (engine.cluster.isLeaving && this.#phase !== 'draining') {
+      this.#phase = 'draining';
+      options.log.info('node.leaving');
+      options.reached?.('leaving');
+      options.clock.defer(() => void this.#drain());
+    }
+  }
+
+  /** Rule: a removed node asks to join again only at its next start. Otherwise the scale would undo the removal at once. */
+  #removed(running: Running): void {
+    const { log, clock, rejoins, reached, transport } = this.options;
+    if (this.running !== running || this.isRemoved || this.#stopping !== null) return;
+    if (rejoins && !this.#hasServed) {
+      this.#restartEmpty(() => this.#directory.discard().then(() => log.info('node.rejoining')));
+      return;
+    }
+    this.isRemoved = true;
+    this.#phase = 'draining';
+    this.#peers.discovery.stop();
+    log.info('node.removed');
+    this.#launch(async () => {
+      await new Promise<void>((resolve) => clock.setTimer(LAST_ANSWER_MS, resolve));
+      if (this.#isStopped()) return;
+      this.running = null;
+      this.#stateChanged();
+      await endWork(running);
+      await transport.close();
+      await closeFiles(running.booted);
+      reached?.('removed');
     });
   }
 
@@ -261,6 +318,8 @@ export class GearmeshNode extends NodeCalls {
   #restartEmpty(setAside: () => Promise<unknown>): void {
     const running = this.running;
     if (running === null || this.#phase === 'draining' || this.#isStopped()) return;
+    const { members, configuration } = running.engine.cluster;
+    this.#peers.discovery.remember({ clusterId: this.clusterId, members, configuration });
     this.running = null;
     this.#stateChanged();
     this.#phase = 'catching-up';
@@ -284,6 +343,7 @@ export class GearmeshNode extends NodeCalls {
       ownPeerAddress: options.advertised.peer,
       supports: supportedLevel(options.featureLevelMax),
       remains: () => this.recovery.remains(),
+      foundMembers: () => this.#peers.discovery.answered?.members ?? null,
     });
     this.#formation = formation;
     await formation.run();
@@ -301,14 +361,23 @@ export class GearmeshNode extends NodeCalls {
 
   async #stop(): Promise<void> {
     this.#phase = 'draining';
-    if (this.running !== null) {
-      const { engine, polls } = this.running;
-      this.options.log.info('node.draining');
-      const successor = (): string | null => this.bestSuccessor();
-      await new NodeDrain({ ...this.options, engine, successor, endPolls: () => polls.close() }).run();
-    }
+    await this.#drain();
     await this.halt();
     await this.#work;
+  }
+
+  #drain(): Promise<void> {
+    if (this.running === null || this.isRemoved) return Promise.resolve();
+    const { engine, polls } = this.running;
+    if (this.#draining === null) this.options.log.info('node.draining');
+    const successor = (): string | null => this.bestSuccessor();
+    this.#draining ??= new NodeDrain({
+      ...this.options,
+      engine,
+      successor,
+      endPolls: () => polls.close(),
+    }).run();
+    return this.#draining;
   }
 
   wakeWorkers(fn: string): void {
@@ -318,7 +387,7 @@ export class GearmeshNode extends NodeCalls {
   /** Returns the running parts for reads and for finishing work, even during a drain. Throws if the node does not serve. */
   protected requireServing(): Running {
     const { running } = this;
-    if (this.#phase === 'stopped') throw new GearmeshError('SHUTTING_DOWN');
+    if (this.#phase === 'stopped' || this.isRemoved) throw new GearmeshError('SHUTTING_DOWN');
     if (running !== null && hasState(running)) return running;
     let message = 'this node is loading its state';
     if (this.clusterId === '') message = 'this node does not belong to a cluster yet';

@@ -272,6 +272,12 @@ const raft: readonly ScrapedMetric[] = [
     read: ({ state }) =>
       Object.entries(state?.featureLevel ?? {}).map(([of, value]) => ({ labels: { of }, value })),
   },
+  ofState('gearmesh_voters', 'Number of members that have a vote.', (s) => s.voters.count),
+  ofState(
+    'gearmesh_losses_tolerated',
+    'Number of further voters that can fail before the cluster stops accepting jobs, as far as this node knows.',
+    (s) => s.voters.lossesTolerated,
+  ),
   ofState('gearmesh_state_hash_index', 'Log index at which the state was last hashed.', (s) => s.hash.index),
 ];
 

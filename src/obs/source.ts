@@ -129,6 +129,8 @@ export interface StateReading {
    * node opened its data.
    */
   readonly hash: { readonly index: number; readonly agrees: boolean; readonly disagreements: number };
+  /** Number of voters, and of those that can still fail without an outage, as far as this node knows. */
+  readonly voters: { readonly count: number; readonly lossesTolerated: number };
   /** Feature level of the cluster, and the highest level that this node supports. */
   readonly featureLevel: { readonly cluster: number; readonly node: number };
   /** Wall ms up to which the newest backup contains all changes; 0: no backup is recorded. */

@@ -1,9 +1,10 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { AddressInfo, Socket } from 'node:net';
 import { WebSocketServer } from 'ws';
+import { readAnnouncement } from './announcement.js';
 import { ChannelSocket, CLOSE } from './channel-socket.js';
 import { encodeFrame, type WireFrame } from './codec.js';
-import { ALIVE_PATH, CHANNEL_PATH, type PeerContext } from './context.js';
+import { ALIVE_PATH, ANNOUNCE_PATH, CHANNEL_PATH, type PeerContext } from './context.js';
 import { guardBytes } from './guard.js';
 import type { Sockets } from './link.js';
 import { CHANNELS, type Channel, type Hello } from './types.js';
@@ -166,8 +167,27 @@ export class Acceptor {
       response.end();
       return;
     }
+    if (request.url === ANNOUNCE_PATH && request.method === 'POST') {
+      void this.#onAnnouncement(request, response);
+      return;
+    }
     response.writeHead(426, { 'content-type': 'text/plain', upgrade: 'websocket' });
     response.end('This port is for nodes of a Gearmesh cluster only.\n');
+  }
+
+  async #onAnnouncement(request: IncomingMessage, response: ServerResponse): Promise<void> {
+    const { front, handler, limits } = this.#context;
+    const { socket } = request;
+    const read = await readAnnouncement(request, limits.helloBytesMax);
+    let refusal = read === null ? 'the announcement is invalid' : null;
+    if (read !== null && ('encrypted' in socket || front.requiresTls))
+      refusal = front.checkHost(socket, read.host);
+    if (read !== null && refusal === null) {
+      response.end(JSON.stringify(handler.announced(read.theirs)));
+      return;
+    }
+    this.#context.reportDropped(remoteOf(socket), refusal!);
+    response.writeHead(400).end();
   }
 
   #onUpgrade(request: IncomingMessage, socket: Socket, head: Buffer): void {
@@ -207,12 +227,9 @@ export class Acceptor {
   #authenticate(channel: ChannelSocket, name: string): boolean {
     const { front, log } = this.#context;
     if (!channel.isEncrypted && !front.requiresTls) return true;
-    const host = this.#context.hostOf(name);
-    const refusal =
-      host === undefined
-        ? "the name is not in this node's list of peers"
-        : front.checkHost(channel.socket, host);
-    if (refusal === null) return true;
+    const problems = this.#context.hostsOf(name).map((host) => front.checkHost(channel.socket, host));
+    if (problems.includes(null)) return true;
+    const refusal = problems[0] ?? "the name is not in this node's list of peers";
     log.warn('peer.refused', { peer: name, remote: remoteOf(channel.socket), refusal });
     // One text for all reasons, so that a stranger learns neither names nor hosts.
     channel.close(

@@ -14,8 +14,8 @@ export interface PeerContext {
   readonly log: Log;
   readonly front: PeerFront;
   readonly handler: PeerHandler;
-  /** Returns the host of a node in this node's own list of peers; undefined if the list lacks the name. */
-  hostOf(name: string): string | undefined;
+  /** Returns the hosts of a node in this node's own list of peers. */
+  hostsOf(name: string): readonly string[];
   /** Returns this node's current hello. */
   ownHello(): Hello;
   /** Reports a connection that was closed because of invalid or missing data. */
@@ -26,3 +26,5 @@ export interface PeerContext {
 export const CHANNEL_PATH = '/gearmesh/peer/v1/';
 /** Path that returns status 200 for a GET request while the process works. Used by `probe`. */
 export const ALIVE_PATH = '/gearmesh/peer/v1/alive';
+/** Path of the POST request that carries an `Announcement` as JSON. */
+export const ANNOUNCE_PATH = '/gearmesh/peer/v1/announce';

@@ -1,5 +1,6 @@
 import type { Socket } from 'node:net';
 import WebSocket from 'ws';
+import { showAddress } from '../base/address.js';
 import { type ChannelEnd, ChannelSocket, CLOSE } from './channel-socket.js';
 import { encodeFrame, type WireFrame } from './codec.js';
 import { CHANNEL_PATH, type PeerContext } from './context.js';
@@ -68,7 +69,7 @@ export class Dial {
     };
     let ws: WebSocket;
     try {
-      ws = new WebSocket(`ws://${authority(this.#address)}${CHANNEL_PATH}${channel}`, {
+      ws = new WebSocket(`ws://${showAddress(this.#address)}${CHANNEL_PATH}${channel}`, {
         createConnection: this.#usesTls ? createConnection : undefined,
         perMessageDeflate: false,
         maxPayload: limits.frameBytesMax[channel],
@@ -142,7 +143,7 @@ export class Dial {
     const refusal =
       name === this.#address.name
         ? this.#context.handler.hello(frame.hello)
-        : `expected node ${this.#address.name} at ${authority(this.#address)}, found ${name}`;
+        : `expected node ${this.#address.name} at ${showAddress(this.#address)}, found ${name}`;
     if (refusal !== null) {
       this.#sockets.control?.close(CLOSE.refused, refusal);
       this.#fail('rejected', `rejected by this node: ${refusal}`);
@@ -206,8 +207,4 @@ function hintFor(tls: Socket | null, error: Error): string {
     return "; if the peer is running, it may have rejected the certificate of this node: see the peer's log";
   }
   return '';
-}
-
-export function authority(address: { readonly host: string; readonly port: number }): string {
-  return address.host.includes(':') ? `[${address.host}]:${address.port}` : `${address.host}:${address.port}`;
 }

@@ -1,3 +1,4 @@
+import { showAddress } from '../base/address.js';
 import { MalformedBytesError } from '../base/bytes.js';
 import type { Clock, Timer } from '../base/clock.js';
 import { invariant } from '../base/invariant.js';
@@ -6,14 +7,16 @@ import { type Random, systemRandom } from '../base/random.js';
 import type { PeerFront } from '../front/types.js';
 import { Acceptor } from './acceptor.js';
 import { checkAlive, portProblem } from './alive.js';
+import { sendAnnouncement } from './announcement.js';
 import { CLOSE } from './channel-socket.js';
 import type { PeerContext } from './context.js';
-import { authority, Dial, type DialResult } from './dialer.js';
+import { Dial, type DialResult } from './dialer.js';
 import { DEFAULT_PEER_LIMITS, type PeerLimits } from './limits.js';
 import { Link, type Sockets, type Tally } from './link.js';
 import { LinkRenewal } from './link-renewal.js';
 import type { NetworkTransport, PeerCheck, PeerTraffic, TransportOptions } from './options.js';
 import {
+  type Announcement,
   CHANNELS,
   type Channel,
   type Hello,
@@ -25,15 +28,17 @@ import {
 
 /** Configured peer. Of two nodes, the one whose name sorts first dials the other. */
 interface Peer {
+  /** The address that is dialled next, one of `addresses`. */
   address: PeerAddress;
+  addresses: readonly PeerAddress[];
   /** True if this node dials the peer. */
   readonly dials: boolean;
   dial: Dial | null;
   /** Timer for the next dial. */
   backoff: Timer | null;
   failures: number;
-  /** Text of the last failure that was logged as a warning. A repetition is logged at debug level. */
-  lastLoggedText: string;
+  /** For each address, the text of the last failure that was logged as a warning. A repetition is logged at debug level. */
+  readonly loggedTexts: Map<string, string>;
   probes: ((isAlive: boolean) => void)[];
 }
 
@@ -109,7 +114,7 @@ export class PeerTransport implements NetworkTransport {
       log: this.#log,
       front: this.#front,
       handler,
-      hostOf: (name) => this.#peers.get(name)?.address.host,
+      hostsOf: (name) => this.#peers.get(name)?.addresses.map(({ host }) => host) ?? [],
       ownHello: () => {
         invariant(this.#hello !== null, 'setHello is called before the first connection');
         return this.#hello;
@@ -158,7 +163,9 @@ export class PeerTransport implements NetworkTransport {
   }
 
   setPeers(peers: readonly PeerAddress[]): void {
-    const wanted = new Map(peers.filter((p) => p.name !== this.#name).map((p) => [p.name, p]));
+    const wanted = new Map<string, PeerAddress[]>();
+    for (const one of peers) wanted.set(one.name, [...(wanted.get(one.name) ?? []), one]);
+    wanted.delete(this.#name);
     for (const [name, peer] of [...this.#peers]) {
       if (wanted.has(name)) continue;
       this.#peers.delete(name);
@@ -166,25 +173,25 @@ export class PeerTransport implements NetworkTransport {
       this.#links.get(name)?.end(CLOSE.goingAway, 'closed', 'the peer was removed from the list of peers');
       this.#tallies.delete(name);
     }
-    for (const [name, address] of wanted) {
+    for (const [name, addresses] of wanted) {
+      const address = addresses[0]!;
       const known = this.#peers.get(name);
       if (known !== undefined) {
-        const moved = authority(known.address) !== authority(address);
-        known.address = address;
-        if (moved && known.dial !== null) {
-          known.dial.abort();
-          known.dial = null;
-        }
-        if (moved) this.#dial(name, known);
+        if (known.addresses.map(showAddress).join() === addresses.map(showAddress).join()) continue;
+        Object.assign(known, { address, addresses });
+        known.dial?.abort();
+        known.dial = null;
+        this.#dial(name, known);
         continue;
       }
       const peer: Peer = {
         address,
+        addresses,
         dials: this.#name < name,
         dial: null,
         backoff: null,
         failures: 0,
-        lastLoggedText: '',
+        loggedTexts: new Map(),
         probes: [],
       };
       this.#peers.set(name, peer);
@@ -224,7 +231,8 @@ export class PeerTransport implements NetworkTransport {
     if (peer === undefined || context === null || this.#closed) return false;
     if (peer.dials) return this.#probeByDial(name, peer, timeoutMs);
     // The peer dials this node, so this node can only check if the peer's process responds.
-    const answer = await checkAlive(context, peer.address, timeoutMs);
+    const answers = await Promise.all(peer.addresses.map((one) => checkAlive(context, one, timeoutMs)));
+    const answer = answers.includes('alive') ? 'alive' : answers[0]!;
     if (answer === 'alive') return true;
     if (!this.#closed && this.#peers.get(name) === peer && !this.#links.has(name)) {
       context.handler.lost(name, answer);
@@ -241,12 +249,16 @@ export class PeerTransport implements NetworkTransport {
     invariant(context !== null, 'listen is called before a check');
     const check = async ([name, peer]: [string, Peer]): Promise<PeerCheck> => ({
       name,
-      address: authority(peer.address),
+      address: showAddress(peer.address),
       portProblem: await portProblem(context, peer.address, timeoutMs),
       isConnected: this.isConnected(name),
-      dialProblem: peer.lastLoggedText || null,
+      dialProblem: peer.loggedTexts.get(showAddress(peer.address)) ?? null,
     });
     return Promise.all([...this.#peers].filter(([name]) => names.includes(name)).map(check));
+  }
+
+  async announce(to: PeerAddress, own: Announcement): Promise<unknown> {
+    return this.#context === null || this.#closed ? null : sendAnnouncement(this.#context, to, own);
   }
 
   traffic(): readonly PeerTraffic[] {
@@ -291,7 +303,7 @@ export class PeerTransport implements NetworkTransport {
     });
     this.#links.set(link.name, link);
     const peer = this.#peers.get(link.name);
-    if (peer !== undefined) peer.lastLoggedText = '';
+    peer?.loggedTexts.clear();
     this.#log.info('peer.connected', { peer: link.name, address: hello.peer, version: hello.version });
     if (this.#front.hasTls && !link.isEncrypted) this.#log.warn('tls.peer_plain', { peer: link.name });
     context.handler.connected(link.name, hello);
@@ -345,10 +357,11 @@ export class PeerTransport implements NetworkTransport {
     }
     peer.failures++;
     const { reason, text } = result;
-    const fields = { peer: name, address: authority(peer.address), reason, text };
-    if (peer.lastLoggedText === text) this.#log.debug('peer.unreachable', fields);
+    const fields = { peer: name, address: showAddress(peer.address), reason, text };
+    if (peer.loggedTexts.get(fields.address) === text) this.#log.debug('peer.unreachable', fields);
     else this.#log.warn('peer.unreachable', fields);
-    peer.lastLoggedText = text;
+    peer.loggedTexts.set(fields.address, text);
+    peer.address = peer.addresses[(peer.addresses.indexOf(peer.address) + 1) % peer.addresses.length]!;
     this.#scheduleDial(name, peer);
     settleProbes(peer, false);
     context.handler.lost(name, reason);

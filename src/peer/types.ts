@@ -39,6 +39,12 @@ export interface Hello {
   readonly version: string;
 }
 
+/** What a node sends to a node with which it may have no link, in order to join, or to learn the current members. */
+export interface Announcement extends Pick<Hello, 'name' | 'diskId' | 'clusterId' | 'clusterName' | 'peer'> {
+  /** Highest feature level that the sender supports. */
+  readonly supports: number;
+}
+
 /** Channels to one peer. Each has its own connection, so that control frames never queue behind bulk data. */
 export const CHANNELS = ['control', 'data', 'bulk'] as const;
 export type Channel = (typeof CHANNELS)[number];
@@ -152,6 +158,8 @@ export type LostReason = 'closed' | 'refused' | 'timeout' | 'rejected';
 export interface PeerHandler {
   /** Returns null to accept the peer, or a reason to reject it, which both nodes log. */
   hello(theirs: Hello): string | null;
+  /** Returns the answer, a JSON value. The sender has a certificate for the host in `peer`, which proves nothing about its name. */
+  announced(theirs: Announcement): unknown;
   /** Called when all channels to the peer are connected. */
   connected(name: string, hello: Hello): void;
   /** Called when a connection was lost or a connection attempt failed (`refused`: no process listens at the address). */
@@ -169,7 +177,8 @@ export interface Transport {
   /**
    * Replaces the set of peers that this node connects to, and ends the connections to peers that are no longer in it. This
    * node's own name is ignored. With TLS, a node can connect only if it is in the set and its certificate is valid for its host
-   * in the set. In plain text, only `PeerHandler.hello` decides which nodes may connect.
+   * in the set. In plain text, only `PeerHandler.hello` decides which nodes may connect. A name can have several addresses, which
+   * are tried in turn.
    */
   setPeers(peers: readonly PeerAddress[]): void;
   /**
@@ -196,5 +205,7 @@ export interface Transport {
    * to a TLS handshake counts as a response, even if the handshake fails.
    */
   probe(name: string, timeoutMs: number): Promise<boolean>;
+  /** Sends the announcement over a connection of its own. Resolves to the answer; to null if there is none, as from release 0.2.0. */
+  announce(to: PeerAddress, own: Announcement): Promise<unknown>;
   close(): Promise<void>;
 }

@@ -1,4 +1,4 @@
-import { once } from 'node:events';
+import { EventEmitter, once } from 'node:events';
 import { createServer } from 'node:net';
 import type { Stage } from '../node/index.js';
 
@@ -16,6 +16,7 @@ export class ClientPorts {
   readonly #failed: (error: Error) => void;
   #closed: Listener[] = [];
   #stages = new Set<Stage>();
+  readonly #events = new EventEmitter();
   #opening: Promise<void> = Promise.resolve();
 
   /** `failed` is called when a port cannot be opened. */
@@ -32,6 +33,12 @@ export class ClientPorts {
   reached(stage: Stage): void {
     this.#stages.add(stage);
     this.#open();
+    this.#events.emit(stage);
+  }
+
+  /** Resolves once the node has reached the stage. */
+  async when(stage: Stage): Promise<void> {
+    if (!this.#stages.has(stage)) await once(this.#events, stage);
   }
 
   /** Opens no further ports. Resolves when the ports that are being opened are open. */

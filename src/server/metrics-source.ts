@@ -2,6 +2,7 @@ import type { Clock } from '../base/clock.js';
 import { ICU_ZONE_DATA } from '../base/zone-data.js';
 import type { ServerConfig } from '../config/index.js';
 import { OPTION_OF_SETTING } from '../config/options.js';
+import { canLose } from '../live/restart-check.js';
 import type { GearmeshNode } from '../node/index.js';
 import type { LimitReading, MetricsSource, PeerReading, StateReading } from '../obs/index.js';
 import type { NetworkTransport } from '../peer/index.js';
@@ -43,6 +44,7 @@ function state(node: GearmeshNode, clock: Clock): StateReading | null {
   if (engine === null || booted === null) return null;
   const status = booted.consensus.status();
   const newest = booted.store.newest;
+  const { members } = node.knownCluster({ booted, engine });
   const counts = booted.core.counts();
   const { missed, overlapped, lateMs } = booted.core.scheduleSummary;
   const versions = new Set(booted.core.scheduleSummary.zones().map((zone) => zone.version));
@@ -60,6 +62,7 @@ function state(node: GearmeshNode, clock: Clock): StateReading | null {
       lastIndex: status.lastIndex,
       durableIndex: status.durableIndex,
     },
+    voters: { count: status.membership.voters.length, lossesTolerated: canLose(members) },
     storage: {
       walBytes: booted.wal.bytes,
       walSegments: booted.wal.segments,
@@ -132,7 +135,7 @@ function limits(config: ServerConfig, node: GearmeshNode, transport: NetworkTran
     value: config.values[`peer-${channel}-queue-bytes`],
     used: Math.max(
       0,
-      ...config.peers.map((p) => (p.name === config.id ? 0 : transport.queued(p.name, channel))),
+      ...(node.engine?.members ?? config.peers).map((p) => transport.queued(p.name, channel)),
     ),
   }));
   const uploads = {

@@ -16,7 +16,7 @@ import { startServer } from './start-server.js';
 import { version } from './version.js';
 
 /**
- * Runs a node until a signal arrives, a client stops it, an unrecoverable error occurs, or, for a node of `gearmesh dev`, the
+ * Runs a node until a signal arrives, a client stops it, it is removed, an unrecoverable error occurs, or, for a node of `gearmesh dev`, the
  * parent process ends. Returns the exit code.
  */
 export async function runServer(memory: ServerMemory, context: ProcessContext): Promise<number> {
@@ -73,7 +73,15 @@ export async function runServer(memory: ServerMemory, context: ProcessContext): 
         `${ignored.join(', ')}; change the cluster with "gearmesh cluster settings set"`,
       );
     });
-    const end = await Promise.race([aborted(context.signal), parentGone(context), shutdownRequested, failed]);
+    // With --join the process stays, because Kubernetes would start it again, and it would then ask to join.
+    const removed = config.values.join ? [] : [server.removed];
+    const end = await Promise.race([
+      aborted(context.signal),
+      parentGone(context),
+      shutdownRequested,
+      failed,
+      ...removed,
+    ]);
     if (end instanceof Error) {
       log.error('node.failed', { err: end }, await remedyFor(end, config));
       return EXIT_CODES.FAILED.code;

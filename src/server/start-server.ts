@@ -38,6 +38,8 @@ export interface ServerDependencies {
 
 export interface RunningServer {
   readonly node: GearmeshNode;
+  /** Resolves when the node was removed from its cluster, and has closed its ports for jobs. */
+  readonly removed: Promise<void>;
   /** Reads the certificate files again. */
   reload(): Promise<void>;
   /** Orderly stop: rejects new calls, hands over leadership and workers, finishes running calls, then closes everything. */
@@ -140,17 +142,29 @@ export async function startServer(config: ServerConfig, deps: ServerDependencies
     // the node can serve jobs.
     ports.add({ from: ['forming', 'serving'], listen: () => grpc.start() });
     if (gearman !== null) ports.add({ from: ['serving'], listen: () => gearman.listen() });
+    void ports.when('leaving').then(() => gearman?.drain());
+    let closing: Promise<void> | null = null;
+    /** Closes the ports for jobs, with `between` after the last new call. */
+    const closePorts = async (between?: () => Promise<void>): Promise<void> => {
+      await ports.stop();
+      await grpc.drain('the node is stopping');
+      gearman?.drain();
+      await between?.();
+      await gearman?.close();
+      await grpc.close();
+    };
     return {
       node,
+      removed: ports.when('removed').then(() => {
+        closing ??= closePorts();
+        return closing;
+      }),
       reload: () => front.reload(),
       async stop() {
         dashboard?.live.close();
-        await ports.stop();
-        await grpc.drain('the node is stopping');
-        gearman?.drain();
+        closing ??= closePorts(() => node.stop());
+        await closing;
         await node.stop();
-        await gearman?.close();
-        await grpc.close();
         await http.close();
         metrics.close();
         security.close();
@@ -207,6 +221,7 @@ function wireNode(
     random: deps.random,
     transport,
     peers: config.peers,
+    rejoins: values.join,
     advertised: {
       grpc: showAddress(advertise.grpc),
       http: showAddress(advertise.http),

@@ -61,6 +61,8 @@ export interface DataDirectory {
    * folder.
    */
   setAside(notes?: Readonly<Record<string, unknown>>): Promise<string>;
+  /** As `setAside`, but names the folder `removed-…`, and deletes the log and the snapshots in it. */
+  discard(): Promise<void>;
   close(): Promise<void>;
 }
 
@@ -161,12 +163,19 @@ class OpenDirectory implements DataDirectory {
     }
   }
 
-  async setAside(notes: Readonly<Record<string, unknown>> = {}): Promise<string> {
+  async discard(): Promise<void> {
+    const folder = await this.setAside({}, 'removed-');
+    for (const part of [`${folder}/wal`, `${folder}/snapshots`]) {
+      for (const name of await this.#disk.list(part)) await this.#disk.remove(`${part}/${name}`);
+    }
+  }
+
+  async setAside(notes: Readonly<Record<string, unknown>> = {}, prefix = SET_ASIDE_PREFIX): Promise<string> {
     this.#checkOpen();
     await this.#raising;
     const [disk, { diskId, nodeName }] = [this.#disk, this.#identity];
     try {
-      const folder = await freeFolder(disk, this.path, `${SET_ASIDE_PREFIX}${diskId.slice(0, 12)}`);
+      const folder = await freeFolder(disk, this.path, `${prefix}${diskId.slice(0, 12)}`);
       await disk.makeDirectory(`${this.path}/${folder}`);
       await writeIdentity(disk, `${this.path}/${folder}`, this.#identity);
       // The new identity is written before the moves, so that a restart cannot treat the remaining old data as data of the

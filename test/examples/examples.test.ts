@@ -148,6 +148,16 @@ const wipe = async (): Promise<undefined> => {
   return undefined;
 };
 
+const startJoiners = async (): Promise<undefined> => {
+  const others = await RealCluster.prepare({
+    nodes: 5,
+    flags: ['--join', '--peers', `n1=${cluster.node('n1').peer}`],
+  });
+  cluster.onRemove(() => void others.remove());
+  for (const name of ['n4', 'n5']) others.node(name).start();
+  return undefined;
+};
+
 /** Submits jobs to the gearmand, for the functions in the examples. */
 const fillGearmand = async (): Promise<undefined> => {
   if (gearmand === null) return undefined;
@@ -305,6 +315,9 @@ const COMMANDS: Readonly<Record<string, Expected>> = {
   'gearmesh cluster transfer n2': { stdout: /n2/ },
   'gearmesh cluster status --endpoint 127.0.0.1:7740 --eventual --json': { stdout: /^\{"cluster":"test"/ },
   'gearmesh cluster transfer': { stdout: /leader n[13]/ },
+  'gearmesh cluster add n4 n5': { before: startJoiners, stdout: /^added n4, n5$/ },
+  'gearmesh cluster remove n4 n5': { stdout: /^removed n4, n5$/ },
+  'gearmesh cluster promote n2': { stdout: /^n2 is a voter$/ },
   'gearmesh cluster replace n3': { before: wipe, stdout: /n3 is a voter/ },
   'gearmesh cluster can-restart n2': { stdout: /^n2 can be restarted now: 2 of 3 voters remain/ },
   'gearmesh cluster can-restart n2 --timeout 10min && systemctl restart gearmesh': { stdout: /^n2 can be/ },

@@ -368,6 +368,9 @@ const ROWS: Readonly<Record<string, Row>> = {
   'ClusterService/TransferLeadership': { ...ADMIN, request: () => ({ node: 'n1' }) },
   'ClusterService/RaiseFeatureLevel': ADMIN,
   'ClusterService/ReplaceNode': { ...ADMIN, request: () => ({ node: 'n9' }), served: 'NOT_FOUND' },
+  'ClusterService/AddNodes': { ...ADMIN, request: () => ({ nodes: ['n1'] }) },
+  'ClusterService/RemoveNodes': { ...ADMIN, request: () => ({ nodes: ['n9'] }), served: 'NOT_FOUND' },
+  'ClusterService/PromoteNode': { ...ADMIN, request: () => ({ node: 'n9' }), served: 'NOT_FOUND' },
   'ClusterService/RecoverNode': { ...ADMIN, request: () => ({ node: 'n1' }), served: 'WRONG_STATE' },
   'BackupService/ReadState': ADMIN,
   'BackupService/ReadLog': {

@@ -141,7 +141,7 @@ describe('blobs of accepted jobs under faults', () => {
       await fixture.until(() => fixture.cluster.leader !== null, 60_000);
       await fixture.pass(2_000);
       await fixture.settled(
-        fixture.leader.node!.replaceNode(lost.name, {}, () => {}),
+        fixture.leader.node!.changeMembers({ kind: 'replace', names: [lost.name] }, {}, () => {}),
         120_000,
       );
       load.isEnded = true;

@@ -44,7 +44,7 @@ async function formCluster(seed: number): Promise<'formed' | 'replaced' | 'empti
   if (known.size === 1) {
     let done = false;
     void cluster
-      .leader!.node!.replaceNode(victim.name, {}, () => {})
+      .leader!.node!.changeMembers({ kind: 'replace', names: [victim.name] }, {}, () => {})
       .then(() => {
         done = true;
       });

@@ -40,7 +40,11 @@ function requestReplacement(
 ): { isEnded: boolean; error: Error | null; lines: string[] } {
   const call: ReturnType<typeof requestReplacement> = { isEnded: false, error: null, lines: [] };
   through
-    .attached((node) => node.replaceNode(fixture.wiped.name, {}, (line) => call.lines.push(line)))
+    .attached((node) =>
+      node.changeMembers({ kind: 'replace', names: [fixture.wiped.name] }, {}, (line) =>
+        call.lines.push(line),
+      ),
+    )
     .catch((error: unknown) => {
       call.error = error as Error;
     })

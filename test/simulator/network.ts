@@ -2,6 +2,7 @@ import { MalformedBytesError } from '../../src/base/bytes.js';
 import { decodeFrame, encodeFrame } from '../../src/peer/codec.js';
 import { DEFAULT_PEER_LIMITS } from '../../src/peer/index.js';
 import type {
+  Announcement,
   Channel,
   Hello,
   LostReason,
@@ -254,6 +255,18 @@ export class SimTransport implements Transport {
       const roundMs = this.#network.delay() * 2;
       const isLate = isUnreachable || roundMs > timeoutMs;
       this.clock.setTimer(isLate ? timeoutMs : roundMs, () => resolve(remote?.alive === true && !isLate));
+    });
+  }
+
+  announce(to: PeerAddress, own: Announcement): Promise<unknown> {
+    return new Promise((resolve) => {
+      this.clock.setTimer(1, () => {
+        const remote = this.#network.runningTransport(to.name);
+        const isCut = this.#network.isCut(this.name, to.name) || this.#network.isCut(to.name, this.name);
+        const handler =
+          remote === null || remote.clock.paused || isCut || !this.alive ? null : remote.#handler;
+        resolve(structuredClone(handler?.announced(own) ?? null));
+      });
     });
   }
 

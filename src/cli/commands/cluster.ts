@@ -4,8 +4,9 @@ import { addClusterFlags, type ClusterFlags, clusterCommandLine, withClient } fr
 import type { CliCommand } from '../command.js';
 import { command } from '../command.js';
 import type { CliContext } from '../context.js';
-import { print, printJson, printNotice, table } from '../context.js';
+import { print, printJson, table } from '../context.js';
 import { timeText } from '../terminal.js';
+import { memberCommands } from './cluster-members.js';
 import { settingsCommand } from './settings.js';
 import { canRestartCommand, upgradeCommand } from './upgrade.js';
 
@@ -16,7 +17,7 @@ export function clusterCommand(context: CliContext): CliCommand {
     .example('gearmesh cluster can-restart n2', 'Check whether n2 can be restarted now (exit code 0)');
   cluster.addCommand(statusCommand(context).onEmpty('warn'));
   cluster.addCommand(transferCommand(context).onEmpty('warn'));
-  cluster.addCommand(replaceCommand(context).onEmpty('warn'));
+  for (const one of memberCommands(context)) cluster.addCommand(one.onEmpty('warn'));
   cluster.addCommand(recoverCommand(context).onEmpty('warn'));
   cluster.addCommand(canRestartCommand(context).onEmpty('warn'));
   cluster.addCommand(upgradeCommand(context).onEmpty('warn'));
@@ -99,6 +100,10 @@ export function clusterText(context: CliContext, info: ClusterInfo): string {
     '',
     table(['node', 'role', 'condition', 'applied', 'committed', 'state hash', 'gRPC', 'version'], rows),
   ];
+  for (const { name, peerAddress } of info.joining) {
+    const verb = info.nodes.some((node) => node.name === name) ? 'replace' : 'add';
+    lines.push(`${name} at ${peerAddress} asks to join: gearmesh cluster ${verb} ${name}`);
+  }
   if (info.hashDisagreement !== '') lines.push('', `THE REPLICAS DISAGREE: ${info.hashDisagreement}`);
   return lines.join('\n');
 }
@@ -118,35 +123,6 @@ function transferCommand(context: CliContext): CliCommand {
         });
         if (flags.json) printJson(context, { leader, term, revision });
         else print(context, `leader ${leader}, term ${term}`);
-      }),
-    );
-}
-
-const REPLACE_NOTES = `After the loss of a disk, first start the node under its old name with an empty data directory. A node that found its
-data damaged has already set the data aside and needs no restart.
-
-The command removes the old member from the cluster, adds the node as a learner, and makes the node a voter when it has caught
-up. The command prints each step on standard error. If the node is already a voter with its current disk, nothing changes.`;
-
-function replaceCommand(context: CliContext): CliCommand {
-  const replace = command(
-    'replace',
-    'Add a node to the cluster again after its disk was lost or damaged.',
-  ).argument('<node>', 'Name of the node.');
-  const timeout =
-    'Longest time to wait, e.g. 10min. After a timeout, run the command again to continue. Default: no limit.';
-  return addClusterFlags(replace, { namespace: false, timeout })
-    .note(REPLACE_NOTES)
-    .example('gearmesh cluster replace n3', 'Add n3 again after its disk was lost or damaged')
-    .action((node: string, flags: ClusterFlags) =>
-      withClient(context, flags, async (client) => {
-        const { revision } = await client.cluster.replace(node, {
-          signal: context.signal,
-          timeoutMs: flags.timeout,
-          onProgress: (line) => printNotice(context, line),
-        });
-        if (flags.json) printJson(context, { node, replaced: true, revision });
-        else print(context, `${node} is a voter`);
       }),
     );
 }

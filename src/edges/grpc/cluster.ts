@@ -1,4 +1,5 @@
 import {
+  type ChangeNodesProgress,
   type ChangeSettingsRequest,
   type ChangeSettingsResponse,
   type Cluster,
@@ -13,11 +14,10 @@ import {
   type RaiseFeatureLevelResponse,
   type RecoverNodeRequest,
   type RecoverNodeResponse,
-  type ReplaceNodeProgress,
-  type ReplaceNodeRequest,
   type TransferLeadershipRequest,
   type TransferLeadershipResponse,
 } from '../../../proto/gen/gearmesh/v1/cluster.js';
+import type { MemberChange } from '../../node/contract/cluster.js';
 import type { ClusterMember, ClusterView } from '../../node/contract/interface.js';
 import type { Handlers } from './add-service.js';
 import type { Call, ResponseStream } from './call.js';
@@ -31,12 +31,17 @@ import { Checker } from './validate.js';
 export const clusterHandlers: Handlers<typeof ClusterServiceService> = {
   getCluster,
   transferLeadership,
-  replaceNode,
+  replaceNode: (deps, { node }, out) => changeMembers(deps, { kind: 'replace', names: [node] }, out),
+  addNodes: (deps, { nodes }, out) => changeMembers(deps, { kind: 'add', names: nodes }, out),
+  removeNodes: (deps, { nodes }, out) => changeMembers(deps, { kind: 'remove', names: nodes }, out),
+  promoteNode: (deps, { node }, out) => changeMembers(deps, { kind: 'promote', names: [node] }, out),
   raiseFeatureLevel,
   recoverNode,
   getSettings,
   changeSettings,
 };
+
+const NAMES_MAX = 16;
 
 const ROLES: { readonly [role in ClusterMember['role']]: NodeRole } = {
   leader: NodeRole.LEADER,
@@ -103,6 +108,7 @@ export function toCluster(cluster: ClusterView, answeredBy: string): Cluster {
     featureLevelRaiseIn:
       cluster.featureLevel.inMs === null ? undefined : toDuration(Math.ceil(cluster.featureLevel.inMs)),
     featureLevelWaitsFor: [...cluster.featureLevel.waitsFor],
+    joining: cluster.joining.map(({ name, peer }) => ({ name, peerAddress: peer })),
     lastBackupAt: toTimestampIfSet(cluster.lastBackupWall),
   };
 }
@@ -119,15 +125,19 @@ async function transferLeadership(
   return { leader, term, revision: toRevision(revision) };
 }
 
-async function replaceNode(
+async function changeMembers(
   deps: Deps,
-  request: ReplaceNodeRequest,
-  out: ResponseStream<ReplaceNodeProgress>,
+  change: MemberChange,
+  out: ResponseStream<ChangeNodesProgress>,
 ): Promise<void> {
   const checker = new Checker();
-  const node = checker.name('node', request.node);
+  const { kind, names } = change;
+  const field = kind === 'add' || kind === 'remove' ? 'nodes' : 'node';
+  if (names.length === 0 || names.length > NAMES_MAX) checker.add(field, `must have 1 to ${NAMES_MAX} names`);
+  else if (new Set(names).size < names.length) checker.add(field, 'has a name twice');
+  else for (const name of names) checker.name(field, name);
   checker.throwIfInvalid();
-  const { revision } = await deps.api.replaceNode(node, { signal: out.signal }, (line) => {
+  const { revision } = await deps.api.changeMembers(change, { signal: out.signal }, (line) => {
     out.send({ line, revision: '' });
   });
   out.send({ line: '', revision: toRevision(revision) });

@@ -48,6 +48,8 @@ export interface BlobStatistics {
   readonly missing: number;
   /** Number of missing blobs that another node may have. */
   readonly wanted: number;
+  /** Newest applied index at which `wanted` was 0. */
+  readonly completeIndex: number;
   /** Since the start of the node: number of blobs fetched from other nodes, and of failed attempts. */
   readonly fetched: number;
   readonly failedFetches: number;
@@ -97,6 +99,7 @@ export class Blobs {
       bytes: store.bytes,
       missing: this.#keeper.missing,
       wanted: this.#keeper.wanted,
+      completeIndex: this.#keeper.completeIndex,
       fetched: done,
       failedFetches: failed,
       uploads: this.#uploads.size,

@@ -62,6 +62,8 @@ export class BlobKeeper {
   /** Maps the id of each blob that is being fetched to a function that stops the fetch. */
   readonly #fetching = new Map<string, (reason: string) => void>();
   readonly #intake: IntakeHost;
+  /** See `completeIndex`. */
+  #completeIndex = 0;
   #fetched = 0;
   #failedFetches = 0;
   #stopped = false;
@@ -90,6 +92,11 @@ export class BlobKeeper {
     for (const { lacking } of this.#missing.values())
       if (!peers.every((peer) => lacking.has(peer))) wanted += 1;
     return wanted;
+  }
+
+  /** Newest applied index at which no blob was wanted. Under a steady load of blobs, that holds only for moments. */
+  get completeIndex(): number {
+    return this.wanted === 0 ? this.#parts.core.appliedIndex : this.#completeIndex;
   }
 
   /** Since the start of the node: number of blobs fetched from other nodes, and of failed attempts. */
@@ -141,6 +148,7 @@ export class BlobKeeper {
   /** The blob is complete and durable on this disk. */
   sealed(id: string): void {
     this.#missing.delete(id);
+    if (this.#missing.size === 0) this.#completeIndex = this.#parts.core.appliedIndex;
     this.#damaged.delete(id);
     if (this.#parts.core.blob(id) === null) this.#startRetention(id);
   }

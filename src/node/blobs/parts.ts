@@ -10,7 +10,10 @@ import type { KnownCluster } from '../contract/known-cluster.js';
 
 /** The parts of the node that blobs use. */
 export interface BlobsParts {
-  readonly core: Pick<Core, 'blob' | 'blobs' | 'configuration' | 'counts' | 'settings' | 'wall'>;
+  readonly core: Pick<
+    Core,
+    'appliedIndex' | 'blob' | 'blobs' | 'configuration' | 'counts' | 'settings' | 'wall'
+  >;
   readonly store: BlobStore;
   readonly transport: Pick<Transport, 'isConnected' | 'send'>;
   readonly clock: Clock;

@@ -35,6 +35,7 @@ import type { AccessApi } from '../contract/access.js';
 import { queueError } from '../contract/answers.js';
 import type { BackupApi } from '../contract/backup.js';
 import type { BulkRequest, BulkStep } from '../contract/bulk.js';
+import type { MemberChange } from '../contract/cluster.js';
 import type { DiskSpace } from '../contract/disk-space.js';
 import type { FlowApi } from '../contract/flow.js';
 import type {
@@ -73,7 +74,7 @@ import {
 import type { NodeOptions } from '../contract/options.js';
 import { unsupported } from '../contract/outcome-parts.js';
 import type { Preview, PreviewQuery } from '../contract/schedules.js';
-import type { PeerRequests } from '../replication/peer-requests.js';
+import type { PeerRequests, RequestContext } from '../replication/peer-requests.js';
 import { logRequest } from './audit.js';
 import { backupCalls } from './backup-calls.js';
 import { bulkStep } from './bulk-calls.js';
@@ -117,6 +118,8 @@ export abstract class NodeCalls implements NodeApi {
   protected abstract readonly recovery: ClusterRecovery;
   /** Null while no engine runs, for example before the node belongs to a cluster. */
   protected abstract readonly running: Running | null;
+  /** True once this node knows that it is no member any more. */
+  protected abstract readonly isRemoved: boolean;
   abstract readonly clusterId: string;
   abstract readonly phase: NodeApi['phase'];
 
@@ -136,7 +139,7 @@ export abstract class NodeCalls implements NodeApi {
       requests: () => this.requests,
       running: () => this.running,
       requireServing: () => this.requireServing(),
-      clusterId: () => this.clusterId,
+      isRemoved: () => this.isRemoved,
     });
   }
 
@@ -380,6 +383,11 @@ export abstract class NodeCalls implements NodeApi {
   async cluster(read: ReadOptions): Promise<ClusterView> {
     const { booted, engine } = this.requireServing();
     await waitForState(engine.reads, read);
+    return this.knownCluster({ booted, engine });
+  }
+
+  /** The cluster as this node knows it, without any wait. */
+  knownCluster({ booted, engine }: Pick<Running, 'booted' | 'engine'>): ClusterView {
     return clusterView(this.options, this.clusterId, booted, engine);
   }
 
@@ -387,12 +395,17 @@ export abstract class NodeCalls implements NodeApi {
     return this.#leaderCalls.transfer(to, call);
   }
 
-  replaceNode(
-    name: string,
+  changeMembers(
+    change: MemberChange,
     call: CallOptions,
     progress: (line: string) => void,
   ): Promise<{ readonly revision: number }> {
-    return this.#leaderCalls.replace(name, call, progress);
+    return this.#leaderCalls.changeMembers(change, call, progress);
+  }
+
+  /** Answers a change of the members that another node has forwarded. */
+  leadChange(change: MemberChange, { signal, sendMessage }: RequestContext): Promise<unknown> {
+    return this.#leaderCalls.leadChange(change, signal, sendMessage);
   }
 
   raiseLevel(call: CallOptions): Promise<LevelResult> {

@@ -1,9 +1,10 @@
 import type { ClusterMember, ClusterView, MemberCondition } from '../contract/interface.js';
-import type { Member } from '../contract/members.js';
+import { MEMBERSHIP_LEVEL, type Member } from '../contract/members.js';
 import type { NodeOptions } from '../contract/options.js';
 import type { NodeStatus } from '../contract/status.js';
 import type { Booted } from '../engine/boot.js';
 import type { Engine } from '../engine/engine.js';
+import { CAUGHT_UP_ENTRIES } from '../members/learners.js';
 
 /** The cluster as this node knows it. The status of this node is current, that of another node is its last status message. */
 export function clusterView(
@@ -19,8 +20,11 @@ export function clusterView(
   const nodes = core.nodes();
   const condition = (one: Member, status: NodeStatus | undefined): MemberCondition => {
     const node = nodes.find(({ name }) => name === one.name);
+    if (one.leaving) return 'draining';
     if (status === undefined || node?.up !== true) return 'starting';
-    if (learners.has(one.raftId)) return 'catching-up';
+    // From this level on, a learner can stay one for long.
+    const isBehind = core.level < MEMBERSHIP_LEVEL || status.applied + CAUGHT_UP_ENTRIES < core.appliedIndex;
+    if (learners.has(one.raftId) && isBehind) return 'catching-up';
     if (status.draining) return 'draining';
     return node.stalled ? 'stalled' : 'serving';
   };
@@ -51,7 +55,9 @@ export function clusterView(
     const isEmpty = reachable && hello !== null && hello.diskId !== one.diskId;
     const known = isEmpty ? undefined : engine.board.of(one.name)?.status;
     const current = isEmpty ? undefined : engine.board.current(one.name)?.status;
-    const role = current === undefined ? 'unknown' : learners.has(one.raftId) ? 'learner' : current.role;
+    // A voter that replays its log can report its former role.
+    const reported = current?.role === 'learner' ? 'follower' : current?.role;
+    const role = learners.has(one.raftId) ? 'learner' : (reported ?? 'unknown');
     return {
       name: one.name,
       diskId: one.diskId,
@@ -78,6 +84,13 @@ export function clusterView(
     leader,
     term: status.term,
     members: engine.members.map(member),
+    joining: engine.duties.roster.parts.joinRequests
+      .all()
+      .filter(({ name, clusterId: theirs, diskId }) => {
+        const isMoved = engine.members.some((one) => one.name === name && one.diskId === diskId);
+        return (theirs === null || isMoved) && !options.transport.isConnected(name);
+      })
+      .map(({ name, peer }) => ({ name, peer })),
     nodes,
     featureLevel: engine.duties.levels.view(),
     lastBackupWall: core.lastBackupWall,

@@ -1,17 +1,22 @@
 import { ACCESS_LEVEL } from '../../state/access/types.js';
 import { GearmeshError } from '../../state/errors.js';
-import { replaceMember } from '../cluster/membership.js';
+import type { MemberChange } from '../contract/cluster.js';
 import type { CallOptions, LeadershipResult, LevelResult } from '../contract/interface.js';
+import { MEMBERSHIP_LEVEL } from '../contract/members.js';
 import type { NodeOptions } from '../contract/options.js';
 import type { KnownStatus } from '../contract/status.js';
+import { changeMembers, notMember } from '../members/member-change.js';
 import type { PeerRequests } from '../replication/peer-requests.js';
 import { auditRequest } from './audit.js';
+import { needsLevel } from './needs-level.js';
 import type { Running } from './running.js';
 
 /** Time limit for a transfer of the leadership or a raise of the feature level, milliseconds. */
 const TRANSFER_MS = 3_000;
-/** Time limit for the replacement of a node, milliseconds. */
-const REPLACE_MS = 3_600_000;
+/** Time limit for a forwarded change of the members, milliseconds. */
+const CHANGE_MS = 3_600_000;
+/** Delay before a change of the members is sent to the next leader, milliseconds. */
+const REPEAT_MS = 100;
 /** Interval at which a condition is checked, milliseconds. */
 const CHECK_MS = 20;
 
@@ -22,7 +27,8 @@ export interface LeaderCallsParts {
   readonly running: () => Running | null;
   /** Throws if the node does not serve. */
   readonly requireServing: () => Running;
-  readonly clusterId: () => string;
+  /** True once this node knows that it is no member any more. */
+  readonly isRemoved: () => boolean;
 }
 
 /**
@@ -64,43 +70,75 @@ export class LeaderCalls {
     return this.#leadership(call);
   }
 
-  async replace(
-    name: string,
+  async changeMembers(
+    change: MemberChange,
     call: CallOptions,
     progress: (line: string) => void,
   ): Promise<{ readonly revision: number }> {
-    const { options } = this.#parts;
-    auditRequest(this.#parts.running(), options.log, call, {
-      action: 'cluster.replace',
-      target: { node: name },
+    const { options, running, requireServing, isRemoved } = this.#parts;
+    const { kind, names } = change;
+    auditRequest(running(), options.log, call, {
+      action: `cluster.${kind}`,
+      target: { node: names.join(',') },
     });
     await this.waitForLeader(call);
-    const { booted, engine } = this.#parts.requireServing();
-    if (engine.leaderName !== options.name) {
-      progress(`forwarded to the leader ${engine.leaderName}`);
-      const onProgress = (line: unknown): void => progress(String(line));
-      return {
-        revision: numberIn(await this.#ask('replace', { name }, REPLACE_MS, call, onProgress), 'revision'),
-      };
+    if (kind === 'replace') return this.#changeAtLeader(change, call, progress);
+    const { engine } = requireServing();
+    await engine.reads.linearizable(call.signal);
+    needsLevel(requireServing(), MEMBERSHIP_LEVEL, `cluster ${kind}`);
+    const isMember = (name: string): boolean => engine.members.some((member) => member.name === name);
+    const stranger = names.find((name) => !isMember(name));
+    if (kind !== 'add' && stranger !== undefined) throw notMember(stranger, engine.members);
+    let revision = 0;
+    while (revision === 0 && !isRemoved()) {
+      try {
+        ({ revision } = await this.#changeAtLeader(change, call, progress));
+      } catch (error) {
+        // The next leader continues the change.
+        const code = error instanceof GearmeshError && error.code;
+        if ((code !== 'NO_LEADER' && code !== 'OUTCOME_UNKNOWN') || call.signal?.aborted) throw error;
+        if (running()?.engine !== engine && !isRemoved()) throw error;
+        await this.#until(isRemoved, REPEAT_MS, call);
+      }
     }
-    await replaceMember(
-      {
-        ownName: options.name,
-        clock: options.clock,
-        transport: options.transport,
-        requests: this.#parts.requests(),
-        consensus: booted.consensus,
-        engine,
-        cluster: { id: this.#parts.clusterId(), name: options.clusterName, level: booted.core.level },
-      },
-      name,
-      call.signal,
-      (line) => {
-        options.log.info('cluster.member_replacing', { peer: name }, line);
-        progress(line);
-      },
-    );
-    return { revision: booted.core.appliedIndex };
+    if (kind !== 'remove') return { revision };
+    progress(`handing over the work of ${names.join(', ')}`);
+    const hasEnded = (): boolean =>
+      !names.some((name) => engine.members.some((one) => one.name === name && one.leaving));
+    const isDone = (): boolean => isRemoved() || (engine.cluster.configuration >= revision && hasEnded());
+    await this.#until(() => isDone() || running()?.engine !== engine, Number.POSITIVE_INFINITY, call);
+    if (isDone()) return { revision: engine.cluster.configuration };
+    const message = 'the removal is decided and continues: check gearmesh cluster status';
+    throw new GearmeshError('OUTCOME_UNKNOWN', { message, outcome: 'UNKNOWN' });
+  }
+
+  /** Carries out a change of the members if this node is the leader. The revision is that of the newest change. */
+  async leadChange(
+    change: MemberChange,
+    signal: AbortSignal | undefined,
+    progress: (line: string) => void,
+  ): Promise<{ readonly revision: number }> {
+    const { engine } = this.#parts.requireServing();
+    await changeMembers(engine.duties.roster, change, signal, (line) => {
+      if (change.kind === 'replace')
+        this.#parts.options.log.info('cluster.member_replacing', { peer: change.names[0] }, line);
+      progress(line);
+    });
+    return { revision: engine.cluster.configuration };
+  }
+
+  async #changeAtLeader(
+    change: MemberChange,
+    call: CallOptions,
+    progress: (line: string) => void,
+  ): Promise<{ readonly revision: number }> {
+    const { leaderName } = this.#parts.requireServing().engine;
+    if (leaderName === this.#parts.options.name) return this.leadChange(change, call.signal, progress);
+    const { kind, names } = change;
+    if (kind === 'replace') progress(`forwarded to the leader ${leaderName}`);
+    const body = kind === 'replace' ? { name: names[0] } : names;
+    const answer = await this.#ask(kind, body, CHANGE_MS, call, (line) => progress(String(line)));
+    return { revision: numberIn(answer, 'revision') };
   }
 
   /** Raises the feature level to the highest one that every member supports, without waiting for `upgradeSettleMs`. */
@@ -158,7 +196,7 @@ export class LeaderCalls {
     let match = -1;
     for (const member of engine.members) {
       const one = progress.find((p) => p.id === member.raftId);
-      if (member.name === name || one === undefined || one.learner) continue;
+      if (member.name === name || one === undefined || one.learner || member.leaving) continue;
       if (!transport.isConnected(member.name)) continue;
       const known: KnownStatus | null = engine.board.of(member.name);
       if (known?.status.diskLow === true || off.includes(member.name)) continue;

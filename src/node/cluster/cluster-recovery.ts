@@ -26,6 +26,8 @@ const RESTART_MS = 600_000;
 export interface ClusterRecoveryParts {
   readonly options: NodeOptions;
   readonly directory: DataDirectory;
+  /** Names of the configured nodes and of the members. */
+  readonly names: () => readonly string[];
   readonly requests: () => PeerRequests;
   /** Null while no engine runs, for example before the node belongs to a cluster. */
   readonly running: () => RunningEngine | null;
@@ -75,11 +77,11 @@ export class ClusterRecovery {
 
   /** Reports what the data of node `name` contains. With `confirm` it continues the cluster from that data. */
   async recover(name: string, confirm: boolean, call: CallOptions): Promise<Recovery> {
-    const { options, running, requests } = this.#parts;
-    const { clock, transport, peers } = options;
+    const { options, requests } = this.#parts;
+    const { clock, transport } = options;
     const id = Buffer.from(options.random.bytes(16)).toString('hex');
     if (name === options.name) return this.answer({ id, confirm });
-    const names = new Set([...peers, ...(running()?.engine.members ?? [])].map((one) => one.name));
+    const names = new Set(this.#parts.names());
     if (!names.has(name)) {
       throw new GearmeshError('NOT_FOUND', {
         message: `node ${name} not found; nodes are ${[...names].sort().join(', ')}`,
@@ -328,16 +330,16 @@ export class ClusterRecovery {
   /** For a node without a cluster: throws if a connected node belongs to one. */
   async #checkOthers(): Promise<void> {
     const { options, requests } = this.#parts;
-    const { name, peers, transport } = options;
-    for (const peer of peers) {
-      if (peer.name === name || !transport.isConnected(peer.name)) continue;
+    const { name, transport } = options;
+    for (const peer of this.#parts.names()) {
+      if (peer === name || !transport.isConnected(peer)) continue;
       const cluster = await requests()
-        .request(peer.name, 'form.decided', null, REQUEST_MS)
+        .request(peer, 'form.decided', null, REQUEST_MS)
         .catch(() => null);
       if (typeof cluster !== 'string') continue;
       throw refused(
-        `${peer.name} belongs to the cluster ${cluster} and has its data: bring ${name} back with ` +
-          `"gearmesh cluster replace ${name}", or, if ${peer.name} has no leader, use "gearmesh cluster recover ${peer.name}"`,
+        `${peer} belongs to the cluster ${cluster} and has its data: bring ${name} back with ` +
+          `"gearmesh cluster replace ${name}", or, if ${peer} has no leader, use "gearmesh cluster recover ${peer}"`,
       );
     }
   }

@@ -2,7 +2,7 @@ import type { Clock, Timer } from '../../base/clock.js';
 import type { Log } from '../../base/log.js';
 import type { LogEvent } from '../../base/log-events.js';
 import type { Hello, PeerAddress } from '../../peer/types.js';
-import { type Formation, readFormation } from '../contract/members.js';
+import { type Formation, type Member, readFormation } from '../contract/members.js';
 import { collectPromises, type FounderParts, proposeFormation, REQUEST_MS } from './founder.js';
 import { checkProposal, configuredNames, type FormationPromise, founderOf } from './promise.js';
 
@@ -19,6 +19,8 @@ export interface FormationParts extends FounderParts {
   readonly clock: Clock;
   readonly log: Log;
   readonly hello: (name: string) => Hello | null;
+  /** The members of a cluster that has answered an announcement of this node; null if there is none. */
+  readonly foundMembers?: () => readonly Member[] | null;
   /** Returns a text for the log that describes what can be recovered from the data that was set aside. */
   readonly remains?: () => Promise<string>;
 }
@@ -47,7 +49,8 @@ interface Others {
  * not done so yet. If the founder's disk is lost, its decision is unknown. The promise then stays, and a log message explains
  * what to do.
  *
- * A node whose data was set aside neither proposes nor promises. An existing cluster can add it.
+ * A node that is not among the configured peers, or whose data was set aside, neither proposes nor promises. An existing cluster can
+ * add it.
  */
 export class ClusterFormation {
   readonly #parts: FormationParts;
@@ -158,10 +161,18 @@ export class ClusterFormation {
       await this.#serially(() => this.#joinPromised(promisedId!));
       return;
     }
-    if (others.formed.size > 0) {
+    const found = this.#parts.foundMembers?.()?.map((member) => member.name);
+    if (others.formed.size > 0 || found !== undefined) {
       this.#aloneSinceMs = this.#parts.clock.monotonicMs();
       const aside = memory.aside === null ? {} : { aside: memory.aside };
-      this.#log('info', 'formation.cluster_exists', { formed: [...others.formed.keys()], ...aside });
+      const formed = others.formed.size > 0 ? [...others.formed.keys()] : found;
+      const command = `gearmesh cluster ${found?.includes(name) === false ? 'add' : 'replace'} ${name}`;
+      this.#log('info', 'formation.cluster_exists', { formed, ...aside }, command);
+      return;
+    }
+    if (peers.length > 0 && !peers.some((peer) => peer.name === name)) {
+      if (this.#isAlone())
+        this.#log('warn', 'formation.no_member', { peers: peers.map((peer) => peer.name) });
       return;
     }
     if (memory.aside !== null && before?.adopted !== true) {

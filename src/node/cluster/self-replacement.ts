@@ -22,6 +22,8 @@ export interface SelfReplacementParts {
   readonly options: NodeOptions;
   readonly directory: DataDirectory;
   readonly requests: PeerRequests;
+  /** Names of the other nodes that this node knows. */
+  readonly names: () => readonly string[];
   readonly booted: () => Booted | null;
   readonly isStopped: () => boolean;
 }
@@ -100,9 +102,9 @@ export class SelfReplacement {
 
   /** Names of the connected nodes of the cluster to which this node belonged. */
   #peers(clusterId: string): string[] {
-    const { peers, transport } = this.#parts.options;
-    return peers
-      .map((peer) => peer.name)
+    const { transport } = this.#parts.options;
+    return this.#parts
+      .names()
       .filter((name) => transport.isConnected(name) && transport.hello(name)?.clusterId === clusterId);
   }
 

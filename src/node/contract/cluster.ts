@@ -12,6 +12,18 @@ export interface LevelResult {
   readonly revision: number;
 }
 
+/** `replace` and `promote` have one name. */
+export interface MemberChange {
+  readonly kind: 'add' | 'remove' | 'promote' | 'replace';
+  readonly names: readonly string[];
+}
+
+/** A node without a link that announces itself: a new one, or a member at another address. */
+export interface JoiningNode {
+  readonly name: string;
+  readonly peer: string;
+}
+
 export interface Recovery extends RecoverableData {
   readonly node: string;
   /** Description of the restored data, for people. */
@@ -67,6 +79,7 @@ export interface ClusterView {
   readonly leader: string;
   readonly term: number;
   readonly members: readonly ClusterMember[];
+  readonly joining: readonly JoiningNode[];
   readonly nodes: readonly NodeView[];
   /** Describes replicas whose state hashes differ; null if all compared hashes are equal. */
   readonly hashDisagreement: string | null;

@@ -34,7 +34,7 @@ import type { AccessApi } from './access.js';
 import type { BackupApi } from './backup.js';
 import type { BulkRequest, BulkStep } from './bulk.js';
 import type { CallOptions, JobReadOptions, ReadOptions } from './call-options.js';
-import type { ClusterView, LeadershipResult, LevelResult, Recovery } from './cluster.js';
+import type { ClusterView, LeadershipResult, LevelResult, MemberChange, Recovery } from './cluster.js';
 import type { DiskSpace } from './disk-space.js';
 import type { FlowApi } from './flow.js';
 import type { OperationName, RequestOf, ResultOf } from './operations/table.js';
@@ -150,12 +150,9 @@ export interface NodeApi {
   cluster(read: ReadOptions): Promise<ClusterView>;
   /** Transfers the leadership to the named node. With '' the leader chooses its successor. */
   transferLeadership(to: string, call: CallOptions): Promise<LeadershipResult>;
-  /**
-   * Takes a node with an empty or damaged disk back into the cluster under its name. The old disk is removed from the membership.
-   * The new one is added as a learner, and promoted once it has caught up.
-   */
-  replaceNode(
-    name: string,
+  /** Changes the members, and resolves when the change is complete. Repeating an interrupted call continues the change. */
+  changeMembers(
+    change: MemberChange,
     call: CallOptions,
     progress: (line: string) => void,
   ): Promise<{ readonly revision: number }>;

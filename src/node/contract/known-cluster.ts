@@ -1,14 +1,16 @@
 import type { Leadership, Membership, RaftId } from '../../consensus/types.js';
 import type { Transport } from '../../peer/types.js';
-import { type Member, nameOfPeer, otherNames, otherVoters } from './members.js';
+import { type Member, type MemberList, nameOfPeer, otherNames, otherVoters } from './members.js';
 
 /** What this node knows of its cluster: the members, the leader and its own role. The engine updates the fields. */
 export class KnownCluster {
   readonly ownName: string;
   readonly #ownId: RaftId;
   readonly #transport: Pick<Transport, 'hello' | 'isConnected'>;
-  /** Members as of the newest applied entry. */
+  /** The newest members that this node knows. They can be ahead of its log, because it needs their addresses to catch up. */
   members: readonly Member[];
+  /** See `MemberList`. */
+  configuration: number;
   /** Voters and learners as of the newest applied entry. */
   membership: Membership;
   /** Term of the newest applied entry. */
@@ -23,15 +25,29 @@ export class KnownCluster {
   constructor(
     transport: Pick<Transport, 'hello' | 'isConnected'>,
     own: { readonly name: string; readonly raftId: RaftId },
-    applied: Pick<KnownCluster, 'members' | 'membership' | 'appliedTerm' | 'standing'>,
+    applied: Pick<KnownCluster, 'members' | 'configuration' | 'membership' | 'appliedTerm' | 'standing'>,
   ) {
     this.#transport = transport;
     this.ownName = own.name;
     this.#ownId = own.raftId;
     this.members = applied.members;
+    this.configuration = applied.configuration;
     this.membership = applied.membership;
     this.appliedTerm = applied.appliedTerm;
     this.standing = applied.standing;
+  }
+
+  /** Takes the list if it is newer than the known one, and returns whether it did. */
+  learn({ members, configuration }: MemberList): boolean {
+    if (configuration <= this.configuration) return false;
+    this.members = members;
+    this.configuration = configuration;
+    return true;
+  }
+
+  /** True if the removal of this node was decided. */
+  get isLeaving(): boolean {
+    return this.members.some(({ raftId, leaving }) => raftId === this.#ownId && leaving);
   }
 
   /** Name of the member with this Raft id, null if no member has it. */

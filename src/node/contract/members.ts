@@ -1,3 +1,4 @@
+import { parseAddress, showAddress } from '../../base/address.js';
 import { raftIdFromDiskId } from '../../consensus/index.js';
 import type { Membership, RaftId } from '../../consensus/types.js';
 import type { PeerAddress, Transport } from '../../peer/types.js';
@@ -11,6 +12,23 @@ export interface Member {
   readonly raftId: RaftId;
   /** Address at which other nodes connect to this member, `host:port`. */
   readonly peer: string;
+  /** Present if `peer` was set after the formation. The address is then tried before the one in the setting `peers`. */
+  readonly announced?: true;
+  /** Present from the decision to remove the member until it has handed over its work. */
+  readonly leaving?: true;
+}
+
+/** First feature level at which members can be added, removed and moved. */
+export const MEMBERSHIP_LEVEL = 5;
+
+const ANNOUNCED = { announced: true } as const;
+const LEAVING = { leaving: true } as const;
+
+/** A committed list of members. */
+export interface MemberList {
+  readonly members: readonly Member[];
+  /** Log index of the newest change of the membership that the list includes. */
+  readonly configuration: number;
 }
 
 /** The founding data of a cluster, decided once before its first election: its id, its members and its initial settings. */
@@ -23,6 +41,8 @@ export interface Formation {
   readonly level: number;
   /** Present if the cluster begins with the flag `enforced`. */
   readonly enforced?: true;
+  /** For a disk that an existing cluster adds, from `MEMBERSHIP_LEVEL` on: see `MemberList`. */
+  readonly configuration?: number;
   /**
    * Number of this proposal of the founder, the node that forms the cluster. A higher number replaces a lower one. 0 if an
    * existing cluster sends the formation to a new disk.
@@ -44,15 +64,17 @@ export function decodeMembers(bytes: Uint8Array): Member[] | null {
   }
 }
 
-function readMembers(value: unknown): Member[] | null {
+/** Reads a list from a peer or from disk; null if it is invalid. */
+export function readMembers(value: unknown): Member[] | null {
   if (!Array.isArray(value)) return null;
   const members: Member[] = [];
   for (const one of value as unknown[]) {
     if (typeof one !== 'object' || one === null) return null;
-    const { name, diskId, raftId, peer } = one as Record<string, unknown>;
+    const { name, diskId, raftId, peer, announced, leaving } = one as Record<string, unknown>;
     if (typeof name !== 'string' || typeof diskId !== 'string' || typeof peer !== 'string') return null;
     if (typeof raftId !== 'number' || !Number.isSafeInteger(raftId) || raftId <= 0) return null;
-    members.push({ name, diskId, raftId, peer });
+    const flags = { ...(announced === true && ANNOUNCED), ...(leaving === true && LEAVING) };
+    members.push({ name, diskId, raftId, peer, ...flags });
   }
   return members;
 }
@@ -60,10 +82,8 @@ function readMembers(value: unknown): Member[] | null {
 /** Reads a formation from a peer or from disk; null if it is invalid. */
 export function readFormation(value: unknown): Formation | null {
   if (typeof value !== 'object' || value === null) return null;
-  const { clusterId, clusterName, members, settings, level, enforced, attempt } = value as Record<
-    string,
-    unknown
-  >;
+  const { clusterId, clusterName, members, settings, level, enforced, configuration, attempt } =
+    value as Record<string, unknown>;
   if (typeof clusterId !== 'string' || typeof clusterName !== 'string') return null;
   const list = readMembers(members);
   if (list === null || list.length === 0) return null;
@@ -78,6 +98,7 @@ export function readFormation(value: unknown): Formation | null {
     settings: seeds as Partial<Settings>,
     level: Number.isSafeInteger(level) ? (level as number) : FIRST_LEVEL,
     ...(enforced === true ? { enforced } : {}),
+    ...(typeof configuration === 'number' ? { configuration } : {}),
     attempt: typeof attempt === 'number' && Number.isSafeInteger(attempt) ? attempt : 0,
   };
 }
@@ -126,17 +147,16 @@ export function otherVoters(
   return others;
 }
 
-/** The configured peers, and the addresses of all other members. */
+/**
+ * The addresses of the members. A configured address replaces the stored one, so that a cluster can move as a whole. An announced
+ * address comes first, because the configuration may be older or newer than the announcement.
+ */
 export function peerAddresses(peers: readonly PeerAddress[], members: readonly Member[]): PeerAddress[] {
-  const known = new Map(peers.map((peer) => [peer.name, peer]));
-  for (const member of members) {
-    if (known.has(member.name)) continue;
-    const at = member.peer.lastIndexOf(':');
-    known.set(member.name, {
-      name: member.name,
-      host: member.peer.slice(0, at).replace(/^\[(.*)\]$/, '$1'),
-      port: Number(member.peer.slice(at + 1)),
-    });
-  }
-  return [...known.values()];
+  return members.flatMap(({ name, peer, announced }) => {
+    const address = parseAddress(peer);
+    const configured = peers.filter((one) => one.name === name);
+    if (address === undefined || configured.some((one) => showAddress(one) === peer)) return configured;
+    const stored = { name, ...address };
+    return announced || configured.length === 0 ? [stored, ...configured] : configured;
+  });
 }

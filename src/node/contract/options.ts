@@ -57,9 +57,10 @@ export const DEFAULT_TIMINGS: NodeTimings = {
 
 /**
  * `forming`: the node waits until its cluster forms, or until it is added to one. `serving`: the node has loaded its
- * state and accepts calls. Calls that need a leader wait for one.
+ * state and accepts calls. Calls that need a leader wait for one. `leaving`: the node hands over its work, because its removal was
+ * decided. `removed`: the node is no member any more, and does nothing until it is stopped.
  */
-export type Stage = 'forming' | 'serving';
+export type Stage = 'forming' | 'serving' | 'leaving' | 'removed';
 
 export interface NodeOptions {
   readonly name: string;
@@ -73,8 +74,12 @@ export interface NodeOptions {
   /** Source of the UTC offsets that this node proposes. Default: the time zone data of Node.js. */
   readonly zoneData?: ZoneData;
   readonly transport: Transport;
-  /** All nodes that form the cluster, including this one. Empty, or only this node: a cluster of one. */
+  /** The nodes that form the cluster. Empty, or only this node: a cluster of one. A node that is not listed waits to be added. */
   readonly peers: readonly PeerAddress[];
+  /** True if a node that finds at its start that it was removed deletes its data and waits to be added again. */
+  readonly rejoins?: boolean;
+  /** The leader makes the nodes `PREFIX-0` to `PREFIX-(replicas - 1)` members, and removes those with higher numbers. */
+  readonly scale?: { readonly prefix: string; replicas(): Promise<number> };
   /** Addresses of this node for clients, operators and other nodes, `host:port`. */
   readonly advertised: { readonly grpc: string; readonly http: string; readonly peer: string };
   /** Initial values of the replicated settings. Used only when the cluster forms. */
@@ -106,7 +111,7 @@ export interface NodeOptions {
   readonly blobUploadsMax: number;
   readonly log: Log;
   readonly observer: NodeObserver;
-  /** Called when the node reaches a stage of its start. */
+  /** Called when the node reaches a stage. */
   readonly reached?: (stage: Stage) => void;
   /** The node cannot continue, because of a failed sync or a broken invariant. The process must end. */
   readonly onFatal: (error: Error) => void;

@@ -37,12 +37,11 @@ export class Applier {
     engine.history.entryApplied(entry);
     const changesMembership = entry.kind === 'membership';
     if (changesMembership) cluster.membership = engine.consensus.applyMembership(entry).membership;
-    const members = applyEntry(engine.core, entry, clients.effects);
-    if (members !== null) {
-      cluster.members = members;
-      engine.membersChanged(members);
+    applyEntry(engine.core, entry, clients.effects);
+    if (changesMembership) {
+      this.#learnMembers();
+      blobs.membershipChanged();
     }
-    if (changesMembership) blobs.membershipChanged();
     hashes.applied(entry.index);
   }
 
@@ -58,8 +57,7 @@ export class Applier {
     await engine.installed();
     cluster.membership = mark.membership;
     cluster.appliedTerm = mark.term;
-    cluster.members = decodeMembers(core.members) ?? [];
-    engine.membersChanged(cluster.members);
+    this.#learnMembers();
     levels.applied();
     snapshots.installed();
     blobs.installed();
@@ -68,5 +66,14 @@ export class Applier {
     clients.restartIncarnation('unknown');
     clients.jobWatchers.resync();
     reads.applied(core.appliedIndex);
+  }
+
+  #learnMembers(): void {
+    const { engine, cluster } = this.#parts;
+    cluster.learn({
+      members: decodeMembers(engine.core.members) ?? [],
+      configuration: engine.core.configuration,
+    });
+    engine.membersChanged();
   }
 }

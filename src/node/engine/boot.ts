@@ -58,6 +58,8 @@ export interface Booted {
   readonly membership: Membership;
   /** Members from the state. A node that was just added has no state yet, so it gets them from its formation note. */
   readonly members: readonly Member[];
+  /** See `MemberList`. */
+  readonly configuration: number;
   readonly appliedTerm: number;
   /** Log index that the node must apply before it serves calls: the stored commit index, or the first state on a new disk. */
   readonly servesFrom: number;
@@ -190,6 +192,7 @@ export async function boot(options: NodeOptions, directory: DataDirectory): Prom
     history: new LogHistory(await readHistory(directory), { directory, clock: options.clock, core }),
     membership: mark.membership,
     members,
+    configuration: Math.max(core.configuration, formation?.configuration ?? 0),
     appliedTerm: mark.term,
     servesFrom: Math.max(commit, FIRST_STATE.index),
   };

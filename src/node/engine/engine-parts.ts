@@ -4,6 +4,7 @@ import type { BlobStore, OpenSpill } from '../../storage/index.js';
 import type { SnapshotStore, Wal } from '../../storage/types.js';
 import type { Member } from '../contract/members.js';
 import type { NodeOptions } from '../contract/options.js';
+import type { JoinRequests } from '../members/join-requests.js';
 import type { LogHistory } from '../replication/log-history.js';
 import type { PeerRequests } from '../replication/peer-requests.js';
 
@@ -23,8 +24,11 @@ export interface EngineParts {
   /** Voters and learners, members, and term, as of the last entry that was applied before the engine starts. */
   readonly membership: Membership;
   readonly members: readonly Member[];
+  readonly configuration: number;
   readonly appliedTerm: number;
-  readonly membersChanged: (members: readonly Member[]) => void;
+  readonly clusterId: string;
+  readonly joinRequests: JoinRequests;
+  readonly membersChanged: () => void;
   /** This node applied its own NodeUp and has an incarnation: it can serve calls. */
   readonly ready: () => void;
   /** The incarnation ended. Connected clients and workers must be treated as after a restart of the node. */

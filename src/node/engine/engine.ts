@@ -136,7 +136,14 @@ export class Engine {
       commitBroadcast: this.#commitBroadcast,
       proposeNodeUp: () => clients.registration.propose(),
     });
-    this.duties = new LeaderDuties({ engine: parts, board, proposals: this.proposals, cluster });
+    this.duties = new LeaderDuties({
+      engine: parts,
+      board,
+      proposals: this.proposals,
+      cluster,
+      blobs: this.blobs,
+      scheduleTurn,
+    });
     const { levels } = this.duties;
     this.#statusLoop = new StatusLoop({
       ...parts,

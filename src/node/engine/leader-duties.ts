@@ -4,8 +4,11 @@ import type { Command } from '../../state/commands/declare.js';
 import { dropUnused } from '../../state/commands/queues.js';
 import { setZone } from '../../state/commands/zone.js';
 import type { BatchBuilder } from '../../state/interface.js';
+import type { Blobs } from '../blobs/blobs.js';
 import type { KnownCluster } from '../contract/known-cluster.js';
 import type { StatusBoard } from '../contract/status.js';
+import { Placement } from '../members/placement.js';
+import { Roster } from '../members/roster.js';
 import type { ProposalQueue } from '../proposals/proposal-queue.js';
 import { proposeCommand } from '../proposals/propose.js';
 import { FeatureLevels, supportedLevel } from '../replication/feature-levels.js';
@@ -19,20 +22,24 @@ export interface LeaderDutiesParts {
   readonly board: StatusBoard;
   readonly proposals: ProposalQueue;
   readonly cluster: KnownCluster;
+  readonly blobs: Pick<Blobs, 'statistics'>;
+  readonly scheduleTurn: () => void;
 }
 
 /**
- * Tasks of the leader for the whole cluster besides writing the log: it marks failed nodes as down, raises the
- * feature level, removes unused functions and updates time zones.
+ * Tasks of the leader for the whole cluster besides writing the log: it marks failed nodes as down, completes changes of
+ * the membership, raises the feature level, removes unused functions and updates time zones.
  */
 export class LeaderDuties {
   readonly levels: FeatureLevels;
+  readonly roster: Roster;
+  readonly #placement: Placement;
   readonly #supervisor: Supervisor;
   readonly #unused: UnusedFunctions;
   readonly #zones: ZoneRefresh;
   readonly #commitIndex: () => number;
 
-  constructor({ engine, board, proposals, cluster }: LeaderDutiesParts) {
+  constructor({ engine, board, proposals, cluster, blobs, scheduleTurn }: LeaderDutiesParts) {
     const { options, core, consensus } = engine;
     const { clock, log, timings, transport } = options;
     this.#commitIndex = () => consensus.status().commit;
@@ -54,6 +61,8 @@ export class LeaderDuties {
       nodeDown: (incarnation) => decide(nodeDown({ incarnation })),
       nodeStalled: (incarnation, stalled) => decide(nodeStalled({ incarnation, stalled })),
     });
+    this.roster = new Roster({ ...engine, board, cluster, blobs, scheduleTurn });
+    this.#placement = new Placement(this.roster);
     this.#unused = new UnusedFunctions({
       core,
       clock,
@@ -81,6 +90,7 @@ export class LeaderDuties {
   /** Called when this node becomes the leader. Restarts the timeouts for other nodes and the wait before a level raise. */
   reset(): void {
     this.#supervisor.reset();
+    this.#placement.reset();
     this.levels.reset();
   }
 
@@ -88,6 +98,7 @@ export class LeaderDuties {
   check(): void {
     this.#supervisor.check(this.#commitIndex());
     this.levels.check();
+    this.#placement.check();
     this.#unused.check();
     this.#zones.check();
   }

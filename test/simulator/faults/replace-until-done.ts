@@ -9,7 +9,7 @@ export async function replaceUntilDone(cluster: SimCluster, node: SimNode): Prom
     const { leader } = cluster;
     if (leader !== null && leader !== node && node.up) {
       const done = await leader
-        .attached((api) => api.replaceNode(node.name, {}, () => {}))
+        .attached((api) => api.changeMembers({ kind: 'replace', names: [node.name] }, {}, () => {}))
         .then(
           () => true,
           (error: unknown) => {

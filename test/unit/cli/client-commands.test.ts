@@ -62,7 +62,7 @@ describe('--timeout', () => {
 
   test('limits the total time of "cluster replace"', async () => {
     let gaveUp = false;
-    fixture.node.replaceNode = (name, call, progress) =>
+    fixture.node.changeMembers = ({ names: [name] }, call, progress) =>
       new Promise((_, reject) => {
         progress(`removed ${name}`);
         call.signal?.addEventListener('abort', () => {

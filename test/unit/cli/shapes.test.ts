@@ -17,6 +17,7 @@ test('the JSON of "cluster status" does not change', () => {
     leader: 'n1',
     term: 3,
     answeredBy: 'n1',
+    joining: [],
     hashDisagreement: '',
     featureLevel: 1,
     nextFeatureLevel: 2,
@@ -84,7 +85,16 @@ test('the JSON of "cluster status" does not change', () => {
 
 test('the JSON of a cluster without a leader has null in the field "leader"', () => {
   const leaderless = {
-    ...{ id: '', name: '', leader: '', term: 0, answeredBy: 'n1', hashDisagreement: '', nodes: [] },
+    ...{
+      id: '',
+      name: '',
+      leader: '',
+      term: 0,
+      answeredBy: 'n1',
+      joining: [],
+      hashDisagreement: '',
+      nodes: [],
+    },
     ...{ featureLevel: 1, nextFeatureLevel: 1, featureLevelRaiseInMs: undefined, featureLevelWaitsFor: [] },
     lastBackupAt: undefined,
   };

@@ -269,7 +269,9 @@ describe('the audit log of a cluster', () => {
         node.change('deleteSchedule', { namespace: 'ns', id }, ADMIN),
       ]),
     );
-    await expect(fixture.settled(node.replaceNode('n9', ADMIN, () => {}))).rejects.toMatchObject({
+    await expect(
+      fixture.settled(node.changeMembers({ kind: 'replace', names: ['n9'] }, ADMIN, () => {})),
+    ).rejects.toMatchObject({
       code: 'NOT_FOUND',
     });
     await fixture.settled(node.raiseLevel(ADMIN));

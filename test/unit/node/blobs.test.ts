@@ -394,7 +394,7 @@ describe('the guarantee for blobs', () => {
     void wiped.start();
     await fixture.pass(1_000);
     await fixture.settled(
-      fixture.leader.node!.replaceNode(wiped.name, {}, () => {}),
+      fixture.leader.node!.changeMembers({ kind: 'replace', names: [wiped.name] }, {}, () => {}),
       60_000,
     );
     await fixture.until(() => fixture.core(one).configuration > before && fixture.agree());
@@ -448,7 +448,11 @@ describe('the guarantee for blobs', () => {
       return before(operation);
     };
     const lines: string[] = [];
-    const replacing = fixture.leader.node!.replaceNode(wiped.name, {}, (line) => lines.push(line));
+    const replacing = fixture.leader.node!.changeMembers(
+      { kind: 'replace', names: [wiped.name] },
+      {},
+      (line) => lines.push(line),
+    );
     replacing.catch(() => {});
     await fixture.pass(10_000);
     expect(refused).toBeGreaterThan(0);
@@ -476,7 +480,7 @@ describe('the guarantee for blobs', () => {
     await fixture.until(() => fixture.cluster.leader !== null, 30_000);
     await fixture.pass(2_000);
     await fixture.settled(
-      fixture.leader.node!.replaceNode(wiped.name, {}, () => {}),
+      fixture.leader.node!.changeMembers({ kind: 'replace', names: [wiped.name] }, {}, () => {}),
       60_000,
     );
     expect(fixture.statistics(wiped)).toMatchObject({ held: 1, missing: 1, wanted: 0 });

@@ -58,7 +58,7 @@ async function submitMany(fixture: SimFixture, from: number, count: number): Pro
 async function workAll(fixture: SimFixture, only: SimNode): Promise<string[]> {
   for (const other of fixture.others(only)) {
     await fixture.settled(
-      only.node!.replaceNode(other.name, {}, () => {}),
+      only.node!.changeMembers({ kind: 'replace', names: [other.name] }, {}, () => {}),
       60_000,
     );
   }
@@ -234,7 +234,7 @@ describe('a payload outside the log that the recovered node lacks', () => {
     );
     for (const other of fixture.others(n1)) {
       await fixture.settled(
-        n1.node!.replaceNode(other.name, {}, () => {}),
+        n1.node!.changeMembers({ kind: 'replace', names: [other.name] }, {}, () => {}),
         60_000,
       );
     }

@@ -28,7 +28,7 @@ describe('the view of the cluster', () => {
     const empty = { condition: 'empty', role: 'unknown', appliedIndex: 0, commitIndex: 0, supports: 0 };
     expect(await member(fixture, name)).toMatchObject(empty);
     await fixture.settled(
-      fixture.leader.node!.replaceNode(name, {}, () => {}),
+      fixture.leader.node!.changeMembers({ kind: 'replace', names: [name] }, {}, () => {}),
       30_000,
     );
     await fixture.until(() => fixture.cluster.allReady());

@@ -86,7 +86,7 @@ describe('a log that was damaged on disk', () => {
     await fixture.pass(2_000);
     expect(senders).not.toContain(old);
     await fixture.settled(
-      fixture.leader.node!.replaceNode(broken.name, {}, () => {}),
+      fixture.leader.node!.changeMembers({ kind: 'replace', names: [broken.name] }, {}, () => {}),
       30_000,
     );
     await fixture.until(() => fixture.agree());
@@ -101,7 +101,11 @@ describe('a log that was damaged on disk', () => {
     await fixture.pass(500);
     const learners = new Set<number>();
     let isDone = false;
-    const replaced = fixture.leader.node!.replaceNode(broken.name, {}, () => {});
+    const replaced = fixture.leader.node!.changeMembers(
+      { kind: 'replace', names: [broken.name] },
+      {},
+      () => {},
+    );
     void replaced.finally(() => {
       isDone = true;
     });

@@ -104,7 +104,9 @@ describe('the replacement of a node', () => {
       await wipe(fixture, wiped);
       const steps: string[] = [];
       const through = who === 'leader' ? fixture.leader : other;
-      const replaced = through.node!.replaceNode(wiped.name, {}, (line) => steps.push(line));
+      const replaced = through.node!.changeMembers({ kind: 'replace', names: [wiped.name] }, {}, (line) =>
+        steps.push(line),
+      );
       expect((await fixture.settled(replaced, 30_000)).revision).toBeGreaterThan(0);
       // The reported progress of the new disk depends on the time of the report.
       const comparable = steps.map((line) =>
@@ -125,7 +127,9 @@ describe('the replacement of a node', () => {
     const call = new AbortController();
     const steps: string[] = [];
     const replaced = other
-      .node!.replaceNode(wiped.name, { signal: call.signal }, (line) => steps.push(line))
+      .node!.changeMembers({ kind: 'replace', names: [wiped.name] }, { signal: call.signal }, (line) =>
+        steps.push(line),
+      )
       .catch((error: unknown) => error);
     await fixture.until(() => steps.length > 1);
     call.abort();
@@ -138,7 +142,8 @@ describe('the replacement of a node', () => {
     wiped.kill(true);
     wiped.wipe();
     await fixture.pass(500);
-    const replace = () => fixture.leader.node!.replaceNode(wiped.name, {}, () => {});
+    const replace = () =>
+      fixture.leader.node!.changeMembers({ kind: 'replace', names: [wiped.name] }, {}, () => {});
     const refused = replace().catch((error: unknown) => error);
     expect(await fixture.settled(refused, 10_000)).toMatchObject({
       code: 'WRONG_STATE',
@@ -153,7 +158,9 @@ describe('the replacement of a node', () => {
   it('that is not a member is rejected in the same way by every node', async () => {
     const fixture = await SimFixture.started(3);
     for (const node of [fixture.leader, fixture.follower]) {
-      const replaced = node.node!.replaceNode('nope', {}, () => {}).catch((error: unknown) => error);
+      const replaced = node
+        .node!.changeMembers({ kind: 'replace', names: ['nope'] }, {}, () => {})
+        .catch((error: unknown) => error);
       expect(await fixture.settled(replaced)).toMatchObject({ code: 'NOT_FOUND', outcome: 'NOT_APPLIED' });
     }
   });

@@ -65,7 +65,7 @@ describe('a node', () => {
     expect(wiped.node?.phase).toBe('forming');
     expect(
       await settled(
-        leader.node!.replaceNode(wiped.name, {}, () => {}),
+        leader.node!.changeMembers({ kind: 'replace', names: [wiped.name] }, {}, () => {}),
         20_000,
       ),
     ).toEqual({ revision: expect.any(Number) });

@@ -95,6 +95,7 @@ export class TestNode {
   async listen(): Promise<this> {
     await this.transport.listen({
       hello: (theirs) => this.judge(theirs),
+      announced: (theirs) => ({ by: this.name, theirs }),
       connected: (name, hello) => this.seen.add({ kind: 'connected', name, hello }),
       lost: (name, reason) => this.seen.add({ kind: 'lost', name, reason }),
       frame: (from, frame) => {

@@ -293,7 +293,8 @@ async function withStandIns(samples: Samples): Promise<void> {
   const gearmand = await standInGearmand();
   try {
     await samples.run('cluster transfer', ['n2'], cluster.address);
-    await samples.run('cluster replace', ['n2'], cluster.address);
+    for (const verb of ['add', 'remove', 'promote', 'replace'])
+      await samples.run(`cluster ${verb}`, ['n2'], cluster.address);
     await samples.run('cluster upgrade', [], cluster.address);
     await samples.run('cluster recover', ['n2'], cluster.address);
     await samples.run('cluster can-restart', ['n2'], cluster.address);

@@ -24,10 +24,10 @@ export async function standInCluster(): Promise<StandIn> {
   server.addService(ClusterServiceService, {
     transferLeadership: (_: unknown, answer: (error: null, value: object) => void) =>
       answer(null, { leader: 'n2', term: 2, revision: '0-1' }),
-    replaceNode: (call: { write(value: object): void; end(): void }) => {
-      call.write({ line: 'done', revision: '0-1' });
-      call.end();
-    },
+    replaceNode: changeNodes,
+    addNodes: changeNodes,
+    removeNodes: changeNodes,
+    promoteNode: changeNodes,
     raiseFeatureLevel: (_: unknown, answer: (error: null, value: object) => void) =>
       answer(null, { featureLevel: 2, revision: '0-1' }),
     recoverNode: (_: unknown, answer: (error: null, value: object) => void) =>
@@ -86,4 +86,9 @@ export async function standInGearmand(): Promise<StandIn> {
     for (const socket of sockets) socket.destroy();
   };
   return { address: `127.0.0.1:${(server.address() as AddressInfo).port}`, close };
+}
+
+function changeNodes(call: { write(value: object): void; end(): void }): void {
+  call.write({ line: 'done', revision: '0-1' });
+  call.end();
 }

@@ -30,6 +30,7 @@ async function pair() {
     const seen: string[] = [];
     const handler: PeerHandler = {
       hello: () => null,
+      announced: () => null,
       connected: (peer) => seen.push(`connected ${peer}`),
       lost: (peer, reason) => seen.push(`lost ${peer} ${reason}`),
       frame: (from, frame) => seen.push(`${from} ${'id' in frame ? frame.id : frame.type}`),

@@ -107,6 +107,19 @@ export const ROOMS: Readonly<Record<string, Room>> = {
     imports: ['base', 'state', 'node/contract', 'node/blobs', 'node/proposals'],
     packages: ['node:*'],
   },
+  'src/node/members': {
+    purpose: 'adding, removing, replacing and finding the members of a running cluster',
+    imports: [
+      'base',
+      'state',
+      'consensus',
+      'type peer',
+      'node/contract',
+      'node/replication',
+      'type node/blobs',
+    ],
+    packages: [],
+  },
   'src/node/engine': {
     purpose: 'combines the rooms above into one replica; the duties of a leader',
     imports: [
@@ -122,11 +135,12 @@ export const ROOMS: Readonly<Record<string, Room>> = {
       'node/archive',
       'node/proposals',
       'node/serving',
+      'node/members',
     ],
     packages: ['node:*'],
   },
   'src/node/cluster': {
-    purpose: 'forming a cluster, changing its members, recovering it',
+    purpose: 'forming a cluster, and recovering it',
     imports: [
       'base',
       'state',
@@ -151,6 +165,7 @@ export const ROOMS: Readonly<Record<string, Room>> = {
       'node/serving',
       'type node/engine',
       'node/cluster',
+      'node/members',
     ],
     packages: ['node:*'],
   },

@@ -45,7 +45,7 @@ export enum NodeRole {
   FOLLOWER = 3,
   /** CANDIDATE - Requests votes to become the leader. */
   CANDIDATE = 4,
-  /** LEARNER - Replicates the log without a vote until it has caught up. */
+  /** LEARNER - Replicates the log without a vote. */
   LEARNER = 5,
 }
 
@@ -57,7 +57,7 @@ export enum NodeCondition {
   SERVING = 1,
   /** STALLED - The node is reachable but is late in applying the log (see the setting `node-stalled-ms`). */
   STALLED = 2,
-  /** DRAINING - The node is shutting down. */
+  /** DRAINING - The node is shutting down, or is being removed. */
   DRAINING = 3,
   /** STARTING - The node is connected but does not participate yet. */
   STARTING = 4,
@@ -106,8 +106,18 @@ export interface Cluster {
     | undefined;
   /** Members that prevent the raise, each followed by the reason in parentheses. */
   featureLevelWaitsFor: string[];
+  /** Nodes that wait for AddNodes, or for ReplaceNode if they have the name of a member, in ascending order of their names. */
+  joining: JoiningNode[];
   /** Time up to which the newest backup contains all changes, as NoteBackup has recorded it. Absent if no backup is recorded. */
   lastBackupAt: Timestamp | undefined;
+}
+
+/** Node that asks to join the cluster. */
+export interface JoiningNode {
+  /** Configured name of the node. */
+  name: string;
+  /** Address for the other nodes, `host:port`. */
+  peerAddress: string;
 }
 
 /** Member of the cluster. */
@@ -197,6 +207,26 @@ export interface ReplaceNodeProgress {
   /** Description of the current step in plain text. Empty in the last message. */
   line: string;
   /** Log position after which the node is a member again. Opaque. Only in the last message. */
+  revision: string;
+}
+
+/** Request message for AddNodes and RemoveNodes. */
+export interface ChangeNodesRequest {
+  /** Names of the nodes. 1 to 16, each once. */
+  nodes: string[];
+}
+
+/** Request message for PromoteNode. */
+export interface PromoteNodeRequest {
+  /** Name of the learner. Required. */
+  node: string;
+}
+
+/** Progress of AddNodes, RemoveNodes and PromoteNode. */
+export interface ChangeNodesProgress {
+  /** Description of the current step in plain text. Empty in the last message. */
+  line: string;
+  /** Log position after which the change is complete. Opaque. Only in the last message. */
   revision: string;
 }
 
@@ -525,6 +555,7 @@ function createBaseCluster(): Cluster {
     nextFeatureLevel: 0,
     featureLevelRaiseIn: undefined,
     featureLevelWaitsFor: [],
+    joining: [],
     lastBackupAt: undefined,
   };
 }
@@ -563,6 +594,9 @@ export const Cluster: MessageFns<Cluster> = {
     }
     for (const v of message.featureLevelWaitsFor) {
       writer.uint32(90).string(v!);
+    }
+    for (const v of message.joining) {
+      JoiningNode.encode(v!, writer.uint32(98).fork()).join();
     }
     if (message.lastBackupAt !== undefined) {
       Timestamp.encode(message.lastBackupAt, writer.uint32(114).fork()).join();
@@ -671,6 +705,14 @@ export const Cluster: MessageFns<Cluster> = {
             message.featureLevelWaitsFor.push(reader.string(true));
             continue;
           }
+          case 12: {
+            if (tag !== 98) {
+              break;
+            }
+
+            message.joining.push(JoiningNode.decode(reader, reader.uint32()));
+            continue;
+          }
           case 14: {
             if (tag !== 114) {
               break;
@@ -709,9 +751,77 @@ export const Cluster: MessageFns<Cluster> = {
       ? Duration.fromPartial(object.featureLevelRaiseIn)
       : undefined;
     message.featureLevelWaitsFor = object.featureLevelWaitsFor?.map((e) => e) || [];
+    message.joining = object.joining?.map((e) => JoiningNode.fromPartial(e)) || [];
     message.lastBackupAt = (object.lastBackupAt !== undefined && object.lastBackupAt !== null)
       ? Timestamp.fromPartial(object.lastBackupAt)
       : undefined;
+    return message;
+  },
+};
+
+function createBaseJoiningNode(): JoiningNode {
+  return { name: "", peerAddress: "" };
+}
+
+export const JoiningNode: MessageFns<JoiningNode> = {
+  encode(message: JoiningNode, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.name !== "") {
+      writer.uint32(10).string(message.name);
+    }
+    if (message.peerAddress !== "") {
+      writer.uint32(18).string(message.peerAddress);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): JoiningNode {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseJoiningNode();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.name = reader.string(true);
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.peerAddress = reader.string(true);
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<JoiningNode>): JoiningNode {
+    return JoiningNode.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<JoiningNode>): JoiningNode {
+    const message = createBaseJoiningNode();
+    message.name = object.name ?? "";
+    message.peerAddress = object.peerAddress ?? "";
     return message;
   },
 };
@@ -1356,6 +1466,183 @@ export const ReplaceNodeProgress: MessageFns<ReplaceNodeProgress> = {
   },
   fromPartial(object: DeepPartial<ReplaceNodeProgress>): ReplaceNodeProgress {
     const message = createBaseReplaceNodeProgress();
+    message.line = object.line ?? "";
+    message.revision = object.revision ?? "";
+    return message;
+  },
+};
+
+function createBaseChangeNodesRequest(): ChangeNodesRequest {
+  return { nodes: [] };
+}
+
+export const ChangeNodesRequest: MessageFns<ChangeNodesRequest> = {
+  encode(message: ChangeNodesRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.nodes) {
+      writer.uint32(10).string(v!);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ChangeNodesRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseChangeNodesRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.nodes.push(reader.string(true));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<ChangeNodesRequest>): ChangeNodesRequest {
+    return ChangeNodesRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ChangeNodesRequest>): ChangeNodesRequest {
+    const message = createBaseChangeNodesRequest();
+    message.nodes = object.nodes?.map((e) => e) || [];
+    return message;
+  },
+};
+
+function createBasePromoteNodeRequest(): PromoteNodeRequest {
+  return { node: "" };
+}
+
+export const PromoteNodeRequest: MessageFns<PromoteNodeRequest> = {
+  encode(message: PromoteNodeRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.node !== "") {
+      writer.uint32(10).string(message.node);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): PromoteNodeRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBasePromoteNodeRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.node = reader.string(true);
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<PromoteNodeRequest>): PromoteNodeRequest {
+    return PromoteNodeRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<PromoteNodeRequest>): PromoteNodeRequest {
+    const message = createBasePromoteNodeRequest();
+    message.node = object.node ?? "";
+    return message;
+  },
+};
+
+function createBaseChangeNodesProgress(): ChangeNodesProgress {
+  return { line: "", revision: "" };
+}
+
+export const ChangeNodesProgress: MessageFns<ChangeNodesProgress> = {
+  encode(message: ChangeNodesProgress, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.line !== "") {
+      writer.uint32(10).string(message.line);
+    }
+    if (message.revision !== "") {
+      writer.uint32(18).string(message.revision);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ChangeNodesProgress {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseChangeNodesProgress();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.line = reader.string(true);
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.revision = reader.string(true);
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<ChangeNodesProgress>): ChangeNodesProgress {
+    return ChangeNodesProgress.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ChangeNodesProgress>): ChangeNodesProgress {
+    const message = createBaseChangeNodesProgress();
     message.line = object.line ?? "";
     message.revision = object.revision ?? "";
     return message;
@@ -2386,8 +2673,8 @@ export const ClusterServiceService = {
   },
   /**
    * Restores a node whose disk was lost or is damaged: removes the node from the cluster, adds it again as a learner, and
-   * makes it a voter after it has caught up. Streams the progress, and ends after the last step. Errors: INVALID_FIELD,
-   * NOT_FOUND, WRONG_STATE, NO_LEADER, OUTCOME_UNKNOWN.
+   * makes it a voter after it has caught up. From feature level 5 on, also stores a new address of the node. Streams the
+   * progress, and ends after the last step. Errors: INVALID_FIELD, NOT_FOUND, WRONG_STATE, NO_LEADER, OUTCOME_UNKNOWN.
    */
   replaceNode: {
     path: "/gearmesh.v1.ClusterService/ReplaceNode" as const,
@@ -2397,6 +2684,45 @@ export const ClusterServiceService = {
     requestDeserialize: (value: Buffer): ReplaceNodeRequest => fromBuffer(ReplaceNodeRequest, value),
     responseSerialize: (value: ReplaceNodeProgress): Buffer => toBuffer(ReplaceNodeProgress, value),
     responseDeserialize: (value: Buffer): ReplaceNodeProgress => fromBuffer(ReplaceNodeProgress, value),
+  },
+  /**
+   * Adds nodes that ask to join, as learners. Learners that have caught up become voters so that the number of voters is odd.
+   * Streams the progress. Requires feature level 5. Errors: INVALID_FIELD, WRONG_STATE, NO_LEADER, OUTCOME_UNKNOWN.
+   */
+  addNodes: {
+    path: "/gearmesh.v1.ClusterService/AddNodes" as const,
+    requestStream: false as const,
+    responseStream: true as const,
+    requestSerialize: (value: ChangeNodesRequest): Buffer => toBuffer(ChangeNodesRequest, value),
+    requestDeserialize: (value: Buffer): ChangeNodesRequest => fromBuffer(ChangeNodesRequest, value),
+    responseSerialize: (value: ChangeNodesProgress): Buffer => toBuffer(ChangeNodesProgress, value),
+    responseDeserialize: (value: Buffer): ChangeNodesProgress => fromBuffer(ChangeNodesProgress, value),
+  },
+  /**
+   * Removes nodes after they have handed over their work. Streams the progress. Requires feature level 5. Errors:
+   * INVALID_FIELD, NOT_FOUND, WRONG_STATE, NO_LEADER, OUTCOME_UNKNOWN.
+   */
+  removeNodes: {
+    path: "/gearmesh.v1.ClusterService/RemoveNodes" as const,
+    requestStream: false as const,
+    responseStream: true as const,
+    requestSerialize: (value: ChangeNodesRequest): Buffer => toBuffer(ChangeNodesRequest, value),
+    requestDeserialize: (value: Buffer): ChangeNodesRequest => fromBuffer(ChangeNodesRequest, value),
+    responseSerialize: (value: ChangeNodesProgress): Buffer => toBuffer(ChangeNodesProgress, value),
+    responseDeserialize: (value: Buffer): ChangeNodesProgress => fromBuffer(ChangeNodesProgress, value),
+  },
+  /**
+   * Makes a learner a voter, even if the number of voters becomes even. Streams the progress. Requires feature level 5.
+   * Errors: INVALID_FIELD, NOT_FOUND, WRONG_STATE, NO_LEADER, OUTCOME_UNKNOWN.
+   */
+  promoteNode: {
+    path: "/gearmesh.v1.ClusterService/PromoteNode" as const,
+    requestStream: false as const,
+    responseStream: true as const,
+    requestSerialize: (value: PromoteNodeRequest): Buffer => toBuffer(PromoteNodeRequest, value),
+    requestDeserialize: (value: Buffer): PromoteNodeRequest => fromBuffer(PromoteNodeRequest, value),
+    responseSerialize: (value: ChangeNodesProgress): Buffer => toBuffer(ChangeNodesProgress, value),
+    responseDeserialize: (value: Buffer): ChangeNodesProgress => fromBuffer(ChangeNodesProgress, value),
   },
   /**
    * Raises the feature level of the cluster to the highest level that all members support, without waiting for the settling
@@ -2465,10 +2791,25 @@ export interface ClusterServiceServer extends UntypedServiceImplementation {
   transferLeadership: handleUnaryCall<TransferLeadershipRequest, TransferLeadershipResponse>;
   /**
    * Restores a node whose disk was lost or is damaged: removes the node from the cluster, adds it again as a learner, and
-   * makes it a voter after it has caught up. Streams the progress, and ends after the last step. Errors: INVALID_FIELD,
-   * NOT_FOUND, WRONG_STATE, NO_LEADER, OUTCOME_UNKNOWN.
+   * makes it a voter after it has caught up. From feature level 5 on, also stores a new address of the node. Streams the
+   * progress, and ends after the last step. Errors: INVALID_FIELD, NOT_FOUND, WRONG_STATE, NO_LEADER, OUTCOME_UNKNOWN.
    */
   replaceNode: handleServerStreamingCall<ReplaceNodeRequest, ReplaceNodeProgress>;
+  /**
+   * Adds nodes that ask to join, as learners. Learners that have caught up become voters so that the number of voters is odd.
+   * Streams the progress. Requires feature level 5. Errors: INVALID_FIELD, WRONG_STATE, NO_LEADER, OUTCOME_UNKNOWN.
+   */
+  addNodes: handleServerStreamingCall<ChangeNodesRequest, ChangeNodesProgress>;
+  /**
+   * Removes nodes after they have handed over their work. Streams the progress. Requires feature level 5. Errors:
+   * INVALID_FIELD, NOT_FOUND, WRONG_STATE, NO_LEADER, OUTCOME_UNKNOWN.
+   */
+  removeNodes: handleServerStreamingCall<ChangeNodesRequest, ChangeNodesProgress>;
+  /**
+   * Makes a learner a voter, even if the number of voters becomes even. Streams the progress. Requires feature level 5.
+   * Errors: INVALID_FIELD, NOT_FOUND, WRONG_STATE, NO_LEADER, OUTCOME_UNKNOWN.
+   */
+  promoteNode: handleServerStreamingCall<PromoteNodeRequest, ChangeNodesProgress>;
   /**
    * Raises the feature level of the cluster to the highest level that all members support, without waiting for the settling
    * time (`upgrade-settle-ms`). Cannot be undone: afterwards, older versions of the server can no longer read the data.
@@ -2528,8 +2869,8 @@ export interface ClusterServiceClient extends Client {
   ): ClientUnaryCall;
   /**
    * Restores a node whose disk was lost or is damaged: removes the node from the cluster, adds it again as a learner, and
-   * makes it a voter after it has caught up. Streams the progress, and ends after the last step. Errors: INVALID_FIELD,
-   * NOT_FOUND, WRONG_STATE, NO_LEADER, OUTCOME_UNKNOWN.
+   * makes it a voter after it has caught up. From feature level 5 on, also stores a new address of the node. Streams the
+   * progress, and ends after the last step. Errors: INVALID_FIELD, NOT_FOUND, WRONG_STATE, NO_LEADER, OUTCOME_UNKNOWN.
    */
   replaceNode(request: ReplaceNodeRequest, options?: Partial<CallOptions>): ClientReadableStream<ReplaceNodeProgress>;
   replaceNode(
@@ -2537,6 +2878,36 @@ export interface ClusterServiceClient extends Client {
     metadata?: Metadata,
     options?: Partial<CallOptions>,
   ): ClientReadableStream<ReplaceNodeProgress>;
+  /**
+   * Adds nodes that ask to join, as learners. Learners that have caught up become voters so that the number of voters is odd.
+   * Streams the progress. Requires feature level 5. Errors: INVALID_FIELD, WRONG_STATE, NO_LEADER, OUTCOME_UNKNOWN.
+   */
+  addNodes(request: ChangeNodesRequest, options?: Partial<CallOptions>): ClientReadableStream<ChangeNodesProgress>;
+  addNodes(
+    request: ChangeNodesRequest,
+    metadata?: Metadata,
+    options?: Partial<CallOptions>,
+  ): ClientReadableStream<ChangeNodesProgress>;
+  /**
+   * Removes nodes after they have handed over their work. Streams the progress. Requires feature level 5. Errors:
+   * INVALID_FIELD, NOT_FOUND, WRONG_STATE, NO_LEADER, OUTCOME_UNKNOWN.
+   */
+  removeNodes(request: ChangeNodesRequest, options?: Partial<CallOptions>): ClientReadableStream<ChangeNodesProgress>;
+  removeNodes(
+    request: ChangeNodesRequest,
+    metadata?: Metadata,
+    options?: Partial<CallOptions>,
+  ): ClientReadableStream<ChangeNodesProgress>;
+  /**
+   * Makes a learner a voter, even if the number of voters becomes even. Streams the progress. Requires feature level 5.
+   * Errors: INVALID_FIELD, NOT_FOUND, WRONG_STATE, NO_LEADER, OUTCOME_UNKNOWN.
+   */
+  promoteNode(request: PromoteNodeRequest, options?: Partial<CallOptions>): ClientReadableStream<ChangeNodesProgress>;
+  promoteNode(
+    request: PromoteNodeRequest,
+    metadata?: Metadata,
+    options?: Partial<CallOptions>,
+  ): ClientReadableStream<ChangeNodesProgress>;
   /**
    * Raises the feature level of the cluster to the highest level that all members support, without waiting for the settling
    * time (`upgrade-settle-ms`). Cannot be undone: afterwards, older versions of the server can no longer read the data.

@@ -249,6 +249,7 @@ const clusterView: ClusterView = {
     },
   ],
   nodes: [{ name: 'n1', incarnation: 1, up: true, stalled: false, grpc: 'h:1', http: 'h:2', version: '1' }],
+  joining: [],
   hashDisagreement: null,
   lastBackupWall: 0,
   featureLevel: { level: 1, next: 2, inMs: 1_500, waitsFor: ['n2 (0.1.0, supports level 1)'] },
@@ -520,7 +521,11 @@ export class FakeNode implements NodeApi {
     this.note('transferLeadership', to);
     return { leader: 'n2', term: 4, revision: 108 };
   }
-  async replaceNode(name: string, _call: { signal?: AbortSignal }, progress: (line: string) => void) {
+  async changeMembers(
+    { names: [name] }: { names: readonly string[] },
+    _call: { signal?: AbortSignal },
+    progress: (line: string) => void,
+  ) {
     progress(`removed ${name}`);
     progress(`added ${name}`);
     return { revision: 109 };

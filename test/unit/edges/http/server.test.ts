@@ -45,6 +45,7 @@ async function start(limits: Partial<HttpLimits> = {}, manualClock?: ManualClock
     term: 1,
     members: [],
     nodes: [],
+    joining: [],
     hashDisagreement: null,
     lastBackupWall: 0,
     featureLevel: { level: 1, next: 1, inMs: null, waitsFor: [] },
