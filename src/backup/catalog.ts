@@ -77,7 +77,7 @@ function runsOf(stored: readonly StoredFile[]): Run[] {
     return range === null ? [] : [{ ...file, ...range }];
   });
   const runs: { first: number; last: number; until: number; files: (StoredFile & LogRange)[] }[] = [];
-  for (const file of files.sort((a, b) => a.first - b.first || a.last - b.last)) {
+  for (const file of files.sort((a, b) => a.first - b.first || a.last - b.last || a.until - b.until)) {
     const { first, last, until } = file;
     if (first > (runs.at(-1)?.last ?? -2) + 1) runs.push({ first, last, until, files: [] });
     const run = runs.at(-1)!;

@@ -15,7 +15,9 @@ import { timeOfEntry } from './replay.js';
 
 /** A log file is written early when its entries have reached this size. */
 const FILE_BYTES = 8 * 1024 * 1024;
-/** Interval of the files of an idle cluster, and of the notes for its metric. */
+/** While no entries arrive, a file that only records the time is written after this number of intervals. */
+const IDLE_FLUSHES = 12;
+/** Interval of the notes for the metric of the cluster. */
 const NOTE_MS = 60_000;
 const RETRY_MS_MIN = 250;
 const RETRY_MS_MAX = 10_000;
@@ -181,7 +183,7 @@ export class Follower {
         until = Math.max(until, fromTimestamp(message.completeAt)?.getTime() ?? 0);
         if (isFirst) log(`following the log of ${node} from entry ${start.index + 1}`);
         isFirst = false;
-        const waitMs = entries.length > 0 ? flushMs : Math.max(flushMs, NOTE_MS);
+        const waitMs = entries.length > 0 ? flushMs : IDLE_FLUSHES * flushMs;
         if (bytes < FILE_BYTES && performance.now() - flushedMs < waitMs) continue;
         await flush();
         await this.#noteIfDue();

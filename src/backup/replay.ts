@@ -85,9 +85,10 @@ export class Replay {
     const { core } = this;
     const files: string[] = [];
     let reached = core.appliedIndex;
-    for (const { name, last, until } of this.#base.run?.files ?? []) {
-      if (reached >= index) break;
-      if (last <= reached) continue;
+    for (const { name, first, last, until } of this.#base.run?.files ?? []) {
+      if (first > index + 1) break;
+      // A file without entries is read too, because that checks the time in its name.
+      if (first > last ? last !== reached : last <= reached || reached >= index) continue;
       files.push(name);
       reached = last;
       // Later files cannot change the result, so their damage does not matter.

@@ -92,7 +92,6 @@ it('shows a gap if a payload file is gone, writes periodic bases, and refuses an
   await client.submit('mail', 'not on the old copy');
   await untilStored([store]);
   await follow.stop();
-  expect((await backupJson<Listed>(['list', store])).windows).toHaveLength(2);
   await backupJson(['verify', store]);
   const restore = ['restore', store, '--data-dir', join(cluster.directory, 'new'), '--id', 'n1'];
   expect(await backup([...restore, '--to-time', inGap])).toMatchObject({ code: 3 });

@@ -18,6 +18,7 @@ import { ReadLogResponse } from '../../proto/gen/gearmesh/v1/backup.js';
 import { Archive } from '../../src/backup/archive.js';
 import { readCatalog } from '../../src/backup/catalog.js';
 import { FolderStore } from '../../src/backup/folder-store.js';
+import { rangeOfLog } from '../../src/backup/names.js';
 import { Replay } from '../../src/backup/replay.js';
 import type { Client } from '../../src/client/index.js';
 import {
@@ -59,6 +60,13 @@ async function administratorOf(starting: Promise<RealCluster>): Promise<Client> 
   const cluster = await starting;
   cluster.useCredentials({ token: ADMIN });
   return clientOf(cluster);
+}
+
+function withEntries(names: readonly string[]): string[] {
+  return names.filter((name) => {
+    const range = rangeOfLog(name);
+    return range !== null && range.first <= range.last;
+  });
 }
 
 const tokensOf = async (client: Client): Promise<string[]> =>
@@ -121,6 +129,7 @@ describe('an encrypted store with a base, a log and a wrong purge', () => {
     backup(['restore', ...args, '--data-dir', dataDir, '--id', 'n1']);
 
   async function expectRefused(args: string[], code: number, message: string | RegExp): Promise<void> {
+    rmSync(at('refused'), { recursive: true, force: true });
     const outcome = await restoreTo(at('refused'), ...args);
     expect(outcome.err).toMatch(message);
     expect(outcome.code).toBe(code);
@@ -180,7 +189,8 @@ describe('an encrypted store with a base, a log and a wrong purge', () => {
       const args = [...withKey(store), ...(name.includes('blob') ? toTime : [])];
       await expectRefused(args, 1, `${name} is damaged`);
       rmSync(join(store, name));
-      if (name === names.findLast((one) => one.startsWith('log/'))) continue;
+      // The loss of a file without entries, or of the last entries, only moves the end of the backup.
+      if (name.startsWith('log/') && !withEntries(names).slice(0, -1).includes(name)) continue;
       await expectRefused(args, name.endsWith('.manifest') ? 3 : 1, /is missing|lacks|no complete backup/);
     }
   });
@@ -198,7 +208,7 @@ describe('an encrypted store with a base, a log and a wrong purge', () => {
   it('is refused if its log leads to another state than the cluster had', async () => {
     const store = new FolderStore(copy());
     const archive = await Archive.open({ store, key: KEY });
-    const [name] = filesIn(store.location).filter((one) => one.startsWith('log/'));
+    const [name] = withEntries(filesIn(store.location));
     const content = ReadLogResponse.decode(await archive.read(name!));
     content.entries[0]!.stateHash = '00';
     await archive.write(name!, ReadLogResponse.encode(content).finish());
