@@ -36,6 +36,8 @@ export interface SourceOptions {
 export class ClusterSource {
   readonly #options: SourceOptions;
   readonly #cursor: Cursor;
+  /** The endpoints whose nodes cannot serve a backup. */
+  readonly #oldNodes = new Set<number>();
   #isFirst = true;
 
   constructor(options: SourceOptions) {
@@ -73,6 +75,8 @@ export class ClusterSource {
     if (!(error instanceof GearmeshError)) return false;
     // The node keeps its data for a reader that was too slow.
     if (isSlowReader(error)) return true;
+    // A file with a token or a certificate is read again.
+    if (error.code === 'UNAUTHENTICATED') return this.#cursor.pool.credentials.isRenewable;
     const isTemporary =
       isRetryable(error) ||
       ['TIMED_OUT', 'LIMIT_REACHED', 'CONNECTION_FAILED'].includes(error.reason) ||
@@ -124,9 +128,12 @@ export class ClusterSource {
       yield* messages(stream, { idleMs, signal });
     } catch (error) {
       if ((error as GearmeshError).code !== 'UNIMPLEMENTED') throw error;
+      const message = `the node at ${pool.addresses[endpoint]} runs a release without backups`;
+      if (this.#oldNodes.add(endpoint).size < pool.addresses.length)
+        throw new GearmeshError('UNAVAILABLE', 'OTHER', message);
       throw new BackupError(
         'CONFLICT',
-        `the node at ${pool.addresses[endpoint]} runs a release without backups`,
+        message,
         'name an upgraded node with --endpoint, or stop one node and read its disk with "gearmesh backup create --data-dir DIR"',
       );
     } finally {

@@ -11,6 +11,13 @@ const REQUEST_MS = 120_000;
 const BACKOFFS_MS = [100, 400, 1_500, 4_000];
 const LOCATION = /^s3:\/\/([a-z0-9][a-z0-9._-]{1,61}[a-z0-9])((?:\/(?!\.\.?(?:\/|$))[\w.=-]+)*)\/?$/;
 
+/** Amazon answers these errors with the status 400, which does not show whether a repetition can help. */
+const STATUS_OF_CODE = new Map([
+  ['RequestTimeout', 408],
+  ['ExpiredToken', 403],
+  ['InvalidToken', 403],
+]);
+
 type Environment = Readonly<Record<string, string | undefined>>;
 
 /** The objects below a prefix of a bucket. Credentials come only from the environment. */
@@ -107,7 +114,7 @@ export class S3Store implements Store {
         if (response.ok) return content;
         const [code, message] = ['Code', 'Message'].map((tag) => textOf(content.toString(), tag) ?? '');
         if (code === 'NoSuchKey' && method !== 'PUT') return null;
-        status = code === 'RequestTimeout' ? 408 : response.status;
+        status = STATUS_OF_CODE.get(code!) ?? response.status;
         problem = `${response.status} ${code} ${message}`.trim().slice(0, 300);
       } catch (error) {
         const { message, cause } = error as Error & { cause?: NodeJS.ErrnoException };

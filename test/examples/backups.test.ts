@@ -133,7 +133,10 @@ it('one node grows to three, is backed up under load, loses all disks, and is re
   const all = await jobsOf(client);
   exercise.second = new Date(time).toISOString().slice(0, 19);
   await exercise.runUpTo('backup restore');
-  await untilStored(store);
+  const purgedAt = Date.now();
+  // An idle cluster would extend its backup only after a minute.
+  await client.submit('mail', 'after the purge');
+  await untilStored(store, purgedAt - 2);
   await exercise.killAll();
   for (const name of ['n1', 'n2', 'n3']) rmSync(join(folder, name), { recursive: true });
   await exercise.runUpTo();

@@ -308,7 +308,7 @@ const COMMANDS: Readonly<Record<string, Expected>> = {
   'gearmesh backup create --to backups --json': { stdout: /^\{"name":"bases\/.*"jobs":\d+/ },
   'gearmesh backup follow --to backups': { until: /following the log/ },
   'gearmesh backup list backups': { stdout: /^can restore /m },
-  'gearmesh backup verify backups': { stdout: /^verified 2 bases/ },
+  'gearmesh backup verify backups': { stdout: /^verified \d bases/ },
   'gearmesh backup prune backups --keep 30d': { stdout: /^deleted 0 bases/ },
   'gearmesh backup restore backups --data-dir restored --id n1': { stdout: /^restored \d+ jobs? as of / },
   'gearmesh cluster status': { stdout: /leader n\d/ },

@@ -36,6 +36,7 @@ import { RealCluster } from '../support/real-cluster.js';
 import { unpackProgram } from '../support/releases/recorded.js';
 import { ENTRY } from '../support/root.js';
 import { NO_SEAWEED, Seaweed } from '../support/seaweed.js';
+import { gearmesh } from '../unit/cli/context.js';
 
 const folder = mkdtempSync(join(tmpdir(), 'gearmesh-backups-'));
 const at = (name: string): string => join(folder, name);
@@ -248,6 +249,12 @@ describe('an encrypted store with a base, a log and a wrong purge', () => {
     await expectRefused(withKey(store), 1, 'belongs to another backup');
   });
 
+  it('leaves nothing of a restore that is stopped', async () => {
+    const args = ['backup', 'restore', ...withKey(STORE), '--data-dir', at('stopped'), '--id', 'n1'];
+    expect(await gearmesh(args, { signal: AbortSignal.abort() })).toMatchObject({ code: 130 });
+    expect(existsSync(at('stopped'))).toBe(false);
+  });
+
   it('overwrites no data, and repeats an interrupted restore, which a node refuses', async () => {
     const next = await RealCluster.prepare({ nodes: 1 });
     onTestFinished(() => next.remove());
@@ -306,6 +313,23 @@ it('backs up a stopped node of release 0.2.0, and the upgraded node below level 
   expect(await backupJson(['restore', at('old'), '--data-dir', at('upgraded'), '--id', 'n1'])).toMatchObject({
     jobs: 3,
   });
+});
+
+it('reads from the upgraded node of a cluster with two releases', async () => {
+  const cluster = await RealCluster.start({ nodes: 2, program: unpackProgram('0.2.0', at('mixed-program')) });
+  await clientOf(cluster).submit('mail', 'x');
+  const upgraded = cluster.node('n2');
+  await upgraded.end('SIGKILL');
+  upgraded.program = ENTRY;
+  upgraded.start();
+  await cluster.ready();
+  // Whichever node leads, one of the two orders begins with the old node.
+  for (const first of ['n1', 'n2']) {
+    const endpoints = cluster.endpointsFrom(first).join(',');
+    expect(await backupJson(['create', '--to', at('mixed'), '--endpoint', endpoints])).toMatchObject({
+      jobs: 1,
+    });
+  }
 });
 
 it('leaves out a payload file that the cluster has lost, and keeps jobs on disk while it loads a base', async () => {
