@@ -199,15 +199,20 @@ describe('gearmesh doctor', () => {
       (await n2.text('/metrics')).includes('gearmesh_peer_log_conflict{peer="n1"} 1'),
     );
 
-    for (const node of [n2, n3]) await node.end('SIGKILL');
-    await finds([n1], /error members n2/, /error members n3/);
-    expect((await gearmesh(['cluster', 'recover', 'n1', '--yes', '-e', n1.grpc])).code).toBe(0);
-    for (const node of [n2, n3]) node.start();
+    await n1.end('SIGKILL');
+    rmSync(join(n1.directory, 'wal'), { recursive: true });
+    n1.start();
     await finds(
-      [n1, n2],
-      /error leader n\d: belongs to the cluster/,
-      /warning data n1: data was set aside in damaged-/,
+      [n2],
+      /warning data n1: data was set aside in damaged-\w+ → keep the folder/,
+      /error members n1/,
     );
+
+    await n1.end('SIGKILL');
+    rmSync(n1.directory, { recursive: true });
+    n1.flags = [...FLAGS, '--peers', `n1=${n1.peer}`];
+    n1.start();
+    await finds([n1, n2], /error leader n\d: belongs to the cluster/);
   });
 
   it('finds the faults of certificates, and explains a missing credential', async () => {
