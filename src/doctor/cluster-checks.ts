@@ -26,7 +26,7 @@ export function checkCluster(views: readonly ClusterInfo[], nowWall: number): Fi
     return [
       findingsOf('leader').error(
         'no node that has answered has the data of a cluster',
-        `if the cluster is new, start all nodes of --peers; otherwise start the nodes that have data, or follow ${RECOVERY}`,
+        `if the cluster is new, start all nodes of --peers; otherwise start a member and name it in --endpoint, or follow ${RECOVERY}`,
       ),
     ];
   }
@@ -67,25 +67,41 @@ function checkLeader(cluster: ClusterInfo, views: readonly ClusterInfo[]): Findi
 }
 
 function checkMembers(cluster: ClusterInfo): Finding[] {
-  const problems = cluster.nodes.flatMap((member) => memberProblem(member, cluster) ?? []);
-  return orElse(problems, findingsOf('members').ok(`serving: ${namesOf(cluster.nodes)}`));
+  const { nodes, joining } = cluster;
+  const isJoining = ({ name }: Member): boolean => joining.some((one) => one.name === name);
+  const problems = [
+    ...nodes.flatMap((member) => (isJoining(member) ? null : memberProblem(member, cluster)) ?? []),
+    ...joining.map(({ name, peerAddress }) => {
+      const { warning, error } = findingsOf('members', name);
+      return nodes.some((member) => member.name === name)
+        ? error(`is not connected, and asks to join from ${peerAddress}`, replaceAction(name, cluster))
+        : warning(`asks to join from ${peerAddress}`, `run "gearmesh cluster add ${name}", or stop the node`);
+    }),
+  ];
+  return orElse(problems, findingsOf('members').ok(`serving: ${namesOf(nodes)}`));
 }
 
-function memberProblem({ name, condition }: Member, { answeredBy, leader }: ClusterInfo): Finding | null {
+function replaceAction(name: string, { leader }: ClusterInfo): string {
+  return leader === '' ? `follow ${RECOVERY}#no-majority-is-left` : `run "gearmesh cluster replace ${name}"`;
+}
+
+function memberProblem({ name, role, condition }: Member, cluster: ClusterInfo): Finding | null {
+  const { answeredBy } = cluster;
   const { warning, error } = findingsOf('members', name);
   switch (condition) {
     case 'serving':
-      return null;
+      if (role !== 'learner') return null;
+      return warning(
+        'is a learner that has caught up, but does not vote',
+        `add another node, so that the number of voters can stay odd, or run "gearmesh cluster promote ${name}"`,
+      );
     case 'unreachable':
       return error(
         `unreachable from ${answeredBy}`,
         `start the node; if its disk is lost, start it with an empty one and run "gearmesh cluster replace ${name}"`,
       );
     case 'empty':
-      return error(
-        'runs without its data, and does not vote',
-        leader === '' ? `follow ${RECOVERY}#no-majority-is-left` : `run "gearmesh cluster replace ${name}"`,
-      );
+      return error('runs without its data, and does not vote', replaceAction(name, cluster));
     case 'stalled':
       return warning(
         'applies the log too slowly, so its workers get no jobs',
@@ -93,13 +109,16 @@ function memberProblem({ name, condition }: Member, { answeredBy, leader }: Clus
       );
     case 'catching-up':
       return warning(
-        'is a learner, and does not vote',
-        `unless a command is still adding the node, run "gearmesh cluster promote ${name}"`,
+        'is a learner that is catching up, and does not vote',
+        'wait; if the command that added or replaced the node has ended early, run it again',
       );
     case 'starting':
       return warning('is connected, but does not serve yet', 'wait; if this lasts, read its log');
     case 'draining':
-      return warning('is stopping', 'start it again before you stop another node');
+      return warning(
+        'is stopping or being removed',
+        'wait until it serves again or has left, before you stop another node',
+      );
   }
 }
 

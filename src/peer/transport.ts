@@ -247,13 +247,20 @@ export class PeerTransport implements NetworkTransport {
   checkPeers(names: readonly string[], timeoutMs: number): Promise<PeerCheck[]> {
     const context = this.#context;
     invariant(context !== null, 'listen is called before a check');
-    const check = async ([name, peer]: [string, Peer]): Promise<PeerCheck> => ({
-      name,
-      address: showAddress(peer.address),
-      portProblem: await portProblem(context, peer.address, timeoutMs),
-      isConnected: this.isConnected(name),
-      dialProblem: peer.loggedTexts.get(showAddress(peer.address)) ?? null,
-    });
+    const check = async ([name, { addresses, loggedTexts }]: [string, Peer]): Promise<PeerCheck> => {
+      const problems = await Promise.all(addresses.map((one) => portProblem(context, one, timeoutMs)));
+      // A peer that has moved has several addresses, and one that responds is enough.
+      const at = Math.max(0, problems.indexOf(null));
+      const address = showAddress(addresses[at]!);
+      const dialProblem = loggedTexts.get(address) ?? null;
+      return {
+        name,
+        address,
+        isConnected: this.isConnected(name),
+        portProblem: problems[at] ?? null,
+        dialProblem,
+      };
+    };
     return Promise.all([...this.#peers].filter(([name]) => names.includes(name)).map(check));
   }
 

@@ -215,6 +215,40 @@ describe('gearmesh doctor', () => {
     await finds([n1, n2], /error leader n\d: belongs to the cluster/);
   });
 
+  it('leads from a restore to a cluster of two voters', async () => {
+    const cluster = await prepared({ nodes: 2 });
+    const [n1, n2] = cluster.nodes as [RealNode, RealNode];
+    const store = join(cluster.directory, 'store');
+    const run = async (...args: string[]): Promise<void> =>
+      expect(await gearmesh(args)).toMatchObject({ code: 0 });
+    n1.flags = [...FLAGS, '--peers', `n1=${n1.peer}`];
+    n1.start();
+    await submit(cluster, 'n1', 1);
+    await finds([n1], /warning backup -: no backup is recorded/, /warning voters -: 1 voter/);
+    await run('backup', 'create', '--to', store, '-e', n1.grpc);
+    await finds([n1], /ok backup -: the newest backup is/);
+
+    await n1.end('SIGKILL');
+    rmSync(n1.directory, { recursive: true });
+    await run('backup', 'restore', store, '--data-dir', n1.directory, '--id', 'n1');
+    n2.flags = [...n1.flags, '--join'];
+    for (const node of [n1, n2]) node.start();
+    await finds(
+      [n1],
+      /warning restore -: 1 function is on hold .*"gearmesh queues resume --restored"/,
+      /warning members n2: asks to join from .*"gearmesh cluster add n2"/,
+    );
+
+    const client = cluster.client({ only: 'n1' });
+    onTestFinished(() => client.close());
+    await client.queues.resumeRestored();
+    await run('cluster', 'add', 'n2', '-e', n1.grpc);
+    const learner = /warning members n2: is a learner that has caught up.*"gearmesh cluster promote n2"/;
+    expect(await finds([n2], learner, /warning peer-list n1/, /ok peers n2/)).not.toContain(' restore ');
+    await run('cluster', 'promote', 'n2', '-e', n1.grpc);
+    await finds([n1], /warning voters -: 2 voters/, /ok members/);
+  });
+
   it('finds the faults of certificates, and explains a missing credential', async () => {
     const secure = await SecureCluster.prepare({ nodes: 2, flags: FLAGS });
     onTestFinished(() => secure.remove());

@@ -112,6 +112,10 @@ export function scraped({ job, nodes, values = {} }: ScrapedCluster): InputSerie
       series('gearmesh_raft_leader_known{}', hasState, (state) => (state === 'leaderless' ? 0 : 1)),
       ...Object.entries(PROCESS_SERIES).map(([name, value]) => series(name, answers, () => value)),
       ...Object.entries(STATE_SERIES).map(([name, value]) => series(name, hasState, () => value)),
+      series('gearmesh_voters{}', hasState, () => names.length),
+      series('gearmesh_losses_tolerated{}', hasState, (_, at) =>
+        Math.max(0, names.filter((one) => hasState(nodes[one]![at]!)).length - (names.length >> 1) - 1),
+      ),
       ...ofPeers,
     ];
   });

@@ -224,6 +224,21 @@ const CASES: readonly Case[] = [
     ended: END + 1,
   },
   {
+    what: 'a ready voter lags behind',
+    alert: 'GearmeshNoLossTolerated',
+    clusters: clustersWith({ 'gearmesh_losses_tolerated{}': lasting(0, 1) }),
+    at: BEGIN + 11 * MINUTE,
+    fired: [{ labels: { job: 'gearmesh' } }],
+    ended: END + 1,
+  },
+  {
+    what: 'a cluster has two voters',
+    alert: 'GearmeshNoLossTolerated',
+    clusters: clustersWith(undefined, { n1: HEALTHY, n2: HEALTHY }),
+    at: 11 * MINUTE,
+    fired: [{ labels: { job: 'gearmesh' } }],
+  },
+  {
     what: 'one node has little free disk space',
     alert: 'GearmeshDiskLow',
     clusters: clustersWith({ 'gearmesh_disk_low{}': onNode('n3', lasting(1, 0), 0) }),
@@ -530,6 +545,12 @@ describe.skipIf(missing !== null)(`the alerts${missing === null ? '' : ` (skippe
   it('do not fire for failed jobs that are acknowledged soon', () => {
     const briefly = (_: string, at: number): number => (at % (4 * MINUTE) === 0 ? 0 : 3);
     expect(anyFired(clustersWith({ [`gearmesh_queue_unacknowledged_jobs${queue}`]: briefly }))).toBe('');
+  });
+
+  it('report a node that is down only once', () => {
+    const fired = anyFired(clustersWith(undefined, { ...HEALTHY_NODES, n2: during('down') }));
+    expect(fired).toContain('GearmeshRedundancyLost');
+    expect(fired).not.toContain('GearmeshNoLossTolerated');
   });
 
   it('do not fire when the leader changes', () => {

@@ -45,6 +45,9 @@ describe('the alert rules', () => {
         // Absent in release 0.1.0.
         'gearmesh_state_hash_disagreements_total',
         'gearmesh_access_mode',
+        // Absent in releases 0.1.0 and 0.2.0.
+        'gearmesh_voters',
+        'gearmesh_losses_tolerated',
         // Absent without TLS.
         'gearmesh_tls_certificate_expiry_timestamp_seconds',
         // Absent without API tokens that expire.

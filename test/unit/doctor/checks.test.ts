@@ -71,6 +71,16 @@ test.each<[string, ClusterInfo[], RegExp]>([
     [view([{}])],
     /^WARNING voters : 1 voter; the cluster tolerates no loss → .*cluster add"$/,
   ],
+  [
+    'a learner that is behind',
+    [view([{}, {}, {}, { role: 'learner', condition: 'catching-up' }])],
+    /^WARNING members n4: .*catching up[^\n]*$/,
+  ],
+  [
+    'a member that waits at another address',
+    [view([{}, {}, { condition: 'unreachable' }], { joining: [{ name: 'n3', peerAddress: 'new:1' }] })],
+    /^ERROR members n3: .* from new:1 → run "gearmesh cluster replace n3"\nWARNING voters/,
+  ],
   ['an even number of voters', [view([{}, {}, {}, {}])], /^WARNING voters : 4 voters; .*an even number/],
   [
     'different hashes that only a follower has seen',
