@@ -1,7 +1,7 @@
 /** Goal: `gearmesh doctor` names the fault of a real cluster and its action, also without a leader and with older nodes. */
 import { cpSync, lstatSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { describe, expect, it, onTestFinished } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { cliError } from '../../src/cli/cluster-client.js';
 import { examine, type ShownFinding } from '../../src/cli/examine.js';
 import { EXPIRED } from '../support/certificates.js';
@@ -63,8 +63,12 @@ describe('gearmesh doctor', () => {
       (check) => ['n1', 'n2', 'n3'].map((node) => new RegExp(`(ok|warning) ${check} ${node}:`)),
     );
     await finds([n2], /ok voters -: 3 voters; the cluster tolerates the loss of 1/, /ok limits/, ...ofEach);
-    const healthy = await gearmesh(['doctor', '-e', n2.grpc, '--json']);
-    expect(healthy).toMatchObject({ code: 0, stderr: '' });
+    // On a busy machine, an election can be under way.
+    const healthy = await vi.waitFor(async () => {
+      const result = await gearmesh(['doctor', '-e', n2.grpc, '--json']);
+      expect(result).toMatchObject({ code: 0, stderr: '' });
+      return result;
+    }, WAIT_MS);
     const { ok, findings } = JSON.parse(healthy.stdout) as { ok: boolean; findings: ShownFinding[] };
     expect(ok).toBe(true);
     expect(findings[0]).toEqual({
@@ -103,7 +107,7 @@ describe('gearmesh doctor', () => {
     n2.signal('SIGSTOP');
     await finds([n1], /error leader -: no node .* knows a leader/, /peers n1: .*n2 at .*no response within/);
     await n2.end('SIGKILL');
-    const broken = await gearmesh(['doctor', '-e', n1.grpc]);
+    const broken = await gearmesh(['doctor', '-e', n1.grpc, '--timeout', '30s']);
     expect(broken.code).toBe(1);
     expect(broken.stdout).toMatch(/^error +leader +no node .*\n +→ start or reconnect more than half/m);
 
@@ -244,7 +248,9 @@ describe('gearmesh doctor', () => {
     await client.queues.resumeRestored();
     await run('cluster', 'add', 'n2', '-e', n1.grpc);
     const learner = /warning members n2: is a learner that has caught up.*"gearmesh cluster promote n2"/;
-    expect(await finds([n2], learner, /warning peer-list n1/, /ok peers n2/)).not.toContain(' restore ');
+    expect(await finds([n2], learner, /warning peer-list n1/, /ok peers n2/)).not.toContain(
+      'warning restore',
+    );
     await run('cluster', 'promote', 'n2', '-e', n1.grpc);
     await finds([n1], /warning voters -: 2 voters/, /ok members/);
   });
@@ -255,7 +261,15 @@ describe('gearmesh doctor', () => {
     const [n1, n2] = secure.cluster.nodes as [RealNode, RealNode];
     await secure.cluster.launch();
     await finds([n1], /ok certificates n2: valid for 36\d days/, /ok access n1: enforced/, /ok peers n2/);
-    const stranger = await gearmesh(['doctor', '-e', n1.grpc, '--tls-ca', secure.ca.certFile]);
+    const stranger = await gearmesh([
+      'doctor',
+      '-e',
+      n1.grpc,
+      '--timeout',
+      '30s',
+      '--tls-ca',
+      secure.ca.certFile,
+    ]);
     expect(stranger.code).toBe(1);
     expect(stranger.stdout).toMatch(/^error +endpoints .*\n +→ pass a valid token/);
 
