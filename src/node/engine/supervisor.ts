@@ -74,7 +74,11 @@ export class Supervisor {
     for (const node of core.nodes()) {
       if (!node.up) continue;
       live.add(node.incarnation);
-      if (node.name === this.#parts.cluster.ownName) continue;
+      if (node.name === this.#parts.cluster.ownName) {
+        // An earlier leader marked this node. A leader that accepts batches has caught up.
+        if (node.stalled) this.#parts.nodeStalled(node.incarnation, false);
+        continue;
+      }
       let watch = this.#watched.get(node.incarnation);
       if (watch === undefined) {
         watch = { statusMs: 0, seenMs: now, targetIndex: 0, targetMs: now, behindMs: 0, isDownLogged: false };

@@ -98,6 +98,12 @@ describe('the supervisor', () => {
     expect(commands).toEqual(['stalled 4 true', 'stalled 4 false']);
   });
 
+  it('rule: stalled node - a stalled node that becomes the leader gets jobs again', async () => {
+    node = { name: 'n1', incarnation: 3, up: true, stalled: true };
+    await watch(1_000, 100, null);
+    expect(commands).toEqual(['stalled 3 false']);
+  });
+
   it('rule: stalled node - a node that stays behind is marked as down', async () => {
     await watch(12_000, 200, 50);
     expect(commands[0]).toBe('stalled 4 true');
