@@ -241,10 +241,6 @@ export class GearmeshNode extends NodeCalls {
     this.#isLoading = true;
     this.#stateChanged();
     this.#membersChanged();
-    for (const peer of engine.members) {
-      if (peer.name !== this.name && options.transport.isConnected(peer.name))
-        engine.peerConnected(peer.name);
-    }
     engine.start();
     // A new cluster need not wait for an election timeout: the member whose name sorts first starts an election.
     if (isNewMember && engine.members.length > 1 && engine.members[0]?.name === this.name) {
@@ -264,6 +260,11 @@ export class GearmeshNode extends NodeCalls {
     if (running === null || this.isRemoved) return;
     const { engine } = running;
     this.#peers.connectMembers();
+    // A link can be older than the engine, or than the entry that names its node.
+    for (const name of engine.cluster.peerNames) {
+      if (options.transport.isConnected(name) && engine.board.reachableSince(name) === 0)
+        engine.peerConnected(name);
+    }
     if (!engine.members.some(({ name }) => name === this.name)) {
       // Not while an entry is being applied.
       options.clock.defer(() => this.#removed(running));

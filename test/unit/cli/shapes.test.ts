@@ -53,6 +53,7 @@ test('the JSON of "cluster status" does not change', () => {
     leader: 'n1',
     term: 3,
     hash_disagreement: null,
+    joining: [],
     feature_level: 1,
     next_feature_level: 2,
     feature_level_raise_in_ms: null,

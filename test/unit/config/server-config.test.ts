@@ -232,11 +232,18 @@ describe('the configuration of a server', () => {
     [{ replicas: '3' }, 'valid only together with peers-template'],
     [{ 'peers-template': '10.0.0.{i}:1', replicas: '3' }, 'host names that differ'],
     [{ peers: 'n2=127.0.0.1:7731' }, 'expected one of the names in the list of peers (n2)'],
+    [{ join: true }, 'join: set peers or peers-template too'],
     [{ 'heartbeat-ms': '200' }, 'at most a quarter of election-timeout-ms (400)'],
     [{ 'jobs.dedupe-window-min-ms': '10m' }, 'at most jobs.dedupe-window-ms'],
     [{ 'retry.max-backoff-ms': '10' }, 'at most retry.max-backoff-ms'],
   ])('rejects %o', (flags, part) => {
     expect(problems(() => load(flags)).join('\n')).toContain(part);
+  });
+
+  test('a node beyond the founders takes its address from the template', () => {
+    const config = load({ id: 'k8-12', join: true, 'peers-template': 'k8-{i}.peers:7731', replicas: '3' });
+    expect(config.peers.map(({ name }) => name)).toEqual(['k8-0', 'k8-1', 'k8-2']);
+    expect(config.advertise.peer).toEqual({ host: 'k8-12.peers', port: 7731 });
   });
 
   test.each(['listen-grpc', 'listen-peer', 'listen-http', 'listen-gearman'])(

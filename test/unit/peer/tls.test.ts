@@ -337,3 +337,52 @@ describe('after the removal of a CA', () => {
     expect(await Promise.race([peer.closed.control, peer.frames.next(() => true)])).toBe('');
   });
 });
+
+describe('announcements', () => {
+  const own = {
+    name: 'n9',
+    diskId: 'd',
+    clusterId: null,
+    clusterName: 'test',
+    peer: '127.0.0.1:1',
+    supports: 5,
+  };
+
+  it('are answered if the certificate is valid for the announced host', async () => {
+    const [member, joiner, stranger] = [
+      await tlsNode('n1'),
+      await tlsNode('n9'),
+      await tlsNode('n8', { own: billing }),
+    ];
+    expect(await joiner.transport.announce(member.address, own)).toEqual({ by: 'n1', theirs: own });
+    expect(await stranger.transport.announce(member.address, own)).toBeNull();
+    await member.log.next((line) => JSON.stringify(line).includes('not valid for the host 127.0.0.1'));
+  });
+
+  it('are not answered in plain text, nor for another CA', async () => {
+    const member = await tlsNode('n1');
+    for (const sender of [await fixture.node('n8'), await tlsNode('n9', { own: foreign })]) {
+      expect(await sender.transport.announce(member.address, own)).toBeNull();
+    }
+  });
+
+  it.each([
+    { name: 'n\u001b9' },
+    { peer: 'no port' },
+    { supports: '5' },
+    { clusterId: 7 },
+    { diskId: 'd'.repeat(70_000) },
+  ])('are not answered if a field is invalid (%#)', async (field) => {
+    const [member, joiner] = [await fixture.node('n1'), await fixture.node('n9')];
+    expect(await joiner.transport.announce(member.address, { ...own, ...field } as never)).toBeNull();
+    expect(await joiner.transport.announce(member.address, own)).not.toBeNull();
+  });
+});
+
+it('tries the addresses of a peer in turn, and accepts a certificate for any of its hosts', async () => {
+  const [first, second] = [await tlsNode('n1'), await tlsNode('n2')];
+  second.transport.setPeers([{ ...first.address, host: 'former' }, first.address]);
+  first.transport.setPeers([{ ...first.address, name: 'n2' }, second.address]);
+  await first.connected('n2');
+  await second.connected('n1');
+});

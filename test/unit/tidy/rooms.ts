@@ -52,7 +52,7 @@ export const ROOMS: Readonly<Record<string, Room>> = {
   },
   'src/node': {
     purpose: 'the lifecycle of a node: start, formation, operation, stop',
-    imports: ['base', 'state', 'storage', 'peer', 'node/*'],
+    imports: ['base', 'state', 'consensus', 'storage', 'peer', 'node/*'],
     packages: ['node:*'],
   },
   'src/node/contract': {
