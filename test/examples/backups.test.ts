@@ -2,80 +2,20 @@
  * Goal: the exercise in docs/operating/backups.md works as printed, under load. Only its ports and its time are replaced. The
  * restored cluster has exactly the jobs of the chosen second, and repeats no lease token.
  */
-import { chmodSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+
+import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, it, onTestFinished } from 'vitest';
 import { Client, type JobInfo } from '../../src/client/index.js';
 import { Worker } from '../../src/worker/index.js';
 import { startRestored, untilStored } from '../support/backups.js';
+import { Exercise } from '../support/exercise.js';
 import { freePorts } from '../support/ports.js';
 import { until } from '../support/real-cluster.js';
-import { ENTRY, ROOT } from '../support/root.js';
-import { ShellLine } from '../support/shell.js';
-import { codeBlocks, outputPattern } from '../support/shell-examples.js';
 
-const PAGE = readFileSync(join(ROOT, 'docs/operating/backups.md'), 'utf8');
 const SHOWN_SECOND = '2030-01-31T14:02:00';
 const WAIT_MS = 120_000;
-
-/** Runs the commands of the page in their order. */
-class Exercise {
-  readonly folder = mkdtempSync(join(tmpdir(), 'gearmesh-manual-'));
-  /** Replaces `SHOWN_SECOND`. */
-  second = '';
-  readonly #steps = codeBlocks(PAGE, 'console').join('\n').split(/^\$ /m).slice(1);
-  readonly #ports: readonly number[];
-  readonly #environment: Record<string, string>;
-  readonly #background: ShellLine[] = [];
-
-  constructor(ports: readonly number[]) {
-    this.#ports = ports;
-    writeFileSync(join(this.folder, 'gearmesh'), `#!/bin/sh\nexec '${process.execPath}' '${ENTRY}' "$@"\n`);
-    chmodSync(join(this.folder, 'gearmesh'), 0o755);
-    this.#environment = {
-      PATH: `${this.folder}:${process.env.PATH}`,
-      // The node n1 uses the default addresses.
-      GEARMESH_LISTEN_GRPC: this.#localize('127.0.0.1:7730'),
-      GEARMESH_LISTEN_PEER: this.#localize('127.0.0.1:7731'),
-      GEARMESH_LISTEN_HTTP: this.#localize('127.0.0.1:7732'),
-      GEARMESH_LISTEN_GEARMAN: `127.0.0.1:${ports[9]}`,
-    };
-  }
-
-  get endpoints(): string[] {
-    return this.#environment.GEARMESH_ENDPOINT!.split(',');
-  }
-
-  /** Runs the commands before the next one that contains `text`; without it, all remaining ones. */
-  async runUpTo(text?: string): Promise<void> {
-    while (text === undefined ? this.#steps.length > 0 : !this.#steps[0]!.includes(text)) {
-      const [line = '', ...shown] = this.#localize(this.#steps.shift()!).split(/(?<!\\)\n/);
-      const [, name, value] = /^export (\w+)=(\S+)$/.exec(line) ?? [];
-      const options = { cwd: this.folder, environment: this.#environment };
-      if (name !== undefined) this.#environment[name] = value!;
-      else if (line.endsWith(' &'))
-        this.#background.push(new ShellLine(`exec ${line.slice(0, -2)}`, options));
-      else {
-        const { code, stdout, stderr } = await new ShellLine(line, options).ended;
-        expect(code, `${line}\n${stdout}${stderr}`).toBe(0);
-        expect(stdout.trim(), line).toMatch(outputPattern(shown));
-      }
-    }
-  }
-
-  /** Kills the nodes and `follow`. */
-  async killAll(): Promise<void> {
-    await Promise.all(this.#background.splice(0).map((shell) => shell.stop('SIGKILL')));
-  }
-
-  #localize(text: string): string {
-    return text
-      .replace(/:77([345])([012])\b/g, (_, node, port) => `:${this.#ports[(node - 3) * 3 + Number(port)]}`)
-      .replaceAll(SHOWN_SECOND, this.second);
-  }
-}
 
 async function jobsOf(client: Client): Promise<JobInfo[]> {
   const jobs: JobInfo[] = [];
@@ -97,7 +37,7 @@ async function nextToken(endpoints: string[]): Promise<number> {
 }
 
 it('one node grows to three, is backed up under load, loses all disks, and is restored to a chosen second', async () => {
-  const exercise = new Exercise(await freePorts(10));
+  const exercise = new Exercise('docs/operating/backups.md', await freePorts(10));
   const { folder } = exercise;
   const store = [join(folder, 'backups'), '--key-file', join(folder, 'backup.key')];
   onTestFinished(() => exercise.killAll().then(() => rmSync(folder, { recursive: true, force: true })));
@@ -131,7 +71,7 @@ it('one node grows to three, is backed up under load, loses all disks, and is re
     await loads.finally(() => worker.stop());
   }
   const all = await jobsOf(client);
-  exercise.second = new Date(time).toISOString().slice(0, 19);
+  exercise.replacements.set(SHOWN_SECOND, new Date(time).toISOString().slice(0, 19));
   await exercise.runUpTo('backup restore');
   const purgedAt = Date.now();
   // An idle cluster would extend its backup only after a minute.
