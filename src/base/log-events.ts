@@ -25,6 +25,9 @@ export const LOG_EVENTS = {
   'node.ready': 'the node is ready',
   'node.not_ready': 'the node is not ready',
 
+  'kubernetes.read_failed': 'cannot read the number of replicas of the StatefulSet',
+  'kubernetes.stop_delayed': 'the node delays its stop, because the cluster needs it',
+
   'formation.failed': 'the cluster is not formed yet',
   'formation.peers_missing': 'waiting for all configured peers before the cluster can form',
   'formation.founder_waiting':

@@ -102,6 +102,13 @@ export const OPTIONS = {
     max: 99,
     help: 'Number of nodes in the list that --peers-template generates.',
   }),
+  'scale-with': text('', {
+    section: 'Cluster',
+    placeholder: 'STATEFULSET',
+    expected: 'the name of a StatefulSet, e.g. gearmesh',
+    valid: (value) => /^([a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?)?$/.test(value),
+    help: 'StatefulSet of Kubernetes that runs this node. The leader adds and removes members to match its replicas, but removes none if replicas is below 3. After SIGTERM, the node delays its stop while the majority needs it. The service account of the pod needs "get" on the subresource scale.',
+  }),
   'election-timeout-ms': ms(400, {
     section: 'Cluster',
     min: 50,

@@ -9,6 +9,8 @@ import { openFilesMax } from './connection-limiter.js';
 import { heapFlags } from './engine-flags.js';
 import { EXIT_CODES } from './exit-codes.js';
 import { disableFastApiCalls } from './fast-calls.js';
+import { safeToStop } from './kubernetes/safe-stop.js';
+import { StatefulSet } from './kubernetes/stateful-set.js';
 import type { ServerMemory } from './memory/server-memory.js';
 import { aborted, type ProcessContext } from './process-context.js';
 import { remedyOf } from './start-errors.js';
@@ -47,7 +49,15 @@ export async function runServer(memory: ServerMemory, context: ProcessContext): 
   const shutdownRequested = new Promise<void>((resolve) => {
     shutDown = resolve;
   });
+  const setName = config.values['scale-with'];
+  const statefulSet =
+    setName === ''
+      ? undefined
+      : new StatefulSet(setName, { environment: context.environment, clock: systemClock, log });
+  // The read logs a missing permission at the start, and not only when the number of replicas changes.
+  statefulSet?.replicas().catch(() => {});
   const deps = {
+    statefulSet,
     clock: systemClock,
     random: systemRandom,
     disk: realDisk(),
@@ -73,15 +83,12 @@ export async function runServer(memory: ServerMemory, context: ProcessContext): 
         `${ignored.join(', ')}; change the cluster with "gearmesh cluster settings set"`,
       );
     });
+    const signalled = aborted(context.signal).then(
+      () => statefulSet && safeToStop(server.node, statefulSet, deps),
+    );
     // With --join the process stays, because Kubernetes would start it again, and it would then ask to join.
     const removed = config.values.join ? [] : [server.removed];
-    const end = await Promise.race([
-      aborted(context.signal),
-      parentGone(context),
-      shutdownRequested,
-      failed,
-      ...removed,
-    ]);
+    const end = await Promise.race([signalled, parentGone(context), shutdownRequested, failed, ...removed]);
     if (end instanceof Error) {
       log.error('node.failed', { err: end }, await remedyFor(end, config));
       return EXIT_CODES.FAILED.code;

@@ -16,6 +16,8 @@ import { ClientPorts, checkFree } from './client-ports.js';
 import { ConnectionLimiter, reservedFiles } from './connection-limiter.js';
 import { startDashboard, withStartTimes } from './dashboard.js';
 import { Recent, startDiagnosis } from './diagnosis.js';
+import { rolloutObstacle } from './kubernetes/safe-stop.js';
+import type { StatefulSet } from './kubernetes/stateful-set.js';
 import { metricsSource } from './metrics-source.js';
 import { openSecurity } from './security.js';
 
@@ -30,6 +32,8 @@ export interface ServerDependencies {
   readonly openFilesMax: number | null;
   /** 0: none. */
   readonly memoryLimitBytes: number;
+  /** The StatefulSet of the setting `scale-with`. */
+  readonly statefulSet?: StatefulSet;
   /** Called after an unrecoverable error: the process must end. */
   readonly onFatal: (error: Error) => void;
   /** Called when a Gearman client sends the text command `shutdown`, if the setting `gearman-shutdown` allows it. */
@@ -115,6 +119,7 @@ export async function startServer(config: ServerConfig, deps: ServerDependencies
     const http = createHttpServer({
       names,
       isOpen: values['http-open'],
+      readinessObstacle: deps.statefulSet && rolloutObstacle,
       dashboard,
       api: node,
       gate,
@@ -222,6 +227,7 @@ function wireNode(
     transport,
     peers: config.peers,
     rejoins: values.join,
+    scale: deps.statefulSet,
     advertised: {
       grpc: showAddress(advertise.grpc),
       http: showAddress(advertise.http),

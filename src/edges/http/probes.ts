@@ -11,6 +11,9 @@ export interface Verdict {
   readonly leader?: string;
 }
 
+/** Returns a reason why a node that knows a leader is not ready, or null. */
+export type ReadinessObstacle = (view: ClusterView) => string | null;
+
 /** A node that has known no leader for this time is not ready, because another node may serve clients better. */
 const LEADERLESS_MAX_MS = 10_000;
 /** Interval between checks whether the node knows a leader. */
@@ -51,11 +54,13 @@ const REASON_BY_DISK_SPACE: Readonly<Record<NodeApi['diskSpace'], string>> = {
 export class Probes {
   readonly #api: NodeApi;
   readonly #clock: Clock;
+  readonly #obstacle: ReadinessObstacle;
   /** Time at which `ready` first found no leader, monotonic milliseconds. Null once it finds a leader. */
   #leaderlessSinceMs: number | null = null;
   #pollTimer: Timer | null = null;
 
-  constructor(api: NodeApi, clock: Clock) {
+  constructor(api: NodeApi, clock: Clock, obstacle: ReadinessObstacle = () => null) {
+    this.#obstacle = obstacle;
     this.#api = api;
     this.#clock = clock;
   }
@@ -98,6 +103,8 @@ export class Probes {
     if (this.#api.phase !== 'ready') return this.ready();
     if (view.leader !== '') {
       this.#leaderlessSinceMs = null;
+      const obstacle = this.#obstacle(view);
+      if (obstacle !== null) return { ...this.#verdict(false, obstacle), leader: view.leader };
       const { diskSpace } = this.#api;
       return {
         ...this.#verdict(diskSpace !== 'elsewhere', REASON_BY_DISK_SPACE[diskSpace]),
