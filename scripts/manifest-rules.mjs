@@ -9,6 +9,8 @@ const NAMESPACE = 'some-namespace';
 const STOP_MARGIN_SECONDS = 10;
 /** Fields of a StatefulSet that can be changed in all supported versions of Kubernetes. */
 const MUTABLE = ['replicas', 'template', 'updateStrategy', 'minReadySeconds'];
+/** Further nodes join the cluster. */
+const FOUNDERS_MAX = 3;
 const isSubset = (part, whole) => Object.entries(part ?? {}).every(([key, value]) => whole?.[key] === value);
 const same = (a, b) => JSON.stringify(a) === JSON.stringify(b);
 
@@ -92,8 +94,8 @@ class Rules {
     if (spec.podManagementPolicy !== 'Parallel') {
       this.fault('StatefulSet: pods must start in parallel, because they wait for one another');
     }
-    if (!(spec.updateStrategy?.rollingUpdate?.partition >= spec.replicas)) {
-      this.fault('StatefulSet: if the partition is below the replicas, an update can take the majority down');
+    if (spec.updateStrategy?.rollingUpdate?.partition > 0) {
+      this.fault('StatefulSet: with a partition, a rollout reports success although pods were not updated');
     }
     if (ports.size !== container.ports.length) this.fault('container: two ports have the same name');
     const volumes = [
@@ -148,7 +150,8 @@ class Rules {
       if (!same(budget.spec.selector, set.spec.selector)) {
         this.fault('PodDisruptionBudget: its selector differs from that of the StatefulSet');
       }
-      const spare = Math.floor((set.spec.replicas - 1) / 2);
+      // A budget of 0 would block the drain of a machine for ever.
+      const spare = Math.max(1, Math.floor((set.spec.replicas - 1) / 2));
       const { maxUnavailable } = budget.spec;
       if (!(maxUnavailable >= 1 && maxUnavailable <= spare)) {
         this.fault(`PodDisruptionBudget: maxUnavailable is ${maxUnavailable}, expected 1 to ${spare}`);
@@ -267,7 +270,12 @@ class Rules {
         ...securityFaults({ objects: this.objects, namespace, pod, environment, values, advertise }),
       );
       if (id !== name) wrong(`the id is ${id}`);
-      const expected = names.map((host) => ({ name: host, host: host + suffix, port: ports.get('peer') }));
+      if (values['scale-with'] !== set.metadata.name) {
+        wrong('unless scale-with names the StatefulSet, an update can take the majority down');
+      }
+      const expected = names
+        .slice(0, FOUNDERS_MAX)
+        .map((host) => ({ name: host, host: host + suffix, port: ports.get('peer') }));
       if (!same(peers, expected))
         wrong(`the peers are ${peers.map((p) => `${p.host}:${p.port}`).join(', ')}`);
       for (const [which, address] of Object.entries(advertise)) {

@@ -14,6 +14,8 @@ const FILE_SETTINGS = [
 ];
 /** Variables of the commands in a pod, each with the setting of the node that must name the same file. */
 const CLIENT_VARIABLES = { GEARMESH_TLS_CA: 'tls-peer-ca', GEARMESH_TOKEN_FILE: 'admin-token-file' };
+/** The files in this folder are those of the setting `scale-with`. */
+const ACCOUNT_FOLDER = '/var/run/secrets/kubernetes.io/serviceaccount/';
 /** Mode of the files in a volume without `defaultMode`. */
 const DEFAULT_MODE = 0o644;
 
@@ -42,7 +44,8 @@ function* fileFaults({ values, environment, files }) {
     if (!files.has(values[key])) yield `${key}: no mounted volume contains ${values[key]}`;
   }
   for (const [path, { mount, mode }] of files) {
-    if (!settings.some((key) => values[key] === path)) yield `${path} is mounted, but no setting uses it`;
+    const isUsed = settings.some((key) => values[key] === path) || path.startsWith(ACCOUNT_FOLDER);
+    if (!isUsed) yield `${path} is mounted, but no setting uses it`;
     if (mount.subPath ?? mount.subPathExpr) yield `volume ${mount.name}: subPath prevents updates`;
     if (mode !== 0o440)
       yield `volume ${mount.name}: expected the mode 0440, so that only fsGroup can read it`;

@@ -7,6 +7,7 @@ apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:
   - serviceaccount.yaml
+  - role.yaml
   - services.yaml
   - statefulset.yaml
   - poddisruptionbudget.yaml

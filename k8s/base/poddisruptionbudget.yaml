@@ -1,4 +1,4 @@
-# Kubernetes may stop one node of three, for example to drain a machine. The other two are a majority.
+# Kubernetes may evict one node at a time, for example to drain a machine. From three nodes on, the others are a majority.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:

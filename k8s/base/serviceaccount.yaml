@@ -1,4 +1,4 @@
-# The nodes do not use the Kubernetes API, so they get no token. components/service-account-tokens mounts one explicitly.
+# The StatefulSet mounts the token explicitly, so that containers that an overlay adds do not get it.
 apiVersion: v1
 kind: ServiceAccount
 metadata:

@@ -5,18 +5,17 @@ metadata:
   labels:
     app.kubernetes.io/name: gearmesh
 spec:
-  # Must equal --replicas below. Choose the number before the cluster forms: it cannot be changed later.
+  # The members of the cluster follow this number: docs/operating/kubernetes.md#change-the-number-of-nodes.
   replicas: 3
   serviceName: gearmesh-peers
   # All pods start at the same time, because a node becomes ready only when the others run too.
   podManagementPolicy: Parallel
-  # With Parallel, Kubernetes replaces a pod even while another one is down. The partition prevents this: Kubernetes replaces
-  # only pods whose number is not below the partition. To update the pods, lower the partition step by step:
-  # docs/operating/kubernetes.md#update-the-pods. The value in this file must be at least the number of replicas.
+  # Kubernetes replaces the pods from the last to the first, even while another one is down. A node that the majority needs
+  # therefore delays its stop: docs/operating/kubernetes.md#update-the-pods.
   updateStrategy:
     type: RollingUpdate
     rollingUpdate:
-      partition: 100
+      partition: 0
   # Seconds that a replaced pod must be ready before Kubernetes replaces the next one.
   minReadySeconds: 10
   selector:
@@ -31,8 +30,8 @@ spec:
       automountServiceAccountToken: false
       # The environment variables that Kubernetes derives from services are not needed.
       enableServiceLinks: false
-      # Longer than preStop (5 s), drain-timeout-ms (20 s) and the transfer of leadership together.
-      terminationGracePeriodSeconds: 45
+      # A week: the longest time for which a node can delay its stop. A usual stop takes at most 35 s.
+      terminationGracePeriodSeconds: 604800
       securityContext:
         runAsNonRoot: true
         runAsUser: 10001
@@ -66,6 +65,7 @@ spec:
             - server
             - --id-from-hostname
             - --peers-template=gearmesh-{i}.gearmesh-peers.$(POD_NAMESPACE).svc:7731
+            # The nodes that found the cluster. Further nodes join it.
             - --replicas=3
             - --cluster-name=gearmesh
             # A folder below the mount point, so that an operator can move the whole directory within the volume.
@@ -96,6 +96,11 @@ spec:
               value: /run/gearmesh/tls/ca.crt
             - name: GEARMESH_TOKEN_FILE
               value: /run/gearmesh/admin/token
+            # Variables, because releases 0.1.0 and 0.2.0 ignore an unknown variable and reject an unknown argument.
+            - name: GEARMESH_JOIN
+              value: "true"
+            - name: GEARMESH_SCALE_WITH
+              value: gearmesh
           ports:
             - name: grpc
               containerPort: 7730
@@ -114,6 +119,7 @@ spec:
             periodSeconds: 2
             timeoutSeconds: 3
             failureThreshold: 300
+            terminationGracePeriodSeconds: 45
           # The pod gets no traffic while the node forms a cluster, catches up, stops, or has no leader for more than 10 s.
           readinessProbe:
             httpGet:
@@ -131,6 +137,7 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
+            terminationGracePeriodSeconds: 45
           resources:
             requests:
               cpu: 500m
@@ -154,6 +161,9 @@ spec:
             - name: gearmesh-admin
               mountPath: /run/gearmesh/admin
               readOnly: true
+            - name: gearmesh-account
+              mountPath: /var/run/secrets/kubernetes.io/serviceaccount
+              readOnly: true
       # The mode 288 is 0440. The files belong to root and to fsGroup.
       volumes:
         - name: gearmesh-tls
@@ -170,6 +180,19 @@ spec:
             defaultMode: 288
             items:
               - { key: token, path: token }
+        # The files with which a node reads the number of replicas.
+        - name: gearmesh-account
+          projected:
+            defaultMode: 288
+            sources:
+              - serviceAccountToken: { path: token, expirationSeconds: 3607 }
+              - configMap:
+                  name: kube-root-ca.crt
+                  items:
+                    - { key: ca.crt, path: ca.crt }
+              - downwardAPI:
+                  items:
+                    - { path: namespace, fieldRef: { fieldPath: metadata.namespace } }
   volumeClaimTemplates:
     - metadata:
         name: data

@@ -81,7 +81,7 @@ describe('the commands of docs/operating/kubernetes.md', () => {
   it('store the token for Prometheus without a line feed', () => {
     const cwd = mkdtempSync(join(tmpdir(), 'gearmesh-metrics-'));
     onTestFinished(() => rmSync(cwd, { recursive: true }));
-    const [commands] = /(?<=### Metrics\n.*?\n\n) {4}.*?\n\n/s.exec(page)!;
+    const [, commands] = /### Metrics\n.*?\n\$ ([^\n]*)/s.exec(page)!;
     const standIns = `admin() { echo gm_secret; }; kubectl() { for last; do :; done; cat "\${last##*=}"; }`;
     const input = `mkdir secrets; ${standIns}\n${commands}`;
     expect(execFileSync('sh', { cwd, input, encoding: 'utf8' })).toBe('gm_secret');
@@ -92,8 +92,8 @@ describe('the commands of docs/operating/kubernetes.md', () => {
       [...flags!.matchAll(/--from-file=([\w.]+)=/g)].map(([, key]) => `${name}/${key}`),
     );
     const specOf = (kind: string): Tree => objects().find((one) => String(one.kind) === kind)!.spec!;
-    const mounted = specOf('StatefulSet').template!.spec!.volumes!.flatMap(({ secret }) =>
-      secret!.items!.map(({ key }) => `${secret!.secretName}/${key}`),
+    const mounted = specOf('StatefulSet').template!.spec!.volumes!.flatMap(
+      ({ secret }) => secret?.items?.map(({ key }) => `${secret.secretName}/${key}`) ?? [],
     );
     const { name, key } = specOf('PodMonitor').podMetricsEndpoints![0]!.authorization!.credentials!;
     expect(created.sort()).toEqual([...mounted, `${name}/${key}`].sort());

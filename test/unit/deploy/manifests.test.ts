@@ -26,16 +26,11 @@ describe('the rules for k8s/', () => {
       set('spec.podManagementPolicy', 'OrderedReady'),
       'in parallel',
     ],
+    ['a partition', 'StatefulSet', set('spec.updateStrategy.rollingUpdate.partition', 2), 'reports success'],
     [
-      'updates without a partition',
+      'nodes that stop at once',
       'StatefulSet',
-      set('spec.updateStrategy.rollingUpdate', undefined),
-      'take the majority',
-    ],
-    [
-      'a partition below the number of replicas',
-      'StatefulSet',
-      set('spec.updateStrategy.rollingUpdate.partition', 2),
+      (s) => replaceArgument(s, '--cluster-name=gearmesh', '--scale-with=other'),
       'take the majority',
     ],
     [
@@ -77,15 +72,18 @@ describe('the rules for k8s/', () => {
     [
       'a drain timeout above the grace period',
       'StatefulSet',
-      (s) => replaceArgument(s, '--cluster-name=gearmesh', '--drain-timeout-ms=60s'),
+      (s) => {
+        set(`${POD}.terminationGracePeriodSeconds`, 45)(s);
+        replaceArgument(s, '--cluster-name=gearmesh', '--drain-timeout-ms=60s');
+      },
       '75',
     ],
-    ['more pods than --replicas', 'StatefulSet', set('spec.replicas', 5), 'gearmesh-4: id = "gearmesh-4"'],
+    ['fewer pods than founders', 'StatefulSet', set('spec.replicas', 2), 'the peers are'],
     [
-      'fewer --replicas than pods',
+      'fewer than three founders',
       'StatefulSet',
       (s) => replaceArgument(s, '--replicas=3', '--replicas=2'),
-      'gearmesh-2: id =',
+      'the peers are',
     ],
     ['an unknown flag', 'StatefulSet', (s) => replaceArgument(s, '--replicas', '--replica'), 'is not a flag'],
     [

@@ -99,6 +99,9 @@ describe('the version', () => {
     expect(text('README.md')).toContain(`gearmesh-${manifest.version}.tgz`);
     expect(text('deploy/compose.yaml')).toContain(`image: gearmesh:${manifest.version}\n`);
     expect(text('k8s/overlays/example/kustomization.yaml')).toContain(`newTag: ${manifest.version}\n`);
+    expect(text('k8s/chart/Chart.yaml')).toContain(
+      `version: ${manifest.version}\nappVersion: ${manifest.version}\n`,
+    );
   });
 });
 

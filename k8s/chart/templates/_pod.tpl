@@ -1,0 +1,180 @@
+{{/* The pod of a node. k8s/base/statefulset.yaml gives the reasons for its fields. */}}
+{{- define "gearmesh.nodePod" -}}
+{{- $tls := include "gearmesh.tls" . -}}
+{{- $accounts := .Values.serviceAccountTokens -}}
+metadata:
+  labels:
+    app.kubernetes.io/name: gearmesh
+  {{- with .Values.podAnnotations }}
+  annotations: {{ toJson . }}
+  {{- end }}
+spec:
+  {{- include "gearmesh.pod" . | nindent 2 }}
+  terminationGracePeriodSeconds: 604800
+  {{- if .Values.separateMachines }}
+  affinity:
+    podAntiAffinity:
+      requiredDuringSchedulingIgnoredDuringExecution:
+        - topologyKey: kubernetes.io/hostname
+          labelSelector:
+            matchLabels:
+              app.kubernetes.io/name: gearmesh
+  {{- end }}
+  topologySpreadConstraints:
+    - maxSkew: 1
+      topologyKey: topology.kubernetes.io/zone
+      whenUnsatisfiable: ScheduleAnyway
+      labelSelector:
+        matchLabels:
+          app.kubernetes.io/name: gearmesh
+  {{- if .Values.restore.from }}
+  initContainers:
+    {{- include "gearmesh.restore" . | nindent 4 }}
+  {{- end }}
+  containers:
+    - name: gearmesh
+      {{- include "gearmesh.container" . | nindent 6 }}
+      args:
+        - server
+        - --id-from-hostname
+        - --peers-template=gearmesh-{i}.gearmesh-peers.$(POD_NAMESPACE).svc:7731
+        {{- /* A new cluster forms only if all founders have empty disks, so the loss of one disk founds no second cluster. */}}
+        - --replicas={{ min .Values.replicas 3 }}
+        - --cluster-name=gearmesh
+        - --data-dir=/data/gearmesh
+        - --listen-grpc=0.0.0.0:7730
+        - --listen-peer=0.0.0.0:7731
+        - --listen-http=0.0.0.0:7732
+        {{- if or (not $tls) .Values.tls.acceptPlainText }}
+        - --insecure
+        {{- end }}
+        {{- range .Values.extraArgs }}
+        - {{ quote . }}
+        {{- end }}
+      env:
+        - { name: POD_NAMESPACE, valueFrom: { fieldRef: { fieldPath: metadata.namespace } } }
+        - { name: NODE_OPTIONS, value: "" }
+        {{- if $tls }}
+        - { name: GEARMESH_TLS_CERT, value: /run/gearmesh/tls/tls.crt }
+        - { name: GEARMESH_TLS_KEY, value: /run/gearmesh/tls/tls.key }
+        - { name: GEARMESH_TLS_PEER_CA, value: /run/gearmesh/tls/ca.crt }
+        - { name: GEARMESH_ADMIN_TOKEN_FILE, value: /run/gearmesh/admin/token }
+        {{- include "gearmesh.adminEnv" . | nindent 8 }}
+        {{- end }}
+        - { name: GEARMESH_JOIN, value: "true" }
+        - { name: GEARMESH_SCALE_WITH, value: gearmesh }
+        {{- if $accounts.enabled }}
+        - { name: GEARMESH_OIDC_ISSUER, value: {{ quote $accounts.issuer }} }
+        - { name: GEARMESH_OIDC_AUDIENCE, value: gearmesh.$(POD_NAMESPACE) }
+        - { name: GEARMESH_OIDC_JWKS, value: "https://kubernetes.default.svc/openid/v1/jwks" }
+        - { name: GEARMESH_OIDC_CA, value: /run/gearmesh/kubernetes/ca.crt }
+        - { name: GEARMESH_OIDC_TOKEN_FILE, value: /run/gearmesh/kubernetes/token }
+        {{- end }}
+        {{- range .Values.extraEnv }}
+        - {{ toJson . }}
+        {{- end }}
+      ports:
+        - { name: grpc, containerPort: 7730 }
+        - { name: peer, containerPort: 7731 }
+        - { name: http, containerPort: 7732 }
+      lifecycle: { preStop: { exec: { command: [sleep, {{ quote .Values.preStopSeconds }}] } } }
+      startupProbe:
+        httpGet: { path: /startupz, port: http }
+        periodSeconds: 2
+        timeoutSeconds: 3
+        failureThreshold: 300
+        terminationGracePeriodSeconds: 45
+      readinessProbe:
+        httpGet: { path: /readyz, port: http }
+        periodSeconds: 5
+        timeoutSeconds: 3
+        failureThreshold: 2
+      livenessProbe:
+        httpGet: { path: /livez, port: http }
+        periodSeconds: 10
+        timeoutSeconds: 5
+        failureThreshold: 6
+        terminationGracePeriodSeconds: 45
+      resources: {{ toJson .Values.resources }}
+      volumeMounts:
+        - { name: data, mountPath: /data }
+        {{- if $tls }}
+        {{- include "gearmesh.adminMounts" . | nindent 8 }}
+        {{- end }}
+        - { name: gearmesh-account, mountPath: /var/run/secrets/kubernetes.io/serviceaccount, readOnly: true }
+        {{- if $accounts.enabled }}
+        - { name: gearmesh-kubernetes, mountPath: /run/gearmesh/kubernetes, readOnly: true }
+        {{- end }}
+  volumes:
+    {{- if $tls }}
+    {{- include "gearmesh.secretVolume" (list "gearmesh-tls" .Values.tls.secretName "tls.crt" "tls.key" "ca.crt") | nindent 4 }}
+    {{- include "gearmesh.secretVolume" (list "gearmesh-admin" .Values.adminSecretName "token") | nindent 4 }}
+    {{- end }}
+    - name: gearmesh-account
+      projected:
+        defaultMode: 288
+        sources:
+          - serviceAccountToken: { path: token, expirationSeconds: 3607 }
+          - configMap: { name: kube-root-ca.crt, items: [{ key: ca.crt, path: ca.crt }] }
+          - downwardAPI: { items: [{ path: namespace, fieldRef: { fieldPath: metadata.namespace } }] }
+    {{- if $accounts.enabled }}
+    - name: gearmesh-kubernetes
+      projected:
+        defaultMode: 288
+        sources:
+          - serviceAccountToken: { path: token }
+          - configMap: { name: kube-root-ca.crt, items: [{ key: ca.crt, path: ca.crt }] }
+    {{- end }}
+    {{- if .Values.restore.from }}
+    {{- include "gearmesh.storeVolumes" . | nindent 4 }}
+    {{- end }}
+{{- end }}
+
+{{/*
+The init container of a restore. It does nothing while the Service leads to a node: otherwise gearmesh-0 would restore a second
+cluster if it lost its disk later.
+*/}}
+{{- define "gearmesh.restore" -}}
+{{- $tls := include "gearmesh.tls" . -}}
+- name: restore
+  {{- include "gearmesh.container" . | nindent 2 }}
+  command:
+    - sh
+    - -c
+    - |
+      [ "$HOSTNAME" = gearmesh-0 ] || exit 0
+      if node /opt/gearmesh/gearmesh.mjs whoami --endpoint gearmesh:7730 --timeout 5s >/dev/null 2>&1; then
+        echo "The cluster runs, so nothing is restored."
+        exit 0
+      fi
+      exec node /opt/gearmesh/gearmesh.mjs backup restore "$@"
+    - restore
+  args:
+    - {{ quote .Values.restore.from }}
+    - --data-dir=/data/gearmesh
+    - --id=gearmesh-0
+    - --if-empty
+    {{- with .Values.restore.toTime }}
+    - {{ printf "--to-time=%s" . | quote }}
+    {{- end }}
+    {{- if .Values.backup.keySecretName }}
+    - --key-file=/run/gearmesh/backup/key
+    {{- end }}
+    {{- with .Values.restore.tokens }}
+    - --{{ . }}-tokens
+    {{- end }}
+  {{- if $tls }}
+  env:
+    {{- include "gearmesh.adminEnv" . | nindent 4 }}
+  {{- end }}
+  {{- with .Values.backup.envSecretName }}
+  envFrom: [{ secretRef: { name: {{ quote . }} } }]
+  {{- end }}
+  resources: {{ toJson .Values.resources }}
+  volumeMounts:
+    - { name: data, mountPath: /data }
+    {{- if $tls }}
+    {{- include "gearmesh.adminMounts" . | nindent 4 }}
+    {{- end }}
+    {{- include "gearmesh.storeMounts" . | nindent 4 }}
+{{- end }}
