@@ -121,6 +121,8 @@ export default defineConfig({
       ...['integration', 'examples', 'compat', 'fault', 'agent', 'browser'].map((name) =>
         project(name, 3, below(name), { ...PROCESSES, maxWorkers: OVERLAPPING }),
       ),
+      // Each file runs a control plane and up to five nodes.
+      project('kubernetes', 5, below('kubernetes'), { ...PROCESSES, maxWorkers: availableParallelism() }),
       project('timed', 4, TIMED, { ...PROCESSES, maxWorkers: 1 }),
     ],
   },

@@ -62,6 +62,22 @@ groups:
             further failures.
           runbook_url: docs/operating/troubleshooting.md#a-node-is-not-ready
 
+      # GearmeshRedundancyLost reports a node that is not ready. This rule covers two voters, and a ready voter that lags.
+      - alert: GearmeshNoLossTolerated
+        expr: |
+          max by (job) (gearmesh_losses_tolerated) == 0
+          and on (job) max by (job) (gearmesh_voters) > 1
+          unless on (job) job_node:gearmesh_ready:max == 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: Cluster {{ $labels.job }} tolerates the loss of no voter.
+          description: >-
+            All nodes of {{ $labels.job }} are ready, but the next failure of a voter stops the cluster. It has only two
+            voters, or a voter lags behind.
+          runbook_url: docs/operating/troubleshooting.md#no-loss-is-tolerated
+
       - alert: GearmeshDiskLow
         expr: max by (job, instance) (gearmesh_disk_low) == 1
         for: 1m

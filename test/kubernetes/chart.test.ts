@@ -1,0 +1,145 @@
+/** Goal: the chart renders the same objects as Kustomize, passes the rules for manifests, and rejects wrong values by name. */
+import { spawnSync } from 'node:child_process';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join, relative } from 'node:path';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { parse, parseAllDocuments } from 'yaml';
+import { NO_HELM } from '../support/kubernetes/control-plane.js';
+import { ROOT } from '../support/root.js';
+import { faults, type Tree } from '../unit/deploy/manifests.js';
+
+const NAMESPACE = 'some-namespace';
+const textOf = (path: string): string => readFileSync(join(ROOT, path), 'utf8');
+
+function helm(values: object) {
+  const input = JSON.stringify({ image: { repository: 'gearmesh', tag: 'v1' }, ...values });
+  const args = ['template', 'gearmesh', 'k8s/chart', '-n', NAMESPACE, '-f', '-'];
+  // The empty configuration keeps Helm away from any cluster of this machine.
+  return spawnSync('helm', args, {
+    cwd: ROOT,
+    input,
+    encoding: 'utf8',
+    env: { ...process.env, KUBECONFIG: '/dev/null' },
+  });
+}
+
+function objectsOf({ status, stdout, stderr }: ReturnType<typeof helm>): Tree[] {
+  expect(status, stderr).toBe(0);
+  return parseAllDocuments(stdout).flatMap((document) => document.toJS() ?? []);
+}
+
+/** Returns the objects by kind and name, without the fields that only one of the two programs writes. */
+function comparable(objects: readonly Tree[]): Record<string, unknown> {
+  const isOwn = (key: string, value: unknown): boolean =>
+    (key === 'namespace' && value === NAMESPACE) ||
+    (key === 'annotations' && 'checksum/pod' in (value as object));
+  const entries = objects.map((one) => [`${one.kind}/${one.metadata!.name}`, one]);
+  return JSON.parse(
+    JSON.stringify(Object.fromEntries(entries), (key, value) => (isOwn(key, value) ? undefined : value)),
+  );
+}
+
+describe.skipIf(NO_HELM)('the chart', () => {
+  let folder: string;
+  beforeAll(() => {
+    folder = mkdtempSync(join(tmpdir(), 'gearmesh-chart-'));
+  });
+  afterAll(() => rmSync(folder, { recursive: true }));
+
+  function kustomize(components: readonly string[]): Tree[] {
+    const path = (name: string): string => relative(folder, join(ROOT, 'k8s', name));
+    const { replacements } = parse(textOf('k8s/overlays/cert-manager/kustomization.yaml'));
+    const overlay = {
+      namespace: NAMESPACE,
+      resources: [path('base')],
+      components: components.map((name) => path(`components/${name}`)),
+      images: [{ name: 'gearmesh', newTag: 'v1' }],
+      replacements: components.includes('cert-manager') ? replacements : [],
+    };
+    writeFileSync(join(folder, 'kustomization.yaml'), JSON.stringify(overlay));
+    return objectsOf(spawnSync('kubectl', ['kustomize', folder], { encoding: 'utf8' }));
+  }
+
+  const monitoring = { enabled: true };
+  it.each<[string, object]>([
+    ['', {}],
+    ['plain-text monitoring', { tls: { source: 'none' }, monitoring }],
+    ['accept-plain-text', { tls: { acceptPlainText: true } }],
+    [
+      'cert-manager service-account-tokens monitoring monitoring-tls',
+      { tls: { source: 'cert-manager' }, serviceAccountTokens: { enabled: true }, monitoring },
+    ],
+    ['backup', { backup: { to: 's3://BUCKET/PREFIX', schedule: '0 3 * * *', envSecretName: 'gearmesh-s3' } }],
+  ])('equals the base with the components "%s"', (components, values) => {
+    const wanted = comparable(kustomize(components.split(' ').filter(Boolean)));
+    expect(Object.keys(wanted)).toContain('StatefulSet/gearmesh');
+    expect(comparable(objectsOf(helm(values)))).toEqual(wanted);
+  });
+
+  it.each([1, 2, 3, 4, 5, 6, 7])(
+    'has settings, a certificate, a budget and a policy for %i nodes',
+    (replicas) => {
+      const tls = { source: 'cert-manager', secretName: 'other-tls' };
+      expect(faults(objectsOf(helm({ replicas, tls, monitoring, adminSecretName: 'other-admin' })))).toEqual(
+        [],
+      );
+    },
+  );
+
+  it('passes values on as text', () => {
+    const text = '--x={{ a }}: "b" #c';
+    const { 'StatefulSet/gearmesh': set, ...others } = comparable(
+      objectsOf(
+        helm({
+          extraArgs: [text],
+          podAnnotations: { a: text },
+          nodeSelector: { disk: 'true' },
+          storage: { className: '123', size: '1Ti' },
+          resources: { limits: { memory: '8Gi' } },
+          networkPolicy: { clients: [{ namespaceSelector: {} }] },
+          grafanaDashboard: { enabled: true },
+        }),
+      ),
+    );
+    const container = { args: expect.arrayContaining([text]), resources: { limits: { memory: '8Gi' } } };
+    expect(set).toMatchObject({
+      spec: {
+        template: {
+          metadata: { annotations: { a: text } },
+          spec: { nodeSelector: { disk: 'true' }, containers: [container] },
+        },
+        volumeClaimTemplates: [
+          { spec: { storageClassName: '123', resources: { requests: { storage: '1Ti' } } } },
+        ],
+      },
+    });
+    expect(others).toMatchObject({
+      'NetworkPolicy/gearmesh': { spec: { ingress: [{}, { from: [{}, { namespaceSelector: {} }] }, {}] } },
+      'ConfigMap/gearmesh-dashboard': {
+        metadata: { labels: { grafana_dashboard: '1' } },
+        data: { 'gearmesh.json': textOf('deploy/grafana/dashboards/gearmesh.json') },
+      },
+    });
+  });
+
+  it.each<[string, object]>([
+    ['image.repository', { image: {} }],
+    ['replicas', { replicas: 0 }],
+    ['replicas', { replicas: 8 }],
+    ['replica', { replica: 5 }],
+    ['storage.size', { storage: { size: '20 GB' } }],
+    ['tls.source', { tls: { source: 'off' } }],
+    ['memory', { resources: { limits: { memory: null } } }],
+    ['backup.to', { backup: { follow: true } }],
+    ['backup.to', { backup: { to: 'backups', follow: true } }],
+    ['backup.schedule', { backup: { to: 's3://b' } }],
+    ['backup.claimName', { restore: { from: '/backups' } }],
+    ['restore.from', { restore: { toTime: '2030-06-01T14:01:00Z' } }],
+    ['serviceAccountTokens', { tls: { source: 'none' }, serviceAccountTokens: { enabled: true } }],
+  ])('names %s when it rejects %j', (field, values) => {
+    const { status, stderr } = helm(values);
+    expect(status).toBe(1);
+    expect(stderr).toMatch(new RegExp(field));
+  });
+});
