@@ -1,12 +1,12 @@
-import type { MethodDefinition } from '@grpc/grpc-js';
+import type { ClientReadableStream, MethodDefinition } from '@grpc/grpc-js';
 import { ClusterServiceService, type ReplaceNodeProgress } from '../../proto/gen/gearmesh/v1/cluster.js';
 import { type Calls, callOnce, serverStream, unary } from './calls.js';
 import { fromCluster, fromTimestamp } from './convert.js';
-import { AbortedError, timedOut } from './errors.js';
+import { AbortedError, GearmeshError, timedOut } from './errors.js';
 import { CALL_OPTIONS, READ_OPTIONS, warnOfUnknown } from './known-options.js';
 import { toRead } from './reads.js';
 import { type ClusterSettings, fromSettings, toSettings } from './settings.js';
-import { type CallStatus, errorOfCall } from './status.js';
+import { type CallStatus, errorOfCall, isRetryable } from './status.js';
 import { timerMs } from './timers.js';
 import type { CallOptions, ClusterInfo, ReadOptions, RecoveryInfo } from './types.js';
 
@@ -152,31 +152,48 @@ export class Cluster {
     options: ReplaceOptions,
   ): Promise<{ readonly revision: string }> {
     warnOfUnknown(`cluster.${name}`, options, { ...CALL_OPTIONS, onProgress: true });
-    const { signal, onProgress } = options;
-    const until = performance.now() + (options.timeoutMs ?? this.#calls.timeoutMs);
-    await this.#calls.cursor.pool.updateCredentials();
-    const { client } = await this.#calls.cursor.open(until, 0, signal);
-    return new Promise((resolve, reject) => {
-      const stream = serverStream(client, method, request);
-      const onAbort = (): void => stream.cancel();
-      const late =
-        options.timeoutMs === undefined ? undefined : setTimeout(onAbort, timerMs(until - performance.now()));
-      signal?.addEventListener('abort', onAbort, { once: true });
-      let revision = '';
-      stream.on('data', (progress: ReplaceNodeProgress) => {
-        revision = progress.revision;
-        if (progress.line !== '') onProgress?.(progress.line);
-      });
-      stream.on('error', () => {}); // the 'status' event always follows, with the same error
-      stream.on('status', (status: CallStatus) => {
-        signal?.removeEventListener('abort', onAbort);
-        clearTimeout(late);
-        if (status.code === 0) resolve({ revision });
-        else if (signal?.aborted) reject(new AbortedError(signal, 'UNKNOWN'));
-        else if (late !== undefined && performance.now() >= until - 1)
-          reject(timedOut('the call', 'UNKNOWN'));
-        else reject(errorOfCall(status));
-      });
-    });
+    const { cursor, timeoutMs } = this.#calls;
+    const until = performance.now() + (options.timeoutMs ?? timeoutMs);
+    await cursor.pool.updateCredentials();
+    for (let tries = 1; ; tries++) {
+      const { client, endpoint } = await cursor.open(until, 0, options.signal);
+      try {
+        return await followChange(serverStream(client, method, request), until, options);
+      } catch (error) {
+        // The endpoints often include the node that waits to be added.
+        const isOtherWorthTrying =
+          error instanceof GearmeshError && error.outcome === 'NOT_APPLIED' && isRetryable(error);
+        if (!isOtherWorthTrying || tries >= cursor.endpoints) throw error;
+        cursor.failed(endpoint);
+      }
+    }
   }
+}
+
+/** Resolves when the stream of a change has ended. `until`: deadline by `performance.now()`, if `timeoutMs` is set. */
+function followChange(
+  stream: ClientReadableStream<ReplaceNodeProgress>,
+  until: number,
+  { signal, timeoutMs, onProgress }: ReplaceOptions,
+): Promise<{ readonly revision: string }> {
+  return new Promise((resolve, reject) => {
+    const onAbort = (): void => stream.cancel();
+    const late =
+      timeoutMs === undefined ? undefined : setTimeout(onAbort, timerMs(until - performance.now()));
+    signal?.addEventListener('abort', onAbort, { once: true });
+    let revision = '';
+    stream.on('data', (progress: ReplaceNodeProgress) => {
+      revision = progress.revision;
+      if (progress.line !== '') onProgress?.(progress.line);
+    });
+    stream.on('error', () => {}); // the 'status' event always follows, with the same error
+    stream.on('status', (status: CallStatus) => {
+      signal?.removeEventListener('abort', onAbort);
+      clearTimeout(late);
+      if (status.code === 0) resolve({ revision });
+      else if (signal?.aborted) reject(new AbortedError(signal, 'UNKNOWN'));
+      else if (late !== undefined && performance.now() >= until - 1) reject(timedOut('the call', 'UNKNOWN'));
+      else reject(errorOfCall(status));
+    });
+  });
 }

@@ -90,7 +90,8 @@ describe('a cluster whose members change under load', { timeout: 120_000 }, () =
       `n2 at ${joiners[0]!.peer} asks to join: gearmesh cluster add n2`,
     );
     expect(await members('n1')).toBe('n1');
-    await succeeds('n1', 'add', 'n2', 'n3');
+    // The first endpoint is a node that cannot answer yet.
+    await succeeds('n1', 'add', 'n2', 'n3', '--endpoint', joiners[0]!.grpc);
     expect(await members('n2')).toBe('n1 n2 n3');
   });
 
