@@ -172,8 +172,7 @@ async function roundTrips(): Promise<number[]> {
 }
 
 if (config.kind !== 'round-trip') await openClients();
-const workers = config.kind === 'round-trip' ? 1 : config.workers;
-for (let i = 0; i < workers; i++) await openWorker(addressOf(config.kind === 'round-trip' ? 1 : i));
+for (let i = 0; i < config.workers; i++) await openWorker(addressOf(config.kind === 'round-trip' ? 1 : i));
 // Opening the connections is not measured: servers accept hundreds of connections at very different speeds.
 const cpu = process.cpuUsage();
 const began = performance.now();

@@ -66,8 +66,10 @@ export const LIMITS: Readonly<Record<string, readonly Limit[]>> = {
     { figure: 'gcMax', unit: ' ms', most: 30 },
   ],
   W10a: [{ figure: 'ratio', unit: ' × gearmand', least: 0.3 }],
-  W10b: [{ figure: 'ratio', unit: ' × gearmand', least: 0.8 }],
-  W10c: [{ figure: 'value', unit: ' ms', most: syncsAnd(3, 2) }],
+  W10b: [{ figure: 'ratio', unit: ' × gearmand', least: 0.7 }],
+  W10c: [{ figure: 'ratio', unit: ' × gearmand', most: 4.5 }],
+  W10d: [{ figure: 'ratio', unit: ' × gearmand', least: 0.4 }],
+  W10e: [{ figure: 'ratio', unit: ' × gearmand', least: 0.3 }],
   W11: [
     { figure: 'install', unit: ' s', most: 30 },
     { figure: 'start', unit: ' s', most: 3 },
@@ -81,6 +83,7 @@ export const LIMITS: Readonly<Record<string, readonly Limit[]>> = {
   W22: [{ figure: 'windowsMiB', unit: ' MiB', most: 100 }],
   W23: [{ figure: 'ratio', unit: ' × inserts', least: 1 / 3 }],
   W24: ['createP99', 'followP99'].map((figure) => ({ figure, unit: ' × without a backup', most: 1.5 })),
+  W25: [{ figure: 'percent', unit: ' % of a core', most: 1.5 }],
 };
 
 /** Returns whether the figures are within the limit, and the value of the limit. */

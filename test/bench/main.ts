@@ -12,12 +12,14 @@ import { TURN } from './turn.js';
 import { backupAndRestore } from './workloads/backup.js';
 import { bulkRetry } from './workloads/bulk.js';
 import { commandRoundTrips } from './workloads/commands.js';
+import { bareCommit } from './workloads/commit.js';
 import { deep, deepest } from './workloads/deep.js';
 import { frozen, killed, stopped } from './workloads/failover.js';
 import { keysCost, membersCost, windowsMemory } from './workloads/features.js';
 import { floor } from './workloads/floor.js';
 import { startsByTurns } from './workloads/gearman-starts.js';
 import { growth } from './workloads/growth.js';
+import { idle } from './workloads/idle.js';
 import { midnight } from './workloads/midnight.js';
 import { outage } from './workloads/outage.js';
 import { outbox } from './workloads/outbox.js';
@@ -31,6 +33,7 @@ import { watched } from './workloads/watched.js';
 /** Workloads that run once and start their own servers. The function of a row runs if one of the row's names is selected. */
 const ONCE: readonly (readonly [readonly string[], (context: Context) => Promise<void>])[] = [
   [['floor'], floor],
+  [['bare'], bareCommit],
   [['W4'], payloads],
   [['W5j', 'W5f', 'W5w'], growth],
   [['W6'], killed],
@@ -53,9 +56,10 @@ const ONCE: readonly (readonly [readonly string[], (context: Context) => Promise
   [['W22'], windowsMemory],
   [['W23'], outbox],
   [['W24'], backupAndRestore],
+  [['W25'], idle],
 ];
 /** Workloads that the function `turns` runs on one shared cluster. */
-const IN_TURNS: readonly string[] = [...TURN, 'W3f', 'W10a', 'W10b', 'W10c', 'syncs'];
+const IN_TURNS: readonly string[] = [...TURN, 'W3f', 'W10a', 'W10b', 'W10c', 'W10d', 'W10e', 'syncs'];
 
 const options = optionsOrExit();
 if (options === null) process.stdout.write(HELP);

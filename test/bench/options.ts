@@ -30,7 +30,8 @@ systems run the same workloads in turn.
   Repeated, for Gearmesh (W10 also for gearmand):
   W3f  foreground round trip by gRPC, one job at a time
   W10  Gearman protocol, in turn with a gearmand that keeps its jobs in memory, if installed:
-       W10a background submissions, W10b whole cycles, W10c round trip of a foreground job, one at a time
+       W10a background submissions, W10b whole cycles, W10c round trip of a foreground job, one at a time,
+       W10d and W10e whole cycles with 8 workers and with 1
   Once:
   W4   payloads of 1 MiB and 64 MiB, only submitted or also returned by a worker, relative to the speed of the disk
   W5   growth: W1 and W2 with many waiting jobs (W5j), functions (W5f) and workers (W5w)
@@ -55,8 +56,10 @@ systems run the same workloads in turn.
   W22  memory of a million windows of unique keys
   W23  outbox, if PostgreSQL is installed: rate of the relay with a quarter of --scale rows, relative to inserts; commit to start
   W24  backup and restore of --scale waiting jobs: time, peak memory, and p99 of other submissions relative to no backup
+  W25  CPU of an idle node
   syncs  calls of fdatasync and fsync per accepted job, counted by strace, if installed
   floor  cost of plain gRPC, ws and fdatasync with the message sizes of W1
+  bare  time and CPU of a bare commit: three processes, plain TCP, one write and fdatasync each
 `;
 
 const WORKLOADS = [
@@ -85,6 +88,8 @@ const WORKLOADS = [
     'W10a',
     'W10b',
     'W10c',
+    'W10d',
+    'W10e',
     'W11',
     'W12',
     'W13',
@@ -99,8 +104,10 @@ const WORKLOADS = [
     'W22',
     'W23',
     'W24',
+    'W25',
     'syncs',
     'floor',
+    'bare',
   ],
 ] as const;
 /** Workloads that run only if selected by name, because they take minutes. */
@@ -108,7 +115,7 @@ const LONG: readonly string[] = ['W7d', 'W20', 'W22'];
 /** Names that stand for a group of workloads. */
 const FAMILIES: Readonly<Record<string, readonly string[]>> = {
   W5: ['W5j', 'W5f', 'W5w'],
-  W10: ['W10a', 'W10b', 'W10c'],
+  W10: ['W10a', 'W10b', 'W10c', 'W10d', 'W10e'],
 };
 
 /** Returns `scale` as a share of its default, at most 1. Workloads reduce their other sizes by this factor. */

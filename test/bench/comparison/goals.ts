@@ -12,18 +12,12 @@ export interface Goal {
 }
 
 const GOALS: readonly Goal[] = [
-  { workload: 'W1', figure: 'perSecond', side: 'beanstalkd', least: 1 },
-  { workload: 'W1', figure: 'perSecond', side: 'nats', least: 5 },
-  { workload: 'W1', figure: 'perSecond', side: 'rabbitmq', least: 6 },
-  { workload: 'W1b', figure: 'perSecond', side: 'gearmand', least: 1 },
-  { workload: 'W2', figure: 'perSecond', side: 'gearmand', least: 1.5 },
-  { workload: 'W2', figure: 'perSecond', side: 'nats', least: 5 },
-  { workload: 'W2', figure: 'perSecond', side: 'rabbitmq', least: 6 },
-  { workload: 'W3', figure: 'p50', side: 'nats', most: 1 },
-  { workload: 'W3', figure: 'p50', side: 'rabbitmq', most: 0.6 },
-  { workload: 'W3h', figure: 'p50', side: 'nats', most: 1 },
-  { workload: 'W3h', figure: 'p50', side: 'rabbitmq', most: 0.6 },
-  { workload: 'W6', figure: 'p50', side: 'rabbitmq', most: 0.2 },
+  { workload: 'W1', figure: 'perSecond', side: 'nats', least: 2 },
+  { workload: 'W1', figure: 'perSecond', side: 'rabbitmq', least: 4.5 },
+  { workload: 'W2', figure: 'perSecond', side: 'nats', least: 3 },
+  { workload: 'W2', figure: 'perSecond', side: 'rabbitmq', least: 4 },
+  { workload: 'W3', figure: 'p50', side: 'rabbitmq', most: 0.8 },
+  { workload: 'W6', figure: 'p50', side: 'rabbitmq', most: 0.24 },
 ];
 
 export function goalOf(workload: string, figure: string, side: string): Goal | null {

@@ -14,18 +14,22 @@ import { digits, type Report } from '../report.js';
 const CLIENTS = 6;
 /** Number of pending submissions on each connection. */
 const WINDOW = 256;
-/** Number of workers. Each runs one job at a time, so about as many jobs run in parallel as in W2 (512). */
-const WORKERS = 510;
-/** Largest number of submitted jobs that are not completed yet. */
-const BACKLOG = 4_096;
+/** Largest number of submitted jobs that are not completed yet: in total, and for each worker. */
+const BACKLOG = { total: 4_096, perWorker: 256 } as const;
 const ROUND_TRIPS = { warm: 1_000, counted: 600, paceMs: 2 } as const;
 const SETTLED_MS = 30_000;
 /** Duration of the warm-up. Servers run for weeks, so the compilation of their code in the first seconds must not count. */
 const WARM_SECONDS = 12;
-/** Descriptions of the parts for the report. */
-const NAMES = { a: 'submissions/s', b: 'whole cycles/s', c: 'foreground round trip, ms' } as const;
-type Part = keyof typeof NAMES;
-export const PARTS: readonly Part[] = ['a', 'b', 'c'];
+/** The parts of W10. A worker runs one job at a time, so about as many jobs run in parallel in `b` as in W2 (512). */
+const LOADS = {
+  a: { name: 'submissions/s', kind: 'submit', workers: 0 },
+  b: { name: 'whole cycles/s', kind: 'cycle', workers: 510 },
+  c: { name: 'foreground round trip, ms', kind: 'round-trip', workers: 1 },
+  d: { name: 'whole cycles/s with 8 workers', kind: 'cycle', workers: 8 },
+  e: { name: 'whole cycles/s with 1 worker', kind: 'cycle', workers: 1 },
+} as const;
+type Part = keyof typeof LOADS;
+export const PARTS = Object.keys(LOADS) as readonly Part[];
 
 export interface GearmanRun {
   readonly cluster: RealCluster;
@@ -60,7 +64,6 @@ const gathered = new Map<Part, { ours: number[]; theirs: number[] }>();
 
 /**
  * Measures the Gearman protocol with three Gearmesh nodes and, in turn, with a gearmand that keeps its jobs in memory.
- * W10a: background submissions; W10b: whole cycles; W10c: round trip of a foreground job, one at a time.
  */
 export async function gearman(bench: GearmanRun, parts: readonly Part[]): Promise<void> {
   const { cluster, report, run, seconds, compare } = bench;
@@ -72,7 +75,7 @@ export async function gearman(bench: GearmanRun, parts: readonly Part[]): Promis
     entries: () => appliedIndex(cluster),
   };
   await purge(cluster);
-  if (run === 1) await load(ours, 'cycle', WARM_SECONDS);
+  if (run === 1) await load(ours, 'b', WARM_SECONDS);
   for (const part of parts) {
     const spinBefore = spin();
     const theirs = missing === '' ? await measureGearmand(part, seconds) : null;
@@ -93,7 +96,7 @@ export async function gearman(bench: GearmanRun, parts: readonly Part[]): Promis
     if (disk !== null) figures.fdatasyncP50 = disk.p50;
     const times = theirs === null ? '' : `; gearmand ${shown(part, theirs)}; ratio ${digits(figures.ratio!)}`;
     const sync = disk === null ? '' : `; fdatasync p50 ${disk.p50.toFixed(2)} ms`;
-    report.add(`W10${part}`, `${NAMES[part]}: ${shown(part, mine)}${times}${sync}`, figures, {
+    report.add(`W10${part}`, `${LOADS[part].name}: ${shown(part, mine)}${times}${sync}`, figures, {
       run,
       speed: { spinBefore, spinAfter },
     });
@@ -109,7 +112,7 @@ export function gearmanSummary(report: Report): void {
     };
     const ratio = median(ours) / median(theirs);
     const gearmandText = theirs.length === 0 ? '' : `, gearmand ${line(theirs)}, ratio ${digits(ratio)}`;
-    report.add('W10', `${part} ${NAMES[part]}: ${line(ours)}${gearmandText}`, {});
+    report.add('W10', `${part} ${LOADS[part].name}: ${line(ours)}${gearmandText}`, {});
   }
 }
 
@@ -126,8 +129,7 @@ async function measureGearmand(part: Part, seconds: number): Promise<Figures> {
 async function measured(side: Side, part: Part, seconds: number): Promise<Figures> {
   const before = side.cpuUs();
   const entries = await side.entries?.();
-  const kind = part === 'a' ? 'submit' : part === 'b' ? 'cycle' : 'round-trip';
-  const { result, settledSeconds } = await load(side, kind, seconds);
+  const { result, settledSeconds } = await load(side, part, seconds);
   const jobs = result.accepted;
   return {
     value: part === 'c' ? percentile(result.times, 50) : jobs / (result.seconds + settledSeconds),
@@ -143,9 +145,10 @@ async function measured(side: Side, part: Part, seconds: number): Promise<Figure
  */
 async function load(
   side: Side,
-  kind: LoadConfig['kind'],
+  part: Part,
   seconds: number,
 ): Promise<{ result: LoadResult; settledSeconds: number }> {
+  const { kind, workers } = LOADS[part];
   const config: LoadConfig = {
     kind,
     addresses: side.addresses,
@@ -154,8 +157,8 @@ async function load(
     seconds,
     clients: CLIENTS,
     window: WINDOW,
-    workers: kind === 'cycle' ? WORKERS : 0,
-    backlog: BACKLOG,
+    workers,
+    backlog: Math.min(BACKLOG.total, workers * BACKLOG.perWorker),
     ...ROUND_TRIPS,
   };
   const child = fork(fileURLToPath(new URL('../gearman-load.js', import.meta.url)), [JSON.stringify(config)]);
