@@ -6,7 +6,7 @@ import { FORCED_SHARE } from '../../src/node/snapshots/snapshot-turns.js';
 import { INTERVAL_FACTOR_MAX } from '../../src/node/snapshots/snapshots.js';
 import type { PeerAddress } from '../../src/peer/types.js';
 import type { Settings } from '../../src/state/types.js';
-import type { Disk, DiskFile } from '../../src/storage/index.js';
+import { withDelayedSyncs } from './delayed-syncs.js';
 import { MemoryDisk } from './memory-disk.js';
 import { SimNetwork } from './network.js';
 import type { SeededRandom } from './random.js';
@@ -20,6 +20,7 @@ const KEEP_LOG_BYTES = 1024 * 1024;
 const LOG_MEMORY_BYTES = 64 * 1024;
 const JOBS_MEMORY_BYTES = 256 * 1024 * 1024;
 const DIRECTORY = '/data';
+const PEER_PORT = 7731;
 /** Shortest and longest duration of disk operations other than syncs, in virtual milliseconds. */
 const OPERATION_MS = [0.01, 0.01] as const;
 /** Syncs that take at least this long count as slow, in virtual milliseconds. */
@@ -53,6 +54,8 @@ export interface SimClusterOptions {
   readonly upgradeSettleMs?: number;
   /** Feature level of the newest program; default 0: the highest. */
   readonly newestLevel?: number;
+  /** True: the nodes are named `n-0`, `n-1`, …, and the leader follows `SimCluster.replicas`. Default: `n1`, `n2`, … */
+  readonly isScaled?: boolean;
 }
 
 /** A simulated machine. Its disk survives the processes that run on it. */
@@ -87,10 +90,20 @@ export class SimNode {
   settings: Partial<Settings> | null = null;
   /** Cluster name with which this process is started. */
   clusterName = 'sim';
+  /** Host at which the next process runs. */
+  host: string;
+  /** See `NodeOptions.peers`; null: the founders. */
+  peers: readonly PeerAddress[] | null = null;
+  /** See `NodeOptions.rejoins`. Without it, a removed process exits. */
+  rejoins: boolean;
+  /** While true, `boot` does nothing. */
+  isOff = false;
 
   constructor(cluster: SimCluster, name: string) {
     this.#cluster = cluster;
     this.name = name;
+    this.host = name;
+    this.rejoins = cluster.options.isScaled === true;
     this.#random = cluster.world.random.fork();
     this.syncTime = new SyncTime([0.1, cluster.options.maxSyncMs ?? 2]);
   }
@@ -98,6 +111,10 @@ export class SimNode {
   /** The running process; null while it is down or still starting. */
   get node(): GearmeshNode | null {
     return this.#node;
+  }
+
+  get address(): PeerAddress {
+    return { name: this.name, host: this.host, port: PEER_PORT };
   }
 
   get up(): boolean {
@@ -146,7 +163,11 @@ export class SimNode {
       warn: (event, fields, detail) => this.#logged(event, fields, detail),
       error: (event, fields, detail) => this.#logged(event, fields, detail),
     };
-    const address = { grpc: `${this.name}:7730`, http: `${this.name}:7732`, peer: `${this.name}:7731` };
+    const address = {
+      grpc: `${this.host}:7730`,
+      http: `${this.host}:7732`,
+      peer: `${this.host}:${PEER_PORT}`,
+    };
     const node = await startNode({
       name: this.name,
       clusterName: this.clusterName,
@@ -156,8 +177,13 @@ export class SimNode {
       clock,
       random: this.#random,
       zoneData: this.zoneData,
-      transport: network.transport(this.name, clock),
-      peers,
+      transport: network.transport(this.name, clock, this.host),
+      peers: this.peers ?? peers,
+      rejoins: this.rejoins,
+      ...(options.isScaled && { scale: { prefix: 'n', replicas: async () => this.#cluster.replicas } }),
+      reached: (stage) => {
+        if (stage === 'removed' && !this.rejoins && this.processNumber === processNumber) this.kill();
+      },
       advertised: address,
       settings: this.settings ?? options.settings ?? {},
       timings: DEFAULT_TIMINGS,
@@ -190,7 +216,7 @@ export class SimNode {
 
   /** Starts the process unless it runs. A failed start is reported to `SimCluster.onFatal`. */
   boot(): void {
-    if (this.#started) return;
+    if (this.#started || this.isOff) return;
     const processNumber = this.processNumber + 1;
     this.start().catch((error: unknown) => {
       if (this.processNumber === processNumber) this.fail(error as Error);
@@ -309,8 +335,16 @@ export class SimCluster {
   readonly world: World;
   readonly network: SimNetwork;
   readonly options: SimClusterOptions;
+  /** The members, and the nodes that are being added. */
   readonly nodes: SimNode[] = [];
+  /** `nodes`, and the machines of former members. */
+  readonly machines: SimNode[] = [];
+  /** The founders. */
   readonly peers: PeerAddress[] = [];
+  /** The number that the scale reports. See `SimClusterOptions.isScaled`. */
+  replicas: number;
+  /** Nodes that a fault is adding, removing, promoting or moving. */
+  readonly changing = new Set<SimNode>();
   /** Number of snapshots that a node received from another and installed. */
   installs = 0;
   /**
@@ -336,11 +370,28 @@ export class SimCluster {
     this.world = world;
     this.options = options;
     this.network = new SimNetwork(world);
-    this.network.onUncaught = (name, error) => this.nodes.find((node) => node.name === name)?.fail(error);
-    for (let i = 1; i <= options.nodes; i++) {
-      this.peers.push({ name: `n${i}`, host: `n${i}`, port: 7731 });
-    }
-    for (const peer of this.peers) this.nodes.push(new SimNode(this, peer.name));
+    this.network.onUncaught = (name, error) => this.machines.find((node) => node.name === name)?.fail(error);
+    this.replicas = options.nodes;
+    for (let i = 0; i < options.nodes; i++) this.peers.push(this.enter().address);
+  }
+
+  /** Puts a machine into `nodes`, by default a new one. It is not started. */
+  enter(node = this.#newMachine()): SimNode {
+    this.nodes.push(node);
+    return node;
+  }
+
+  /** Takes the machine of a removed member out of `nodes`. */
+  retire(node: SimNode): void {
+    this.nodes.splice(this.nodes.indexOf(node), 1);
+  }
+
+  #newMachine(): SimNode {
+    const { length } = this.machines;
+    const node = new SimNode(this, this.options.isScaled ? `n-${length}` : `n${length + 1}`);
+    node.checksCallers = this.nodes.some((other) => other.checksCallers);
+    this.machines.push(node);
+    return node;
   }
 
   handleApplied(node: SimNode): void {
@@ -404,57 +455,3 @@ const NO_OBSERVER: NodeObserver = {
   snapshotTaken: () => {},
   snapshotFailed: () => {},
 };
-
-/** Delay of the real sync with the planted bug, in virtual milliseconds. */
-const SYNC_DELAY_MS = 30;
-
-/**
- * A disk whose writes and syncs of log files return at once and take effect later, in order. A power loss thus removes only
- * the end of the log, so the log looks intact afterwards.
- */
-function withDelayedSyncs(disk: Disk, world: World): Disk {
-  let lastOperation: Promise<unknown> = Promise.resolve();
-  const defer = (work: () => Promise<unknown>): Promise<void> => {
-    // Errors are ignored, because the call has already returned.
-    lastOperation = lastOperation.then(work).catch(() => {});
-    return Promise.resolve();
-  };
-  const after = <T>(work: () => Promise<T>): Promise<T> => lastOperation.then(work);
-  const wrap = (file: DiskFile, waiting: { at: number; bytes: Buffer }[] = []): DiskFile => ({
-    path: file.path,
-    write: (parts, position) => {
-      const bytes = Buffer.concat(parts as Uint8Array[]);
-      waiting.push({ at: position, bytes });
-      return defer(() => file.write([bytes], position).finally(() => waiting.shift()));
-    },
-    read: (position, length) => after(() => file.read(position, length)),
-    readSync: (position, target) => {
-      let end = file.readSync(position, target);
-      // A reader sees pending writes, as from a page cache.
-      for (const { at, bytes } of waiting) {
-        const from = Math.max(position, at);
-        const to = Math.min(position + target.length, at + bytes.length);
-        if (from >= to) continue;
-        target.set(bytes.subarray(from - at, to - at), from - position);
-        end = Math.max(end, to - position);
-      }
-      return end;
-    },
-    sync: () => defer(() => world.sleep(SYNC_DELAY_MS).then(() => file.sync())),
-    truncate: (length) => after(() => file.truncate(length)),
-    size: () => after(() => file.size()),
-    close: () => defer(() => file.close()),
-  });
-  return {
-    open: (path, options) =>
-      disk.open(path, options).then((file) => (path.includes('/wal/') ? wrap(file) : file)),
-    exists: (path) => disk.exists(path),
-    list: (path) => disk.list(path),
-    makeDirectory: (path) => disk.makeDirectory(path),
-    rename: (from, to) => after(() => disk.rename(from, to)),
-    remove: (path) => after(() => disk.remove(path)),
-    syncDirectory: (path) => after(() => disk.syncDirectory(path)),
-    lock: (path) => disk.lock(path),
-    freeBytes: (path) => disk.freeBytes(path),
-  };
-}

@@ -41,10 +41,10 @@ export class DeadNodes {
 
   /** Checks all dead nodes, at most once in `CHECK_MS`. Call it after each event. */
   check(): void {
-    const { nodes, world, leader } = this.#cluster;
+    const { machines, world, leader } = this.#cluster;
     if (world.now < this.#nextMs) return;
     this.#nextMs = world.now + CHECK_MS;
-    for (const node of nodes) {
+    for (const node of machines) {
       if (node.started) this.#dead.delete(node);
       else this.#checkNode(node, leader);
     }

@@ -31,14 +31,15 @@ export class HealthyNodes {
 
   /** Records which nodes a fault affects at the moment. Call it after each event. */
   check(): void {
-    const { nodes, world } = this.#cluster;
+    const { machines, world } = this.#cluster;
     if (world.now < this.#nextMs) return;
     this.#nextMs = world.now + CHECK_MS;
-    for (const node of nodes) if (this.#isTroubled(node)) this.#troubledMs.set(node.name, world.now);
+    for (const node of machines) if (this.#isTroubled(node)) this.#troubledMs.set(node.name, world.now);
   }
 
   #isTroubled(node: SimNode): boolean {
-    const { nodes, network, leader } = this.#cluster;
+    const { nodes, changing, network, leader } = this.#cluster;
+    if (changing.has(node) || !nodes.includes(node)) return true;
     if (!node.up || node.paused || node.syncTime.ms[1] >= SLOW_SYNC_MS) return true;
     if (network.faults.lossPermille > 0 || network.faults.maxDelayMs > 1) return true;
     if (nodes.some(({ name }) => network.isCut(name, node.name) || network.isCut(node.name, name)))

@@ -56,7 +56,8 @@ export class InvariantChecker {
   readonly violations: SimViolation[] = [];
   readonly #cluster: SimCluster;
   readonly #coverage: Coverage;
-  readonly #watches: NodeWatch[];
+  /** In the order of `SimCluster.machines`. */
+  readonly #watches: NodeWatch[] = [];
   readonly #leaders = new Map<number, string>();
   readonly #durableStates = new Map<RaftId, DurableState>();
   /** Maps the index of each committed entry to its term and checksum. */
@@ -68,22 +69,22 @@ export class InvariantChecker {
   constructor(cluster: SimCluster, coverage: Coverage) {
     this.#cluster = cluster;
     this.#coverage = coverage;
-    this.#watches = cluster.nodes.map(() => ({
-      consensus: null,
-      checkedIndex: 0,
-      limits: new Limits(),
-      checkAttachments: null,
-      term: 0,
-      elapsedUs: 0,
-      wall: 0,
-    }));
   }
 
   /** Starts to watch each node that has opened its log. Call it after each event. */
   watchNodes(): void {
-    const { nodes } = this.#cluster;
+    const nodes = this.#cluster.machines;
     for (let i = 0; i < nodes.length; i++) {
       const consensus = nodes[i]!.node?.booted?.consensus ?? null;
+      this.#watches[i] ??= {
+        consensus: null,
+        checkedIndex: 0,
+        limits: new Limits(),
+        checkAttachments: null,
+        term: 0,
+        elapsedUs: 0,
+        wall: 0,
+      };
       const watch = this.#watches[i]!;
       if (consensus === watch.consensus) continue;
       watch.consensus = consensus;
@@ -95,7 +96,7 @@ export class InvariantChecker {
   /** Checks the state machine of a node. Call it when the node has applied entries. */
   checkApplied(node: SimNode): void {
     const core = node.node?.booted?.core;
-    const watch = this.#watches[this.#cluster.nodes.indexOf(node)];
+    const watch = this.#watches[this.#cluster.machines.indexOf(node)];
     if (core === undefined || watch === undefined) return;
     const report = (rule: string, text: string): void => this.report(rule, text);
     watch.limits.check(node.name, core, report);

@@ -58,9 +58,9 @@ export class SimNetwork {
   }
 
   /** Creates the transport of a new process. `clock`: the clock of that process; while it is paused, frames wait. */
-  transport(name: string, clock: SimClock): SimTransport {
+  transport(name: string, clock: SimClock, host = name): SimTransport {
     this.#transports.get(name)?.kill();
-    const transport = new SimTransport(this, name, clock);
+    const transport = new SimTransport(this, name, clock, host);
     this.#transports.set(name, transport);
     return transport;
   }
@@ -148,6 +148,7 @@ interface Link {
 export class SimTransport implements Transport {
   readonly name: string;
   readonly clock: SimClock;
+  readonly host: string;
   alive = true;
   readonly #network: SimNetwork;
   #handler: PeerHandler | null = null;
@@ -155,8 +156,9 @@ export class SimTransport implements Transport {
   #peers: readonly PeerAddress[] = [];
   readonly #links = new Map<string, Link>();
 
-  constructor(network: SimNetwork, name: string, clock: SimClock) {
+  constructor(network: SimNetwork, name: string, clock: SimClock, host: string) {
     this.#network = network;
+    this.host = host;
     this.name = name;
     this.clock = clock;
   }
@@ -168,6 +170,20 @@ export class SimTransport implements Transport {
 
   setPeers(peers: readonly PeerAddress[]): void {
     this.#peers = peers.filter((peer) => peer.name !== this.name);
+    for (const [name, { peer, connection, lastArrivals }] of [...this.#links]) {
+      if (peers.some((one) => one.name === name)) continue;
+      // The other end receives the frames in flight before it notices the end.
+      const { world } = this.#network;
+      world.after(Math.max(world.now, ...Object.values(lastArrivals)) - world.now + CLOSE_NOTICE_MS, () => {
+        if (peer.#links.get(this.name)?.connection === connection) peer.drop(this.name, 'closed');
+      });
+      this.drop(name, 'closed');
+    }
+  }
+
+  /** True if the peers of this process include the node at this host. */
+  lists({ name, host }: Pick<PeerAddress, 'name' | 'host'>): boolean {
+    return this.#peers.some((peer) => peer.name === name && peer.host === host);
   }
 
   setHello(hello: Hello): void {
@@ -254,7 +270,9 @@ export class SimTransport implements Transport {
         this.#network.isCut(name, this.name);
       const roundMs = this.#network.delay() * 2;
       const isLate = isUnreachable || roundMs > timeoutMs;
-      this.clock.setTimer(isLate ? timeoutMs : roundMs, () => resolve(remote?.alive === true && !isLate));
+      this.clock.setTimer(isLate ? timeoutMs : roundMs, () =>
+        resolve(remote?.alive === true && !isLate && (this.#links.has(name) || this.lists(remote))),
+      );
     });
   }
 
@@ -264,7 +282,7 @@ export class SimTransport implements Transport {
         const remote = this.#network.runningTransport(to.name);
         const isCut = this.#network.isCut(this.name, to.name) || this.#network.isCut(to.name, this.name);
         const handler =
-          remote === null || remote.clock.paused || isCut || !this.alive ? null : remote.#handler;
+          remote?.host !== to.host || remote.clock.paused || isCut || !this.alive ? null : remote.#handler;
         resolve(structuredClone(handler?.announced(own) ?? null));
       });
     });
@@ -294,6 +312,9 @@ export class SimTransport implements Transport {
   #connect(name: string): void {
     const remote = this.#network.runningTransport(name);
     if (this.#links.has(name) || remote === null || remote.#handler === null) return;
+    // With TLS, the dialling side needs the host to connect, and the other side needs it to check the certificate. So it makes
+    // no difference which side dials.
+    if (!this.lists(remote) || !remote.lists(this)) return;
     // A process that has not yet handled the loss of the old connection opens no new one.
     if (this.clock.hasDeferred || remote.clock.hasDeferred) return;
     if (this.#network.isCut(this.name, name) || this.#network.isCut(name, this.name)) return;

@@ -77,7 +77,10 @@ export type AccessFaultKind = (typeof ACCESS_FAULTS)[number];
 /** A disk is replaced by an older copy of itself. The plan draws it last, so that the other choices of a seed do not depend on it. */
 const OLD_DISK = 'old-disk';
 
-export const FAULT_KINDS = [...CLUSTER_FAULTS, OLD_DISK, ...ACCESS_FAULTS] as const;
+/** Members are added, promoted, removed and moved. The plan draws it after `OLD_DISK`, for the same reason. */
+const RESIZE = 'resize';
+
+export const FAULT_KINDS = [...CLUSTER_FAULTS, OLD_DISK, RESIZE, ...ACCESS_FAULTS] as const;
 export type FaultKind = (typeof FAULT_KINDS)[number];
 
 /** Additions to the basic load. They need feature level 4, the last three level 5. With any of them, most jobs have keys. */
@@ -104,6 +107,7 @@ export type Load = (typeof LOADS)[number];
 /** Parameters of one simulated run. Plain data, which can be printed, reduced and run again. */
 export interface SimPlan {
   readonly seed: number;
+  /** Number of founders. */
   readonly nodes: number;
   /** Duration of load with faults, in virtual milliseconds. */
   readonly chaosMs: number;
@@ -137,6 +141,7 @@ export function planOf(seed: number): SimPlan {
   if (random.chance(faults.includes('upgrade') ? 350 : 700)) faults.push(...ACCESS_FAULTS);
   const loads = random.chance(700) ? LOADS.filter((load) => random.chance(LOAD_PERMILLE[load] ?? 600)) : [];
   if (random.chance(share)) faults.push(OLD_DISK);
+  if (random.chance(Math.min(share, 500))) faults.push(RESIZE);
   return {
     seed,
     nodes,

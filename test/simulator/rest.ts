@@ -21,7 +21,7 @@ export function whyNotAtRest(cluster: SimCluster): string | null {
   return indexes.size > 1 ? `replicas are at the indexes ${[...indexes].join(', ')}` : null;
 }
 
-/** Checks the cluster after the load: no running jobs or sessions, no log above its size limit, and equal replicas. */
+/** Checks the cluster after the load: no running jobs or sessions, no missing blobs, no log above its size limit, and equal replicas. */
 export async function checkAtRest(cluster: SimCluster, invariants: InvariantChecker): Promise<void> {
   const { world } = cluster;
   const deadline = world.now + REST_MS;
@@ -55,6 +55,8 @@ function whyNotReleased(cluster: SimCluster): string | null {
     const counts = node?.booted?.core.counts();
     if (counts === undefined) return `${name} is down`;
     if (counts.running > 0) return `${name} has ${counts.running} running jobs`;
+    const { missing } = node!.engine!.blobs.statistics;
+    if (missing > 0) return `${name} lacks ${missing} blobs`;
     if (counts.sessions > 0) return `${name} has ${counts.sessions} sessions`;
   }
   return null;

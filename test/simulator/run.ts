@@ -11,6 +11,7 @@ import { Absence } from './faults/absence.js';
 import { AccessFaults } from './faults/access.js';
 import { startCalendarFaults } from './faults/calendar.js';
 import { FaultContext } from './faults/context.js';
+import { Resizer } from './faults/resize.js';
 import { FaultScheduler } from './faults/scheduler.js';
 import { HealthyNodes } from './healthy-nodes.js';
 import { InvariantChecker } from './invariant-checker.js';
@@ -68,6 +69,7 @@ export async function runPlan(plan: SimPlan, options: RunOptions = {}): Promise<
     ...(plan.seed % 6 === 0 ? { jobsMemoryBytes: SMALL_MEMORY_BYTES } : {}),
     diskReserveBytes: 64 * 1024,
     newestLevel: plan.level ?? 0,
+    isScaled: plan.faults.includes('resize') && plan.seed % 4 === 0,
     ...plan.log,
     ...clusterOptions,
     nodes: plan.nodes,
@@ -118,6 +120,8 @@ export async function runPlan(plan: SimPlan, options: RunOptions = {}): Promise<
   beforeFaults?.(cluster);
   const faults = new FaultScheduler(faultContext, plan);
   faults.start();
+  const resizer = plan.faults.includes('resize') ? new Resizer(faultContext, invariants) : null;
+  resizer?.start();
   if (plan.loads.includes('cron')) startCalendarFaults(faultContext, plan);
   if (access !== null) new AccessFaults(faultContext, access).start(accessFaults);
   const isEnough = (): boolean => workload.operations >= plan.operations;
@@ -135,7 +139,7 @@ export async function runPlan(plan: SimPlan, options: RunOptions = {}): Promise<
     let reason: string | null;
     do {
       await world.run(world.now + CHECK_MS, () => false);
-      reason = whyNotAtRest(cluster) ?? workload.unfinished();
+      reason = resizer?.unfinished ?? whyNotAtRest(cluster) ?? workload.unfinished();
     } while (reason !== null && world.now < deadline);
     if (reason !== null)
       invariants.report(
@@ -171,7 +175,7 @@ export async function runPlan(plan: SimPlan, options: RunOptions = {}): Promise<
   coverage.reached('framesLost', cluster.network.lost);
   coverage.reached('connectionsLost', cluster.network.brokenConnections);
   coverage.reached('unsyncedBytesLost', cluster.unsyncedBytesLost);
-  for (const { disk } of cluster.nodes) {
+  for (const { disk } of cluster.machines) {
     for (const [folder, reads] of disk.synchronousReads) {
       coverage.reached(folder.endsWith('/spill') ? 'spilledJobReads' : 'logReads', reads);
     }

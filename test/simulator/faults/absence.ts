@@ -11,8 +11,6 @@ const RECOVERY_MS = 30_000;
 /** Longest wait for a moment in which a follower's workers hold jobs, in virtual milliseconds. */
 const SEARCH_MS = 3_000;
 const POLL_MS = 20;
-/** With fewer nodes the cluster has no majority while one is down. */
-const VOTERS_MIN = 3;
 /** For this time after the death of a node, no leader can have declared the node down yet. In virtual milliseconds. */
 export const UNDETECTED_MS = DEFAULT_TIMINGS.nodeDownMs - 400;
 
@@ -37,8 +35,8 @@ export class Absence {
   /** Takes the node down. Call it once the other faults have ended. */
   async begin(): Promise<void> {
     const { cluster, world, random } = this.#context;
-    if (cluster.nodes.length < VOTERS_MIN) return;
     if (!(await world.run(world.now + RECOVERY_MS, () => this.#context.isHealthy))) return;
+    if (!this.#context.hasSpareVoter) return;
     const until = world.now + SEARCH_MS;
     let busy = this.#busyFollower();
     while (busy === null && world.now < until) {

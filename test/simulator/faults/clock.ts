@@ -24,7 +24,7 @@ export function clockFaults(context: FaultContext): Fault[] {
   const jump = (): boolean => {
     const node = context.pickNode();
     if (node === null || node === wrongNode) return false;
-    if (wrongNode !== null || random.chance(400) || !cluster.allReady()) {
+    if (wrongNode !== null || random.chance(400) || !cluster.allReady() || !context.hasSpareVoter) {
       setSmallError(node);
       return true;
     }

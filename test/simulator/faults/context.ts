@@ -11,12 +11,16 @@ const RESTART_MS = 1_000;
 /** Time within which a node reports an error of its disk, in virtual milliseconds. */
 const ERROR_DELAY_MS = 2_000;
 const POLL_MS = 20;
+/** With fewer voters, the others are no majority. */
+const VOTERS_MIN = 3;
 
 /** One kind of fault. */
 export interface Fault {
   readonly kind: FaultKind;
   /** Weight in the random choice of the next fault. */
   readonly weight: number;
+  /** Number of nodes that the fault needs; default 1. */
+  readonly nodesMin?: number;
   /** Injects the fault. Returns false if that is not possible now. */
   inject(): boolean;
 }
@@ -43,6 +47,8 @@ export class FaultContext {
   onUnexpectedFatal: (node: SimNode, error: Error) => void = () => {};
   /** Nodes whose disk may have undetected damage. No other fault may hit them. */
   readonly damaged = new Set<SimNode>();
+  /** The cluster has at least this number of voters, also after the change in progress. */
+  voters: number;
   #lostDisk: SimNode | null = null;
   #scheduled: { readonly work: () => void; done: boolean }[] = [];
   #conditions: Condition[] = [];
@@ -51,6 +57,7 @@ export class FaultContext {
 
   constructor(cluster: SimCluster, coverage: Coverage, coverageRecorder: CoverageRecorder) {
     this.cluster = cluster;
+    this.voters = cluster.nodes.length;
     this.coverage = coverage;
     this.coverageRecorder = coverageRecorder;
     this.random = cluster.world.random.fork();
@@ -198,12 +205,21 @@ export class FaultContext {
 
   /** True if another disk may be lost now. */
   get canLoseDisk(): boolean {
-    return this.#lostDisk === null && !this.isEnded && this.cluster.allReady();
+    return this.#lostDisk === null && !this.isEnded && this.hasSpareVoter && this.cluster.allReady();
   }
 
-  /** True if all disks are sound and all nodes are ready. */
+  /** True if the members are not being changed, and the other voters are a majority without any one of them. */
+  get hasSpareVoter(): boolean {
+    return this.voters >= VOTERS_MIN && this.cluster.changing.size === 0;
+  }
+
+  get hasSoundDisks(): boolean {
+    return this.#lostDisk === null && this.damaged.size === 0;
+  }
+
+  /** True if all disks are sound, all nodes are ready, and the members are not being changed. */
   get isHealthy(): boolean {
-    return this.#lostDisk === null && this.damaged.size === 0 && this.cluster.allReady();
+    return this.hasSoundDisks && this.cluster.changing.size === 0 && this.cluster.allReady();
   }
 
   markDiskLost(node: SimNode): void {

@@ -119,7 +119,9 @@ export function leaderFaults(context: FaultContext): Fault[] {
     const before = coverage.count('nodeDowns');
     world.after(random.between(0, UNDETECTED_MS), () => {
       if (context.isEnded || cluster.leader !== leader || coverage.count('nodeDowns') > before) return;
-      const to = random.pick(others(leader).filter((other) => other !== node));
+      const rest = others(leader).filter((other) => other !== node);
+      if (rest.length === 0) return;
+      const to = random.pick(rest);
       world.note(`${leader.name} is asked to transfer leadership to ${to.name}`);
       leader.node?.engine?.transferTo(to.name);
       const down = (): boolean => !node.started && coverage.count('nodeDowns') > before;
@@ -129,8 +131,8 @@ export function leaderFaults(context: FaultContext): Fault[] {
   };
 
   return [
-    { kind: 'deposed-leader', weight: 4, inject: deposeLeader },
-    { kind: 'laggard', weight: 4, inject: electWithLaggard },
-    { kind: 'silent-node', weight: 3, inject: killUndetected },
+    { kind: 'deposed-leader', weight: 4, nodesMin: 2, inject: deposeLeader },
+    { kind: 'laggard', weight: 4, nodesMin: 3, inject: electWithLaggard },
+    { kind: 'silent-node', weight: 3, nodesMin: 3, inject: killUndetected },
   ];
 }

@@ -113,6 +113,6 @@ export function membershipFaults(context: FaultContext): Fault[] {
     { kind: 'wipe', weight: 2, inject: wipe },
     { kind: 'membership', weight: 2, inject: replaceNode },
     { kind: 'transfer', weight: 4, inject: transferLeadership },
-    { kind: 'snapshot', weight: 4, inject: snapshot },
+    { kind: 'snapshot', weight: 4, nodesMin: 2, inject: snapshot },
   ];
 }

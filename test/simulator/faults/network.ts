@@ -113,9 +113,9 @@ export function networkFaults(context: FaultContext): Fault[] {
   return [
     { kind: 'message-loss', weight: 5, inject: loseFrames },
     { kind: 'message-delay', weight: 4, inject: delayFrames },
-    { kind: 'one-way-partition', weight: 4, inject: blockOneWay },
-    { kind: 'partition', weight: 5, inject: partition },
-    { kind: 'partial-partition', weight: 4, inject: blockPair },
-    { kind: 'flap', weight: 4, inject: flap },
+    { kind: 'one-way-partition', weight: 4, nodesMin: 2, inject: blockOneWay },
+    { kind: 'partition', weight: 5, nodesMin: 3, inject: partition },
+    { kind: 'partial-partition', weight: 4, nodesMin: 2, inject: blockPair },
+    { kind: 'flap', weight: 4, nodesMin: 2, inject: flap },
   ];
 }

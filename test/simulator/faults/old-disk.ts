@@ -16,19 +16,19 @@ export function oldDiskFault(context: FaultContext): Fault {
   const inject = (): boolean => {
     const node = context.pickNode();
     const booted = node?.node?.booted;
-    if (node === null || !booted || !context.isHealthy) return false;
+    if (node === null || !booted || !context.isHealthy || !context.hasSpareVoter) return false;
     const { disk } = node;
     const copy = disk.copy();
     // The fault `disk-full` frees only the original.
     copy.fullAfter(Number.POSITIVE_INFINITY);
     const { lastIndex } = booted.consensus.status();
-    const { diskId } = booted.members.find(({ name }) => name === node.name)!;
+    const { diskId } = node.node!.engine!.members.find(({ name }) => name === node.name)!;
     const others = cluster.nodes.filter((other) => other !== node);
     coverage.injected('old-disk');
     world.note(`${node.name} disk is copied at index ${lastIndex}`);
 
     const rollBack = (): void => {
-      const first = random.below(others.length / 2 + 1);
+      const first = random.below(Math.floor(others.length / 2) + 1);
       const lagging = others.slice(first, first + others.length / 2);
       context.markDiskLost(node);
       for (const one of lagging) if (one.started) one.kill();
@@ -47,7 +47,7 @@ export function oldDiskFault(context: FaultContext): Fault {
 
     const endMs = world.now + RECORDED_MS;
     const poll = (): void => {
-      if (node.disk !== disk || context.isEnded || world.now > endMs) return;
+      if (node.disk !== disk || cluster.changing.size > 0 || context.isEnded || world.now > endMs) return;
       if (context.isHealthy && others.every((other) => recorded(other, diskId) > lastIndex)) rollBack();
       else world.after(POLL_MS, poll);
     };

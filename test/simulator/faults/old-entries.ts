@@ -168,5 +168,5 @@ export function oldEntriesFaults(context: FaultContext): Fault[] {
     return true;
   };
 
-  return [{ kind: 'old-entries', weight: 4, inject }];
+  return [{ kind: 'old-entries', weight: 4, nodesMin: 3, inject }];
 }

@@ -70,9 +70,13 @@ export class FaultScheduler {
       // Faults are rare while there is no leader: a fault should hit a working cluster.
       const isAllowed =
         this.#context.cluster.leader !== null || this.#context.random.chance(WITHOUT_LEADER_PERMILLE);
-      for (let draw = 0; isAllowed && draw < DRAWS_MAX && !this.#draw().inject(); draw++);
+      for (let draw = 0; isAllowed && draw < DRAWS_MAX && !this.#inject(this.#draw()); draw++);
       this.#scheduleNext(this.#context.random.between(...this.#intervalMs));
     });
+  }
+
+  #inject({ nodesMin = 1, inject }: Fault): boolean {
+    return this.#context.cluster.nodes.length >= nodesMin && inject();
   }
 
   #draw(): Fault {

@@ -54,7 +54,7 @@ export function keepJournal(
   };
 
   return () => {
-    const { nodes } = cluster;
+    const nodes = cluster.machines;
     for (let i = 0; i < nodes.length; i++) {
       const core = nodes[i]!.node?.booted?.core;
       if (core === undefined) continue;

@@ -124,9 +124,9 @@ export class WorkloadContext {
     });
   }
 
-  /** Picks a node that accepts connections. Null if there is none. */
+  /** Picks a node that accepts connections, also a removed one. Null if there is none. */
   pickNode(random: SeededRandom): SimNode | null {
-    const up = this.cluster.running;
+    const up = this.cluster.machines.filter((node) => node.up);
     return up.length === 0 ? null : random.pick(up);
   }
 

@@ -8,7 +8,7 @@ function fixture() {
   const core = { appliedIndex: 1, up: true, nodes: () => [{ name: 'n1', up: core.up }] };
   const dead = { name: 'n1', started: true, processNumber: 1 };
   const leader = { name: 'n2', started: true, processNumber: 1, node: { booted: { core } } };
-  const cluster = { nodes: [dead, leader], leader: leader as object | null, world: { now: 0 } };
+  const cluster = { machines: [dead, leader], leader: leader as object | null, world: { now: 0 } };
   const rules: string[] = [];
   const invariants = { report: (rule: string) => rules.push(rule) };
   const checker = new DeadNodes(cluster as unknown as SimCluster, invariants as unknown as InvariantChecker);

@@ -11,6 +11,8 @@ function fixture() {
   const faults = { lossPermille: 0, maxDelayMs: 1 };
   const cluster = {
     nodes: [node],
+    machines: [node],
+    changing: new Set(),
     leader: { node: { booted: { core } } },
     world: { now: 0 },
     network: { faults, isCut: () => false },

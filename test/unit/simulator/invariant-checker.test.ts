@@ -49,7 +49,7 @@ class Script {
 function fixture() {
   const nodes = ['n1', 'n2'].map((name) => ({ name, node: null as object | null }));
   const coverage = new Coverage();
-  const invariants = new InvariantChecker({ nodes } as unknown as SimCluster, coverage);
+  const invariants = new InvariantChecker({ machines: nodes } as unknown as SimCluster, coverage);
   const start = (at: number, started: object = {}): Script => {
     const script = new Script({ id: at + 1, ...started });
     nodes[at]!.node = { booted: { consensus: script.consensus, core: new CoreFixture().core } };
