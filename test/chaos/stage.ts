@@ -36,6 +36,9 @@ export class Stage {
   readonly spans: Span[] = [];
   /** Nodes whose disk was damaged at any time. */
   readonly damaged = new Set<RealNode>();
+  /** The two exclude each other, because a wrong clock must stay in the minority. */
+  isResizing = false;
+  hasWrongClock = false;
   readonly #log: (line: string) => void;
   /** True if each node has its own file system. */
   readonly #volumes: boolean;
@@ -154,6 +157,7 @@ export class Stage {
 
   /** Sets the offset of the node's wall clock from the correct time, in seconds; positive: ahead. */
   setClock(node: RealNode, seconds: number): void {
+    this.hasWrongClock = seconds !== 0;
     writeFileSync(this.#fileOf(node, 'clock'), `${seconds < 0 ? '' : '+'}${seconds}s\n`);
   }
 

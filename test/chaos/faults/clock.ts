@@ -26,6 +26,7 @@ export const CLOCK: Fault = {
   lane: 'beside',
   unavailableReason: (machine) => machine.clocks,
   inject: async (stage, random) => {
+    if (stage.isResizing) return null;
     const node = random.pick(stage.cluster.nodes);
     const seconds = Math.round(random.between(...OFFSET_SECONDS)) * (random.chance(500) ? 1 : -1);
     stage.setClock(node, seconds);

@@ -7,7 +7,7 @@ import type { RealNode } from '../../support/real-cluster.js';
 import { flipBit, flipSnapshotBit } from '../../support/wal.js';
 import type { Stage } from '../stage.js';
 import { alwaysAvailable, type Fault, someNode } from './fault.js';
-import { replace } from './replace.js';
+import { replace } from './members.js';
 
 const run = promisify(execFile);
 const FULL_MS = [2_000, 10_000] as const;

@@ -20,6 +20,7 @@ export const ALL_FAULTS = [
   'full-disk',
   'bit-flip',
   'wipe',
+  'resize',
   ...SECURITY_FAULTS,
 ] as const;
 export type FaultKind = (typeof ALL_FAULTS)[number];
@@ -30,7 +31,7 @@ export const GROUPS: Readonly<Record<string, readonly FaultKind[]>> = {
   partition: ['cut-one', 'cut-one-way', 'cut-halves', 'cut-leader'],
   network: ['cut-one', 'cut-one-way', 'cut-halves', 'cut-leader', 'delay', 'loss'],
   disk: ['slow-disk', 'full-disk', 'bit-flip', 'wipe'],
-  membership: ['wipe', 'transfer'],
+  membership: ['wipe', 'resize', 'transfer'],
   security: SECURITY_FAULTS,
 };
 

@@ -9,6 +9,7 @@ import { DISK_FAULTS } from './disk.js';
 import { type Fault, shuffled } from './fault.js';
 import { KILLS } from './kill.js';
 import type { FaultKind } from './kinds.js';
+import { RESIZE } from './members.js';
 import { NETWORK_FAULTS } from './network.js';
 import { RESTART, TRANSFER } from './orderly.js';
 import { PAUSE } from './pause.js';
@@ -21,6 +22,7 @@ const FAULTS: readonly Fault[] = [
   ...NETWORK_FAULTS,
   CLOCK,
   ...DISK_FAULTS,
+  RESIZE,
   ...CREDENTIAL_FAULTS,
 ];
 /** Time between two faults of a lane, so that some faults hit a healthy cluster. */
