@@ -1,19 +1,8 @@
 import type { Mutant } from '../mutant.js';
+import { shownBy } from './shown-by.js';
 
 const STATE = 'test/unit/state/restored.test.ts';
 const NODE = 'test/unit/node/archive.test.ts';
-
-/** Name of the bug, a part of the title of its test that begins with the rule, the correct code, and its replacement. */
-type Row = readonly [name: string, title: string, text: string, replacement: string];
-
-function shownBy(file: string, rows: readonly Row[]): Mutant[] {
-  return rows.map(([name, title, text, replacement]) => ({
-    name,
-    rule: title.split(' - ')[0]!,
-    edits: [{ text, replacement }],
-    test: { file, title },
-  }));
-}
 
 /** Bugs in restores, and in what a node serves and keeps for backups. */
 export const BACKUPS: readonly Mutant[] = [

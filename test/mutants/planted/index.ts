@@ -6,6 +6,7 @@ import { CORE } from './core.js';
 import { FLOW } from './flow.js';
 import { FLOW_EVENTS } from './flow-events.js';
 import { FLOW_BY_TESTS } from './flow-tests.js';
+import { MEMBERS } from './members.js';
 import { NODE } from './node.js';
 import { RELATED } from './relations.js';
 import { REPAIRS } from './repair.js';
@@ -25,4 +26,5 @@ export const MUTANTS: readonly Mutant[] = [
   ...REPAIRS,
   ...RELATED,
   ...BACKUPS,
+  ...MEMBERS,
 ];
