@@ -8,6 +8,8 @@ const SCALE_MS = 2_000;
 const REPLICAS_MIN = 3;
 /** Time for a leaving node to hand over its work, in addition to `drainMs`. */
 const LEAVE_MARGIN_MS = 10_000;
+/** Time for leaving members that cannot be reached to return with blobs that the voters lack. */
+const RETURN_MS = 300_000;
 /** An obstacle is logged again after this time. */
 const REPEAT_MS = 60_000;
 
@@ -76,7 +78,8 @@ export class Placement {
     const isUp = (member: Member): boolean => core.nodes().some(({ name, up }) => up && name === member.name);
     if (leaving.some(isUp) && now - this.#leavingSinceMs < options.drainMs + LEAVE_MARGIN_MS) return;
     const { configuration } = cluster;
-    const mayHaveBlobs = leaving.some((member) => roster.learners.isConnected(member));
+    const mayHaveBlobs =
+      now - this.#leavingSinceMs < RETURN_MS || leaving.some((member) => roster.learners.isConnected(member));
     if ((mayHaveBlobs && !(await this.#votersHaveBlobs())) || cluster.configuration !== configuration) return;
     const learners = leaving.filter((member) => roster.roleOf(member) !== 'none');
     roster.propose(

@@ -53,8 +53,14 @@ export const MEMBERS: readonly Mutant[] = [
     ],
     [
       'a member leaves with needed blobs',
-      'blobs before leaving - ',
+      'blobs before leaving - a member stays',
       '(mayHaveBlobs && !(await this.#votersHaveBlobs()))',
+      'false',
+    ],
+    [
+      'a member that restarts is dropped with its blobs',
+      'blobs before leaving - members with',
+      'now - this.#leavingSinceMs < RETURN_MS',
       'false',
     ],
     [

@@ -117,6 +117,34 @@ describe('removals', () => {
     expect(f.statistics(slow).missing).toBe(0);
   });
 
+  it.each([
+    ['return', 0],
+    ['stay away', 1],
+  ])(
+    'rule: blobs before leaving - members with the only copies are awaited for a limited time, if they die and %s',
+    async (_, missing) => {
+      const f = await MembersFixture.started(8);
+      const staying = f.follower;
+      const leaving = f.others(staying);
+      for (const { name } of leaving) {
+        const transport = f.cluster.network.runningTransport(name)!;
+        const send = transport.send.bind(transport);
+        transport.send = (to, channel, frame) =>
+          (to === staying.name && channel === 'bulk') || send(to, channel, frame);
+      }
+      await f.submitBlob(f.leader, BLOB);
+      void f.request('remove', leaving, staying);
+      await f.until(() => f.cluster.leader === staying && f.voters().length === 1);
+      await f.pass(500);
+      for (const node of leaving) node.kill();
+      await f.pass(30_000);
+      expect(f.statistics(staying).missing).toBe(1);
+      if (missing === 0) for (const node of leaving) node.boot();
+      await f.until(() => f.members() === staying.name, missing === 0 ? 30_000 : 600_000);
+      expect(f.statistics(staying).missing).toBe(missing);
+    },
+  );
+
   it('rule: rejoin at the next start - the scale does not undo a removal while the process runs', async () => {
     const f = await MembersFixture.started(9, { nodes: 4, isScaled: true });
     const node = f.cluster.nodes[3]!;
