@@ -1,10 +1,11 @@
 import type { MemberChange } from '../../../src/node/contract/cluster.js';
-import { MEMBERSHIP_LEVEL, type MemberList } from '../../../src/node/contract/members.js';
+import type { MemberList } from '../../../src/node/contract/members.js';
 import type { SimCluster, SimNode } from '../cluster.js';
 import type { InvariantChecker } from '../invariant-checker.js';
 import type { SeededRandom } from '../random.js';
 import type { FaultContext } from './context.js';
 
+const MEMBERSHIP_LEVEL = 5;
 /** Ranges of the time between two changes, in virtual milliseconds. One is drawn per run. */
 const INTERVALS_MS = [
   [20, 1_500],
@@ -76,7 +77,7 @@ export class Resizer {
     const [minMs, maxMs] = this.#random.pick(INTERVALS_MS);
     for (;;) {
       await world.sleep(this.#random.between(minMs, maxMs));
-      await this.#until(() => context.isEnded || this.#mayBegin());
+      while (!context.isEnded && !this.#mayBegin()) await world.sleep(POLL_MS);
       if (context.isEnded) return;
       const work = this.#begin();
       if (work === null) continue;
@@ -84,7 +85,7 @@ export class Resizer {
       await work;
       // Until its blobs have enough copies again, a cluster cannot lose a disk.
       await this.#until(() => cluster.running.every(({ node }) => !node?.engine?.blobs.statistics.wanted));
-      await this.#until(() => this.#voters() !== null);
+      while (this.#voters() === null) await world.sleep(POLL_MS);
       context.voters = this.#voters()!.length;
       if (context.voters === 1) coverage.reached('singleVoters');
       this.#checkMembers();
