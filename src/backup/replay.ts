@@ -1,4 +1,5 @@
 import { type LogEntry, ReadLogResponse, ReadStateResponse } from '../../proto/gen/gearmesh/v1/backup.js';
+import { isoTime } from '../base/date-time.js';
 import { systemClock } from '../base/system-clock.js';
 import { OfflineState } from '../node/cluster/offline-state.js';
 import { entryWall, SUPPORTED_LEVEL } from '../state/index.js';
@@ -94,7 +95,7 @@ export class Replay {
       // Later files cannot change the result, so their damage does not matter.
       if (until >= time) break;
     }
-    for await (const content of inOrder(files, 4, (name) => this.#archive.read(name))) {
+    for await (const content of inOrder(files, 4, (name) => this.#readLog(name))) {
       this.#signal.throwIfAborted();
       for (const entry of ReadLogResponse.decode(content).entries) {
         if (entry.index <= core.appliedIndex) continue;
@@ -128,6 +129,24 @@ export class Replay {
       this.#base.name,
       `leads to another state than the cluster had at entry ${this.core.appliedIndex}`,
     );
+  }
+
+  async #readLog(name: string): Promise<Buffer> {
+    try {
+      return await this.#archive.read(name);
+    } catch (error) {
+      if (!(error instanceof BackupError && error.code === 'DAMAGED')) throw error;
+      const files = this.#base.run!.files;
+      const until = Math.max(
+        this.#base.time,
+        files[files.findIndex((file) => file.name === name) - 1]?.until ?? 0,
+      );
+      throw new BackupError(
+        'DAMAGED',
+        error.message,
+        `to restore the state before this file, add --to-time ${isoTime(until)}`,
+      );
+    }
   }
 
   async #load(): Promise<void> {

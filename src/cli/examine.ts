@@ -11,7 +11,7 @@ import { Credentials } from '../client/credentials.js';
 import { Cursor, EndpointPool } from '../client/endpoints.js';
 import { type ClusterInfo, GearmeshError, type SecurityOptions } from '../client/index.js';
 import { toRead } from '../client/reads.js';
-import { bestView, checkCluster } from '../doctor/cluster-checks.js';
+import { bestView, checkCluster, checkOneCluster } from '../doctor/cluster-checks.js';
 import { CHECKS, type Finding, findingsOf, orElse } from '../doctor/finding.js';
 
 const STATUS_NAMES = {
@@ -71,6 +71,8 @@ export async function examine(examination: Examination): Promise<ShownFinding[]>
 
 function judge(answers: readonly Answer[]): Finding[] {
   const views = answers.flatMap(({ cluster }) => cluster ?? []);
+  const split = checkOneCluster(views);
+  if (split.length > 0) return split;
   const best = bestView(views);
   const reports = answers.filter(({ findings }) => findings.length > 0);
   // Each report has findings on the whole cluster. Those of the most reliable node count.

@@ -19,6 +19,20 @@ export function bestView(views: readonly ClusterInfo[]): ClusterInfo | undefined
   return views.toSorted((a, b) => rank(b) - rank(a) || reach(b) - reach(a) || b.term - a.term)[0];
 }
 
+/** If nodes belong to different clusters, no other finding may be shown: its action could empty a node of the cluster to keep. */
+export function checkOneCluster(views: readonly ClusterInfo[]): Finding[] {
+  const best = bestView(views);
+  return views
+    .filter(({ id }) => id !== best?.id)
+    .map(({ id, answeredBy }) =>
+      findingsOf('leader', answeredBy).error(
+        `belongs to the cluster ${id}, but ${best?.answeredBy} to ${best?.id}`,
+        'check --endpoint. After a restore, stop the nodes of the old cluster and move their data away. ' +
+          `Otherwise save the jobs of one side and replace its nodes: ${RECOVERY}`,
+      ),
+    );
+}
+
 /** `views`: the cluster as each node that has answered knows it. At least one node must have answered. */
 export function checkCluster(views: readonly ClusterInfo[], nowWall: number): Finding[] {
   const cluster = bestView(views);
@@ -43,15 +57,9 @@ export function checkCluster(views: readonly ClusterInfo[], nowWall: number): Fi
 
 function checkLeader(cluster: ClusterInfo, views: readonly ClusterInfo[]): Finding[] {
   const { ok, error } = findingsOf('leader');
-  const { leader, nodes, answeredBy, id } = cluster;
+  const { leader, nodes, answeredBy } = cluster;
   const problems = views.flatMap((view) => {
     const ofNode = findingsOf('leader', view.answeredBy);
-    if (view.id !== id) {
-      return ofNode.error(
-        `belongs to the cluster ${view.id}, but ${answeredBy} to ${id}`,
-        `check --endpoint; if both should be one cluster, save the jobs of one side and replace its nodes: ${RECOVERY}`,
-      );
-    }
     if (view.leader !== '' || leader === '') return [];
     return ofNode.error(`knows no leader, although ${leader} leads`, 'see the findings on peers and data');
   });

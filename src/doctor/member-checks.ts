@@ -40,10 +40,11 @@ export function checkPeerList(
   listed: readonly string[],
   members: readonly string[],
 ): Finding[] {
-  if (members.length < 2 || listed.some((name) => name !== node)) return [];
+  if (members.length < 2 || listed.some((name) => name !== node && members.includes(name))) return [];
+  const effect = listed.every((name) => name === node) ? 'found a second cluster' : 'not find its cluster';
   return [
     findingsOf('peer-list', node).warning(
-      '--peers lists no other node: after the loss of its disk, this node would found a second cluster',
+      `--peers lists no other member: after the loss of its disk, this node would ${effect}`,
       `list all members in its --peers (${members.join(', ')}), and restart it`,
     ),
   ];

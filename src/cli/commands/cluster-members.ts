@@ -8,8 +8,9 @@ learners, and get a vote so that the number of voters is odd. A single node that
 
 With --json: {"nodes","revision"}.`;
 
-const REMOVE_NOTES = `The nodes lose their votes, hand over their workers and calls, and exit with code 0. A node need not be running. Exit code
-7: the remaining voters would have no majority, and nothing was changed. Remove the nodes from the endpoints of your clients.
+const REMOVE_NOTES = `The nodes lose their votes, hand over their workers and calls, and exit with code 0. With --join they keep running and serve
+nothing. A node need not be running. A removal continues if the command is interrupted. Exit code 7: the remaining voters would
+have no majority, and nothing was changed. Exit code 3: a node is no member, for example because its removal has ended.
 
 With --json: {"nodes","revision"}.`;
 

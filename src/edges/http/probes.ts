@@ -25,7 +25,7 @@ const NOT_READY: Readonly<Record<Exclude<NodeApi['phase'], 'ready'>, string>> = 
   starting: 'the node is starting: it is reading its disk',
   forming: 'the node waits for the other nodes to form the cluster or to add it',
   'catching-up': 'the node is catching up with the log',
-  draining: 'the node is stopping: it accepts no new work',
+  draining: 'the node is stopping, or was removed from its cluster: it accepts no new work',
   stopped: 'the node has stopped',
 };
 

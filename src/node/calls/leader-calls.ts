@@ -96,8 +96,9 @@ export class LeaderCalls {
       } catch (error) {
         // The next leader continues the change.
         const code = error instanceof GearmeshError && error.code;
-        if ((code !== 'NO_LEADER' && code !== 'OUTCOME_UNKNOWN') || call.signal?.aborted) throw error;
-        if (running()?.engine !== engine && !isRemoved()) throw error;
+        if (isRemoved()) break;
+        if (code !== 'NO_LEADER' && code !== 'OUTCOME_UNKNOWN') throw error;
+        if (call.signal?.aborted || running()?.engine !== engine) throw mayContinue();
         await this.#until(isRemoved, REPEAT_MS, call);
       }
     }
@@ -108,8 +109,7 @@ export class LeaderCalls {
     const isDone = (): boolean => isRemoved() || (engine.cluster.configuration >= revision && hasEnded());
     await this.#until(() => isDone() || running()?.engine !== engine, Number.POSITIVE_INFINITY, call);
     if (isDone()) return { revision: engine.cluster.configuration };
-    const message = 'the removal is decided and continues: check gearmesh cluster status';
-    throw new GearmeshError('OUTCOME_UNKNOWN', { message, outcome: 'UNKNOWN' });
+    throw mayContinue();
   }
 
   /** Carries out a change of the members if this node is the leader. The revision is that of the newest change. */
@@ -265,6 +265,11 @@ export class LeaderCalls {
     }
     return true;
   }
+}
+
+function mayContinue(): GearmeshError {
+  const message = 'the change of the members may continue: check gearmesh cluster status';
+  return new GearmeshError('OUTCOME_UNKNOWN', { message, outcome: 'UNKNOWN' });
 }
 
 function numberIn(body: unknown, name: string): number {

@@ -44,6 +44,8 @@ class Steps {
   readonly #report: (line: string) => void;
   readonly #reported = new Set<string>();
   readonly #startMs: number;
+  /** By name: the highest progress that was reported, in tenths of the log. Under load, the share can fall again. */
+  readonly #tenths = new Map<string, number>();
   /** True once a replacement has changed the membership. */
   #isStarted = false;
 
@@ -173,7 +175,7 @@ class Steps {
       );
     }
     throw refused(
-      `${name} cannot be reached: start it with an empty data directory and a current version, then try again`,
+      `${name} cannot be reached: start it with an empty data directory, a current version and a member in --peers, then try again`,
     );
   }
 
@@ -218,9 +220,9 @@ class Steps {
     this.#log(`${name} is a learner`);
     const { progress, commit } = parts.consensus.status();
     const match = progress.find(({ id }) => id === member.raftId)?.match ?? 0;
-    this.#log(
-      `${name}: ${Math.floor((Math.min(match, commit) / Math.max(1, commit)) * 10) * 10} % of the log`,
-    );
+    const tenths = Math.floor((Math.min(match, commit) / Math.max(1, commit)) * 10);
+    this.#tenths.set(name, Math.max(tenths, this.#tenths.get(name) ?? 0));
+    this.#log(`${name}: ${this.#tenths.get(name)! * 10} % of the log`);
     if (!learners.hasLog(member)) return false;
     const missing = await learners.missingBlobs(member);
     // Rounded, so that the number of lines stays small.

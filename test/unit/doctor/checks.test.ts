@@ -139,6 +139,12 @@ test.each<[string, Finding[], Finding[], RegExp]>([
   ],
   ['a short-lived certificate', certificate(DAY, 5 * HOUR), certificate(DAY, 0), /^ERROR .*restart no node/],
   ['--peers', checkPeerList('n', ['n'], ['n']), checkPeerList('n', ['n'], ['n', 'm']), /second cluster/],
+  [
+    'old --peers',
+    checkPeerList('n', ['m'], ['n', 'm']),
+    checkPeerList('n', ['gone'], ['n', 'm']),
+    /not find/,
+  ],
   ['access', checkAccess('n', 'off', false), checkAccess('n', 'count', true), /executes unauthorised calls/],
 ])('%s: the last good and a bad value', (_what, good, bad, expected) => {
   expect(problems(good)).toBe('');
