@@ -115,7 +115,7 @@ export class Resizer {
       return this.#add(count);
     let leaving = nodes.slice(Math.max(REPLICAS_MIN, nodes.length - count));
     if (!options.isScaled) {
-      const first = random.chance(400) ? cluster.leader! : random.pick(nodes);
+      const first = (random.chance(400) ? cluster.leader : null) ?? random.pick(nodes);
       leaving = [...new Set([first, random.pick(nodes)].slice(0, count))];
     }
     if (leaving.length === 0 || voters.every((voter) => leaving.includes(voter))) return null;
