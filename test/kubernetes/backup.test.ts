@@ -66,8 +66,11 @@ describe.skipIf(NO_KUBERNETES)('the backups of the chart', () => {
       'kubectl -n $ns delete pvc data-gearmesh-0 --wait=false && kubectl -n $ns delete pod gearmesh-0',
     );
     await until(() => cluster.node(0)?.log.includes('nothing is restored'));
-    await cluster.run(
-      'kubectl -n $ns exec gearmesh-1 -- node /opt/gearmesh/gearmesh.mjs cluster replace gearmesh-0',
+    const replace = 'node /opt/gearmesh/gearmesh.mjs cluster replace gearmesh-0';
+    await until(() => cluster.node(0)!.log.includes('formation.cluster_exists'));
+    // The command fails until the leader has a connection to the empty node.
+    await until(
+      async () => (await cluster.attempt(`kubectl -n $ns exec gearmesh-1 -- ${replace}`)).code === 0,
     );
     await until(() => cluster.tags() === 'v1 v1 v1');
     await cluster.follow('resume --restored');
