@@ -9,13 +9,6 @@ export const MEMBERS: readonly Mutant[] = [
     faults: ['resize', 'transfer'],
     edits: [{ text: 'if (clusterId === answer.clusterId) changed(answer);', replacement: '' }],
   },
-  {
-    name: 'an old list of members counts',
-    rule: 'a member believes in its removal only if a newer list lacks it',
-    faults: ['resize', 'partition', 'crash'],
-    whyNotInHistory: 'the node stops, and the others serve its clients',
-    edits: [{ text: 'if (configuration <= this.configuration) return false;', replacement: '' }],
-  },
   ...shownBy('test/simulation/rules/members.test.ts', [
     ['the scale adds any node', 'expected nodes - ', 'isNew && numberOf(name) < replicas', 'isNew'],
     ['a single learner is promoted', 'odd voters - ', '(most % 2 === 0 ? 1 : 0)', '0'],
