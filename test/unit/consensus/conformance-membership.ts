@@ -142,7 +142,7 @@ export function membershipConformance(factory: Factory, codec: Codec): void {
       expect(() => change(leader, '', ...changes)).toThrow(MembershipError);
       expect(() => change(leader, '', ...changes)).toThrow(reason);
     };
-    expectRejected(/at least one/);
+    expectRejected(/is not a voter/, { kind: 'demote', id: 3 });
     expectRejected(/is already a member/, { kind: 'add-learner', id: 2 });
     expectRejected(/is already a member/, { kind: 'add-learner', id: 3 });
     expectRejected(/is not a learner/, { kind: 'promote', id: 9 });
