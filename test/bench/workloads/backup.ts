@@ -35,7 +35,7 @@ export async function backupAndRestore({ report, options }: Context): Promise<vo
     writeFileSync(keyFile!, randomBytes(32).toString('hex'));
     await fillQueue(cluster, 'deep', scale);
     await quiet(cluster.nodes.map(({ pid }) => pid));
-    const idle = await submissionsDuring(cluster, pause);
+    const before = await submissionsDuring(cluster, pause);
     let created!: Awaited<ReturnType<typeof measured>>;
     const busy = await submissionsDuring(cluster, async () => {
       created = await measured(['create', ...source]);
@@ -44,6 +44,9 @@ export async function backupAndRestore({ report, options }: Context): Promise<vo
     await follow.printed('following');
     const following = await submissionsDuring(cluster, pause);
     await follow.stop();
+    // The snapshots and collections after the preparation can slow down the first measurement, which would flatter the backup.
+    const after = await submissionsDuring(cluster, () => sleep(busy.seconds * 1_000));
+    const idle = before.p99 < after.p99 ? before : after;
     for (const node of cluster.nodes) await node.end('SIGKILL');
     const restored = await measured([
       'restore',
