@@ -258,7 +258,8 @@ async function summarize(results: readonly Result[], jobs: number): Promise<numb
   } else {
     const { rule, text } = unchanged.found.violation;
     fail(
-      `the unchanged code fails too, in run ${unchanged.found.seeds} of ${used.size} by the rule "${rule}": ${text}`,
+      `the unchanged code fails too, in run ${unchanged.found.seeds} of ${used.size} by the rule "${rule}": ${text}\n` +
+        `its plan: ${JSON.stringify([...used.values()][unchanged.found.seeds - 1])}`,
     );
   }
   return ok ? 0 : 1;

@@ -226,6 +226,7 @@ export class SimNode {
   #logged(event: LogEvent, fields: object = {}, detail = ''): void {
     const line = `${this.name} ${event}${detail === '' ? '' : ` ${detail}`} ${JSON.stringify(fields)}`;
     if (event === 'snapshot.installed') this.#cluster.installs += 1;
+    if (event === 'blob.damaged') this.#cluster.damagedBlobs.add((fields as { blob: string }).blob);
     if (event === 'state.diverged') this.#cluster.diverged.push(line);
     this.#cluster.world.note(line);
     this.#cluster.onLog(this, event, fields);
@@ -347,6 +348,8 @@ export class SimCluster {
   readonly changing = new Set<SimNode>();
   /** Number of snapshots that a node received from another and installed. */
   installs = 0;
+  /** Ids of the blobs of which a node has found a damaged copy. */
+  readonly damagedBlobs = new Set<string>();
   /**
    * Reported differences between replicas. A node repairs its own state after such a report, so the difference may be gone by the
    * end of the run.

@@ -56,7 +56,8 @@ function whyNotReleased(cluster: SimCluster): string | null {
     if (counts === undefined) return `${name} is down`;
     if (counts.running > 0) return `${name} has ${counts.running} running jobs`;
     const { missing } = node!.engine!.blobs.statistics;
-    if (missing > 0) return `${name} lacks ${missing} blobs`;
+    // Damage shows only when a blob is read, so faults can destroy all copies one after the other.
+    if (missing > cluster.damagedBlobs.size) return `${name} lacks ${missing} blobs`;
     if (counts.sessions > 0) return `${name} has ${counts.sessions} sessions`;
   }
   return null;
