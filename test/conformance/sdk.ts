@@ -1,0 +1,28 @@
+/** A replacement in a copy of the sources. `file` is a path from the root. `text` must occur exactly once in it. */
+export type Edit = readonly [file: string, text: string, replacement: string];
+
+/** How an adapter is started. */
+export interface Program {
+  readonly command: readonly string[];
+  readonly environment?: Readonly<Record<string, string>>;
+}
+
+/** An SDK under test. README.md describes its adapter. */
+export interface Sdk {
+  /** First word of the titles of its tests. Up to a hyphen, it is the `language` in the output of the typed function. */
+  readonly name: string;
+  /** Files and folders that `build` needs, as paths from the root. They are copied for a planted bug. */
+  readonly sources: readonly string[];
+  /** False if a tool is missing. The tests are then skipped, except in `.ci/run`, where they fail. */
+  isInstalled(): boolean;
+  /** Builds the adapter from the sources below `root`, which is the checkout or a copy. `out` is an empty folder. */
+  build(root: string, out: string): Promise<Program>;
+  /** Scenarios that do not apply to the SDK, with the reason. */
+  readonly skips?: { readonly fork?: string; readonly functions?: string };
+  /** Edits that break a rule, by the name of the rule. */
+  readonly bugs: Readonly<Record<string, readonly Edit[]>>;
+  /** Rules whose bugs are planted in every run. The long lane plants all. */
+  readonly bugsInCi: readonly string[];
+  /** True: the SDK is tested only in the long lane. */
+  readonly long?: boolean;
+}
