@@ -17,7 +17,8 @@ RUN npm run bundle
 FROM ${NODE_IMAGE}
 RUN apt-get update && apt-get install -y --no-install-recommends tini util-linux && rm -rf /var/lib/apt/lists/*
 COPY --from=build /src/build/bundle /opt/gearmesh
-RUN ln -s /opt/gearmesh/gearmesh.mjs /usr/local/bin/gearmesh
+# Since Docker 28.1, COPY --chmod also applies to the folders that it creates. The folder of the file must therefore exist.
+RUN ln -s /opt/gearmesh/gearmesh.mjs /usr/local/bin/gearmesh && mkdir -m 755 /etc/gearmesh
 HEALTHCHECK --interval=30s --timeout=15s --start-period=30s CMD ["gearmesh", "agent", "status"]
 # The launcher needs root to start commands as other users. tini collects orphaned processes, which Node.js does not do.
 ENTRYPOINT ["tini", "--", "gearmesh"]

@@ -9,6 +9,7 @@ import {
   RetryAfter,
   Snooze,
 } from '../worker/index.js';
+import type { Running } from '../worker/running.js';
 import type { ControlEvent, Failure } from './control-lines.js';
 import { EX_DATAERR, failureOf } from './exit-failure.js';
 import { InputAnswers } from './input-answers.js';
@@ -29,7 +30,9 @@ export class Attempt {
   readonly result = new ResultSpool();
   readonly lines: JobLines;
   readonly #context: JobContext;
-  readonly #resultBytesMax: number;
+  #resultBytesMax: number;
+  /** Pending while the cluster is asked for its present limit. */
+  #limitCheck: Promise<void> | undefined;
   readonly assignedAt = performance.now();
   /** Time at which a process was requested or chosen, by `performance.now()`. */
   begunAt: number | undefined;
@@ -95,13 +98,9 @@ export class Attempt {
     this.interrupt(new Error('the lease was lost'), LOST_GRACE_MS);
   }
 
-  addResult(chunk: Buffer): void {
-    if (this.interruption !== undefined) return;
-    if (this.result.size + chunk.length > this.#resultBytesMax) {
-      const message = `the result is larger than ${this.#resultBytesMax} bytes (limits.blob-bytes-max)`;
-      this.interrupt(errorOf({ code: 'PAYLOAD_TOO_LARGE', message, isFinal: true }));
-      return;
-    }
+  /** The caller must read no further output until a returned promise resolves. */
+  addResult(chunk: Buffer): Promise<void> | undefined {
+    if (this.interruption !== undefined) return undefined;
     try {
       this.result.write(chunk);
     } catch (error) {
@@ -112,19 +111,34 @@ export class Attempt {
         }),
       );
     }
+    if (this.result.size > this.#resultBytesMax) this.#limitCheck ??= this.#checkLimit();
+    return this.#limitCheck;
   }
 
-  /** Applies a control line. For data, returns a promise that resolves when there is room for more. */
+  /** The limit may have been raised since the agent has connected. */
+  async #checkLimit(): Promise<void> {
+    try {
+      this.#resultBytesMax = await (this.#context as Running).presentResultLimit();
+      const message = `the result is larger than ${this.#resultBytesMax} bytes (limits.blob-bytes-max)`;
+      if (this.result.size > this.#resultBytesMax)
+        this.interrupt(errorOf({ code: 'PAYLOAD_TOO_LARGE', message, isFinal: true }));
+    } catch (error) {
+      this.interrupt(error as Error);
+    }
+    this.#limitCheck = undefined;
+  }
+
+  /** Applies a control line. For data and results, may return a promise that resolves when there is room for more. */
   control(event: ControlEvent): Promise<void> | undefined {
     if (event.type === 'data')
       return this.#context.data(event.bytes).catch((error: Error) => this.interrupt(error));
+    if (event.type === 'result') return this.addResult(event.bytes);
     if (event.type === 'progress') this.#context.progress(event.done, event.total, event.text);
     else if (event.type === 'checkpoint')
       this.#context.checkpoint(event.text).catch((error: Error) => this.interrupt(error));
     else if (event.type === 'input') this.#answerInput(event.jobId);
     else if (event.type === 'invalid') this.interrupt(errorOf(event.failure));
     else if (event.type === 'type') this.#context.resultContentType = event.text;
-    else if (event.type === 'result') this.addResult(event.bytes);
     else if (event.type === 'failure') this.#reported = event.failure;
     return undefined;
   }

@@ -50,6 +50,13 @@ export class CommandLog {
     }
   }
 
+  /** Logs lines that are no part of the error output, regardless of the rate. */
+  note(lines: string): void {
+    this.job?.flush();
+    this.job?.write(Buffer.from(`${lines}\n`));
+    for (const line of lines.split('\n')) log(`${this.#prefix}| ${line.slice(0, LINE_CHARS_MAX)}`);
+  }
+
   flush(): void {
     if (this.#line === '') return;
     if (this.#lines < LINES_PER_SECOND_MAX) log(`${this.#prefix}| ${this.#line}`);

@@ -4,7 +4,7 @@ export const EX_DATAERR = 65;
 interface Exit {
   readonly code: number | null;
   readonly signal: string | null;
-  /** End of standard error. */
+  /** End of standard error, or else of standard output. */
   readonly errorTail: string;
 }
 

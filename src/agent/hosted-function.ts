@@ -1,10 +1,11 @@
 import { log } from '../launcher/log.js';
 import type { FunctionPlan } from '../launcher/messages.js';
-import { ReleaseJob } from '../worker/index.js';
+import { ReleaseJob, Snooze } from '../worker/index.js';
 import { type Attempt, HostFault } from './attempt.js';
 import { CommandLog } from './command-log.js';
 import type { Copy } from './copy.js';
 import type { LauncherLink } from './launcher-link.js';
+import { OutputTail } from './output-tail.js';
 import type { Pool } from './pool.js';
 import type { FunctionStatus } from './status.js';
 
@@ -134,17 +135,23 @@ export class HostedFunction {
   async #command(attempt: Attempt, plan: FunctionPlan): Promise<Error | undefined> {
     const output = new CommandLog(attempt.label);
     output.job = attempt.lines;
+    const printed = new OutputTail();
     const run = this.#link.start(
       plan,
       {
         log: output,
-        output: (chunk) => attempt.addResult(chunk),
+        output: (chunk) => {
+          printed.write(chunk);
+          return attempt.addResult(chunk);
+        },
         control: (event) => attempt.control(event),
       },
       attempt.facts,
     );
     attempt.begin(run, plan);
-    return attempt.finish(await run.ended, output.tail);
+    const error = attempt.finish(await run.ended, output.tail || printed.message);
+    if (error !== undefined && !(error instanceof Snooze) && printed.lines !== '') output.note(printed.lines);
+    return error;
   }
 
   #beginPause(reason: string): void {

@@ -6,8 +6,8 @@ import { type ControlEvent, ControlParser } from './control-lines.js';
 
 export interface Readers {
   readonly log: CommandLog;
-  output(chunk: Buffer): void;
-  /** A returned promise pauses the reading until it resolves. */
+  /** A returned promise pauses the reading until it resolves. The same applies to `control`. */
+  output(chunk: Buffer): Promise<void> | void;
   control(event: ControlEvent): Promise<void> | undefined;
 }
 
@@ -43,7 +43,7 @@ export class Launched {
     });
     this.ended = new Promise<RunEnd>((resolve) => {
       this.onEnded = resolve;
-    }).then((how) => this.#drain().then(() => this.#checked(how)));
+    }).then((how) => this.#drain(how).then(() => this.#checked(how)));
     void this.piped.then(() => {
       if (this.#pipes.size < PIPES) end(0);
     });
@@ -56,7 +56,7 @@ export class Launched {
       this.hasUnreadInput ||= name === 'input';
     });
     socket.on('data', (chunk: Buffer) => {
-      if (name === 'output') this.#readers.output(chunk);
+      if (name === 'output') this.#pause(name, this.#readers.output(chunk));
       else if (name === 'control') this.#parser.push(chunk);
       else if (name === 'log') this.#readers.log.write(chunk);
     });
@@ -98,9 +98,12 @@ export class Launched {
 
   #control(event: ControlEvent): void {
     if (event.type === 'log') this.#readers.log.write(Buffer.from(`${event.text}\n`));
-    const busy = this.#readers.control(event);
+    this.#pause('control', this.#readers.control(event));
+  }
+
+  #pause(name: PipeName, busy: Promise<void> | void): void {
     if (busy === undefined || this.hasExited) return;
-    const socket = this.#pipes.get('control')!.pause();
+    const socket = this.#pipes.get(name)!.pause();
     void busy.then(() => socket.resume());
   }
 
@@ -113,10 +116,10 @@ export class Launched {
     };
   }
 
-  async #drain(): Promise<void> {
+  async #drain(end: RunEnd): Promise<void> {
     this.hasExited = true;
     this.onPiped();
-    this.#pipes.get('control')?.resume();
+    for (const socket of this.#pipes.values()) socket.resume();
     let timer: NodeJS.Timeout | undefined;
     const late = new Promise((resolve) => {
       // After a stall of this process, timers run before the pipes are read.
@@ -127,5 +130,9 @@ export class Launched {
     for (const socket of this.#pipes.values()) socket.destroy();
     this.#parser.end();
     this.#readers.log.flush();
+    if (end.kind === 'exited' && end.leftovers !== undefined)
+      this.#readers.log.note(
+        `warning: the command left processes behind, which were killed: ${end.leftovers}`,
+      );
   }
 }

@@ -23,6 +23,8 @@ export class LauncherLink extends EventEmitter<LinkEvents> {
   readonly #runs = new Map<number, Launched>();
   readonly #requests = new Map<number, (value: unknown) => void>();
   #lastId = 0;
+  /** Resolves when the latest guard has ended. Undefined for the guard of `GUARD_DESCRIPTOR`. */
+  #guardEnded: Promise<void> | undefined;
 
   constructor() {
     super();
@@ -80,6 +82,9 @@ export class LauncherLink extends EventEmitter<LinkEvents> {
         this.#requests.get(message.request)?.(message.value);
         this.#requests.delete(message.request);
         break;
+      case 'guard':
+        if (socket !== undefined) this.#guardEnded = endOf(socket);
+        break;
       case 'setup':
         this.emit('setup', message);
         break;
@@ -94,12 +99,18 @@ export class LauncherLink extends EventEmitter<LinkEvents> {
   /** The runs end, and their jobs are released, only after the guard has killed their processes. */
   #launcherEnded(): void {
     this.emit('stop', true);
-    new Socket({ fd: GUARD_DESCRIPTOR, writable: false })
-      .on('error', () => {})
-      .on('close', () => {
-        for (const run of this.#runs.values())
-          run.onEnded({ kind: 'exited', code: null, signal: 'SIGKILL', isOutOfMemory: false });
-      })
-      .resume();
+    void (this.#guardEnded ?? endOf(new Socket({ fd: GUARD_DESCRIPTOR, writable: false }))).then(() => {
+      for (const run of this.#runs.values())
+        run.onEnded({ kind: 'exited', code: null, signal: 'SIGKILL', isOutOfMemory: false });
+    });
   }
+}
+
+function endOf(socket: Socket): Promise<void> {
+  return new Promise((resolve) =>
+    socket
+      .on('error', () => {})
+      .on('close', () => resolve())
+      .resume(),
+  );
 }

@@ -2,7 +2,7 @@ import { spawn } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import type { Socket } from 'node:net';
 import { PassThrough, type Readable, type Writable } from 'node:stream';
-import { setImmediate as nextTurn } from 'node:timers/promises';
+import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
 import { InputAnswers, requestedInput } from '../agent/input-answers.js';
 import { JobLines } from '../agent/job-lines.js';
 import { IGNORE_REAL_TIME_SIGNALS } from '../launcher/real-time-signals.js';
@@ -47,7 +47,8 @@ const CHECK_INTERVAL_MS = 50;
 const runningGroups = new Set<number>();
 
 /**
- * Runs a command. The run ends when the command exits. Processes that it leaves in its process group are then terminated.
+ * Runs a command. The run ends when the command exits. Processes that it leaves in its process group are then terminated. The run
+ * of a terminated command ends with its whole group, because its job may start again at once.
  */
 export function runCommand(run: CommandRun): RunningCommand {
   // In a separate process group, the command does not receive Ctrl-C from the terminal, so the worker can let it finish. Signals to
@@ -57,7 +58,11 @@ export function runCommand(run: CommandRun): RunningCommand {
     detached: true,
     env: run.environment as NodeJS.ProcessEnv,
   });
-  const end = groupTerminator(child.pid, run.killGraceMs);
+  let terminated: Promise<void> | undefined;
+  const end = (): void => {
+    terminated ??= terminateGroup(child.pid, run.killGraceMs);
+  };
+  if (child.pid !== undefined) runningGroups.add(child.pid);
   const output = new PassThrough();
   output.once('close', () => child.stdout.destroy());
   child.stdout.pipe(output);
@@ -82,15 +87,19 @@ export function runCommand(run: CommandRun): RunningCommand {
     });
     child.once('exit', (code, signal) => {
       run.signal.removeEventListener('abort', end);
+      const awaited = terminated;
+      const hasLeftovers = awaited === undefined && signalGroup(child.pid!, 0);
       end();
       child.stdin.destroy();
       void Promise.all([
+        awaited,
         closeWhenRead(child.stdout, output),
         closeWhenRead(child.stderr),
         closeWhenRead(control),
       ]).then(() => {
         requests.flush();
         lines.flush();
+        if (hasLeftovers) run.log('warning: the command left processes behind, which are terminated');
         output.end();
         // Without its complete input, the command has failed regardless of its exit code.
         if (broken !== null) reject(broken.error);
@@ -180,27 +189,17 @@ export function killCommands(): void {
   for (const pid of runningGroups) signalGroup(pid, 'SIGKILL');
 }
 
-/** Returns a function that terminates the process group: SIGTERM, and SIGKILL if processes remain after `graceMs`. */
-function groupTerminator(pid: number | undefined, graceMs: number): () => void {
-  if (pid === undefined) return () => {};
-  runningGroups.add(pid);
-  let ending = false;
-  return () => {
-    if (ending) return;
-    ending = true;
-    if (!signalGroup(pid, 'SIGTERM')) {
-      runningGroups.delete(pid);
-      return;
-    }
-    const killAt = performance.now() + graceMs;
-    const check = setInterval(() => {
-      const late = performance.now() >= killAt;
-      // Stop after the group has ended: the system may reuse its id.
-      if (signalGroup(pid, late ? 'SIGKILL' : 0) && !late) return;
-      clearInterval(check);
-      runningGroups.delete(pid);
-    }, CHECK_INTERVAL_MS);
-  };
+/** Sends SIGTERM to a process group, and SIGKILL if processes remain after `graceMs`. Resolves when none can continue. */
+async function terminateGroup(pid: number | undefined, graceMs: number): Promise<void> {
+  if (pid === undefined) return;
+  const killAt = performance.now() + graceMs;
+  // No signal follows the end of the group: the system may reuse its id.
+  for (let isAlive = signalGroup(pid, 'SIGTERM'); isAlive; ) {
+    await sleep(CHECK_INTERVAL_MS);
+    const isLate = performance.now() >= killAt;
+    isAlive = signalGroup(pid, isLate ? 'SIGKILL' : 0) && !isLate;
+  }
+  runningGroups.delete(pid);
 }
 
 /** Returns false if the group has no process that can receive the signal. */

@@ -67,15 +67,21 @@ export class RunCgroup {
     this.#write('cgroup.procs', pid);
   }
 
+  /** A process of another PID namespace is listed as 0, and left out. */
+  get pids(): number[] {
+    return words(this.#folder, 'cgroup.procs')
+      .map(Number)
+      .filter((pid) => pid > 0);
+  }
+
   /** Sends SIGKILL to all processes. Returns false if there was none. */
   kill(): boolean {
     if (this.#count('cgroup.events', 'populated') === 0) return false;
     try {
       this.#write('cgroup.kill', 1);
     } catch {
-      // Linux has this file since 5.14. A process of another PID namespace is listed as 0.
-      const pids = words(this.#folder, 'cgroup.procs').map(Number);
-      for (const pid of pids) if (pid > 0) ifPossible(() => process.kill(pid, 'SIGKILL'));
+      // Linux has this file since 5.14.
+      for (const pid of this.pids) ifPossible(() => process.kill(pid, 'SIGKILL'));
     }
     return true;
   }

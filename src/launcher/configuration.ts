@@ -6,6 +6,7 @@ import { checkField, define, permittedAccount, type Reading } from './definition
 import { AGENT_FILE, type AgentFile } from './file-format.js';
 import { messageOf } from './log.js';
 import type { AgentSettings, Secrets } from './messages.js';
+import { requireTools } from './requirements.js';
 import { readSecrets } from './secrets.js';
 import { YamlFile } from './shapes.js';
 import type { Definition } from './start-sequence.js';
@@ -46,6 +47,8 @@ export async function loadConfiguration(
 ): Promise<Loaded> {
   if (process.platform !== 'linux')
     return { problems: ['the agent runs only on Linux: use "gearmesh work"'] };
+  const missing = await requireTools().catch(messageOf);
+  if (missing !== undefined) return { problems: [missing] };
   try {
     forgetAccounts();
     const { text, owner: uid } = readProtected(path);
@@ -113,8 +116,9 @@ async function agentAccount({ owner, content }: Reading): Promise<Account> {
   const account = await permittedAccount(owner, content.user ?? (owner.uid === 0 ? 'nobody' : owner.name));
   if (account.uid === 0) throw new Error('the agent process must not run as root: name an ordinary user');
   await outputOf([...asUser(account), tool('true')]).catch((error: Error) => {
-    const needs =
-      'the agent needs setpriv of util-linux and, as root, the capabilities SETUID, SETGID, CHOWN and KILL';
+    const needs = error.message.includes('libcap-ng is too old')
+      ? 'with this kernel, the agent needs util-linux 2.37 or newer'
+      : 'as root, the agent needs the capabilities SETUID, SETGID, CHOWN and KILL';
     throw new Error(`cannot start a process as ${account.name} (${error.message}): ${needs}`);
   });
   return account;

@@ -8,6 +8,7 @@ import { messageOf } from './log.js';
 import type { FunctionPlan } from './messages.js';
 import { placeholdersIn } from './parameters.js';
 import type { FieldPath, YamlFile } from './shapes.js';
+import { shellSyntaxPosition } from './shell-syntax.js';
 import { type Definition, startProblem } from './start-sequence.js';
 import { ifPossible } from './tools.js';
 import { readAs, requireProtected } from './trusted-files.js';
@@ -74,6 +75,12 @@ export async function define(
   const at = (...keys: string[]): FieldPath => ['functions', name, ...keys];
   const problemsBefore = file.problems.length;
   checkCommand(entry, (text, ...keys) => file.report(at(...keys), text));
+  const position = shellSyntaxPosition(entry.run);
+  if (position >= 0) {
+    const text = `the program gets ${JSON.stringify(entry.run[position])} as an argument, because no shell reads "run"`;
+    const advice = 'write [/bin/sh, -c, "COMMAND LINE"]';
+    reading.warnings.push(file.describe(at('run', String(position)), `${text}: ${advice}`));
+  }
   const account = await checkField(file, at('as'), () => {
     if (entry.as === undefined && owner.uid === 0) {
       throw new Error(

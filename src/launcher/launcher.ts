@@ -1,5 +1,4 @@
 import type { ChildProcess } from 'node:child_process';
-import { once } from 'node:events';
 import { rmSync } from 'node:fs';
 import type { Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -18,7 +17,7 @@ import type {
   ToAgent,
   ToLauncher,
 } from './messages.js';
-import { startAgentProcess, startGuard } from './own-processes.js';
+import { Guard, startAgentProcess } from './own-processes.js';
 import { controlSocketIn } from './places.js';
 import { Run } from './run.js';
 import type { RuntimeDirectory } from './runtime-directory.js';
@@ -68,12 +67,14 @@ export class Launcher {
 
   /** Returns the exit code when the agent has stopped and no command is left. */
   async run(): Promise<number> {
-    const guard = startGuard(this.#options.entry, this.#options.directory);
+    const guard = new Guard(this.#options.entry, this.#options.directory);
+    guard.onReplaced = () => {
+      // The launcher keeps the socket for the next agent process.
+      if (this.#agent?.connected)
+        this.#agent.send({ type: 'guard' } satisfies ToAgent, guard.output, { keepOpen: true }, () => {});
+    };
     const code = await this.#supervise(guard);
-    if (guard.exitCode === null && guard.signalCode === null) {
-      guard.stdin!.end('\n');
-      await once(guard, 'exit');
-    }
+    await guard.dismiss();
     return code;
   }
 
@@ -97,7 +98,7 @@ export class Launcher {
     if (this.#isAgentReady) send(this.#agent, { type: 'reload' });
   }
 
-  async #supervise(guard: ChildProcess): Promise<number> {
+  async #supervise(guard: Guard): Promise<number> {
     const { signal } = this.#stopping;
     for (let delayMs = 0; !signal.aborted; this.#restarts++) {
       const began = performance.now();
@@ -113,7 +114,7 @@ export class Launcher {
   }
 
   /** Runs one agent process. Returns its exit code or signal after all its commands have ended. */
-  async #serve(guard: ChildProcess): Promise<number | string> {
+  async #serve(guard: Guard): Promise<number | string> {
     const socket = controlSocketIn(this.#options.directory.path);
     rmSync(socket, { force: true });
     const agent = startAgentProcess(this.#options.entry, this.#options.directory, guard);

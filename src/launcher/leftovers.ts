@@ -47,9 +47,19 @@ export async function untilGone(kill: (round: number) => boolean): Promise<void>
   }
 }
 
-export function killLeftovers(traces: Traces): Promise<void> {
+/** Adds the names of processes to a map by process id. */
+export function addNames(names: Map<number, string>, pids: Iterable<number>): void {
+  for (const pid of pids) {
+    const name = names.get(pid) ?? ifPossible(() => readFileSync(`/proc/${pid}/comm`, 'utf8').trim());
+    if (name !== undefined) names.set(pid, name);
+  }
+}
+
+/** Adds the processes that it finds to `names`. */
+export function killLeftovers(traces: Traces, names = new Map<number, string>()): Promise<void> {
   return untilGone((round) => {
     const { pids, isUnsure } = search(traces);
+    addNames(names, pids);
     const killed = [...pids].filter((pid) => ifPossible(() => process.kill(pid, 'SIGKILL')));
     return killed.length > 0 || (isUnsure && round < UNSURE_ROUNDS_MAX);
   });

@@ -78,6 +78,8 @@ export type RunEnd =
       readonly code: number | null;
       readonly signal: string | null;
       readonly isOutOfMemory: boolean;
+      /** Names and ids of the processes that were killed because the command had exited by itself. */
+      readonly leftovers?: string;
     }
   /** The host is at fault. */
   | { readonly kind: 'not-started'; readonly reason: string }
@@ -101,6 +103,8 @@ export type ToAgent =
   /** No process of the run is left. */
   | { readonly type: 'ended'; readonly run: number; readonly end: RunEnd }
   | { readonly type: 'answer'; readonly request: number; readonly value: LoadResult | Secrets }
+  /** Carries the socket that replaces `GUARD_DESCRIPTOR`. */
+  | { readonly type: 'guard' }
   | { readonly type: 'reload' }
   | { readonly type: 'stop'; readonly isUrgent: boolean };
 

@@ -5,7 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { type Account, accountOf } from './accounts.js';
 import { type CgroupTree, RunCgroup } from './cgroups.js';
 import { type JobFacts, jobVariables } from './job-facts.js';
-import { killLeftovers, MARKER_VARIABLE, untilGone } from './leftovers.js';
+import { addNames, killLeftovers, MARKER_VARIABLE, untilGone } from './leftovers.js';
 import { messageOf } from './log.js';
 import type { PipeName, RunEnd } from './messages.js';
 import { ParameterError, withParameters } from './parameters.js';
@@ -34,6 +34,7 @@ export interface RunOptions {
 const SHORT_RUN_MS = 1_000;
 const GROUP_CHECK_MS = 25;
 const REPORT_CHARS_MAX = 4_096;
+const NAMED_LEFTOVERS_MAX = 10;
 /** Exit codes of `sh` for a program that it could not execute. */
 const EXEC_FAILURES: readonly (number | null)[] = [126, 127];
 
@@ -119,7 +120,8 @@ export class Run {
     const starting = this.#start(child, environment);
     const [code, signal] = (await once(child, 'exit')) as [number | null, string | null];
     leaders.delete(pid);
-    await this.#endOthers(pid, account.uid, began);
+    const isByItself = this.#killAt === Infinity;
+    const others = await this.#endOthers(pid, account.uid, began);
     const failure = await starting;
     if (failure !== null)
       throw new Error(`as ${account.name}: ${failure || `the start failed (${signal ?? code})`}`);
@@ -130,6 +132,7 @@ export class Run {
       code,
       signal,
       isOutOfMemory: code !== 0 && this.#cgroup?.wasOutOfMemory === true,
+      leftovers: isByItself && others.size > 0 ? describeProcesses(others) : undefined,
     };
   }
 
@@ -160,26 +163,33 @@ export class Run {
     return report.includes(STARTING) ? null : report.replace(WAITING, '').trim();
   }
 
-  async #endOthers(pid: number, uid: number, began: number): Promise<void> {
+  /** Returns the names of the killed processes, by id. */
+  async #endOthers(pid: number, uid: number, began: number): Promise<Map<number, string>> {
     // After SIGTERM, a shell exits at once. Its children keep the rest of their time.
     while (this.#killAt !== Infinity && performance.now() < this.#killAt && this.#signal(0))
       await sleep(GROUP_CHECK_MS);
     // The group is stopped, not yet killed: its processes cannot fork, and their children can still be found through them.
     const cgroup = this.#cgroup;
     const hasOthers = cgroup === null && this.#signal('SIGSTOP');
+    const names = new Map<number, string>();
+    addNames(names, cgroup?.pids ?? []);
     const gone =
       cgroup !== null
         ? untilGone(() => cgroup.kill())
-        : killLeftovers({
-            markers: [this.#marker],
-            uids: [uid],
-            sessions: [pid],
-            after: performance.now() - began < SHORT_RUN_MS ? pid : undefined,
-            isForeign: (session) => leaders.has(session),
-          });
+        : killLeftovers(
+            {
+              markers: [this.#marker],
+              uids: [uid],
+              sessions: [pid],
+              after: performance.now() - began < SHORT_RUN_MS ? pid : undefined,
+              isForeign: (session) => leaders.has(session),
+            },
+            names,
+          );
     if (hasOthers) this.#signal('SIGKILL');
     this.#group = undefined;
     await gone;
+    return names;
   }
 
   #variables(account: Account, temporary: string): Record<string, string> {
@@ -198,4 +208,9 @@ export class Run {
       [MARKER_VARIABLE]: this.#marker,
     };
   }
+}
+
+function describeProcesses(names: ReadonlyMap<number, string>): string {
+  const named = [...names].slice(0, NAMED_LEFTOVERS_MAX).map(([pid, name]) => `${name} (${pid})`);
+  return named.join(', ') + (names.size > named.length ? ` and ${names.size - named.length} more` : '');
 }

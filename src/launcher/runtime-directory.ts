@@ -1,6 +1,7 @@
 import { spawnSync } from 'node:child_process';
-import { randomBytes } from 'node:crypto';
+import { createHash, randomBytes } from 'node:crypto';
 import {
+  accessSync,
   chownSync,
   closeSync,
   constants,
@@ -31,6 +32,8 @@ const MARKER = /^run-[0-9a-f]{16}-\d+$/;
 const SOCKET_PATH_BYTES_MAX = 107;
 /** Time for the agent process of a dead launcher to release its jobs. */
 const LOCK_WAIT_SECONDS = '3';
+/** Has the `TMPDIR` of the runs if the runtime directory is mounted with `noexec`, as /run is on Debian. */
+const EXECUTABLE_PLACE = '/var/lib/gearmesh-agent';
 /** A command may have made its folders read-only. Neither step follows links. */
 const EMPTY =
   'chmod u+rwx "$1"; find "$1" -xdev -type d ! -perm -700 -exec chmod u+rwx {} \\; ; exec find "$1" -xdev -mindepth 1 -delete';
@@ -42,10 +45,17 @@ export class RuntimeDirectory {
   readonly instance = randomBytes(8).toString('hex');
   /** The agent process shares the lock, so that no other launcher resumes its session while it runs. */
   lockDescriptor: number | undefined;
+  /** Replaces `path` as the parent of each `TMPDIR` if programs cannot be executed there. */
+  readonly #spare: string;
+  #usesSpare = false;
   #runs = 0;
 
   constructor(path: string) {
     this.path = path;
+    this.#spare = join(
+      EXECUTABLE_PLACE,
+      `tmp-${createHash('sha256').update(path).digest('hex').slice(0, 8)}`,
+    );
   }
 
   /** Creates the folder and locks it until this process ends. Returns false if another launcher has it. Throws if it is unsafe. */
@@ -66,7 +76,27 @@ export class RuntimeDirectory {
     if (error !== undefined) throw error;
     if (status === 0) this.lockDescriptor = descriptor;
     else closeSync(descriptor);
+    if (status === 0 && !allowsPrograms(this.path)) this.#useSpare();
     return status === 0;
+  }
+
+  #useSpare(): void {
+    try {
+      if (!IS_ROOT) throw new Error('the agent is not root');
+      mkdirSync(this.#spare, { recursive: true, mode: 0o711 });
+      requireProtected(this.#spare, OWN_UID);
+      if (!allowsPrograms(this.#spare)) throw new Error('it has this option too');
+      this.#usesSpare = true;
+    } catch (error) {
+      log(
+        `warning: commands cannot execute programs in TMPDIR: ${this.path} is mounted with noexec, and ${EXECUTABLE_PLACE} ` +
+          `cannot be used (${messageOf(error)}): choose another --runtime-dir`,
+      );
+    }
+  }
+
+  get #parent(): string {
+    return this.#usesSpare ? this.#spare : this.path;
   }
 
   nextMarker(): string {
@@ -75,7 +105,7 @@ export class RuntimeDirectory {
 
   /** Creates the `TMPDIR` of a run and returns its path. */
   create(marker: string, { uid, gid }: Identity): string {
-    const folder = join(this.path, marker);
+    const folder = join(this.#parent, marker);
     mkdirSync(folder, 0o700);
     if (IS_ROOT) chownSync(folder, uid, gid);
     return folder;
@@ -87,9 +117,9 @@ export class RuntimeDirectory {
   }
 
   /** Empties the folder of a run with the rights of its user, and removes it. */
-  async remove(marker: string): Promise<void> {
-    const folder = join(this.path, marker);
-    ifPossible(() => unlinkSync(`${folder}.pid`));
+  async remove(marker: string, parent = this.#parent): Promise<void> {
+    const folder = join(parent, marker);
+    ifPossible(() => unlinkSync(join(this.path, `${marker}.pid`)));
     ifPossible(() => rmdirSync(folder));
     try {
       const owner = lstatSync(folder, { throwIfNoEntry: false });
@@ -110,17 +140,25 @@ export class RuntimeDirectory {
    * recorded process ids used: later, they may belong to other programs.
    */
   async cleanUp(justEnded?: string): Promise<void> {
-    const names = ifPossible(() => readdirSync(this.path)) ?? [];
+    for (const parent of IS_ROOT ? [this.path, this.#spare] : [this.path])
+      await this.#cleanUpIn(parent, justEnded);
+  }
+
+  async #cleanUpIn(parent: string, justEnded: string | undefined): Promise<void> {
+    const names = ifPossible(() => readdirSync(parent)) ?? [];
     const markers = names.filter((name) => MARKER.test(name) && name.startsWith(`run-${justEnded ?? ''}`));
     if (markers.length === 0) return;
-    const ofEach = (read: (folder: string) => number): number[] =>
-      markers.flatMap((marker) => ifPossible(() => read(join(this.path, marker))) ?? []);
+    const ofEach = (read: (marker: string) => number): number[] =>
+      markers.flatMap((marker) => ifPossible(() => read(marker)) ?? []);
     await killLeftovers({
       markers,
-      uids: ofEach((folder) => lstatSync(folder).uid),
-      sessions: justEnded === undefined ? [] : ofEach((folder) => Number(readlinkSync(`${folder}.pid`))),
+      uids: ofEach((marker) => lstatSync(join(parent, marker)).uid),
+      sessions:
+        justEnded === undefined
+          ? []
+          : ofEach((marker) => Number(readlinkSync(join(this.path, `${marker}.pid`)))),
     });
-    for (const marker of markers) await this.remove(marker);
+    for (const marker of markers) await this.remove(marker, parent);
   }
 
   /** Saves the session for the next launcher. If that fails, jobs return to their queues only after the grace period. */
@@ -140,6 +178,20 @@ export class RuntimeDirectory {
       // The file is missing, or the launcher was killed while it wrote the file.
       return undefined;
     }
+  }
+}
+
+/** Returns false for a folder that is mounted with `noexec`. */
+function allowsPrograms(folder: string): boolean {
+  const probe = join(folder, 'probe');
+  writeFileSync(probe, '', { mode: 0o700 });
+  try {
+    accessSync(probe, constants.X_OK);
+    return true;
+  } catch {
+    return false;
+  } finally {
+    unlinkSync(probe);
   }
 }
 

@@ -1,4 +1,5 @@
 import {
+  accessSync,
   closeSync,
   constants,
   fstatSync,
@@ -42,11 +43,25 @@ export function requireProtected(path: string, owner: number): Stats {
     }
     // In a sticky folder such as /tmp, only the owner of an entry can replace it.
     const isSticky = rest.length > 0 && (status.mode & STICKY) !== 0;
-    if ((status.mode & WRITABLE_BY_OTHERS) !== 0 && !isSticky) {
+    if ((status.mode & WRITABLE_BY_OTHERS) !== 0 && !isSticky && !isOnReadOnlyMount(at)) {
       throw new Error(`other users can write to ${at}: run "chmod go-w ${shellWord(at)}"`);
     }
     if (rest.length === 0) return status;
     at = join(at, rest.shift()!);
+  }
+}
+
+/**
+ * A volume of a container, such as a ConfigMap, may have any mode. In a service of systemd, options such as ProtectSystem= make
+ * mounts read-only for this service alone, so they prove nothing about other users.
+ */
+function isOnReadOnlyMount(path: string): boolean {
+  if (process.env.INVOCATION_ID !== undefined) return false;
+  try {
+    accessSync(path, constants.W_OK);
+    return false;
+  } catch (error) {
+    return (error as NodeJS.ErrnoException).code === 'EROFS';
   }
 }
 

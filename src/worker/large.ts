@@ -2,8 +2,9 @@ import { CompleteJobRequest, WorkerServiceService } from '../../proto/gen/gearme
 import { callOnce } from '../client/calls.js';
 import { download } from '../client/download.js';
 import type { Cursor } from '../client/endpoints.js';
+import type { GearmeshError } from '../client/errors.js';
 import { uploadAndUse } from '../client/large.js';
-import type { Source } from '../client/source.js';
+import { bytesSource, type Source } from '../client/source.js';
 import type { JobLog } from './job-log.js';
 
 /** Longest time without progress at a node, milliseconds. */
@@ -38,6 +39,20 @@ export class LargeTransfers {
   ): AsyncGenerator<Uint8Array, void, undefined> {
     const target = { namespace: this.#namespace, jobId, leaseToken, part };
     return download(target, { cursor: this.#cursor, idleMs: IDLE_MS, signal });
+  }
+
+  /**
+   * Returns the present size limit of results. A worker may not read the settings, so this announces an upload that no cluster
+   * accepts, and takes the limit from the error. Rejects with GearmeshError.
+   */
+  resultLimit(signal: AbortSignal): Promise<number> {
+    const source = { ...bytesSource(new Uint8Array(1)), size: Number.MAX_SAFE_INTEGER };
+    return uploadAndUse(this.#cursor, source, { timeoutMs: IDLE_MS, signal }, async () => Infinity).catch(
+      (error: GearmeshError) => {
+        if (error.metadata.limit !== 'limits.blob-bytes-max') throw error;
+        return Number(error.metadata.value);
+      },
+    );
   }
 
   /**

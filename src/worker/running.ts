@@ -16,7 +16,7 @@ import {
 } from '../client/payload.js';
 import { bytesSource, toBytesOrSource } from '../client/source.js';
 import { Checkpoints } from './checkpoints.js';
-import { checkedDelay, JobAbortedError, NonRetryableError, RetryAfter, throwIfOutcome } from './errors.js';
+import { checkedDelay, JobAbortedError, RetryAfter, throwIfOutcome } from './errors.js';
 import { checkStep, Inputs } from './inputs.js';
 import { Job, type JobContext, type LaterOptions } from './job.js';
 import { JobLog } from './job-log.js';
@@ -40,8 +40,8 @@ export interface RunningHost {
   readonly outbox: Outbox;
   /** Size limit of a data chunk, and of a result in a frame, bytes. */
   readonly payloadBytesMax: number;
-  /** Size limit of an uploaded result, bytes. */
-  readonly blobBytesMax: number;
+  /** Size limit of an uploaded result, bytes. The cluster may have changed it since. */
+  blobBytesMax: number;
   /** Size limit of a payload in memory, bytes. */
   readonly fetchBytesMax: number;
   readonly large: LargeTransfers;
@@ -173,6 +173,13 @@ export class Running implements JobContext {
     this.#abort?.abort(this.aborted);
   }
 
+  /** Asks the cluster for the size of the largest result that it accepts now. Rejects with GearmeshError. */
+  async presentResultLimit(): Promise<number> {
+    const host = this.#host;
+    host.blobBytesMax = await host.large.resultLimit(this.#inactiveSignal());
+    return Math.max(host.blobBytesMax, host.payloadBytesMax);
+  }
+
   /** Marks the job as started. Throws JobAbortedError if the job has already been cancelled or has timed out. */
   begin(): void {
     if (this.aborted !== null) throw this.aborted;
@@ -244,12 +251,8 @@ export class Running implements JobContext {
 
   #bySize(encoded: EncodedPayload): EncodedPayload | LargeResult {
     const { bytes, contentType } = encoded;
-    const { payloadBytesMax, blobBytesMax } = this.#host;
-    if (bytes.length <= payloadBytesMax) return encoded;
-    if (bytes.length > blobBytesMax) {
-      const message = `the result has ${bytes.length} bytes; the limit is ${blobBytesMax}`;
-      throw new NonRetryableError(message, { code: 'PAYLOAD_TOO_LARGE' });
-    }
+    if (bytes.length <= this.#host.payloadBytesMax) return encoded;
+    // Only the node knows the present limit. It rejects a larger upload at its first message.
     return { source: bytesSource(bytes), contentType };
   }
 

@@ -92,7 +92,7 @@ type ResultOf<Fn> = [Fn] extends [string]
 type HandlerResult = PayloadInput | PayloadStream | undefined | void;
 
 export interface StopOptions {
-  /** Time for running jobs to finish, milliseconds. Then they are returned to their queues. Default 30,000; 0: at once. */
+  /** Time for running jobs to finish, milliseconds. Then they are aborted and returned to their queues. Default 30,000; 0: at once. */
   readonly timeoutMs?: number;
 }
 

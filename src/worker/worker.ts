@@ -46,8 +46,11 @@ import { SDK_NAME, SDK_VERSION } from './version.js';
 import { Waiter } from './waiter.js';
 
 const STOP_TIMEOUT_MS = 30_000;
+/** Time for aborted handlers to return before a stopping worker releases their jobs, milliseconds. */
+const ABORT_MS = 5_000;
 /** Time limit for the last messages of a stopping worker, milliseconds. */
 const GOODBYE_MS = 2_000;
+const STOPS = 'the worker stops';
 
 interface Start {
   readonly running: Running;
@@ -85,7 +88,7 @@ export class Worker extends EventEmitter<WorkerEvents> {
   readonly #running = new Map<number, Running>();
   readonly #starts = new StartQueue<Start>((start) => void this.#runGearmeshJob(start));
   readonly #heartbeatMs: number;
-  readonly #host: RunningHost & { payloadBytesMax: number; blobBytesMax: number };
+  readonly #host: RunningHost & { payloadBytesMax: number };
   readonly #credit = new Credit(this.#outbox);
   #phase: 'new' | 'running' | 'stopping' | 'stopped' = 'new';
   #scheduled = false;
@@ -163,7 +166,7 @@ export class Worker extends EventEmitter<WorkerEvents> {
     return this.#connection.session;
   }
 
-  /** Size of the largest result that the cluster accepts, bytes. Infinity before the first session. */
+  /** Size of the largest result that the cluster accepted when the worker connected, bytes. Infinity before the first session. */
   get resultBytesMax(): number {
     return Math.max(this.#host.blobBytesMax, this.#host.payloadBytesMax);
   }
@@ -251,8 +254,9 @@ export class Worker extends EventEmitter<WorkerEvents> {
   }
 
   /**
-   * Stops accepting jobs and waits for the running ones. After `timeoutMs` the signals of the remaining jobs are aborted,
-   * and these jobs return to their queues. Resolves when the session is closed, or after a few more seconds if no node answers.
+   * Stops accepting jobs and waits for the running ones. After `timeoutMs` the signals of the remaining jobs are aborted.
+   * Each of these jobs returns to its queue when its handler has ended, or after 5 s. Resolves when the session is closed, or after
+   * a few more seconds if no node answers.
    */
   stop(options: StopOptions = {}): Promise<void> {
     warnOfUnknown('worker.stop', options, { timeoutMs: true });
@@ -269,12 +273,16 @@ export class Worker extends EventEmitter<WorkerEvents> {
       this.#functionsChanged();
       const isIdle = (): boolean => this.#running.size === 0 && this.#outcomes.unanswered === 0;
       await this.#waiter.until(() => this.#isHurried || isIdle(), timeoutMs);
+      // Another worker must not start a job while its handler still cleans up here.
+      for (const running of this.#running.values()) running.abort('stopping', STOPS);
+      const isReleased = (): boolean => ![...this.#running.values()].some((running) => running.live);
+      await this.#waiter.until(() => this.#isHurried || isReleased(), timeoutMs > 0 ? ABORT_MS : 0);
       for (const running of [...this.#running.values()]) this.#releaseJob(running);
       // A disconnected worker does not wait: the cluster returns its jobs to their queues after the grace period.
       const isDetached = (): boolean => this.#connection.stream === null;
       await this.#waiter.until(() => this.#outcomes.unanswered === 0 || isDetached(), GOODBYE_MS);
       this.#connection.finish();
-      this.#outbox.goodbye('the worker stops');
+      this.#outbox.goodbye(STOPS);
       this.#flush();
       await this.#waiter.until(isDetached, GOODBYE_MS);
     }
@@ -369,7 +377,7 @@ export class Worker extends EventEmitter<WorkerEvents> {
     const isFull = this.#credit.isExcessive && this.#running.size >= this.#concurrency;
     if (this.#phase !== 'running' || handler === undefined || isFull) {
       running.finish();
-      let why = isFull ? 'the worker has lowered its concurrency' : 'the worker stops';
+      let why = isFull ? 'the worker has lowered its concurrency' : STOPS;
       if (handler === undefined) why = 'the worker has no handler for this function';
       this.#outcomes.add(running, running.release(why), 'released');
       if (this.#phase === 'running') this.#credit.add(1);
@@ -393,6 +401,7 @@ export class Worker extends EventEmitter<WorkerEvents> {
         if (running.job.needsFetch) await running.job.fetch();
       }
       const result = running.live ? await handler(running.job, running) : undefined;
+      if (running.aborted?.kind === 'stopping') this.#releaseJob(running);
       if (running.live) {
         const completed = running.complete(result as PayloadInput | PayloadStream | undefined);
         outcome = completed instanceof Promise ? await completed : completed;
@@ -402,6 +411,7 @@ export class Worker extends EventEmitter<WorkerEvents> {
       thrown = readThrown(error);
       // The next attempt also needs a checkpoint that the handler has not awaited.
       if (running.checkpoints !== null) await running.checkpoints.settled();
+      if (running.aborted?.kind === 'stopping') this.#releaseJob(running);
       if (running.live) outcome = running.outcomeOf(thrown);
     }
     running.finish();
@@ -440,8 +450,8 @@ export class Worker extends EventEmitter<WorkerEvents> {
   /** Returns a job to its queue, because the worker stops. */
   #releaseJob(running: Running): void {
     if (!running.live) return;
-    const release = running.release('the worker stops');
-    running.abort('stopping', 'the worker stops');
+    const release = running.release(STOPS);
+    running.abort('stopping', STOPS);
     running.finish();
     this.#outcomes.add(running, release, 'released');
     this.#schedule();

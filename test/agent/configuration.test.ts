@@ -89,6 +89,31 @@ describe.skipIf(lacks())('the file (tested only as root)', () => {
     },
   );
 
+  it.each([
+    ['/bin/echo, a, ">>", /var/log/a, 2>&1', '>>'],
+    ['/bin/echo, 2>&1', '2>&1'],
+    ['/bin/echo, ">/dev/null"', '>/dev/null'],
+    ['/bin/echo, list >> /var/log/a', 'list >> /var/log/a'],
+    ['/bin/echo, a, "|", logger', '|'],
+    ['/bin/echo, a, "&&", b', '&&'],
+    ['/bin/echo, --home=$HOME/a', '--home=$HOME/a'],
+    ['/bin/echo, ~/a', '~/a'],
+    ['/bin/sh, -c, "echo $A >> /var/log/a 2>&1"', ''],
+    ['/usr/bin/flock, /tmp/lock, -c, "a > /dev/null"', ''],
+    ['/usr/bin/find, /tmp, -exec, ls, ";"', ''],
+    ['/bin/echo, 200x200>, <b>, $1, a&b', ''],
+  ])('causes a warning for the syntax of a shell, and for nothing else: %s', async (words, found) => {
+    const { configuration } = await loadConfiguration(host.write('agent.yaml', running(words)), []);
+    const named = configuration!.warnings.map((text) => /:3: .* gets "(.*)" as an argument/.exec(text)?.[1]);
+    expect(named).toEqual(found === '' ? [] : [found]);
+  });
+
+  it('is copied into a folder that the base image has, so that its mode does not apply to the folder', () => {
+    const read = (path: string): string => readFileSync(join(ROOT, path), 'utf8');
+    const [, folder] = /^COPY --chmod=\d+ \S+ (\S+)\//m.exec(read('docs/operating/agent-hosts.md'))!;
+    expect(read('deploy/agent.Dockerfile')).toContain(`mkdir -m 755 ${folder}\n`);
+  });
+
   it('may share keys between functions with "<<", and may leave collections empty', async () => {
     const text = `functions:
   a: &common

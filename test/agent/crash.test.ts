@@ -4,7 +4,7 @@ import { readdirSync } from 'node:fs';
 import { getPriority, setPriority } from 'node:os';
 import { describe, expect, it } from 'vitest';
 import { Fixture } from './fixture.js';
-import { childrenOf, eventually, type Host, isAlive, LONG_GRACE, lacks, ONCE, sh } from './host.js';
+import { childrenOf, eventually, type Host, isAlive, LONG_GRACE, lacks, ONCE, procFile, sh } from './host.js';
 
 const RETRY = { retry: { maxAttempts: 20, initialBackoffMs: 1 } };
 /**
@@ -61,6 +61,34 @@ describe.skipIf(lacks())('stops and crashes (tested only as root)', () => {
     await eventually(() => !own.some(isAlive));
     expect(await second).toMatchObject({ code: 7, stderr: expect.stringContaining('another agent uses') });
     expect(others.filter(isAlive)).toEqual(others);
+  });
+
+  it.concurrent('replaces a killed guard, and returns jobs only after the new one has cleaned up', async ({
+    onTestFinished,
+  }) => {
+    const host = await at
+      .host(onTestFinished)
+      .configure({ guarded: sh(FAMILY) })
+      .start();
+    const { jobId } = await at.client.submit('guarded', '', ONCE);
+    const pids = await host.lines('pids', 3);
+    const findGuard = (): number | undefined =>
+      childrenOf(host.pid).find((pid) => procFile(pid, 'cmdline').includes('gearmesh-guard'));
+    const first = findGuard()!;
+    process.kill(first, 'SIGKILL');
+    await eventually(() => (findGuard() ?? first) !== first);
+    // The answer of the launcher follows its message about the new guard.
+    expect(await host.reload()).toBe('');
+    const second = findGuard()!;
+    process.kill(second, 'SIGSTOP');
+    host.signal('SIGKILL');
+    await eventually(() => host.log.includes('stopping;'));
+    const { state } = await at.client.get(jobId);
+    process.kill(second, 'SIGCONT');
+    expect(state).toBe('running');
+    await eventually(async () => (await at.client.get(jobId)).state === 'queued');
+    expect(pids.filter(isAlive)).toEqual([]);
+    expect(host.log).toContain('the guard ended (SIGKILL)');
   });
 
   it.concurrent('rule: start from the main thread - the kernel ends a command with its launcher, and the next start ends the rest', async ({

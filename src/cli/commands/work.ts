@@ -3,6 +3,7 @@ import { hostname } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { Option } from 'commander';
 import { EX_DATAERR, failureOf } from '../../agent/exit-failure.js';
+import { OutputTail } from '../../agent/output-tail.js';
 import { timerMs } from '../../client/timers.js';
 import { jobFacts, jobVariables } from '../../launcher/job-facts.js';
 import { aborted } from '../../server/process-context.js';
@@ -22,6 +23,7 @@ interface WorkFlags extends ClusterFlags {
   readonly concurrency: number;
   readonly name?: string;
   readonly contentType?: string;
+  readonly stopAfter: number;
   readonly killGrace: number;
   readonly quiet?: boolean;
 }
@@ -31,10 +33,13 @@ interface WorkFlags extends ClusterFlags {
  * instead.
  */
 const PAYLOAD_BYTES_MAX = 1;
+/** Time for the outcomes of a stopping worker, after its last command must have ended. */
+const LAST_OUTCOMES_MS = 1_000;
 
 const NOTES = `The command runs once for each job. It reads the payload from standard input. Its standard output is the result of
 the job. Payload and result are streamed. Their maximum size is the cluster setting limits.blob-bytes-max. Standard error becomes
-the log of the job, which keeps the newest 64 KiB. If the command fails, the last 4 KiB also become the error message.
+the log of the job, which keeps the newest 64 KiB. If the command fails, the last 4 KiB also become the error message, and
+the end of its standard output is added to the log. That output is also the message if standard error is empty.
 
     exit code 0    the job succeeds
     exit code 65   (EX_DATAERR) the job fails and is not retried
@@ -60,8 +65,8 @@ trying: it continues when its credential file is replaced or its role is granted
 
 If the job is cancelled, exceeds its run timeout or loses its lease, the command and its children get SIGTERM, and SIGKILL after
 --kill-grace. Processes that the command leaves running when it exits are stopped in the same way; the job does not wait for them.
-On Ctrl-C or SIGTERM the worker accepts no new jobs and waits up to 30 s for the running ones. It then stops the remaining
-commands, and their jobs return to their queues. A second signal stops the worker immediately.`;
+On Ctrl-C or SIGTERM the worker accepts no new jobs and waits up to --stop-after for the running ones. It then stops the
+remaining commands. Their jobs return to their queues when their processes have ended. A second signal stops the worker immediately.`;
 
 export function workCommand(context: CliContext): CliCommand {
   const work = command('work', 'Run a worker that executes a command for each job of a function.')
@@ -70,6 +75,11 @@ export function workCommand(context: CliContext): CliCommand {
     .option('-c, --concurrency <N>', 'Number of concurrent jobs.', wholeNumber(1, 10_000), 1)
     .option('--name <NAME>', 'Name of this worker. Default: the host name.')
     .option('--content-type <TYPE>', 'Media type of the results.', 'application/octet-stream')
+    .addOption(
+      new Option('--stop-after <DURATION>', 'Time for running jobs to finish when the worker stops.')
+        .argParser(duration)
+        .default(30_000, '30s'),
+    )
     .addOption(
       new Option('--kill-grace <DURATION>', 'Time between SIGTERM and SIGKILL when a command is stopped.')
         .argParser(duration)
@@ -104,7 +114,7 @@ async function runWorker(
     throw new CliError('USAGE', `command not found: ${commandLine[0]}`);
   }
   const { reportSessions } = await import('../session-reports.js');
-  const { GearmeshError, NonRetryableError, Worker } = await import('../../worker/index.js');
+  const { GearmeshError, NonRetryableError, ReleaseJob, Worker } = await import('../../worker/index.js');
   const worker = new Worker({
     ...connectionOf(context, flags),
     namespace: namespaceOf(context, flags),
@@ -112,10 +122,20 @@ async function runWorker(
     concurrency: flags.concurrency,
     payloadBytesMax: PAYLOAD_BYTES_MAX,
   });
+  const running = new Set<RunningCommand>();
+  /** Commands that were ended because the worker stops. Their output may be incomplete even with exit code 0. */
+  let interrupted: readonly RunningCommand[] = [];
   worker.handle(fn, (job, ctx) => {
     ctx.resultContentType = flags.contentType;
-    return outputOf(runFor(context, commandLine, flags, job, ctx), (result) => {
-      const { code, message } = failureOf(result);
+    const run = runFor(context, commandLine, flags, job, ctx);
+    const forget = (): boolean => running.delete(run);
+    running.add(run);
+    run.result.then(forget, forget);
+    return outputOf(run, (result, printed) => {
+      if (interrupted.includes(run)) return new ReleaseJob('the worker stops');
+      if (result.code === 0) return undefined;
+      if (printed.lines !== '') ctx.log(printed.lines);
+      const { code, message } = failureOf({ ...result, errorTail: result.errorTail || printed.message });
       const error = result.code === EX_DATAERR ? new NonRetryableError(message) : new Error(message);
       // The frames of this program do not explain the failure of the command.
       return Object.assign(error, { code, stack: '' });
@@ -137,7 +157,12 @@ async function runWorker(
   } catch (error) {
     throw error instanceof GearmeshError ? cliError(error) : error;
   } finally {
-    await worker.stop();
+    const timer = setTimeout(() => {
+      interrupted = [...running];
+      for (const run of interrupted) run.end();
+    }, timerMs(flags.stopAfter));
+    await worker.stop({ timeoutMs: flags.stopAfter + flags.killGrace + LAST_OUTCOMES_MS });
+    clearTimeout(timer);
     killCommands();
     process.removeListener('exit', killCommands);
   }
@@ -182,17 +207,21 @@ function runFor(
   });
 }
 
-/** Streams the output of the command. Throws at the end if the command failed. */
+/** Streams the output of the command. Throws the error that `failure` returns at its end. */
 async function* outputOf(
   { output, result, end }: RunningCommand,
-  failure: (result: CommandResult) => Error,
+  failure: (result: CommandResult, printed: OutputTail) => Error | undefined,
 ): AsyncGenerator<Uint8Array, void, undefined> {
+  const printed = new OutputTail();
   let isComplete = false;
   try {
-    yield* output;
+    for await (const chunk of output) {
+      printed.write(chunk);
+      yield chunk;
+    }
     isComplete = true;
-    const outcome = await result;
-    if (outcome.code !== 0) throw failure(outcome);
+    const error = failure(await result, printed);
+    if (error !== undefined) throw error;
   } finally {
     // The reader has stopped early: the rest of the output is not needed.
     if (!isComplete) end();

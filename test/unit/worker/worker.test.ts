@@ -233,16 +233,6 @@ describe('jobs', () => {
     expect((await failed).jobId).toBe('job-1');
   });
 
-  test('a result above the size limit fails the job without being sent', async () => {
-    const worker = make().handle('f', () => new Uint8Array((64 << 20) + 1));
-    const node = await attached(worker);
-    node.send({ assignments: [assignment(1)] });
-    expect((await node.next()).acks).toEqual([1]);
-    const { outcomes } = await node.next();
-    expect(outcomes[0]).toMatchObject({ kind: OutcomeKind.FAIL, retryable: false });
-    expect(outcomes[0]!.error?.code).toBe('PAYLOAD_TOO_LARGE');
-  });
-
   test('a job without a handler is returned to its queue', async () => {
     const worker = make().handle('f', () => undefined);
     const node = await attached(worker);
@@ -564,6 +554,19 @@ describe('stop', () => {
     expect(frame.outcomes[0]).toMatchObject({ leaseToken: 1, kind: OutcomeKind.COMPLETE });
     expect(frame.credit).toBe(0);
     node.send({ outcomeResults: [result(1), result(2)] });
+    await endSession(node, stopped);
+  });
+
+  test('returns an aborted job only when its handler has ended, whatever it returns', async () => {
+    const { stopped, node, ctx, hold } = await stopping(1);
+    if (!ctx.signal.aborted) await new Promise((resolve) => ctx.signal.addEventListener('abort', resolve));
+    ctx.progress(1, 2);
+    let frame = await node.next();
+    while (frame.progress.length + frame.outcomes.length === 0) frame = await node.next();
+    expect(frame.outcomes).toEqual([]);
+    hold.open('a part of the result');
+    expect((await node.next()).outcomes[0]).toMatchObject({ leaseToken: 1, kind: OutcomeKind.RELEASE });
+    node.send({ outcomeResults: [result(1)] });
     await endSession(node, stopped);
   });
 
