@@ -121,6 +121,12 @@ export default defineConfig({
       ...['integration', 'examples', 'compat', 'fault', 'agent', 'browser'].map((name) =>
         project(name, 3, below(name), { ...PROCESSES, maxWorkers: OVERLAPPING }),
       ),
+      // The scenarios of one file mostly wait, so many run at once. Some wait for the cluster of another one.
+      project('conformance', 6, below('conformance'), {
+        ...PROCESSES,
+        maxConcurrency: 8 * availableParallelism(),
+        testTimeout: 900_000,
+      }),
       // Each file runs a control plane and up to five nodes.
       project('kubernetes', 5, below('kubernetes'), { ...PROCESSES, maxWorkers: availableParallelism() }),
       project('timed', 4, TIMED, { ...PROCESSES, maxWorkers: 1 }),

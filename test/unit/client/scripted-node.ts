@@ -328,7 +328,7 @@ export const noLeader = (): Status =>
 
 export const unauthenticated = (): Status => refusal(status.UNAUTHENTICATED, 'UNAUTHENTICATED');
 
-function toServiceError(error: Status): Error & { code: number; details: string; metadata: Metadata } {
+export function toServiceError(error: Status): Error & { code: number; details: string; metadata: Metadata } {
   const metadata = new Metadata();
   metadata.set('grpc-status-details-bin', Buffer.from(Status.encode(error).finish()));
   return Object.assign(new Error(error.message), { code: error.code, details: error.message, metadata });

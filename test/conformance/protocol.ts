@@ -1,0 +1,51 @@
+/** The lines between the suite and an adapter. README.md describes them. Payloads, results and checkpoints are in base64. */
+
+export interface Greeting {
+  name: string;
+  numbers: number[];
+}
+
+export type Request =
+  | { do: 'submit'; function: string; payload: string; key?: string; debounce?: string; fork?: true }
+  | { do: 'run'; function: string; payload: string }
+  | { do: 'call'; input: Greeting };
+
+export type Step =
+  | { how: 'progress'; done: number; total: number }
+  | { how: 'log'; text: string }
+  | { how: 'checkpoint'; value: string }
+  | { how: 'return'; result: string }
+  | { how: 'throw' | 'panic' | 'permanent'; message: string }
+  | { how: 'retry'; ms: number; pause_key: boolean }
+  | { how: 'snooze'; ms: number };
+
+export type Command =
+  | (Request & { ref: number })
+  | { do: 'work'; functions: string[]; concurrency: number; stop_ms: number }
+  | { do: 'offer'; function: string }
+  | { do: 'stop' }
+  | ({ do: 'step'; token: number } & Step);
+
+export type Answer =
+  | { is: 'done'; ref: number; id?: string; result?: string; output?: unknown }
+  | { is: 'error'; ref: number; reason: string; message: string };
+
+export type Event =
+  | Answer
+  | { is: 'ready' }
+  | { is: 'stopped' }
+  | {
+      is: 'job';
+      token: number;
+      id: string;
+      function: string;
+      attempt: number;
+      payload?: string;
+      key?: string;
+      metadata?: Record<string, string>;
+      schedule_id?: string;
+      nominal_ms?: number;
+      checkpoint?: string;
+    }
+  | { is: 'aborted'; token: number; why: 'cancelled' | 'timeout' | 'lease-lost' | 'stopping' }
+  | { is: 'saved'; token: number; ok?: boolean };

@@ -1,0 +1,17 @@
+import type { Scenario } from '../scene.js';
+import { CLIENT } from './client.js';
+import { CONNECTING } from './connecting.js';
+import { FAULTS } from './faults.js';
+import { HANDLERS } from './handlers.js';
+import { PAYLOADS } from './payloads.js';
+import { SESSION } from './session.js';
+
+/** The scenarios by the names of their rules. Those that wait longest begin first. */
+export const SCENARIOS: Readonly<Record<string, Scenario>> = {
+  ...FAULTS,
+  ...SESSION,
+  ...CONNECTING,
+  ...HANDLERS,
+  ...CLIENT,
+  ...PAYLOADS,
+};

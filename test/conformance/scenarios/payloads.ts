@@ -1,0 +1,111 @@
+/** Scenarios of typed and of large payloads. The real node behind the scripted ones also serves the worker. */
+import { randomBytes } from 'node:crypto';
+import { expect } from 'vitest';
+import { type Adapter, base64 } from '../adapter-process.js';
+import type { Answer } from '../protocol.js';
+import type { Scenario, Scene } from '../scene.js';
+import type { ResponseOf, ScriptedNodes } from '../scripted-nodes.js';
+
+const LARGE_BYTES = 1_200_000;
+/** Size after which a transfer is cut. */
+const CUT_BYTES = 500_000;
+
+/** Compares texts that are too long for the report of a difference. */
+function expectBytes(what: string, actual: string | undefined, expected: Uint8Array): void {
+  expect(actual === base64(expected), `${what} is unchanged`).toBe(true);
+}
+
+/** Lets an adapter with a worker run a job of its own, with a large payload and a large result. */
+export async function roundTrip(scene: Scene, adapter: Adapter): Promise<void> {
+  const [payload, result] = [randomBytes(LARGE_BYTES), randomBytes(LARGE_BYTES)];
+  const answer = adapter.run(payload);
+  const job = await scene.until('the job', () => adapter.find('job') ?? adapter.find('error'));
+  if (job.is === 'error') throw new Error(job.message);
+  expectBytes('the payload', job.payload, payload);
+  expect(job.attempt).toBe(1);
+  adapter.finish(job.token, result);
+  expect((await answer).is).toBe('done');
+  expectBytes('the result', resultOf(await answer), result);
+}
+
+const resultOf = (answer: Answer): string | undefined => (answer.is === 'done' ? answer.result : undefined);
+
+async function working(scene: Scene): Promise<{ nodes: ScriptedNodes; adapter: Adapter }> {
+  const nodes = await scene.scripted({ passesWork: true });
+  const adapter = await scene.adapter(nodes.environment);
+  adapter.work();
+  return { nodes, adapter };
+}
+
+export const PAYLOADS: Record<string, Scenario> = {
+  async json(scene) {
+    const adapter = await scene.adapter({ GEARMESH_ENDPOINT: (await scene.real.plain()).endpoints[0]! });
+    const input = { name: 'Zoë', numbers: [1, 2] };
+    const output = { text: 'Hello Zoë', sum: 3, language: scene.language };
+    adapter.work(1, { functions: ['greet'] });
+    expect(await adapter.ask({ do: 'call', input })).toMatchObject({ is: 'done', output });
+    const client = await scene.client();
+    const stored = await client.get((await scene.jobs())[0]!.id, { view: 'full' });
+    for (const type of [stored.contentType, stored.resultContentType])
+      expect(type).toMatch(/^application\/json\b/);
+    expect([stored.payload, stored.result].map((bytes) => JSON.parse(`${Buffer.from(bytes)}`))).toEqual([
+      input,
+      output,
+    ]);
+
+    const run = (text: string) => {
+      const options = {
+        contentType: '',
+        retry: { maxAttempts: 2 },
+        signal: AbortSignal.timeout(scene.waitMs),
+      };
+      return client.run('greet', Buffer.from(text), options).result;
+    };
+    expect(await (await run(JSON.stringify(input))).json()).toEqual(output);
+    for (const text of ['{"name":', '{"name":"a","numbers":"none"}', '{"name":"unencodable","numbers":[]}'])
+      await expect(run(text), text).rejects.toMatchObject({ reason: 'JOB_FAILED', attempt: 1 });
+  },
+
+  async upload(scene) {
+    const { nodes, adapter } = await working(scene);
+    let cuts = 0;
+    nodes.onRequest = (call) => {
+      // The first upload of the client is cut, and then the first one of the worker.
+      const isFirst = cuts === adapter.all('job').length;
+      if (call.method !== 'uploadPayload' || call.bytes < CUT_BYTES || !isFirst) return;
+      cuts++;
+      call.fail();
+    };
+    await roundTrip(scene, adapter);
+    expect(cuts).toBe(2);
+  },
+
+  async download(scene) {
+    const { nodes, adapter } = await working(scene);
+    // Every download is cut, so one that restarts at the beginning never ends.
+    nodes.onResponse = (call) => {
+      if (call.method === 'downloadPayload' && call.bytes > CUT_BYTES) call.fail();
+    };
+    await roundTrip(scene, adapter);
+  },
+
+  async checksum(scene) {
+    const { nodes, adapter } = await working(scene);
+    let damages = 1;
+    nodes.onResponse = (call, response) => {
+      const { data } = response as ResponseOf<'downloadPayload'>;
+      if (call.method !== 'downloadPayload' || data.length === 0 || damages === 0) return;
+      damages--;
+      data[0]! ^= 1;
+    };
+    const [payload, result] = [randomBytes(LARGE_BYTES), randomBytes(LARGE_BYTES)];
+    const answer = adapter.run(payload);
+    // The worker may download the payload again, or fail the attempt.
+    const job = await adapter.event('job');
+    expectBytes('the payload', job.payload, payload);
+    damages++;
+    adapter.finish(job.token, result);
+    if ((await answer).is === 'done') expectBytes('the result', resultOf(await answer), result);
+    expect(damages).toBe(0);
+  },
+};

@@ -1,0 +1,252 @@
+import { randomBytes } from 'node:crypto';
+import { promisify } from 'node:util';
+import {
+  Client,
+  credentials,
+  type MethodDefinition,
+  Server,
+  ServerCredentials,
+  type StatusObject,
+  status,
+} from '@grpc/grpc-js';
+import { AccessServiceService } from '../../proto/gen/gearmesh/v1/access.js';
+import { ClusterServiceService } from '../../proto/gen/gearmesh/v1/cluster.js';
+import { GroupServiceService } from '../../proto/gen/gearmesh/v1/group.js';
+import { JobServiceService } from '../../proto/gen/gearmesh/v1/job.js';
+import { PayloadServiceService } from '../../proto/gen/gearmesh/v1/payloads.js';
+import { QueueServiceService } from '../../proto/gen/gearmesh/v1/queue.js';
+import { type JobOutcome, WorkerServiceService, type WorkFrame } from '../../proto/gen/gearmesh/v1/worker.js';
+import type { Status } from '../../proto/gen/google/rpc/status.js';
+import { toDuration } from '../../src/client/convert.js';
+import { freePorts } from '../support/ports.js';
+import { failCall, type RawCall, ScriptedStream, tokenOf } from './scripted-stream.js';
+import type { Trial } from './trial.js';
+
+const METHODS = {
+  ...AccessServiceService,
+  ...ClusterServiceService,
+  ...GroupServiceService,
+  ...JobServiceService,
+  ...PayloadServiceService,
+  ...QueueServiceService,
+  ...WorkerServiceService,
+};
+
+export type MethodName = keyof typeof METHODS;
+export type RequestOf<M extends MethodName> = ReturnType<(typeof METHODS)[M]['requestDeserialize']>;
+export type ResponseOf<M extends MethodName> = ReturnType<(typeof METHODS)[M]['responseDeserialize']>;
+
+/** A call on its way to the real node. Once it has ended, none of its messages is passed on. */
+export interface Call {
+  /** Index of the scripted node. */
+  readonly node: number;
+  readonly method: MethodName;
+  /** '' if the call has none. */
+  readonly token: string;
+  /** Number of bytes in the messages so far, in both directions. */
+  bytes: number;
+  fail(error?: Status): void;
+  /** Ends the call with an empty response. */
+  succeed(): void;
+}
+
+export interface ScriptOptions {
+  /** Number of nodes. Default 2. */
+  readonly count?: number;
+  /** True: `Work` is passed to the real node too. */
+  readonly passesWork?: boolean;
+  readonly heartbeatMs?: number;
+  readonly graceMs?: number;
+  /** Time of the nodes minus the time of this machine, milliseconds. */
+  readonly skewMs?: number;
+}
+
+const LIMITS = {
+  payloadBytesMax: 256 << 10,
+  creditsMax: 10_000,
+  functionsMax: 10_000,
+  frameBytesMax: 4 << 20,
+  blobBytesMax: 64 << 20,
+};
+
+const unchanged = (bytes: Buffer): Buffer => bytes;
+
+/** Nodes whose `Work` streams a scenario plays. They pass all other calls to one real node, through the hooks of the scenario. */
+export class ScriptedNodes {
+  readonly endpoints: string[] = [];
+  /** Streams that have sent their hello, in that order. */
+  readonly streams: ScriptedStream[] = [];
+  readonly calls: Call[] = [];
+  /** Returns the error with which the stream ends. By default, the node sends a welcome. */
+  onHello: (stream: ScriptedStream) => Status | undefined = () => undefined;
+  /** Returns the error in the answer, or 'hold' for no answer. By default, the outcome is accepted. */
+  onOutcome: (outcome: JobOutcome) => Status | 'hold' | undefined = () => undefined;
+  onRequest: (call: Call, request: unknown) => void = () => {};
+  /** May change the response. */
+  onResponse: (call: Call, response: unknown) => void = () => {};
+  readonly #trial: Trial;
+  readonly #options: ScriptOptions;
+  readonly #servers: Server[] = [];
+  readonly #real: Client;
+  readonly #welcomed: ScriptedStream[] = [];
+  #taken = 0;
+  #sessions = 0;
+
+  private constructor(trial: Trial, real: string, options: ScriptOptions) {
+    this.#trial = trial;
+    this.#options = { heartbeatMs: 60_000, graceMs: 600_000, ...options };
+    this.#real = new Client(real, credentials.createInsecure(), { 'grpc.enable_http_proxy': 0 });
+    const timer = setInterval(() => {
+      for (const stream of this.#welcomed) if (!stream.isSilent) stream.send({});
+    }, this.#options.heartbeatMs! / 2);
+    trial.defer(() => {
+      clearInterval(timer);
+      for (const server of this.#servers) server.forceShutdown();
+      this.#real.close();
+    });
+  }
+
+  static async start(trial: Trial, real: string, options: ScriptOptions): Promise<ScriptedNodes> {
+    const nodes = new ScriptedNodes(trial, real, options);
+    for (const port of await freePorts(options.count ?? 2)) await nodes.#listen(`127.0.0.1:${port}`);
+    return nodes;
+  }
+
+  /** The variable that names these nodes. */
+  get environment(): Record<string, string> {
+    return { GEARMESH_ENDPOINT: this.endpoints.join(',') };
+  }
+
+  /** Resolves with the next stream that gets a welcome. Each stream is returned once. */
+  next(): Promise<ScriptedStream> {
+    const at = this.#taken++;
+    return this.#trial.until('a new stream', () => this.#welcomed[at]);
+  }
+
+  /** Returns the outcomes of a lease on all streams. */
+  outcomes(token: number): JobOutcome[] {
+    return this.streams.flatMap((stream) => stream.all('outcomes')).filter((one) => one.leaseToken === token);
+  }
+
+  /** Returns the time of the nodes in `ms` milliseconds, as a timestamp. */
+  time(ms = 0): { seconds: number; nanos: number } {
+    const at = Date.now() + (this.#options.skewMs ?? 0) + ms;
+    return { seconds: Math.floor(at / 1_000), nanos: (at % 1_000) * 1e6 };
+  }
+
+  /** Closes the port and the connections of a node. */
+  kill(node: number): void {
+    for (const stream of this.streams) if (stream.node === node) stream.isEnded = true;
+    this.#trial.note(`node ${node} is killed`);
+    this.#servers[node]!.forceShutdown();
+  }
+
+  async #listen(address: string): Promise<void> {
+    const node = this.endpoints.push(address) - 1;
+    const server = new Server();
+    this.#servers.push(server);
+    // On the wire, every call is a stream in both directions.
+    for (const [name, { path }] of Object.entries(METHODS)) {
+      const handle = (call: RawCall): void => {
+        call.on('error', () => {});
+        if (name === 'work' && !this.#options.passesWork) this.#play(node, call);
+        else this.#pass(node, name as MethodName, call);
+      };
+      server.register(path, handle, unchanged, unchanged, 'bidi');
+    }
+    await promisify(server.bindAsync.bind(server))(address, ServerCredentials.createInsecure());
+  }
+
+  #play(node: number, call: RawCall): void {
+    const stream = new ScriptedStream(this.#trial, node, call, (frame: WorkFrame) => {
+      if (frame.hello !== undefined) this.#greet(stream);
+      for (const outcome of frame.outcomes) {
+        const error = this.onOutcome(outcome);
+        if (error === 'hold') continue;
+        const { leaseToken } = outcome;
+        stream.send({ outcomeResults: [error ? { leaseToken, error } : { leaseToken, revision: '1' }] });
+      }
+    });
+  }
+
+  #greet(stream: ScriptedStream): void {
+    this.streams.push(stream);
+    const error = this.onHello(stream);
+    if (error !== undefined) {
+      stream.fail(error);
+      return;
+    }
+    stream.secret = randomBytes(16);
+    this.#welcomed.push(stream);
+    stream.send({
+      welcome: {
+        sessionId: stream.hello.resume?.sessionId ?? ++this.#sessions,
+        secret: stream.secret,
+        node: `n${stream.node}`,
+        cluster: 'scripted',
+        heartbeatInterval: toDuration(this.#options.heartbeatMs),
+        sessionGrace: toDuration(this.#options.graceMs),
+        limits: LIMITS,
+        serverTime: this.time(),
+      },
+    });
+  }
+
+  #pass(node: number, method: MethodName, near: RawCall): void {
+    const definition = METHODS[method] as MethodDefinition<unknown, unknown>;
+    const far = this.#real.makeBidiStreamRequest(definition.path, unchanged, unchanged);
+    let isEnded = false;
+    const end = (how: () => void): void => {
+      if (isEnded) return;
+      isEnded = true;
+      how();
+      far.cancel();
+    };
+    const call: Call = {
+      node,
+      method,
+      token: tokenOf(near),
+      bytes: 0,
+      fail: (error) =>
+        end(() => {
+          this.#trial.note(`node ${node} fails ${method}`, error?.message);
+          failCall(near, error);
+        }),
+      succeed: () =>
+        end(() => {
+          near.write(Buffer.alloc(0));
+          near.end();
+        }),
+    };
+    this.calls.push(call);
+    near.on('data', (bytes: Buffer) => {
+      if (isEnded) return;
+      const request = definition.requestDeserialize(bytes);
+      call.bytes += bytes.length;
+      this.#trial.note(`node ${node} receives ${method}`, request);
+      this.onRequest(call, request);
+      if (!isEnded) far.write(bytes);
+    });
+    near.on('end', () => {
+      // A cancelled call ends too, and must not look complete to the real node.
+      setImmediate(() => isEnded || far.end());
+    });
+    near.on('cancelled', () => end(() => {}));
+    far.on('data', (bytes: Buffer) => {
+      if (isEnded) return;
+      const response = definition.responseDeserialize(bytes);
+      call.bytes += bytes.length;
+      this.onResponse(call, response);
+      if (isEnded) return;
+      this.#trial.note(`node ${node} answers ${method}`, response);
+      near.write(definition.responseSerialize(response));
+    });
+    far.on('error', () => {});
+    far.on('status', ({ code, details, metadata }: StatusObject) => {
+      // The status can overtake the last messages, which are still in the buffer of `far`.
+      setImmediate(() =>
+        end(() => (code === status.OK ? near.end() : near.emit('error', { code, details, metadata }))),
+      );
+    });
+  }
+}

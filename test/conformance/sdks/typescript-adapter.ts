@@ -1,0 +1,115 @@
+/** The adapter of the TypeScript SDK. */
+import { EventEmitter, on } from 'node:events';
+import { readFileSync } from 'node:fs';
+import { createInterface } from 'node:readline';
+import * as v from 'valibot';
+import { Client, defineJob, type GearmeshError, JobEndedError } from '../../../src/client/index.js';
+import { type Handler, NonRetryableError, Snooze, Worker } from '../../../src/worker/index.js';
+import type { Command, Event, Request, Step } from '../protocol.js';
+
+const greet = defineJob('greet', { input: v.object({ name: v.string(), numbers: v.array(v.number()) }) });
+
+const print = (event: Event): void => void process.stdout.write(`${JSON.stringify(event)}\n`);
+const bytes = (text: string): Buffer => Buffer.from(text, 'base64');
+const base64 = (content: Uint8Array): string => Buffer.from(content).toString('base64');
+
+/** The name of an event is a lease token. */
+const steps = new EventEmitter();
+let client: Client | undefined;
+let worker: Worker;
+let stopMs: number;
+
+const handler: Handler = async (job, ctx) => {
+  if (job.metadata.block !== undefined) readFileSync(job.metadata.block);
+  const token = ctx.leaseToken;
+  const instructions = on(steps, String(token)) as AsyncIterable<[Step]>;
+  print({
+    is: 'job',
+    token,
+    id: job.id,
+    function: job.function,
+    attempt: ctx.attempt,
+    payload: base64(job.payload),
+    key: job.key,
+    metadata: job.metadata,
+    schedule_id: job.scheduleId,
+    nominal_ms: job.nominalAt?.getTime(),
+    checkpoint: job.checkpoint === undefined ? undefined : base64(job.checkpoint as Uint8Array),
+  });
+  ctx.signal.addEventListener('abort', () => print({ is: 'aborted', token, why: ctx.signal.reason.kind }));
+  for await (const [step] of instructions) {
+    switch (step.how) {
+      case 'progress':
+        ctx.progress(step.done, step.total);
+        break;
+      case 'log':
+        ctx.log(step.text);
+        break;
+      case 'checkpoint': {
+        const [saved] = await Promise.allSettled([ctx.checkpoint(bytes(step.value))]);
+        print({ is: 'saved', token, ok: saved.status === 'fulfilled' });
+        break;
+      }
+      case 'return':
+        return bytes(step.result);
+      case 'permanent':
+        throw new NonRetryableError(step.message);
+      case 'retry':
+        throw ctx.later({ afterMs: step.ms, pauseKey: step.pause_key });
+      case 'snooze':
+        throw new Snooze(step.ms);
+      default:
+        throw new Error(step.message);
+    }
+  }
+  return undefined;
+};
+
+function offer(name: string): void {
+  if (name !== greet.name) worker.handle(name, handler);
+  else
+    worker.handle(greet, ({ input: { name, numbers } }) => ({
+      text: `Hello ${name}`,
+      sum: name === 'unencodable' ? 1n : numbers.reduce((sum, number) => sum + number, 0),
+      language: 'typescript',
+    }));
+}
+
+async function answer(request: Request): Promise<object> {
+  client ??= new Client();
+  if (request.do === 'call') return { output: await client.run(greet, request.input).result };
+  const payload = bytes(request.payload);
+  if (request.do === 'run')
+    return { result: base64(await (await client.run(request.function, payload).result).bytes()) };
+  const debounce = request.debounce === undefined ? undefined : { key: request.debounce, ms: 1_000 };
+  return { id: (await client.submit(request.function, payload, { key: request.key, debounce })).jobId };
+}
+
+async function execute(command: Command): Promise<void> {
+  switch (command.do) {
+    case 'work':
+      worker = new Worker({ concurrency: command.concurrency });
+      stopMs = command.stop_ms;
+      for (const name of command.functions) offer(name);
+      return worker.start();
+    case 'offer':
+      return offer(command.function);
+    case 'stop':
+      await worker.stop({ timeoutMs: stopMs });
+      return print({ is: 'stopped' });
+    case 'step':
+      return void steps.emit(String(command.token), command);
+    default:
+      return print({ is: 'done', ref: command.ref, ...(await answer(command)) });
+  }
+}
+
+print({ is: 'ready' });
+for await (const line of createInterface(process.stdin)) {
+  const command = JSON.parse(line) as Command;
+  execute(command).catch((error: GearmeshError) => {
+    const reason = error instanceof JobEndedError ? error.errorCode : error.reason;
+    print({ is: 'error', ref: 'ref' in command ? command.ref : 0, reason, message: error.message });
+  });
+}
+process.exit(0);

@@ -1,0 +1,102 @@
+import type { Edit, Sdk } from '../sdk.js';
+
+const inWorker = (file: string, text: string, replacement = ''): Edit => [
+  `src/worker/${file}.ts`,
+  text,
+  replacement,
+];
+const inClient = (file: string, text: string, replacement = ''): Edit => [
+  `src/client/${file}.ts`,
+  text,
+  replacement,
+];
+
+export const TYPESCRIPT_BUGS: Sdk['bugs'] = {
+  credit: [inWorker('worker', 'this.#concurrency - this.#running.size', 'this.#concurrency')],
+  acknowledgement: [
+    inWorker(
+      'worker',
+      'this.#starts.add({ running, handler });',
+      'void this.#runGearmeshJob({ running, handler });',
+    ),
+  ],
+  heartbeat: [inWorker('worker', 'heartbeatInterval: toDuration(this.#heartbeatMs),')],
+  silence: [inWorker('stream', 'if (silent && this.#wasSilent) this.#timeout(why);')],
+  outcome: [inWorker('worker', 'this.#outcomes.resendAll();')],
+  'held-leases': [inWorker('worker', 'for (const token of this.#outcomes.tokens()) held.push(token);')],
+  reconnect: [inWorker('connection', 'this.#session = { id: welcome', 'this.#session ??= { id: welcome')],
+  backoff: [inClient('backoff', 'if (failures < endpoints) return 0;', 'return 0;')],
+  redirect: [inWorker('connection', 'isNextChosen = this.#move(frame, opened.endpoint);')],
+  'lost-lease': [inWorker('running', "if (kind === 'lease-lost') this.#deactivate();")],
+  'lost-session': [inWorker('connection', 'this.#events.sessionLost(); continue;', 'continue;')],
+  grace: [inWorker('connection', 'this.#startGrace(stream.receivedAt);')],
+  cancellation: [
+    inWorker('running', "if (kind === 'lease-lost') this.#deactivate();", 'this.#deactivate();'),
+  ],
+  deadline: [inWorker('worker', 'this.#connection.serverNow()', 'Date.now()')],
+  stop: [
+    inWorker(
+      'worker',
+      "if (this.#phase === 'running') this.#credit.add(1); this.#schedule();",
+      'this.#credit.add(1); this.#schedule();',
+    ),
+  ],
+  release: [
+    inWorker('worker', 'for (const running of [...this.#running.values()]) this.#releaseJob(running);'),
+  ],
+  errors: [inWorker('running', 'retryable: retryable && !cancelled,', 'retryable: false,')],
+  delays: [inWorker('running', "pausesKey && this.job.key !== '' ? retryAfter : undefined", 'undefined')],
+  'rejected-outcome': [inWorker('outcomes', '...(isSnooze && { retryable: true, retryAfter, pauseKey }),')],
+  'job-fields': [
+    inWorker('job', 'fromTimestamp(assignment.nominalAt)', 'fromTimestamp(assignment.createdAt)'),
+  ],
+  logs: [inWorker('worker', 'running.jobLog?.resend();')],
+  checkpoint: [inWorker('checkpoints', '++this.#number', '1')],
+  functions: [inWorker('worker', 'else if (this.#changed) this.#outbox.functions(this.#functionList());')],
+  future: [
+    inWorker(
+      'worker',
+      'of frame.leasesLost) this',
+      'of frame.leasesLost) if (LEASE_LOST_MESSAGES[lost.reason]) this',
+    ),
+  ],
+  expiry: [inWorker('connection', 'frame.redirect?.endpoints.length === 0 &&', 'false &&')],
+  'paused-worker': [inWorker('connection', "error.reason === 'SESSION_UNKNOWN' ||")],
+
+  'job-id': [
+    inClient(
+      'submitter',
+      'if (batch.jobs.length > 0) this.#queue.putBack(batch);',
+      `for (const job of batch.jobs) job.spec = { ...job.spec, id: this.#host.ids.next() };
+       if (batch.jobs.length > 0) this.#queue.putBack(batch);`,
+    ),
+  ],
+  clock: [inClient('ulid', 'this.#skewMs = skew;')],
+  reasons: [inClient('status', "'OUTCOME_UNKNOWN',")],
+  follow: [inClient('submit-channel', 'this.#detachAll(error ?? endedEarlyError());')],
+  'feature-level': [
+    inClient('feature-level', 'this.#confirmed = Math.max(this.#confirmed, 4);', 'this.#confirmed = 5;'),
+  ],
+
+  json: [inWorker('defined-handler', 'error instanceof MismatchError ?', 'false ?')],
+  upload: [inClient('upload', 'isTransient || isRetryable(error) ||', 'isTransient ||')],
+  download: [inClient('download', '{ ...target, part, offset }', '{ ...target, part, offset: 0 }')],
+  checksum: [inClient('download', '!hash.digest().equals(sha256)', 'false')],
+  environment: [inClient('environment', '?? environment.GEARMESH_NAMESPACE')],
+  tls: [
+    inClient(
+      'tls',
+      'checkServerIdentity: (_sent,',
+      'rejectUnauthorized: false, checkServerIdentity: (_sent,',
+    ),
+  ],
+  'plain-token': [inClient('addresses', "host === 'localhost' ||", 'true ||')],
+  rotation: [inClient('credential-files', 'statSync(file.path).isFile()', 'false')],
+  refusal: [inWorker('connection', 'if (this.#refusals % endpoints === 0) await this.#pause();')],
+  proxy: [inClient('link', "(process.env.grpc_proxy ?? '') === '' ||")],
+  'killed-nodes': [inWorker('worker', 'held.push(running.leaseToken);')],
+  'paused-node': [
+    inClient('link', "'grpc.keepalive_time_ms': 2_000,"),
+    inClient('submitter', 'if (stalled) this.#leaveStream(null);'),
+  ],
+};

@@ -1,0 +1,52 @@
+/** Goal: each SDK follows each rule for clients and workers, and runs the jobs of the other SDKs. */
+import { afterAll, describe, expect, it } from 'vitest';
+import { Builds, TESTED } from './builds.js';
+import { RealNodes } from './real-nodes.js';
+import { SCENARIOS } from './scenarios/index.js';
+import { languageOf, play, type Stage } from './scene.js';
+import type { Sdk } from './sdk.js';
+
+const WAIT_MS = Number(process.env.CONFORMANCE_WAIT ?? 90) * 1_000;
+
+const builds = new Builds();
+const real = new RealNodes();
+
+afterAll(async () => {
+  await real.remove();
+  builds.remove();
+});
+
+async function stageOf(sdk: Sdk): Promise<Stage> {
+  return { name: sdk.name, program: await builds.of(sdk), real, waitMs: WAIT_MS };
+}
+
+describe.concurrent('conformance:', () => {
+  for (const [rule, scenario] of Object.entries(SCENARIOS)) {
+    for (const sdk of TESTED)
+      it.skipIf(rule in (sdk.skips ?? {}))(`${sdk.name} ${rule}`, async () =>
+        play(scenario, await stageOf(sdk)),
+      );
+  }
+
+  for (const sdk of TESTED) {
+    it(`${sdk.name} runs a job that is defined in each language`, async () => {
+      const programs = await Promise.all(TESTED.map((caller) => builds.of(caller)));
+      await play(
+        async (scene) => {
+          const environment = { GEARMESH_ENDPOINT: (await real.plain()).endpoints[0]! };
+          (await scene.adapter(environment)).work(1, { functions: ['greet'] });
+          for (const program of programs) {
+            const caller = await scene.adapter(environment, program);
+            const answer = await caller.ask({
+              do: 'call',
+              input: { name: 'Zoë "😀"', numbers: [2 ** 40, -2] },
+            });
+            const output = { text: 'Hello Zoë "😀"', sum: 2 ** 40 - 2, language: languageOf(sdk.name) };
+            expect(answer).toMatchObject({ is: 'done', output });
+          }
+        },
+        await stageOf(sdk),
+      );
+    });
+  }
+});
