@@ -40,11 +40,11 @@ it.for(SDKS.map((sdk) => [sdk.name, sdk] as const))('%s has the texts of its pla
 describe.concurrent('planted bug:', () => {
   for (const sdk of TESTED) {
     for (const rule of byLane(sdk.bugsInCi, Object.keys(sdk.bugs))) {
-      it(`${sdk.name} ${rule}`, async () => {
+      it(`${sdk.name} ${rule}`, async ({ annotate }) => {
         const stage = { name: sdk.name, program: await builds.withBug(sdk, rule), real, waitMs: WAIT_MS };
         const failure = await attempt(SCENARIOS[rule]!, stage);
         expect(failure, 'the scenario passes despite the bug').not.toBeNull();
-        console.log(failure!.error.message.split('\n')[0]);
+        await annotate(failure!.error.message.split('\n')[0]!);
       });
     }
   }

@@ -63,7 +63,10 @@ export const PAYLOADS: Record<string, Scenario> = {
     };
     expect(await (await run(JSON.stringify(input))).json()).toEqual(output);
     for (const text of ['{"name":', '{"name":"a","numbers":"none"}', '{"name":"unencodable","numbers":[]}'])
-      await expect(run(text), text).rejects.toMatchObject({ reason: 'JOB_FAILED', attempt: 1 });
+      expect(await run(text).catch((error) => error), text).toMatchObject({
+        reason: 'JOB_FAILED',
+        attempt: 1,
+      });
   },
 
   async upload(scene) {

@@ -188,11 +188,13 @@ export const SESSION: Record<string, Scenario> = {
 
   async release(scene) {
     const w = await Working.start(scene, { stopMs: 200 });
-    const token = await w.job();
+    const [token, stubborn] = [await w.job(), await w.job()];
     w.adapter.send({ do: 'stop' });
     expect((await w.adapter.event('aborted', { token })).why).toBe('stopping');
     w.adapter.step(token, { how: 'throw', message: 'interrupted' });
     expect((await w.stream.outcome(token)).kind).toBe(OutcomeKind.RELEASE);
+    expect((await w.stream.outcome(stubborn)).kind).toBe(OutcomeKind.RELEASE);
+    w.adapter.finish(stubborn);
     await w.stream.until('goodbye', () => w.stream.frames.some((frame) => frame.goodbye !== undefined));
     await w.adapter.event('stopped');
   },

@@ -86,8 +86,8 @@ export const TYPESCRIPT_BUGS: Sdk['bugs'] = {
   tls: [
     inClient(
       'tls',
-      'checkServerIdentity: (_sent,',
-      'rejectUnauthorized: false, checkServerIdentity: (_sent,',
+      'createFromSecureContext(this.#context, {',
+      'createFromSecureContext(this.#context, { rejectUnauthorized: false,',
     ),
   ],
   'plain-token': [inClient('addresses', "host === 'localhost' ||", 'true ||')],
