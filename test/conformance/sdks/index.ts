@@ -1,4 +1,5 @@
 import type { Sdk } from '../sdk.js';
+import { GO } from './go.js';
 import { TYPESCRIPT } from './typescript.js';
 
-export const SDKS: readonly Sdk[] = [TYPESCRIPT];
+export const SDKS: readonly Sdk[] = [TYPESCRIPT, GO];

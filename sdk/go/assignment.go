@@ -1,0 +1,248 @@
+package gearmesh
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"iter"
+	"sync/atomic"
+	"time"
+
+	"gearmesh.invalid/sdk/go/internal/pb"
+)
+
+const checkpointBytesMax = 64 << 10
+
+// Assignment is an attempt of a job, whatever the type of its input. After the attempt has ended or has lost its lease, progress
+// and logs are ignored, and the other methods return [ErrLeaseLost].
+type Assignment struct {
+	ID        string
+	Namespace string
+	Function  string
+	// Payload is the input before it is decoded.
+	Payload Payload
+	// Attempt counts from 1.
+	Attempt     int
+	MaxAttempts int
+	Snoozes     int
+	// LeaseToken increases with each lease in the cluster. Other systems can use it to reject the writes of an earlier attempt.
+	LeaseToken  uint64
+	Key         string
+	UniqueKey   string
+	GroupID     string
+	Priority    PriorityLevel
+	Metadata    map[string]string
+	Traceparent string
+	CreatedAt   time.Time
+	// ScheduleID and NominalAt are set for the job of a schedule. NominalAt is its time in the schedule, without jitter or delay.
+	ScheduleID string
+	NominalAt  time.Time
+
+	worker   *Worker
+	wire     *pb.Assignment
+	handler  HandlerFunc
+	ctx      context.Context
+	cancel   context.CancelCauseFunc
+	deadline time.Time
+	result   Payload
+	// checkpoints numbers the checkpoints, so that a delayed call cannot replace a later value.
+	checkpoints atomic.Uint64
+
+	// The mutex of the worker guards the following fields.
+
+	// live is true until the attempt has an outcome or has lost its lease.
+	live    bool
+	started bool
+	// lease ends when live becomes false. Few jobs need it, so it is nil until then.
+	lease    context.Context
+	endLease context.CancelFunc
+	chunks   uint64
+	log      *jobLog
+}
+
+func newAssignment(w *Worker, m *pb.Assignment) *Assignment {
+	return &Assignment{
+		ID:          m.JobId,
+		Namespace:   m.Namespace,
+		Function:    m.Function,
+		Payload:     Payload{m.Payload, m.ContentType},
+		Attempt:     int(m.Attempt),
+		MaxAttempts: int(m.MaxAttempts),
+		Snoozes:     int(m.Snoozes),
+		LeaseToken:  m.LeaseToken,
+		Key:         m.Key,
+		UniqueKey:   m.UniqueKey,
+		GroupID:     m.GroupId,
+		Priority:    priorityOf(m.Priority),
+		Metadata:    m.Metadata,
+		Traceparent: m.Traceparent,
+		CreatedAt:   timeOf(m.CreatedAt),
+		ScheduleID:  m.ScheduleId,
+		NominalAt:   timeOf(m.NominalAt),
+		worker:      w,
+		wire:        m,
+	}
+}
+
+func (a *Assignment) logAttributes(more ...any) []any {
+	return append([]any{"function", a.wire.Function, "job", a.wire.JobId, "attempt", a.wire.Attempt}, more...)
+}
+
+func leaseEnded() *Error { return newError(ErrLeaseLost, "the lease of this attempt has ended") }
+
+// whileLeased returns a context that also ends with the lease.
+func (a *Assignment) whileLeased(parent context.Context) (context.Context, func()) {
+	ctx, cancel := context.WithCancelCause(parent)
+	a.worker.mu.Lock()
+	defer a.worker.mu.Unlock()
+	if !a.live {
+		cancel(ErrLeaseLost)
+		return ctx, func() {}
+	}
+	if a.lease == nil {
+		a.lease, a.endLease = context.WithCancel(context.Background())
+	}
+	stop := context.AfterFunc(a.lease, func() { cancel(ErrLeaseLost) })
+	return ctx, func() { stop(); cancel(nil) }
+}
+
+// Progress reports how much of the job is done. A total of 0 means unknown. It never waits, and may be called often.
+func (a *Assignment) Progress(done, total int64, message string) {
+	clamp := func(n int64) uint64 { return uint64(min(max(n, 0), 1<<53-1)) }
+	progress := &pb.Progress{Numerator: clamp(done), Denominator: clamp(total), Message: fitText(message, messageTextMax)}
+	w := a.worker
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if a.live {
+		w.outbox.progress[a.wire.LeaseToken] = progress
+		wake(w.sendable)
+	}
+}
+
+// SendData sends a chunk to the clients that watch the job. The cluster does not store it. SendData waits while the connection is
+// behind.
+func (a *Assignment) SendData(ctx context.Context, chunk []byte) error {
+	w := a.worker
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if uint64(len(chunk)) > w.session.inlineBytes {
+		return newError(ErrPayloadTooLarge, "the data chunk has %d bytes; the limit is %d", len(chunk), w.session.inlineBytes)
+	}
+	for o := &w.outbox; a.live && o.dataBytes > o.dataBytesMax; {
+		if ctx.Err() != nil {
+			return endedError(ctx, nil)
+		}
+		if o.room == nil {
+			o.room = make(chan struct{})
+		}
+		room := o.room
+		w.mu.Unlock()
+		leased, cancel := a.whileLeased(ctx)
+		select {
+		case <-room:
+		case <-leased.Done():
+		}
+		cancel()
+		w.mu.Lock()
+	}
+	if !a.live {
+		return leaseEnded()
+	}
+	data := &pb.LeaseData{LeaseToken: a.wire.LeaseToken, First: a.chunks, Chunks: [][]byte{bytes.Clone(chunk)}}
+	a.chunks++
+	w.outbox.data = append(w.outbox.data, data)
+	w.outbox.dataBytes += dataSize(data)
+	wake(w.sendable)
+	return nil
+}
+
+// SaveCheckpoint stores a value of up to 64 KiB for the later attempts of the job. It returns when the value is on disk on a
+// majority of the nodes.
+func (a *Assignment) SaveCheckpoint(ctx context.Context, value any) error {
+	content, err := encode(value)
+	if err != nil {
+		return &Failure{Code: "INVALID_CHECKPOINT", Permanent: true, Err: fmt.Errorf("gearmesh: the checkpoint cannot be encoded: %w", err)}
+	}
+	if len(content.Data) > checkpointBytesMax {
+		return newError(ErrPayloadTooLarge, "the checkpoint has %d bytes; the limit is %d", len(content.Data), checkpointBytesMax)
+	}
+	ctx, cancel := a.whileLeased(ctx)
+	defer cancel()
+	request := &pb.SaveCheckpointRequest{
+		LeaseToken: a.wire.LeaseToken,
+		Checkpoint: &pb.Checkpoint{Value: content.Data, ContentType: content.ContentType},
+		Number:     a.checkpoints.Add(1),
+	}
+	return a.leaseError(a.worker.client.call(ctx, "WorkerService/SaveCheckpoint", request, new(pb.SaveCheckpointResponse), "checkpoints need feature level 5"))
+}
+
+// LoadCheckpoint decodes the latest checkpoint of an earlier attempt into the value to which target points. Without a checkpoint,
+// it leaves the value unchanged and returns false.
+func (a *Assignment) LoadCheckpoint(target any) (found bool, err error) {
+	checkpoint := a.wire.Checkpoint
+	if checkpoint == nil {
+		return false, nil
+	}
+	if err := decode(Payload{checkpoint.Value, checkpoint.ContentType}, target); err != nil {
+		return true, fmt.Errorf("gearmesh: the checkpoint cannot be decoded: %w", err)
+	}
+	return true, nil
+}
+
+// Predecessor is a job for which another job has waited.
+type Predecessor struct {
+	ID       string
+	Function string
+	// State may be another one than Succeeded after [OnEnd] and [OnFailure].
+	State    State
+	GroupID  string
+	Metadata map[string]string
+	Err      *JobError
+
+	of   *Assignment
+	wire *pb.Input
+}
+
+// Predecessors yields the jobs for which this job has waited, in the order of its conditions. For a group, which needs
+// [GroupConfig.Keep], it yields the members in the order of their acceptance. After an error, the iteration ends.
+func (a *Assignment) Predecessors(ctx context.Context) iter.Seq2[*Predecessor, error] {
+	return func(yield func(*Predecessor, error) bool) {
+		ctx, cancel := a.whileLeased(ctx)
+		defer cancel()
+		request := &pb.ListInputsRequest{LeaseToken: a.wire.LeaseToken}
+		for {
+			page := new(pb.ListInputsResponse)
+			if err := a.worker.client.call(ctx, "WorkerService/ListInputs", request, page, needsLevel5); err != nil {
+				yield(nil, a.leaseError(err.withOutcome(false)))
+				return
+			}
+			for _, m := range page.Inputs {
+				if !yield(&Predecessor{m.JobId, m.Function, stateOf(m.State), m.GroupId, m.Metadata, jobError(m.JobId, m.State, m.Error), a, m}, nil) {
+					return
+				}
+			}
+			if request.PageToken = page.NextPageToken; request.PageToken == "" {
+				return
+			}
+		}
+	}
+}
+
+// Result decodes the result into the value to which target points. The error is [ErrWrongState] unless the job has succeeded.
+func (p *Predecessor) Result(ctx context.Context, target any) error {
+	if p.wire.State != pb.JobState_JOB_STATE_SUCCEEDED {
+		return newError(ErrWrongState, "job %s of %s has no result: its state is %s", p.ID, p.Function, p.State)
+	}
+	content := Payload{p.wire.Result, p.wire.ResultContentType}
+	if p.wire.ResultBlob != nil {
+		request := &pb.DownloadPayloadRequest{JobId: p.wire.JobId, Part: pb.PayloadPart_PAYLOAD_PART_INPUT, LeaseToken: p.of.wire.LeaseToken}
+		var err *Error
+		if content.Data, err = p.of.worker.client.pool.download(ctx, request, p.wire.ResultBlob); err != nil {
+			return p.of.leaseError(err)
+		}
+	}
+	if err := decode(content, target); err != nil {
+		return fmt.Errorf("gearmesh: result of job %s: %w", p.ID, err)
+	}
+	return nil
+}

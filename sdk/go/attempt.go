@@ -1,0 +1,188 @@
+package gearmesh
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"gearmesh.invalid/sdk/go/internal/pb"
+)
+
+// accept takes an assignment. It needs the mutex.
+func (w *Worker) accept(m *pb.Assignment) {
+	w.outbox.acks = append(w.outbox.acks, m.LeaseToken)
+	if w.running[m.LeaseToken] != nil || w.unanswered[m.LeaseToken] != nil {
+		return
+	}
+	w.outbox.assigned++
+	a := newAssignment(w, m)
+	h := w.handlers[m.Function]
+	switch {
+	case w.phase != phaseRunning:
+		w.report(a, a.release("the worker stops"))
+	case h == nil:
+		w.report(a, a.release("the worker has no handler for this function"))
+	default:
+		a.live, a.handler = true, h.run
+		a.ctx, a.cancel = context.WithCancelCause(w.values)
+		if m.Deadline != nil {
+			a.deadline = time.Now().Add(time.Until(m.Deadline.AsTime()) - w.session.skew)
+		}
+		w.running[m.LeaseToken] = a
+		w.outbox.unstarted = append(w.outbox.unstarted, a)
+	}
+}
+
+// launch starts the oldest jobs that wait for their acknowledgement.
+func (w *Worker) launch(count int) {
+	w.mu.Lock()
+	jobs := w.outbox.unstarted[:count]
+	w.outbox.unstarted = append([]*Assignment(nil), w.outbox.unstarted[count:]...)
+	started := jobs[:0]
+	for _, a := range jobs {
+		if a.started = a.live; a.started {
+			started = append(started, a)
+		}
+	}
+	w.mu.Unlock()
+	w.launching.Add(int32(len(started)))
+	for _, a := range started {
+		go w.execute(a)
+	}
+}
+
+// execute runs an attempt in its own goroutine.
+func (w *Worker) execute(a *Assignment) {
+	w.launching.Add(-1)
+	ctx := a.ctx
+	if !a.deadline.IsZero() {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithDeadline(ctx, a.deadline)
+		defer cancel()
+	}
+	var message *pb.JobOutcome
+	defer func() {
+		if message == nil {
+			// A method of the error has panicked, or the handler has called runtime.Goexit.
+			message = w.failed(ctx, a, panicFailure(recover()))
+		}
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		if a.live {
+			w.end(a, context.Canceled)
+			w.report(a, message)
+		}
+		delete(w.running, a.wire.LeaseToken)
+		wake(w.sendable)
+		wake(w.changed)
+	}()
+	err := a.run(ctx)
+	if err == nil {
+		message, err = w.completed(a)
+	}
+	if err != nil {
+		message = w.failed(ctx, a, err)
+	}
+}
+
+// run loads the payload, and calls the middleware and the handler.
+func (a *Assignment) run(ctx context.Context) error {
+	if blob := a.wire.PayloadBlob; blob != nil {
+		request := &pb.DownloadPayloadRequest{JobId: a.wire.JobId, Part: pb.PayloadPart_PAYLOAD_PART_PAYLOAD, LeaseToken: a.wire.LeaseToken}
+		data, err := a.worker.client.pool.download(ctx, request, blob)
+		if err != nil {
+			return a.leaseError(err)
+		}
+		a.Payload.Data = data
+	}
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	return recovering(a.handler)(ctx, a)
+}
+
+// completed returns the outcome of a handler that has succeeded. It uploads a large result.
+func (w *Worker) completed(a *Assignment) (*pb.JobOutcome, error) {
+	message := &pb.JobOutcome{Kind: pb.OutcomeKind_OUTCOME_KIND_COMPLETE, Result: a.result.Data, ResultContentType: a.result.ContentType}
+	if len(a.result.Data) == 0 {
+		return message, nil
+	}
+	w.mu.Lock()
+	size, inlineBytes, blobBytes := uint64(len(a.result.Data)), w.session.inlineBytes, w.session.blobBytes
+	w.mu.Unlock()
+	if size <= inlineBytes {
+		return message, nil
+	}
+	if size > blobBytes {
+		return nil, newError(ErrPayloadTooLarge, "the result has %d bytes; the limit is %d", size, blobBytes)
+	}
+	// The result still counts after a cancellation, so only the end of the lease ends the upload.
+	ctx, cancel := a.whileLeased(context.Background())
+	defer cancel()
+	blob, err := w.client.pool.upload(ctx, a.result.Data)
+	message.Result, message.ResultBlob = nil, blob
+	return message, plain(err)
+}
+
+// failed returns the outcome of a handler that has returned an error, and logs a failure that counts.
+func (w *Worker) failed(ctx context.Context, a *Assignment, err error) *pb.JobOutcome {
+	w.mu.Lock()
+	live, inlineBytes := a.live, w.session.inlineBytes
+	w.mu.Unlock()
+	message := outcomeOf(err, context.Cause(ctx), a.wire.Key != "")
+	if failure := message.Error; live && failure != nil {
+		if uint64(len(failure.Details)+messageTextMax) > inlineBytes {
+			failure.Details = nil
+		}
+		final := !message.Retryable || a.wire.Attempt >= a.wire.MaxAttempts
+		attributes := a.logAttributes("code", failure.Code, "final", final, "error", err)
+		if failure.Code == codePanic {
+			w.log.ErrorContext(ctx, "gearmesh: a handler has panicked", append(attributes, "stack", failure.Stack)...)
+		} else {
+			w.log.WarnContext(ctx, "gearmesh: an attempt has failed", attributes...)
+		}
+	}
+	return message
+}
+
+// end marks that the worker sends nothing more for the handler of a job, and ends its context. It needs the mutex.
+func (w *Worker) end(a *Assignment, cause error) {
+	a.live = false
+	a.cancel(cause)
+	if a.endLease != nil {
+		a.endLease()
+	}
+	if !a.started {
+		delete(w.running, a.wire.LeaseToken)
+		wake(w.sendable)
+		wake(w.changed)
+	}
+}
+
+// lose ends a job without an outcome. It needs the mutex, and returns false if the job has already ended.
+func (w *Worker) lose(a *Assignment) bool {
+	if a == nil || !a.live {
+		return false
+	}
+	w.end(a, ErrLeaseLost)
+	w.outbox.forget(a.wire.LeaseToken)
+	return true
+}
+
+func (w *Worker) loseLease(token uint64, why string) {
+	w.mu.Lock()
+	a := w.running[token]
+	lost := w.lose(a)
+	w.mu.Unlock()
+	if lost {
+		w.logLost(why, a)
+	}
+}
+
+// leaseError returns the error of a call that needs the lease, and stops the handler if the lease is lost.
+func (a *Assignment) leaseError(err *Error) error {
+	if err != nil && errors.Is(err, ErrLeaseLost) {
+		a.worker.loseLease(a.wire.LeaseToken, err.Message)
+	}
+	return plain(err)
+}

@@ -1,0 +1,223 @@
+// Command conformance is the adapter of this SDK for the suite in test/conformance, whose README describes its protocol.
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"math"
+	"os"
+	"sync"
+	"time"
+
+	gearmesh "gearmesh.invalid/sdk/go"
+)
+
+type command struct {
+	Do          string
+	Ref         int
+	Function    string
+	Payload     []byte
+	Key         string
+	Debounce    string
+	Input       person
+	Functions   []string
+	Concurrency int
+	StopMs      int `json:"stop_ms"`
+	Token       uint64
+	How         string
+	Done, Total int64
+	Text        string
+	Value       []byte
+	Result      []byte
+	Message     string
+	Ms          int
+	PauseKey    bool `json:"pause_key"`
+}
+
+type event map[string]any
+
+type person struct {
+	Name    string `json:"name"`
+	Numbers []int  `json:"numbers"`
+}
+
+type greeting struct {
+	Text     string  `json:"text"`
+	Sum      float64 `json:"sum"`
+	Language string  `json:"language"`
+}
+
+var (
+	greet   = gearmesh.Function[person, greeting]("greet")
+	connect = sync.OnceValues(func() (*gearmesh.Client, error) { return gearmesh.Connect(gearmesh.Config{}) })
+	// steps holds a channel of instructions for each running handler, by its lease token.
+	steps    sync.Map
+	printing sync.Mutex
+)
+
+func emit(e event) {
+	printing.Lock()
+	defer printing.Unlock()
+	json.NewEncoder(os.Stdout).Encode(e)
+}
+
+func emitError(ref int, err error) {
+	reason := ""
+	if failed, ok := errors.AsType[*gearmesh.JobError](err); ok {
+		reason = failed.Code
+	} else if rejected, ok := errors.AsType[*gearmesh.Error](err); ok {
+		reason = string(rejected.Reason)
+	}
+	emit(event{"is": "error", "ref": ref, "reason": reason, "message": err.Error()})
+}
+
+func main() {
+	ctx, stop := context.WithCancel(context.Background())
+	defer stop()
+	var worker *gearmesh.Worker
+	emit(event{"is": "ready"})
+	for input := json.NewDecoder(os.Stdin); ; {
+		var c command
+		if input.Decode(&c) != nil {
+			os.Exit(0)
+		}
+		client, err := connect()
+		switch {
+		case err != nil:
+			emitError(c.Ref, err)
+		case c.Do == "work":
+			worker = gearmesh.NewWorker(client, gearmesh.WorkerConfig{Concurrency: c.Concurrency, StopTimeout: max(1, time.Duration(c.StopMs)*time.Millisecond)})
+			for _, name := range c.Functions {
+				offer(worker, name)
+			}
+			go func() {
+				if err := worker.Run(ctx); err != nil {
+					emitError(0, err)
+				} else {
+					emit(event{"is": "stopped"})
+				}
+			}()
+		case c.Do == "offer":
+			offer(worker, c.Function)
+		case c.Do == "stop":
+			stop()
+		case c.Do == "step":
+			if instructions, ok := steps.Load(c.Token); ok {
+				instructions.(chan command) <- c
+			}
+		default:
+			go func() {
+				if field, value, err := call(client, c); err != nil {
+					emitError(c.Ref, err)
+				} else {
+					emit(event{"is": "done", "ref": c.Ref, field: value})
+				}
+			}()
+		}
+	}
+}
+
+func call(client *gearmesh.Client, c command) (field string, value any, err error) {
+	ctx, function := context.Background(), gearmesh.Function[[]byte, []byte](c.Function)
+	switch c.Do {
+	case "run":
+		result, err := function.Run(ctx, client, c.Payload)
+		return "result", result, err
+	case "call":
+		output, err := greet.Run(ctx, client, c.Input)
+		return "output", output, err
+	}
+	options := []gearmesh.Option{gearmesh.Key(c.Key)}
+	if c.Debounce != "" {
+		options = append(options, gearmesh.Debounce(c.Debounce, time.Second, 0))
+	}
+	ticket, err := function.Submit(ctx, client, c.Payload, options...)
+	if err != nil {
+		return "", nil, err
+	}
+	return "id", ticket.ID, nil
+}
+
+func offer(worker *gearmesh.Worker, name string) {
+	if name != greet.Name() {
+		gearmesh.Function[[]byte, []byte](name).Handle(worker, obey)
+		return
+	}
+	greet.Handle(worker, func(_ context.Context, job *gearmesh.Job[person]) (greeting, error) {
+		out := greeting{Text: "Hello " + job.Input.Name, Language: "go"}
+		for _, number := range job.Input.Numbers {
+			out.Sum += float64(number)
+		}
+		if job.Input.Name == "unencodable" {
+			out.Sum = math.NaN()
+		}
+		return out, nil
+	})
+}
+
+// obey executes the instructions for one job.
+func obey(ctx context.Context, job *gearmesh.Job[[]byte]) ([]byte, error) {
+	if path := job.Metadata["block"]; path != "" {
+		if _, err := os.ReadFile(path); err != nil {
+			return nil, err
+		}
+	}
+	instructions := make(chan command, 10_000)
+	steps.Store(job.LeaseToken, instructions)
+	defer steps.Delete(job.LeaseToken)
+	var checkpoint []byte
+	if _, err := job.LoadCheckpoint(&checkpoint); err != nil {
+		return nil, err
+	}
+	emit(event{
+		"is": "job", "token": job.LeaseToken, "id": job.ID, "function": job.Function, "attempt": job.Attempt, "payload": job.Input,
+		"key": job.Key, "metadata": job.Metadata, "schedule_id": job.ScheduleID, "nominal_ms": max(0, job.NominalAt.UnixMilli()),
+		"checkpoint": checkpoint,
+	})
+	for ended := ctx.Done(); ; {
+		select {
+		case <-ended:
+			ended = nil
+			emit(event{"is": "aborted", "token": job.LeaseToken, "why": why(context.Cause(ctx))})
+		case c := <-instructions:
+			delay := time.Duration(c.Ms) * time.Millisecond
+			switch c.How {
+			case "progress":
+				job.Progress(c.Done, c.Total, "")
+			case "log":
+				job.Logf("%s", c.Text)
+			case "checkpoint":
+				err := job.SaveCheckpoint(context.WithoutCancel(ctx), c.Value)
+				emit(event{"is": "saved", "token": job.LeaseToken, "ok": err == nil})
+			case "return":
+				return c.Result, nil
+			case "throw":
+				return nil, errors.New(c.Message)
+			case "panic":
+				panic(c.Message)
+			case "permanent":
+				return nil, gearmesh.Permanent(errors.New(c.Message))
+			case "retry":
+				return nil, &gearmesh.Failure{Err: errors.New("later"), RetryAfter: delay, PauseKey: c.PauseKey}
+			case "snooze":
+				return nil, gearmesh.Snooze(delay)
+			}
+		}
+	}
+}
+
+func why(cause error) string {
+	switch cause {
+	case gearmesh.ErrLeaseLost:
+		return "lease-lost"
+	case gearmesh.ErrStopping:
+		return "stopping"
+	case context.DeadlineExceeded:
+		return "timeout"
+	}
+	if _, ok := cause.(*gearmesh.CancelledError); ok {
+		return "cancelled"
+	}
+	return cause.Error()
+}

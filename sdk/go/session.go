@@ -1,0 +1,335 @@
+package gearmesh
+
+import (
+	"cmp"
+	"context"
+	"math"
+	"runtime"
+	"sync"
+	"time"
+
+	"gearmesh.invalid/sdk/go/internal/pb"
+)
+
+const (
+	welcomeTimeout = 5 * time.Second
+	// stableAfter is the time for which a stream must last to reset the backoff, so that an unstable node is not flooded.
+	stableAfter = time.Second
+	// refusedPause follows each round in which the endpoints have rejected the worker.
+	refusedPause = 5 * time.Second
+	// reportInterval is the time for which connecting may fail before the worker logs an error, and between two such errors.
+	reportInterval = 5 * time.Second
+	// graceMin leaves time for one attempt to resume, for example after the process was suspended.
+	graceMin = 2 * time.Second
+)
+
+// errNextCredential ends a stream whose credential expires soon.
+var errNextCredential = connectionLost("the worker reconnects with its next credential")
+
+// session is the state of a worker at the cluster. The mutex of the worker guards it.
+type session struct {
+	// welcome is the latest one. Nil: the next stream opens a new session.
+	welcome *pb.Welcome
+	// attached is true between the welcome and the end of a stream.
+	attached bool
+	// functionsChanged is true if the functions have changed since the hello that opened the session.
+	functionsChanged bool
+	// grace runs while the session has no stream.
+	grace *time.Timer
+	// skew is the time of the cluster minus the local time.
+	skew time.Duration
+	// inlineBytes and blobBytes limit a result in a frame and in an upload.
+	inlineBytes, blobBytes uint64
+}
+
+// stayConnected opens one stream after the other, until the worker leaves or cannot continue.
+func (w *Worker) stayConnected(ctx context.Context) *Error {
+	r := &route{pool: w.client.pool}
+	everAttached, refusals, reportedAt := false, 0, time.Now()
+	for {
+		var attachedAt time.Time
+		stream, err := r.open(ctx, "WorkerService/Work", nil)
+		if err == nil {
+			attachedAt, err = w.serve(stream)
+		}
+		w.mu.Lock()
+		leaving, resuming := w.phase == phaseLeaving, w.session.welcome != nil
+		w.mu.Unlock()
+		if leaving || ctx.Err() != nil {
+			return closedError()
+		}
+		attached := !attachedAt.IsZero()
+		if attached {
+			everAttached, refusals, reportedAt, r.renewed = true, 0, time.Now(), false
+			if time.Since(attachedAt) >= stableAfter {
+				r.progressed()
+			}
+			w.log.Warn("gearmesh: the worker is disconnected", "endpoint", r.node.address, "error", err)
+		}
+		switch {
+		case err == errNextCredential:
+		case err.Reason == errSessionUnknown && resuming:
+			w.loseAll("the cluster has closed the session", true)
+		case rejectsFunctions(err) && w.withdraw(err):
+		case r.retry(ctx, err):
+			if time.Since(reportedAt) >= reportInterval {
+				reportedAt = time.Now()
+				w.log.Error("gearmesh: the worker cannot connect", "error", err)
+			}
+		case attached && !err.deniesAccess():
+			r.moveOn(err)
+		case !everAttached && (err.Reason != ErrLimitReached || rejectsFunctions(err)):
+			return err.withOutcome(false)
+		default:
+			if attached {
+				// A node closes the session when it withdraws the access.
+				w.loseAll("the worker has lost its access", false)
+			}
+			if refusals%len(r.pool.nodes) == 0 {
+				w.log.Error("gearmesh: the cluster rejects the worker", "error", err)
+			}
+			// Other nodes may have other settings.
+			r.moveOn(err)
+			if refusals++; refusals%len(r.pool.nodes) == 0 {
+				sleep(ctx, jittered(refusedPause))
+			}
+		}
+	}
+}
+
+// serve runs one stream to its end. attachedAt is zero if no welcome has arrived.
+func (w *Worker) serve(s *stream) (attachedAt time.Time, err *Error) {
+	var helpers sync.WaitGroup
+	var receivedAt time.Time
+	defer func() {
+		s.close()
+		helpers.Wait()
+		if !attachedAt.IsZero() {
+			w.detach(receivedAt)
+		}
+	}()
+	silenceMax := welcomeTimeout
+	silence := time.AfterFunc(silenceMax, func() { s.abort(connectionLost("%s has sent nothing for too long", s.conn.node.address)) })
+	defer silence.Stop()
+	s.send(w.hello())
+	renewing := false
+	for {
+		frame := new(pb.ServeFrame)
+		if err := s.next(frame); err != nil {
+			return attachedAt, err
+		}
+		receivedAt = time.Now()
+		welcomed := frame.Welcome != nil && attachedAt.IsZero()
+		if welcomed {
+			attachedAt = receivedAt
+			w.attach(frame.Welcome, s.conn.node.address)
+		}
+		if err := w.receive(frame); err != nil {
+			return attachedAt, err
+		}
+		if welcomed {
+			// The writer starts handlers, so it begins after the lost leases of the first frame.
+			heartbeat := cmp.Or(max(0, frame.Welcome.HeartbeatInterval.AsDuration()), 5*time.Second)
+			silenceMax = 3 * heartbeat
+			helpers.Go(func() { w.write(s, heartbeat) })
+		}
+		silence.Reset(silenceMax)
+		switch redirect := frame.Redirect; {
+		case redirect != nil && len(redirect.Endpoints) == 0 && frame.Drain == nil:
+			if !renewing {
+				renewing = true
+				go w.awaitNextCredential(s)
+			}
+		// With one endpoint, a draining node is still the best one until it ends the stream.
+		case redirect != nil || frame.Drain != nil && len(w.client.pool.nodes) > 1:
+			w.client.pool.prefer(redirect.GetEndpoints(), s.conn.node)
+			return attachedAt, connectionLost("the node asks to reconnect: %s", cmp.Or(redirect.GetReason(), frame.Drain.GetReason()))
+		}
+	}
+}
+
+// awaitNextCredential keeps the stream meanwhile, so a slow issuer does not use up the grace period of the session.
+func (w *Worker) awaitNextCredential(s *stream) {
+	for !w.client.pool.hasNextCredential(s.ctx, s) {
+		if !sleep(s.ctx, time.Second) {
+			return
+		}
+	}
+	s.abort(errNextCredential)
+}
+
+// hello returns the first frame of a stream.
+func (w *Worker) hello() *pb.WorkFrame {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.outbox.restart()
+	hello := &pb.WorkerHello{Namespace: w.client.pool.namespace, WorkerName: w.config.Name, Functions: w.offers(), SdkName: sdkName, SdkVersion: Version}
+	var held []uint64
+	for token, a := range w.running {
+		if a.live {
+			held = append(held, token)
+			w.outbox.acks = append(w.outbox.acks, token)
+			w.resendLog(a)
+		}
+	}
+	for token, o := range w.unanswered {
+		held = append(held, token)
+		w.resendLog(o.job)
+		if !o.uploading {
+			w.outbox.outcomes = append(w.outbox.outcomes, o.message)
+		}
+	}
+	if welcome := w.session.welcome; welcome != nil {
+		hello.Resume = &pb.ResumeSession{SessionId: welcome.SessionId, Secret: welcome.Secret, HeldTokens: held}
+	} else {
+		w.session.functionsChanged = false
+	}
+	// Nodes do not confirm a change of the functions, so each stream repeats it.
+	w.outbox.functions = w.session.functionsChanged
+	frame := w.nextFrame()
+	frame.Hello = hello
+	return frame
+}
+
+func (w *Worker) attach(welcome *pb.Welcome, endpoint string) {
+	w.mu.Lock()
+	s := &w.session
+	resumed := s.welcome != nil
+	s.welcome, s.attached = welcome, true
+	s.stopGrace()
+	if welcome.ServerTime != nil {
+		s.skew = time.Until(welcome.ServerTime.AsTime())
+	}
+	s.inlineBytes = cmp.Or(welcome.Limits.GetPayloadBytesMax(), inlineBytesMax)
+	s.blobBytes = cmp.Or(welcome.Limits.GetBlobBytesMax(), math.MaxUint64)
+	w.mu.Unlock()
+	w.log.Info("gearmesh: the worker is connected", "node", welcome.Node, "endpoint", endpoint, "resumed", resumed)
+}
+
+// detach begins the grace period, after which the cluster may have given the jobs to other workers.
+func (w *Worker) detach(receivedAt time.Time) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.session.attached = false
+	wake(w.changed)
+	if w.session.welcome == nil {
+		return
+	}
+	grace := 10 * time.Second
+	if given := w.session.welcome.SessionGrace; given != nil {
+		grace = given.AsDuration()
+	}
+	var timer *time.Timer
+	timer = time.AfterFunc(max(graceMin, grace-time.Since(receivedAt)), func() {
+		w.mu.Lock()
+		var lost []*Assignment
+		if w.session.grace == timer {
+			lost = w.endAll()
+		}
+		w.mu.Unlock()
+		w.logLost("the worker was disconnected for longer than the cluster keeps a session", lost...)
+	})
+	w.session.grace = timer
+}
+
+func (s *session) stopGrace() {
+	if s.grace != nil {
+		s.grace.Stop()
+		s.grace = nil
+	}
+}
+
+// loseAll ends the leases of all running jobs. With sessionEnded, the next stream opens a new session.
+func (w *Worker) loseAll(why string, sessionEnded bool) {
+	w.mu.Lock()
+	lost := w.endAll()
+	if sessionEnded {
+		w.session.welcome = nil
+		w.session.stopGrace()
+		clear(w.unanswered)
+		w.outbox.logs = nil
+	}
+	w.mu.Unlock()
+	wake(w.changed)
+	w.logLost(why, lost...)
+}
+
+// endAll needs the mutex.
+func (w *Worker) endAll() (lost []*Assignment) {
+	for _, a := range w.running {
+		if w.lose(a) {
+			lost = append(lost, a)
+		}
+	}
+	return lost
+}
+
+func (w *Worker) logLost(why string, jobs ...*Assignment) {
+	for _, a := range jobs {
+		w.log.Warn("gearmesh: the lease of a job is lost", a.logAttributes("reason", why)...)
+	}
+}
+
+// receive handles a frame. It returns an error if its answers need another stream.
+func (w *Worker) receive(frame *pb.ServeFrame) *Error {
+	for _, lost := range frame.LeasesLost {
+		// If the outcome was already sent, its answer shows whether it has still counted.
+		w.loseLease(lost.LeaseToken, lost.Reason.String())
+	}
+	err := w.answered(frame.OutcomeResults)
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, assignment := range frame.Assignments {
+		w.accept(assignment)
+	}
+	for _, cancel := range frame.Cancels {
+		if a := w.running[cancel.LeaseToken]; a != nil {
+			a.cancel(&CancelledError{Reason: cancel.Reason, Deadline: time.Now().Add(cancel.Grace.AsDuration())})
+		}
+	}
+	if len(frame.Assignments) > 0 {
+		wake(w.sendable)
+	}
+	return err
+}
+
+// write sends frames until the stream ends, and starts each handler after its acknowledgement has left the process. A job that
+// crashes the process thus uses up its attempts.
+func (w *Worker) write(s *stream, heartbeat time.Duration) {
+	ticker := time.NewTicker(heartbeat / 2)
+	defer ticker.Stop()
+	for due := false; ; {
+		w.mu.Lock()
+		var frame *pb.WorkFrame
+		acknowledged := len(w.outbox.unstarted)
+		if due || acknowledged > 0 || w.hasNews() {
+			frame = w.nextFrame()
+		}
+		w.mu.Unlock()
+		if due = false; frame == nil {
+			select {
+			case <-s.ctx.Done():
+				return
+			case <-ticker.C:
+				due = true
+			case <-w.sendable:
+			}
+		} else if !s.send(frame) || frame.Goodbye != nil {
+			return
+		} else if acknowledged > 0 {
+			w.launch(acknowledged)
+		}
+		w.gather()
+	}
+}
+
+// gather lets handlers that have just been launched run first. The outcomes of short jobs then share a frame, which is much cheaper
+// for the node than one frame for each.
+func (w *Worker) gather() {
+	if w.launching.Load() == 0 {
+		return
+	}
+	for begin := time.Now(); w.launching.Load() > 0 && time.Since(begin) < time.Millisecond; {
+		runtime.Gosched()
+	}
+}
