@@ -1,4 +1,5 @@
-import json, sys
+import json
+import sys
 
 answers = open(3, "wb")
 for line in sys.stdin.buffer:

@@ -153,7 +153,7 @@ def main():
             jobs = job_grpc.JobServiceStub(channel)
             request = job_pb.RunJobRequest()
             request.job.function = "reverse.py"
-            request.job.payload = "Hello World!".encode("utf-8")
+            request.job.payload = b"Hello World!"
             for event in jobs.RunJob(request, timeout=60):
                 print(job_pb.JobEventKind.Name(event.kind))
                 if event.kind == job_pb.JOB_EVENT_KIND_ENDED:

@@ -13,10 +13,18 @@ import uuid
 
 sys.path.insert(0, sys.argv[1])
 
-import grpc  # noqa: E402
-from google.rpc import error_details_pb2, status_pb2  # noqa: E402
-from gearmesh.v1 import common_pb2, job_pb2, job_pb2_grpc  # noqa: E402
-from gearmesh.v1 import queue_pb2, queue_pb2_grpc, worker_pb2, worker_pb2_grpc  # noqa: E402
+import grpc
+from google.rpc import error_details_pb2, status_pb2
+
+from gearmesh.v1 import (
+    common_pb2,
+    job_pb2,
+    job_pb2_grpc,
+    queue_pb2,
+    queue_pb2_grpc,
+    worker_pb2,
+    worker_pb2_grpc,
+)
 
 TIMEOUT = 30
 CHANNELS = [grpc.insecure_channel(endpoint) for endpoint in sys.argv[2:5]]

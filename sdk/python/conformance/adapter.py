@@ -1,0 +1,246 @@
+"""Adapter for the conformance suite. test/conformance/README.md describes its commands and events.
+
+The argument selects how handlers run: threads, asyncio or processes. Instructions reach a handler through a
+file, so that it may be in another process.
+"""
+
+import asyncio
+import base64
+import ctypes
+import fcntl
+import json
+import os
+import shutil
+import sys
+import tempfile
+import threading
+import time
+from dataclasses import dataclass
+from functools import cache, partial
+from pathlib import Path
+
+import gearmesh
+
+app = gearmesh.App(timeout=90)
+printing = threading.Lock()
+
+
+@dataclass
+class Visitor:
+    name: str
+    numbers: list[int]
+
+
+@dataclass
+class Greeting:
+    text: str
+    sum: int
+    language: str
+
+
+greet = app.declare("greet", Visitor, Greeting)
+
+
+def greeting(visitor):
+    text = object() if visitor.name == "unencodable" else f"Hello {visitor.name}"
+    return Greeting(text, sum(visitor.numbers), "python")
+
+
+def emit(event, **fields):
+    with printing:
+        fcntl.lockf(lock_file(), fcntl.LOCK_EX)
+        print(json.dumps({"is": event, **fields}), flush=True)
+        fcntl.lockf(lock_file(), fcntl.LOCK_UN)
+
+
+@cache
+def lock_file():
+    return os.open(Path(os.environ["ADAPTER_FOLDER"], "lock"), os.O_RDWR | os.O_CREAT)
+
+
+def text_of(data):
+    return base64.b64encode(data or b"").decode()
+
+
+def steps_of(token):
+    return Path(os.environ["ADAPTER_FOLDER"], str(token))
+
+
+def block(path):
+    """Reads a named pipe to its end with C calls that keep the GIL."""
+    libc = ctypes.PyDLL(None)
+    descriptor = libc.open(path.encode(), os.O_RDONLY)
+    while libc.read(descriptor, ctypes.create_string_buffer(64), 64) > 0:
+        pass
+    libc.close(descriptor)
+
+
+def attempt(payload, ctx):
+    """Yields while it waits for an instruction, and returns the result."""
+    if "block" in ctx.metadata:
+        block(ctx.metadata["block"])
+    token = ctx.lease_token
+    steps_of(token).touch()
+    emit(
+        "job",
+        token=token,
+        id=ctx.job_id,
+        function=ctx.function,
+        attempt=ctx.attempt,
+        payload=text_of(payload),
+        key=ctx.key,
+        metadata=ctx.metadata,
+        schedule_id=ctx.schedule_id,
+        nominal_ms=round(ctx.nominal_at.timestamp() * 1000) if ctx.nominal_at else 0,
+        checkpoint=text_of(ctx.checkpoint),
+    )
+    is_reported, line = False, ""
+    with steps_of(token).open() as steps:
+        while True:
+            if ctx.interruption is not None and not is_reported:
+                is_reported = True
+                emit("aborted", token=token, why=ctx.interruption.reason)
+            line += steps.readline()
+            if not line.endswith("\n"):
+                yield
+                continue
+            step, line = json.loads(line), ""
+            if step["how"] == "return":
+                return base64.b64decode(step["result"])
+            perform(step, ctx)
+
+
+def perform(step, ctx):
+    match step["how"]:
+        case "progress":
+            ctx.progress(step["done"], step["total"])
+        case "log":
+            ctx.log(step["text"])
+        case "checkpoint":
+            try:
+                ctx.save_checkpoint(base64.b64decode(step["value"]))
+                emit("saved", token=ctx.lease_token, ok=True)
+            except (gearmesh.GearmeshError, gearmesh.Interrupted):
+                emit("saved", token=ctx.lease_token, ok=False)
+        case "throw":
+            raise ValueError(step["message"])
+        case "panic":
+            raise SystemExit(step["message"])
+        case "permanent":
+            raise gearmesh.PermanentError(step["message"])
+        case "retry":
+            raise gearmesh.RetryLater(step["ms"] / 1000, pause_key=step.get("pause_key", False))
+        case "snooze":
+            raise gearmesh.Snooze(step["ms"] / 1000)
+
+
+def in_thread(payload, ctx):
+    steps = attempt(payload, ctx)
+    try:
+        while True:
+            next(steps)
+            time.sleep(0.02)
+    except StopIteration as end:
+        return end.value
+
+
+async def on_loop(payload, ctx):
+    steps = attempt(payload, ctx)
+    while True:
+        try:
+            next(steps)
+            await asyncio.sleep(0.02)
+        except StopIteration as end:
+            return end.value
+        except asyncio.CancelledError:
+            pass
+
+
+def load(mode, functions):
+    for name in {*functions, "g"}:
+        if name == "greet":
+            greet.handle(greeting)
+        else:
+            app.declare(name, bytes, bytes).handle(on_loop if mode == "asyncio" else in_thread)
+    return app
+
+
+class Adapter:
+    def __init__(self, mode):
+        self.mode = mode
+        self.worker = None
+        self.functions = []
+
+    def call(self, function, method, value):
+        if self.mode == "asyncio":
+            return asyncio.run(getattr(function, f"a{method}")(value))
+        return getattr(function, method)(value)
+
+    def submit(self, command):
+        debounce = gearmesh.Debounce(command["debounce"], 1) if "debounce" in command else None
+        function = app.declare(command["function"], bytes, bytes, key=command.get("key"), unique=debounce)
+        job = self.call(function, "submit", base64.b64decode(command["payload"]))
+        emit("done", ref=command["ref"], id=job.id)
+
+    def run(self, command):
+        function = app.declare(command["function"], bytes, bytes)
+        result = self.call(function, "run", base64.b64decode(command["payload"]))
+        emit("done", ref=command["ref"], result=text_of(result))
+
+    def typed(self, command):
+        emit("done", ref=command["ref"], output=vars(self.call(greet, "run", Visitor(**command["input"]))))
+
+    def work(self, command):
+        self.functions = command["functions"]
+        self.worker = gearmesh.Worker(
+            partial(load, self.mode, command["functions"]),
+            functions=self.functions,
+            concurrency=command["concurrency"],
+            processes=int(self.mode == "processes"),
+            stop_timeout=command.get("stop_ms", 60_000) / 1000,
+        )
+        threading.Thread(target=answer, args=(lambda _: self.worker.run(), command), daemon=True).start()
+
+    def stop(self, command):
+        self.worker.stop()
+        emit("stopped")
+
+    def execute(self, command):
+        if command["do"] == "step":
+            with steps_of(command["token"]).open("a") as steps:
+                steps.write(json.dumps(command) + "\n")
+        elif command["do"] == "offer":
+            self.worker.offer([*self.functions, command["function"]])
+        elif command["do"] == "work":
+            answer(self.work, command)
+        elif command.get("fork"):
+            with printing:
+                child = os.fork()
+            if child == 0:
+                answer(self.submit, command)
+                os._exit(0)
+        else:
+            action = {"submit": self.submit, "run": self.run, "call": self.typed, "stop": self.stop}[
+                command["do"]
+            ]
+            threading.Thread(target=answer, args=(action, command), daemon=True).start()
+
+
+def answer(action, command):
+    try:
+        action(command)
+    except Exception as error:
+        reason = (
+            error.failure.code if isinstance(error, gearmesh.JobFailed) else getattr(error, "reason", "OTHER")
+        )
+        emit("error", ref=command.get("ref", 0), reason=reason, message=str(error))
+
+
+if __name__ == "__main__":
+    folder = os.environ["ADAPTER_FOLDER"] = tempfile.mkdtemp(dir=sys.argv[2])
+    adapter = Adapter(sys.argv[1])
+    emit("ready")
+    for received in sys.stdin:
+        adapter.execute(json.loads(received))
+    shutil.rmtree(folder, ignore_errors=True)
+    os._exit(0)

@@ -1,0 +1,3 @@
+from gearmesh._cli import main
+
+main()

@@ -1,0 +1,223 @@
+"""The application: its connection, its functions and its middleware."""
+
+import contextlib
+import inspect
+import os
+from collections.abc import Callable, Coroutine, Iterator, Mapping, Sequence
+from functools import partial
+from typing import Any, Protocol, Self, TypeVar, Unpack, overload
+
+from gearmesh import _schedules
+from gearmesh._context import Context
+from gearmesh._function import Function
+from gearmesh._group import Group
+from gearmesh._handler import Definition
+from gearmesh._job import Job
+from gearmesh._options import Options, merged
+from gearmesh._schedules import Schedule, ScheduleChanges
+from gearmesh._settings import TLS, Settings, Token, resolve
+from gearmesh._submit import Middleware, Submission, Submitter
+from gearmesh._threads import in_thread
+from gearmesh._transport import Transport
+from gearmesh._values import Seconds, optional_duration, seconds, text, whole
+from gearmesh.v1.group_pb2 import CreateGroupRequest
+
+In = TypeVar("In")
+Out = TypeVar("Out")
+Async = Coroutine[Any, Any, Out]
+AroundSubmit = TypeVar("AroundSubmit", bound=Callable[[Submission], Iterator[None]])
+AroundHandler = TypeVar("AroundHandler", bound=Callable[[Context], Iterator[None]])
+
+
+class Decorator(Protocol):
+    """The forms that a handler can have."""
+
+    @overload
+    def __call__(self, handler: Callable[[], Async[Out]], /) -> Function[None, Out]: ...
+    @overload
+    def __call__(self, handler: Callable[[], Out], /) -> Function[None, Out]: ...
+    @overload
+    def __call__(self, handler: Callable[[In, Context], Async[Out]], /) -> Function[In, Out]: ...
+    @overload
+    def __call__(self, handler: Callable[[In, Context], Out], /) -> Function[In, Out]: ...
+    @overload
+    def __call__(self, handler: Callable[[In], Async[Out]], /) -> Function[In, Out]: ...
+    @overload
+    def __call__(self, handler: Callable[[In], Out], /) -> Function[In, Out]: ...
+
+
+class App:
+    """Functions, and the cluster that runs them. Connects at its first use in each process.
+
+    Without `endpoints`, it reads the same environment variables as the command `gearmesh`. `token` may be a
+    function, which is called again when the token expires. `timeout` limits the time for which a call
+    searches for a node that answers.
+    """
+
+    def __init__(
+        self,
+        endpoints: str | Sequence[str] | None = None,
+        *,
+        namespace: str | None = None,
+        token: Token | None = None,
+        tls: TLS | None = None,
+        timeout: Seconds = 30,
+    ) -> None:
+        self._settings: Callable[[], Settings] = partial(
+            resolve, endpoints, namespace, token, tls, seconds("timeout", timeout)
+        )
+        if endpoints is not None:
+            self._settings()
+        self._definitions: dict[str, Definition] = {}
+        self._submit_middleware: list[Middleware] = []
+        self._handler_middleware: list[Callable[[Context], contextlib.AbstractContextManager[object]]] = []
+        #: By process id. A forked process must neither use nor close the connections of its parent.
+        self._submitters: dict[int, Submitter] = {}
+
+    def function(self, name: str, *, concurrency: int | None = None, **options: Unpack[Options]) -> Decorator:
+        """Decorator that defines a function by its handler. The annotations give the types.
+
+        `options` are the defaults of its jobs. `concurrency` limits its jobs in each worker.
+        """
+        if callable(name):
+            raise TypeError('name: expected the name of the function, as in @app.function("mail/send")')
+        function = self._function(Definition(text("name", name)), concurrency, options)
+
+        def decorate(handler: Callable[..., Any], /) -> Function[Any, Any]:
+            function.handle(handler)
+            return function
+
+        return decorate
+
+    @overload
+    def declare(
+        self,
+        name: str,
+        input: type[In],
+        result: type[Out],
+        *,
+        concurrency: int | None = None,
+        **options: Unpack[Options],
+    ) -> Function[In, Out]: ...
+    @overload
+    def declare(
+        self,
+        name: str,
+        input: Any = Any,
+        result: Any = Any,
+        *,
+        concurrency: int | None = None,
+        **options: Unpack[Options],
+    ) -> Function[Any, Any]: ...
+    def declare(
+        self,
+        name: str,
+        input: Any = Any,
+        result: Any = Any,
+        *,
+        concurrency: int | None = None,
+        **options: Unpack[Options],
+    ) -> Function[Any, Any]:
+        """Defines a function whose handler is in another module, program or language."""
+        return self._function(Definition(text("name", name), input, result), concurrency, options)
+
+    def job(self, id: str) -> Job[Any]:
+        """Returns a job of any function. Its result is decoded by its media type. Makes no call."""
+        return Job(self, text("id", id), None)
+
+    def group(
+        self,
+        id: str | None = None,
+        *,
+        name: str = "",
+        parent: Group | None = None,
+        keep: bool = False,
+        fail_fast: bool = False,
+        idle_timeout: Seconds | None = None,
+        retention: Seconds | None = None,
+    ) -> Group:
+        """Returns a new or existing group. Makes no call. `Context.inputs` needs a group with `keep`."""
+        request = CreateGroupRequest(
+            group_id=self._transport().new_id() if id is None else text("id", id),
+            name=name,
+            parent_id=None if parent is None else parent.id,
+            keep=keep,
+            fail_fast=fail_fast,
+            idle_timeout=optional_duration("idle_timeout", idle_timeout),
+            retention=optional_duration("retention", retention),
+        )
+        return Group(self, request)
+
+    def apply_schedules(
+        self,
+        name: str,
+        schedules: Mapping[str, Schedule],
+        *,
+        dry_run: bool = False,
+        allow_empty: bool = False,
+    ) -> ScheduleChanges:
+        """Creates, changes and deletes schedules so that the set `name` equals `schedules`."""
+        return _schedules.apply(self._transport(), name, schedules, dry_run, allow_empty)
+
+    async def aapply_schedules(
+        self,
+        name: str,
+        schedules: Mapping[str, Schedule],
+        *,
+        dry_run: bool = False,
+        allow_empty: bool = False,
+    ) -> ScheduleChanges:
+        return await in_thread(
+            partial(_schedules.apply, self._transport(), name, schedules, dry_run, allow_empty)
+        )
+
+    def around_submit(self, middleware: AroundSubmit) -> AroundSubmit:
+        """Decorator for a generator that yields once, during a submission. The first is the outermost."""
+        self._submit_middleware.append(_context_manager(middleware))
+        return middleware
+
+    def around_handler(self, middleware: AroundHandler) -> AroundHandler:
+        """Decorator for a generator that yields once, while a handler runs. The first is the outermost."""
+        self._handler_middleware.append(_context_manager(middleware))
+        return middleware
+
+    def close(self) -> None:
+        """Closes the connections of this process. A later call opens new ones."""
+        submitter = self._submitters.pop(os.getpid(), None)
+        if submitter is not None:
+            submitter.transport.close()
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *exception: object) -> None:
+        self.close()
+
+    def _function(
+        self, definition: Definition, concurrency: int | None, options: Options
+    ) -> Function[Any, Any]:
+        if concurrency is not None:
+            definition.concurrency = whole("concurrency", concurrency, 1, 1_000_000)
+        return Function(self, definition, merged({}, options))
+
+    def _register(self, definition: Definition) -> None:
+        if self._definitions.setdefault(definition.name, definition) is not definition:
+            raise ValueError(f"the function {definition.name} already has a handler")
+
+    def _submitter(self) -> Submitter:
+        """Uses no lock, which a fork could copy while it is held. A surplus transport has no channels."""
+        pid = os.getpid()
+        return self._submitters.get(pid) or self._submitters.setdefault(
+            pid, Submitter(Transport(self._settings()))
+        )
+
+    def _transport(self) -> Transport:
+        return self._submitter().transport
+
+
+def _context_manager(
+    middleware: Callable[[In], Iterator[None]],
+) -> Callable[[In], contextlib.AbstractContextManager[None]]:
+    if not inspect.isgeneratorfunction(middleware):
+        raise TypeError("middleware must be a plain function with one yield, also for async handlers")
+    return contextlib.contextmanager(middleware)

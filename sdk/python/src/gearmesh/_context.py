@@ -1,0 +1,275 @@
+"""What a handler can read and do during an attempt."""
+
+import logging
+import math
+import threading
+from collections.abc import AsyncIterator, Iterator, Mapping
+from contextvars import ContextVar
+from datetime import datetime
+from typing import TYPE_CHECKING, Any, Generic, Protocol, TypeVar, cast, overload
+
+from google.protobuf.message import Message
+
+from gearmesh._codec import Codec, untyped
+from gearmesh._errors import GearmeshError, Interrupted, InvalidPayload
+from gearmesh._job import STATES, State, failure_of
+from gearmesh._payloads import download
+from gearmesh._threads import Stop, in_thread
+from gearmesh._transport import Transport, Tries
+from gearmesh._values import Seconds, cut, seconds, to_datetime
+from gearmesh.v1 import common_pb2, payloads_pb2, worker_pb2
+
+if TYPE_CHECKING:
+    from gearmesh._function import Function
+
+T = TypeVar("T")
+M = TypeVar("M", bound=Message)
+
+_CHECKPOINT_BYTES = 64 << 10
+#: Guards the first use of `Context._event`.
+_lock = threading.Lock()
+current: ContextVar["Context | None"] = ContextVar("gearmesh_context", default=None)
+
+
+class Host(Protocol):
+    """Receiver of everything that a handler reports. Jobs are identified by their lease tokens."""
+
+    def progress(self, token: int, done: int, total: int, message: str) -> None: ...
+    def log(self, token: int, text: bytes) -> None: ...
+    def data(self, token: int, chunk: bytes) -> None: ...
+    def finish(self, outcome: worker_pb2.JobOutcome) -> None: ...
+
+
+class Input(Generic[T]):
+    """A job for which the running job has waited."""
+
+    def __init__(self, wire: worker_pb2.Input, data: bytes, codec: Codec) -> None:
+        self.job_id = wire.job_id
+        self.function = wire.function
+        self.state: State = STATES.get(wire.state, "unknown")
+        self.metadata = dict(wire.metadata)
+        self.failure = failure_of(wire.error)
+        self._content = data, wire.result_content_type
+        self._codec = codec
+
+    @property
+    def result(self) -> T:
+        """Raises GearmeshError unless the job has succeeded."""
+        if self.state != "succeeded":
+            raise GearmeshError(f"job {self.job_id} has no result: its state is {self.state}", "WRONG_STATE")
+        return cast(T, self._codec.decode(*self._content, f"the result of job {self.job_id}"))
+
+
+class Context:
+    """The running attempt of a job. Its methods may be called from any thread."""
+
+    __slots__ = ("interruption", "_assignment", "_host", "_transport", "_event", "_saves", "_task")
+
+    def __init__(self, assignment: worker_pb2.Assignment, host: Host, transport: Transport) -> None:
+        #: Set when the handler should end. An `async` handler is also cancelled.
+        self.interruption: Interrupted | None = None
+        self._assignment = assignment
+        self._host = host
+        self._transport = transport
+        #: Created at first use, because most handlers never wait.
+        self._event: threading.Event | None = None
+        self._saves = 0
+        self._task: Any = None
+
+    @property
+    def job_id(self) -> str:
+        return self._assignment.job_id
+
+    @property
+    def namespace(self) -> str:
+        return self._assignment.namespace
+
+    @property
+    def function(self) -> str:
+        return self._assignment.function
+
+    @property
+    def attempt(self) -> int:
+        """Begins at 1."""
+        return self._assignment.attempt
+
+    @property
+    def max_attempts(self) -> int:
+        return self._assignment.max_attempts
+
+    @property
+    def snoozes(self) -> int:
+        return self._assignment.snoozes
+
+    @property
+    def lease_token(self) -> int:
+        """Increases with each lease in the cluster, so that other systems can reject an outdated worker."""
+        return self._assignment.lease_token
+
+    @property
+    def key(self) -> str:
+        return self._assignment.key
+
+    @property
+    def group_id(self) -> str:
+        return self._assignment.group_id
+
+    @property
+    def schedule_id(self) -> str:
+        return self._assignment.schedule_id
+
+    @property
+    def metadata(self) -> Mapping[str, str]:
+        return dict(self._assignment.metadata)
+
+    @property
+    def content_type(self) -> str:
+        return self._assignment.content_type
+
+    @property
+    def traceparent(self) -> str:
+        return self._assignment.traceparent
+
+    @property
+    def created_at(self) -> datetime | None:
+        return to_datetime(self._assignment.created_at)
+
+    @property
+    def deadline(self) -> datetime | None:
+        """End of the run timeout, by the clock of the cluster."""
+        return to_datetime(self._assignment.deadline)
+
+    @property
+    def nominal_at(self) -> datetime | None:
+        """Time in the schedule for which the job was created."""
+        return to_datetime(self._assignment.nominal_at)
+
+    @property
+    def checkpoint(self) -> Any:
+        """Value that an earlier attempt has saved, as bytes or plain JSON data. None if there is none."""
+        saved = self._assignment.checkpoint
+        return untyped().decode(saved.value, saved.content_type, "the checkpoint")
+
+    def check(self) -> None:
+        """Raises Interrupted if the handler should end. Call it in long loops."""
+        if self.interruption is not None:
+            raise self.interruption
+
+    def sleep(self, duration: Seconds) -> None:
+        """Like `time.sleep`, but raises Interrupted as soon as the handler should end."""
+        self._interrupted().wait(seconds("duration", duration))
+        self.check()
+
+    def progress(self, done: int, total: int = 0, message: str = "") -> None:
+        for name, number in (("done", done), ("total", total)):
+            if not isinstance(number, int) or not 0 <= number < 2**53:
+                raise ValueError(f"{name}: expected a whole number of at least 0, not {number!r}")
+        self._host.progress(self.lease_token, done, total, cut(str(message), 4 << 10))
+
+    def log(self, *values: object) -> None:
+        """Adds a line to the log of the attempt, formatted as by `print`."""
+        line = " ".join(map(str, values)) + "\n"
+        self._host.log(self.lease_token, line.encode(errors="backslashreplace"))
+
+    def send(self, chunk: bytes | str) -> None:
+        """Sends data to the callers that follow the job. Blocks while too much data is unsent."""
+        self._host.data(
+            self.lease_token, chunk.encode() if isinstance(chunk, str) else bytes(memoryview(chunk))
+        )
+
+    async def asend(self, chunk: bytes | str) -> None:
+        await in_thread(lambda: self.send(chunk))
+
+    def save_checkpoint(self, value: Any) -> None:
+        """Stores up to 64 KiB for the next attempts. Raises Interrupted if the lease has ended."""
+        data, content_type = untyped().encode(value, "the checkpoint")
+        if len(data) > _CHECKPOINT_BYTES:
+            message = f"the checkpoint has {len(data)} bytes; the limit is {_CHECKPOINT_BYTES}"
+            raise InvalidPayload(message, "PAYLOAD_TOO_LARGE")
+        with _lock:
+            number = self._saves = self._saves + 1
+        request = worker_pb2.SaveCheckpointRequest(
+            lease_token=self.lease_token,
+            checkpoint=common_pb2.Checkpoint(value=data, content_type=content_type),
+            number=number,
+        )
+        self._call("SaveCheckpoint", request, worker_pb2.SaveCheckpointResponse)
+
+    async def asave_checkpoint(self, value: Any) -> None:
+        await in_thread(lambda: self.save_checkpoint(value))
+
+    @overload
+    def inputs(self) -> Iterator[Input[Any]]: ...
+    @overload
+    def inputs(self, function: "Function[Any, T]") -> Iterator[Input[T]]: ...
+    def inputs(self, function: "Function[Any, Any] | None" = None) -> Iterator[Input[Any]]:
+        """Yields the jobs for which this job has waited, or only those of `function`."""
+        codec = untyped() if function is None else function._definition.result
+        request = worker_pb2.ListInputsRequest(lease_token=self.lease_token)
+        while True:
+            page = self._call("ListInputs", request, worker_pb2.ListInputsResponse)
+            for wire in page.inputs:
+                if function is None or wire.function == function.name:
+                    yield Input(wire, self._result_of(wire), codec)
+            if not page.next_page_token:
+                return
+            request.page_token = page.next_page_token
+
+    @overload
+    def ainputs(self) -> AsyncIterator[Input[Any]]: ...
+    @overload
+    def ainputs(self, function: "Function[Any, T]") -> AsyncIterator[Input[T]]: ...
+    async def ainputs(self, function: Any = None) -> AsyncIterator[Input[Any]]:
+        inputs = self.inputs(function)
+        while (found := await in_thread(lambda: next(inputs, None))) is not None:
+            yield found
+
+    def _result_of(self, wire: worker_pb2.Input) -> bytes:
+        if not wire.HasField("result_blob"):
+            return wire.result
+        part = payloads_pb2.PAYLOAD_PART_INPUT
+        return download(self._transport, wire.job_id, part, wire.result_blob, lease_token=self.lease_token)
+
+    def _call(self, method: str, request: Message, response: type[M]) -> M:
+        """Tries until the handler is interrupted, and at least once: a cancelled job can save its state."""
+        stop = Stop(self._interrupted())
+        try:
+            tries = Tries(self._transport, changes=False, timeout=math.inf, stop=stop)
+            return self._transport.call(f"WorkerService/{method}", request, response, tries)
+        except GearmeshError as error:
+            if self.interruption is None and error.reason != "LEASE_LOST":
+                raise
+            raise self.interruption or Interrupted("lease-lost", "the lease has ended") from error
+
+    def _interrupted(self) -> threading.Event:
+        with _lock:
+            if self._event is None:
+                self._event = threading.Event()
+                if self.interruption is not None:
+                    self._event.set()
+            return self._event
+
+    def _interrupt(self, interruption: Interrupted) -> None:
+        with _lock:
+            self.interruption = self.interruption or interruption
+            if self._event is not None:
+                self._event.set()
+
+
+def current_context() -> Context:
+    """Returns the context of the handler that runs this code. Raises LookupError outside a handler."""
+    ctx = current.get()
+    if ctx is None:
+        raise LookupError("current_context() was called outside a handler")
+    return ctx
+
+
+class JobLogHandler(logging.Handler):
+    """Copies the records that handlers log into the logs of their jobs."""
+
+    def emit(self, record: logging.LogRecord) -> None:
+        if (ctx := current.get()) is not None:
+            try:
+                ctx.log(self.format(record))
+            except Exception:
+                self.handleError(record)

@@ -1,0 +1,116 @@
+"""Exceptions of calls, and exceptions with which a handler ends its attempt."""
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from datetime import timedelta
+from typing import Any, Literal
+
+from gearmesh._values import Seconds, seconds
+
+
+class GearmeshError(Exception):
+    """A call failed.
+
+    `reason` is a reason of docs/reference/errors.md, or CONNECTION_FAILED, CONNECTION_LOST,
+    CREDENTIALS_FAILED, TIMED_OUT or OTHER. If `in_doubt` is true, the change may have been applied.
+    A submission can then be repeated safely with `id=error.metadata["job_id"]`.
+    """
+
+    def __init__(
+        self,
+        message: str,
+        reason: str = "OTHER",
+        *,
+        in_doubt: bool = False,
+        metadata: Mapping[str, str] | None = None,
+        retry_after: float | None = None,
+    ) -> None:
+        super().__init__(message)
+        self.reason = reason
+        self.in_doubt = in_doubt
+        self.metadata = dict(metadata or {})
+        self.retry_after = retry_after
+
+
+class TimedOut(GearmeshError, TimeoutError):
+    """The time limit of a call or a wait has passed. The job is not affected."""
+
+
+class InvalidPayload(GearmeshError, ValueError):
+    """An input, result or checkpoint does not match its type."""
+
+
+class BatchError(GearmeshError):
+    """Some jobs of `submit_many` were rejected. `results` has a `Job` or an exception for each input."""
+
+    results: Sequence[Any] = ()
+
+
+@dataclass(frozen=True, slots=True)
+class Failure:
+    """Error of an attempt or a job, as the cluster stores it."""
+
+    code: str
+    message: str
+    stack: str = ""
+    details: bytes = b""
+
+
+class JobFailed(GearmeshError):
+    """The job ended without success. `reason` is JOB_FAILED, JOB_CANCELLED or JOB_EXPIRED."""
+
+    job_id: str
+    failure: Failure
+
+
+class PermanentError(Exception):
+    """Raised by a handler to fail its job without further attempts. `code` defaults to the class name."""
+
+    def __init__(self, message: str = "", *, code: str | None = None, details: bytes = b"") -> None:
+        super().__init__(message)
+        self.code = code
+        self.details = bytes(details)
+
+
+class RetryLater(Exception):
+    """Raised by a handler to fail the attempt and to set the delay before the next one.
+
+    With `pause_key`, no job of the function with the same key starts during the delay.
+    """
+
+    def __init__(self, delay: Seconds, message: str = "", *, pause_key: bool = False) -> None:
+        self.delay = timedelta(seconds=seconds("delay", delay))
+        self.pause_key = pause_key
+        super().__init__(message or f"retry after {self.delay.total_seconds():g} s")
+
+
+class Snooze(Exception):
+    """Raised by a handler to run the job again after a delay. The attempt does not count."""
+
+    def __init__(self, delay: Seconds, *, pause_key: bool = False) -> None:
+        self.delay = timedelta(seconds=seconds("delay", delay))
+        self.pause_key = pause_key
+        super().__init__(f"snooze for {self.delay.total_seconds():g} s")
+
+
+class Release(Exception):
+    """Raised by a handler to return the job to its queue. The attempt does not count."""
+
+
+InterruptionReason = Literal["cancelled", "timeout", "lease-lost", "stopping"]
+
+
+class Interrupted(BaseException):
+    """Request to end a handler. Like `asyncio.CancelledError`, it passes `except Exception`.
+
+    After a cancellation, a result still counts if the handler returns it within `grace` seconds.
+    """
+
+    def __init__(self, reason: InterruptionReason, message: str, grace: float = 0.0) -> None:
+        super().__init__(reason, message, grace)
+        self.reason = reason
+        self.message = message
+        self.grace = grace
+
+    def __str__(self) -> str:
+        return self.message

@@ -1,0 +1,117 @@
+"""Groups: sets of jobs with a common end."""
+
+import contextlib
+import time
+from dataclasses import dataclass
+from types import TracebackType
+from typing import TYPE_CHECKING, Any, Literal, Self
+
+from gearmesh._errors import GearmeshError, TimedOut
+from gearmesh._job import deadline_of
+from gearmesh._threads import Stop, in_thread
+from gearmesh._values import Seconds
+from gearmesh.v1 import group_pb2
+
+if TYPE_CHECKING:
+    from gearmesh._app import App
+
+GroupState = Literal["open", "closed", "succeeded", "failed", "cancelled", "unknown"]
+_STATES: dict[int, GroupState] = {1: "open", 2: "closed", 3: "succeeded", 4: "failed", 5: "cancelled"}
+
+
+@dataclass(frozen=True, slots=True)
+class GroupInfo:
+    """State of a group. The numbers count its members, including those of nested groups."""
+
+    id: str
+    state: GroupState
+    jobs: int
+    live: int
+    succeeded: int
+    failed: int
+    skipped: int
+
+
+class Group:
+    """Reference to a group. `with` creates it and then closes it, or cancels it after an exception."""
+
+    def __init__(self, app: "App", request: group_pb2.CreateGroupRequest) -> None:
+        self.id = request.group_id
+        self._app = app
+        self._request = request
+
+    def __repr__(self) -> str:
+        return f"<Group {self.id}>"
+
+    def create(self) -> GroupInfo:
+        """Creates the group. If it exists with the same options, returns its state."""
+        return self._call("CreateGroup", self._request)
+
+    def close(self) -> GroupInfo:
+        """Lets the group end when all its members have ended."""
+        return self._call("CloseGroup", group_pb2.CloseGroupRequest(group_id=self.id))
+
+    def cancel(self) -> GroupInfo:
+        return self._call("CancelGroup", group_pb2.CancelGroupRequest(group_id=self.id))
+
+    def info(self) -> GroupInfo:
+        return self._call("GetGroup", group_pb2.GetGroupRequest(group_id=self.id))
+
+    def wait(self, timeout: Seconds | None = None) -> GroupInfo:
+        """Returns when the group has ended, also if it has failed. Raises TimedOut after `timeout`."""
+        return self._wait(deadline_of(timeout), Stop())
+
+    async def acreate(self) -> GroupInfo:
+        return await in_thread(self.create)
+
+    async def aclose(self) -> GroupInfo:
+        return await in_thread(self.close)
+
+    async def acancel(self) -> GroupInfo:
+        return await in_thread(self.cancel)
+
+    async def ainfo(self) -> GroupInfo:
+        return await in_thread(self.info)
+
+    async def await_end(self, timeout: Seconds | None = None) -> GroupInfo:
+        """`wait` for asyncio."""
+        deadline, stop = deadline_of(timeout), Stop()
+        return await in_thread(lambda: self._wait(deadline, stop), stop)
+
+    def __enter__(self) -> Self:
+        self.create()
+        return self
+
+    def __exit__(self, kind: object, error: BaseException | None, traceback: TracebackType | None) -> None:
+        if error is None:
+            self.close()
+            return
+        # If this call fails too, the group fails after its idle timeout.
+        with contextlib.suppress(GearmeshError):
+            self.cancel()
+
+    async def __aenter__(self) -> Self:
+        return await in_thread(self.__enter__)
+
+    async def __aexit__(
+        self, kind: object, error: BaseException | None, traceback: TracebackType | None
+    ) -> None:
+        await in_thread(lambda: self.__exit__(kind, error, traceback))
+
+    def _wait(self, deadline: float | None, stop: Stop) -> GroupInfo:
+        pause = 0.01
+        while (info := self.info()).state in ("open", "closed"):
+            left = pause if deadline is None else deadline - time.monotonic()
+            if left <= 0 or stop.event.wait(min(pause, left)):
+                raise TimedOut(f"group {self.id} has not ended in time", "TIMED_OUT")
+            pause = min(1.0, pause * 1.5)
+        return info
+
+    def _call(self, method: str, request: Any) -> GroupInfo:
+        transport = self._app._transport()
+        request.namespace = transport.settings.namespace
+        group = transport.call(f"GroupService/{method}", request, group_pb2.Group)
+        counts, state = group.counts, _STATES.get(group.state, "unknown")
+        return GroupInfo(
+            group.id, state, counts.jobs, counts.live, counts.succeeded, counts.failed, counts.skipped
+        )

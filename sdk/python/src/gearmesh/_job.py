@@ -1,0 +1,282 @@
+"""A submitted job: its result, its events and its state."""
+
+import time
+from collections.abc import AsyncIterator, Iterator, Mapping
+from dataclasses import dataclass
+from datetime import datetime
+from typing import TYPE_CHECKING, Any, Generic, Literal, TypeVar, cast
+
+from gearmesh._codec import Codec, untyped
+from gearmesh._errors import Failure, GearmeshError, JobFailed, TimedOut
+from gearmesh._payloads import download
+from gearmesh._status import connection_lost
+from gearmesh._submit import Disposition
+from gearmesh._threads import Stop, in_thread
+from gearmesh._transport import Transport, Tries
+from gearmesh._values import Seconds, optional_duration, seconds, to_datetime
+from gearmesh.v1 import common_pb2, job_pb2, payloads_pb2
+from gearmesh.v1.job_pb2 import JobEvent
+
+if TYPE_CHECKING:
+    from gearmesh._app import App
+
+Out = TypeVar("Out", covariant=True)
+State = Literal["scheduled", "queued", "running", "succeeded", "failed", "cancelled", "expired", "unknown"]
+EventKind = Literal[
+    "queued", "started", "progress", "data", "data-gap", "attempt-failed", "cancelling", "ended"
+]
+
+STATES: dict[int, State] = {
+    1: "scheduled",
+    2: "queued",
+    3: "running",
+    4: "succeeded",
+    5: "failed",
+    6: "cancelled",
+    7: "expired",
+}
+_KINDS: dict[int, EventKind] = {
+    2: "queued",
+    3: "started",
+    4: "progress",
+    5: "data",
+    6: "data-gap",
+    7: "attempt-failed",
+    8: "cancelling",
+    9: "ended",
+}
+
+
+@dataclass(frozen=True, slots=True)
+class Progress:
+    done: int
+    #: 0 if it is unknown.
+    total: int = 0
+    message: str = ""
+
+
+@dataclass(frozen=True, slots=True)
+class Event:
+    """Change of a job. Fields that do not belong to its kind are empty."""
+
+    kind: EventKind
+    attempt: int
+    worker: str = ""
+    progress: Progress | None = None
+    data: bytes = b""
+    failure: Failure | None = None
+
+
+@dataclass(frozen=True, slots=True)
+class Attempt:
+    number: int
+    worker: str
+    started_at: datetime | None
+    ended_at: datetime | None
+    failure: Failure | None
+    log: str
+
+
+@dataclass(frozen=True, slots=True)
+class JobInfo:
+    """State of a job at the time of the call."""
+
+    id: str
+    function: str
+    state: State
+    key: str
+    metadata: Mapping[str, str]
+    attempt: int
+    attempts: tuple[Attempt, ...]
+    progress: Progress | None
+    failure: Failure | None
+    #: Log of the latest attempt.
+    log: str
+    created_at: datetime | None
+    due_at: datetime | None
+    finished_at: datetime | None
+
+
+class Job(Generic[Out]):
+    """Reference to a job in the cluster. `disposition` is the effect of the submission that returned it."""
+
+    __slots__ = ("id", "disposition", "_app", "_codec")
+
+    def __init__(
+        self, app: "App", id: str, codec: Codec | None, disposition: Disposition | None = None
+    ) -> None:
+        self.id = id
+        self.disposition = disposition
+        self._app = app
+        self._codec = codec
+
+    def __repr__(self) -> str:
+        return f"<Job {self.id}>"
+
+    def result(self, timeout: Seconds | None = None) -> Out:
+        """Waits for the end of the job. Raises JobFailed, or TimedOut after `timeout`."""
+        return self._result(deadline_of(timeout), Stop())
+
+    async def aresult(self, timeout: Seconds | None = None) -> Out:
+        deadline, stop = deadline_of(timeout), Stop()
+        return await in_thread(lambda: self._result(deadline, stop), stop)
+
+    def events(self, timeout: Seconds | None = None) -> Iterator[Event]:
+        """Yields the events of the job until it has ended. Raises TimedOut after `timeout`."""
+        return _events(watch(self._app._transport(), self.id, deadline_of(timeout), Stop()))
+
+    async def aevents(self, timeout: Seconds | None = None) -> AsyncIterator[Event]:
+        stop = Stop()
+        events = _events(watch(self._app._transport(), self.id, deadline_of(timeout), stop))
+        try:
+            while (event := await in_thread(lambda: next(events, None))) is not None:
+                yield event
+        finally:
+            stop.set()
+
+    def info(self) -> JobInfo:
+        job = read_job(self._app._transport(), self.id)
+        return JobInfo(
+            id=job.id,
+            function=job.function,
+            state=STATES.get(job.state, "unknown"),
+            key=job.key,
+            metadata=dict(job.metadata),
+            attempt=job.attempt,
+            attempts=tuple(map(_attempt, job.attempts)),
+            progress=_progress(job),
+            failure=failure_of(job.error),
+            log=job.log,
+            created_at=to_datetime(job.created_at),
+            due_at=to_datetime(job.due_at),
+            finished_at=to_datetime(job.finished_at),
+        )
+
+    async def ainfo(self) -> JobInfo:
+        return await in_thread(self.info)
+
+    def cancel(self, reason: str = "", *, grace: Seconds | None = None) -> None:
+        """Cancels the job. A running handler has `grace` to end. Raises WRONG_STATE if the job has ended."""
+        transport = self._app._transport()
+        request = job_pb2.CancelJobRequest(
+            namespace=transport.settings.namespace,
+            job_id=self.id,
+            reason=reason,
+            grace=optional_duration("grace", grace),
+        )
+        transport.call("JobService/CancelJob", request, job_pb2.CancelJobResponse)
+
+    async def acancel(self, reason: str = "", *, grace: Seconds | None = None) -> None:
+        await in_thread(lambda: self.cancel(reason, grace=grace))
+
+    def _result(self, deadline: float | None, stop: Stop) -> Out:
+        transport = self._app._transport()
+        return cast(Out, result_of(transport, watch(transport, self.id, deadline, stop), self._codec))
+
+
+def read_job(transport: Transport, job_id: str) -> common_pb2.Job:
+    namespace = transport.settings.namespace
+    request = job_pb2.GetJobRequest(namespace=namespace, job_id=job_id, view=common_pb2.JOB_VIEW_FULL)
+    return transport.call("JobService/GetJob", request, common_pb2.Job)
+
+
+def deadline_of(timeout: Seconds | None) -> float | None:
+    return None if timeout is None else time.monotonic() + seconds("timeout", timeout)
+
+
+def time_left(deadline: float | None, job_id: str) -> float | None:
+    if deadline is None:
+        return None
+    left = deadline - time.monotonic()
+    if left <= 0:
+        raise TimedOut(f"job {job_id} has not ended in time", "TIMED_OUT", metadata={"job_id": job_id})
+    return left
+
+
+def watch(transport: Transport, job_id: str, deadline: float | None, stop: Stop) -> Iterator[JobEvent]:
+    """Yields events up to ENDED. After a change of the node, earlier events can occur again."""
+    request = job_pb2.WatchJobRequest(namespace=transport.settings.namespace, job_id=job_id)
+    tries = Tries(transport, changes=False, stop=stop)
+    while True:
+        timeout = time_left(deadline, job_id)
+        is_attached = False
+        try:
+            for event in transport.stream("JobService/WatchJob", request, JobEvent, tries, timeout):
+                is_attached = True
+                yield event
+                if event.kind == job_pb2.JOB_EVENT_KIND_ENDED:
+                    return
+            raise connection_lost("the stream ended before the job did")
+        except GearmeshError as error:
+            time_left(deadline, job_id)
+            if is_attached:
+                tries.restart()
+            tries.failed(error)
+
+
+def result_of(transport: Transport, events: Iterator[JobEvent], codec: Codec | None) -> Any:
+    end = next(event for event in events if event.kind == job_pb2.JOB_EVENT_KIND_ENDED)
+    if end.state != common_pb2.JOB_STATE_SUCCEEDED:
+        state = STATES.get(end.state, "failed")
+        failure = failure_of(end.error) or Failure(state.upper(), "")
+        verb = "was cancelled" if state == "cancelled" else state
+        error = JobFailed(
+            f"job {end.job_id} {verb}: {failure.code}: {failure.message}", f"JOB_{state.upper()}"
+        )
+        error.job_id, error.failure = end.job_id, failure
+        if failure.stack:
+            error.add_note(f"In the worker:\n{failure.stack}")
+        raise error
+    data = end.result
+    if end.HasField("result_blob"):
+        data = download(transport, end.job_id, payloads_pb2.PAYLOAD_PART_RESULT, end.result_blob)
+    return (codec or untyped()).decode(data, end.result_content_type, f"the result of job {end.job_id}")
+
+
+def failure_of(error: common_pb2.JobError) -> Failure | None:
+    return Failure(error.code, error.message, error.stack, error.details) if error.code else None
+
+
+def _progress(source: common_pb2.Job | JobEvent) -> Progress | None:
+    if not source.HasField("progress"):
+        return None
+    return Progress(source.progress.numerator, source.progress.denominator, source.progress.message)
+
+
+def _attempt(attempt: common_pb2.Attempt) -> Attempt:
+    started, ended = to_datetime(attempt.started_at), to_datetime(attempt.ended_at)
+    return Attempt(attempt.number, attempt.worker, started, ended, failure_of(attempt.error), attempt.log)
+
+
+def _events(received: Iterator[JobEvent]) -> Iterator[Event]:
+    """Omits the events that a second node repeats, and those of later releases."""
+    started = failed = 0
+    #: Attempt and number of the next data chunk.
+    position = (0, 0)
+    for event in received:
+        kind, attempt = _KINDS.get(event.kind), event.attempt
+        if event.kind == job_pb2.JOB_EVENT_KIND_ACCEPTED and event.HasField("progress"):
+            kind = "progress"
+        if kind == "data":
+            for number, chunk in enumerate(event.data, event.data_first):
+                if (attempt, number) >= position:
+                    position = (attempt, number + 1)
+                    yield Event(kind, attempt, data=chunk)
+            continue
+        if kind == "data-gap":
+            if (attempt, event.gap_to) < position:
+                continue
+            position = (attempt, event.gap_to + 1)
+        elif kind == "started":
+            if attempt == started:
+                continue
+            started = attempt
+        elif kind == "attempt-failed":
+            if attempt <= failed:
+                continue
+            failed = attempt
+        elif kind == "queued":
+            # After a snooze or release, the next attempt has the same number.
+            started, position = 0, (0, 0)
+        if kind is not None:
+            yield Event(kind, attempt, event.worker, _progress(event), failure=failure_of(event.error))

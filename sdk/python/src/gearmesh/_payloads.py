@@ -1,0 +1,88 @@
+"""Transfers of payloads and results that are too large for a message."""
+
+import hashlib
+from collections.abc import Iterator
+from typing import Any
+
+import grpc
+
+from gearmesh._errors import GearmeshError
+from gearmesh._status import connection_lost, error_of_call
+from gearmesh._transport import Transport, Tries
+from gearmesh.v1.common_pb2 import Blob
+from gearmesh.v1.payloads_pb2 import (
+    DownloadPayloadRequest,
+    DownloadPayloadResponse,
+    PayloadPart,
+    UploadPayloadRequest,
+    UploadPayloadResponse,
+)
+
+#: Default of the cluster's limit for payloads in messages.
+INLINE_BYTES = 256 << 10
+_CHUNK_BYTES = 128 << 10
+
+
+def _time_limit(size: int) -> float:
+    """Seconds for one try, at 100 kB/s. Pings detect a lost node much earlier."""
+    return 60 + size / 100_000
+
+
+def upload(transport: Transport, data: bytes, tries: Tries) -> Blob:
+    """After a failure, begins again at the next node."""
+
+    def requests() -> Iterator[bytes]:
+        for at in range(0, len(data), _CHUNK_BYTES):
+            size = len(data) if at == 0 else 0
+            yield UploadPayloadRequest(size=size, data=data[at : at + _CHUNK_BYTES]).SerializeToString()
+
+    while True:
+        invoke: Any = tries.channel("waits").stream_unary("/gearmesh.v1.PayloadService/UploadPayload")
+        call = invoke.future(requests(), timeout=_time_limit(len(data)), metadata=tries.metadata)
+        tries.stop.attach(call)
+        try:
+            return UploadPayloadResponse.FromString(call.result()).blob
+        except grpc.FutureCancelledError:
+            error = connection_lost("the upload was cancelled")
+        except grpc.RpcError as failed:
+            error = error_of_call(failed, tries.endpoint)
+        finally:
+            call.cancel()
+        tries.failed(error)
+
+
+def download(
+    transport: Transport,
+    job_id: str,
+    part: PayloadPart,
+    blob: Blob,
+    *,
+    lease_token: int = 0,
+    tries: Tries | None = None,
+) -> bytes:
+    """After a failure, continues at the next node with the first missing byte."""
+    tries = tries or Tries(transport, changes=False)
+    namespace = transport.settings.namespace
+    request = DownloadPayloadRequest(namespace=namespace, job_id=job_id, part=part, lease_token=lease_token)
+    chunks: list[bytes] = []
+    while request.offset < blob.size:
+        try:
+            for response in transport.stream(
+                "PayloadService/DownloadPayload",
+                request,
+                DownloadPayloadResponse,
+                tries,
+                _time_limit(blob.size),
+            ):
+                if chunk := response.data:
+                    chunks.append(chunk)
+                    request.offset += len(chunk)
+                    tries.restart()
+            if request.offset < blob.size:
+                raise connection_lost("the download ended early")
+        except GearmeshError as error:
+            tries.failed(error)
+    data = b"".join(chunks)
+    if hashlib.sha256(data).digest() != blob.sha256:
+        raise GearmeshError(f"the bytes of job {job_id} do not match their SHA-256", "DATA_LOSS")
+    return data

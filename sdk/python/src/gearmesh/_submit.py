@@ -1,0 +1,313 @@
+"""Submits jobs in batches, and repeats them with the same ids until the cluster has answered."""
+
+import contextlib
+import threading
+from collections import deque
+from collections.abc import Callable, Iterator, MutableMapping, Sequence
+from concurrent.futures import Future
+from typing import Literal
+
+from gearmesh._errors import GearmeshError
+from gearmesh._payloads import INLINE_BYTES, upload
+from gearmesh._status import error_of_status, is_local_to_node, is_temporary
+from gearmesh._threads import spawn
+from gearmesh._transport import Transport, Tries
+from gearmesh._values import ulids
+from gearmesh.v1 import common_pb2, group_pb2, job_pb2, queue_pb2
+
+Disposition = Literal["created", "same-id", "coalesced", "replaced"]
+DISPOSITIONS: dict[int, Disposition] = {1: "created", 2: "same-id", 3: "coalesced", 4: "replaced"}
+
+_BATCH_JOBS = 1_000
+_BATCH_BYTES = 1 << 20
+#: Seconds after which the idle thread for asyncio calls ends.
+_IDLE_SECONDS = 5
+
+
+class Submission:
+    """A job before its acceptance. Middleware may change `metadata` and `traceparent` before it yields."""
+
+    __slots__ = (
+        "job_id",
+        "namespace",
+        "_spec",
+        "_disposition",
+        "_error",
+        "_upload",
+        "_reuploads",
+        "_renewals",
+    )
+
+    def __init__(self, namespace: str, spec: job_pb2.JobSpec) -> None:
+        #: Empty until the cluster has accepted the job.
+        self.job_id = ""
+        self.namespace = namespace or "default"
+        self._spec = spec
+        self._disposition: Disposition | None = None
+        self._error: GearmeshError | None = None
+        #: Payload that is too large for `_spec`.
+        self._upload: bytes | None = None
+        self._reuploads = 0
+        #: Number of times that the SDK may still choose an id. 0 if the caller has chosen it.
+        self._renewals = 0 if spec.id else 2
+
+    @property
+    def function(self) -> str:
+        return self._spec.function
+
+    @property
+    def key(self) -> str:
+        return self._spec.key
+
+    @property
+    def metadata(self) -> MutableMapping[str, str]:
+        return self._spec.metadata
+
+    @property
+    def traceparent(self) -> str:
+        return self._spec.traceparent
+
+    @traceparent.setter
+    def traceparent(self, value: str) -> None:
+        self._spec.traceparent = value
+
+
+class Submitter:
+    def __init__(self, transport: Transport) -> None:
+        self.transport = transport
+        #: Feature level that the cluster is known to have.
+        self._level = 1
+        self._queued: deque[tuple[Sequence[Submission], Future[None]]] = deque()
+        self._changed = threading.Condition()
+        self._has_thread = False
+
+    def submit(self, jobs: Sequence[Submission], *, atomic: bool = False) -> None:
+        """Gives each job its `job_id` or its `_error`."""
+        outage: GearmeshError | None = None
+        for batch in [list(jobs)] if atomic else _batches(jobs):
+            try:
+                if outage is not None:
+                    raise outage
+                self._submit_batch(batch, atomic)
+            except GearmeshError as error:
+                for job in batch:
+                    if not job.job_id and job._error is None:
+                        reject(job, error, error.in_doubt)
+                # Each further batch would wait for the whole time limit again.
+                if error.reason == "TIMED_OUT":
+                    outage = error
+
+    def enqueue(self, jobs: Sequence[Submission]) -> Future[None]:
+        """Like `submit`, in the background. Calls that arrive during a batch form the next one."""
+        future: Future[None] = Future()
+        with self._changed:
+            self._queued.append((jobs, future))
+            self._changed.notify()
+            if not self._has_thread:
+                spawn("submit", self._drain)
+                self._has_thread = True
+        return future
+
+    def _drain(self) -> None:
+        while True:
+            with self._changed:
+                if not self._changed.wait_for(lambda: self._queued, _IDLE_SECONDS):
+                    self._has_thread = False
+                    return
+                taken = [self._queued.popleft() for _ in range(min(_BATCH_JOBS, len(self._queued)))]
+            taken = [(jobs, future) for jobs, future in taken if future.set_running_or_notify_cancel()]
+            try:
+                self.submit([job for jobs, _ in taken for job in jobs])
+            except Exception as error:
+                for _, future in taken:
+                    future.set_exception(error)
+            else:
+                for _, future in taken:
+                    future.set_result(None)
+
+    def _submit_batch(self, jobs: list[Submission], atomic: bool) -> None:
+        transport = self.transport
+        tries = Tries(transport, changes=True)
+        while jobs := self.prepare(jobs, tries, atomic=atomic):
+            request = job_pb2.SubmitJobsRequest(
+                namespace=transport.settings.namespace,
+                jobs=[job._spec for job in jobs],
+                all_or_nothing=atomic,
+            )
+            try:
+                response = transport.call("JobService/SubmitJobs", request, job_pb2.SubmitJobsResponse, tries)
+            except GearmeshError as error:
+                if len(jobs) == 1 and self.repair(jobs[0], error, tries.in_doubt):
+                    continue
+                raise
+            transport.observe(response.server_time)
+            jobs = self._settle(jobs, response.results, tries, atomic)
+
+    def _settle(
+        self, jobs: list[Submission], results: Sequence[job_pb2.SubmitResult], tries: Tries, atomic: bool
+    ) -> list[Submission]:
+        """Records the results, and returns the jobs to send again."""
+        again: list[Submission] = []
+        temporary: GearmeshError | None = None
+        for job, result in zip(jobs, results, strict=True):
+            if result.job_id:
+                job.job_id = result.job_id
+                job._disposition = DISPOSITIONS.get(result.disposition)
+                continue
+            error = error_of_status(result.error)
+            if is_temporary(error) or is_local_to_node(error) or error.reason == "UNAUTHENTICATED":
+                temporary = error if temporary is None or error.in_doubt else temporary
+                again.append(job)
+            elif self.repair(job, error, tries.in_doubt):
+                again.append(job)
+            else:
+                reject(job, error, tries.in_doubt)
+        if atomic and again:
+            again = jobs
+            for job in jobs:
+                job._error = None
+        if temporary is not None:
+            tries.failed(temporary)
+        return again
+
+    def prepare(self, jobs: list[Submission], tries: Tries, *, atomic: bool) -> list[Submission]:
+        """Checks the feature level, uploads large payloads and assigns ids. Returns the jobs to send."""
+        for job in jobs:
+            spec = job._spec
+            try:
+                if self._level < 5:
+                    self._require_level(spec)
+                if job._upload is None and spec.ByteSize() > INLINE_BYTES:
+                    _move_to_upload(job)
+                if job._upload is not None and not spec.HasField("payload_blob"):
+                    transfer = Tries(self.transport, changes=False, stop=tries.stop)
+                    spec.payload_blob.CopyFrom(upload(self.transport, job._upload, transfer))
+                    tries.restart()
+            except GearmeshError as error:
+                if atomic or error.reason == "TIMED_OUT":
+                    error.in_doubt = tries.in_doubt
+                    raise
+                reject(job, error, tries.in_doubt)
+        ready = [job for job in jobs if job._error is None]
+        nameless = [job for job in ready if not job._spec.id]
+        for job, ulid in zip(nameless, ulids(self.transport.now(), len(nameless)), strict=True):
+            job._spec.id = ulid
+            job._renewals -= 1
+        return ready
+
+    def repair(self, job: Submission, error: GearmeshError, in_doubt: bool) -> bool:
+        """Changes a rejected job so that `prepare` makes it acceptable, or returns false."""
+        spec = job._spec
+        if error.reason in ("ID_TOO_OLD", "ID_IN_FUTURE") and job._renewals > 0 and not in_doubt:
+            spec.id = ""
+            return True
+        if error.reason == "PAYLOAD_TOO_LARGE":
+            return job._upload is None and _move_to_upload(job)
+        # With `field`, the error is about a predecessor or group. Otherwise the node has lost the upload.
+        if error.reason == "NOT_FOUND" and job._upload is not None and "field" not in error.metadata:
+            job._reuploads += 1
+            spec.ClearField("payload_blob")
+            return job._reuploads <= 3
+        return False
+
+    def _require_level(self, spec: job_pb2.JobSpec) -> None:
+        """An older node would accept the job and ignore its key or rules. Submitters may call both lists."""
+        transport, eventual = self.transport, common_pb2.CONSISTENCY_EVENTUAL
+        namespace = transport.settings.namespace
+        if spec.group_id or spec.after or spec.HasField("unique"):
+            groups = group_pb2.ListGroupsRequest(namespace=namespace, page_size=1, consistency=eventual)
+            with _explained("Unique, Debounce, group and after need feature level 5"):
+                transport.call("GroupService/ListGroups", groups, group_pb2.ListGroupsResponse)
+            self._level = 5
+        elif spec.key and self._level < 4:
+            keys = queue_pb2.ListKeysRequest(
+                namespace=namespace, function=spec.function, page_size=1, consistency=eventual
+            )
+            try:
+                with _explained("keys need feature level 4"):
+                    transport.call("QueueService/ListKeys", keys, queue_pb2.ListKeysResponse)
+            except GearmeshError as error:
+                # The job itself will be rejected for the same reason, with a more precise message.
+                if error.reason in ("INVALID_FIELD", "PERMISSION_DENIED"):
+                    return
+                if error.reason != "NOT_FOUND":
+                    raise
+            self._level = 4
+
+
+@contextlib.contextmanager
+def _explained(need: str) -> Iterator[None]:
+    try:
+        yield
+    except GearmeshError as error:
+        if error.reason == "WRONG_STATE":
+            error.args = (f"{need}: {error}",)
+        raise
+
+
+def _move_to_upload(job: Submission) -> bool:
+    job._upload = job._spec.payload or None
+    job._spec.payload = b""
+    return job._upload is not None
+
+
+def reject(job: Submission, error: GearmeshError, in_doubt: bool) -> None:
+    """Gives the job its own copy of the error, with the id for a safe repetition."""
+    in_doubt = (in_doubt or error.in_doubt) and bool(job._spec.id)
+    metadata = {**error.metadata, "job_id": job._spec.id} if in_doubt else error.metadata
+    job._error = type(error)(
+        str(error), error.reason, in_doubt=in_doubt, metadata=metadata, retry_after=error.retry_after
+    )
+    for note in getattr(error, "__notes__", ()):
+        job._error.add_note(note)
+
+
+def _batches(jobs: Sequence[Submission]) -> Iterator[list[Submission]]:
+    """A job with an upload has its own batch, because it could overtake the others, or they it."""
+    batch: list[Submission] = []
+    total = 0
+    for job in jobs:
+        size = job._spec.ByteSize()
+        if size > INLINE_BYTES:
+            size = _BATCH_BYTES
+        if batch and (total + size > _BATCH_BYTES or len(batch) == _BATCH_JOBS):
+            yield batch
+            batch, total = [], 0
+        batch.append(job)
+        total += size
+    if batch:
+        yield batch
+
+
+Middleware = Callable[[Submission], contextlib.AbstractContextManager[object]]
+
+
+@contextlib.contextmanager
+def wrapped(jobs: Sequence[Submission], chain: Sequence[Middleware]) -> Iterator[None]:
+    """Runs the block inside the middleware of all jobs. Each middleware sees the error of its own job."""
+    with contextlib.ExitStack() as entered:
+        for job in jobs if chain else ():
+            entered.enter_context(_around(job, chain))
+        yield
+
+
+@contextlib.contextmanager
+def _around(job: Submission, chain: Sequence[Middleware]) -> Iterator[None]:
+    escaped: BaseException | None = None
+    try:
+        with contextlib.ExitStack() as entered:
+            for middleware in chain:
+                entered.enter_context(middleware(job))
+            try:
+                yield
+            except BaseException as error:
+                escaped = error
+                raise
+            if job._error is not None:
+                raise job._error
+    except GearmeshError as error:
+        if error is not job._error:
+            raise
+    # Middleware cannot hide that a job was not submitted.
+    if escaped is not None:
+        raise escaped

@@ -1,0 +1,255 @@
+"""Channels to the nodes of a cluster, and calls that continue at another node."""
+
+import os
+import random
+import sys
+import threading
+import time
+from collections.abc import Iterator
+from dataclasses import replace
+from typing import Any, Literal, TypeVar
+
+import grpc
+from google.protobuf.message import Message
+from google.protobuf.timestamp_pb2 import Timestamp
+
+from gearmesh._errors import GearmeshError, TimedOut
+from gearmesh._settings import Credentials, Settings, is_loopback
+from gearmesh._status import error_of_call, is_local_to_node, is_temporary
+from gearmesh._threads import Stop
+from gearmesh._values import to_seconds, ulids
+
+M = TypeVar("M", bound=Message)
+#: Each lane has its own connection, because a connection carries at most 1,000 calls at a time.
+Lane = Literal["calls", "waits", "work"]
+
+#: Seconds after which an unanswered call is repeated at the next node. It doubles with each timeout.
+_TRY_SECONDS = 5.0
+_PINGS = [
+    ("grpc.keepalive_time_ms", 5_000),
+    ("grpc.keepalive_timeout_ms", 5_000),
+    ("grpc.http2.ping_timeout_ms", 5_000),
+    ("grpc.http2.max_pings_without_data", 0),
+]
+_OPTIONS = [
+    # With the global pool, a forked process would use the connections of its parent.
+    ("grpc.use_local_subchannel_pool", 1),
+    # The retry layer would report a buffered acknowledgement as written.
+    ("grpc.enable_retries", 0),
+    ("grpc.service_config_disable_resolution", 1),
+    ("grpc.max_receive_message_length", -1),
+    ("grpc.initial_reconnect_backoff_ms", 100),
+    ("grpc.max_reconnect_backoff_ms", 1_000),
+    # Despite its name, this is the time limit for connecting.
+    ("grpc.min_reconnect_backoff_ms", 3_000),
+    ("grpc.dns_min_time_between_resolutions_ms", 1_000),
+]
+
+#: Id of the process that opened the first channel.
+_first_pid: int | None = None
+
+
+def _prepare_grpc() -> None:
+    global _first_pid
+    if _first_pid is None:
+        _first_pid = os.getpid()
+        monkey = sys.modules.get("gevent.monkey")
+        if monkey is not None and monkey.is_module_patched("socket"):
+            from grpc.experimental import gevent
+
+            gevent.init_gevent()
+    elif _first_pid != os.getpid():
+        support = os.environ.get("GRPC_ENABLE_FORK_SUPPORT", "1")
+        if support.lower() in ("0", "f", "false", "n", "no"):
+            raise RuntimeError(
+                f"this process was forked after its parent used Gearmesh, and GRPC_ENABLE_FORK_SUPPORT is "
+                f"{support}, so calls would hang: unset the variable, or make no call before the fork"
+            )
+
+
+def backoff(failures: int, endpoints: int) -> float:
+    """Seconds before the next try: 0 until every endpoint has failed, then up to 1."""
+    if failures < endpoints:
+        return 0.0
+    return min(1.0, 0.01 * 2.0 ** min(10, failures - endpoints)) * random.uniform(0.5, 1.0)
+
+
+class Transport:
+    """Connections of one process. Safe for use by many threads."""
+
+    def __init__(self, settings: Settings) -> None:
+        self.settings = settings
+        self.credentials = settings.credentials()
+        #: Index of the endpoint for the next call.
+        self.current = random.randrange(len(settings.endpoints))
+        self.is_closed = False
+        #: Time of the cluster minus the local time, seconds.
+        self._skew = 0.0
+        self._lock = threading.Lock()
+        self._channels: dict[tuple[int, Lane], grpc.Channel] = {}
+        #: Channels with earlier certificates. Their calls continue until the next renewal.
+        self._retired: list[grpc.Channel] = []
+
+    def now(self) -> float:
+        """Estimated time of the cluster, seconds since 1970."""
+        return time.time() + self._skew
+
+    def observe(self, server_time: Timestamp) -> None:
+        if server_time.seconds:
+            skew = to_seconds(server_time) - time.time()
+            self._skew = skew if abs(skew) > 1 else 0.0
+
+    def new_id(self) -> str:
+        return ulids(self.now(), 1)[0]
+
+    def renew(self) -> None:
+        """Reads the credentials again. Keeps the old ones if that raises GearmeshError."""
+        try:
+            fresh = self.settings.credentials()
+        except Exception as error:
+            raise GearmeshError(f"cannot renew the credentials: {error}", "CREDENTIALS_FAILED") from error
+        outdated: list[grpc.Channel] = []
+        with self._lock:
+            if replace(fresh, token=None) != replace(self.credentials, token=None):
+                outdated, self._retired = self._retired, list(self._channels.values())
+                self._channels = {}
+            self.credentials = fresh
+        for channel in outdated:
+            channel.close()
+
+    def channel(self, index: int, lane: Lane) -> grpc.Channel:
+        with self._lock:
+            if self.is_closed:
+                raise GearmeshError("the app was closed", "CLOSED")
+            if (index, lane) not in self._channels:
+                self._channels[index, lane] = self._open(self.settings.endpoints[index], lane)
+            return self._channels[index, lane]
+
+    def _open(self, endpoint: str, lane: Lane) -> grpc.Channel:
+        _prepare_grpc()
+        # http_proxy and https_proxy are meant for web traffic.
+        uses_proxy = bool(os.environ.get("grpc_proxy")) and not is_loopback(endpoint)  # noqa: SIM112
+        options: list[tuple[str, Any]] = [*_OPTIONS, ("grpc.enable_http_proxy", int(uses_proxy))]
+        if lane != "work":
+            options += _PINGS
+        tls, pem = self.settings.tls, self.credentials
+        if tls is None:
+            return grpc.insecure_channel(endpoint, options)
+        if tls.server_name:
+            options.append(("grpc.ssl_target_name_override", tls.server_name))
+        return grpc.secure_channel(endpoint, grpc.ssl_channel_credentials(pem.ca, pem.key, pem.cert), options)
+
+    def call(self, method: str, request: Message, response: type[M], tries: "Tries | None" = None) -> M:
+        """Sends a unary call that is safe to repeat. `method` has the form `JobService/GetJob`."""
+        tries = tries or Tries(self, changes=not method.partition("/")[2].startswith(("Get", "List")))
+        body = request.SerializeToString()
+        while True:
+            invoke: Any = tries.channel("calls").unary_unary(f"/gearmesh.v1.{method}")
+            try:
+                return response.FromString(invoke(body, timeout=tries.seconds(), metadata=tries.metadata))
+            except grpc.RpcError as failed:
+                error = error_of_call(failed, tries.endpoint)
+            tries.failed(error)
+
+    def stream(
+        self, method: str, request: Message, response: type[M], tries: "Tries", timeout: float | None
+    ) -> Iterator[M]:
+        """Yields the responses of one call at one node. The caller decides how to continue after an error."""
+        invoke: Any = tries.channel("waits").unary_stream(f"/gearmesh.v1.{method}")
+        call = invoke(request.SerializeToString(), timeout=timeout, metadata=tries.metadata)
+        tries.stop.attach(call)
+        try:
+            for body in call:
+                yield response.FromString(body)
+        except grpc.RpcError as failed:
+            raise error_of_call(failed, tries.endpoint) from None
+        finally:
+            call.cancel()
+
+    def close(self) -> None:
+        with self._lock:
+            self.is_closed = True
+            channels = [*self._channels.values(), *self._retired]
+        for channel in channels:
+            channel.close()
+
+
+def metadata_of(credentials: Credentials) -> tuple[tuple[str, str], ...]:
+    return () if credentials.token is None else (("authorization", f"Bearer {credentials.token}"),)
+
+
+class Tries:
+    """Repetitions of one call: the next node, the pause before it, and the time limit."""
+
+    def __init__(
+        self, transport: Transport, *, changes: bool, timeout: float | None = None, stop: Stop | None = None
+    ) -> None:
+        self.stop = stop or Stop()
+        self.in_doubt = False
+        self._transport = transport
+        self._changes = changes
+        self._timeout = transport.settings.timeout if timeout is None else timeout
+        self._index = transport.current
+        self._credentials = transport.credentials
+        self._try_seconds = _TRY_SECONDS
+        self._refusals = 0
+        self.restart()
+
+    def restart(self) -> None:
+        """Begins the time limit again, because the call has made progress."""
+        self._until = time.monotonic() + self._timeout
+        self._failures = 0
+
+    @property
+    def endpoint(self) -> str:
+        return self._transport.settings.endpoints[self._index]
+
+    @property
+    def metadata(self) -> tuple[tuple[str, str], ...]:
+        return metadata_of(self._credentials)
+
+    def channel(self, lane: Lane) -> grpc.Channel:
+        self._credentials = self._transport.credentials
+        return self._transport.channel(self._index, lane)
+
+    def seconds(self) -> float:
+        """Time limit of the next try."""
+        return max(0.05, min(self._try_seconds, self._until - time.monotonic()))
+
+    def failed(self, error: GearmeshError) -> None:
+        """Prepares the next try, or raises if there is none."""
+        transport = self._transport
+        count = len(transport.settings.endpoints)
+        self.in_doubt = error.in_doubt = self._changes and (self.in_doubt or error.in_doubt)
+        if self.stop.event.is_set():
+            raise error
+        if error.reason == "UNAUTHENTICATED":
+            if not self._has_new_credentials(error) or self._refusals > count:
+                raise error
+            self._refusals += 1
+            return
+        if transport.settings.tls is not None and error.reason in ("CONNECTION_FAILED", "CONNECTION_LOST"):
+            self._has_new_credentials(error)
+        if is_local_to_node(error):
+            self._refusals += 1
+            if self._refusals >= count:
+                raise error
+        elif not is_temporary(error):
+            raise error
+        if error.reason == "TIMED_OUT":
+            self._try_seconds *= 2
+        self._failures += 1
+        self._index = transport.current = (self._index + 1) % count
+        pause = backoff(self._failures, count)
+        if time.monotonic() + pause >= self._until:
+            message = f"no node answered within {self._timeout:g} s: {error}"
+            raise TimedOut(message, "TIMED_OUT", in_doubt=self.in_doubt) from error
+        if self.stop.event.wait(pause):
+            raise error
+
+    def _has_new_credentials(self, error: GearmeshError) -> bool:
+        try:
+            self._transport.renew()
+        except GearmeshError as unreadable:
+            error.add_note(str(unreadable))
+        return self._transport.credentials != self._credentials

@@ -1,0 +1,6 @@
+from django.apps import AppConfig
+
+
+class GearmeshConfig(AppConfig):
+    name = "gearmesh.django"
+    label = "gearmesh"

@@ -1,0 +1,27 @@
+from functools import partial
+from typing import Any
+
+from django.core.management.base import BaseCommand, CommandError, CommandParser
+
+from gearmesh import GearmeshError
+from gearmesh._worker.command import add_flags, worker_of
+from gearmesh.django._worker import load
+
+
+class Command(BaseCommand):
+    help = "Runs the tasks of a Gearmesh backend until SIGTERM or SIGINT."
+
+    def add_arguments(self, parser: CommandParser) -> None:
+        parser.add_argument(
+            "--backend", default="default", metavar="ALIAS", help="entry of the setting TASKS"
+        )
+        parser.add_argument(
+            "--queue", action="append", metavar="NAME", help="run only this queue; can be repeated"
+        )
+        add_flags(parser)
+
+    def handle(self, *args: Any, **options: Any) -> None:
+        try:
+            worker_of(partial(load, options["backend"], options["queue"]), options).run()
+        except (GearmeshError, RuntimeError, ValueError) as error:
+            raise CommandError(error) from error

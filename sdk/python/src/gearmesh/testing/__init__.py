@@ -1,0 +1,7 @@
+"""Tools for the tests of an application: run one handler, record submissions, or start a real node."""
+
+from gearmesh.testing._handler import Report, arun_handler, run_handler
+from gearmesh.testing._node import local_node
+from gearmesh.testing._record import RecordedJob, Recording, record
+
+__all__ = ["RecordedJob", "Recording", "Report", "arun_handler", "local_node", "record", "run_handler"]

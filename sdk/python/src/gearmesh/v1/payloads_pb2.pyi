@@ -1,0 +1,57 @@
+from gearmesh.v1 import common_pb2 as _common_pb2
+from google.protobuf.internal import enum_type_wrapper as _enum_type_wrapper
+from google.protobuf import descriptor as _descriptor
+from google.protobuf import message as _message
+from collections.abc import Mapping as _Mapping
+from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
+
+DESCRIPTOR: _descriptor.FileDescriptor
+
+class PayloadPart(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+    __slots__ = ()
+    PAYLOAD_PART_UNSPECIFIED: _ClassVar[PayloadPart]
+    PAYLOAD_PART_PAYLOAD: _ClassVar[PayloadPart]
+    PAYLOAD_PART_RESULT: _ClassVar[PayloadPart]
+    PAYLOAD_PART_INPUT: _ClassVar[PayloadPart]
+PAYLOAD_PART_UNSPECIFIED: PayloadPart
+PAYLOAD_PART_PAYLOAD: PayloadPart
+PAYLOAD_PART_RESULT: PayloadPart
+PAYLOAD_PART_INPUT: PayloadPart
+
+class UploadPayloadRequest(_message.Message):
+    __slots__ = ("size", "data")
+    SIZE_FIELD_NUMBER: _ClassVar[int]
+    DATA_FIELD_NUMBER: _ClassVar[int]
+    size: int
+    data: bytes
+    def __init__(self, size: _Optional[int] = ..., data: _Optional[bytes] = ...) -> None: ...
+
+class UploadPayloadResponse(_message.Message):
+    __slots__ = ("blob",)
+    BLOB_FIELD_NUMBER: _ClassVar[int]
+    blob: _common_pb2.Blob
+    def __init__(self, blob: _Optional[_Union[_common_pb2.Blob, _Mapping]] = ...) -> None: ...
+
+class DownloadPayloadRequest(_message.Message):
+    __slots__ = ("namespace", "job_id", "part", "offset", "lease_token")
+    NAMESPACE_FIELD_NUMBER: _ClassVar[int]
+    JOB_ID_FIELD_NUMBER: _ClassVar[int]
+    PART_FIELD_NUMBER: _ClassVar[int]
+    OFFSET_FIELD_NUMBER: _ClassVar[int]
+    LEASE_TOKEN_FIELD_NUMBER: _ClassVar[int]
+    namespace: str
+    job_id: str
+    part: PayloadPart
+    offset: int
+    lease_token: int
+    def __init__(self, namespace: _Optional[str] = ..., job_id: _Optional[str] = ..., part: _Optional[_Union[PayloadPart, str]] = ..., offset: _Optional[int] = ..., lease_token: _Optional[int] = ...) -> None: ...
+
+class DownloadPayloadResponse(_message.Message):
+    __slots__ = ("size", "sha256", "data")
+    SIZE_FIELD_NUMBER: _ClassVar[int]
+    SHA256_FIELD_NUMBER: _ClassVar[int]
+    DATA_FIELD_NUMBER: _ClassVar[int]
+    size: int
+    sha256: bytes
+    data: bytes
+    def __init__(self, size: _Optional[int] = ..., sha256: _Optional[bytes] = ..., data: _Optional[bytes] = ...) -> None: ...

@@ -1,0 +1,71 @@
+"""The tests share one real node. Each has its own namespace. The program must be built: `npm run build`."""
+
+import contextlib
+import os
+import subprocess
+import sys
+import time
+import uuid
+from pathlib import Path
+
+import pytest
+
+import gearmesh
+from gearmesh.testing import local_node
+
+ROOT = Path(__file__).resolve().parents[3]
+GEARMESH = ["node", str(ROOT / "dist/gearmesh.mjs")]
+#: Seconds. It is reached only if a test fails.
+WAIT = int(os.environ.get("TEST_WAIT", 120))
+
+
+@pytest.fixture(scope="session")
+def endpoint():
+    # A busy machine must not cost a worker its jobs.
+    patient = ["--workers-ack-timeout-ms", "60000", "--workers-session-grace-ms", "120000"]
+    with local_node(command=GEARMESH, flags=patient) as address:
+        yield address
+
+
+@pytest.fixture
+def app(endpoint, monkeypatch):
+    monkeypatch.setenv("GEARMESH_NAMESPACE", uuid.uuid4().hex)
+    with gearmesh.App(timeout=WAIT) as app:
+        yield app
+
+
+@pytest.fixture
+def start(tmp_path):
+    """Starts Python with arguments. `output()` of the process returns what it has printed."""
+    started = []
+
+    def start(*arguments, cwd=None, **variables):
+        path = tmp_path / f"output-{len(started)}"
+        with path.open("w") as output:
+            process = subprocess.Popen(
+                [sys.executable, *map(str, arguments)],
+                cwd=cwd or Path(__file__).parent,
+                env={**os.environ, **variables},
+                stdout=output,
+                stderr=output,
+                start_new_session=True,
+            )
+        process.output = path.read_text
+        started.append(process)
+        return process
+
+    yield start
+    for process in started:
+        with contextlib.suppress(ProcessLookupError):
+            os.killpg(process.pid, 9)
+        process.wait()
+        print(process.output())
+
+
+def until(condition):
+    """Returns the first true value of the condition."""
+    deadline = time.monotonic() + WAIT
+    while not (value := condition()):
+        assert time.monotonic() < deadline, "the condition was never met"
+        time.sleep(0.02)
+    return value

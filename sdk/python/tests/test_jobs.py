@@ -1,0 +1,358 @@
+"""Submissions and results, with a worker in the same process."""
+
+import asyncio
+import logging
+import os
+import threading
+from dataclasses import dataclass
+from datetime import UTC, datetime, timedelta
+from typing import Any
+
+import pydantic
+import pytest
+from conftest import GEARMESH, WAIT, until
+from opentelemetry.sdk.trace import TracerProvider
+from opentelemetry.sdk.trace.export import SimpleSpanProcessor
+from opentelemetry.sdk.trace.export.in_memory_span_exporter import InMemorySpanExporter
+
+import gearmesh
+from gearmesh import After, Backoff, Context, Debounce, Progress, Unique, Worker
+from gearmesh._job import read_job
+from gearmesh.opentelemetry import instrument
+from gearmesh.testing import local_node
+
+QUICK = Backoff(initial=0.001)
+
+
+@dataclass
+class Mail:
+    to: str
+    sent_at: datetime | None = None
+
+
+class Receipt(pydantic.BaseModel):
+    mail: Mail
+    lease_token: int = pydantic.Field(alias="leaseToken")
+
+
+def stored(app, job):
+    return read_job(app._transport(), job.id)
+
+
+def failure_of(job):
+    with pytest.raises(gearmesh.JobFailed) as raised:
+        job.result(WAIT)
+    return raised.value.failure
+
+
+def test_typed_values_travel_as_plain_json(app):
+    @app.function("send")
+    def send(mail: Mail, ctx: Context) -> Receipt:
+        return Receipt(mail=mail, leaseToken=ctx.lease_token)
+
+    mail = Mail("zoë@example.com", datetime(2030, 1, 2, tzinfo=UTC))
+    with Worker(app):
+        job = send.submit(mail)
+        assert job.result(WAIT).mail == send.run(mail, timeout=WAIT).mail == mail
+    assert stored(app, job).payload.decode() == '{"to":"zoë@example.com","sent_at":"2030-01-02T00:00:00Z"}'
+    assert stored(app, job).content_type == "application/json"
+    assert app.job(job.id).result(WAIT)["leaseToken"] == send.job(job.id).result(WAIT).lease_token
+
+
+def test_options_reach_the_cluster(app):
+    send = app.declare("send", Mail, None, key=lambda mail: mail.to, metadata={"a": "1"}, attempts=3, delay=5)
+    later = datetime(2099, 1, 1, tzinfo=UTC)
+    options = {"priority": "low", "run_timeout": 1.5, "retention": timedelta(hours=1), "metadata": {"b": "2"}}
+    job = stored(app, send.using(run_at=later, start_deadline=later, **options).submit(Mail("ada")))
+    assert (job.key, job.priority, dict(job.metadata)) == ("ada", 3, {"a": "1", "b": "2"})
+    assert job.due_at.ToDatetime(UTC) == job.start_deadline.ToDatetime(UTC) == later
+    assert (job.run_timeout.ToMilliseconds(), job.result_retention.seconds) == (1500, 3600)
+    assert (job.retry.max_attempts, job.retry.max_backoff.seconds) == (3, 3600)
+    assert stored(app, send.using(attempts=None).submit(Mail("ada"))).retry.max_attempts == 36
+
+
+def test_unique_keys_and_debounce(app):
+    index = app.declare("index", str, None)
+    once = index.using(unique="doc")
+    assert [once.submit("a").disposition for _ in range(2)] == ["created", "coalesced"]
+    debounced = index.using(unique=Debounce(lambda text: text[0], 3600, max_delay=7200))
+    first, second = debounced.submit("d1"), debounced.submit("d2")
+    assert (second.id, second.disposition, stored(app, first).payload) == (first.id, "replaced", b'"d2"')
+    throttled = index.using(unique=Unique(7, window=3600))
+    job = throttled.submit("x")
+    job.cancel()
+    assert throttled.submit("y").id == job.id
+
+
+def test_a_batch_reports_each_rejection(app):
+    keyed = app.declare("keyed", str, None, key=str)
+    with pytest.raises(gearmesh.BatchError, match=r"1 of 3 jobs .* input 1: .*key") as raised:
+        keyed.submit_many(["a", "k" * 300, "c"])
+    first, error, third = raised.value.results
+    assert (first.info().key, error.reason, third.info().key) == ("a", "INVALID_FIELD", "c")
+    with pytest.raises(gearmesh.BatchError) as raised:
+        keyed.submit_many(["a", "k" * 300], atomic=True)
+    assert all(isinstance(result, gearmesh.GearmeshError) for result in raised.value.results)
+    assert len(keyed.submit_many(["a", "b"], atomic=True)) == 2
+    assert keyed.submit_many([]) == keyed.submit_many([], atomic=True) == []
+
+
+def test_many_jobs_keep_their_order(app):
+    seen = []
+    note = app.function("note")(lambda number: seen.append(number))
+
+    async def submit():
+        return await asyncio.gather(*map(note.asubmit, range(1500, 1800)))
+
+    jobs = note.submit_many(range(1500)) + asyncio.run(submit())
+    with Worker(app, concurrency=1, functions=["note"]):
+        jobs[20].result(WAIT)
+    assert seen[:21] == list(range(21))
+    revisions = [stored(app, job).gearman_handle for job in jobs[-5:]]
+    assert revisions == sorted(revisions, key=lambda handle: int(handle.rpartition(":")[2]))
+    with Worker(app, concurrency=200):
+        until(lambda: len(set(seen)) == 1800)
+
+
+def test_large_payloads_and_results(app):
+    @app.function("reverse")
+    def reverse(data: bytes) -> bytes:
+        return data[::-1]
+
+    data = os.urandom(700_000)
+    with Worker(app):
+        assert reverse.run(data, timeout=WAIT) == data[::-1]
+        assert [job.result(WAIT) for job in reverse.submit_many([b"ab", data, b""])] == [
+            b"ba",
+            data[::-1],
+            b"",
+        ]
+
+
+def test_a_cluster_with_lower_limits():
+    app = gearmesh.App()
+    double = app.function("double")(lambda data: data * 2)
+    flags = ["--limits-payload-bytes-max", "16384", "--limits-blob-bytes-max", "1048576"]
+    with local_node(app, command=GEARMESH, flags=flags), Worker(app):
+        assert double.submit(b"a" * 20_000).result(WAIT) == double.run(b"a" * 20_000, timeout=WAIT)
+        assert failure_of(double.submit(b"a" * 600_000)).code == "PAYLOAD_TOO_LARGE"
+        with pytest.raises(gearmesh.GearmeshError) as raised:
+            double.submit(b"a" * 1_100_000)
+        assert raised.value.reason == "PAYLOAD_TOO_LARGE"
+
+
+def test_a_retry_continues_at_the_checkpoint(app):
+    @app.function("import", backoff=QUICK)
+    def load(ctx: Context) -> Any:
+        logging.getLogger("shop").warning("attempt %d", ctx.attempt)
+        if ctx.checkpoint is None:
+            ctx.save_checkpoint({"row": 7})
+            try:
+                {}["column"]
+            except KeyError as error:
+                raise OSError("disk \udcff") from error
+        if ctx.snoozes == 0:
+            raise gearmesh.Snooze(0.001)
+        return ctx.checkpoint
+
+    logging.getLogger("shop").addHandler(gearmesh.JobLogHandler())
+    with Worker(app):
+        job = load.submit()
+        assert job.result(WAIT) == {"row": 7}
+    first, second = job.info().attempts
+    assert (first.failure.code, first.failure.message, first.log) == (
+        "OSError",
+        "disk \\udcff",
+        "attempt 1\n",
+    )
+    assert "KeyError: 'column'" in first.failure.stack and "runner.py" not in first.failure.stack
+    assert first.failure.stack.endswith("\nbuiltins.OSError")
+    assert (second.number, second.failure) == (2, None)
+
+
+def test_errors_that_a_retry_would_repeat(app):
+    @app.function("send")
+    def send(mail: Mail) -> int:
+        if mail.to == "nobody":
+            raise gearmesh.PermanentError("no such user", code="NO_USER", details=b"x")
+        return mail.to
+
+    with Worker(app):
+        jobs = [app.declare("send").submit({"to": 5}), send.submit(Mail("nobody")), send.submit(Mail("ada"))]
+        invalid, permanent, result = map(failure_of, jobs)
+    assert (invalid.code, invalid.message) == (
+        "INVALID_INPUT",
+        "the input of send: to: Input should be a valid string",
+    )
+    assert (permanent.code, permanent.details, result.code) == ("NO_USER", b"x", "INVALID_RESULT")
+    assert [job.info().attempt for job in jobs] == [1, 1, 1]
+
+
+def test_events_of_a_job(app):
+    seen = threading.Event()
+
+    @app.function("export")
+    def export(ctx: Context) -> None:
+        ctx.progress(1, 2, "half")
+        ctx.send("a")
+        ctx.send(b"b")
+        seen.wait(WAIT)
+
+    events = export.submit().events(WAIT)
+    with Worker(app):
+        received = []
+        for event in events:
+            received.append(event)
+            if {"progress", "data"} <= {one.kind for one in received}:
+                seen.set()
+    assert Progress(1, 2, "half") in [event.progress for event in received]
+    assert b"".join(event.data for event in received) == b"ab"
+    assert received[-1].kind == "ended"
+
+
+def test_a_wait_has_a_time_limit(app):
+    idle = app.declare("idle")
+    job = idle.submit()
+    for wait in (job.result, lambda seconds: idle.run(timeout=seconds)):
+        with pytest.raises(TimeoutError):
+            wait(0.2)
+    job.cancel("not needed")
+    with pytest.raises(gearmesh.JobFailed, match="was cancelled") as raised:
+        job.result(WAIT)
+    assert raised.value.reason == "JOB_CANCELLED"
+
+
+def test_cancellation_ends_a_sleeping_thread(app):
+    @app.function("nap")
+    def nap(ctx: Context) -> str:
+        ctx.progress(0)
+        try:
+            ctx.sleep(WAIT)
+        except gearmesh.Interrupted as interruption:
+            ctx.save_checkpoint(1)
+            return f"{interruption.reason}: {interruption}"
+        return "rested"
+
+    with Worker(app):
+        job = nap.submit()
+        next(event for event in job.events(WAIT) if event.kind == "progress")
+        job.cancel("enough", grace=WAIT)
+        assert job.result(WAIT) == "cancelled: enough"
+
+
+def test_asyncio(app):
+    async def main():
+        loop, arrived, napping = asyncio.get_running_loop(), asyncio.Barrier(20), asyncio.Event()
+
+        @app.function("meet")
+        async def meet(number: int, ctx: Context) -> int:
+            assert asyncio.get_running_loop() is loop and gearmesh.current_context() is ctx
+            await arrived.wait()
+            await ctx.asave_checkpoint(number)
+            return number
+
+        @app.function("nap")
+        async def nap() -> None:
+            napping.set()
+            await asyncio.sleep(WAIT)
+
+        async with Worker(app, concurrency=20):
+            jobs = await meet.asubmit_many(range(10))
+            waits = [job.aresult(WAIT) for job in jobs] + [meet.arun(n, timeout=WAIT) for n in range(10, 20)]
+            assert await asyncio.gather(*waits) == list(range(20))
+            job = await nap.asubmit()
+            await napping.wait()
+            await job.acancel(grace=WAIT)
+            assert [event.kind async for event in job.aevents(WAIT)][-1] == "ended"
+            assert (await job.ainfo()).state == "cancelled"
+
+    asyncio.run(asyncio.wait_for(main(), WAIT))
+
+
+def test_groups_and_inputs(app):
+    @app.function("square", attempts=1)
+    def square(number: int) -> int:
+        return number**2 // number * number
+
+    @app.function("total")
+    def total(ctx: Context) -> int:
+        return sum(one.result for one in ctx.inputs(square))
+
+    alarm = app.function("alarm")(lambda ctx: [one.failure.code for one in ctx.inputs()])
+    with Worker(app, concurrency=4):
+        with app.group(keep=True) as group:
+            square.using(group=group).submit_many([1, 2, 3])
+        assert total.using(after=group).submit().result(WAIT) == 14
+        assert (group.wait(WAIT).state, group.info().succeeded) == ("succeeded", 3)
+        broken = square.submit(0)
+        assert alarm.using(after=[After(broken, on="failed")]).submit().result(WAIT) == ["ZeroDivisionError"]
+    with pytest.raises(KeyError), app.group("half") as group:
+        member = square.using(group=group).submit(1)
+        raise KeyError
+    assert (member.info().state, app.group("half").info().state) == ("cancelled", "cancelled")
+
+
+def test_sets_of_schedules(app):
+    fired = []
+    report = app.function("report")(lambda name, ctx: fired.append((name, ctx.nominal_at)))
+    nightly = report.schedule("sales", cron="0 3 * * *", time_zone="Europe/Berlin", paused=True)
+    assert app.apply_schedules("shop", {"nightly": nightly}).created == ["nightly"]
+    changes = app.apply_schedules("shop", {"nightly": nightly, "tick": report.schedule("tick", every=1)})
+    assert (changes.created, changes.unchanged) == (["tick"], ["nightly"])
+    with Worker(app):
+        until(lambda: fired)
+    assert fired[0][0] == "tick" and fired[0][1].tzinfo is UTC
+    assert sorted(app.apply_schedules("shop", {}, allow_empty=True).removed) == ["nightly", "tick"]
+
+
+def test_middleware_sees_the_error_of_its_own_job(app):
+    seen = {}
+
+    @app.around_submit
+    def note(job):
+        job.metadata["request"] = "r1"
+        try:
+            yield
+            seen[job.key[0]] = job.job_id
+        except gearmesh.GearmeshError as error:
+            seen[job.key[0]] = error.reason
+
+    @app.around_handler
+    def give_up(ctx):
+        try:
+            yield
+        except KeyError as error:
+            raise gearmesh.PermanentError(ctx.metadata["request"]) from error
+
+    lookup = app.function("lookup", key=str)(lambda name: {}[name])
+    with pytest.raises(gearmesh.BatchError) as raised:
+        lookup.submit_many(["a", "k" * 300])
+    job = raised.value.results[0]
+    assert seen == {"a": job.id, "k": "INVALID_FIELD"}
+    with Worker(app):
+        assert failure_of(job).message == "r1"
+
+
+def test_one_trace_leads_to_the_handler(app):
+    provider, exporter = TracerProvider(), InMemorySpanExporter()
+    provider.add_span_processor(SimpleSpanProcessor(exporter))
+    instrument(app, provider)
+    divide = app.function("divide", attempts=1)(lambda number: 1 / number)
+    with Worker(app), provider.get_tracer("shop").start_as_current_span("request") as request:
+        good, bad = divide.submit_many([1, 0])
+        good.result(WAIT), failure_of(bad)
+    spans = {(s.name, s.attributes.get("messaging.message.id")): s for s in exporter.get_finished_spans()}
+    for job in (good, bad):
+        assert spans["send divide", job.id].parent.span_id == request.context.span_id
+        assert spans["process divide", job.id].parent.span_id == spans["send divide", job.id].context.span_id
+    assert spans["process divide", bad.id].attributes["error.type"] == "ZeroDivisionError"
+    assert spans["process divide", good.id].attributes["gearmesh.job.outcome"] == "succeeded"
+
+
+def test_a_wrong_clock_is_corrected(app):
+    echo = app.function("echo")(lambda value: value)
+    with Worker(app):
+        for call in (lambda: echo.submit(1).result(WAIT), lambda: echo.run(1, timeout=WAIT)):
+            for skew in (3600, -3600):
+                app._transport()._skew = skew
+                assert call() == 1

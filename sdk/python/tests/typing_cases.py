@@ -1,0 +1,47 @@
+"""Checked by mypy, which also rejects an `ignore` that is not needed."""
+
+from dataclasses import dataclass
+from typing import assert_type
+
+import gearmesh
+from gearmesh import Function, Job
+from gearmesh.testing import run_handler
+
+app = gearmesh.App()
+
+
+@dataclass
+class Mail:
+    to: str
+
+
+@app.function("send", attempts=3)
+def send(mail: Mail, ctx: gearmesh.Context) -> int:
+    return ctx.attempt
+
+
+@app.function("fetch")
+async def fetch(url: str) -> bytes:
+    return b""
+
+
+@app.function("tick")
+async def tick() -> None:
+    pass
+
+
+@app.function("total")
+def total(ctx: gearmesh.Context) -> int:
+    return sum(one.result for one in ctx.inputs(send))
+
+
+async def cases() -> None:
+    assert_type(send.using(key="acme").submit(Mail("ada")), Job[int])
+    assert_type(await fetch.arun("url"), bytes)
+    assert_type(tick, Function[None, None])
+    assert_type(total.submit().result(), int)
+    assert_type(app.declare("resize", Mail, int), Function[Mail, int])
+    assert_type(run_handler(send, Mail("ada")).result, int)
+    send.submit("ada")  # type: ignore[arg-type]
+    send.using(atempts=3)  # type: ignore[call-arg]
+    send.using(priority="urgent")  # type: ignore[arg-type]

@@ -1,0 +1,80 @@
+import type { Edit } from '../sdk.js';
+
+const edit =
+  (module: string) =>
+  (text: string, replacement: string): Edit => [`sdk/python/src/gearmesh/${module}.py`, text, replacement];
+
+const codec = edit('_codec');
+const connection = edit('_worker/connection');
+const context = edit('_context');
+const outcomes = edit('_worker/outcomes');
+const payloads = edit('_payloads');
+const session = edit('_worker/session');
+const settings = edit('_settings');
+const submit = edit('_submit');
+const transport = edit('_transport');
+const worker = edit('_worker/worker');
+
+export const PYTHON_BUGS: Record<string, readonly Edit[]> = {
+  credit: [session('sum(not lease.repairs for lease in self.running.values())', '0')],
+  acknowledgement: [
+    connection(
+      'had_data = bool(outbox.data)',
+      'had_data = session.start(outbox.acks) or outbox.acks.clear()',
+    ),
+  ],
+  heartbeat: [
+    worker('heartbeat_interval=duration("heartbeat_interval", self._heartbeat_seconds),', 'ephemeral=False,'),
+  ],
+  silence: [connection('now - stream.received_at > stream.silence_max', 'False')],
+  outcome: [session('self.unanswered.values() if lease.outcome)', 'self.unanswered.values() if False)')],
+  'held-leases': [session('held = [*live, *self.unanswered.values()]', 'held = live')],
+  reconnect: [session('self.welcome = welcome', 'self.welcome = self.welcome or welcome')],
+  backoff: [connection('pause = backoff(failures, count)', 'pause = 0')],
+  redirect: [connection('elif frame.HasField("redirect") or (', 'elif False and (')],
+  'lost-lease': [session('if lease.is_live and outcome is not None:', 'if outcome is not None:')],
+  'lost-session': [session('self.lose_all(why)', 'pass')],
+  grace: [connection('now >= self._grace_ends_at', 'False')],
+  cancellation: [session('for cancel in frame.cancels:', 'for cancel in []:')],
+  deadline: [session('- self._transport.now()', '- time.time()')],
+  stop: [session('self.is_stopping = True', 'pass')],
+  release: [session('self._report(lease, outcomes.released(lease.job))', 'lease.is_live = False')],
+  errors: [outcomes('retryable = permanent is None', 'retryable = True')],
+  delays: [outcomes('if error.pause_key and job.key:', 'if False:')],
+  'rejected-outcome': [session('lease.repairs > _REPAIRS_MAX', 'True')],
+  'job-fields': [context('to_datetime(self._assignment.nominal_at)', 'None')],
+  logs: [session('lease.log.sent = 0', 'pass')],
+  checkpoint: [context('self._saves + 1', '1')],
+  functions: [session('self._has_changed_functions = True', 'pass')],
+  future: [session('_LOST_MESSAGES.get(lost.reason, "the lease was lost")', '_LOST_MESSAGES[lost.reason]')],
+  expiry: [connection('while not self._renew(stream, level):', 'while False:')],
+  'paused-worker': [session('self.lose_all(why)', 'pass'), connection('now >= self._grace_ends_at', 'False')],
+
+  'job-id': [submit('job._spec.id = ulid', 'pass')],
+  clock: [submit('transport.observe(response.server_time)', 'pass')],
+  reasons: [edit('_status')('"OUTCOME_UNKNOWN",', '"WRONG_STATE",')],
+  follow: [edit('_run')('yield from watch(transport, job_id, deadline, stop)', 'raise connection_lost("")')],
+  'feature-level': [submit('self._require_level(spec)', 'pass')],
+  fork: [
+    edit('_values')('os.urandom(16 * count)', 'bytes(16 * count)'),
+    edit('_values')('int(now * 1000)', 'int(now // 100) * 100_000'),
+  ],
+
+  json: [codec('JSON = "application/json"', 'JSON = "text/plain"')],
+  upload: [payloads('except grpc.RpcError as failed:', 'except KeyError as failed:')],
+  download: [
+    payloads(
+      'except GearmeshError as error:',
+      'except GearmeshError as error:\n            request.offset = 0; chunks.clear()',
+    ),
+  ],
+  checksum: [payloads('hashlib.sha256(data).digest() != blob.sha256', 'False')],
+  environment: [settings('variables.get("GEARMESH_NAMESPACE", "")', '""')],
+  tls: [transport('(pem.ca, pem.key, pem.cert)', '(pem.ca)')],
+  'plain-token': [settings('and remote is not None:', 'and False:')],
+  rotation: [transport('self.credentials = fresh', 'pass')],
+  refusal: [connection('pause = _PAUSE_SECONDS * random.uniform(0.5, 1)', 'pause = 0')],
+  proxy: [transport('int(uses_proxy)', '1')],
+  'killed-nodes': [session('frame.hello.resume.held_tokens.extend([lease.token for lease in held])', 'pass')],
+  'paused-node': [transport('if lane != "work":', 'if False:')],
+};
