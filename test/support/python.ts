@@ -8,4 +8,7 @@ export const PYTHONS = {
   newest: join(ROOT, 'build/python/newest/bin/python'),
 } as const;
 
+/** The packages are installed without bytecode, which each start would otherwise compile again. */
+export const KEEP_BYTECODE = { PYTHONDONTWRITEBYTECODE: '' };
+
 export const HAS_PYTHONS = Object.values(PYTHONS).every((path) => existsSync(path));

@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { HAS_PYTHONS, PYTHONS } from '../../support/python.js';
+import { HAS_PYTHONS, KEEP_BYTECODE, PYTHONS } from '../../support/python.js';
 import type { Sdk } from '../sdk.js';
 import { PYTHON_BUGS } from './python-bugs.js';
 
@@ -11,7 +11,7 @@ function python(name: string, interpreter: string, mode: 'threads' | 'asyncio' |
     isInstalled: () => HAS_PYTHONS,
     build: async (root, out) => ({
       command: [interpreter, join(root, 'sdk/python/conformance/adapter.py'), mode, out],
-      environment: { PYTHONPATH: join(root, 'sdk/python/src') },
+      environment: { ...KEEP_BYTECODE, PYTHONPATH: join(root, 'sdk/python/src') },
     }),
     bugs: {},
     bugsInCi: [],

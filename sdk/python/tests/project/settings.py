@@ -1,0 +1,21 @@
+import os
+
+import gearmesh
+
+SECRET_KEY = "only for tests"
+ALLOWED_HOSTS = ["127.0.0.1"]
+ROOT_URLCONF = "urls"
+INSTALLED_APPS = ["gearmesh.django", "django.contrib.contenttypes", "store"]
+DATABASES = {"default": {"ENGINE": "django.db.backends.sqlite3", "NAME": os.environ["DATABASE"]}}
+TASKS = {
+    "default": {
+        "BACKEND": "gearmesh.django.Backend",
+        "QUEUES": ["default", "slow"],
+        "OPTIONS": {
+            "TIMEOUT": 120,
+            "TASK_OPTIONS": {
+                "store.tasks.flaky": {"attempts": 3, "backoff": gearmesh.Backoff(initial=0.001)}
+            },
+        },
+    }
+}

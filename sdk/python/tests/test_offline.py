@@ -1,0 +1,185 @@
+"""Checks of arguments, and the tools for tests. They need no cluster."""
+
+import asyncio
+import json
+import random
+import re
+import socket
+from dataclasses import dataclass
+from datetime import datetime
+
+import pytest
+from conftest import ROOT
+
+import gearmesh
+from gearmesh import Backoff, Context, Debounce, Progress, Unique
+from gearmesh._settings import is_loopback, resolve
+from gearmesh._values import cut, ulids
+from gearmesh._worker.outbox import JobLog
+from gearmesh.testing import arun_handler, record, run_handler
+
+
+@dataclass
+class Mail:
+    to: str
+
+
+@pytest.fixture
+def app():
+    """Its endpoint is a port of this test, on which nothing listens."""
+    with socket.socket() as unused:
+        unused.bind(("127.0.0.1", 0))
+        with gearmesh.App(f"127.0.0.1:{unused.getsockname()[1]}", timeout=0.3) as app:
+            yield app
+
+
+def test_the_version_is_that_of_the_release():
+    version = json.loads((ROOT / "package.json").read_text())["version"].replace("-dev", ".dev0")
+    assert gearmesh.__version__ == version
+    assert f'version = "{version}"' in (ROOT / "sdk/python/pyproject.toml").read_text()
+
+
+@pytest.mark.parametrize(
+    ("options", "message"),
+    [
+        ({"dealy": 1}, "dealy: unknown option; did you mean delay?"),
+        ({"delay": "5m"}, "delay: expected a number of seconds"),
+        ({"delay": -1}, "delay: expected a duration from 0"),
+        ({"run_timeout": float("nan")}, "run_timeout: expected a duration"),
+        ({"run_at": datetime(2030, 1, 1)}, "run_at: expected a datetime with a time zone"),
+        ({"attempts": 0}, "attempts: expected a whole number from 1"),
+        ({"backoff": 5}, "backoff: expected gearmesh.Backoff"),
+        ({"backoff": Backoff(jitter=20)}, "backoff.jitter: expected a number from 0 to 1"),
+        ({"priority": 1}, "priority: expected one of high, normal, low"),
+        ({"key": ""}, "key: expected a string that is not empty"),
+        ({"metadata": {"n": 1}}, "metadata: expected a dict of strings"),
+        ({"unique": Unique(None)}, "unique.key: expected a string"),
+        ({"unique": Debounce("k", 1), "delay": 1}, "a Debounce cannot be combined with delay"),
+        ({"after": "01JBQ7M3Z8X4T6V2N5R9K0W1YC"}, "use app.job(id)"),
+        ({"group": "import"}, "group: expected the result of app.group()"),
+    ],
+)
+def test_an_invalid_option_is_named(app, options, message):
+    with pytest.raises((TypeError, ValueError), match=re.escape(message)):
+        app.declare("f").using(**options)
+
+
+def test_invalid_definitions_and_inputs(app):
+    with pytest.raises(TypeError, match="put them into a dataclass"):
+        app.function("add")(lambda x, y: x + y)
+    with pytest.raises(TypeError, match=r"as in @app\.function"):
+        app.function(len)
+    send = app.declare("send", Mail)
+    for value in (None, {"to": "ada"}, Mail(5)):
+        with pytest.raises(gearmesh.InvalidPayload, match="the input of send"):
+            send.submit(value)
+    send.handle(lambda mail: None)
+    with pytest.raises(ValueError, match="already has a handler"):
+        app.function("send")(lambda: None)
+
+    @app.function("connect")
+    def connect(peer: socket.socket) -> None:
+        pass
+
+    with pytest.raises(TypeError, match="the input of connect needs a type that can be written as JSON"):
+        gearmesh.Worker(app)
+
+
+def test_an_unreachable_cluster(app):
+    with pytest.raises(gearmesh.TimedOut, match=r"no node answered within 0\.3 s: .*127\.0\.0\.1"):
+        app.declare("f").submit()
+
+
+def test_a_token_file_of_windows(tmp_path):
+    for encoding in ("utf-8-sig", "utf-16"):
+        (tmp_path / "token").write_bytes("# the shop\r\n secret \r\n".encode(encoding))
+        settings = resolve(None, None, None, None, 1, {"GEARMESH_TOKEN_FILE": str(tmp_path / "token")})
+        assert settings.credentials().token == "secret"
+
+
+def test_explicit_endpoints_ignore_the_environment():
+    settings = resolve("n1:7730", None, None, None, 1, {"GEARMESH_TOKEN": "t", "GEARMESH_NAMESPACE": "n"})
+    assert (settings.token, settings.namespace) == (None, "")
+
+
+def test_only_loopback_addresses_are_local():
+    assert all(map(is_loopback, ["localhost:1", "[::1]:1", "127.1.2.3:1", "dns:///localhost:1"]))
+    assert not any(map(is_loopback, ["127.0.0.1.example.com:1", "0.0.0.0:1", "ipv4:127.0.0.1:1,10.0.0.1:1"]))
+
+
+@pytest.mark.parametrize("seed", range(5))
+def test_random_texts(seed):
+    """Endpoints are accepted or named, cuts keep valid text, and logs keep the offsets of their bytes."""
+    rng = random.Random(seed)
+    log, written = JobLog(), b""
+    for _ in range(200):
+        endpoint = "".join(rng.choices(["n1", ":", "7730", "0", "[", "]", "/", " ", ",", "é", "dns"], k=4))
+        try:
+            assert all(":" in one for one in resolve(endpoint, None, None, None, 1).endpoints)
+        except ValueError as error:
+            assert str(error).startswith("endpoints: ")
+        text = "".join(rng.choices("aé€😀", k=50)) * rng.choice([1, 1, 10, 700])
+        short = cut(text, limit := rng.randrange(20, 300))
+        assert len(short.encode()) <= limit and short[0] == text[0] and short[-1] == text[-1]
+        log.add(text.encode())
+        written += text.encode()
+        if rng.random() < 0.3:
+            sent, request = log.sent, log.take(1)
+            assert request.text.encode() == written[request.offset :]
+            assert request.offset == sent or len(request.text.encode()) > (64 << 10) - 4
+
+
+def test_ids():
+    ids = ulids(1469918176.3855, 1000)
+    assert len(set(ids)) == 1000
+    assert all(re.fullmatch("01ARYZ6S41[0-9A-HJKMNP-TV-Z]{16}", one) for one in ids)
+
+
+def test_run_handler_reports_the_attempt(app):
+    size = app.declare("size", None, int)
+
+    @app.function("load", key=lambda mail: mail.to)
+    def load(mail: Mail, ctx: Context) -> Mail:
+        ctx.progress(ctx.checkpoint, sum(one.result for one in ctx.inputs(size)))
+        ctx.log("key", ctx.key)
+        ctx.save_checkpoint(ctx.checkpoint + 1)
+        ctx.check()
+        if ctx.attempt == 2:
+            raise gearmesh.Snooze(5)
+        return mail
+
+    report = run_handler(load, Mail("ada"), checkpoint=1, inputs=[(size, 4), (size, 5)])
+    assert (report.result, report.progress, report.log) == (Mail("ada"), [Progress(1, 9)], ["key ada"])
+    assert run_handler(load, Mail("ada"), checkpoint=1, attempt=2).outcome == "snoozed"
+    report = run_handler(load, Mail("ada"), checkpoint=1, interrupt="cancelled")
+    assert (report.outcome, report.retryable, report.checkpoint) == ("failed", False, 2)
+    with pytest.raises(gearmesh.Interrupted):
+        _ = report.result
+
+
+def test_run_handler_with_asyncio(app):
+    @app.function("nap")
+    async def nap(seconds: float) -> str:
+        try:
+            await asyncio.sleep(seconds)
+        except asyncio.CancelledError:
+            return "woken"
+        return "rested"
+
+    assert run_handler(nap, 0).result == "rested"
+    assert asyncio.run(arun_handler(nap, 1000, interrupt="timeout")).result == "woken"
+
+
+def test_record(app):
+    send = app.declare("send", Mail)
+    with record(app) as recording:
+        with app.group() as group:
+            send.using(group=group, delay=5).submit(Mail("ada"))
+        asyncio.run(send.using(after=group).asubmit(Mail("bob")))
+        with pytest.raises(RuntimeError, match="local_node"):
+            send.run(Mail("eve"))
+    assert recording.inputs(send) == [Mail("ada"), Mail("bob")]
+    assert [(job.delay, job.group_id, job.after) for job in recording.jobs] == [
+        (5, group.id, ()),
+        (0, "", (group.id,)),
+    ]
