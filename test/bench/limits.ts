@@ -84,6 +84,11 @@ export const LIMITS: Readonly<Record<string, readonly Limit[]>> = {
   W23: [{ figure: 'ratio', unit: ' × inserts', least: 1 / 3 }],
   W24: ['createP99', 'followP99'].map((figure) => ({ figure, unit: ' × without a backup', most: 1.5 })),
   W25: [{ figure: 'percent', unit: ' % of a core', most: 1.5 }],
+  W26: [
+    ...['pythonRatio', 'pythonProcessesRatio'].map((figure) => ({ figure, unit: ' × Celery', least: 3 })),
+    { figure: 'goRatio', unit: ' × TypeScript', least: 1 },
+    { figure: 'memoryRatio', unit: ' × after a tenth of the jobs', most: 1.1 },
+  ],
 };
 
 /** Returns whether the figures are within the limit, and the value of the limit. */

@@ -25,6 +25,7 @@ import { outage } from './workloads/outage.js';
 import { outbox } from './workloads/outbox.js';
 import { pauses } from './workloads/pauses.js';
 import { payloads } from './workloads/payloads.js';
+import { sdkWorkers } from './workloads/sdks.js';
 import { secureCost } from './workloads/secure.js';
 import { startup } from './workloads/startup.js';
 import { viewed } from './workloads/viewed.js';
@@ -57,6 +58,7 @@ const ONCE: readonly (readonly [readonly string[], (context: Context) => Promise
   [['W23'], outbox],
   [['W24'], backupAndRestore],
   [['W25'], idle],
+  [['W26'], sdkWorkers],
 ];
 /** Workloads that the function `turns` runs on one shared cluster. */
 const IN_TURNS: readonly string[] = [...TURN, 'W3f', 'W10a', 'W10b', 'W10c', 'W10d', 'W10e', 'syncs'];

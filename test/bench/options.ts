@@ -6,7 +6,7 @@ const DEFAULT_SCALE = 1_000_000;
 
 export const HELP = `Measures a three-node cluster of real processes on this machine, with real fdatasync and 100-byte jobs. Other installed
 systems run the same workloads in turn.
-    npm run bench                       all workloads except W7d, in about twenty minutes
+    npm run bench                       all workloads except W7d, W20, W22 and W26, in about twenty minutes
     npm run bench -- --only W1,W3       only these workloads
     npm run bench -- --peers none       other systems to measure: none, a list of names (rabbitmq,gearmand), or all (default)
     npm run bench -- --runs 5           number of runs of each repeated workload (3)
@@ -57,6 +57,7 @@ systems run the same workloads in turn.
   W23  outbox, if PostgreSQL is installed: rate of the relay with a quarter of --scale rows, relative to inserts; commit to start
   W24  backup and restore of --scale waiting jobs: time, peak memory, and p99 of other submissions relative to no backup
   W25  CPU of an idle node
+  W26  workers of the SDKs with empty jobs: Python relative to Celery, Go relative to TypeScript; memory after ten times the jobs
   syncs  calls of fdatasync and fsync per accepted job, counted by strace, if installed
   floor  cost of plain gRPC, ws and fdatasync with the message sizes of W1
   bare  time and CPU of a bare commit: three processes, plain TCP, one write and fdatasync each
@@ -105,13 +106,14 @@ const WORKLOADS = [
     'W23',
     'W24',
     'W25',
+    'W26',
     'syncs',
     'floor',
     'bare',
   ],
 ] as const;
 /** Workloads that run only if selected by name, because they take minutes. */
-const LONG: readonly string[] = ['W7d', 'W20', 'W22'];
+const LONG: readonly string[] = ['W7d', 'W20', 'W22', 'W26'];
 /** Names that stand for a group of workloads. */
 const FAMILIES: Readonly<Record<string, readonly string[]>> = {
   W5: ['W5j', 'W5f', 'W5w'],

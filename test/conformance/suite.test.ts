@@ -28,8 +28,8 @@ describe.concurrent('conformance:', () => {
       );
   }
 
-  for (const sdk of TESTED) {
-    it(`${sdk.name} runs a job that is defined in each language`, async () => {
+  for (const sdk of TESTED) describe(sdk.name, () => {
+    it('runs a job that is defined in each language', async () => {
       const programs = await Promise.all(TESTED.map((caller) => builds.of(caller)));
       await play(
         async (scene) => {
@@ -48,5 +48,5 @@ describe.concurrent('conformance:', () => {
         await stageOf(sdk),
       );
     });
-  }
+  });
 });

@@ -1,41 +1,17 @@
-import { join } from 'node:path';
-import { freePorts } from '../../support/ports.js';
-import { client, clientMissing } from './clients.js';
+import { clientMissing } from './clients.js';
 import { QUEUES } from './driver.js';
 import { Loads } from './loads.js';
 import type { Peer, RunningPeer } from './peer.js';
-import { dataFolder, missing, program, versionOf } from './programs.js';
-import { Server } from './server.js';
+import { missing, versionOf } from './programs.js';
+import { startRedis } from './redis.js';
 
 /** Redis keys in which BullMQ stores jobs, by their type: lists for waiting and running jobs, sorted sets for the others. */
 const LISTS = ['wait', 'active', 'paused'];
 const SETS = ['delayed', 'prioritized', 'failed', 'completed'];
 
 async function start(fsync: 'everysec' | 'always'): Promise<RunningPeer> {
-  const [port] = (await freePorts(1)) as [number];
-  const folder = dataFolder('redis');
-  const flags = { bind: '127.0.0.1', port: String(port), dir: folder.path, save: '', appendonly: 'yes' };
-  const all = { ...flags, appendfsync: fsync, 'maxmemory-policy': 'noeviction', daemonize: 'no' };
-  const command = [
-    program('redis-server'),
-    ...Object.entries(all).flatMap(([name, value]) => [`--${name}`, value]),
-  ];
-  const server = new Server({
-    name: 'redis-server',
-    command,
-    directory: folder.path,
-    log: join(folder.path, 'log'),
-  });
-  const { Redis } = client('ioredis');
-  const redis = new Redis({ host: '127.0.0.1', port, lazyConnect: true, maxRetriesPerRequest: null });
-  const stop = async (): Promise<void> => {
-    redis.disconnect();
-    await server.kill();
-    folder.remove();
-  };
+  const { server, port, redis, stop } = await startRedis(fsync);
   try {
-    await server.untilListening(port);
-    await redis.connect();
     return await Loads.start({
       version: versionOf('redis-server', '--version'),
       batches: 'addBulk of 100',

@@ -136,11 +136,13 @@ interface RedisOptions {
   readonly lazyConnect?: boolean;
 }
 
-interface Redis {
+export interface Redis {
   connect(): Promise<void>;
   disconnect(): void;
   llen(key: string): Promise<number>;
   zcard(key: string): Promise<number>;
+  hlen(key: string): Promise<number>;
+  rename(key: string, newKey: string): Promise<unknown>;
   flushall(): Promise<unknown>;
 }
 

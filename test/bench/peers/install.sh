@@ -2,8 +2,8 @@
 # Prepares the servers that the benchmark compares with Gearmesh, in build/peers of this checkout. Debian packages are unpacked
 # there, not installed, so that no service starts and the system does not change. Programs that are already installed are used
 # from the system. NATS is built from its Go module, because Debian's release does not support `sync_interval: always`; without Go
-# or the module, Debian's release is used. The clients for Node.js come from npm. At the end, the script prints where each server
-# was found.
+# or the module, Debian's release is used. The clients for Node.js come from npm, and Celery from PyPI. At the end, the script
+# prints where each server was found.
 set -uo pipefail
 cd "$(dirname "$0")/../../.."
 target=$PWD/build/peers
@@ -58,6 +58,11 @@ fi
 mkdir -p "$target/clients"
 cp test/bench/peers/package.json test/bench/peers/package-lock.json "$target/clients"
 npm ci --prefix "$target/clients" --ignore-scripts || echo 'the clients for these servers could not be installed' >&2
+
+# Celery, and the Python SDK with its dependencies.
+python3 -m venv "$target/python" &&
+  "$target/python/bin/python" -m pip install --quiet --disable-pip-version-check 'celery[redis]==5.7.0' --editable sdk/python ||
+  echo 'Celery and the Python SDK could not be installed' >&2
 
 for program in gearmand beanstalkd redis-server rabbitmq-server nats-server; do
   found=
