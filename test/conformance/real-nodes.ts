@@ -1,5 +1,4 @@
 import { join } from 'node:path';
-import type { Client } from '../../src/client/index.js';
 import { RealCluster } from '../support/real-cluster.js';
 import { ROOT } from '../support/root.js';
 import { SecureCluster } from '../support/secure-cluster.js';
@@ -58,13 +57,14 @@ export class RealNodes {
   }
 
   #once<T extends RealCluster | SecureCluster>(name: string, start: () => Promise<T>): Promise<T> {
-    if (!this.#started.has(name)) this.#started.set(name, start());
+    // All clusters start at once, which can exceed their time limit on a busy machine.
+    if (!this.#started.has(name)) this.#started.set(name, start().catch(start));
     return this.#started.get(name) as Promise<T>;
   }
 }
 
 async function patient(cluster: RealCluster): Promise<RealCluster> {
-  const client: Client = cluster.client();
+  const client = cluster.client();
   await client.cluster.changeSettings(PATIENT).finally(() => client.close());
   return cluster;
 }
