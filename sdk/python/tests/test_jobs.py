@@ -189,10 +189,11 @@ def test_errors_that_a_retry_would_repeat(app):
 
 
 def test_events_of_a_job(app):
-    seen = threading.Event()
+    attached, seen = threading.Event(), threading.Event()
 
     @app.function("export")
     def export(ctx: Context) -> None:
+        attached.wait(WAIT)
         ctx.progress(1, 2, "half")
         ctx.send("a")
         ctx.send(b"b")
@@ -202,6 +203,7 @@ def test_events_of_a_job(app):
     with Worker(app):
         received = []
         for event in events:
+            attached.set()
             received.append(event)
             if {"progress", "data"} <= {one.kind for one in received}:
                 seen.set()
@@ -223,9 +225,11 @@ def test_a_wait_has_a_time_limit(app):
 
 
 def test_cancellation_ends_a_sleeping_thread(app):
+    started = threading.Event()
+
     @app.function("nap")
     def nap(ctx: Context) -> str:
-        ctx.progress(0)
+        started.set()
         try:
             ctx.sleep(WAIT)
         except gearmesh.Interrupted as interruption:
@@ -235,7 +239,7 @@ def test_cancellation_ends_a_sleeping_thread(app):
 
     with Worker(app):
         job = nap.submit()
-        next(event for event in job.events(WAIT) if event.kind == "progress")
+        assert started.wait(WAIT)
         job.cancel("enough", grace=WAIT)
         assert job.result(WAIT) == "cancelled: enough"
 
@@ -347,6 +351,14 @@ def test_one_trace_leads_to_the_handler(app):
         assert spans["process divide", job.id].parent.span_id == spans["send divide", job.id].context.span_id
     assert spans["process divide", bad.id].attributes["error.type"] == "ZeroDivisionError"
     assert spans["process divide", good.id].attributes["gearmesh.job.outcome"] == "succeeded"
+
+
+def test_a_refused_function_is_withdrawn(app, caplog):
+    first, _ = (app.function(name)(lambda: "done") for name in ("first", "x" * 300))
+    with Worker(app, functions=["first"]) as worker:
+        worker.offer(["first", "x" * 300])
+        until(lambda: "the cluster refuses the functions xxx" in caplog.text)
+        assert first.run(timeout=WAIT) == "done"
 
 
 def test_a_wrong_clock_is_corrected(app):

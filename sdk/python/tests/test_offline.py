@@ -7,6 +7,7 @@ import re
 import socket
 from dataclasses import dataclass
 from datetime import datetime
+from functools import partial
 
 import pytest
 from conftest import ROOT
@@ -83,6 +84,18 @@ def test_invalid_definitions_and_inputs(app):
 
     with pytest.raises(TypeError, match="the input of connect needs a type that can be written as JSON"):
         gearmesh.Worker(app)
+
+
+def test_forms_of_handlers(app):
+    def greet(word: str, mail: "Mail", context: "gearmesh.Context", *, end: str = ".") -> str:
+        return f"{word} {mail.to} {context.attempt}{end}"
+
+    class Greeter:
+        async def __call__(self, mail: Mail) -> str:
+            return mail.to
+
+    assert run_handler(app.function("a")(partial(greet, "Hi", end="!")), Mail("ada")).result == "Hi ada 1!"
+    assert run_handler(app.function("b")(Greeter()), Mail("ada")).result == "ada"
 
 
 def test_an_unreachable_cluster(app):

@@ -123,6 +123,12 @@ def test_a_child_that_cannot_load_the_app_stops_the_worker(start, tmp_path):
     assert "before it had loaded the app" in worker.output()
 
 
+def test_a_program_can_end_without_stopping_its_worker(start):
+    assert (
+        start("-c", "import gearmesh, shop; gearmesh.Worker(shop.app, processes=1).start()").wait(WAIT) == 0
+    )
+
+
 def test_a_fork_without_the_support_of_grpc_fails_instead_of_hanging(start):
     script = "import os, shop\nshop.pid.submit()\nif os.fork(): os.wait()\nelse: shop.pid.submit()"
     program = start("-c", script, GRPC_ENABLE_FORK_SUPPORT="0")

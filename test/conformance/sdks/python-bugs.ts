@@ -16,7 +16,7 @@ const transport = edit('_transport');
 const worker = edit('_worker/worker');
 
 export const PYTHON_BUGS: Record<string, readonly Edit[]> = {
-  credit: [session('sum(not lease.repairs for lease in self.running.values())', '0')],
+  credit: [session('sum(lease.has_slot for lease in self.running.values())', '0')],
   acknowledgement: [
     connection(
       'had_data = bool(outbox.data)',

@@ -267,6 +267,13 @@ def current_context() -> Context:
 class JobLogHandler(logging.Handler):
     """Copies the records that handlers log into the logs of their jobs."""
 
+    def handle(self, record: logging.LogRecord) -> bool:
+        """Takes no lock. The worker logs while it holds the lock that `emit` needs."""
+        is_wanted = bool(self.filter(record))
+        if is_wanted:
+            self.emit(record)
+        return is_wanted
+
     def emit(self, record: logging.LogRecord) -> None:
         if (ctx := current.get()) is not None:
             try:

@@ -3,7 +3,7 @@
 import inspect
 import typing
 from collections.abc import Callable
-from functools import cached_property
+from functools import cached_property, partial
 from typing import Any
 
 import pydantic
@@ -36,9 +36,13 @@ class Definition:
             raise ValueError(f"the function {self.name} already has a handler")
         if inspect.isgeneratorfunction(handler) or inspect.isasyncgenfunction(handler):
             raise TypeError(f"the handler of {self.name} must return its result, not yield it")
-        parameters = list(inspect.signature(handler).parameters.values())
+        parameters = [
+            p
+            for p in inspect.signature(handler).parameters.values()
+            if p.kind != p.KEYWORD_ONLY or p.default is p.empty
+        ]
         is_positional = all(p.kind in (p.POSITIONAL_ONLY, p.POSITIONAL_OR_KEYWORD) for p in parameters)
-        self.takes_context = bool(parameters) and _is_context(parameters[-1])
+        self.takes_context = bool(parameters) and _is_context(handler, parameters[-1])
         if len(parameters) - self.takes_context > 1 or not is_positional:
             raise TypeError(
                 f"the handler of {self.name} must take (input), (input, ctx), (ctx) or nothing, not "
@@ -46,7 +50,7 @@ class Definition:
             )
         if len(parameters) > self.takes_context:
             self._input_parameter = parameters[0].name
-        self.is_async = inspect.iscoroutinefunction(handler)
+        self.is_async = any(map(inspect.iscoroutinefunction, (handler, type(handler).__call__)))
         self.handler = handler
 
     def arguments(self, ctx: Context) -> list[Any]:
@@ -72,14 +76,27 @@ class Definition:
                 return Codec(declared)
             if parameter is None:
                 return Codec(None)
-            return Codec(typing.get_type_hints(self.handler, include_extras=True).get(parameter, Any))
+            hints = typing.get_type_hints(_annotated(self.handler), include_extras=True)
+            return Codec(hints.get(parameter, Any))
         except (NameError, pydantic.PydanticUserError) as error:
             reason = str(error).partition(". ")[0]
             raise TypeError(f"{subject} needs a type that can be written as JSON: {reason}") from error
 
 
-def _is_context(parameter: inspect.Parameter) -> bool:
+def _annotated(handler: Any) -> Any:
+    """Returns the function that has the annotations of a partial or of a callable object."""
+    while isinstance(handler, partial):
+        handler = handler.func
+    handler = inspect.unwrap(handler)
+    return handler if inspect.isroutine(handler) else type(handler).__call__
+
+
+def _is_context(handler: Callable[..., Any], parameter: inspect.Parameter) -> bool:
     annotation = parameter.annotation
     if annotation is parameter.empty:
         return parameter.name in ("ctx", "context")
-    return annotation is Context or annotation in ("Context", "gearmesh.Context")
+    if not isinstance(annotation, str):
+        return annotation is Context
+    # The application can have its own class of that name, or import ours only for type checkers.
+    known = getattr(_annotated(handler), "__globals__", {}).get(annotation, Context)
+    return known is Context and annotation.rpartition(".")[2] == "Context"

@@ -47,6 +47,7 @@ class Lease:
         "token",
         "is_live",
         "is_started",
+        "has_slot",
         "deadline",
         "log",
         "chunks",
@@ -62,6 +63,7 @@ class Lease:
         #: False after the lease was lost or the job has an outcome.
         self.is_live = True
         self.is_started = False
+        self.has_slot = True
         #: End of the run timeout, by `time.monotonic`.
         self.deadline: float | None = None
         self.log: JobLog | None = None

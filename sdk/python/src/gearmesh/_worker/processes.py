@@ -1,5 +1,6 @@
 """Runs handlers in child processes. A child can be killed, and its GIL cannot delay the heartbeats."""
 
+import atexit
 import contextlib
 import importlib
 import logging
@@ -119,6 +120,8 @@ class Processes:
         for child in self._children:
             spawn("child", self._read, child)
         spawn("children", self._supervise)
+        # Without it, a program that ends without `Worker.stop` would wait for the children forever.
+        atexit.register(self.close)
 
     def wait_until_started(self) -> None:
         for _ in self._children:
@@ -141,6 +144,7 @@ class Processes:
                     child.overdue.setdefault(token, time.monotonic() + KILL_SECONDS)
 
     def close(self) -> None:
+        atexit.unregister(self.close)
         with self._lock:
             self._closed.set()
         for child in self._children:

@@ -88,7 +88,7 @@ class Session:
                 outbox.logs[lease.token] = lease.log
         outbox.sent_credit = 0
         outbox.credit = (
-            0 if self.is_stopping else self._slots - sum(not lease.repairs for lease in self.running.values())
+            0 if self.is_stopping else self._slots - sum(lease.has_slot for lease in self.running.values())
         )
         is_repeated = self._has_changed_functions and self.welcome is not None
         outbox.functions = list(self._functions.values()) if is_repeated else None
@@ -249,7 +249,7 @@ class Session:
         del self.running[lease.token]
         if self.is_stopping:
             self.changed.notify_all()
-        elif not lease.repairs:
+        elif lease.has_slot:
             self.outbox.credit += 1
         self.sendable.notify()
 
@@ -307,7 +307,7 @@ class Session:
             return
         if error.reason == "NOT_FOUND" and lease.result and lease.repairs < _REPAIRS_MAX:
             # The node has lost the upload. The slot has already been given to the next job.
-            lease.is_live = True
+            lease.is_live, lease.has_slot = True, False
             self.running[lease.token] = lease
             self._begin_upload(lease, outcome)
             return
