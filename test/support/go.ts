@@ -2,7 +2,7 @@ import { execFile, spawnSync } from 'node:child_process';
 import { promisify } from 'node:util';
 
 /**
- * All tests and checks build with these flags, so that the dependencies are compiled only once. `.ci/go.sh` has the same flags. With
+ * All tests and checks build with these flags, so that the dependencies are compiled only once. `sdk/go/check.sh` has the same flags. With
  * `-trimpath`, a copy of the sources shares the build cache too.
  */
 export const GO_ENVIRONMENT = {

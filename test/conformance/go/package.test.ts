@@ -1,0 +1,99 @@
+/**
+ * Goal: the tests of the Go SDK pass with the race detector, its messages match the protos, and docs/using/go.md works as printed in an
+ * empty project outside the checkout.
+ */
+import { execFile } from 'node:child_process';
+import { chmodSync, cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { afterAll, describe, expect, it } from 'vitest';
+import { SDK_VERSION } from '../../../src/worker/version.js';
+import { GO_ENVIRONMENT, go, hasGo } from '../../support/go.js';
+import { RealCluster } from '../../support/real-cluster.js';
+import { unpackProgram } from '../../support/releases/recorded.js';
+import { REQUIRED } from '../../support/required.js';
+import { ENTRY, ROOT } from '../../support/root.js';
+import { codeBlocks } from '../../support/shell-examples.js';
+
+const SDK = join(ROOT, 'sdk/go');
+const PAGE = readFileSync(join(ROOT, 'docs/using/go.md'), 'utf8');
+const IMPORTS = [
+  'context',
+  'errors',
+  'fmt',
+  'log',
+  'testing',
+  'time',
+  'gearmesh.invalid/sdk/go/gearmeshtest',
+];
+
+const folder = mkdtempSync(join(tmpdir(), 'gearmesh-go-'));
+afterAll(() => rmSync(folder, { recursive: true, force: true }));
+
+/** Returns a file of the package `main` with the imports that its code needs. */
+function fileOf(code: string): string {
+  const used = IMPORTS.filter((path) => new RegExp(`\\b${path.split('/').at(-1)}\\.`).test(code));
+  const imports = [...used, 'gearmesh.invalid/sdk/go'].map((path) => `import "${path}"`);
+  return ['package main', ...imports, code].join('\n');
+}
+
+const printedBy = (code: string): string[] =>
+  [...code.matchAll(/fmt\.Println\(.*\) \/\/ (.*)/g)].map((match) => match[1]!);
+
+describe.skipIf(!REQUIRED && !hasGo()).concurrent('the Go SDK', () => {
+  it('has the version of the package', () => {
+    expect(readFileSync(join(SDK, 'doc.go'), 'utf8')).toContain(`Version = "${SDK_VERSION}"`);
+  });
+
+  it('has the messages of the protos', async () => {
+    const env = { ...process.env, ...GO_ENVIRONMENT };
+    await promisify(execFile)(process.execPath, [join(ROOT, 'scripts/proto-go.mjs'), '--check'], { env });
+  });
+
+  it('passes its own tests, also with a node of release 0.2.0', async () => {
+    const release = unpackProgram('0.2.0', join(folder, 'release'));
+    chmodSync(release, 0o755);
+    const programs = { GEARMESH_TEST_PROGRAM: ENTRY, GEARMESH_TEST_RELEASE: release };
+    const output = await go(SDK, ['test', '-v', '-vet=off', '-count=1', '-parallel=8', './...'], programs);
+    expect(output).toContain('--- PASS: TestRelease');
+    expect(output).not.toContain('--- SKIP');
+  });
+
+  it('runs the examples of its page', async ({ onTestFinished }) => {
+    expect(new Set(PAGE.match(/^```\w+/gm))).toEqual(new Set(['```console', '```go']));
+    const [main = '', ...blocks] = codeBlocks(PAGE, 'go');
+    const project = join(folder, 'shop');
+    mkdirSync(project);
+    cpSync(SDK, join(folder, 'gearmesh/sdk/go'), { recursive: true });
+    writeFileSync(join(project, 'main.go'), main);
+    const cluster = await RealCluster.start({ nodes: 1 });
+    onTestFinished(() => cluster.remove());
+    const environment = { GEARMESH_ENDPOINT: cluster.endpoints[0]!, GEARMESH_TEST_PROGRAM: ENTRY };
+
+    const [installation = '', ...others] = codeBlocks(PAGE, 'console');
+    expect(others).toEqual([]);
+    for (const step of installation.split('$ go ').slice(1)) {
+      const [command = '', ...lines] = step.trim().split('\n');
+      expect((await go(project, command.split(' '), environment)).trim()).toBe(lines.join('\n'));
+    }
+
+    // One test binary runs the further examples and the tests of the page.
+    const tests = blocks.filter((block) => block.startsWith('func Test'));
+    const steps = blocks.filter((block) => !tests.includes(block)).map((block) => `{\n${block}\n}`);
+    const more = `func more(ctx context.Context, client *gearmesh.Client, worker *gearmesh.Worker) {\n${steps.join('\n')}\n}`;
+    writeFileSync(join(project, 'main.go'), main.replace('\t}()', '\t\tmore(ctx, client, worker)\n$&'));
+    writeFileSync(join(project, 'more.go'), fileOf(more));
+    writeFileSync(
+      join(project, 'main_test.go'),
+      fileOf([...tests, 'func TestProgram(*testing.T) { main() }'].join('\n')),
+    );
+    await go(project, ['mod', 'vendor']);
+    rmSync(join(folder, 'gearmesh'), { recursive: true });
+    const lines = (await go(project, ['test', '-v', '-vet=off', '-count=1'], environment)).split('\n');
+    const expected = printedBy(main + more);
+    expect(expected.length).toBeGreaterThanOrEqual(steps.length);
+    expect(lines.filter((line) => expected.includes(line))).toEqual(expected);
+    expect(lines.filter((line) => line.startsWith('--- PASS'))).toHaveLength(4);
+  });
+});
