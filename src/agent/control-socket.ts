@@ -1,13 +1,15 @@
-/** The socket of `gearmesh agent status` and `reload`. Each side writes one JSON value and closes its direction. */
+/** The socket of `gearmesh agent status`, `reload` and the commands for programs. Each side writes one JSON value and closes its direction. */
 import { once } from 'node:events';
 import { connect, createServer } from 'node:net';
 import { json } from 'node:stream/consumers';
 import type { AgentStatus } from './status.js';
 
 export interface ControlRequest {
-  readonly command: 'status' | 'reload';
-  /** For `reload`: the one function whose programs are replaced. */
+  readonly command: 'status' | 'reload' | 'start' | 'stop' | 'restart';
+  /** For `reload`: the one function or program whose copies are replaced. */
   readonly name?: string;
+  /** For `start`, `stop` and `restart`. */
+  readonly programs?: readonly string[];
 }
 
 export interface ControlAnswer {
@@ -16,7 +18,7 @@ export interface ControlAnswer {
   readonly problems: readonly string[];
 }
 
-const REQUEST_CHARS_MAX = 4_096;
+const REQUEST_CHARS_MAX = 65_536;
 
 /** Listens on a socket that only the present user of this process can open. */
 export async function serveControl(

@@ -26,6 +26,8 @@ export class Copy {
   answers = 0;
   /** Age at which the program ended soon after its start, without having read its first job; otherwise 0. */
   failedStartMs = 0;
+  /** Time by `performance.now()` since which the copy has no job; undefined during a job. */
+  idleSince: number | undefined = performance.now();
   readonly #plan: FunctionPlan;
   readonly #events: CopyEvents;
   readonly #log: CommandLog;
@@ -66,6 +68,7 @@ export class Copy {
 
   /** Resolves with the error of the attempt, or undefined for a success. */
   work(attempt: Attempt): Promise<Error | undefined> {
+    this.idleSince = undefined;
     this.#log.restart(attempt.label);
     this.#log.job = attempt.lines;
     attempt.begin(this.#run, this.#plan);
@@ -111,6 +114,7 @@ export class Copy {
     // An interrupted attempt ends with its process.
     if (job === undefined || job.attempt.interruption !== undefined) return;
     this.#job = undefined;
+    this.idleSince = performance.now();
     this.answers++;
     // The program would read the rest of the payload as further jobs.
     if (!job.attempt.isFed || this.#run.unwrittenBytes > 0)

@@ -37,6 +37,11 @@ export class HostedFunction {
     this.#offer = offer;
   }
 
+  /** The copies of a function with `keep`, while it takes jobs. */
+  get pool(): Pool | undefined {
+    return this.#isClosed ? undefined : this.#pool;
+  }
+
   /** Uses another configuration for later jobs, and ends a pause. `pool`: the copies, for a function with `keep`. */
   use(plan: FunctionPlan, pool: Pool | undefined): void {
     this.#pool?.retire();
@@ -87,7 +92,7 @@ export class HostedFunction {
       problem: this.#pause?.reason ?? this.#pool?.crash ?? '',
       at_once: this.plan.atOnce,
       running: this.#running,
-      processes: this.#pool?.size ?? this.#running,
+      processes: this.#pool?.processes ?? this.#running,
       ...this.counts,
     };
   }

@@ -21,12 +21,17 @@ export class Launched {
   readonly ended: Promise<RunEnd>;
   /** Resolves when the pipes have arrived, or the run has ended without them. */
   readonly piped: Promise<void>;
-  /** Asks the launcher for SIGTERM, and for SIGKILL after `graceMs`. */
+  /** Only for a copy of a program: resolves when the program was executed. */
+  readonly started: Promise<void>;
+  /** Set by `started`. */
+  pid = 0;
+  /** Asks the launcher for the stop signal, and for SIGKILL after `graceMs`. */
   readonly end: (graceMs: number) => void;
   /** True if the process has closed its standard input without reading all of it. */
   hasUnreadInput = false;
   /** True from the report of the launcher on. The pipes may still contain data. */
   hasExited = false;
+  onStarted!: (pid: number) => void;
   onPiped!: () => void;
   onEnded!: (end: RunEnd) => void;
   readonly #readers: Readers;
@@ -40,6 +45,12 @@ export class Launched {
     this.end = end;
     this.piped = new Promise((resolve) => {
       this.onPiped = resolve;
+    });
+    this.started = new Promise((resolve) => {
+      this.onStarted = (pid) => {
+        this.pid = pid;
+        resolve();
+      };
     });
     this.ended = new Promise<RunEnd>((resolve) => {
       this.onEnded = resolve;

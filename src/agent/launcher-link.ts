@@ -5,8 +5,10 @@ import {
   type FunctionPlan,
   GUARD_DESCRIPTOR,
   type LoadResult,
+  type ProgramPlan,
   type Secrets,
   type Setup,
+  type StartRequest,
   type ToAgent,
   type ToLauncher,
 } from '../launcher/messages.js';
@@ -38,21 +40,28 @@ export class LauncherLink extends EventEmitter<LinkEvents> {
   }
 
   start(plan: FunctionPlan, readers: Readers, job?: JobFacts): Launched {
-    const run = ++this.#lastId;
-    const launched = new Launched(readers, plan.keep !== undefined, (graceMs) =>
-      this.send({ type: 'end', run, graceMs }),
+    return this.#start(
+      { name: plan.name, generation: plan.generation, job },
+      readers,
+      plan.keep !== undefined,
     );
-    this.#runs.set(run, launched);
-    this.send({ type: 'start', run, function: plan.name, generation: plan.generation, job });
-    return launched;
+  }
+
+  startCopy({ name, generation }: ProgramPlan, copy: number, readers: Readers): Launched {
+    return this.#start({ name, generation, copy }, readers, true);
+  }
+
+  /** Returns the copy of a program that has the socket with this inode. */
+  async holderOf(inode: number): Promise<Launched | undefined> {
+    return this.#runs.get((await this.#request({ type: 'holder', inode })) as number);
   }
 
   load(): Promise<LoadResult> {
-    return this.#request('load') as Promise<LoadResult>;
+    return this.#request({ type: 'load' }) as Promise<LoadResult>;
   }
 
   secrets(): Promise<Secrets> {
-    return this.#request('secrets') as Promise<Secrets>;
+    return this.#request({ type: 'secrets' }) as Promise<Secrets>;
   }
 
   /** Resolves when the present runs have ended. */
@@ -60,9 +69,17 @@ export class LauncherLink extends EventEmitter<LinkEvents> {
     await Promise.all(Array.from(this.#runs.values(), (run) => run.ended));
   }
 
-  #request(type: 'load' | 'secrets'): Promise<unknown> {
+  #start(what: Omit<StartRequest, 'type' | 'run'>, readers: Readers, isKept: boolean): Launched {
+    const run = ++this.#lastId;
+    const launched = new Launched(readers, isKept, (graceMs) => this.send({ type: 'end', run, graceMs }));
+    this.#runs.set(run, launched);
+    this.send({ type: 'start', run, ...what });
+    return launched;
+  }
+
+  #request(message: { type: 'load' | 'secrets' } | { type: 'holder'; inode: number }): Promise<unknown> {
     const request = ++this.#lastId;
-    this.send({ type, request });
+    this.send({ ...message, request });
     return new Promise((resolve) => this.#requests.set(request, resolve));
   }
 
@@ -73,6 +90,9 @@ export class LauncherLink extends EventEmitter<LinkEvents> {
         break;
       case 'piped':
         this.#runs.get(message.run)?.onPiped();
+        break;
+      case 'started':
+        this.#runs.get(message.run)?.onStarted(message.pid);
         break;
       case 'ended':
         this.#runs.get(message.run)?.onEnded(message.end);

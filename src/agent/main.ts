@@ -23,8 +23,12 @@ export async function runAgentProcess(): Promise<void> {
   const [setup] = (await once(link, 'setup')) as [Setup];
   const { user, metrics } = setup.settings;
   try {
-    await serveControl(setup.controlSocket, async ({ command, name }) => {
-      const problems = command === 'reload' ? await agent!.reload(name) : [];
+    await serveControl(setup.controlSocket, async ({ command, name, programs = [] }) => {
+      let problems: readonly string[] = [];
+      if (command === 'reload') problems = await agent!.reload(name);
+      else if (command === 'start' || command === 'stop' || command === 'restart')
+        problems = await agent!.programs.control(command, programs);
+      else if (command !== 'status') problems = ['the running agent is older than this command: restart it'];
       return { problems, status: agent!.status() };
     });
     if (process.getuid!() === 0) {
@@ -32,10 +36,16 @@ export async function runAgentProcess(): Promise<void> {
       process.setgid!(user.gid);
       process.setuid!(user.uid);
     }
-    agent = new Agent(link, setup);
-    await agent.metrics?.listen(metrics!).catch((error: Error) => {
+    const starting = new Agent(link, setup);
+    await starting.metrics?.listen(metrics!).catch((error: Error) => {
       throw new Error(`listen-metrics: ${error.message}`);
     });
+    await starting.gearman?.listen().catch(({ code, message }: NodeJS.ErrnoException) => {
+      const advice =
+        code === 'EADDRINUSE' ? ': stop gearmand, or move the Gearman port of a node on this host' : '';
+      throw new Error(`gearman: ${message}${advice}`);
+    });
+    agent = starting;
     link.on('reload', () => void agent!.reload());
     link.send({ type: 'ready' });
     await agent.start();

@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { Counter, Gauge, Histogram, Registry } from 'prom-client';
-import type { AgentStatus, FunctionStatus } from './status.js';
+import type { AgentStatus, FunctionStatus, GearmanStatus, ProgramStatus } from './status.js';
 
 type Sample = readonly [labels: Record<string, string>, value: number];
 type Read = (status: AgentStatus) => Sample[];
@@ -14,6 +14,14 @@ const IDLE_MS = 10_000;
 
 function byFunction(read: (one: FunctionStatus) => number): Read {
   return ({ functions }) => functions.map((one) => [{ function: one.name }, read(one)]);
+}
+
+function byProgram(read: (one: ProgramStatus) => number): Read {
+  return ({ programs }) => programs.map((one) => [{ program: one.name }, read(one)]);
+}
+
+function ofPort(read: (port: GearmanStatus) => number): Read {
+  return ({ gearman }) => (gearman === null ? [] : [[{}, read(gearman)]]);
 }
 
 /** Metrics that are read from the status. Names that end in `_total` are counters. */
@@ -40,6 +48,31 @@ const FROM_STATUS: Readonly<Record<string, readonly [help: string, read: Read]>>
         OUTCOMES.map((outcome): Sample => [{ function: one.name, outcome }, one[outcome]]),
       ),
   ],
+  program_crashing: [
+    '1 while a copy has failed and no successor is ready.',
+    byProgram((one) => Number(one.state === 'crashing')),
+  ],
+  program_wanted_copies: ['Copies that should run.', byProgram((one) => one.wanted_copies)],
+  program_ready_copies: [
+    'Copies that are ready.',
+    byProgram((one) => one.copies.filter(({ state }) => state === 'running').length),
+  ],
+  program_old_copies: [
+    'Copies that finish a job or have got the stop signal.',
+    byProgram((one) => one.copies.filter(({ state }) => state === 'draining' || state === 'stopping').length),
+  ],
+  program_exits_total: ['Copies that have exited normally.', byProgram((one) => one.exits)],
+  program_crashes_total: ['Copies that have failed.', byProgram((one) => one.crashes)],
+  program_recycled_total: [
+    'Copies that were replaced for their memory or age.',
+    byProgram((one) => one.recycled),
+  ],
+  gearman_connections: ['Connections to the local Gearman port.', ofPort((port) => port.connections)],
+  gearman_rejected_total: ['Connections of users without permission.', ofPort((port) => port.rejected)],
+  gearman_failing: [
+    '1 after an error of a connection to a node, until a node answers.',
+    ofPort((port) => Number(port.error !== '')),
+  ],
 };
 
 export class AgentMetrics {
@@ -55,7 +88,7 @@ export class AgentMetrics {
       const options = {
         name: PREFIX + name,
         help,
-        labelNames: ['function', 'outcome'],
+        labelNames: name.startsWith('program_') ? ['program'] : ['function', 'outcome'],
         registers: [this.#registry],
         collect(): void {
           metric.reset();

@@ -2,21 +2,30 @@ import { hostname } from 'node:os';
 import { isDeepStrictEqual } from 'node:util';
 import { isLoopback } from '../client/addresses.js';
 import { type Account, accountOf, asUser, forgetAccounts, IS_ROOT, OWN_UID } from './accounts.js';
-import { checkField, define, permittedAccount, type Reading } from './definitions.js';
+import {
+  checkField,
+  define,
+  type FunctionDefinition,
+  permittedAccount,
+  type Reading,
+} from './definitions.js';
 import { AGENT_FILE, type AgentFile } from './file-format.js';
+import { gearmanPlan, gearmanSettings } from './gearman-port.js';
 import { messageOf } from './log.js';
-import type { AgentSettings, Secrets } from './messages.js';
+import type { AgentSettings, Plans, Secrets } from './messages.js';
+import { defineProgram, type ProgramDefinition } from './programs.js';
 import { requireTools } from './requirements.js';
 import { readSecrets } from './secrets.js';
 import { YamlFile } from './shapes.js';
-import type { Definition } from './start-sequence.js';
 import { outputOf, tool } from './tools.js';
 import { readProtected } from './trusted-files.js';
 
 /** A file that has passed all checks. */
 export interface Configuration extends Omit<Reading, 'file'> {
   readonly settings: AgentSettings;
-  readonly definitions: ReadonlyMap<string, Definition>;
+  readonly definitions: ReadonlyMap<string, FunctionDefinition>;
+  readonly programs: ReadonlyMap<string, ProgramDefinition>;
+  readonly plans: Plans;
   readonly secrets: Secrets;
 }
 
@@ -32,6 +41,7 @@ const KEYS: Readonly<Record<keyof AgentSettings, keyof AgentFile>> = {
   namespace: 'namespace',
   name: 'name',
   metrics: 'listen-metrics',
+  gearman: 'gearman',
   user: 'user',
   hasToken: 'token-file',
   hasTls: 'tls-ca',
@@ -86,21 +96,37 @@ async function configure(
   const { content, owner } = reading;
   const user = await checkField(file, ['user'], () => agentAccount(reading));
   const secrets = await readSecrets(content, owner, (key, problem) => file.report([key], problem));
-  const entries = Object.entries(content.functions);
-  if (entries.length === 0) file.report(['functions'], 'expected at least one function');
-  const definitions = new Map<string, Definition>();
-  for (const [name, entry] of entries) {
+  const definitions = new Map<string, FunctionDefinition>();
+  const programs = new Map<string, ProgramDefinition>();
+  if (
+    Object.keys({ ...content.functions, ...content.programs }).length === 0 &&
+    content.gearman === undefined
+  )
+    file.report(['functions'], 'expected at least one function or program');
+  for (const [name, entry] of Object.entries(content.functions ?? {})) {
     const definition = await define(reading, name, entry);
-    if (definition === undefined) continue;
-    definitions.set(name, definition);
-    if (owner.uid === 0 && definition.uid === user?.uid) {
-      const text =
-        'the command could kill the agent process, which has the same user: set "user" to another one';
-      reading.warnings.push(file.describe(['functions', name, 'as'], text));
-    }
+    if (definition !== undefined) definitions.set(name, definition);
   }
+  for (const [name, entry] of Object.entries(content.programs ?? {})) {
+    const definition = await defineProgram(reading, name, entry, user);
+    if (definition !== undefined) programs.set(name, definition);
+  }
+  for (const [name, { uid }] of [...definitions, ...programs]) {
+    if (owner.uid !== 0 || uid !== user?.uid) continue;
+    const text =
+      'the command could kill the agent process, which has the same user: set "user" to another one';
+    reading.warnings.push(file.describe([programs.has(name) ? 'programs' : 'functions', name, 'as'], text));
+  }
+  const plans = {
+    functions: Array.from(definitions.values(), ({ plan }) => plan),
+    programs: Array.from(programs.values(), ({ plan }) => plan),
+    gearman: await gearmanPlan(
+      reading,
+      Array.from(programs.values(), ({ uid }) => uid),
+    ),
+  };
   if (user === undefined || secrets === undefined) return undefined;
-  const settings = settingsOf(content, user);
+  const settings = settingsOf(reading, user);
   const remote = settings.endpoints.find((endpoint) => !isLoopback(endpoint));
   if (settings.hasToken && !settings.hasTls && remote !== undefined) {
     file.report(['token-file'], `a token is not sent to ${remote} without TLS: add tls-ca`);
@@ -109,7 +135,7 @@ async function configure(
     if (running === undefined || isDeepStrictEqual(running[setting], settings[setting])) continue;
     file.report([KEYS[setting]], 'a reload cannot change this setting: restart the agent');
   }
-  return file.problems.length > 0 ? undefined : { ...kept, settings, definitions, secrets };
+  return file.problems.length > 0 ? undefined : { ...kept, settings, definitions, programs, plans, secrets };
 }
 
 async function agentAccount({ owner, content }: Reading): Promise<Account> {
@@ -124,14 +150,18 @@ async function agentAccount({ owner, content }: Reading): Promise<Account> {
   return account;
 }
 
-function settingsOf(content: AgentFile, { uid, gid }: Account): AgentSettings {
+function settingsOf(reading: Reading, { uid, gid }: Account): AgentSettings {
+  const { content } = reading;
+  const endpoints = content.endpoints?.flat() ?? ['127.0.0.1:7730'];
+  const hasTls = content['tls-ca'] !== undefined || content['tls-cert'] !== undefined;
   return {
-    endpoints: content.endpoints?.flat() ?? ['127.0.0.1:7730'],
+    endpoints,
+    gearman: gearmanSettings(reading, endpoints, hasTls),
     namespace: content.namespace ?? 'default',
     name: content.name ?? hostname(),
     metrics: content['listen-metrics'],
     user: { uid, gid },
     hasToken: content['token-file'] !== undefined,
-    hasTls: content['tls-ca'] !== undefined || content['tls-cert'] !== undefined,
+    hasTls,
   };
 }

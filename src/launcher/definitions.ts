@@ -1,8 +1,14 @@
-/** Checks the entry of a function against the host and against the rights of the file's owner. */
+/** Checks the entries of the file against the host and against the rights of the file's owner. */
 import { statSync } from 'node:fs';
 import { type Account, accountOf, groupIdOf, IS_ROOT } from './accounts.js';
 import { variablesIn } from './environment-file.js';
-import type { AgentFile, FunctionEntry, Limits } from './file-format.js';
+import {
+  type AgentFile,
+  type CommandEntry,
+  type FunctionEntry,
+  type Limits,
+  rangeOf,
+} from './file-format.js';
 import { shellCodePositions } from './interpreters.js';
 import { messageOf } from './log.js';
 import type { FunctionPlan } from './messages.js';
@@ -27,7 +33,9 @@ export interface Reading {
   readonly obstacles: string[];
 }
 
-const STOP_AFTER_MS = 30_000;
+export type FunctionDefinition = Definition<FunctionPlan, FunctionEntry>;
+
+export const STOP_AFTER_MS = 30_000;
 const KILL_AFTER_MS = 5_000;
 const READY_AFTER_MS = 1_000;
 /** For each limit: its controller, and what happens without it. */
@@ -70,11 +78,31 @@ export async function define(
   reading: Reading,
   name: string,
   entry: FunctionEntry,
-): Promise<Definition | undefined> {
-  const { file, owner } = reading;
+): Promise<FunctionDefinition | undefined> {
+  const { file } = reading;
   const at = (...keys: string[]): FieldPath => ['functions', name, ...keys];
   const problemsBefore = file.problems.length;
-  checkCommand(entry, (text, ...keys) => file.report(at(...keys), text));
+  checkFunction(entry, (text, ...keys) => file.report(at(...keys), text));
+  const command = await defineCommand(reading, at(), entry);
+  if (command === undefined) return undefined;
+  const { account, ...checked } = command;
+  if (account.uid === 0) await checkField(file, at('run'), () => requireRootsFiles(entry.run));
+  const definition = { ...checked, entry, plan: planOf(reading, name, entry, account) };
+  const obstacle = file.problems.length > problemsBefore ? null : await startProblem(definition, account);
+  if (obstacle !== null) reading.obstacles.push(file.describe(at('run'), obstacle));
+  return definition;
+}
+
+/** Checks the keys that functions and programs share. */
+export async function defineCommand(
+  reading: Reading,
+  place: FieldPath,
+  entry: CommandEntry,
+): Promise<(Omit<Definition, 'plan' | 'entry'> & { readonly account: Account }) | undefined> {
+  const { file, owner } = reading;
+  const at = (...keys: string[]): FieldPath => [...place, ...keys];
+  if (!entry.run[0]!.startsWith('/'))
+    file.report(at('run'), `expected the absolute path of the program, not "${entry.run[0]}"`);
   const position = shellSyntaxPosition(entry.run);
   if (position >= 0) {
     const text = `the program gets ${JSON.stringify(entry.run[position])} as an argument, because no shell reads "run"`;
@@ -97,24 +125,20 @@ export async function define(
     if (account.uid === 0) requireProtected(path, 0);
     return variablesIn(await readAs(owner, path), path);
   });
-  if (account.uid === 0) await checkField(file, at('run'), () => requireRootsFiles(entry.run));
-  const definition: Definition = {
-    plan: planOf(reading, name, entry, account),
-    entry,
+  return {
+    account,
     uid: account.uid,
     groups: groups ?? [],
     environment: { ...variables, ...entry.environment },
     isByRoot: owner.uid === 0,
     processLimits: processLimits(reading, entry.limits ?? {}, at('limits')),
   };
-  const obstacle = file.problems.length > problemsBefore ? null : await startProblem(definition, account);
-  if (obstacle !== null) reading.obstacles.push(file.describe(at('run'), obstacle));
-  return definition;
 }
 
-function checkCommand(entry: FunctionEntry, report: (text: string, ...keys: string[]) => void): void {
+function checkFunction(entry: FunctionEntry, report: (text: string, ...keys: string[]) => void): void {
   const { run, parameters = {}, keep } = entry;
-  if (!run[0]!.startsWith('/')) report(`expected the absolute path of the program, not "${run[0]}"`, 'run');
+  if (!keep && typeof entry['at-once'] === 'object')
+    report('a range needs "keep": a command starts only for a job, so write the largest number', 'at-once');
   const shellCode = shellCodePositions(run);
   for (const [index, word] of run.entries()) {
     for (const name of placeholdersIn(word)) {
@@ -137,7 +161,7 @@ function checkCommand(entry: FunctionEntry, report: (text: string, ...keys: stri
 }
 
 /** Arguments that are files count too, because the program may be an interpreter. */
-function requireRootsFiles([program, ...args]: readonly string[]): void {
+export function requireRootsFiles([program, ...args]: readonly string[]): void {
   const files = args.filter((word) => word.startsWith('/') && ifPossible(() => statSync(word).isFile()));
   for (const path of [program!, ...files]) requireProtected(path, 0);
 }
@@ -175,11 +199,13 @@ function planOf(
   account: Account,
 ): FunctionPlan {
   const keep = typeof entry.keep === 'object' ? entry.keep : undefined;
+  const range = rangeOf(entry['at-once'], keep?.['scale-down-after']);
   return {
     name,
     generation,
     user: account.name,
-    atOnce: entry['at-once'] ?? 1,
+    atOnce: range.max,
+    range,
     timeoutMs: entry.timeout,
     stopAfterMs: entry['stop-after'] ?? content['stop-after'] ?? STOP_AFTER_MS,
     killAfterMs: entry['kill-after'] ?? content['kill-after'] ?? KILL_AFTER_MS,

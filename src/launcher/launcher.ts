@@ -8,7 +8,6 @@ import type { CgroupTree } from './cgroups.js';
 import { type Configuration, loadConfiguration } from './configuration.js';
 import { log, messageOf } from './log.js';
 import type {
-  FunctionPlan,
   LoadResult,
   PipeName,
   SavedSession,
@@ -19,9 +18,11 @@ import type {
 } from './messages.js';
 import { Guard, startAgentProcess } from './own-processes.js';
 import { controlSocketIn } from './places.js';
+import { copyDefinition } from './programs.js';
 import { Run } from './run.js';
 import type { RuntimeDirectory } from './runtime-directory.js';
 import { readSecrets } from './secrets.js';
+import { holderOf } from './socket-holders.js';
 import { outputOf, tool } from './tools.js';
 
 export interface LauncherOptions {
@@ -46,6 +47,8 @@ export class Launcher {
   readonly #options: LauncherOptions;
   readonly #runs = new Map<number, Run>();
   readonly #stopping = new AbortController();
+  /** Programs that were started or stopped by a command, or have done their work. The next agent process continues with that. */
+  readonly #wanted = new Map<string, boolean>();
   #current: Configuration;
   /** Result of the latest reading, until the agent process commits it. */
   #candidate: Configuration | undefined;
@@ -86,7 +89,9 @@ export class Launcher {
   stop(): void {
     const isUrgent = this.isStopping;
     this.#stopping.abort();
-    const times = plansOf(this.#current).map((plan) => (isUrgent ? 0 : plan.stopAfterMs) + plan.killAfterMs);
+    const { functions, programs, gearman } = this.#current.plans;
+    const plans = [...functions, ...programs, { stopAfterMs: gearman?.stopAfterMs ?? 0, killAfterMs: 0 }];
+    const times = plans.map((plan) => (isUrgent ? 0 : plan.stopAfterMs) + plan.killAfterMs);
     const limitMs = this.#isAgentReady ? Math.min(Math.max(...times) + GOODBYE_MS, TIMER_MS_MAX) : 0;
     void notifySystemd('STOPPING=1', `EXTEND_TIMEOUT_USEC=${(limitMs + GOODBYE_MS) * 1_000}`);
     send(this.#agent, { type: 'stop', isUrgent });
@@ -134,7 +139,7 @@ export class Launcher {
     this.#isAgentReady = false;
     rmSync(socket, { force: true });
     const runs = [...this.#runs.values()];
-    for (const run of runs) run.end(0);
+    for (const run of runs) run.abandon();
     await Promise.all(runs.map((run) => run.ended));
     return end;
   }
@@ -151,7 +156,8 @@ export class Launcher {
         return send(agent, {
           type: 'setup',
           settings,
-          functions: plansOf(this.#current),
+          plans: this.#current.plans,
+          wanted: [...this.#wanted],
           controlSocket: controlSocketIn(directory.path),
           session: this.#session,
           restarts: this.#restarts,
@@ -169,8 +175,20 @@ export class Launcher {
         return send(agent, { type: 'answer', request: message.request, value: await this.#readSecrets() });
       case 'load':
         return send(agent, { type: 'answer', request: message.request, value: await this.#load(agent) });
+      case 'holder':
+        return send(agent, {
+          type: 'answer',
+          request: message.request,
+          value: this.#holderOf(message.inode),
+        });
+      case 'wanted':
+        if (this.#current.programs.has(message.program))
+          this.#wanted.set(message.program, message.isWanted === true);
+        return;
       case 'commit':
         this.#current = this.#candidate ?? this.#current;
+        for (const name of this.#wanted.keys())
+          if (!this.#current.programs.has(name)) this.#wanted.delete(name);
         return;
       default:
         throw new Error('unknown type');
@@ -178,20 +196,22 @@ export class Launcher {
   }
 
   async #start(agent: ChildProcess, request: StartRequest): Promise<void> {
-    const { run: id, job } = request;
+    const { run: id, name, copy } = request;
     const configuration = [this.#current, this.#candidate].find(
       (one) => one?.generation === request.generation,
     );
-    const definition = configuration?.definitions.get(request.function);
+    const program = configuration?.programs.get(name);
+    const definition = program ? copyDefinition(program, copy!) : configuration?.definitions.get(name);
     if (definition === undefined || this.#runs.has(id))
-      throw new Error('unknown function, or repeated number of a run');
+      throw new Error('unknown name, or repeated number of a run');
     const { directory, cgroups } = this.#options;
     const run = new Run({
       definition,
-      job,
+      job: program ? undefined : request.job,
       directory,
       cgroups,
-      namespace: this.#current.settings.namespace,
+      settings: this.#current.settings,
+      started: program && ((pid) => send(agent, { type: 'started', run: id, pid })),
       handOver(pipes, done) {
         for (const [name, socket] of Object.entries(pipes))
           send(agent, { type: 'pipe', run: id, name: name as PipeName }, socket);
@@ -205,17 +225,27 @@ export class Launcher {
     send(agent, { type: 'ended', run: id, end });
   }
 
+  /** Returns the number of a run, or 0. The newest copies come first, because a worker connects soon after its start. */
+  #holderOf(inode: unknown): number {
+    const copies = [...this.#runs].filter(([, run]) => run.copyPid !== undefined).reverse();
+    const pid = holderOf(
+      Number(inode),
+      copies.map(([, run]) => run.copyPid!),
+    );
+    return copies.find(([, run]) => run.copyPid === pid)?.[0] ?? 0;
+  }
+
   async #load(agent: ChildProcess): Promise<LoadResult> {
     const { controllers, settings } = this.#current;
     const { configuration, problems } = await loadConfiguration(this.#options.file, controllers, settings);
-    if (configuration === undefined) return { functions: [], problems };
+    if (configuration === undefined) return { problems };
     // A function that works must not be replaced by one that cannot start.
     const known = this.#current.obstacles.map(withoutLine);
     const added = configuration.obstacles.filter((obstacle) => !known.includes(withoutLine(obstacle)));
-    if (added.length > 0) return { functions: [], problems: added };
+    if (added.length > 0) return { problems: added };
     if (this.#agent === agent) this.#candidate = configuration;
     logWarnings(configuration);
-    return { functions: plansOf(configuration), problems };
+    return { plans: configuration.plans, problems };
   }
 
   /** Returns the last valid credentials if a renewal has written only a part of the files. */
@@ -231,10 +261,6 @@ export class Launcher {
 /** A message is lost only if the agent process has ended, which its exit reports. */
 function send(agent: ChildProcess | undefined, message: ToAgent, socket?: Socket): void {
   if (agent?.connected) agent.send(message, socket, () => {});
-}
-
-function plansOf({ definitions }: Configuration): FunctionPlan[] {
-  return Array.from(definitions.values(), ({ plan }) => plan);
 }
 
 function withoutLine(problem: string): string {

@@ -36,7 +36,7 @@ const PAUSE_MS_MAX = 500;
 /** After this number of rounds, about 5 s, the delay is logged. */
 const SLOW_ROUNDS = 18;
 /** Positions in /proc/PID/stat, counted from the field after the name. */
-const STAT = { state: 0, parent: 1, session: 3, threads: 17, size: 20, environmentEnd: 48 } as const;
+export const STAT = { state: 0, parent: 1, session: 3, threads: 17, size: 20, environmentEnd: 48 } as const;
 
 /** Repeats `kill` until it finds no process. There is no time limit: a job must not end while one of its processes can write. */
 export async function untilGone(kill: (round: number) => boolean): Promise<void> {
@@ -79,7 +79,9 @@ function search(traces: Traces): Search {
     parents.set(pid, Number(fields[STAT.parent]));
     if (traces.sessions.includes(session)) pids.add(pid);
     else if (traces.uids.includes(owner.uid) && fields[STAT.size] !== '0') {
-      const variables = environmentOf(pid, owner);
+      const variables = readOfProcess(owner, () =>
+        ifPossible(() => readFileSync(`/proc/${pid}/environ`, 'latin1')),
+      );
       if (traces.markers.some((marker) => variables?.includes(`${MARKER_VARIABLE}=${marker}\0`)))
         pids.add(pid);
       else if (variables === '') isUnsure ||= hasNewImage(pid, fields);
@@ -114,16 +116,18 @@ function* candidates(after: number | undefined): Generator<number> {
   }
 }
 
-function statFields(pid: number): string[] | undefined {
+export function statFields(pid: number): string[] | undefined {
   const text = ifPossible(() => readFileSync(`/proc/${pid}/stat`, 'latin1'));
   return text?.slice(text.lastIndexOf(')') + 2).split(' ');
 }
 
-/** In most containers, root may read the environment of a process only with the effective ids of that process. */
-function environmentOf(pid: number, { uid, gid }: { uid: number; gid: number }): string | undefined {
-  const read = (): string | undefined => ifPossible(() => readFileSync(`/proc/${pid}/environ`, 'latin1'));
-  const text = read();
-  if (text !== undefined || !IS_ROOT || uid === 0) return text;
+/** In most containers, root may read the environment and descriptors of a process only with the effective ids of that process. */
+export function readOfProcess<T>(
+  { uid, gid }: { uid: number; gid: number },
+  read: () => T | undefined,
+): T | undefined {
+  const value = read();
+  if (value !== undefined || !IS_ROOT || uid === 0) return value;
   // The ids apply to all threads. That is safe because the launcher uses files only synchronously.
   try {
     process.setegid!(gid);

@@ -10,6 +10,19 @@ export interface ExitRule {
   readonly delayMs?: number;
 }
 
+export interface Address {
+  readonly host: string;
+  readonly port: number;
+}
+
+/** Bounds of a number of copies. They are equal for a fixed number. */
+export interface Range {
+  readonly min: number;
+  readonly max: number;
+  /** Time without a backlog after which the number goes down. */
+  readonly downAfterMs: number;
+}
+
 export interface KeepPlan {
   /** Number of jobs after which a copy is replaced. */
   readonly jobs?: number;
@@ -25,7 +38,9 @@ export interface FunctionPlan {
   /** Number of the reading of the file. During a reload, the launcher knows two generations. */
   readonly generation: number;
   readonly user: string;
+  /** Largest number of concurrent jobs: the maximum of `range`. */
   readonly atOnce: number;
+  readonly range: Range;
   readonly timeoutMs?: number;
   readonly stopAfterMs: number;
   readonly killAfterMs: number;
@@ -33,6 +48,42 @@ export interface FunctionPlan {
   /** By exit code. */
   readonly exits: Readonly<Record<string, ExitRule>>;
   readonly keep?: KeepPlan;
+}
+
+/** The part of a program's configuration that the agent process needs. */
+export interface ProgramPlan
+  extends Pick<FunctionPlan, 'name' | 'generation' | 'user' | 'range' | 'stopAfterMs' | 'killAfterMs'> {
+  readonly firstCopy: number;
+  readonly backlog?: readonly string[];
+  readonly autostart: boolean;
+  readonly restart: 'always' | 'on-failure' | 'never';
+  readonly normalExits: readonly number[];
+  /** Absent unless the file sets it. */
+  readonly readyAfterMs?: number;
+  readonly overlap: boolean;
+  readonly recycle: { readonly bytes?: number; readonly ageMs?: number };
+  readonly reloadOn?: string;
+  readonly hasLogFile: boolean;
+}
+
+export interface GearmanPlan {
+  /** Users that may connect. Absent: all. */
+  readonly uids?: readonly number[];
+  /** Time for the jobs of workers that are no programs, when the agent stops. */
+  readonly stopAfterMs: number;
+}
+
+/** The part of the file that a reload can change. */
+export interface Plans {
+  readonly functions: readonly FunctionPlan[];
+  readonly programs: readonly ProgramPlan[];
+  readonly gearman?: GearmanPlan;
+}
+
+export interface GearmanSettings {
+  readonly listen: Address;
+  readonly nodes: readonly Address[];
+  readonly hasTls: boolean;
 }
 
 /** Contents of the credential files. */
@@ -52,7 +103,8 @@ export interface AgentSettings {
   readonly endpoints: readonly string[];
   readonly namespace: string;
   readonly name: string;
-  readonly metrics?: { readonly host: string; readonly port: number };
+  readonly metrics?: Address;
+  readonly gearman?: GearmanSettings;
   /** Identity of the agent process. */
   readonly user: { readonly uid: number; readonly gid: number };
   readonly hasToken: boolean;
@@ -63,7 +115,9 @@ export interface AgentSettings {
 export interface Setup {
   readonly type: 'setup';
   readonly settings: AgentSettings;
-  readonly functions: readonly FunctionPlan[];
+  readonly plans: Plans;
+  /** Programs whose `autostart` an earlier agent process has overridden. */
+  readonly wanted: readonly (readonly [program: string, isWanted: boolean])[];
   readonly controlSocket: string;
   /** Session of the previous agent process. Its commands have ended. */
   readonly session?: SavedSession;
@@ -89,8 +143,8 @@ export type RunEnd =
 export type PipeName = 'input' | 'output' | 'log' | 'control';
 
 export interface LoadResult {
-  /** Empty if there are problems. */
-  readonly functions: readonly FunctionPlan[];
+  /** Absent if there are problems. */
+  readonly plans?: Plans;
   readonly problems: readonly string[];
 }
 
@@ -100,9 +154,11 @@ export type ToAgent =
   | { readonly type: 'pipe'; readonly run: number; readonly name: PipeName }
   /** All pipes were sent. */
   | { readonly type: 'piped'; readonly run: number }
+  /** The program of a copy was executed. */
+  | { readonly type: 'started'; readonly run: number; readonly pid: number }
   /** No process of the run is left. */
   | { readonly type: 'ended'; readonly run: number; readonly end: RunEnd }
-  | { readonly type: 'answer'; readonly request: number; readonly value: LoadResult | Secrets }
+  | { readonly type: 'answer'; readonly request: number; readonly value: LoadResult | Secrets | number }
   /** Carries the socket that replaces `GUARD_DESCRIPTOR`. */
   | { readonly type: 'guard' }
   | { readonly type: 'reload' }
@@ -111,10 +167,12 @@ export type ToAgent =
 export interface StartRequest {
   readonly type: 'start';
   readonly run: number;
-  readonly function: string;
+  /** Name of a function, or with `copy` of a program. */
+  readonly name: string;
   readonly generation: number;
-  /** Absent for a program with `keep`. */
+  /** Only for a function without `keep`. */
   readonly job?: JobFacts;
+  readonly copy?: number;
 }
 
 export type ToLauncher =
@@ -123,6 +181,9 @@ export type ToLauncher =
   | { readonly type: 'loaded' | 'ready' }
   | { readonly type: 'end'; readonly run: number; readonly graceMs: number }
   | { readonly type: 'load' | 'secrets'; readonly request: number }
+  /** Asks which copy has a socket. The answer is the number of its run, or 0. */
+  | { readonly type: 'holder'; readonly request: number; readonly inode: number }
+  | { readonly type: 'wanted'; readonly program: string; readonly isWanted: boolean }
   /** The configuration of the latest `load` replaces the current one. */
   | { readonly type: 'commit' }
   | { readonly type: 'session'; readonly session: SavedSession };

@@ -7,7 +7,7 @@ import { type CgroupTree, RunCgroup } from './cgroups.js';
 import { type JobFacts, jobVariables } from './job-facts.js';
 import { addNames, killLeftovers, MARKER_VARIABLE, untilGone } from './leftovers.js';
 import { messageOf } from './log.js';
-import type { PipeName, RunEnd } from './messages.js';
+import type { AgentSettings, PipeName, RunEnd } from './messages.js';
 import { ParameterError, withParameters } from './parameters.js';
 import type { RuntimeDirectory } from './runtime-directory.js';
 import {
@@ -22,16 +22,20 @@ import { ifPossible, SYSTEM_PATH } from './tools.js';
 
 export interface RunOptions {
   readonly definition: Definition;
-  readonly namespace: string;
+  readonly settings: AgentSettings;
   readonly job: JobFacts | undefined;
   readonly directory: RuntimeDirectory;
   readonly cgroups: CgroupTree | null;
   /** Passes the pipes to the agent process, and calls `done` when the launcher has closed its own copies. */
   handOver(pipes: Readonly<Record<PipeName, Socket>>, done: () => void): void;
+  /** Called when the program has replaced the start script. */
+  started?(pid: number): void;
 }
 
 /** Process ids cannot wrap around within this time, so the processes of a shorter run have higher ids than its first one. */
 const SHORT_RUN_MS = 1_000;
+/** The next agent process waits for the end of all runs. */
+const ABANDONED_MS_MAX = 5_000;
 const GROUP_CHECK_MS = 25;
 const REPORT_CHARS_MAX = 4_096;
 const NAMED_LEFTOVERS_MAX = 10;
@@ -61,15 +65,35 @@ export class Run {
     this.ended = this.#run();
   }
 
-  /** Sends SIGTERM, and SIGKILL after `graceMs`. A further call can only shorten the time. */
+  /** Id of the first process of a copy, until it exits. Undefined for the run of a function. */
+  get copyPid(): number | undefined {
+    const pid = this.#group;
+    return this.#options.definition.program && pid !== undefined && leaders.has(pid) ? pid : undefined;
+  }
+
+  /** Ends the run after the agent process has ended. A program may still finish its work; a job of a command is lost anyway. */
+  abandon(): void {
+    const { program, plan } = this.#options.definition;
+    this.end(program === undefined ? 0 : Math.min(plan.killAfterMs, ABANDONED_MS_MAX));
+  }
+
+  /** Sends the stop signal, and SIGKILL after `graceMs`. A further call can only shorten the time. */
   end(graceMs: number): void {
     const killAt = performance.now() + graceMs;
     if (!(killAt < this.#killAt)) return;
     if (graceMs === 0) this.#signal('SIGKILL');
-    else if (this.#killAt === Infinity) this.#signal('SIGTERM');
+    else if (this.#killAt === Infinity) this.#askToStop();
     this.#killAt = killAt;
     clearTimeout(this.#killTimer);
     this.#killTimer = setTimeout(() => this.#signal('SIGKILL'), graceMs);
+  }
+
+  /** A program such as Celery stops its own children. They would lose their jobs if they got the signal too. */
+  #askToStop(): void {
+    const { stopSignal = 'SIGTERM', stopsGroup = true } = this.#options.definition.program ?? {};
+    const pid = this.copyPid;
+    if (stopsGroup) this.#signal(stopSignal);
+    else if (pid !== undefined) ifPossible(() => process.kill(pid, stopSignal));
   }
 
   #signal(signal: NodeJS.Signals | 0): boolean {
@@ -80,11 +104,8 @@ export class Run {
   async #run(): Promise<RunEnd> {
     const { definition, job, directory } = this.#options;
     try {
-      const command = withParameters(
-        definition.entry.run,
-        definition.entry.parameters ?? {},
-        job?.metadata ?? {},
-      );
+      const { run, parameters = {} } = definition.entry;
+      const command = definition.program ? run : withParameters(run, parameters, job?.metadata ?? {});
       const account = await accountOf(definition.plan.user);
       if (account.uid !== definition.uid)
         throw new Error(`the number of the user ${account.name} has changed: reload the agent`);
@@ -118,6 +139,7 @@ export class Run {
     this.#group = pid;
     leaders.add(pid);
     const starting = this.#start(child, environment);
+    void starting.then((failure) => failure === null && this.#options.started?.(pid));
     const [code, signal] = (await once(child, 'exit')) as [number | null, string | null];
     leaders.delete(pid);
     const isByItself = this.#killAt === Infinity;
@@ -165,7 +187,9 @@ export class Run {
 
   /** Returns the names of the killed processes, by id. */
   async #endOthers(pid: number, uid: number, began: number): Promise<Map<number, string>> {
-    // After SIGTERM, a shell exits at once. Its children keep the rest of their time.
+    // After the stop signal, a shell exits at once. Its children get the signal too, and keep the rest of their time.
+    const { program } = this.#options.definition;
+    if (this.#killAt !== Infinity && program?.stopsGroup === false) this.#signal(program.stopSignal);
     while (this.#killAt !== Infinity && performance.now() < this.#killAt && this.#signal(0))
       await sleep(GROUP_CHECK_MS);
     // The group is stopped, not yet killed: its processes cannot fork, and their children can still be found through them.
@@ -193,7 +217,7 @@ export class Run {
   }
 
   #variables(account: Account, temporary: string): Record<string, string> {
-    const { definition, job, namespace } = this.#options;
+    const { definition, job, settings } = this.#options;
     return {
       HOME: account.home,
       USER: account.name,
@@ -201,10 +225,16 @@ export class Run {
       SHELL: account.shell,
       LANG: 'C.UTF-8',
       TMPDIR: temporary,
+      ...(definition.program && {
+        GEARMESH_ENDPOINT: settings.endpoints.join(),
+        GEARMESH_NAMESPACE: settings.namespace,
+      }),
       ...definition.environment,
       ...(job && jobVariables(job)),
-      GEARMESH_FUNCTION: definition.plan.name,
-      GEARMESH_NAMESPACE: namespace,
+      ...(!definition.program && {
+        GEARMESH_FUNCTION: definition.plan.name,
+        GEARMESH_NAMESPACE: settings.namespace,
+      }),
       [MARKER_VARIABLE]: this.#marker,
     };
   }

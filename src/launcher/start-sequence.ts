@@ -1,17 +1,27 @@
 /** The programs through which a command starts. Each replaces itself with the next, so all have one process id. */
 
 import { type Account, asUser } from './accounts.js';
-import type { FunctionEntry, Limits } from './file-format.js';
+import type { CommandEntry, Limits } from './file-format.js';
 import { scriptFileOf } from './interpreters.js';
 import { messageOf } from './log.js';
 import type { FunctionPlan } from './messages.js';
 import { IGNORE_REAL_TIME_SIGNALS } from './real-time-signals.js';
 import { outputOf, SYSTEM_PATH, tool } from './tools.js';
 
-/** A function whose entry has passed all checks. */
-export interface Definition {
-  readonly plan: FunctionPlan;
-  readonly entry: FunctionEntry;
+/** A function or program whose entry has passed all checks. */
+export interface Definition<
+  Plan = Pick<FunctionPlan, 'name' | 'user' | 'killAfterMs'>,
+  Entry = CommandEntry,
+> {
+  readonly plan: Plan;
+  readonly entry: Entry;
+  /** Only for a copy of a program. A log is '' if the agent process reads the output. */
+  readonly program?: {
+    readonly log: string;
+    readonly errorLog: string;
+    readonly stopSignal: NodeJS.Signals;
+    readonly stopsGroup: boolean;
+  };
   /** Number of the user at the time of the checks. */
   readonly uid: number;
   /** Numbers of `groups`. */
@@ -29,8 +39,8 @@ export const WAITING = '\u0001';
 export const STARTING = '\u0002';
 
 /**
- * Arguments: umask, directory ('' for the home), script file ('' for none), program. An interpreter without its script exits with
- * an ordinary code, which would fail one job after another.
+ * Arguments: umask, directory ('' for the home), script file, log, error log ('' for none), standard input ('' for the pipe),
+ * program. An interpreter without its script exits with an ordinary code, which would fail one job after another.
  */
 const ENTER = `
 umask "$1"
@@ -39,7 +49,13 @@ elif ! cd "$2" 2>/dev/null; then printf 'cannot enter the directory %s' "$2" >&2
 fi
 unset OLDPWD
 if [ -n "$3" ] && [ ! -r "$3" ]; then printf 'cannot read the script %s' "$3" >&2; exit 1; fi
-shift 3
+for gearmesh_log in "$4" "$5"; do
+  if [ -z "$gearmesh_log" ] || { [ -w "$gearmesh_log" ] && [ ! -d "$gearmesh_log" ]; }; then continue; fi
+  if [ ! -e "$gearmesh_log" ] && [ -w "\${gearmesh_log%/*}/." ]; then continue; fi
+  printf 'cannot write the log %s' "$gearmesh_log" >&2; exit 1
+done
+gearmesh_log=$4 gearmesh_errors=$5 gearmesh_input=$6
+shift 6
 if [ ! -f "$1" ] || [ ! -x "$1" ]; then printf 'cannot execute %s' "$1" >&2; exit 1; fi`;
 
 /**
@@ -60,6 +76,9 @@ while :; do
   esac
 done <&2
 ${ENTER}
+if [ -n "$gearmesh_log" ]; then exec >>"$gearmesh_log"; fi
+if [ -n "$gearmesh_errors" ]; then exec 4>>"$gearmesh_errors"; fi
+if [ -n "$gearmesh_input" ]; then exec <"$gearmesh_input"; fi
 printf '\\002' >&2
 exec "$@" 2>&4 4>&-`;
 
@@ -106,12 +125,13 @@ export async function startProblem(definition: Definition, account: Account): Pr
 }
 
 function scriptLine(definition: Definition, account: Account, script: string): string[] {
-  const { entry, groups, isByRoot, processLimits } = definition;
+  const { entry, groups, isByRoot, processLimits, program } = definition;
   const limit = limitWords(processLimits);
   const drop = asUser({ ...account, groups: [...account.groups, ...groups] }, entry['new-privileges']);
   const before = isByRoot ? [...limit, ...drop] : [...drop, ...limit];
   const args = [entry.umask ?? '022', entry.directory ?? '', scriptFileOf(entry.run)];
-  return [...before, '/bin/sh', '-c', script, 'gearmesh-agent', ...args];
+  const streams = program === undefined ? ['', '', ''] : [program.log, program.errorLog, '/dev/null'];
+  return [...before, '/bin/sh', '-c', script, 'gearmesh-agent', ...args, ...streams];
 }
 
 function limitWords(limits: Limits): string[] {

@@ -4,6 +4,7 @@ import { chmodSync, mkdirSync, readFileSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { loadConfiguration } from '../../src/launcher/configuration.js';
+import { copyDefinition } from '../../src/launcher/programs.js';
 import { outputOf } from '../../src/launcher/tools.js';
 import { ROOT } from '../support/root.js';
 import { Host, lacks } from './host.js';
@@ -12,6 +13,9 @@ import { Host, lacks } from './host.js';
 const VALID = 'functions:\n  f:\n    run: [/bin/cat]\n    as: daemon\n';
 const running = (words: string): string => VALID.replace('/bin/cat', words);
 const give = (path: string, user: string): unknown => execFileSync('chown', ['-h', user, path]);
+
+const program = (line: string): string =>
+  `programs:\n  p:\n    ${line}\n    run: [/bin/cat]\n    as: daemon\n`;
 
 describe.skipIf(lacks())('the file (tested only as root)', () => {
   let host: Host;
@@ -28,13 +32,13 @@ describe.skipIf(lacks())('the file (tested only as root)', () => {
   it.each([
     [':1: expected "key: value"', ''],
     [':1: functions: expected at least one', 'functions: {}'],
-    [':1: functions: is required', 'name: a'],
+    [':1: functions: expected at least one function or program', 'name: a'],
     [':2: functions.f.as: is required', VALID.replace('    as: daemon\n', '')],
     [':4: functions.f.as: the user "nemo" does not exist', VALID.replace('daemon', 'nemo')],
     [':4: functions.f.as: "0" is root', VALID.replace('daemon', '0')],
     [':5: functions.f.groups: the group "nemo" does not exist', `${VALID}    groups: [nemo]`],
     [':5: functions.f.at_once: unknown key: did you mean at-once?', `${VALID}    at_once: 2`],
-    [':5: functions.f.at-once: this version does not scale', `${VALID}    at-once: 2..16`],
+    [':5: functions.f.at-once: a range needs "keep"', `${VALID}    at-once: 2..16`],
     [':5: functions.f.at-once: expected a whole number from 1 to 1000, not "0"', `${VALID}    at-once: 0`],
     [':5: functions.f.timeout: expected a duration', `${VALID}    timeout: 30`],
     [':5: functions.f.exits.0: expected an exit code', `${VALID}    exits: { 0: fail }`],
@@ -74,12 +78,42 @@ describe.skipIf(lacks())('the file (tested only as root)', () => {
     [':5: token-file: expected a regular file', `${VALID}token-file: /dev/zero`],
     [':2: column 1: YAML does not allow tabs', VALID.replace('  f', '\tf')],
     [':5: invalid YAML', `${VALID}name: "a`],
-    ...['programs', 'include', 'gearman', 'crontab'].map((key) => [
+    [':3: programs.p.copies: expected a range MIN..MAX', program('copies: 8..2')],
+    [':3: programs.p.copies: a range needs a backlog', program('copies: 2..8')],
+    [':3: programs.p.backlog: has no effect', program('backlog: [f]')],
+    [':3: programs.p.restart: expected always, on-failure or never, not "true"', program('restart: true')],
+    [':3: programs.p.stop-signal: expected one of TERM, INT', program('stop-signal: 15')],
+    [':3: programs.p.log: remove the key', program('log: /dev/stdout')],
+    [
+      ':3: programs.p.log: other users can write to /tmp',
+      program('log: /tmp/p.log').replace('daemon', 'root'),
+    ],
+    [':6: programs.f: is also the name of a function', VALID + program('copies: 1').replace('p:', 'f:')],
+    [':1: gearman: expected an IPv4 loopback address', 'gearman: 0.0.0.0:4730'],
+    [':1: gearman: 127.0.0.1:4730 would forward to itself', 'gearman: 127.0.0.1:4730'],
+    [':1: gearman.users: the user "nemo" does not exist', 'gearman: { listen: 127.0.0.1:1, users: [nemo] }'],
+    ...['include', 'crontab'].map((key) => [
       `:5: ${key}: is not supported by this version`,
       `${VALID}${key}: x`,
     ]),
   ])('is rejected with %s', async (message, text) => {
     expect(await problems(text!)).toContain(message);
+  });
+
+  it('forwards the Gearman port to the hosts of the endpoints', async () => {
+    host.write('agent.yaml', 'endpoints: [n1:7730, "[::2]:7730"]\ngearman: 127.0.0.1:4730');
+    expect((await loadConfiguration(host.file, [])).configuration!.settings.gearman!.nodes).toEqual([
+      { host: 'n1', port: 4730 },
+      { host: '::2', port: 4730 },
+    ]);
+  });
+
+  it('lets the agent process request only the numbers of the copies', async () => {
+    host.write('agent.yaml', program('copies: 2'));
+    const definition = (await loadConfiguration(host.file, [])).configuration!.programs.get('p')!;
+    expect(copyDefinition(definition, 1).environment.GEARMESH_COPY).toBe('1');
+    for (const number of [-1, 2, 0.5, '1', '../a', undefined])
+      expect(() => copyDefinition(definition, number as number)).toThrow('invalid number');
   });
 
   it.each(['/bin/sh, /srv/a.sh, -scale, "{v}"', '/bin/sh, -c, \'cut "$@"\', sh, -c, "{v}"'])(
@@ -275,7 +309,9 @@ describe.skipIf(lacks())('the file (tested only as root)', () => {
       return value;
     });
     expect(keys).toEqual(expect.arrayContaining(['endpoints', 'run', 'memory', 'age']));
-    const manual = readFileSync(join(ROOT, 'docs/using/agent.md'), 'utf8');
+    const manual = ['agent', 'programs']
+      .map((page) => readFileSync(join(ROOT, `docs/using/${page}.md`), 'utf8'))
+      .join();
     expect(keys.filter((key) => !manual.includes(`\`${key}\``))).toEqual([]);
   });
 });

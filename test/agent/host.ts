@@ -13,7 +13,7 @@ import {
 import { join } from 'node:path';
 import { stringify } from 'yaml';
 import { askAgent } from '../../src/agent/control-socket.js';
-import type { AgentStatus, FunctionStatus } from '../../src/agent/status.js';
+import type { AgentStatus, FunctionStatus, ProgramStatus } from '../../src/agent/status.js';
 import { controlSocketIn } from '../../src/launcher/places.js';
 import { ifPossible } from '../../src/launcher/tools.js';
 import type { CliResult } from '../support/cli.js';
@@ -59,6 +59,11 @@ export function isAlive(pid: number | string): boolean {
 
 function allPids(): number[] {
   return readdirSync('/proc').map(Number).filter(Number.isInteger);
+}
+
+/** Returns the processes whose environment contains a text. */
+export function processesWith(text: string): number[] {
+  return allPids().filter((pid) => procFile(pid, 'environ').includes(text));
 }
 
 export function childrenOf(parent: number): number[] {
@@ -108,7 +113,15 @@ export class Host {
     return this;
   }
 
-  /** Resolves when the agent is connected. */
+  /** Writes a file without functions. */
+  configurePrograms(entries: Readonly<Record<string, object>>, settings: object = {}): this {
+    const programs = Object.fromEntries(
+      Object.entries(entries).map(([name, entry]) => [name, { directory: this.shared, ...entry }]),
+    );
+    return this.configure({}, { ...settings, programs });
+  }
+
+  /** Resolves when the agent is connected, or has no functions and has started. */
   async start(): Promise<this> {
     const [program, ...args] = [...this.program, 'agent', '--config', this.file];
     const launcher = spawn(program!, args, { ...this.#options(), stdio: ['ignore', 'ignore', 'pipe'] });
@@ -119,7 +132,9 @@ export class Host {
       output += text;
       this.log += text;
     });
-    await eventually(() => launcher.exitCode !== null || /session (opened|resumed)/.test(output));
+    await eventually(
+      () => launcher.exitCode !== null || /session (opened|resumed)|programs started/.test(output),
+    );
     if (launcher.exitCode !== null) throw new Error(`the agent ended with ${launcher.exitCode}:\n${output}`);
     return this;
   }
@@ -140,6 +155,26 @@ export class Host {
 
   async function(name: string): Promise<FunctionStatus> {
     return (await this.status()).functions.find((one) => one.name === name)!;
+  }
+
+  async programStatus(name: string): Promise<ProgramStatus> {
+    return (await this.status()).programs.find((one) => one.name === name)!;
+  }
+
+  /** Waits until the program has exactly `count` copies, all of them ready. Returns their process ids. */
+  async copies(name: string, count: number): Promise<number[]> {
+    let pids: number[] = [];
+    await eventually(async () => {
+      const { copies } = await this.programStatus(name);
+      pids = copies.map(({ pid }) => pid);
+      return copies.length === count && copies.every(({ state, pid }) => state === 'running' && pid > 0);
+    });
+    return pids;
+  }
+
+  /** Returns the problems. */
+  async control(command: 'start' | 'stop' | 'restart', ...programs: string[]): Promise<string> {
+    return (await askAgent(controlSocketIn(this.runtime), { command, programs })).problems.join('\n');
   }
 
   /** Returns the problems. */

@@ -182,7 +182,7 @@ describe.skipIf(lacks())('keep and reload (tested only as root)', () => {
     expect(await host.configure({ added: { run: ['/no/such'], as: 'bin' } }).reload()).toContain(
       'cannot execute /no/such',
     );
-    expect(await host.reload('added')).toContain('no function "added"');
+    expect(await host.reload('added')).toContain('no function or program "added"');
     expect(isAlive(pid)).toBe(true);
 
     host.configure({ ...others, added }).signal('SIGHUP');

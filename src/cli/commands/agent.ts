@@ -3,7 +3,9 @@ import { askAgent, type ControlAnswer, type ControlRequest } from '../../agent/c
 import type { AgentStatus } from '../../agent/status.js';
 import { printable } from '../../base/printable.js';
 import type { LauncherFlags } from '../../launcher/arguments.js';
+import type { FunctionDefinition } from '../../launcher/definitions.js';
 import { controlSocketIn, DEFAULT_FILE, defaultRuntimeDirectory } from '../../launcher/places.js';
+import type { ProgramDefinition } from '../../launcher/programs.js';
 import { EXIT_CODES } from '../../server/exit-codes.js';
 import { CliError } from '../cli-error.js';
 import { type CliCommand, command } from '../command.js';
@@ -16,13 +18,23 @@ const RUNTIME_DIR = [
   'Folder for the control socket and the temporary files of commands. Default: GEARMESH_AGENT_DIR, or for root /run/gearmesh-agent.',
 ] as const;
 
-const NOTES = `The file names the functions of this host, each with its program and its user. docs/using/agent.md describes it. The
+const PROGRAM_COMMANDS = [
+  ['start', 'started', 'Start programs, and wait until their copies are ready.'],
+  [
+    'stop',
+    'stopped',
+    'Stop programs until "start" or a restart of the agent, and wait until their copies have ended.',
+  ],
+  ['restart', 'restarted', 'Stop programs, then start them. Unlike in a reload, no copy runs in between.'],
+] as const;
+
+const NOTES = `The file names the functions and programs of this host, each with its user. docs/using/agent.md describes it. The
 agent needs Linux, and root to run commands as other users.
 SIGHUP reloads the file. On Ctrl-C or SIGTERM the agent accepts no new jobs and lets the running ones finish, by default for up to
 30 s. A second signal ends them, and they return to their queues.`;
 
 export function agentCommand(context: CliContext): CliCommand {
-  const agent = command('agent', 'Run the commands of this host as jobs, each as its own user.')
+  const agent = command('agent', 'Run the commands and worker programs of this host, each as its own user.')
     .option(...CONFIG)
     .option(...RUNTIME_DIR)
     .option(
@@ -47,10 +59,10 @@ export function agentCommand(context: CliContext): CliCommand {
       .action(() => check(context, resolve(flags().config ?? DEFAULT_FILE))),
   );
   agent.addCommand(
-    command('status', 'Show the session and the functions of the running agent.')
+    command('status', 'Show the session, the functions and the programs of the running agent.')
       .option(...RUNTIME_DIR)
       .option('--json', 'Print JSON.')
-      .example('gearmesh agent status', 'Show which functions are ready, paused or crashing')
+      .example('gearmesh agent status', 'Show what is ready, paused or crashing')
       .action(async ({ json }: { json?: boolean }) => {
         const { status } = await ask(context, flags(), { command: 'status' });
         if (json) printJson(context, status);
@@ -58,21 +70,42 @@ export function agentCommand(context: CliContext): CliCommand {
       }),
   );
   agent.addCommand(
-    command('reload', 'Read the file again and replace the programs that stay. An error changes nothing.')
+    command(
+      'reload',
+      'Read the file again and replace all copies of programs. After an error, the old ones stay.',
+    )
       .argument(
         '[function]',
-        'Only replace the programs of this function and end its pause, without reading the file.',
+        'Only replace the copies of this function or program, without reading the file. Ends the pause of a function.',
       )
       .option(...RUNTIME_DIR)
       .example('gearmesh agent reload', 'Apply a changed file or a new release of the programs')
       .action(async (name: string | undefined) => {
         const { problems } = await ask(context, flags(), { command: 'reload', name });
         for (const problem of problems) printNotice(context, `gearmesh: ${problem}`);
-        if (problems.length > 0)
-          throw new CliError('FAILED', 'the reload failed; the agent continues as before');
+        if (problems.length > 0) throw new CliError('FAILED', 'the reload failed');
         print(context, 'reloaded');
       }),
   );
+  for (const [verb, done, description] of PROGRAM_COMMANDS) {
+    agent.addCommand(
+      command(verb, description)
+        .argument('<program...>', 'Names of programs in the file of the agent.')
+        .option(...RUNTIME_DIR)
+        .example(
+          `gearmesh agent ${verb} mailer`,
+          `${verb[0]!.toUpperCase()}${verb.slice(1)} all copies of one program`,
+        )
+        .action(async (programs: string[]) => {
+          const { problems, status } = await ask(context, flags(), { command: verb, programs });
+          if (status.programs === undefined)
+            throw new CliError('FAILED', 'the running agent is older than this command', 'restart the agent');
+          for (const problem of problems) printNotice(context, `gearmesh: ${problem}`);
+          if (problems.length > 0) throw new CliError('FAILED', `the ${verb} failed`);
+          print(context, done);
+        }),
+    );
+  }
   agent.addCommand(
     command('schema', 'Print a JSON Schema of the file of the agent, for editors.')
       .example('gearmesh agent schema', 'Print the schema')
@@ -95,13 +128,31 @@ async function check(context: CliContext, file: string): Promise<void> {
     context.exitCode = EXIT_CODES.USAGE.code;
     return;
   }
-  const rows = Array.from(configuration.definitions.values(), ({ plan, entry }) => [
+  const rowOf = ({ plan, entry }: FunctionDefinition | ProgramDefinition): string[] => [
     plan.name,
     plan.user,
-    plan.atOnce,
+    rangeText(plan.range.min, plan.range.max),
     JSON.stringify(entry.run),
-  ]);
-  print(context, `${table(['function', 'user', 'at once', 'command'], rows)}\nthe file is valid`);
+  ];
+  printTable(
+    context,
+    ['function', 'user', 'at once', 'command'],
+    Array.from(configuration.definitions.values(), rowOf),
+  );
+  printTable(
+    context,
+    ['program', 'user', 'copies', 'command'],
+    Array.from(configuration.programs.values(), rowOf),
+  );
+  print(context, 'the file is valid');
+}
+
+function rangeText(min: number, max: number): string {
+  return min === max ? String(min) : `${min}..${max}`;
+}
+
+function printTable(context: CliContext, head: string[], rows: (string | number)[][]): void {
+  if (rows.length > 0) print(context, table(head, rows));
 }
 
 async function ask(
@@ -110,8 +161,8 @@ async function ask(
   request: ControlRequest,
 ): Promise<ControlAnswer> {
   const socket = controlSocketIn(resolve(flags.runtimeDir ?? defaultRuntimeDirectory(context.environment)));
-  // A reload lasts until the new programs are ready.
-  const signal = request.command === 'reload' ? context.signal : AbortSignal.timeout(STATUS_MS_MAX);
+  // The other commands last until programs are ready or have ended.
+  const signal = request.command === 'status' ? AbortSignal.timeout(STATUS_MS_MAX) : context.signal;
   try {
     return await askAgent(socket, request, signal);
   } catch (error) {
@@ -125,7 +176,8 @@ async function ask(
 }
 
 function printStatus(context: CliContext, status: AgentStatus): void {
-  const { name, state, node, error, functions } = status;
+  // An agent that was started before an upgrade reports no programs.
+  const { name, state, node, error, functions, programs = [], gearman } = status;
   print(context, printable(`agent ${name}: ${state}${node && `, node ${node}`}${error && `: ${error}`}`));
   const rows = functions.map((one) => [
     one.name,
@@ -136,9 +188,27 @@ function printStatus(context: CliContext, status: AgentStatus): void {
     one.succeeded,
     one.failed,
   ]);
-  print(context, table(['function', 'user', 'state', 'running', 'at once', 'succeeded', 'failed'], rows));
+  printTable(context, ['function', 'user', 'state', 'running', 'at once', 'succeeded', 'failed'], rows);
+  printTable(
+    context,
+    ['program', 'user', 'state', 'ready', 'copies', 'exits', 'crashes', 'processes'],
+    programs.map((one) => [
+      one.name,
+      one.user,
+      one.state,
+      `${one.copies.filter((copy) => copy.state === 'running').length}/${one.wanted_copies}`,
+      rangeText(one.min_copies, one.max_copies),
+      one.exits,
+      one.crashes,
+      one.copies
+        .map(({ number, pid, state }) => `${number}:${pid}${state === 'running' ? '' : ` (${state})`}`)
+        .join(' '),
+    ]),
+  );
+  if (gearman) print(context, `Gearman port ${gearman.address}: ${gearman.connections} connected`);
   const problems = [
-    ...functions
+    ...(gearman?.error ? [`Gearman port: ${gearman.error}`] : []),
+    ...[...functions, ...programs]
       .filter((one) => one.problem !== '')
       .map((one) => `${one.name} is ${one.state}: ${one.problem}`),
     ...status.reload_problems.map((problem) => `the last reload failed: ${problem}`),

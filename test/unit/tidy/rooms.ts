@@ -363,11 +363,13 @@ export const ROOMS: Readonly<Record<string, Room>> = {
     packages: ['node:*', 'yaml'],
   },
   'src/agent': {
-    purpose: 'the unprivileged process of `gearmesh agent`: session, payloads, results, status',
+    purpose:
+      'the unprivileged process of `gearmesh agent`: session, payloads, results, programs, local Gearman port, status',
     imports: [
-      'client/json-shapes',
-      'client/timers',
+      'client',
       'worker',
+      'edges/gearman/packets',
+      'edges/gearman/text',
       'base/durations',
       'server/exit-codes',
       'launcher/messages',

@@ -1,0 +1,181 @@
+/** Goal: unmodified Gearman workers are replaced, scaled and stopped without a lost lease, as docs/using/programs.md describes. */
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { byLane } from '../support/lane.js';
+import { freePorts } from '../support/ports.js';
+import { until } from '../support/real-cluster.js';
+import { ROOT } from '../support/root.js';
+import { Fixture } from './fixture.js';
+import { eventually, type Host, isAlive, lacks, processesWith, procFile, statusFields } from './host.js';
+import { lacksPrivateNetwork, privateNetwork } from './private-network.js';
+
+const PERL_WORKER = `use Gearman::Worker;
+my $worker = Gearman::Worker->new(job_servers => ['127.0.0.1']);
+$worker->register_function(shout => sub {
+  open my $log, '>>', 'begun'; print $log $_[0]->arg, "\\n"; close $log;
+  select undef, undef, undef, 0.05;
+  uc $_[0]->arg;
+});
+$worker->work while 1;`;
+/** The library closes its connection if a job takes half a second to arrive, which a stall of the test machine can cause. */
+const PERL_PATIENCE = `use Gearman::Util;
+my $wait = \\&Gearman::Util::wait_for_readability;
+*Gearman::Util::wait_for_readability = sub { $wait->($_[0], 120) };`;
+
+/** A job ends when the file with the name in its payload exists. */
+const gated = (port: number, name: string, loop = 'while ($worker->work());'): string => `<?php
+$worker = new GearmanWorker();
+$worker->addServer('127.0.0.1', ${port});
+$worker->addFunction('${name}', function ($job) {
+    file_put_contents('begun', getmypid() . "\\n", FILE_APPEND);
+    while (!file_exists($job->workload())) usleep(20000);
+    return (string) getmypid();
+});
+${loop}`;
+
+describe.skipIf(lacks('php', 'perl'))(
+  'Gearman workers as programs (tested only as root, with PHP and Perl)',
+  () => {
+    const at = new Fixture();
+
+    async function start(name: string, more: object = {}, loop?: string): Promise<[Host, number]> {
+      const host = at.host();
+      const port = (await freePorts(1))[0]!;
+      const run = ['/usr/bin/php', host.write('worker.php', gated(port, name, loop))];
+      const gearman = { listen: `127.0.0.1:${port}`, nodes: [at.cluster.node('n1').gearman] };
+      host.configurePrograms({ [name]: { run, as: 'www-data', ...more } }, { gearman, 'stop-after': '1h' });
+      return [await host.start(), port];
+    }
+
+    it.skipIf(lacksPrivateNetwork())(
+      "reloads the talk's PHP worker and a Perl worker once a second, under load and in 2 to 8 copies",
+      async () => {
+        const node = at.cluster.node('n1');
+        const network = await privateNetwork([node.grpc, node.gearman]);
+        onTestFinished(() => network.remove());
+        const host = at.host();
+        const talk = readFileSync(join(ROOT, 'test/compat/gearman/talk/worker.php'));
+        const common = { as: 'www-data', copies: '2..8', environment: { MARK: host.folder } };
+        host.write('Patience.pm', PERL_PATIENCE);
+        const perl = [
+          '/usr/bin/perl',
+          `-I${host.folder}`,
+          '-MPatience',
+          host.write('worker.pl', PERL_WORKER),
+        ];
+        host.configurePrograms(
+          {
+            php: { ...common, run: ['/usr/bin/php', host.write('worker.php', talk)] },
+            perl: { ...common, run: perl },
+          },
+          { gearman: { listen: '127.0.0.1:4730', nodes: [node.gearman] }, 'stop-after': '1h' },
+        );
+        host.program = [...network.enter, ...host.program];
+        await host.start();
+        for (const pid of [...(await host.copies('php', 2)), ...(await host.copies('perl', 2))])
+          expect(statusFields(procFile(pid, 'status')).Uid).toMatch(/^33 /);
+
+        // Each job has one attempt, so a lost lease fails it.
+        let isLoading = true;
+        const counts = { reverse: 0, shout: 0 };
+        const submitter = async (name: keyof typeof counts): Promise<void> => {
+          while (isLoading) {
+            const text = `job ${counts[name]++}`;
+            const expected = name === 'shout' ? text.toUpperCase() : [...text].reverse().join('');
+            expect(await at.text(name, text)).toBe(expected);
+          }
+        };
+        const load = Promise.all(
+          Array.from({ length: 1_100 }, (_, i) => submitter(i < 100 ? 'shout' : 'reverse')),
+        );
+        load.catch(() => {
+          isLoading = false;
+        });
+        let reloadsAtEight = 0;
+        await until(200_000, async () => {
+          const second = sleep(1_000);
+          const problems = await host.reload();
+          if (problems !== '') isLoading = false;
+          if ((await host.status()).programs.every((one) => one.wanted_copies === 8)) reloadsAtEight++;
+          await second;
+          return !isLoading || reloadsAtEight >= byLane(4, 60);
+        }).finally(() => {
+          isLoading = false;
+        });
+        await load;
+
+        expect(host.log).not.toContain('failed');
+        for (const [name, count] of Object.entries(counts)) {
+          const { totals } = await at.client.queues.get(name);
+          expect(totals).toMatchObject({ started: count, succeeded: count, failedAttempts: 0 });
+        }
+        const begun = await host.lines('begun');
+        expect([begun.length, new Set(begun).size]).toEqual([counts.shout, counts.shout]);
+        const last = [...(await host.copies('php', 8)), ...(await host.copies('perl', 8))];
+        expect(processesWith(`MARK=${host.folder}`).sort()).toEqual(last.sort());
+        host.signal('SIGTERM');
+        expect(await host.exited).toBe(0);
+        expect(processesWith(`MARK=${host.folder}`)).toEqual([]);
+      },
+    );
+
+    it('rule: drain before the signal - a job finishes in a reload and a stop, also in a child of the program', async () => {
+      const run = ['/bin/sh', '-c', 'php ../worker.php; true'];
+      const [host] = await start('slow', { run, 'kill-after': '0' });
+      const first = at.text('slow', 'a');
+      const [old] = await host.lines('begun');
+      expect(await host.reload('slow')).toBe('');
+      expect((await host.programStatus('slow')).copies.map(({ state }) => state)).toEqual([
+        'draining',
+        'running',
+      ]);
+      expect(await at.text('slow', '.')).not.toBe(old);
+      host.write('shared/a', '');
+      expect(await first).toBe(old);
+      await eventually(() => !isAlive(old!));
+
+      const last = at.text('slow', 'b');
+      await host.lines('begun', 3);
+      const { jobId } = await at.client.submit('slow', '.');
+      host.signal('SIGTERM');
+      await eventually(() => host.log.includes('stopping'));
+      host.write('shared/b', '');
+      await last;
+      expect(await host.exited).toBe(0);
+      expect(await at.client.get(jobId)).toMatchObject({ state: 'queued', attempt: 0 });
+    });
+
+    it('ends a job that outlasts stop-after', async () => {
+      const [host] = await start('endless', { 'stop-after': '50ms' });
+      const failed = expect(at.text('endless', 'never')).rejects.toMatchObject({ errorCode: 'WORKER_LOST' });
+      await host.lines('begun');
+      expect(await host.control('stop', 'endless')).toBe('');
+      await failed;
+    });
+
+    it('keeps the old copies if a release fails, however late and with whatever exit code', async () => {
+      const [host, port] = await start('guarded');
+      const old = await at.text('guarded', '.');
+      const releases = [
+        ['<?php syntax error', 'exit code 255'],
+        [gated(port, 'guarded', 'usleep(1200000); die("no database");'), 'exit code 0: no database'],
+        ...byLane([], [['<?php sleep(1000);', 'no node has accepted it']]),
+      ];
+      for (const [code, problem] of releases) {
+        host.write('worker.php', code!);
+        expect(await host.reload()).toContain(problem);
+        expect(await at.text('guarded', '.')).toBe(old);
+      }
+    });
+
+    it('replaces a worker that exits after its share of jobs', async () => {
+      const [host] = await start('share', {}, '$worker->work(); $worker->work();');
+      const pids: string[] = [];
+      for (let count = 0; count < 12; count++) pids.push(await at.text('share', '.'));
+      expect(new Set(pids).size).toBe(6);
+      expect(await host.programStatus('share')).toMatchObject({ state: 'running', crashes: 0 });
+    });
+  },
+);
