@@ -21,6 +21,11 @@ export function commandExamples(): string[] {
   return [...new Set(of(root))];
 }
 
+/** Returns a Markdown page without its code blocks, in which a generic call of Go looks like a link. */
+export function withoutCode(markdown: string): string {
+  return markdown.replace(/^```[\s\S]*?^```/gm, '');
+}
+
 /** Returns the contents of all code blocks of a language in a Markdown page. */
 export function codeBlocks(markdown: string, language: string): string[] {
   const blocks: string[] = [];

@@ -21,6 +21,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { freeDevPort } from '../../support/ports.js';
 import { ROOT } from '../../support/root.js';
 import { ShellLine } from '../../support/shell.js';
+import { withoutCode } from '../../support/shell-examples.js';
 import { describeSaas } from './saas.js';
 import { followTutorial } from './tutorial.js';
 
@@ -239,7 +240,9 @@ function deadLinks(folder: string, files: readonly string[]): string[] {
   return files
     .filter((file) => file.endsWith('.md'))
     .flatMap((file) => {
-      const links = [...readFileSync(join(folder, file), 'utf8').matchAll(/\]\(([^)#\s]+)[^)]*\)/g)];
+      const links = [
+        ...withoutCode(readFileSync(join(folder, file), 'utf8')).matchAll(/\]\(([^)#\s]+)[^)]*\)/g),
+      ];
       const targets = links.map((link) => link[1]!).filter((target) => !/^https?:/.test(target));
       const dead = targets.filter((target) => !existsSync(join(folder, dirname(file), target)));
       return dead.map((target) => `${file}: ${target}`);

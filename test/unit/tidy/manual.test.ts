@@ -1,6 +1,7 @@
 /** Goal: the files, folders and sections that the manual, the sources and the releases name exist, and the index is complete. */
 import { posix } from 'node:path';
 import { describe, expect, test } from 'vitest';
+import { withoutCode } from '../../support/shell-examples.js';
 import { SHIPPED_LINKS } from './shipped-links.js';
 import { paths as filePaths, repository } from './source.js';
 
@@ -34,7 +35,7 @@ function exists(name: string): boolean {
 
 /** Returns the text below each heading of a page, by the anchor that GitHub creates from the heading. */
 function sectionsOf(text: string): ReadonlyMap<string, string> {
-  const sections = text.replace(/^```[\s\S]*?^```/gm, '').matchAll(/^#+ (.+)\n((?:(?!#+ ).*\n)*)/gm);
+  const sections = withoutCode(text).matchAll(/^#+ (.+)\n((?:(?!#+ ).*\n)*)/gm);
   return new Map(
     [...sections].map(([, heading, body]) => [
       heading!
@@ -51,7 +52,7 @@ const pageOf = (link: string): string => link.split('#')[0]!;
 
 /** Returns the links in a text of the page at `path`, as paths from the root. Omits links to other sites. */
 function linksOf(path: string, text: string): string[] {
-  return [...text.matchAll(/\]\(([^)\s]+)\)/g)]
+  return [...withoutCode(text).matchAll(/\]\(([^)\s]+)\)/g)]
     .map((match) => match[1]!)
     .filter((link) => !/^https?:/.test(link))
     .map((link) => (link.startsWith('#') ? path + link : posix.join(posix.dirname(path), link)));
