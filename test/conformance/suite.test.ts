@@ -28,25 +28,26 @@ describe.concurrent('conformance:', () => {
       );
   }
 
-  for (const sdk of TESTED) describe(sdk.name, () => {
-    it('runs a job that is defined in each language', async () => {
-      const programs = await Promise.all(TESTED.map((caller) => builds.of(caller)));
-      await play(
-        async (scene) => {
-          const environment = { GEARMESH_ENDPOINT: (await real.plain()).endpoints[0]! };
-          (await scene.adapter(environment)).work(1, { functions: ['greet'] });
-          for (const program of programs) {
-            const caller = await scene.adapter(environment, program);
-            const answer = await caller.ask({
-              do: 'call',
-              input: { name: 'Zoë "😀"', numbers: [2 ** 40, -2] },
-            });
-            const output = { text: 'Hello Zoë "😀"', sum: 2 ** 40 - 2, language: languageOf(sdk.name) };
-            expect(answer).toMatchObject({ is: 'done', output });
-          }
-        },
-        await stageOf(sdk),
-      );
+  for (const sdk of TESTED)
+    describe(sdk.name, () => {
+      it('runs a job that is defined in each language', async () => {
+        const programs = await Promise.all(TESTED.map((caller) => builds.of(caller)));
+        await play(
+          async (scene) => {
+            const environment = { GEARMESH_ENDPOINT: (await real.plain()).endpoints[0]! };
+            (await scene.adapter(environment)).work(1, { functions: ['greet'] });
+            for (const program of programs) {
+              const caller = await scene.adapter(environment, program);
+              const answer = await caller.ask({
+                do: 'call',
+                input: { name: 'Zoë "😀"', numbers: [2 ** 40, -2] },
+              });
+              const output = { text: 'Hello Zoë "😀"', sum: 2 ** 40 - 2, language: languageOf(sdk.name) };
+              expect(answer).toMatchObject({ is: 'done', output });
+            }
+          },
+          await stageOf(sdk),
+        );
+      });
     });
-  });
 });
