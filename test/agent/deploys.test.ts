@@ -46,6 +46,9 @@ describe.skipIf(lacks('php', 'perl'))(
       const run = ['/usr/bin/php', host.write('worker.php', gated(port, name, loop))];
       const gearman = { listen: `127.0.0.1:${port}`, nodes: [at.cluster.node('n1').gearman] };
       host.configurePrograms({ [name]: { run, as: 'www-data', ...more } }, { gearman, 'stop-after': '1h' });
+      // With the capabilities of a container, root cannot read the descriptors of another user's process.
+      const capabilities = ['--inh-caps=-all', '--bounding-set=-all,+setuid,+setgid,+chown,+kill'];
+      host.program = ['setpriv', ...capabilities, ...host.program];
       return [await host.start(), port];
     }
 

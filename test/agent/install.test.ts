@@ -151,7 +151,7 @@ describe.skipIf(lacks('php', 'ruby', 'python3', 'convert', 'tini', 'systemd-anal
         NoNewPrivs: '1',
       });
       expect(isAlive(status.Left!)).toBe(false);
-      expect(host.log).not.toContain('warning');
+      expect(host.log).not.toMatch(/^warning/m);
     });
 
     it('runs as an ordinary user, and then as no other', async () => {

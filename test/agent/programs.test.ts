@@ -42,6 +42,11 @@ describe.skipIf(lacks('perl')).concurrent('programs (tested only as root)', () =
     expect(statSync(join(host.shared, 'out-9')).uid).not.toBe(0);
     expect(await host.lines('err', 2)).toEqual(['oops', 'oops']);
     const [first, second] = await host.copies('plain', 2);
+    const [json] = JSON.parse((await host.cli('status', '--json')).stdout).programs;
+    expect([json, json.copies[0]].map((one) => Object.keys(one).join(' '))).toEqual([
+      'name user state problem min_copies max_copies wanted_copies copies exits crashes recycled',
+      'number pid state age_ms',
+    ]);
     expect((await host.cli('status')).stdout).toMatch(
       new RegExp(`: running\n.*plain +daemon +running +2/2 +2 +0 +0 +9:${first} 10:${second}\n`, 's'),
     );
