@@ -3,6 +3,8 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, it, onTestFinished } from 'vitest';
+import { Splitter } from '../../src/agent/gearman/pieces.js';
+import { packetTypeName } from '../../src/edges/gearman/packets.js';
 import { byLane } from '../support/lane.js';
 import { freePorts } from '../support/ports.js';
 import { until } from '../support/real-cluster.js';
@@ -56,7 +58,16 @@ describe.skipIf(lacks('php', 'perl'))(
       "reloads the talk's PHP worker and a Perl worker once a second, under load and in 2 to 8 copies",
       async () => {
         const node = at.cluster.node('n1');
-        const network = await privateNetwork([node.grpc, node.gearman]);
+        // The total `started` also counts a job that a node has returned before it sent JOB_ASSIGN.
+        let assigned = 0;
+        const network = await privateNetwork([node.grpc, node.gearman], (address, socket) => {
+          if (address !== node.gearman) return;
+          const splitter = new Splitter();
+          socket.on('data', (chunk: Buffer) => {
+            for (const { type, isFirst } of splitter.push(chunk))
+              if (isFirst && packetTypeName(type).startsWith('JOB_ASSIGN')) assigned++;
+          });
+        });
         onTestFinished(() => network.remove());
         const host = at.host();
         const talk = readFileSync(join(ROOT, 'test/compat/gearman/talk/worker.php'));
@@ -112,8 +123,9 @@ describe.skipIf(lacks('php', 'perl'))(
         expect(host.log).not.toContain('failed');
         for (const [name, count] of Object.entries(counts)) {
           const { totals } = await at.client.queues.get(name);
-          expect(totals).toMatchObject({ started: count, succeeded: count, failedAttempts: 0 });
+          expect(totals).toMatchObject({ succeeded: count, failedAttempts: 0 });
         }
+        expect(assigned).toBe(counts.reverse + counts.shout);
         const begun = await host.lines('begun');
         expect([begun.length, new Set(begun).size]).toEqual([counts.shout, counts.shout]);
         const last = [...(await host.copies('php', 8)), ...(await host.copies('perl', 8))];

@@ -1,6 +1,6 @@
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { connect, type Server } from 'node:net';
+import { connect, type Server, type Socket } from 'node:net';
 
 /** Listens in the new network, and passes each listener to the test. */
 const HOLDER = `
@@ -15,10 +15,11 @@ export function lacksPrivateNetwork(): boolean {
 
 /**
  * Creates a network namespace, in which programs can use a default port. Only `addresses` of the host's loopback are reachable
- * from it. `enter` is the beginning of a command line that runs there.
+ * from it. `enter` is the beginning of a command line that runs there. `observe` gets each connection to an address.
  */
 export async function privateNetwork(
   addresses: readonly string[],
+  observe: (address: string, outer: Socket) => void,
 ): Promise<{ enter: string[]; remove(): void }> {
   const holder = spawn('unshare', ['--net', process.execPath, '-e', HOLDER], {
     stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
@@ -32,6 +33,7 @@ export async function privateNetwork(
       const outer = connect({ host: '127.0.0.1', port, noDelay: true }).on('error', () => inner.destroy());
       inner.setNoDelay().on('error', () => outer.end());
       inner.pipe(outer).pipe(inner);
+      observe(`127.0.0.1:${port}`, outer);
     });
   }
   return {
