@@ -136,6 +136,10 @@ class GuardedSession implements WorkerSession, SessionPort, Activity {
     this.#send((inner) => inner.start(token));
   }
 
+  pass(token: number, to: number): Promise<unknown> {
+    return this.#inner!.pass(token, to);
+  }
+
   progress(token: number, numerator: number, denominator: number, message: string): void {
     this.#send((inner) => inner.progress(token, numerator, denominator, message));
   }

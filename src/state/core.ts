@@ -28,6 +28,7 @@ import { type JobFilter, matchingJobs, type SeqPage, selectJobs } from './job-fi
 import { holderOf } from './jobs/leases.js';
 import { findRecord, recordOf } from './jobs/record.js';
 import { FIRST_LEVEL } from './levels.js';
+import { mayFillAhead, mayStartAhead } from './matching/ahead.js';
 import { assignmentBytes } from './matching/assignment-bytes.js';
 import { startNewCluster, startRestoredCluster } from './new-cluster.js';
 import { listQueues, queueView, queueViews, tally } from './queue-views.js';
@@ -219,6 +220,22 @@ class StateMachine implements Core {
 
   sessionOfRequest(namespace: string, requestId: string): number {
     return this.#state.sessions.byRequest(namespace, requestId)?.id ?? 0;
+  }
+
+  nodeOfLease(seq: number): string {
+    return this.#state.sessions.get(findRecord(this.#state, seq)?.session ?? 0)?.node ?? '';
+  }
+
+  isAhead(seq: number): boolean {
+    return findRecord(this.#state, seq)?.isAhead === true;
+  }
+
+  mayFillAhead(session: number): boolean {
+    return mayFillAhead(this.#state, session);
+  }
+
+  mayStartAhead(seq: number): boolean {
+    return mayStartAhead(this.#state, seq);
   }
 
   isForeignLease(session: number, token: number): boolean {

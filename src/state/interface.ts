@@ -228,6 +228,12 @@ export interface Core {
   seqOfUnique(namespace: string, uniqueKey: string, among?: (fn: string) => boolean): number;
   /** Seq of the running or reserved job with this lease, 0 if there is none. */
   seqOfToken(token: number): number;
+  /** Name of the node to which the session with the job's lease is attached; '' if the job has no lease. */
+  nodeOfLease(seq: number): string;
+  /** True if the job is reserved ahead. See `matching/ahead.ts` for this and the next two methods. */
+  isAhead(seq: number): boolean;
+  mayFillAhead(session: number): boolean;
+  mayStartAhead(seq: number): boolean;
   /** Id of the session that the lease request with this id opened, 0 if there is none. */
   sessionOfRequest(namespace: string, requestId: string): number;
   /** True if another session holds this lease, or may get it because the token has not been issued yet. */

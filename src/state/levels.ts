@@ -35,6 +35,7 @@
  *   - The backoff keeps growing after attempt 64.
  *   - A job that is cancelled between two attempts has the error CANCELLED, not that of its last attempt.
  *   - Backups: the commands `noteBackup` and `resumeRestored`, two times in `meta`, and the flag `pausedByRestore` of functions.
+ *   - The commands `reserveAhead` and `passReserved`, and `FLAG_AHEAD` of jobs.
  */
 export const FIRST_LEVEL = 1;
 
@@ -43,6 +44,9 @@ export const CORRECTED_LEVEL = 5;
 
 /** First feature level that records backups and restores. */
 export const BACKUP_LEVEL = 5;
+
+/** First feature level that reserves jobs ahead, and passes reserved jobs to other sessions. */
+export const AHEAD_LEVEL = 5;
 
 /** Highest feature level that this version supports. */
 export const SUPPORTED_LEVEL = 5;

@@ -8,6 +8,7 @@ import { afterView } from './groups/views.js';
 import { dueOf } from './jobs/due.js';
 import { FLAG_FOREGROUND, PAYLOAD, RESULT, RUNNING, SCHEDULED, SUCCEEDED } from './jobs/fields.js';
 import { attemptsIn } from './jobs/history.js';
+import { runTimeoutOf } from './jobs/leases.js';
 import { findRecord, type JobRecord, recordOf } from './jobs/record.js';
 import { checkpointOf } from './jobs/reports.js';
 import { maxAttemptsOf, retryOf } from './jobs/retry-policy.js';
@@ -120,8 +121,7 @@ export function assignedJob(state: State, seq: number): Complete<AssignedJob> | 
     traceparent: submission.traceparent,
     uniqueKey: extras?.uniqueKey ?? '',
     maxAttempts: maxAttemptsOf(state, job),
-    runTimeoutMs:
-      job.state === RUNNING && job.dueUs !== 0 ? (job.dueUs - job.startedUs) / 1000 : job.runTimeoutMs,
+    runTimeoutMs: assignedTimeoutMs(state, job),
     attempt: job.attempt,
     token: job.token,
     createdWall: job.createdWall,
@@ -135,6 +135,11 @@ export function assignedJob(state: State, seq: number): Complete<AssignedJob> | 
     snoozes: extras?.snoozes || undefined,
     groupId: job.ties?.groupId || undefined,
   };
+}
+
+function assignedTimeoutMs(state: State, job: JobRecord): number {
+  if (job.isAhead) return runTimeoutOf(state.sessions.get(job.session)!, job);
+  return job.state === RUNNING && job.dueUs !== 0 ? (job.dueUs - job.startedUs) / 1000 : job.runTimeoutMs;
 }
 
 function historyOf({ extras, page: { attachments } }: JobRecord): Attempt[] {

@@ -83,7 +83,7 @@ async function openClients(): Promise<void> {
         created++;
       },
       () => {
-        submitMore(client);
+        if (config.kind === 'submit' || sent - worked <= config.backlog / 2) submitMore(client);
         wake();
       },
     );
@@ -115,7 +115,8 @@ async function openWorker(address: string): Promise<void> {
       for (const one of out) connection.socket.write(one);
       connection.socket.uncork();
       out = [];
-      if (!isEnded) for (const client of clients) if (client.open < config.window / 2) submitMore(client);
+      // The queue is refilled in large steps, so that the submissions cost little beside the workers.
+      if (sent - worked <= config.backlog / 2) for (const client of clients) submitMore(client);
       wake();
     },
   );

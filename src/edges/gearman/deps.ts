@@ -4,6 +4,7 @@ import type { Log } from '../../base/log.js';
 import type { NodeApi } from '../../node/contract/interface.js';
 import type { Permission } from '../../node/contract/permissions.js';
 import { type GearmanLimits, NAMESPACE } from './limits.js';
+import type { Reservations } from './reservations.js';
 import type { TurnWrites } from './turn-writes.js';
 
 export interface GearmanMetrics {
@@ -46,6 +47,7 @@ export interface SharedDeps {
   /** Payloads and results that are being received into blobs, on all connections. */
   readonly uploads: Set<EvictableUpload>;
   readonly writes: TurnWrites;
+  readonly reservations: Reservations;
   readonly connections: () => Iterable<ConnectionInfo>;
   readonly reports: ProgressReports;
 }

@@ -1,25 +1,36 @@
 import type { Timer } from '../../base/clock.js';
+import { AHEAD_LEVEL } from '../../state/levels.js';
 import type { Answer } from './answers.js';
 import type { Deps } from './deps.js';
 import type { GrabKind } from './held-job.js';
+import { TAKE_OVER_MS } from './limits.js';
 import type { Outgoing } from './out-queue.js';
 import { PACKET_TYPE, response } from './packets.js';
+import type { Reservation } from './reservations.js';
 
 const NO_JOB = response(PACKET_TYPE.NO_JOB);
+
+/** The worker that sends the requests. */
+export interface Grabber {
+  /** The keys are its functions. */
+  readonly offered: ReadonlyMap<string, unknown>;
+  /** Called whenever another request has become the first. */
+  nextGrab(): void;
+  takeOver(reservation: Reservation): void;
+}
 
 /** Unanswered GRAB_JOB requests of one worker, oldest first. Only the first one is being processed. */
 export class GrabQueue {
   readonly #deps: Deps;
-  readonly #onNext: () => void;
+  readonly #worker: Grabber;
   #waiting: { readonly kind: GrabKind; readonly answer: Answer }[] = [];
   #timer: Timer | null = null;
   /** Time until which NO_JOB is delayed, monotonic milliseconds. See `expectJob`. */
   #jobExpectedUntilMs = 0;
 
-  /** `onNext` is called whenever another request has become the first. */
-  constructor(deps: Deps, onNext: () => void) {
+  constructor(deps: Deps, worker: Grabber) {
     this.#deps = deps;
-    this.#onNext = onNext;
+    this.#worker = worker;
   }
 
   get count(): number {
@@ -33,13 +44,17 @@ export class GrabQueue {
 
   add(kind: GrabKind, answer: Answer): void {
     this.#waiting.push({ kind, answer });
-    if (this.#waiting.length === 1) this.#onNext();
+    if (this.#waiting.length === 1) this.#worker.nextGrab();
   }
 
   /** Answers the first request with NO_JOB after `ms`, unless it is answered earlier. */
   answerWithin(ms: number): void {
+    this.#after(ms, () => this.answer(NO_JOB));
+  }
+
+  #after(ms: number, act: () => void): void {
     this.#timer?.cancel();
-    this.#timer = this.#deps.clock.setTimer(ms, () => this.answer(NO_JOB));
+    this.#timer = this.#deps.clock.setTimer(ms, act);
   }
 
   /** Delays NO_JOB for the next `wokenGrabMs`, because a job that is reserved for another, busy worker may be released soon. */
@@ -49,12 +64,22 @@ export class GrabQueue {
   }
 
   /**
-   * Called when no job is available for the first request. Answers it with NO_JOB, at once or after the delay that `expectJob`
-   * has started.
+   * Called when the queues have no job for the first request. Takes over a job that another worker of this node has not asked for.
+   * Otherwise answers with NO_JOB, at once or after the delay that `expectJob` has started.
    */
-  noJobYet(): void {
-    const left = this.#jobExpectedUntilMs - this.#deps.clock.monotonicMs();
-    if (left > 0) this.answerWithin(left);
+  noJobYet(mayWait = true): void {
+    const { api, clock, reservations } = this.#deps;
+    const nowMs = clock.monotonicMs();
+    const other = reservations.oldest(this.#worker.offered);
+    if (other !== null && api.featureLevel() >= AHEAD_LEVEL) {
+      if (nowMs - other.sinceMs >= TAKE_OVER_MS) this.#worker.takeOver(other);
+      else if (mayWait) this.#after(TAKE_OVER_MS + 1, () => this.noJobYet(false));
+      else this.#noJob(nowMs);
+    } else this.#noJob(nowMs);
+  }
+
+  #noJob(nowMs: number): void {
+    if (this.#jobExpectedUntilMs > nowMs) this.answerWithin(this.#jobExpectedUntilMs - nowMs);
     else this.answer(NO_JOB);
   }
 
@@ -63,7 +88,7 @@ export class GrabQueue {
     this.#timer = null;
     const { answer } = this.#waiting.shift()!;
     answer(out);
-    if (this.#waiting.length > 0) this.#onNext();
+    if (this.#waiting.length > 0) this.#worker.nextGrab();
   }
 
   /** Discards all requests after the connection has ended. */

@@ -95,3 +95,6 @@ export const UNNAMED_PREFIX = 'gearman-';
  * running a job of another server.
  */
 export const WAKE_GRACE_MS = 4;
+
+/** Age at which a reserved job goes to another worker of the node that asks for a job, milliseconds. A free worker is quicker. */
+export const TAKE_OVER_MS = 2;

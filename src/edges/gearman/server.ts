@@ -7,6 +7,7 @@ import type { NodeApi } from '../../node/contract/interface.js';
 import { Connection } from './connection.js';
 import { type GearmanMetrics, ProgressReports, type SharedDeps } from './deps.js';
 import { DEFAULT_GEARMAN_LIMITS, type GearmanLimits } from './limits.js';
+import { Reservations } from './reservations.js';
 import { TurnWrites } from './turn-writes.js';
 import { WorkerWakeups } from './worker-wakeups.js';
 
@@ -65,6 +66,7 @@ export function createGearmanServer(options: GearmanServerOptions): GearmanServe
     shutdown: options.shutdown ?? null,
     uploads: new Set(),
     writes: new TurnWrites(clock),
+    reservations: new Reservations(),
     connections: () => connections,
     reports: new ProgressReports(),
   };

@@ -1,4 +1,3 @@
-import type { Timer } from '../../base/clock.js';
 import type { Assignment, SessionOutcome, SessionPort } from '../../node/contract/interface.js';
 import type { GearmeshError } from '../../state/errors.js';
 import type { BlobRef, FunctionSpec, JobError, LeaseLostReason } from '../../state/types.js';
@@ -6,12 +5,13 @@ import type { Answer } from './answers.js';
 import type { Deps } from './deps.js';
 import { isAccessError, type WireError, wireError } from './errors.js';
 import { failOutcome, keepWarning, logWarnings, WORK_FAIL } from './failures.js';
-import { GrabQueue } from './grab-queue.js';
+import { type Grabber, GrabQueue } from './grab-queue.js';
 import { assignPacket, type GrabKind, type HeldJob, heldJob, type PendingOutcome } from './held-job.js';
 import { LazySession } from './lazy-session.js';
-import { NAMESPACE, UNNAMED_PREFIX, WAKE_GRACE_MS, WARNING_BYTES_MAX } from './limits.js';
+import { NAMESPACE, UNNAMED_PREFIX, WARNING_BYTES_MAX } from './limits.js';
 import type { Outgoing } from './out-queue.js';
 import { PACKET_TYPE, response } from './packets.js';
+import { Reservation, type Reserver } from './reservations.js';
 import type { Upload } from './upload.js';
 
 /** The parts of a connection that its worker uses. */
@@ -45,11 +45,11 @@ const NOOP = response(PACKET_TYPE.NOOP);
  * reservation. If the cluster has applied a credit and assigned no job, none is available. The node then answers GRAB_JOB with
  * NO_JOB without a request to the cluster.
  */
-export class GearmanWorker implements SessionPort {
+export class GearmanWorker implements SessionPort, Grabber, Reserver {
   readonly #deps: Deps;
   readonly #port: WorkerPort;
   /** Run timeout of each function, milliseconds. 0: none. */
-  readonly #functions = new Map<string, number>();
+  readonly offered = new Map<string, number>();
   #functionsChanged = false;
   #outcomes: PendingOutcome[] = [];
   readonly #session: LazySession;
@@ -59,8 +59,7 @@ export class GearmanWorker implements SessionPort {
   #pendingCredits = 0;
   /** True after PRE_SLEEP, until the worker is woken or sends GRAB_JOB. */
   #isAsleep = false;
-  #reserved: HeldJob | null = null;
-  #reserveEnd: Timer | null = null;
+  #reserved: Reservation | null = null;
   readonly #held = new Map<string, HeldJob>();
   /** Jobs whose large result has arrived completely but is not settled yet, each with the function that reports its end. */
   readonly #storing = new Map<HeldJob, () => void>();
@@ -72,7 +71,7 @@ export class GearmanWorker implements SessionPort {
   constructor(deps: Deps, port: WorkerPort) {
     this.#deps = deps;
     this.#port = port;
-    this.#grabs = new GrabQueue(deps, () => this.#nextGrab());
+    this.#grabs = new GrabQueue(deps, this);
     this.#session = new LazySession(deps, (error) => this.#refused(error));
   }
 
@@ -82,22 +81,22 @@ export class GearmanWorker implements SessionPort {
   }
 
   get functions(): Iterable<string> {
-    return this.#functions.keys();
+    return this.offered.keys();
   }
 
   canDo(name: string, timeoutMs: number): void {
-    if (this.#functions.get(name) === timeoutMs) return;
-    this.#functions.set(name, timeoutMs);
+    if (this.offered.get(name) === timeoutMs) return;
+    this.offered.set(name, timeoutMs);
     this.#functionsChanged = true;
   }
 
   cantDo(name: string): void {
-    if (this.#functions.delete(name)) this.#functionsChanged = true;
+    if (this.offered.delete(name)) this.#functionsChanged = true;
   }
 
   reset(): void {
-    if (this.#functions.size > 0) this.#functionsChanged = true;
-    this.#functions.clear();
+    if (this.offered.size > 0) this.#functionsChanged = true;
+    this.offered.clear();
   }
 
   /** Called after each read: an outcome and a GRAB_JOB that arrived together are sent to the cluster in one call. */
@@ -111,7 +110,7 @@ export class GearmanWorker implements SessionPort {
     if (!this.#functionsChanged || this.#isEnded) return;
     this.#functionsChanged = false;
     const functions = Array.from(
-      this.#functions,
+      this.offered,
       ([name, runTimeoutMs]): FunctionSpec => ({ name, concurrency: 0, runTimeoutMs }),
     );
     if (!this.#session.isOpenOrOpening) {
@@ -119,9 +118,8 @@ export class GearmanWorker implements SessionPort {
       return;
     }
     this.#session.changeFunctions(functions);
-    const reserved = this.#reserved;
-    if (reserved !== null && !this.#functions.has(reserved.function))
-      this.#releaseReserved('the worker no longer offers the function');
+    if (this.#reserved !== null && !this.offered.has(this.#reserved.job.function))
+      this.releaseReserved('the worker no longer offers the function');
   }
 
   /** Calls `done` once the cluster has applied the functions, progress and outcomes that the worker has sent so far. */
@@ -144,7 +142,7 @@ export class GearmanWorker implements SessionPort {
       return;
     }
     this.#isAsleep = true;
-    if (this.#hasCredit || this.#functions.size === 0 || this.#isDraining) return;
+    if (this.#hasCredit || this.offered.size === 0 || this.#isDraining) return;
     const total = this.#grant();
     this.#session.whenOpen((session) => session.credit(total));
   }
@@ -154,7 +152,7 @@ export class GearmanWorker implements SessionPort {
     const idle = this.#held.size === (this.#reserved === null ? 0 : 1) && this.#storing.size === 0;
     const nothingPending = this.#grabs.count + this.#outcomes.length + this.#pendingCredits === 0;
     const hasCredit = this.#hasCredit || this.#reserved !== null;
-    return hasCredit && idle && nothingPending && this.#functions.has(fn) && this.#session.current !== null;
+    return hasCredit && idle && nothingPending && this.offered.has(fn) && this.#session.current !== null;
   }
 
   /** Wakes a sleeping worker because a job reserved for another worker may be released soon. */
@@ -167,7 +165,7 @@ export class GearmanWorker implements SessionPort {
 
   /** Withdraws the credit and the reserved job. The worker gets a job only after its next request. */
   withdrawCredit(): void {
-    if (this.#reserved !== null) this.#forget(this.#reserved);
+    if (this.#reserved !== null) this.#forget(this.#reserved.job);
     this.#hasCredit = false;
     this.#creditTotal = 0;
     this.#session.reattach(this);
@@ -259,9 +257,8 @@ export class GearmanWorker implements SessionPort {
   end(): void {
     if (this.#isEnded) return;
     this.#sendOutcomes();
-    this.#releaseReserved('the worker disconnected');
+    this.releaseReserved('the worker disconnected');
     this.#isEnded = true;
-    this.#reserveEnd?.cancel();
     this.#grabs.drop();
     for (const held of this.#held.values()) logWarnings(held, this.#session.current);
     this.#held.clear();
@@ -285,7 +282,7 @@ export class GearmanWorker implements SessionPort {
       }
       this.#held.set(held.handle, held);
       if (this.#grabs.count > 0) this.#assign(held);
-      else if (this.#reserved === null) this.#reserve(held);
+      else if (this.#reserved === null) this.#reserved = new Reservation(this.#deps, held, this);
       else this.#release(held, 'the worker takes one job at a time');
       if (this.#isAsleep) {
         this.#isAsleep = false;
@@ -314,6 +311,7 @@ export class GearmanWorker implements SessionPort {
 
   closed(error: GearmeshError | null): void {
     this.#isEnded = true;
+    if (this.#reserved !== null) this.#forget(this.#reserved.job);
     if (error !== null && isAccessError(wireError(error))) this.#port.reject(wireError(error));
     else this.#port.close(error?.message ?? 'the session has ended');
   }
@@ -337,11 +335,11 @@ export class GearmanWorker implements SessionPort {
     return ++this.#creditTotal;
   }
 
-  #nextGrab(): void {
+  nextGrab(): void {
     if (this.#grabs.count === 0 || this.#isEnded) return;
     if (this.#reserved !== null) {
-      this.#assign(this.#reserved);
-    } else if (this.#functions.size === 0 || this.#isDraining || !this.#session.isOpenOrOpening) {
+      this.#assign(this.#reserved.job);
+    } else if (this.offered.size === 0 || this.#isDraining || !this.#session.isOpenOrOpening) {
       this.#grabs.answer();
     } else if (this.#hasCredit && this.#pendingCredits === 0) {
       this.#grabs.noJobYet();
@@ -368,7 +366,7 @@ export class GearmanWorker implements SessionPort {
   };
 
   #assign(held: HeldJob): void {
-    this.#reserveEnd?.cancel();
+    this.#reserved?.end();
     this.#reserved = null;
     const out = assignPacket(this.#grabs.kind, held);
     held.payload = NOTHING;
@@ -380,21 +378,21 @@ export class GearmanWorker implements SessionPort {
     this.#grabs.answer(out);
   }
 
-  #reserve(held: HeldJob): void {
-    this.#reserved = held;
-    this.#reserveEnd?.cancel();
-    this.#reserveEnd = this.#deps.clock.setTimer(this.#deps.limits.reserveMs, () => {
-      this.#deps.api.wakeWorkers(held.function);
-      this.#reserveEnd = this.#deps.clock.setTimer(WAKE_GRACE_MS, () =>
-        this.#releaseReserved('the worker did not send GRAB_JOB in time'),
-      );
-    });
+  releaseReserved(reason: string): void {
+    if (this.#reserved !== null) this.#release(this.#reserved.job, reason);
+    this.#closeIfIdle();
   }
 
-  #releaseReserved(reason: string): void {
-    const held = this.#reserved;
-    if (held !== null) this.#release(held, reason);
-    this.#closeIfIdle();
+  passReserved(session: number): Promise<unknown> {
+    const { job } = this.#reserved!;
+    this.#forget(job);
+    return this.#session.current!.pass(job.token, session);
+  }
+
+  takeOver({ worker }: Reservation): void {
+    this.#pendingCredits++;
+    this.#grabs.answerWithin(this.#deps.limits.grabTimeoutMs);
+    void worker.passReserved(this.session).then(this.#creditApplied);
   }
 
   #release(held: HeldJob, reason: string): void {
@@ -405,15 +403,15 @@ export class GearmanWorker implements SessionPort {
 
   #forget(held: HeldJob): void {
     this.#held.delete(held.handle);
-    if (this.#reserved !== held) return;
+    if (this.#reserved?.job !== held) return;
+    this.#reserved.end();
     this.#reserved = null;
-    this.#reserveEnd?.cancel();
   }
 
   /** Returns the job if the worker holds it. Otherwise sends JOB_NOT_FOUND and returns null. */
   #find(handle: string): HeldJob | null {
     const held = this.#held.get(handle);
-    if (held !== undefined && held !== this.#reserved) return held;
+    if (held !== undefined && held !== this.#reserved?.job) return held;
     this.#port.error({ code: 'JOB_NOT_FOUND', text: 'this connection does not hold the job' });
     return null;
   }
@@ -480,7 +478,7 @@ export class GearmanWorker implements SessionPort {
   /** Stops taking jobs. The connection closes once no job is held, so that the worker connects to another node. */
   #startDraining(reason: string): void {
     this.#isDraining = true;
-    if (this.#reserved !== null) this.#releaseReserved(reason);
+    if (this.#reserved !== null) this.releaseReserved(reason);
     this.#closeIfIdle();
   }
 

@@ -11,6 +11,9 @@ import { needsLevel } from './needs-level.js';
 import type { Running } from './running.js';
 import { OwnZones } from './schedule-zones.js';
 
+/** Time after which a command with a passing refusal is proposed again, milliseconds. */
+const PASSING_MS = 10;
+
 interface OperationCallsParts {
   readonly options: NodeOptions;
   /** See the methods of `NodeCalls`. */
@@ -30,10 +33,11 @@ export class OperationCalls {
 
   /** Proposes the command without a wait if the state has its level and its time zones, so that calls keep their order. */
   async run<Request, Result>(
-    { action, repeatable, plan: planOf }: Operation<Request, Result>,
+    operation: Operation<Request, Result>,
     request: Request,
     call: CallOptions,
   ): Promise<ChangeResult & Result> {
+    const { action, repeatable, plan: planOf } = operation;
     const { options, requireOpen, requireDiskSpace } = this.#parts;
     const plan = planOf(request, { core: requireOpen().booted.core, random: options.random });
     const { command, target = {}, feature = 'this call', timings = [] } = plan;
@@ -58,15 +62,23 @@ export class OperationCalls {
     const { booted, engine } = running();
     const { core } = booted;
     const audited = action === null ? command : withActor(core, call, { action, target }, command);
+    let isPassing = false;
     return proposeForAnswer(engine.proposals, joined(...zones, audited), {
       signal: call.signal,
       repeatable,
-      explain: plan.explain,
+      explain: (general, answer) => {
+        isPassing = plan.isPassing?.(answer) === true;
+        return plan.explain?.(general, answer) ?? general;
+      },
       result: (answer) => ({
         revision: core.appliedIndex,
         value: answer.value,
         ...(plan.result?.(answer, core) as Result),
       }),
+    }).catch(async (error: unknown) => {
+      if (!isPassing) throw error;
+      await new Promise<void>((resolve) => options.clock.setTimer(PASSING_MS, resolve));
+      return this.run(operation, request, call);
     });
   }
 }

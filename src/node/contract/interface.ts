@@ -302,7 +302,10 @@ export interface AttachSession {
 
 /** The connection of a session to its worker. The node calls it from its event loop, so the methods must not block. */
 export interface SessionPort {
-  /** Jobs assigned in this turn. Payloads are views into buffers that are valid until the next turn. */
+  /**
+   * Jobs assigned in this turn. Payloads are views into buffers that are valid until the next turn. For jobs that were reserved
+   * ahead, the node calls this method before `settle` or `credit` returns.
+   */
   assigned(jobs: readonly Assignment[]): void;
   leasesLost(lost: readonly { readonly token: number; readonly reason: LeaseLostReason }[]): void;
   cancelRequested(token: number, reason: string, graceMs: number): void;
@@ -350,6 +353,8 @@ export interface WorkerSession {
   ack(tokens: readonly number[]): void;
   /** Starts a job that was reserved for the worker. Call it at most once per lease. An outcome implies the start. */
   start(token: number): void;
+  /** Moves a reserved job that the worker has not started to the session `to`. Resolves after that. Needs `AHEAD_LEVEL`. */
+  pass(token: number, to: number): Promise<unknown>;
   progress(token: number, numerator: number, denominator: number, message: string): void;
   /** Chunks `first`, `first` + 1, … of this lease. */
   data(token: number, first: number, chunks: readonly Uint8Array[]): void;

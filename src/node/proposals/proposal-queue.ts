@@ -1,4 +1,4 @@
-import type { Clock } from '../../base/clock.js';
+import type { Clock, Timer } from '../../base/clock.js';
 import { invariant } from '../../base/invariant.js';
 import type { Log } from '../../base/log.js';
 import { GearmeshError } from '../../state/errors.js';
@@ -13,6 +13,8 @@ export const BATCH_BYTES = 768 * 1024;
 const WINDOW_BATCHES = 64;
 /** Time after which a batch that is not applied is sent again. The leader drops duplicates. */
 const RESEND_MS = 1_000;
+/** Longest time for which proposals with `mayWait` are gathered, milliseconds. */
+const GATHER_MS = 4;
 
 /**
  * Receives the answers to the commands of one proposal while its batch is applied. `position` counts the answers of this
@@ -52,6 +54,8 @@ export interface Proposal extends AnswerHandler {
    * example the end of a session or its credit.
    */
   readonly isAlwaysAccepted?: boolean;
+  /** True if no worker waits for the commands, so that they can share a batch with those of the next milliseconds. */
+  readonly mayWait?: boolean;
 }
 
 /** A proposal in a batch, with the positions of its answers: from `first`, up to but not including `end`. */
@@ -97,6 +101,8 @@ export class ProposalQueue {
   /** Proposals that are not encoded yet. */
   #waiting: Proposal[] = [];
   #waitingBytes = 0;
+  /** Runs while all waiting proposals have `mayWait`. */
+  #gathering: Timer | null = null;
   /** Current incarnation of this node; 0 while it is not registered in the log. */
   #incarnation = 0;
   /** Number of the next batch. */
@@ -162,9 +168,10 @@ export class ProposalQueue {
       );
       return () => false;
     }
-    this.#waiting.push(proposal);
+    const isFirst = this.#waiting.push(proposal) === 1;
     this.#waitingBytes += proposal.bytes;
-    this.#parts.scheduleTurn();
+    if (proposal.mayWait !== true) this.#stopGathering();
+    else if (isFirst) this.#gathering ??= this.#parts.clock.setTimer(GATHER_MS, this.#stopGathering);
     return () => {
       this.#unpackUnsent();
       const at = this.#waiting.indexOf(proposal);
@@ -178,6 +185,12 @@ export class ProposalQueue {
     };
   }
 
+  readonly #stopGathering = (): void => {
+    this.#gathering?.cancel();
+    this.#gathering = null;
+    this.#parts.scheduleTurn();
+  };
+
   /**
    * Encodes and sends the waiting proposals. Without an incarnation or a leader the proposals stay unencoded, so that they can be
    * withdrawn and fail with a known outcome.
@@ -187,6 +200,7 @@ export class ProposalQueue {
     this.#send();
     while (
       this.#waiting.length > 0 &&
+      this.#gathering === null &&
       this.#firstUnsent === this.#inFlight.length &&
       this.#inFlight.length < WINDOW_BATCHES &&
       this.#parts.leaderInReach()
@@ -260,6 +274,7 @@ export class ProposalQueue {
 
   /** Fails all proposals, because the node stops. Proposals that were already sent fail with OUTCOME_UNKNOWN. */
   close(): void {
+    this.#gathering?.cancel();
     this.#unpackUnsent();
     this.#closed = new GearmeshError('SHUTTING_DOWN');
     const unknown = new GearmeshError('OUTCOME_UNKNOWN', { outcome: 'UNKNOWN' });

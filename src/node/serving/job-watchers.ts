@@ -108,7 +108,8 @@ export class JobWatchers implements LiveSink {
       const added = entry;
       // The job ended a moment ago: its worker's node still has the last chunks.
       if (ended) this.#awaitData(job.seq, added, job);
-      this.#parts.liveData.watch(job.seq, () => ({ token: added.token, next: added.next }));
+      const at = (): { token: number; next: number } => ({ token: added.token, next: added.next });
+      this.#parts.liveData.watch(job.seq, at, this.#parts.core.nodeOfLease(job.seq));
     } else {
       // The new watcher has missed the earlier chunks, unless they are still buffered for it until the start of the attempt.
       if (entry.next > 0 && acceptsNow(entry, watcher)) watcher.dataGap(entry.attempt, 0, entry.next - 1);

@@ -13,6 +13,12 @@ const REPLAY_PROGRESS_MS = 2_000;
 const PROGRESS_MAX = 256;
 const PROGRESS_CHARS_MAX = 64 * 1024;
 
+/**
+ * Delay of the messages that few watchers need, milliseconds: the subscriptions at nodes without the job's worker, and the end of
+ * a subscription. Most jobs have ended by then, and the messages of many jobs share one write.
+ */
+const SUBSCRIPTIONS_MS = 20;
+
 /** Types of the messages between nodes: the first byte. */
 const SUBSCRIBE = 1;
 const UNSUBSCRIBE = 2;
@@ -43,6 +49,15 @@ interface Progress {
   readonly message: string;
 }
 
+/** A job that this node watches. */
+interface Subscription {
+  readonly seq: number;
+  /** Returns the position from which a peer must continue. */
+  readonly at: () => { token: number; next: number };
+  /** Nodes that have got the subscription. */
+  readonly peers: Set<string>;
+}
+
 /** Data and progress of the newest lease of a job. */
 interface Stream {
   token: number;
@@ -70,8 +85,9 @@ export class LiveData {
   readonly #streams = new Map<number, Stream>();
   /** Maps the seq of a job to the names of the nodes that watch it. */
   readonly #subscribers = new Map<number, Set<string>>();
-  /** Jobs that this node watches. Each value returns the position from which a reconnected peer must continue. */
-  readonly #watched = new Map<number, () => { token: number; next: number }>();
+  readonly #watched = new Map<number, Subscription>();
+  /** Subscriptions that have begun or ended since the last run of `#updateSubscriptions`. */
+  readonly #changed: Subscription[] = [];
   readonly #writer = new ByteWriter(1024);
   #sink: LiveSink | null = null;
   /** Called with the function name when a node has a reserved job that its worker does not start. */
@@ -143,10 +159,14 @@ export class LiveData {
     }
   }
 
-  /** Subscribes to a job. `at` returns the position from which to continue, now and whenever a peer reconnects. */
-  watch(seq: number, at: () => { token: number; next: number }): void {
-    this.#watched.set(seq, at);
-    for (const peer of this.#parts.peers()) this.#subscribe(peer, seq, at());
+  /** Subscribes to a job. `workerNode` gets the subscription first; '': the job has no worker, and all nodes get it at once. */
+  watch(seq: number, at: Subscription['at'], workerNode = ''): void {
+    const subscription = { seq, at, peers: new Set<string>() };
+    this.#watched.set(seq, subscription);
+    for (const peer of this.#parts.peers()) {
+      if (workerNode === '' || peer === workerNode) this.#subscribe(peer, subscription);
+    }
+    if (workerNode !== '') this.#updateLater(subscription);
     const own = this.#streams.get(seq);
     if (own === undefined) return;
     this.#replay(own, 0, 0, {
@@ -156,12 +176,31 @@ export class LiveData {
   }
 
   unwatch(seq: number): void {
-    if (!this.#watched.delete(seq)) return;
-    this.#writer.u8(UNSUBSCRIBE);
-    this.#writer.f64(seq);
-    const bytes = this.#writer.take();
-    for (const peer of this.#parts.peers()) this.#parts.send(peer, bytes);
+    const subscription = this.#watched.get(seq);
+    this.#watched.delete(seq);
+    if (subscription !== undefined && subscription.peers.size > 0) this.#updateLater(subscription);
   }
+
+  #updateLater(subscription: Subscription): void {
+    if (this.#changed.push(subscription) === 1)
+      this.#parts.clock.setTimer(SUBSCRIPTIONS_MS, this.#updateSubscriptions);
+  }
+
+  readonly #updateSubscriptions = (): void => {
+    const peers = this.#parts.peers();
+    for (const subscription of this.#changed.splice(0)) {
+      const current = this.#watched.get(subscription.seq);
+      if (current !== undefined) {
+        for (const peer of peers) if (!current.peers.has(peer)) this.#subscribe(peer, current);
+        continue;
+      }
+      this.#writer.u8(UNSUBSCRIBE);
+      this.#writer.f64(subscription.seq);
+      const bytes = this.#writer.take();
+      for (const peer of subscription.peers) this.#parts.send(peer, bytes);
+      subscription.peers.clear();
+    }
+  };
 
   /** Notifies all nodes, including this one, that a reserved job of the function is available to any idle worker. */
   wakeWorkers(fn: string): void {
@@ -175,7 +214,7 @@ export class LiveData {
   }
 
   peerConnected(peer: string): void {
-    for (const [seq, at] of this.#watched) this.#subscribe(peer, seq, at());
+    for (const subscription of this.#watched.values()) this.#subscribe(peer, subscription);
   }
 
   peerLost(peer: string): void {
@@ -283,11 +322,13 @@ export class LiveData {
     dataUpTo(end);
   }
 
-  #subscribe(peer: string, seq: number, at: { token: number; next: number }): void {
+  #subscribe(peer: string, { seq, at, peers }: Subscription): void {
+    const { token, next } = at();
+    peers.add(peer);
     this.#writer.u8(SUBSCRIBE);
     this.#writer.f64(seq);
-    this.#writer.f64(at.token);
-    this.#writer.u32(at.next);
+    this.#writer.f64(token);
+    this.#writer.u32(next);
     this.#parts.send(peer, this.#writer.take());
   }
 

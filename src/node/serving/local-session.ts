@@ -2,11 +2,12 @@ import type { Clock } from '../../base/clock.js';
 import { sendUnlessRefused } from '../../base/partial-batch.js';
 import { outcomesBytes } from '../../state/batch-outcome.js';
 import type { Command } from '../../state/commands/declare.js';
-import { acks, progress } from '../../state/commands/leases.js';
+import { acks, passReserved, progress, reserveAhead } from '../../state/commands/leases.js';
 import { appendLog } from '../../state/commands/reports.js';
 import { credit, sessionClose, sessionDetach, sessionFunctions } from '../../state/commands/sessions.js';
 import { GearmeshError } from '../../state/errors.js';
 import type { Core } from '../../state/interface.js';
+import { AHEAD_LEVEL } from '../../state/levels.js';
 import { type FunctionSpec, type LeaseLostReason, type Outcome, REPAIR_LEVEL } from '../../state/types.js';
 import { type BlobReferences, proposeWithBlobs } from '../blobs/references.js';
 import { leaseError, levelTooLow } from '../contract/answers.js';
@@ -21,6 +22,8 @@ import type { NodeObserver } from '../contract/options.js';
 import { placeOutcome, resultBlob, splitOutcomes, unsupported } from '../contract/outcome-parts.js';
 import type { ProposalQueue } from '../proposals/proposal-queue.js';
 import { proposeCommand, proposeForAnswer } from '../proposals/propose.js';
+import { AssignmentQueue } from './assignment-queue.js';
+import { JobPace } from './job-pace.js';
 import type { LiveData } from './live-data.js';
 import type { StartReports } from './start-reports.js';
 
@@ -65,14 +68,19 @@ export class LocalSession implements WorkerSession {
   readonly namespace: string;
   readonly port: SessionPort;
   readonly #parts: SessionsParts;
-  /** Starts of reserved jobs; null if the session does not reserve jobs. */
-  readonly #starts: StartReports | null;
+  readonly #starts: StartReports;
+  /** True if the edge reports the start of each reserved job. Otherwise a job starts with its acknowledgement. */
+  readonly #reserves: boolean;
+  readonly #queue: AssignmentQueue;
+  readonly #pace = new JobPace();
+  /** True once the worker was asked to leave this node. */
+  #isLeaving = false;
+  /** Jobs that were reserved ahead and sent to the worker, which has not acknowledged them yet. Ascending. */
+  #sentAhead: number[] = [];
   readonly #onEnd: (session: LocalSession) => void;
   #open = true;
   /** The worker was asked to move to another node, or will be after a delay. */
   isRedirected = false;
-  /** Jobs assigned in the entries that are being applied. */
-  readonly newAssignments: { readonly seq: number; readonly token: number }[] = [];
   /** Highest lease token that the worker has confirmed. It has received all assignments up to this one. */
   #ackedUpTo = 0;
   /** Leases that still need an acknowledgement in the log, grouped by the time of their assignment, oldest first. */
@@ -81,6 +89,8 @@ export class LocalSession implements WorkerSession {
   readonly #progressLogged = new Map<number, number>();
   /** Maps a lease token to the submission time of its job (elapsed µs). Used to measure the time from submission to end. */
   readonly #created = new Map<number, number>();
+  /** Number of outcomes that are proposed and not applied yet. */
+  #settling = 0;
 
   constructor(
     parts: SessionsParts,
@@ -97,7 +107,14 @@ export class LocalSession implements WorkerSession {
     onEnd: (session: LocalSession) => void,
   ) {
     this.#parts = parts;
-    this.#starts = parts.core.session(o.id)?.reserves === true ? starts : null;
+    this.#starts = starts;
+    this.#reserves = parts.core.session(o.id)?.reserves === true;
+    const { core, clock } = parts;
+    this.#queue = new AssignmentQueue({
+      core,
+      clock,
+      release: (tokens, isLate) => this.#release(tokens, isLate),
+    });
     this.id = o.id;
     this.epoch = o.epoch;
     this.secret = o.secret;
@@ -163,35 +180,41 @@ export class LocalSession implements WorkerSession {
     credit: number,
     startNow: boolean,
   ): Promise<OutcomeResult[]> {
-    const { core, proposals } = this.#parts;
-    return new Promise((resolve, reject) => {
-      if (!this.#open) {
-        reject(sessionContinues('the session is no longer attached here'));
-        return;
-      }
+    if (!this.#open) return Promise.reject(sessionContinues('the session is no longer attached here'));
+    const { core, clock, proposals } = this.#parts;
+    const nowMs = clock.monotonicMs();
+    for (const { token } of outcomes) this.#pace.ended(token, nowMs);
+    this.#settling += outcomes.length;
+    const ahead = credit === 0 ? null : this.#aheadCommand();
+    const jobs = credit === 0 ? [] : this.#takeJobs(credit);
+    const total = credit === 0 ? 0 : this.#queue.sessionCredit;
+    const settled = new Promise<OutcomeResult[]>((resolve, reject) => {
       const placed: Outcome[] = [];
       for (const outcome of outcomes) {
         if (this.#isForbidden(outcome.token)) {
           // No lease has the token 0, so the answer is LEASE_LOST.
           placed.push(placeOutcome({ ...outcome, token: 0 }, 0, core.level));
         } else {
-          this.#starts?.remove(outcome.token);
+          if (this.#reserves || this.#queue.mayHaveAhead) this.#starts.remove(outcome.token);
           const seq = core.seqToSettle(this.namespace, outcome.jobId, outcome.token);
           placed.push(placeOutcome(outcome, seq, core.level));
         }
       }
       const results = new Array<OutcomeResult>(outcomes.length);
       proposals.propose({
-        bytes: outcomesBytes(placed),
+        bytes: outcomesBytes(placed) + (ahead?.bytes ?? 0),
         repeatable: false,
+        mayWait: jobs.length > 0 && ahead !== null,
         encode: (builder) => {
-          builder.outcomes(this.id, this.epoch, credit, placed, startNow);
+          builder.outcomes(this.id, this.epoch, total, placed, startNow);
+          ahead?.encode(builder);
         },
         outcome: (position, _, refusal, revision) => {
           const error = refusal === null ? null : leaseError(refusal, placed[position]!, core.settings);
           results[position] = { token: outcomes[position]!.token, revision, error };
         },
         done: () => {
+          this.#settling -= outcomes.length;
           // Read after the batch, when the jobs have the states that result from the outcomes.
           for (let i = 0; i < results.length; i++) {
             const { token, error } = results[i]!;
@@ -199,23 +222,62 @@ export class LocalSession implements WorkerSession {
           }
           resolve(results);
         },
-        failed: reject,
+        failed: (error) => {
+          this.#settling -= outcomes.length;
+          reject(error);
+        },
       });
     });
+    if (jobs.length > 0) this.port.assigned(jobs);
+    return settled;
+  }
+
+  /** A worker that runs many jobs at once gains nothing, because it is not idle while it waits for the log. */
+  #aheadCommand(): Command | null {
+    const { core } = this.#parts;
+    const count = this.#pace.depth;
+    const running = this.#created.size - this.#settling;
+    if (count < Math.max(1, running) || this.#isLeaving) return null;
+    if (core.level < AHEAD_LEVEL || !core.mayFillAhead(this.id)) return null;
+    this.#queue.mayHaveAhead = true;
+    return reserveAhead({ session: this.id, epoch: this.epoch, count });
+  }
+
+  #release(tokens: readonly number[], isLate: boolean): void {
+    if (isLate) this.#pace.reset();
+    const reason = 'the job was reserved ahead';
+    const outcomes = tokens.map((token) => ({ kind: 'release', token, jobId: '', reason }) as const);
+    // If the release fails, the lease ends with the acknowledgement timeout.
+    this.#settleAll(outcomes, 0, false).catch(() => {});
   }
 
   credit(total: number): void {
-    this.#propose(credit({ ...this.#named, total }));
+    const jobs = this.#takeJobs(total);
+    this.#proposeCredit();
+    if (jobs.length > 0) this.port.assigned(jobs);
+  }
+
+  #proposeCredit(): void {
+    this.#propose(credit({ ...this.#named, total: this.#queue.sessionCredit }));
+  }
+
+  pass(token: number, to: number): Promise<unknown> {
+    if (this.#isForbidden(token)) return Promise.resolve();
+    this.#created.delete(token);
+    const options = { repeatable: false, isAlwaysAccepted: true };
+    return proposeCommand(this.#parts.proposals, passReserved({ token, to }), options);
   }
 
   ack(tokens: readonly number[]): void {
     for (const token of tokens) if (token > this.#ackedUpTo) this.#ackedUpTo = token;
+    while ((this.#sentAhead[0] ?? Number.POSITIVE_INFINITY) <= this.#ackedUpTo)
+      this.start(this.#sentAhead.shift()!);
   }
 
   start(token: number): void {
     const { core, observer } = this.#parts;
     if (this.#isForbidden(token)) return;
-    this.#starts?.add(token);
+    this.#starts.add(token);
     if (this.#created.has(token)) observer.started(core.waitedUs(token));
   }
 
@@ -243,16 +305,18 @@ export class LocalSession implements WorkerSession {
   }
 
   changeFunctions(functions: readonly FunctionSpec[]): Promise<void> {
+    this.#queue.releaseAhead();
     const command = sessionFunctions({ ...this.#named, functions });
     return proposeForAnswer(this.#parts.proposals, command, { repeatable: 'same answer', result: () => {} });
   }
 
   detach(): void {
     if (!this.#open) return;
+    this.#queue.releaseAhead();
     this.#end();
     // Report pending starts before the detach: the jobs that the worker has just started are lost with it, and their attempts
     // must count.
-    this.#starts?.reportNow(this.#parts.core.heldTokens(this.id));
+    this.#starts.reportNow(this.#parts.core.heldTokens(this.id));
     this.#acknowledgeUntil(Number.POSITIVE_INFINITY);
     this.#propose(sessionDetach(this.#named));
   }
@@ -283,26 +347,56 @@ export class LocalSession implements WorkerSession {
     this.port.closed(error);
   }
 
-  /** Sends the jobs assigned in this turn. Leases that ended in the same turn are left out. */
+  /** Called while an assignment is applied. `deliver` follows. */
+  assigned(seq: number, token: number): void {
+    this.#queue.add(seq, token);
+  }
+
+  cancelRequested(token: number, reason: string, graceMs: number): void {
+    if (!this.#queue.releaseAhead(token)) this.port.cancelRequested(token, reason, graceMs);
+  }
+
+  /** Stops reserving jobs ahead, because the worker is asked to leave this node. */
+  prepareToLeave(): void {
+    this.#isLeaving = true;
+    this.#queue.releaseAhead();
+  }
+
+  /** Sends the jobs assigned in this turn. */
   deliver(): void {
-    const { core, observer } = this.#parts;
+    const before = this.#queue.sessionCredit;
+    const jobs = this.#takeJobs(0);
+    if (this.#queue.sessionCredit > before) this.#proposeCredit();
+    if (jobs.length > 0) this.port.assigned(jobs);
+  }
+
+  /** Returns the jobs that the worker can receive with this total credit; 0: no change. The caller must send them. */
+  #takeJobs(total: number): Assignment[] {
+    const { core, clock, observer } = this.#parts;
     const jobs: Assignment[] = [];
     const tokens: number[] = [];
-    for (const { seq, token } of this.newAssignments) {
-      const job = core.assignedJob(seq);
-      if (job === null || job.token !== token) continue;
-      const isStarted = job.state === 'running';
-      jobs.push({ token, attempt: job.attempt, deadlineWall: isStarted ? deadlineOf(job) : 0, job });
+    this.#queue.grant(total);
+    this.#queue.take((job, isAhead) => {
+      const { token, attempt, runTimeoutMs } = job;
       this.#created.set(token, job.createdUs);
-      if (!isStarted) continue;
-      // A reserved job is acknowledged by its start.
-      tokens.push(token);
-      observer.started(core.waitedUs(token));
-    }
-    this.newAssignments.length = 0;
-    if (jobs.length === 0) return;
-    if (tokens.length > 0) this.#unacknowledged.push({ tokens, sinceMs: this.#parts.clock.monotonicMs() });
-    this.port.assigned(jobs);
+      if (job.state === 'running') {
+        jobs.push({ token, attempt, deadlineWall: deadlineOf(job), job });
+        tokens.push(token);
+        observer.started(core.waitedUs(token));
+      } else if (isAhead && !this.#reserves) {
+        const deadlineWall = deadlineOf({ runTimeoutMs, startedWall: core.wall });
+        jobs.push({ token, attempt: attempt + 1, deadlineWall, job });
+        this.#sentAhead.push(token);
+      } else {
+        // A reserved job is acknowledged by its start.
+        jobs.push({ token, attempt, deadlineWall: 0, job });
+      }
+    });
+    if (jobs.length === 0) return jobs;
+    const sinceMs = clock.monotonicMs();
+    this.#pace.began(jobs[0]!.token, sinceMs);
+    if (tokens.length > 0) this.#unacknowledged.push({ tokens, sinceMs });
+    return jobs;
   }
 
   /** Acknowledges older leases in the log. Must be called about once a second. */
@@ -343,6 +437,7 @@ export class LocalSession implements WorkerSession {
 
   #end(): void {
     this.#open = false;
+    this.#queue.stop();
     this.#onEnd(this);
   }
 

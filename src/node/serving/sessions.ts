@@ -63,7 +63,7 @@ export class Sessions {
       return;
     }
     if (local.epoch !== epoch) return;
-    local.newAssignments.push({ seq, token });
+    local.assigned(seq, token);
     this.#toDeliver.add(local);
   }
 
@@ -74,7 +74,7 @@ export class Sessions {
 
   cancelRequested(session: number, epoch: number, token: number, reason: string, graceMs: number): void {
     const local = this.#local.get(session);
-    if (local !== undefined && local.epoch === epoch) local.port.cancelRequested(token, reason, graceMs);
+    if (local !== undefined && local.epoch === epoch) local.cancelRequested(token, reason, graceMs);
   }
 
   detached(session: number, epoch: number): void {
@@ -106,11 +106,17 @@ export class Sessions {
   }
 
   drain(reason: string): void {
-    for (const session of this.#local.values()) session.port.drain(reason);
+    for (const session of this.#local.values()) {
+      session.prepareToLeave();
+      session.port.drain(reason);
+    }
   }
 
   redirect(endpoints: readonly string[], reason: string): void {
-    for (const session of this.#local.values()) session.port.redirect(endpoints, reason);
+    for (const session of this.#local.values()) {
+      session.prepareToLeave();
+      session.port.redirect(endpoints, reason);
+    }
   }
 
   /** Redirects up to `count` more workers, each after its own delay. Skips a worker if `stillWanted` is false after the delay. */

@@ -11,6 +11,7 @@ import { unlistEnded } from '../jobs/ended-lists.js';
 import { type Extras, newExtras } from '../jobs/extras.js';
 import { CANCELLED, FAILED, FLAG_CANCEL, QUEUED, RUNNING } from '../jobs/fields.js';
 import { attemptsIn } from '../jobs/history.js';
+import { start } from '../jobs/leases.js';
 import { addToTotal, clearRunner, enterState } from '../jobs/lifecycle.js';
 import { block, endWaiting, queue } from '../jobs/queueing.js';
 import { findRecord, type JobRecord, recordOf } from '../jobs/record.js';
@@ -57,9 +58,10 @@ export const cancel = declare({
   },
 });
 
-/** Cancels a job that has not ended. */
+/** Cancels a job that has not ended. A job that is reserved ahead may have begun, so it is cancelled as a running job. */
 export function cancelLive(state: State, job: JobRecord, reason: string, graceMs: number): void {
   const { seq } = job;
+  if (job.isAhead) start(state, job);
   if (job.state < RUNNING) {
     endWaiting(state, seq, CANCELLED, reason);
     return;

@@ -1,7 +1,10 @@
 import { count, f64, list, type ReadOf, text } from '../format.js';
 import { setTimer } from '../jobs/due.js';
-import { acknowledge, start } from '../jobs/leases.js';
+import { acknowledge, assign, start, unassign } from '../jobs/leases.js';
+import { returnReserved } from '../jobs/queueing.js';
 import { recordOf } from '../jobs/record.js';
+import { AHEAD_LEVEL } from '../levels.js';
+import { fillAhead } from '../matching/ahead.js';
 import { matchLater, stopPoll, updateAvailability } from '../matching/availability.js';
 import { joinClass, removeIfDone } from '../matching/classes.js';
 import { record } from '../record-format.js';
@@ -43,6 +46,45 @@ export const startReserved = declare({
       const job = recordOf(state, seq);
       if (job.isReserved) start(state, job);
     }
+  },
+});
+
+/** Reserves waiting jobs for a session, up to `count` beyond its credit. Ignored for an old epoch. */
+export const reserveAhead = declare({
+  number: 67,
+  level: AHEAD_LEVEL,
+  fields: record(EPOCH, { count }),
+  answers: 0,
+  apply(state, { session: id, epoch, count }) {
+    const session = state.sessions.get(id);
+    if (session?.epoch === epoch) fillAhead(state, session, count);
+  },
+});
+
+/**
+ * Moves a reserved job from the session that holds it to the session `to`, where it starts under a new lease. If that session cannot
+ * take the job, or if limits decide who gets it, the job returns to its queue.
+ */
+export const passReserved = declare({
+  number: 68,
+  level: AHEAD_LEVEL,
+  fields: record({ token: count, to: count }),
+  answers: 0,
+  apply(state, { token, to }) {
+    const seq = state.tokens.get(token);
+    const job = seq === 0 ? null : recordOf(state, seq);
+    if (job === null || !job.isReserved) return;
+    state.pages.touch(job.page);
+    const holder = unassign(state, job);
+    const session = state.sessions.get(to);
+    const isFree =
+      session !== null && session.available > 0 && !session.isPoll && session.cls.limits === null;
+    if (isFree && job.fn.flow === null && !job.fn.isClosed && session.cls.functions.includes(job.fn)) {
+      session.startsAtOnce = true;
+      assign(state, session, job);
+      session.startsAtOnce = false;
+    } else returnReserved(state, job);
+    removeIfDone(state, holder);
   },
 });
 

@@ -8,11 +8,10 @@ import { ALIAS } from '../dedupe.js';
 import { pauseKeyOf } from '../flow/job-steps.js';
 import { CACHED_KEYS, PREFETCHED, prefetchOutcomes } from '../flow/prefetch.js';
 import { bytes, readCount } from '../format.js';
-import { endCancelled, failAttempt, requeueReleased, snooze } from '../jobs/attempts.js';
+import { endCancelled, failAttempt, requeueReleased, returnUnstarted, snooze } from '../jobs/attempts.js';
 import { end } from '../jobs/ended.js';
 import { RESULT, SUCCEEDED } from '../jobs/fields.js';
 import { start, unassign } from '../jobs/leases.js';
-import { returnReserved } from '../jobs/queueing.js';
 import { findRecord, recordOf } from '../jobs/record.js';
 import { removeCheckpoint } from '../jobs/reports.js';
 import { matchLater } from '../matching/availability.js';
@@ -142,7 +141,7 @@ function applyOutcome(state: State, seq: number): void {
     return;
   }
   state.pages.touch(job.page);
-  const reserved = job.isReserved;
+  const { isReserved: reserved, isAhead } = job;
   // The outcome arrived before the start of the job was logged.
   if (reserved && reported.kind !== OUTCOME.release) start(state, job);
   job.outcomeDigest = reported.digest;
@@ -166,7 +165,7 @@ function applyOutcome(state: State, seq: number): void {
   } else if (job.isCancelRequested) {
     endCancelled(state, job);
   } else if (reported.kind === OUTCOME.release) {
-    if (reserved) returnReserved(state, job);
+    if (reserved) returnUnstarted(state, job, isAhead);
     else requeueReleased(state, job);
   } else if (reported.kind === OUTCOME.snooze) {
     snooze(state, job, reported.retryAfterMs);

@@ -1,5 +1,5 @@
 import { count, fixedBytes, list, text } from '../format.js';
-import { acknowledge, holderOf, recountRunning } from '../jobs/leases.js';
+import { acknowledge, holderOf, recountRunning, start } from '../jobs/leases.js';
 import { recordOf } from '../jobs/record.js';
 import { matchLater, updateAvailability } from '../matching/availability.js';
 import type { Session } from '../matching/class.js';
@@ -72,7 +72,10 @@ export const sessionAttach = declare({
     const value = { value: session.id, epoch: session.epoch };
     for (const token of claimed) {
       const seq = state.tokens.get(token);
-      if (seq !== 0 && holderOf(state, seq) === session.id) acknowledge(state, recordOf(state, seq));
+      if (seq === 0 || holderOf(state, seq) !== session.id) continue;
+      const job = recordOf(state, seq);
+      if (job.isAhead) start(state, job);
+      else acknowledge(state, job);
     }
     claimed.sort((a, b) => a - b);
     addSweep(state, SWEEP.unclaimed, session.id, session.epoch, 0, [state.lastToken, ...claimed]);

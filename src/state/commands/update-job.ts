@@ -15,6 +15,8 @@ import { answer, refuse, refuseLimit } from './result.js';
 
 /** `value` of the refusal WRONG_STATE if `ifRevision` is not the revision of the job. */
 export const OTHER_REVISION = 1;
+/** The same if the job is reserved ahead. It soon starts or returns to its queue. */
+export const RESERVED_AHEAD = 2;
 
 const PAYLOAD_CHANGE = record({ value: bytes, contentType: optional(text, undefined) });
 
@@ -38,6 +40,7 @@ export const updateJob = declare({
     const job = findRecord(state, findJob(state, namespace, id));
     // A new place in the queue would hide the job from a purge that selects it.
     if (job === null || purgeEarly(state, job.fn, job.seq)) refuse(state, 'NOT_FOUND');
+    else if (job.isAhead) answer(state, { refusal: 'WRONG_STATE', value: RESERVED_AHEAD });
     else if (job.state > QUEUED || job.isReserved) refuse(state, 'WRONG_STATE');
     else if (ifRevision !== 0 && ifRevision !== job.revision)
       answer(state, { refusal: 'WRONG_STATE', value: OTHER_REVISION });

@@ -46,15 +46,29 @@ export function loseLease(state: State, seq: number, reason: LeaseLostReason, lo
   const job = recordOf(state, seq);
   state.pages.touch(job.page);
   const { token } = job;
-  const reserved = job.isReserved;
+  const { isReserved: reserved, isAhead } = job;
   const session = unassign(state, job);
   if (!reserved) addToTotal(state, job.fn, TOTAL.leasesLost);
   state.effects.leaseLost(session.id, session.epoch, seq, token, reason);
-  if (reserved) returnReserved(state, job);
+  if (reserved) returnUnstarted(state, job, isAhead);
   else if (job.isCancelRequested) endCancelled(state, job);
   else if (lost === null) requeueReleased(state, job);
   else failAttempt(state, job, lost.error, true, lost.retryAfterMs);
   removeIfDone(state, session);
+}
+
+/** Returns a reserved job whose lease has ended. A job that was reserved ahead gives way to newer content with its unique key. */
+export function returnUnstarted(state: State, job: JobRecord, wasAhead: boolean): void {
+  if (!wasAhead || !supersede(state, job)) returnReserved(state, job);
+}
+
+/** Ends the job if a newer one with its unique key waits for it. */
+function supersede(state: State, job: JobRecord): boolean {
+  const follower = followerOf(state, job);
+  if (follower === null) return false;
+  state.jobsSuperseded++;
+  endBetweenAttempts(state, job, SUPERSEDED, supersededBy(follower));
+  return true;
 }
 
 /** Ends a job that was cancelled while it ran, and whose lease has ended. */
@@ -103,11 +117,8 @@ export function snooze(state: State, job: JobRecord, delayMs: number): void {
 }
 
 function waitAgain(state: State, job: JobRecord, delayMs: number, event: JobEventKind): void {
-  const follower = followerOf(state, job);
-  if (follower !== null) {
-    state.jobsSuperseded++;
-    endBetweenAttempts(state, job, SUPERSEDED, supersededBy(follower));
-  } else if (delayMs > 0) {
+  if (supersede(state, job)) return;
+  if (delayMs > 0) {
     job.dueUs = state.elapsedUs + delayMs * 1000;
     schedule(state, job);
     state.effects.job(job.seq, event);

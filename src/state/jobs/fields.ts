@@ -99,6 +99,8 @@ export const FLAG_ENDLESS = 256;
 export const FLAG_RETENTION = 512;
 /** The limits on ended jobs neither count nor delete this job, because it stopped its key when its turn came. */
 export const FLAG_SPARED = 1024;
+/** The reserved job was reserved ahead: see `matching/ahead.ts`. Shares its bit with FLAG_SPARED. */
+export const FLAG_AHEAD = 1024;
 /** The scheduled job waits for the decision of its cohort. It is in `Cohort.blocked`, whose links are those of M_FN_PREV. */
 export const FLAG_BLOCKED = 2048;
 /** The ended job is stored for its group or its successors. Neither its retention nor the limits on ended jobs apply. */

@@ -5,7 +5,7 @@ import type { Session } from '../matching/class.js';
 import type { State } from '../state.js';
 import type { PriorityRank } from '../types.js';
 import { clearTimer, setTimer } from './due.js';
-import { FLAG_ACKED, RUNNING } from './fields.js';
+import { FLAG_ACKED, FLAG_AHEAD, RUNNING } from './fields.js';
 import { addToTotal, enterState, rank, unrank } from './lifecycle.js';
 import { type JobRecord, recordOf } from './record.js';
 
@@ -79,14 +79,15 @@ function startAttempt(state: State, session: Session, job: JobRecord): void {
     extras.log &&= { id: extras.log.id, end: 0 };
     extras.checkpoint &&= { id: extras.checkpoint.id, number: 0 };
   }
-  let timeoutMs = job.runTimeoutMs || (job.fn.defaults?.runTimeoutMs ?? 0);
-  const { cls } = session;
-  if (cls.runTimeouts !== null) {
-    const local = cls.indexOf(job.fn);
-    if (local >= 0 && cls.runTimeouts[local]! > 0) timeoutMs = cls.runTimeouts[local]!;
-  }
+  const timeoutMs = runTimeoutOf(session, job);
   job.dueUs = timeoutMs > 0 ? state.elapsedUs + timeoutMs * 1000 : 0;
   job.leaseEndUs = 0;
+}
+
+/** Run timeout of an attempt in this session, milliseconds; 0: none. */
+export function runTimeoutOf({ cls }: Session, job: JobRecord): number {
+  const ofWorker = cls.runTimeouts?.[cls.indexOf(job.fn)] ?? 0;
+  return ofWorker || job.runTimeoutMs || (job.fn.defaults?.runTimeoutMs ?? 0);
 }
 
 /** Ends the lease of a running or reserved job and returns its session. The job keeps its state and is in no list. */
@@ -95,7 +96,7 @@ export function unassign(state: State, job: JobRecord): Session {
   const session = state.sessions.get(job.session)!;
   clearTimer(state, job);
   if (fn.flow !== null) releaseSlots(state, job);
-  if (job.isReserved) unrank(fn.reserved, job);
+  if (job.isReserved) endReservation(job);
   state.jobs.unlink(session.held, job);
   state.tokens.remove(job.token);
   job.token = 0;
@@ -133,7 +134,7 @@ export function recountRunning(state: State, session: Session): void {
 }
 
 /** Reserves a queued job, which must be in no list, for the session. */
-function reserve(state: State, session: Session, job: JobRecord): void {
+export function reserve(state: State, session: Session, job: JobRecord): void {
   const token = createLease(state, session, job);
   job.revision = state.index;
   rank(job.fn.reserved, job);
@@ -143,13 +144,18 @@ function reserve(state: State, session: Session, job: JobRecord): void {
   state.effects.assigned(session.id, session.epoch, job.seq, token);
 }
 
+function endReservation(job: JobRecord): void {
+  unrank(job.fn.reserved, job);
+  job.flags &= ~FLAG_AHEAD;
+}
+
 /** Starts a reserved job: the attempt runs under the existing lease. */
 export function start(state: State, job: JobRecord): void {
   const { fn } = job;
   const session = state.sessions.get(job.session)!;
   state.pages.touch(job.page);
   clearTimer(state, job);
-  unrank(fn.reserved, job);
+  endReservation(job);
   enterState(state, job, RUNNING);
   startAttempt(state, session, job);
   job.flags |= FLAG_ACKED;

@@ -16,6 +16,7 @@ import {
   FIRST_COHORT,
   FIRST_KEY,
   FLAG_ACKED,
+  FLAG_AHEAD,
   FLAG_BLOCKED,
   FLAG_CANCEL,
   FLAG_FOREGROUND,
@@ -153,6 +154,10 @@ export class JobRecord implements JobPlace {
 
   get isReserved(): boolean {
     return this.token !== 0 && this.state === QUEUED;
+  }
+
+  get isAhead(): boolean {
+    return (this.flags & (FLAG_AHEAD | FLAG_STATE)) === (FLAG_AHEAD | QUEUED);
   }
 
   get isAcknowledged(): boolean {

@@ -114,6 +114,16 @@ export class SessionClass {
     this.#up(place, local);
   }
 
+  /** Id of the first function of the heap, whose key may be outdated; 0: no job waits. */
+  get firstFunction(): number {
+    return this.#size === 0 ? 0 : this.functions[this.#heap[0]!]!.id;
+  }
+
+  /** No waiting job has a lower rank than this. */
+  get firstPriority(): number {
+    return this.#size === 0 ? Number.POSITIVE_INFINITY : this.#priority[this.#heap[0]!]!;
+  }
+
   /** Id of the function whose job is to be assigned next: highest priority, then lowest `order`. 0: no job can be assigned. */
   bestFunction(jobs: JobTable): number {
     while (this.#size > 0) {
@@ -208,7 +218,7 @@ export class Session {
   stopped = false;
   /** Credit granted in this epoch, including the part that is used up. */
   granted = 0;
-  /** Number of assignments in this epoch. */
+  /** Number of assignments in this epoch. Exceeds `granted` by the jobs that are reserved ahead. */
   assigned = 0;
   /** Position among the sessions that wait for jobs: the session with the smallest stamp gets the next job. */
   stamp = 0;

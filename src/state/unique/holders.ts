@@ -61,9 +61,9 @@ export function decideJoining(
     if (unique.windowMs !== 0)
       into.seq = state.windows.find(names, spec.uniqueKey, state.elapsedUs)?.seq ?? 0;
   } else if (unique !== null) {
-    const { token, attempt } = recordOf(state, holder);
+    const { token, attempt, isAhead } = recordOf(state, holder);
     // The worker of a reserved job already has its payload. New content gets all its attempts, in a job of its own.
-    if (token !== 0 && unique.waiting) into.follows = holder;
+    if ((token !== 0 && unique.waiting) || (isAhead && unique.replace)) into.follows = holder;
     else if (token === 0 && unique.replace && attempt > 0) into.supersedes = holder;
     else isReplaced = token === 0 && unique.replace;
     if (into.follows + into.supersedes !== 0) into.seq = 0;

@@ -1,7 +1,7 @@
 import type { Command } from '../../../state/commands/declare.js';
 import { acknowledgeJob, cancel, deleteJob, retry } from '../../../state/commands/jobs.js';
 import { appendLog, saveCheckpoint } from '../../../state/commands/reports.js';
-import { OTHER_REVISION, updateJob } from '../../../state/commands/update-job.js';
+import { OTHER_REVISION, RESERVED_AHEAD, updateJob } from '../../../state/commands/update-job.js';
 import { GearmeshError } from '../../../state/errors.js';
 import type { ById, FieldsOf, Operation, Plan } from './operation.js';
 
@@ -42,6 +42,7 @@ function planUpdate(update: JobUpdate): Plan<unknown> {
     command: updateJob(update),
     feature: 'an update of a job',
     target: { namespace, job: id },
+    isPassing: ({ value }) => value === RESERVED_AHEAD,
     explain: (general, { value }) =>
       value === OTHER_REVISION
         ? new GearmeshError(general.code, {

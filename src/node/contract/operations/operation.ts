@@ -58,6 +58,8 @@ export interface Plan<Result> {
   readonly explainZone?: (general: GearmeshError, position: number) => GearmeshError;
   /** Further fields of the result. Runs directly after the command was applied, before any later one. */
   readonly result?: (answer: CommandResult, core: Core) => Result;
+  /** True if the reason for this refusal ends within milliseconds. The node then proposes the command again. */
+  readonly isPassing?: (answer: CommandResult) => boolean;
   /** Returns the error for a refusal, given the general one. */
   readonly explain?: (general: GearmeshError, answer: CommandResult) => GearmeshError;
 }

@@ -200,6 +200,9 @@ export class FakeSession implements WorkerSession {
   start(token: number): void {
     this.#record('start', token);
   }
+  async pass(token: number, to: number): Promise<void> {
+    this.#record('pass', token, to);
+  }
   progress(...what: [number, number, number, string]): void {
     this.#record('progress', ...what);
   }

@@ -1,0 +1,58 @@
+import { FLAG_AHEAD } from '../jobs/fields.js';
+import { reserve } from '../jobs/leases.js';
+import { unqueue } from '../jobs/lifecycle.js';
+import { recordOf } from '../jobs/record.js';
+import type { State } from '../state.js';
+import type { Session } from './class.js';
+
+/*
+ * A job that is reserved *ahead* has a lease before its worker has room for it. The worker's node hands it over as soon as the
+ * worker has room, without waiting for the log. The state learns of the start a few milliseconds later, so it must assume that such
+ * a job may be running: a cancellation starts it first, an update waits, and a newer submission with its unique key follows it.
+ *
+ * Each such job counts in `Session.assigned`, and so uses up credit that the worker grants later.
+ */
+
+/**
+ * Reserves waiting jobs until the session has `count` jobs beyond its credit. An idle session has already received each job that it
+ * could take. Stops at the first job that cannot be reserved ahead, so that no job passes it.
+ */
+export function fillAhead(state: State, session: Session, count: number): void {
+  if (!takesAhead(state, session)) return;
+  while (session.assigned < session.granted + count && state.assignmentsLeft > 0) {
+    const fn = state.functions.get(session.cls.bestFunction(state.jobs));
+    if (fn === null || fn.flow !== null) return;
+    const priority = fn.best();
+    const last = session.held.size === 0 ? null : recordOf(state, session.held.tail);
+    // The job would wait behind jobs of a lower priority. The node returns those instead.
+    if (priority === -1 || (last?.isReserved === true && last.priority > priority)) return;
+    const job = recordOf(state, fn.head(priority, state.jobs));
+    // Deadlines and conditions end a queued job as "not started".
+    if (job.ties !== null || (job.extras?.startDeadlineWall ?? 0) !== 0) return;
+    state.assignmentsLeft--;
+    state.pages.touch(job.page);
+    unqueue(state, job);
+    job.flags |= FLAG_AHEAD;
+    reserve(state, session, job);
+  }
+}
+
+function takesAhead(state: State, session: Session): boolean {
+  const isAttached = session.incarnation !== 0 && !session.stalled && !session.closing;
+  return isAttached && !session.isPoll && session.cls.limits === null && state.lostData === null;
+}
+
+/** False if `fillAhead` would find no job. Changes nothing. */
+export function mayFillAhead(state: State, id: number): boolean {
+  const session = state.sessions.get(id);
+  if (session === null || !takesAhead(state, session)) return false;
+  const fn = state.functions.get(session.cls.firstFunction);
+  return fn !== null && fn.flow === null && fn.best() !== -1;
+}
+
+/** False if the job must return to its queue: the queue was paused or has got limits, or a job of a higher priority may be waiting. */
+export function mayStartAhead(state: State, seq: number): boolean {
+  const job = recordOf(state, seq);
+  const { cls } = state.sessions.get(job.session)!;
+  return !job.fn.isClosed && job.fn.flow === null && cls.firstPriority >= job.priority;
+}
