@@ -94,7 +94,7 @@ const jobs: readonly ScrapedMetric[] = [
   total('gearmesh_leases_lost_total', 'Leases that ended without an outcome.', 'leasesLost'),
   perPriority(
     'gearmesh_queue_waiting_jobs',
-    'Queued jobs, including jobs reserved for a Gearman worker.',
+    'Queued jobs, including jobs reserved for a worker.',
     (one) => one.waiting,
   ),
   perPriority(
@@ -148,7 +148,7 @@ const jobs: readonly ScrapedMetric[] = [
   ofState('gearmesh_jobs', 'Jobs in the cluster, including ended jobs that are kept.', (s) => s.counts.jobs),
   ofState(
     'gearmesh_jobs_waiting',
-    'Queued jobs of all functions, including jobs reserved for a Gearman worker.',
+    'Queued jobs of all functions, including jobs reserved for a worker.',
     (s) => s.counts.waiting,
   ),
   ofState('gearmesh_jobs_running', 'Running jobs of all functions.', (s) => s.counts.running),

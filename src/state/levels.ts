@@ -35,7 +35,7 @@
  *   - The backoff keeps growing after attempt 64.
  *   - A job that is cancelled between two attempts has the error CANCELLED, not that of its last attempt.
  *   - Backups: the commands `noteBackup` and `resumeRestored`, two times in `meta`, and the flag `pausedByRestore` of functions.
- *   - The commands `reserveAhead` and `passReserved`, and `FLAG_AHEAD` of jobs.
+ *   - The commands `reserveAhead`, `returnAhead` and `passReserved`, and `FLAG_AHEAD` of jobs.
  */
 export const FIRST_LEVEL = 1;
 

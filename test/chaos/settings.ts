@@ -39,5 +39,6 @@ export const SETTINGS: { readonly flags: readonly string[]; readonly guarantees:
     failedRetentionMs: RETENTION_MS,
     dedupeWindowMs: DEDUPE_MS,
     unseenLeaseMs: ACK_MS,
+    hasUnseenReturns: true,
   },
 };

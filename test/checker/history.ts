@@ -239,6 +239,8 @@ export interface Guarantees {
    * job may then have lost its place in the queue through a lease that no worker observed.
    */
   readonly unseenLeaseMs?: number;
+  /** True if a job that was reserved ahead can return to its queue without an `interrupted` event. */
+  readonly hasUnseenReturns?: boolean;
 }
 
 export interface History {

@@ -56,6 +56,12 @@ export class TokenOrder {
     return at === this.#known.length ? Number.POSITIVE_INFINITY : this.#known[at]!.before;
   }
 
+  /** True if the history has a lease for each token above `after`, up to and including `last`. */
+  areAllSeen(after: number, last: number): boolean {
+    const position = (token: number): number => lastIndex(this.#known, (one) => one.token <= token);
+    return position(last) - position(after) >= last - after;
+  }
+
   /** Returns the lease with the largest token that was observed before `time`. Null if there is none. */
   largestBefore(time: number): Lease | null {
     const at = lastIndex(this.#seen, (one) => one.at < time);

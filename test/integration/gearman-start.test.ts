@@ -13,6 +13,8 @@ afterAll(() => cluster.remove());
 
 /** Returns the first connection that the node accepts. */
 async function firstConnection(node: RealNode): Promise<RawGearman> {
+  // Before its HTTP port opens, a node checks that the other ports are free by listening on them for a moment.
+  await until(30_000, async () => (await node.probe('/startupz')) === 200);
   let raw: RawGearman | undefined;
   await until(30_000, async () => {
     raw = await RawGearman.open(node.gearman);

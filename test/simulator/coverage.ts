@@ -16,6 +16,8 @@ export const STATES = [
   'nodesStalled',
   'leasesLost',
   'sessionResumes',
+  'jobsReservedAhead',
+  'jobsReturnedAhead',
   'clockErrorsDetected',
   'clockHandovers',
   'fullDiskRefusals',

@@ -15,7 +15,9 @@ import { Resizer } from './faults/resize.js';
 import { FaultScheduler } from './faults/scheduler.js';
 import { HealthyNodes } from './healthy-nodes.js';
 import { InvariantChecker } from './invariant-checker.js';
+import { AheadScribe } from './journal/ahead-scribe.js';
 import { RunJournal } from './journal/index.js';
+import { keepJournal } from './journal/journal.js';
 import { ACCESS_FAULTS, type SimPlan } from './plan.js';
 import type { RunReport, SimViolation } from './report.js';
 import { checkAtRest, whyNotAtRest } from './rest.js';
@@ -85,7 +87,15 @@ export async function runPlan(plan: SimPlan, options: RunOptions = {}): Promise<
     invariants.report('stopped', `${node.name} stopped after a fatal error: ${error.message}`);
   cluster.onApplied = (node) => invariants.checkApplied(node);
   const journal = plan.loads.length > 0 ? new RunJournal(cluster, plan.loads) : null;
+  const recorder = new Recorder(guaranteesOf(settings));
+  const ahead = new AheadScribe((what) => {
+    coverage.reached(what);
+    if (what === 'jobsReturnedAhead')
+      recorder.note({ type: 'interrupted', at: world.now, worker: '', node: '' });
+  });
+  const watchAhead = keepJournal(cluster, [ahead], () => {});
   world.afterEvent = () => {
+    watchAhead();
     journal?.watchNodes();
     invariants.watchNodes();
     coverageRecorder.observeLeader(cluster.leader);
@@ -108,7 +118,6 @@ export async function runPlan(plan: SimPlan, options: RunOptions = {}): Promise<
   if (!(await world.run(FORMATION_MS, () => cluster.allReady())))
     invariants.report('liveness', `the cluster did not form within ${FORMATION_MS} virtual ms`);
 
-  const recorder = new Recorder(guaranteesOf(settings));
   const workload = new Workload(cluster, recorder, {
     ...plan,
     scheduleScribe: journal?.scheduleScribe,

@@ -36,6 +36,7 @@ export function openSession(
         port,
         lostTokens: [],
         heldTokens: [],
+        credit: o.credit,
       }),
   });
 }
@@ -68,6 +69,7 @@ export function attachSession(
         port,
         lostTokens: o.heldTokens.filter((token) => !kept.has(token)),
         heldTokens: held,
+        credit: 0,
       });
     },
   });

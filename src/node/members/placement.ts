@@ -20,8 +20,8 @@ const REPEAT_MS = 60_000;
 export class Placement {
   readonly #roster: Roster;
   #isBusy = false;
-  /** Monotonic ms since which this leader has seen leaving members; null while there are none. */
-  #leavingSinceMs: number | null = null;
+  /** For the Raft id of each leaving member: monotonic ms since which this leader has seen it leave. */
+  #leavingSinceMs = new Map<number, number>();
   #scaledMs = Number.NEGATIVE_INFINITY;
   #logged = { text: '', atMs: 0 };
 
@@ -31,7 +31,7 @@ export class Placement {
 
   /** Called when this node becomes the leader. */
   reset(): void {
-    this.#leavingSinceMs = null;
+    this.#leavingSinceMs.clear();
   }
 
   /** Called a few times per second at the leader. */
@@ -73,13 +73,17 @@ export class Placement {
     const { options, core, cluster } = roster.parts;
     const leaving = roster.members.filter((member) => member.leaving);
     const now = options.clock.monotonicMs();
-    this.#leavingSinceMs = leaving.length === 0 ? null : (this.#leavingSinceMs ?? now);
-    if (this.#leavingSinceMs === null) return;
+    this.#leavingSinceMs = new Map(
+      leaving.map(({ raftId }) => [raftId, this.#leavingSinceMs.get(raftId) ?? now]),
+    );
+    if (leaving.length === 0) return;
+    // They are removed together, so the one that began last determines the time.
+    const leavingMs = now - Math.max(...this.#leavingSinceMs.values());
     const isUp = (member: Member): boolean => core.nodes().some(({ name, up }) => up && name === member.name);
-    if (leaving.some(isUp) && now - this.#leavingSinceMs < options.drainMs + LEAVE_MARGIN_MS) return;
+    if (leaving.some(isUp) && leavingMs < options.drainMs + LEAVE_MARGIN_MS) return;
     const { configuration } = cluster;
     const mayHaveBlobs =
-      now - this.#leavingSinceMs < RETURN_MS || leaving.some((member) => roster.learners.isConnected(member));
+      leavingMs < RETURN_MS || leaving.some((member) => roster.learners.isConnected(member));
     if ((mayHaveBlobs && !(await this.#votersHaveBlobs())) || cluster.configuration !== configuration) return;
     const learners = leaving.filter((member) => roster.roleOf(member) !== 'none');
     roster.propose(

@@ -6,7 +6,7 @@ import type { AssignedJob } from '../../state/types.js';
 const HOLD_MS = 32;
 
 /** A job that the state has assigned to a session. */
-export interface Assigned {
+interface Assigned {
   readonly seq: number;
   readonly token: number;
   /** For a job that is reserved ahead: monotonic ms at which it returns to its queue. Otherwise 0. */
@@ -16,8 +16,8 @@ export interface Assigned {
 export interface AssignmentQueueParts {
   readonly core: Core;
   readonly clock: Clock;
-  /** Releases jobs that the worker has not received. `isLate`: the worker had no room for them in time. */
-  readonly release: (tokens: readonly number[], isLate: boolean) => void;
+  /** Proposes `returnAhead`, and later calls `returned`. `isLate`: the worker had no room for the jobs in time. */
+  readonly proposeReturn: (after: number, isLate: boolean) => void;
 }
 
 /**
@@ -28,21 +28,33 @@ export class AssignmentQueue {
   readonly #parts: AssignmentQueueParts;
   #jobs: Assigned[] = [];
   /** Total credit of the worker. */
-  #credit = 0;
+  #credit: number;
   /** Number of jobs that the worker has received. */
   #passed = 0;
   /** Number of jobs that have used credit in the state, but did not reach the worker. */
   #skipped = 0;
+  #skippedSent = 0;
   #timer: Timer | null = null;
+  /** Token of the last job that the worker has received. */
+  #lastToken = 0;
+  /** True from `returnAhead` to `returned`. The worker gets no job that is reserved ahead in that time. */
+  #isReturning = false;
   /** True once the session has asked for jobs ahead. */
   mayHaveAhead = false;
 
-  constructor(parts: AssignmentQueueParts) {
+  constructor(parts: AssignmentQueueParts, credit: number) {
+    this.#credit = credit;
     this.#parts = parts;
   }
 
-  /** The total credit that the state must have. */
-  get sessionCredit(): number {
+  /** True if jobs were skipped since the last `takeCredit`, so that the state has too little credit. */
+  get isCreditOwed(): boolean {
+    return this.#skipped > this.#skippedSent;
+  }
+
+  /** Returns the total credit for the state. The caller must propose it. */
+  takeCredit(): number {
+    this.#skippedSent = this.#skipped;
     return this.#credit + this.#skipped;
   }
 
@@ -59,40 +71,58 @@ export class AssignmentQueue {
 
   /** Calls `pass` for each job that the worker can receive now. Leases that have ended meanwhile are left out. */
   take(pass: (job: AssignedJob, isAhead: boolean) => void): void {
-    const { core } = this.#parts;
-    for (let at = 0; at < this.#jobs.length; at++) {
-      const { seq, token, aheadUntilMs } = this.#jobs[at]!;
+    const { core, clock } = this.#parts;
+    let taken = 0;
+    for (const { seq, token, aheadUntilMs } of this.#jobs) {
       const isAhead = aheadUntilMs !== 0;
-      if (isAhead && this.#passed >= this.#credit) {
-        this.#jobs.splice(0, at);
-        this.#timer ??= this.#parts.clock.setTimer(HOLD_MS, this.#checkAge);
-        return;
-      }
+      if (isAhead && (this.#passed >= this.#credit || this.#isReturning)) break;
       const job = core.assignedJob(seq);
       if (job?.token !== token) {
         this.#skipped++;
       } else if (isAhead && !core.mayStartAhead(seq)) {
-        this.#jobs.splice(0, at);
-        this.releaseAhead();
-        at = -1;
+        this.returnAhead();
+        break;
       } else {
         this.#passed++;
+        this.#lastToken = token;
         pass(job, isAhead);
       }
+      taken++;
     }
-    this.#jobs.length = 0;
+    if (taken === this.#jobs.length) this.#jobs.length = 0;
+    else {
+      this.#jobs.splice(0, taken);
+      this.#timer ??= clock.setTimer(HOLD_MS, this.#checkAge);
+    }
   }
 
-  /** Releases the jobs that are reserved ahead, or only the one with this token. Returns false if there is none. */
-  releaseAhead(token = 0, isLate = false): boolean {
-    const isReleased = (one: Assigned): boolean =>
-      one.aheadUntilMs !== 0 && (token === 0 || one.token === token);
-    const tokens = this.#jobs.filter(isReleased).map((one) => one.token);
-    if (tokens.length === 0) return false;
-    this.#jobs = this.#jobs.filter((one) => !isReleased(one));
-    this.#skipped += tokens.length;
-    this.#parts.release(tokens, isLate);
+  /** True if the lease has begun in this queue, and the worker has not received it. */
+  withholds(token: number): boolean {
+    return token > this.#lastToken && token >= (this.#jobs[0]?.token ?? Number.POSITIVE_INFINITY);
+  }
+
+  /** Removes a job that is reserved ahead. The caller must release it. Returns false if there is no such job. */
+  remove(token: number): boolean {
+    const at = this.#jobs.findIndex((one) => one.token === token && one.aheadUntilMs !== 0);
+    if (at < 0) return false;
+    this.#jobs.splice(at, 1);
+    this.#skipped++;
     return true;
+  }
+
+  /** Returns all jobs that are reserved ahead to their queues, including those that are still on their way through the log. */
+  returnAhead(isLate = false): void {
+    if (!this.mayHaveAhead || this.#isReturning) return;
+    this.#isReturning = true;
+    this.#parts.proposeReturn(this.#lastToken, isLate);
+  }
+
+  /** Called while `returnAhead` is applied, with its answer. The other jobs that were reserved ahead had lost their leases before. */
+  returned(count: number): void {
+    const kept = this.#jobs.filter((one) => one.aheadUntilMs === 0);
+    this.#skipped += this.#jobs.length - kept.length - count;
+    this.#jobs = kept;
+    this.#isReturning = false;
   }
 
   stop(): void {
@@ -102,8 +132,9 @@ export class AssignmentQueue {
 
   readonly #checkAge = (): void => {
     const { clock } = this.#parts;
-    const leftMs = (this.#jobs[0]?.aheadUntilMs ?? 0) - clock.monotonicMs();
+    const [first] = this.#jobs;
+    const leftMs = (first?.aheadUntilMs ?? 0) - clock.monotonicMs();
     this.#timer = leftMs > 0 ? clock.setTimer(leftMs, this.#checkAge) : null;
-    if (leftMs <= 0) this.releaseAhead(0, true);
+    if (first !== undefined && leftMs <= 0) this.returnAhead(true);
   };
 }

@@ -2,7 +2,7 @@ import type { Clock } from '../../base/clock.js';
 import { sendUnlessRefused } from '../../base/partial-batch.js';
 import { outcomesBytes } from '../../state/batch-outcome.js';
 import type { Command } from '../../state/commands/declare.js';
-import { acks, passReserved, progress, reserveAhead } from '../../state/commands/leases.js';
+import { acks, passReserved, progress, reserveAhead, returnAhead } from '../../state/commands/leases.js';
 import { appendLog } from '../../state/commands/reports.js';
 import { credit, sessionClose, sessionDetach, sessionFunctions } from '../../state/commands/sessions.js';
 import { GearmeshError } from '../../state/errors.js';
@@ -22,6 +22,7 @@ import type { NodeObserver } from '../contract/options.js';
 import { placeOutcome, resultBlob, splitOutcomes, unsupported } from '../contract/outcome-parts.js';
 import type { ProposalQueue } from '../proposals/proposal-queue.js';
 import { proposeCommand, proposeForAnswer } from '../proposals/propose.js';
+import { Acknowledgements } from './acknowledgements.js';
 import { AssignmentQueue } from './assignment-queue.js';
 import { JobPace } from './job-pace.js';
 import type { LiveData } from './live-data.js';
@@ -39,13 +40,6 @@ export interface SessionsParts {
   readonly liveData: LiveData;
   readonly observer: NodeObserver;
   readonly blobs: BlobReferences;
-}
-
-/** Leases that were assigned at the same time. */
-interface Unacknowledged {
-  readonly tokens: number[];
-  /** Monotonic ms at which the leases were assigned. */
-  readonly sinceMs: number;
 }
 
 /** True if this accepted outcome ended its job, or if the job no longer exists. */
@@ -76,15 +70,13 @@ export class LocalSession implements WorkerSession {
   /** True once the worker was asked to leave this node. */
   #isLeaving = false;
   /** Jobs that were reserved ahead and sent to the worker, which has not acknowledged them yet. Ascending. */
-  #sentAhead: number[] = [];
+  readonly #sentAhead: number[] = [];
   readonly #onEnd: (session: LocalSession) => void;
+  readonly #needsDelivery: (session: LocalSession) => void;
   #open = true;
   /** The worker was asked to move to another node, or will be after a delay. */
   isRedirected = false;
-  /** Highest lease token that the worker has confirmed. It has received all assignments up to this one. */
-  #ackedUpTo = 0;
-  /** Leases that still need an acknowledgement in the log, grouped by the time of their assignment, oldest first. */
-  #unacknowledged: Unacknowledged[] = [];
+  readonly #acks = new Acknowledgements();
   /** Monotonic ms at which progress was last written to the log. The key is the lease token. */
   readonly #progressLogged = new Map<number, number>();
   /** Maps a lease token to the submission time of its job (elapsed µs). Used to measure the time from submission to end. */
@@ -102,19 +94,24 @@ export class LocalSession implements WorkerSession {
       port: SessionPort;
       lostTokens: readonly number[];
       heldTokens: readonly number[];
+      credit: number;
     },
     starts: StartReports,
     onEnd: (session: LocalSession) => void,
+    needsDelivery: (session: LocalSession) => void,
   ) {
     this.#parts = parts;
     this.#starts = starts;
     this.#reserves = parts.core.session(o.id)?.reserves === true;
     const { core, clock } = parts;
-    this.#queue = new AssignmentQueue({
-      core,
-      clock,
-      release: (tokens, isLate) => this.#release(tokens, isLate),
-    });
+    this.#queue = new AssignmentQueue(
+      {
+        core,
+        clock,
+        proposeReturn: (after, isLate) => this.#returnAhead(after, isLate),
+      },
+      o.credit,
+    );
     this.id = o.id;
     this.epoch = o.epoch;
     this.secret = o.secret;
@@ -123,10 +120,9 @@ export class LocalSession implements WorkerSession {
     this.port = o.port;
     this.lostTokens = o.lostTokens;
     this.#onEnd = onEnd;
-    if (o.heldTokens.length > 0) {
-      this.#ackedUpTo = Math.max(...o.heldTokens);
-      this.#unacknowledged.push({ tokens: [...o.heldTokens], sinceMs: parts.clock.monotonicMs() });
-    }
+    this.#needsDelivery = needsDelivery;
+    this.#acks.confirm(o.heldTokens);
+    this.#acks.add(o.heldTokens, clock.monotonicMs());
   }
 
   settle(outcomes: readonly SessionOutcome[], credit: number, startNow = false): Promise<OutcomeResult[]> {
@@ -187,7 +183,7 @@ export class LocalSession implements WorkerSession {
     this.#settling += outcomes.length;
     const ahead = credit === 0 ? null : this.#aheadCommand();
     const jobs = credit === 0 ? [] : this.#takeJobs(credit);
-    const total = credit === 0 ? 0 : this.#queue.sessionCredit;
+    const total = credit === 0 ? 0 : this.#queue.takeCredit();
     const settled = new Promise<OutcomeResult[]>((resolve, reject) => {
       const placed: Outcome[] = [];
       for (const outcome of outcomes) {
@@ -195,7 +191,7 @@ export class LocalSession implements WorkerSession {
           // No lease has the token 0, so the answer is LEASE_LOST.
           placed.push(placeOutcome({ ...outcome, token: 0 }, 0, core.level));
         } else {
-          if (this.#reserves || this.#queue.mayHaveAhead) this.#starts.remove(outcome.token);
+          this.#settleStart(outcome);
           const seq = core.seqToSettle(this.namespace, outcome.jobId, outcome.token);
           placed.push(placeOutcome(outcome, seq, core.level));
         }
@@ -232,6 +228,15 @@ export class LocalSession implements WorkerSession {
     return settled;
   }
 
+  /** An outcome implies the start. A release does not, but a job that a gRPC worker returns must go to the end of its queue. */
+  #settleStart({ kind, token }: SessionOutcome): void {
+    if (!this.#reserves && !this.#queue.mayHaveAhead) return;
+    if (kind === 'release' && !this.#reserves) this.#starts.reportNow([token]);
+    else this.#starts.remove(token);
+    // A reserved job returns to the head of its queue, so the jobs behind it must return too.
+    if (kind === 'release' && this.#reserves) this.#queue.returnAhead();
+  }
+
   /** A worker that runs many jobs at once gains nothing, because it is not idle while it waits for the log. */
   #aheadCommand(): Command | null {
     const { core } = this.#parts;
@@ -243,12 +248,19 @@ export class LocalSession implements WorkerSession {
     return reserveAhead({ session: this.id, epoch: this.epoch, count });
   }
 
-  #release(tokens: readonly number[], isLate: boolean): void {
+  #returnAhead(after: number, isLate: boolean): void {
     if (isLate) this.#pace.reset();
-    const reason = 'the job was reserved ahead';
-    const outcomes = tokens.map((token) => ({ kind: 'release', token, jobId: '', reason }) as const);
-    // If the release fails, the lease ends with the acknowledgement timeout.
-    this.#settleAll(outcomes, 0, false).catch(() => {});
+    this.#parts.proposals.propose({
+      ...returnAhead({ ...this.#named, after }),
+      repeatable: false,
+      hasCaller: false,
+      isAlwaysAccepted: true,
+      command: (_, { value }) => this.#queue.returned(value),
+      // Jobs may have waited behind those that were returned.
+      done: () => this.#needsDelivery(this),
+      // The proposal fails only if the incarnation ends, and with it this attachment.
+      failed: () => {},
+    });
   }
 
   credit(total: number): void {
@@ -258,20 +270,19 @@ export class LocalSession implements WorkerSession {
   }
 
   #proposeCredit(): void {
-    this.#propose(credit({ ...this.#named, total: this.#queue.sessionCredit }));
+    this.#propose(credit({ ...this.#named, total: this.#queue.takeCredit() }));
   }
 
   pass(token: number, to: number): Promise<unknown> {
     if (this.#isForbidden(token)) return Promise.resolve();
-    this.#created.delete(token);
+    this.#queue.returnAhead();
     const options = { repeatable: false, isAlwaysAccepted: true };
     return proposeCommand(this.#parts.proposals, passReserved({ token, to }), options);
   }
 
   ack(tokens: readonly number[]): void {
-    for (const token of tokens) if (token > this.#ackedUpTo) this.#ackedUpTo = token;
-    while ((this.#sentAhead[0] ?? Number.POSITIVE_INFINITY) <= this.#ackedUpTo)
-      this.start(this.#sentAhead.shift()!);
+    const upTo = this.#acks.confirm(tokens);
+    while (this.#sentAhead.length > 0 && this.#sentAhead[0]! <= upTo) this.start(this.#sentAhead.shift()!);
   }
 
   start(token: number): void {
@@ -305,14 +316,14 @@ export class LocalSession implements WorkerSession {
   }
 
   changeFunctions(functions: readonly FunctionSpec[]): Promise<void> {
-    this.#queue.releaseAhead();
+    this.#queue.returnAhead();
     const command = sessionFunctions({ ...this.#named, functions });
     return proposeForAnswer(this.#parts.proposals, command, { repeatable: 'same answer', result: () => {} });
   }
 
   detach(): void {
     if (!this.#open) return;
-    this.#queue.releaseAhead();
+    this.#queue.returnAhead();
     this.#end();
     // Report pending starts before the detach: the jobs that the worker has just started are lost with it, and their attempts
     // must count.
@@ -337,7 +348,7 @@ export class LocalSession implements WorkerSession {
 
   lost(token: number, reason: LeaseLostReason): void {
     this.#created.delete(token);
-    this.port.leasesLost([{ token, reason }]);
+    if (!this.#queue.withholds(token)) this.port.leasesLost([{ token, reason }]);
   }
 
   /** The state machine ended the session or its connection (attached elsewhere, closed, expired). The worker gets the reason. */
@@ -353,20 +364,22 @@ export class LocalSession implements WorkerSession {
   }
 
   cancelRequested(token: number, reason: string, graceMs: number): void {
-    if (!this.#queue.releaseAhead(token)) this.port.cancelRequested(token, reason, graceMs);
+    if (!this.#queue.remove(token)) this.port.cancelRequested(token, reason, graceMs);
+    // If the release fails, the lease ends with the grace period.
+    else this.#settlePart([{ kind: 'release', token, jobId: '', reason }], 0, false).catch(() => {});
   }
 
   /** Stops reserving jobs ahead, because the worker is asked to leave this node. */
   prepareToLeave(): void {
     this.#isLeaving = true;
-    this.#queue.releaseAhead();
+    this.#queue.returnAhead();
   }
 
   /** Sends the jobs assigned in this turn. */
   deliver(): void {
-    const before = this.#queue.sessionCredit;
+    if (!this.#open) return;
     const jobs = this.#takeJobs(0);
-    if (this.#queue.sessionCredit > before) this.#proposeCredit();
+    if (this.#queue.isCreditOwed) this.#proposeCredit();
     if (jobs.length > 0) this.port.assigned(jobs);
   }
 
@@ -395,7 +408,7 @@ export class LocalSession implements WorkerSession {
     if (jobs.length === 0) return jobs;
     const sinceMs = clock.monotonicMs();
     this.#pace.began(jobs[0]!.token, sinceMs);
-    if (tokens.length > 0) this.#unacknowledged.push({ tokens, sinceMs });
+    this.#acks.add(tokens, sinceMs);
     return jobs;
   }
 
@@ -410,16 +423,7 @@ export class LocalSession implements WorkerSession {
 
   /** Acknowledges in the log the leases that were assigned up to this time (monotonic ms) and confirmed by the worker. */
   #acknowledgeUntil(before: number): void {
-    const { core } = this.#parts;
-    const held: number[] = [];
-    const remaining: number[] = [];
-    while (this.#unacknowledged.length > 0 && this.#unacknowledged[0]!.sinceMs <= before) {
-      for (const token of this.#unacknowledged.shift()!.tokens) {
-        if (core.seqOfToken(token) === 0) continue;
-        (token <= this.#ackedUpTo ? held : remaining).push(token);
-      }
-    }
-    if (remaining.length > 0) this.#unacknowledged.unshift({ tokens: remaining, sinceMs: before });
+    const held = this.#acks.takeUntil(before, (token) => this.#parts.core.seqOfToken(token) !== 0);
     if (held.length > 0) this.#propose(acks({ ...this.#named, tokens: held }));
   }
 

@@ -44,14 +44,20 @@ export class Sessions {
     port: SessionPort;
     lostTokens: readonly number[];
     heldTokens: readonly number[];
+    credit: number;
   }): WorkerSession {
     this.#local
       .get(o.id)
       ?.ended(new GearmeshError('SESSION_UNKNOWN', { message: 'the worker attached again' }));
-    const session = new LocalSession(this.#parts, o, this.#starts, (ended) => {
-      if (this.#local.get(ended.id) === ended) this.#local.delete(ended.id);
-      this.#toDeliver.delete(ended);
-    });
+    const session = new LocalSession(
+      this.#parts,
+      o,
+      this.#starts,
+      (ended) => {
+        if (this.#local.get(ended.id) === ended) this.#local.delete(ended.id);
+      },
+      (one) => this.#toDeliver.add(one),
+    );
     this.#local.set(o.id, session);
     return session;
   }

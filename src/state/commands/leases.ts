@@ -1,10 +1,10 @@
 import { count, f64, list, type ReadOf, text } from '../format.js';
+import { returnUnstarted } from '../jobs/attempts.js';
 import { setTimer } from '../jobs/due.js';
 import { acknowledge, assign, start, unassign } from '../jobs/leases.js';
-import { returnReserved } from '../jobs/queueing.js';
 import { recordOf } from '../jobs/record.js';
 import { AHEAD_LEVEL } from '../levels.js';
-import { fillAhead } from '../matching/ahead.js';
+import { emptyAhead, fillAhead } from '../matching/ahead.js';
 import { matchLater, stopPoll, updateAvailability } from '../matching/availability.js';
 import { joinClass, removeIfDone } from '../matching/classes.js';
 import { record } from '../record-format.js';
@@ -62,6 +62,22 @@ export const reserveAhead = declare({
 });
 
 /**
+ * Returns the jobs that are reserved ahead for a session, except those up to the token `after`, which its worker has received. One
+ * command returns all of them, so that they keep their order. Answer: `value` is their number.
+ */
+export const returnAhead = declare({
+  number: 69,
+  level: AHEAD_LEVEL,
+  fields: record(EPOCH, { after: count }),
+  answers: 1,
+  apply(state, { session: id, epoch, after }) {
+    const session = state.sessions.get(id);
+    const isAttached = session?.epoch === epoch && session.incarnation !== 0 && !session.closing;
+    answer(state, { value: isAttached ? emptyAhead(state, session, after) : 0 });
+  },
+});
+
+/**
  * Moves a reserved job from the session that holds it to the session `to`, where it starts under a new lease. If that session cannot
  * take the job, or if limits decide who gets it, the job returns to its queue.
  */
@@ -75,7 +91,9 @@ export const passReserved = declare({
     const job = seq === 0 ? null : recordOf(state, seq);
     if (job === null || !job.isReserved) return;
     state.pages.touch(job.page);
+    const { isAhead } = job;
     const holder = unassign(state, job);
+    state.effects.leaseLost(holder.id, holder.epoch, seq, token, 'released');
     const session = state.sessions.get(to);
     const isFree =
       session !== null && session.available > 0 && !session.isPoll && session.cls.limits === null;
@@ -83,7 +101,7 @@ export const passReserved = declare({
       session.startsAtOnce = true;
       assign(state, session, job);
       session.startsAtOnce = false;
-    } else returnReserved(state, job);
+    } else returnUnstarted(state, job, isAhead);
     removeIfDone(state, holder);
   },
 });

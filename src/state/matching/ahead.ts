@@ -1,8 +1,10 @@
+import { loseLease } from '../jobs/attempts.js';
 import { FLAG_AHEAD } from '../jobs/fields.js';
 import { reserve } from '../jobs/leases.js';
 import { unqueue } from '../jobs/lifecycle.js';
 import { recordOf } from '../jobs/record.js';
 import type { State } from '../state.js';
+import { matchLater, updateAvailability } from './availability.js';
 import type { Session } from './class.js';
 
 /*
@@ -35,6 +37,21 @@ export function fillAhead(state: State, session: Session, count: number): void {
     job.flags |= FLAG_AHEAD;
     reserve(state, session, job);
   }
+}
+
+/** Returns the jobs that are reserved ahead under a token above `after` to their queues, and frees their credit. Returns their number. */
+export function emptyAhead(state: State, session: Session, after: number): number {
+  const jobs: number[] = [];
+  for (let seq = session.held.head; seq !== 0; seq = state.jobs.next(session.held, seq)) {
+    const job = recordOf(state, seq);
+    if (job.isAhead && job.token > after) jobs.push(seq);
+  }
+  for (const seq of jobs) loseLease(state, seq, 'released', null);
+  state.pages.touch(session.page);
+  session.assigned -= jobs.length;
+  updateAvailability(state, session);
+  matchLater(state, session);
+  return jobs.length;
 }
 
 function takesAhead(state: State, session: Session): boolean {

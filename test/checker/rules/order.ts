@@ -43,7 +43,9 @@ export function order(histories: JobHistories): Violation[] {
   const isCertain = (one: QueueStay): boolean =>
     one.lease.attempt === (one.before?.attempt ?? 1) &&
     one.lease.at - one.from < unseenLeaseMs &&
-    !isInterrupted(one.from, one.lease.at);
+    !isInterrupted(one.from, one.lease.at) &&
+    (histories.guarantees.hasUnseenReturns !== true ||
+      histories.tokens.areAllSeen(histories.tokens.largestBefore(one.from)?.token ?? 0, one.lease.token));
   return [...queues.values()].flatMap((queue) => [
     ...overtaken(byTime(queue), isCertain),
     ...byStream(queue).flatMap((one) => overtaken(one, isCertain)),

@@ -1,5 +1,6 @@
 import type { Mutant } from '../mutant.js';
 import { ACCESS } from './access.js';
+import { AHEAD } from './ahead.js';
 import { BACKUPS } from './backups.js';
 import { CONSENSUS } from './consensus.js';
 import { CORE } from './core.js';
@@ -27,4 +28,5 @@ export const MUTANTS: readonly Mutant[] = [
   ...RELATED,
   ...BACKUPS,
   ...MEMBERS,
+  ...AHEAD,
 ];

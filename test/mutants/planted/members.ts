@@ -53,7 +53,7 @@ export const MEMBERS: readonly Mutant[] = [
     [
       'a member that restarts is dropped with its blobs',
       'blobs before leaving - members with',
-      'now - this.#leavingSinceMs < RETURN_MS',
+      'leavingMs < RETURN_MS',
       'false',
     ],
     [

@@ -124,6 +124,11 @@ const STYLES: Readonly<Record<string, Style>> = {
   // Clients and the operator often change jobs and queues that already exist.
   deciders: { client: { cancel: 5, retry: 4, delete: 4 }, rest: { operatorMs: 700, workMs: 90 } },
   delays: { rest: { delayedPermille: 500, maxDelayMs: 12_000 } },
+  // Workers with short jobs find full queues, so jobs are reserved ahead.
+  bursts: {
+    client: { batch: 4, pipeline: 3, cancel: 2 },
+    rest: { workMs: 3, concurrency: 1, pausedMs: 3_000, operatorMs: 700 },
+  },
   // Too few workers: jobs queue up, and retried jobs wait behind all others.
   backlog: {
     client: { submit: 1.5 },

@@ -121,6 +121,15 @@ describe('order', () => {
     accepts(overtaking(), { unseenLeaseMs: 30 });
   });
 
+  it('allows for a job that was reserved ahead only if a token is missing', () => {
+    rejects('order', overtaking(), { hasUnseenReturns: true });
+    const later = overtaking().map((one) =>
+      'token' in one && one.token > 0 ? { ...one, token: one.token + 1 } : one,
+    );
+    rejects('order', later);
+    accepts(later, { hasUnseenReturns: true });
+  });
+
   it('is not checked if workers do not record interruptions or do not show tokens', () => {
     accepts(overtaking(), { unseenLeaseMs: 0 });
     accepts([...overtaking(), submit('c', [0, 5]), lease('c', 36, 0, { attempt: 0, worker: 'g' })]);

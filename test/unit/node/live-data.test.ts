@@ -14,6 +14,7 @@ class Side {
   readonly jobWatchers: JobWatchers;
   jobs = new Map<number, JobView>();
   cut = false;
+  workerNode = '';
 
   constructor(world: World, other: () => Side) {
     const clock = world.clock(0);
@@ -30,6 +31,7 @@ class Side {
         return clock.wallMs();
       },
       job: (seq: number) => this.jobs.get(seq) ?? null,
+      nodeOfLease: () => this.workerNode,
       stateOf: (seq: number) => this.jobs.get(seq)?.state ?? null,
     };
     this.jobWatchers = new JobWatchers({
@@ -311,6 +313,16 @@ describe('data of a running job', () => {
     for (let i = 0; i < 4; i++) client.jobWatchers.data(SEQ, 1, i, [chunk]);
     client.become(running(1), 'started');
     expect(events.filter((one) => one.startsWith('data'))).toHaveLength(2);
+  });
+
+  it('arrives after a short delay from another node than that of the lease', async () => {
+    both(running(1), 'started');
+    client.workerNode = 'third';
+    client.jobWatchers.add(running(1), watcher);
+    send(1, 0, 'a');
+    expect(events).toEqual(['accepted', 'started']);
+    await pass(world, 25);
+    expect(events.filter((one) => one.startsWith('data'))).toHaveLength(1);
   });
 
   it('is not sent after the watch was closed', () => {

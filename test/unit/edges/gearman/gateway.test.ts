@@ -508,14 +508,41 @@ describe('a worker', () => {
     await silent.expect('NOOP');
     await idle.expect('NOOP');
     expect(await other.packetsSoFar()).toEqual([]);
-    // The job is still reserved for `busy`, so the answer waits.
+    // The job of `busy` moves to the worker that asks for one.
     idle.send('GRAB_JOB');
     await node.until(() => received.at(-1) === 'GRAB_JOB');
+    expect(node.sessions[0]!.calls.at(-1)).toEqual(['pass', 11, node.sessions[2]!.id]);
     clock.advance(4);
-    // The workers that did not respond have lost their credit.
-    expect(node.calls.filter(([name]) => name === 'attachSession')).toHaveLength(2);
+    // `silent` has lost its credit, and `busy` had used its own.
+    expect(node.calls.filter(([name]) => name === 'attachSession')).toHaveLength(1);
     node.ports[2]!.assigned([reservation(12)]);
     await idle.expect('JOB_ASSIGN');
+  });
+
+  it.each([
+    ['takes over the job of a worker that stays silent', false],
+    ['leaves the job to a worker that asks for it at once', true],
+  ])('that asks first %s', async (_, isQuick) => {
+    const received: string[] = [];
+    const gateway = await startGateway({
+      metrics: { gearmanPacket: (name) => received.push(name), gearmanError: () => {} },
+    });
+    const { node, clock } = gateway;
+    const [woken, asking] = [await gateway.open(), await gateway.open()];
+    for (const [i, raw] of [woken, asking].entries()) {
+      raw.send('CAN_DO', 'resize');
+      await node.until(() => node.sessions.length === i + 1);
+      await raw.send('GRAB_JOB').expect('NO_JOB');
+    }
+    node.ports[0]!.assigned([reservation(11)]);
+    expect(await woken.packetsSoFar()).toEqual([]);
+    asking.send('GRAB_JOB');
+    await expect.poll(() => received.at(-1), { timeout: 30_000 }).toBe('GRAB_JOB');
+    if (isQuick) await woken.send('GRAB_JOB').expect('JOB_ASSIGN');
+    clock.advance(3);
+    expect(node.sessions[0]!.calls.at(-1)![0]).toBe(isQuick ? 'start' : 'pass');
+    if (!isQuick) node.ports[1]!.assigned([reservation(12)]);
+    await asking.expect(isQuick ? 'NO_JOB' : 'JOB_ASSIGN');
   });
 
   it('that disconnects releases its reserved job without using up an attempt, and then detaches', async () => {
