@@ -1,8 +1,8 @@
-import { monitorEventLoopDelay } from 'node:perf_hooks';
 import { collectDefaultMetrics, type Metric, Registry } from 'prom-client';
 import { SCRAPED_METRICS } from './definitions.js';
 import { FunctionFold } from './fold.js';
 import { Counter, Histogram, LabelledCounter, type Sample } from './instruments.js';
+import { LoopDelay } from './loop-delay.js';
 import { COUNTERS, EVENT_LOOP, EVENT_LOOP_QUANTILES, HISTOGRAMS } from './recorded-metrics.js';
 import { type MetricInfo, plain, type Scrape } from './scraped-metric.js';
 import type { MetricsSource } from './source.js';
@@ -17,8 +17,8 @@ export interface MetricsOptions {
 const FUNCTIONS_MAX = 200;
 const SERIES_MAX = 1_000;
 const NO_FUNCTIONS = { readings: [], folded: 0 };
-/** Interval of the timer that measures the delay of the event loop. A shorter interval would cause too many wake-ups. */
-const EVENT_LOOP_RESOLUTION_MS = 20;
+/** Interval that keeps the timer of `prom-client` from running, milliseconds. See `LoopDelay.standard`. */
+const NEVER_MS = 2 ** 31 - 1;
 
 /**
  * Metrics of a node. The node and its listeners record events with `synced` and the methods below it. These methods convert times
@@ -62,7 +62,7 @@ class Metrics implements NodeMetrics {
   readonly #registry = new Registry();
   readonly #table: MetricInfo[] = [];
   readonly #fold: FunctionFold;
-  readonly #loop = monitorEventLoopDelay({ resolution: EVENT_LOOP_RESOLUTION_MS });
+  readonly #loop = new LoopDelay();
   readonly #start = histogram(HISTOGRAMS.start);
   readonly #end = histogram(HISTOGRAMS.end);
   readonly #proposal = histogram(HISTOGRAMS.proposal);
@@ -114,14 +114,17 @@ class Metrics implements NodeMetrics {
     this.#register(EVENT_LOOP, () =>
       EVENT_LOOP_QUANTILES.map(({ quantile }) => ({
         labels: { quantile: String(quantile) },
-        value: this.#loopDelay(quantile),
+        value: this.#loop.quantile(quantile),
       })),
     );
     for (const { quantile, name, help } of EVENT_LOOP_QUANTILES) {
-      this.#register({ name, help, type: 'gauge', labels: [] }, () => plain(this.#loopDelay(quantile)));
+      this.#register({ name, help, type: 'gauge', labels: [] }, () => plain(this.#loop.quantile(quantile)));
     }
-    collectDefaultMetrics({ register: this.#registry });
-    this.#loop.enable();
+    collectDefaultMetrics({ register: this.#registry, eventLoopMonitoringPrecision: NEVER_MS });
+    for (const [name, read] of Object.entries(this.#loop.standard)) {
+      const gauge = this.#registry.getSingleMetric(name) as unknown as RegisteredMetric;
+      Object.assign(gauge, { get: () => ({ name, help: gauge.help, type: 'gauge', values: plain(read()) }) });
+    }
   }
 
   get contentType(): string {
@@ -161,7 +164,7 @@ class Metrics implements NodeMetrics {
   }
 
   close(): void {
-    this.#loop.disable();
+    this.#loop.close();
     this.#registry.clear();
   }
 
@@ -249,13 +252,6 @@ class Metrics implements NodeMetrics {
     counter: Counter | LabelledCounter,
   ): void {
     this.#register({ ...of, type: 'counter' }, () => counter.samples());
-  }
-
-  /** Returns seconds. */
-  #loopDelay(quantile: number): number {
-    if (this.#loop.count === 0) return 0;
-    // The histogram contains the time between two wake-ups. Subtract the interval of the timer to get the delay.
-    return Math.max(0, this.#loop.percentile(quantile * 100) / 1e9 - EVENT_LOOP_RESOLUTION_MS / 1_000);
   }
 }
 

@@ -43,11 +43,11 @@ export const LIMITS: Readonly<Record<string, readonly Limit[]>> = {
   ],
   W3: STARTS,
   W3h: STARTS,
-  W3f: [{ figure: 'p50', unit: ' ms', most: syncsAnd(2.5, 1.5) }],
+  W3f: [{ figure: 'ratio', unit: ' × W10c', most: 1.15 }],
   W4: ['in1', 'through1', 'in64', 'through64'].map((figure) => ({ figure, unit: ' %', least: 60 })),
   W5j: GROWTH,
   W5f: GROWTH,
-  W5w: GROWTH,
+  W5w: [{ figure: 'cycleCpu', unit: ' × the best', most: 1.5 }],
   W6: [
     { figure: 'p50', unit: ' ms', most: 60 },
     { figure: 'max', unit: ' ms', most: 300 },
@@ -70,6 +70,8 @@ export const LIMITS: Readonly<Record<string, readonly Limit[]>> = {
   W10c: [{ figure: 'ratio', unit: ' × gearmand', most: 4.5 }],
   W10d: [{ figure: 'ratio', unit: ' × gearmand', least: 0.4 }],
   W10e: [{ figure: 'ratio', unit: ' × gearmand', least: 0.3 }],
+  W10f: [{ figure: 'ratio', unit: ' × gearmand', least: 0.3 }],
+  W10p: [{ figure: 'ratio', unit: ' × gearmand', most: 4.5 }],
   W11: [
     { figure: 'install', unit: ' s', most: 30 },
     { figure: 'start', unit: ' s', most: 3 },

@@ -17,6 +17,7 @@ import { deep, deepest } from './workloads/deep.js';
 import { frozen, killed, stopped } from './workloads/failover.js';
 import { keysCost, membersCost, windowsMemory } from './workloads/features.js';
 import { floor } from './workloads/floor.js';
+import { PARTS } from './workloads/gearman.js';
 import { startsByTurns } from './workloads/gearman-starts.js';
 import { growth } from './workloads/growth.js';
 import { idle } from './workloads/idle.js';
@@ -61,7 +62,7 @@ const ONCE: readonly (readonly [readonly string[], (context: Context) => Promise
   [['W26'], sdkWorkers],
 ];
 /** Workloads that the function `turns` runs on one shared cluster. */
-const IN_TURNS: readonly string[] = [...TURN, 'W3f', 'W10a', 'W10b', 'W10c', 'W10d', 'W10e', 'syncs'];
+const IN_TURNS: readonly string[] = [...TURN, 'W3f', ...PARTS.map((part) => `W10${part}`), 'syncs'];
 
 const options = optionsOrExit();
 if (options === null) process.stdout.write(HELP);

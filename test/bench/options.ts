@@ -31,7 +31,8 @@ systems run the same workloads in turn.
   W3f  foreground round trip by gRPC, one job at a time
   W10  Gearman protocol, in turn with a gearmand that keeps its jobs in memory, if installed:
        W10a background submissions, W10b whole cycles, W10c round trip of a foreground job, one at a time,
-       W10d and W10e whole cycles with 8 workers and with 1
+       W10d and W10e whole cycles with 8 workers and with 1, W10f submissions to nodes that have just started,
+       W10p the round trip with Perl's client and worker, if installed
   Once:
   W4   payloads of 1 MiB and 64 MiB, only submitted or also returned by a worker, relative to the speed of the disk
   W5   growth: W1 and W2 with many waiting jobs (W5j), functions (W5f) and workers (W5w)
@@ -91,6 +92,8 @@ const WORKLOADS = [
     'W10c',
     'W10d',
     'W10e',
+    'W10f',
+    'W10p',
     'W11',
     'W12',
     'W13',
@@ -117,7 +120,7 @@ const LONG: readonly string[] = ['W7d', 'W20', 'W22', 'W26'];
 /** Names that stand for a group of workloads. */
 const FAMILIES: Readonly<Record<string, readonly string[]>> = {
   W5: ['W5j', 'W5f', 'W5w'],
-  W10: ['W10a', 'W10b', 'W10c', 'W10d', 'W10e'],
+  W10: ['W10a', 'W10b', 'W10c', 'W10d', 'W10e', 'W10f', 'W10p'],
 };
 
 /** Returns `scale` as a share of its default, at most 1. Workloads reduce their other sizes by this factor. */

@@ -143,7 +143,7 @@ export class FollowedJobs {
     this.#ready.add(job);
     if (this.#isBusy) return;
     this.#isBusy = true;
-    this.#deps.clock.defer(this.#send);
+    this.#deps.clock.atEndOfTurn(this.#send);
   }
 
   readonly #send = (): void => {

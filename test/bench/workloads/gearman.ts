@@ -1,13 +1,17 @@
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
+import { ENGINE_FLAGS } from '../../../src/server/engine-flags.js';
 import { RawGearman } from '../../support/gearman.js';
+import { debianClients } from '../../support/gearman-clients.js';
 import { Gearmand, gearmandMissing } from '../../support/gearmand.js';
 import { type RealCluster, until } from '../../support/real-cluster.js';
 import { appliedIndex, FUNCTION, payload, purge, serversCpuUs } from '../bench-cluster.js';
+import { startCluster } from '../clusters.js';
 import { cpuUs, fdatasync, median, percentile, quiet, sorted, spin } from '../gauge.js';
 import type { LoadConfig, LoadResult } from '../gearman-load.js';
 import { programEnvironment } from '../peers/programs.js';
+import { perlRoundTrips } from '../perl-load.js';
 import { digits, type Report } from '../report.js';
 
 /** Number of connections that submit, in total: the same for three nodes and for the single gearmand. */
@@ -27,6 +31,8 @@ const LOADS = {
   c: { name: 'foreground round trip, ms', kind: 'round-trip', workers: 1 },
   d: { name: 'whole cycles/s with 8 workers', kind: 'cycle', workers: 8 },
   e: { name: 'whole cycles/s with 1 worker', kind: 'cycle', workers: 1 },
+  f: { name: 'submissions/s to new nodes', kind: 'submit', workers: 0 },
+  p: { name: 'foreground round trip with Perl, ms', kind: 'round-trip', workers: 1 },
 } as const;
 type Part = keyof typeof LOADS;
 export const PARTS = Object.keys(LOADS) as readonly Part[];
@@ -69,18 +75,19 @@ export async function gearman(bench: GearmanRun, parts: readonly Part[]): Promis
   const { cluster, report, run, seconds, compare } = bench;
   const missing = compare ? gearmandMissing(programEnvironment()) : 'not selected';
   if (missing !== '' && run === 1) report.add('W10', `gearmand: skipped: ${missing}`, {});
-  const ours: Side = {
-    addresses: cluster.nodes.map((node) => node.gearman),
-    cpuUs: () => serversCpuUs(cluster),
-    entries: () => appliedIndex(cluster),
-  };
+  const ours = sideOf(cluster);
   await purge(cluster);
   if (run === 1) await load(ours, 'b', WARM_SECONDS);
   for (const part of parts) {
+    const noPerl = part === 'p' ? debianClients()[1].missing : '';
+    if (noPerl !== '') {
+      report.add('W10p', `skipped: ${noPerl}`, {}, { run });
+      continue;
+    }
     const spinBefore = spin();
     const theirs = missing === '' ? await measureGearmand(part, seconds) : null;
     await quiet(cluster.nodes.map((node) => node.pid));
-    const mine = await measured(ours, part, seconds);
+    const mine = await (part === 'f' ? measureNewCluster(seconds) : measured(ours, part, seconds));
     if (part === 'a') await purge(cluster);
     const spinAfter = spin();
     const before = gathered.get(part) ?? { ours: [], theirs: [] };
@@ -103,6 +110,25 @@ export async function gearman(bench: GearmanRun, parts: readonly Part[]): Promis
   }
 }
 
+function sideOf(cluster: RealCluster): Side {
+  return {
+    addresses: cluster.nodes.map((node) => node.gearman),
+    cpuUs: () => serversCpuUs(cluster),
+    entries: () => appliedIndex(cluster),
+  };
+}
+
+/** The load begins before the nodes have compiled their code. */
+async function measureNewCluster(seconds: number): Promise<Figures> {
+  const cluster = await startCluster({ nodeFlags: ENGINE_FLAGS });
+  try {
+    await quiet(cluster.nodes.map((node) => node.pid));
+    return await measured(sideOf(cluster), 'f', seconds);
+  } finally {
+    await cluster.remove();
+  }
+}
+
 /** Reports the medians and ranges of all runs. */
 export function gearmanSummary(report: Report): void {
   for (const [part, { ours, theirs }] of gathered) {
@@ -114,6 +140,8 @@ export function gearmanSummary(report: Report): void {
     const gearmandText = theirs.length === 0 ? '' : `, gearmand ${line(theirs)}, ratio ${digits(ratio)}`;
     report.add('W10', `${part} ${LOADS[part].name}: ${line(ours)}${gearmandText}`, {});
   }
+  const ratio = report.median('W3f', 'p50') / report.median('W10c', 'value');
+  if (!Number.isNaN(ratio)) report.add('W3f', `median, relative to W10c: ${digits(ratio)}`, { ratio });
 }
 
 /** Starts a new gearmand for each measurement, so that its memory contains nothing from earlier ones. */
@@ -132,7 +160,10 @@ async function measured(side: Side, part: Part, seconds: number): Promise<Figure
   const { result, settledSeconds } = await load(side, part, seconds);
   const jobs = result.accepted;
   return {
-    value: part === 'c' ? percentile(result.times, 50) : jobs / (result.seconds + settledSeconds),
+    value:
+      LOADS[part].kind === 'round-trip'
+        ? percentile(result.times, 50)
+        : jobs / (result.seconds + settledSeconds),
     serversUs: (side.cpuUs() - before) / jobs,
     generatorCores: result.cpuUs / 1e6 / result.seconds,
     perEntry: entries === undefined ? 0 : jobs / Math.max(1, (await side.entries!()) - entries),
@@ -161,12 +192,7 @@ async function load(
     backlog: Math.min(BACKLOG.total, workers * BACKLOG.perWorker),
     ...ROUND_TRIPS,
   };
-  const child = fork(fileURLToPath(new URL('../gearman-load.js', import.meta.url)), [JSON.stringify(config)]);
-  const failed = once(child, 'exit').then(([code]) => {
-    throw new Error(`the load generator exited with ${code} without a result`);
-  });
-  const [result] = (await Promise.race([once(child, 'message'), failed])) as [LoadResult];
-  failed.catch(() => {});
+  const result = await (part === 'p' ? perlRoundTrips(config) : generate(config));
   const began = performance.now();
   const left = kind === 'submit' ? result.accepted : 0;
   // All jobs that the generator completed must be completed on the server too.
@@ -188,8 +214,18 @@ async function load(
   return { result, settledSeconds: (performance.now() - began) / 1_000 };
 }
 
+async function generate(config: LoadConfig): Promise<LoadResult> {
+  const child = fork(fileURLToPath(new URL('../gearman-load.js', import.meta.url)), [JSON.stringify(config)]);
+  const failed = once(child, 'exit').then(([code]) => {
+    throw new Error(`the load generator exited with ${code} without a result`);
+  });
+  const [result] = (await Promise.race([once(child, 'message'), failed])) as [LoadResult];
+  failed.catch(() => {});
+  return result;
+}
+
 function shown(part: Part, { value, serversUs, generatorCores, perEntry }: Figures): string {
-  const unit = part === 'c' ? ' ms (p50)' : '/s';
+  const unit = LOADS[part].kind === 'round-trip' ? ' ms (p50)' : '/s';
   const cost = `servers ${serversUs.toFixed(1)} µs of CPU per job`;
   const batch = perEntry === 0 ? '' : `, ${perEntry.toFixed(1)} jobs per log entry`;
   return `${digits(value)}${unit}, ${cost}${batch}, load generator ${(generatorCores * 100).toFixed(0)} % of a core`;

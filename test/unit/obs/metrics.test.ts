@@ -125,6 +125,19 @@ describe('a scrape', () => {
     }
     expect(samples.get('process_resident_memory_bytes')).toBeGreaterThan(1_000_000);
   });
+
+  it('shows a blocked event loop in its own metric and in the standard one', async () => {
+    const metrics = createMetrics();
+    const pause = (): Promise<void> => new Promise((resolve) => setTimeout(resolve, 60));
+    for (let i = 0; i < 3; i++) await pause();
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 200);
+    await pause();
+    const { samples } = parse(await metrics.text());
+    metrics.close();
+    const longest = samples.get('gearmesh_event_loop_delay_max_seconds')!;
+    expect(longest).toBeGreaterThan(0.1);
+    expect(samples.get('nodejs_eventloop_lag_max_seconds')).toBeCloseTo(longest + 0.01, 6);
+  });
 });
 
 describe('the table of metrics', () => {
