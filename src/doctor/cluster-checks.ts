@@ -1,15 +1,15 @@
 /** Checks of the status of a cluster. They work with the status of every release. */
+
 import type { ClusterInfo } from '../client/index.js';
 import { counted, roughly } from '../live/phrases.js';
 import { canLose } from '../live/restart-check.js';
+import { BACKUP_LEVEL } from '../state/levels.js';
 import { type Finding, findingsOf, orElse } from './finding.js';
 
 type Member = ClusterInfo['nodes'][number];
 
 /** As in the alert GearmeshBackupOld. */
 const BACKUP_AGE_MS_MAX = 26 * 3_600_000;
-/** From this feature level on, the cluster records its backups. */
-const BACKUP_LEVEL = 5;
 const RECOVERY = 'docs/operating/recovery.md';
 
 /** Returns the most reliable view: that of a leader, or of a node that knows one, in the newest term. */

@@ -45,8 +45,5 @@ export const CORRECTED_LEVEL = 5;
 /** First feature level that records backups and restores. */
 export const BACKUP_LEVEL = 5;
 
-/** First feature level that reserves jobs ahead, and passes reserved jobs to other sessions. */
-export const AHEAD_LEVEL = 5;
-
 /** Highest feature level that this version supports. */
 export const SUPPORTED_LEVEL = 5;

@@ -1,5 +1,5 @@
 import type { Timer } from '../../base/clock.js';
-import { AHEAD_LEVEL } from '../../state/levels.js';
+import { AHEAD_LEVEL } from '../../state/types.js';
 import type { Answer } from './answers.js';
 import type { Deps } from './deps.js';
 import type { GrabKind } from './held-job.js';

@@ -1,6 +1,5 @@
 import type { Clock, Timer } from '../../base/clock.js';
 import type { NodeApi } from '../../node/contract/interface.js';
-import type { HeldJob } from './held-job.js';
 import { type GearmanLimits, WAKE_GRACE_MS } from './limits.js';
 
 interface ReservationParts {
@@ -8,6 +7,10 @@ interface ReservationParts {
   readonly clock: Clock;
   readonly limits: GearmanLimits;
   readonly reservations: Reservations;
+}
+
+interface ReservedJob {
+  readonly function: string;
 }
 
 /** The worker for which a job is reserved. Both methods end the reservation. */
@@ -18,7 +21,7 @@ export interface Reserver {
 }
 
 /** A job that waits for the GRAB_JOB of its worker. After `reserveMs`, the other workers are woken, and the job is released. */
-export class Reservation {
+export class Reservation<Job extends ReservedJob = ReservedJob> {
   /** Monotonic milliseconds. */
   readonly sinceMs: number;
   readonly #all: Reservations;
@@ -26,7 +29,7 @@ export class Reservation {
 
   constructor(
     { api, clock, limits, reservations }: ReservationParts,
-    readonly job: HeldJob,
+    readonly job: Job,
     readonly worker: Reserver,
   ) {
     this.sinceMs = clock.monotonicMs();

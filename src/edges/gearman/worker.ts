@@ -59,7 +59,7 @@ export class GearmanWorker implements SessionPort, Grabber, Reserver {
   #pendingCredits = 0;
   /** True after PRE_SLEEP, until the worker is woken or sends GRAB_JOB. */
   #isAsleep = false;
-  #reserved: Reservation | null = null;
+  #reserved: Reservation<HeldJob> | null = null;
   readonly #held = new Map<string, HeldJob>();
   /** Jobs whose large result has arrived completely but is not settled yet, each with the function that reports its end. */
   readonly #storing = new Map<HeldJob, () => void>();

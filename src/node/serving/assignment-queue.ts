@@ -38,7 +38,7 @@ export class AssignmentQueue {
   /** Token of the last job that the worker has received. */
   #lastToken = 0;
   /** True from `returnAhead` to `returned`. The worker gets no job that is reserved ahead in that time. */
-  #isReturning = false;
+  isReturning = false;
   /** True once the session has asked for jobs ahead. */
   mayHaveAhead = false;
 
@@ -75,7 +75,7 @@ export class AssignmentQueue {
     let taken = 0;
     for (const { seq, token, aheadUntilMs } of this.#jobs) {
       const isAhead = aheadUntilMs !== 0;
-      if (isAhead && (this.#passed >= this.#credit || this.#isReturning)) break;
+      if (isAhead && (this.#passed >= this.#credit || this.isReturning)) break;
       const job = core.assignedJob(seq);
       if (job?.token !== token) {
         this.#skipped++;
@@ -112,8 +112,8 @@ export class AssignmentQueue {
 
   /** Returns all jobs that are reserved ahead to their queues, including those that are still on their way through the log. */
   returnAhead(isLate = false): void {
-    if (!this.mayHaveAhead || this.#isReturning) return;
-    this.#isReturning = true;
+    if (!this.mayHaveAhead || this.isReturning) return;
+    this.isReturning = true;
     this.#parts.proposeReturn(this.#lastToken, isLate);
   }
 
@@ -122,7 +122,7 @@ export class AssignmentQueue {
     const kept = this.#jobs.filter((one) => one.aheadUntilMs === 0);
     this.#skipped += this.#jobs.length - kept.length - count;
     this.#jobs = kept;
-    this.#isReturning = false;
+    this.isReturning = false;
   }
 
   stop(): void {

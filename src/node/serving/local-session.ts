@@ -7,8 +7,13 @@ import { appendLog } from '../../state/commands/reports.js';
 import { credit, sessionClose, sessionDetach, sessionFunctions } from '../../state/commands/sessions.js';
 import { GearmeshError } from '../../state/errors.js';
 import type { Core } from '../../state/interface.js';
-import { AHEAD_LEVEL } from '../../state/levels.js';
-import { type FunctionSpec, type LeaseLostReason, type Outcome, REPAIR_LEVEL } from '../../state/types.js';
+import {
+  AHEAD_LEVEL,
+  type FunctionSpec,
+  type LeaseLostReason,
+  type Outcome,
+  REPAIR_LEVEL,
+} from '../../state/types.js';
 import { type BlobReferences, proposeWithBlobs } from '../blobs/references.js';
 import { leaseError, levelTooLow } from '../contract/answers.js';
 import type {
@@ -181,8 +186,8 @@ export class LocalSession implements WorkerSession {
     const nowMs = clock.monotonicMs();
     for (const { token } of outcomes) this.#pace.ended(token, nowMs);
     this.#settling += outcomes.length;
-    const ahead = credit === 0 ? null : this.#aheadCommand();
     const jobs = credit === 0 ? [] : this.#takeJobs(credit);
+    const ahead = credit === 0 ? null : this.#aheadCommand();
     const total = credit === 0 ? 0 : this.#queue.takeCredit();
     const settled = new Promise<OutcomeResult[]>((resolve, reject) => {
       const placed: Outcome[] = [];
@@ -242,7 +247,7 @@ export class LocalSession implements WorkerSession {
     const { core } = this.#parts;
     const count = this.#pace.depth;
     const running = this.#created.size - this.#settling;
-    if (count < Math.max(1, running) || this.#isLeaving) return null;
+    if (count < Math.max(1, running) || this.#isLeaving || this.#queue.isReturning) return null;
     if (core.level < AHEAD_LEVEL || !core.mayFillAhead(this.id)) return null;
     this.#queue.mayHaveAhead = true;
     return reserveAhead({ session: this.id, epoch: this.epoch, count });

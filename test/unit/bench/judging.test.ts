@@ -38,7 +38,7 @@ describe('limits', () => {
 
   test('count as exceeded if they are computed from another figure that was not measured', () => {
     const { report, lines } = newReport();
-    report.add('W3f', '', { p50: 1 });
+    report.add('W3', '', { p50: 1 });
     report.checkLimits();
     expect(lines.join('\n')).toContain('met in 0 of 1');
   });

@@ -303,6 +303,7 @@ export const ROOMS: Readonly<Record<string, Room>> = {
       'type client',
       'live/phrases',
       'live/restart-check',
+      'state/levels',
       'type obs',
       'type peer',
       ...SECURITY,

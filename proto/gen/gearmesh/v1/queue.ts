@@ -187,7 +187,7 @@ export interface Key {
   scheduled: number;
   /** Number of QUEUED jobs without a lease. */
   waiting: number;
-  /** Number of jobs with a lease: running, or reserved for a Gearman worker. */
+  /** Number of jobs with a lease: running, or reserved for a worker. */
   running: number;
   /** Time at which the oldest waiting job was queued. Absent if no job waits. */
   oldestWaitingSince:

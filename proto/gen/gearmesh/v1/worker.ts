@@ -269,7 +269,7 @@ export interface ServeFrame {
   leasesLost: LeaseLost[];
   /** Cancellation requests for running jobs. */
   cancels: CancelRequest[];
-  /** The node assigns no further jobs. Finish or release the running jobs, then send `goodbye`. */
+  /** The node is stopping. Resume the session at another node; the running jobs continue. */
   drain:
     | Drain
     | undefined;
@@ -463,7 +463,7 @@ export interface CancelRequest {
   grace: Duration | undefined;
 }
 
-/** Notice that the node assigns no further jobs. */
+/** Notice that the node is stopping. */
 export interface Drain {
   /** Reason in plain text. */
   reason: string;
