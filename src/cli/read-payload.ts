@@ -1,10 +1,11 @@
 import { accessSync, constants, createReadStream, statSync } from 'node:fs';
 import { addAbortSignal, type Readable } from 'node:stream';
+import { decodeText } from '../base/decode-text.js';
 import type { SubmittedFields } from '../client/index.js';
 import { CliError } from './cli-error.js';
 import type { CliContext } from './context.js';
 import { isTerminal } from './terminal.js';
-import { fileProblem } from './text-file.js';
+import { fileProblem, readTextFile } from './text-file.js';
 
 /**
  * Returns the payload of a job: the argument, the content of the file, or standard input. The argument `-` selects standard
@@ -98,4 +99,19 @@ function readFile(path: string): Readable | (() => Readable) {
   } catch (error) {
     throw new CliError('USAGE', `--file: cannot read "${path}": ${fileProblem(error)}`);
   }
+}
+
+/** As `readTextFile`, but the path "-" reads standard input. */
+export async function readTextOrInput(
+  context: CliContext,
+  source: string,
+  path: string,
+  mibMax: number,
+): Promise<string> {
+  if (path !== '-') return readTextFile(source, path, mibMax);
+  const bytes = await readWholePayload(context, path, undefined).catch((error: unknown) => {
+    if (!(error instanceof CliError)) throw error;
+    throw new CliError('USAGE', `standard input is larger than ${mibMax} MiB`);
+  });
+  return decodeText(bytes as Uint8Array);
 }

@@ -9,6 +9,7 @@ import { print, printJson, printNotice, table } from '../context.js';
 import { requireSubmitPermission } from '../gearmand/submit-permission.js';
 import { counted } from '../plural.js';
 import { address } from '../values.js';
+import { crontabCommand, supervisordCommand } from './import-host.js';
 
 interface ImportFlags extends ClusterFlags {
   readonly from?: string;
@@ -38,11 +39,13 @@ If the command ends early, it may have taken jobs that it has not completed. gea
 and queues them again. If gearmand runs with --job-retries, each of these jobs loses one attempt.`;
 
 export function importCommand(context: CliContext): CliCommand {
-  const root = command('import', 'Import jobs from another job server.').example(
-    'gearmesh import gearmand --from 10.0.0.9:4730',
-    'Import all jobs of a gearmand',
-  );
+  const root = command(
+    'import',
+    'Import the jobs of a gearmand, crontabs, or the programs of supervisord.',
+  ).example('gearmesh import gearmand --from 10.0.0.9:4730', 'Import all jobs of a gearmand');
   root.addCommand(gearmandCommand(context).onEmpty('warn'));
+  root.addCommand(crontabCommand(context));
+  root.addCommand(supervisordCommand(context));
   return root;
 }
 

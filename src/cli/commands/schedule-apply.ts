@@ -1,4 +1,3 @@
-import { decodeText } from '../../base/decode-text.js';
 import type { AppliedSchedules, GearmeshError } from '../../client/index.js';
 import { appliedJson } from '../../client/json-shapes.js';
 import { FILE_MIB_MAX, pathOfField } from '../../schedule-file/declaration.js';
@@ -6,8 +5,7 @@ import { CliError } from '../cli-error.js';
 import { addClusterFlags, type ClusterFlags, withClient } from '../cluster-client.js';
 import { type CliCommand, command } from '../command.js';
 import { type CliContext, print, printJson } from '../context.js';
-import { readWholePayload } from '../read-payload.js';
-import { readTextFile } from '../text-file.js';
+import { readTextOrInput } from '../read-payload.js';
 
 const PROBLEMS_SHOWN = 20;
 const KINDS = ['created', 'changed', 'removed', 'unchanged'] as const;
@@ -43,7 +41,10 @@ export function applyCommand(context: CliContext): CliCommand {
     .action(async (path: string, flags: ApplyFlags) => {
       const { dryRun = false, allowEmpty = false } = flags;
       const { ScheduleFile } = await import('../../schedule-file/yaml-file.js');
-      const file = new ScheduleFile(path === '-' ? 'stdin' : path, await readText(context, path));
+      const file = new ScheduleFile(
+        path === '-' ? 'stdin' : path,
+        await readTextOrInput(context, 'file', path, FILE_MIB_MAX),
+      );
       if (file.declaration === null) throw mistakes('USAGE', file.problems);
       const { set, schedules } = file.declaration;
       if (schedules.length === 0 && !allowEmpty) {
@@ -63,15 +64,6 @@ export function applyCommand(context: CliContext): CliCommand {
         else print(context, reportText(set, dryRun, applied));
       });
     });
-}
-
-async function readText(context: CliContext, path: string): Promise<string> {
-  if (path !== '-') return readTextFile('file', path, FILE_MIB_MAX);
-  const bytes = await readWholePayload(context, path, undefined).catch((error: unknown) => {
-    if (!(error instanceof CliError)) throw error;
-    throw new CliError('USAGE', `standard input is larger than ${FILE_MIB_MAX} MiB`);
-  });
-  return decodeText(bytes as Uint8Array);
 }
 
 function mistakes(exit: CliError['exit'], [first = '', ...others]: readonly string[]): CliError {

@@ -125,6 +125,8 @@ test('the list of commands is complete', () => {
     'certs show',
     'import',
     'import gearmand',
+    'import crontab',
+    'import supervisord',
     'bench',
     'completion',
     'version',

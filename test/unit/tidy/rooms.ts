@@ -384,6 +384,12 @@ export const ROOMS: Readonly<Record<string, Room>> = {
     imports: ['base', 'client/payload', 'client/schedule-types', 'config/file-text'],
     packages: ['yaml'],
   },
+  'src/importers': {
+    purpose:
+      'converts crontabs and the files of supervisord into entries of the file of the agent, and into schedules',
+    imports: ['base', 'type client/schedule-types', 'launcher'],
+    packages: ['node:*', 'yaml'],
+  },
   'src/outbox': {
     purpose: 'the table of the outbox in PostgreSQL, and the relay that moves its rows into the cluster',
     imports: ['base/ulid', 'client'],
@@ -427,6 +433,7 @@ export const ROOMS: Readonly<Record<string, Room>> = {
       'agent',
       'config',
       'schedule-file',
+      'importers',
       'outbox',
       'doctor',
       'proto',

@@ -1,0 +1,40 @@
+import { hostname } from 'node:os';
+import { originOf } from '../importers/agent-file.js';
+import { importSupervisord } from '../importers/supervisord.js';
+import { Findings } from '../importers/types.js';
+import type { CliContext } from './context.js';
+import { FILE_MIB_MAX, type HostImportFlags, openAgentFile, ownUser, runImport } from './import-run.js';
+import { counted } from './plural.js';
+import { readTextFile } from './text-file.js';
+
+export async function importPrograms(
+  context: CliContext,
+  paths: readonly string[],
+  flags: HostImportFlags,
+): Promise<void> {
+  const file = openAgentFile(flags);
+  const findings = new Findings();
+  const read = (path: string): string => readTextFile('file', path, FILE_MIB_MAX);
+  const host = { name: hostname(), user: ownUser(), environment: context.environment, read };
+  const { entries, files, names } = importSupervisord(paths, host, findings);
+  const origins = files.map(originOf);
+  const own = file.present.filter(({ origin }) => origin !== undefined && origins.includes(origin));
+  await runImport(context, flags, {
+    file,
+    findings,
+    entries: entries.filter(({ name, place }) => {
+      const other = file.present.find((present) => present.name === name && !own.includes(present));
+      if (other !== undefined)
+        findings.reject(
+          place,
+          `${file.path} already has "${name}" from ${other.origin ?? 'another source'}: remove or rename one`,
+        );
+      return other === undefined;
+    }),
+    // A program whose section has become invalid keeps its entry.
+    removedFor: () => own.filter(({ name }) => !names.includes(name)),
+    describe: ({ values }) => `${counted(Number(values.copies ?? 1), 'copy', 'copies')} as ${values.as}`,
+    nextStep:
+      'When "gearmesh agent check" passes, stop these programs in supervisord.\nThen run "gearmesh agent reload", or start the agent.',
+  });
+}
