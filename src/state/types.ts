@@ -438,3 +438,6 @@ export interface InputPage {
   /** Null: the listing is complete. */
   readonly next: InputPosition | null;
 }
+
+/** First feature level that reserves jobs ahead, and passes reserved jobs to other sessions. */
+export const AHEAD_LEVEL = 5;
