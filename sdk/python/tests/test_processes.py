@@ -123,6 +123,22 @@ def test_a_child_that_cannot_load_the_app_stops_the_worker(start, tmp_path):
     assert "before it had loaded the app" in worker.output()
 
 
+def test_forks_directly_after_a_wait(start):
+    script = """
+import contextlib, gearmesh, os, shop
+for _ in range(20):
+    job = shop.pid.submit()
+    job.cancel()
+    with contextlib.suppress(gearmesh.JobFailed):
+        job.result()
+    if os.fork() == 0:
+        shop.pid.submit()
+        os._exit(0)
+    assert os.wait()[1] == 0
+"""
+    assert start("-c", script).wait(WAIT) == 0
+
+
 def test_a_program_can_end_without_stopping_its_worker(start):
     assert (
         start("-c", "import gearmesh, shop; gearmesh.Worker(shop.app, processes=1).start()").wait(WAIT) == 0

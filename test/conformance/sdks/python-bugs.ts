@@ -53,7 +53,7 @@ export const PYTHON_BUGS: Record<string, readonly Edit[]> = {
   'job-id': [submit('job._spec.id = ulid', 'pass')],
   clock: [submit('transport.observe(response.server_time)', 'pass')],
   reasons: [edit('_status')('"OUTCOME_UNKNOWN",', '"WRONG_STATE",')],
-  follow: [edit('_run')('yield from watch(transport, job_id, deadline, stop)', 'raise connection_lost("")')],
+  follow: [edit('_run')('yield from watch(transport, job_id, deadline, stop)', 'raise')],
   'feature-level': [submit('self._require_level(spec)', 'pass')],
   fork: [
     edit('_values')('os.urandom(16 * count)', 'bytes(16 * count)'),

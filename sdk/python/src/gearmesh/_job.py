@@ -1,5 +1,6 @@
 """A submitted job: its result, its events and its state."""
 
+import contextlib
 import time
 from collections.abc import AsyncIterator, Iterator, Mapping
 from dataclasses import dataclass
@@ -201,17 +202,30 @@ def watch(transport: Transport, job_id: str, deadline: float | None, stop: Stop)
         timeout = time_left(deadline, job_id)
         is_attached = False
         try:
-            for event in transport.stream("JobService/WatchJob", request, JobEvent, tries, timeout):
+            for event in until_end(
+                transport.stream("JobService/WatchJob", request, JobEvent, tries, timeout)
+            ):
                 is_attached = True
                 yield event
-                if event.kind == job_pb2.JOB_EVENT_KIND_ENDED:
-                    return
-            raise connection_lost("the stream ended before the job did")
+            return
         except GearmeshError as error:
             time_left(deadline, job_id)
             if is_attached:
                 tries.restart()
             tries.failed(error)
+
+
+def until_end(stream: Iterator[JobEvent]) -> Iterator[JobEvent]:
+    """Yields the events of one call up to ENDED. Raises if that event is missing."""
+    for event in stream:
+        if event.kind == job_pb2.JOB_EVENT_KIND_ENDED:
+            # A thread of gRPC serves the call until its status is read. A fork at that moment can crash the child.
+            with contextlib.suppress(GearmeshError):
+                next(stream, None)
+            yield event
+            return
+        yield event
+    raise connection_lost("the stream ended before the job did")
 
 
 def result_of(transport: Transport, events: Iterator[JobEvent], codec: Codec | None) -> Any:

@@ -4,8 +4,8 @@ import itertools
 from collections.abc import Iterator
 
 from gearmesh._errors import GearmeshError
-from gearmesh._job import time_left, watch
-from gearmesh._status import connection_lost, is_temporary
+from gearmesh._job import time_left, until_end, watch
+from gearmesh._status import is_temporary
 from gearmesh._submit import Submission, Submitter, reject
 from gearmesh._threads import Stop
 from gearmesh._transport import Transport, Tries
@@ -23,11 +23,9 @@ def start(submitter: Submitter, job: Submission, deadline: float | None, stop: S
             submitter.prepare([job], tries, atomic=True)
             request = job_pb2.RunJobRequest(namespace=transport.settings.namespace, job=job._spec)
             timeout = time_left(deadline, job._spec.id)
-            events = transport.stream("JobService/RunJob", request, JobEvent, tries, timeout)
+            events = until_end(transport.stream("JobService/RunJob", request, JobEvent, tries, timeout))
             try:
-                accepted = next(events, None)
-                if accepted is None:
-                    raise connection_lost("the stream ended before the job was accepted")
+                accepted = next(events)
             except GearmeshError as error:
                 if not submitter.repair(job, error, tries.in_doubt):
                     tries.failed(error)
@@ -59,4 +57,4 @@ def _follow(
     except GearmeshError as error:
         if stop.event.is_set() or not (is_temporary(error) or error.reason == "UNAUTHENTICATED"):
             raise
-    yield from watch(transport, job_id, deadline, stop)
+        yield from watch(transport, job_id, deadline, stop)
