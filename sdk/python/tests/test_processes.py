@@ -126,7 +126,7 @@ def test_a_child_that_cannot_load_the_app_stops_the_worker(start, tmp_path):
 def test_forks_directly_after_a_wait(start):
     script = """
 import contextlib, gearmesh, os, shop
-for _ in range(20):
+for _ in range(200 if "TEST_LONG" in os.environ else 3):
     job = shop.pid.submit()
     job.cancel()
     with contextlib.suppress(gearmesh.JobFailed):
