@@ -53,7 +53,9 @@ func (w *Worker) launch(count int) {
 
 // execute runs an attempt in its own goroutine.
 func (w *Worker) execute(a *Assignment) {
-	w.launching.Add(-1)
+	if w.launching.Add(-1) == 0 {
+		wake(w.launched)
+	}
 	ctx := a.ctx
 	if !a.deadline.IsZero() {
 		var cancel context.CancelFunc

@@ -21,6 +21,8 @@ const (
 	reportInterval = 5 * time.Second
 	// graceMin leaves time for one attempt to resume, for example after the process was suspended.
 	graceMin = 2 * time.Second
+	// gatherMax limits the time for which a frame waits for handlers to begin.
+	gatherMax = 20 * time.Millisecond
 )
 
 // errNextCredential ends a stream whose credential expires soon.
@@ -323,13 +325,19 @@ func (w *Worker) write(s *stream, heartbeat time.Duration) {
 	}
 }
 
-// gather lets handlers that have just been launched run first. The outcomes of short jobs then share a frame, which is much cheaper
-// for the node than one frame for each.
+// gather lets runnable handlers go first. The outcomes of short jobs then share a frame, which is much cheaper for the node than
+// one frame for each. It waits only while the processors are busy with handlers.
 func (w *Worker) gather() {
-	if w.launching.Load() == 0 {
-		return
+	if w.launching.Load() > 0 {
+		limit := time.NewTimer(gatherMax)
+		defer limit.Stop()
+		for w.launching.Load() > 0 {
+			select {
+			case <-w.launched:
+			case <-limit.C:
+				return
+			}
+		}
 	}
-	for begin := time.Now(); w.launching.Load() > 0 && time.Since(begin) < time.Millisecond; {
-		runtime.Gosched()
-	}
+	runtime.Gosched()
 }

@@ -141,6 +141,7 @@ func (c *converter) text(field, text string) string {
 }
 
 // duration returns nil for zero. It rejects less than the cluster's resolution, which is usually a number without a unit.
+// A Delay may be shorter, because it is often random.
 func (c *converter) duration(field string, d time.Duration) *durationpb.Duration {
 	if d == 0 {
 		return nil

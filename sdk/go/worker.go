@@ -84,8 +84,9 @@ type Worker struct {
 	log    *slog.Logger
 	// sendable wakes the writer of the stream, and changed wakes stop.
 	sendable, changed chan struct{}
-	// launching counts the handlers whose goroutines have not begun to run.
+	// launching counts the handlers whose goroutines have not begun to run. The last one wakes launched.
 	launching atomic.Int32
+	launched  chan struct{}
 
 	mu        sync.Mutex
 	phase     phase
@@ -115,6 +116,7 @@ func NewWorker(client *Client, config WorkerConfig) *Worker {
 		log:        cmp.Or(config.Logger, slog.Default()).With("worker", config.Name),
 		sendable:   make(chan struct{}, 1),
 		changed:    make(chan struct{}, 1),
+		launched:   make(chan struct{}, 1),
 		handlers:   map[string]*handler{},
 		running:    map[uint64]*Assignment{},
 		unanswered: map[uint64]*outcome{},
