@@ -173,7 +173,8 @@ func (a *Assignment) SaveCheckpoint(ctx context.Context, value any) error {
 		Checkpoint: &pb.Checkpoint{Value: content.Data, ContentType: content.ContentType},
 		Number:     a.checkpoints.Add(1),
 	}
-	return a.leaseError(a.worker.client.call(ctx, "WorkerService/SaveCheckpoint", request, new(pb.SaveCheckpointResponse), "checkpoints need feature level 5"))
+	const need = "checkpoints need feature level 5"
+	return a.leaseError(a.worker.client.call(ctx, "WorkerService/SaveCheckpoint", request, new(pb.SaveCheckpointResponse), need))
 }
 
 // LoadCheckpoint decodes the latest checkpoint of an earlier attempt into the value to which target points. Without a checkpoint,
@@ -217,7 +218,8 @@ func (a *Assignment) Predecessors(ctx context.Context) iter.Seq2[*Predecessor, e
 				return
 			}
 			for _, m := range page.Inputs {
-				if !yield(&Predecessor{m.JobId, m.Function, stateOf(m.State), m.GroupId, m.Metadata, jobError(m.JobId, m.State, m.Error), a, m}, nil) {
+				failure := jobError(m.JobId, m.State, m.Error)
+				if !yield(&Predecessor{m.JobId, m.Function, stateOf(m.State), m.GroupId, m.Metadata, failure, a, m}, nil) {
 					return
 				}
 			}

@@ -285,7 +285,8 @@ func (c *Client) require(ctx context.Context, spec *pb.JobSpec) *Error {
 	namespace, eventual := c.pool.namespace, pb.Consistency_CONSISTENCY_EVENTUAL
 	if level == 5 {
 		request := &pb.ListGroupsRequest{Namespace: namespace, PageSize: 1, Consistency: eventual}
-		err = c.call(ctx, "GroupService/ListGroups", request, new(pb.ListGroupsResponse), "debounce, throttle, idempotency keys, groups and After need feature level 5")
+		const need = "debounce, throttle, idempotency keys, groups and After need feature level 5"
+		err = c.call(ctx, "GroupService/ListGroups", request, new(pb.ListGroupsResponse), need)
 	} else {
 		request := &pb.ListKeysRequest{Namespace: namespace, Function: spec.Function, PageSize: 1, Consistency: eventual}
 		err = c.call(ctx, "QueueService/ListKeys", request, new(pb.ListKeysResponse), "keys need feature level 4")

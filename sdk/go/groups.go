@@ -92,8 +92,8 @@ func (c *Client) CancelGroup(ctx context.Context, id string) (*GroupInfo, error)
 
 // Group reads a group.
 func (c *Client) Group(ctx context.Context, id string) (*GroupInfo, error) {
-	group := new(pb.Group)
-	if err := c.read(ctx, "GroupService/GetGroup", &pb.GetGroupRequest{Namespace: c.pool.namespace, GroupId: id}, group, needsLevel5); err != nil {
+	request, group := &pb.GetGroupRequest{Namespace: c.pool.namespace, GroupId: id}, new(pb.Group)
+	if err := c.read(ctx, "GroupService/GetGroup", request, group, needsLevel5); err != nil {
 		return nil, err
 	}
 	return groupOf(group), nil

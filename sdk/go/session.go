@@ -165,7 +165,13 @@ func (w *Worker) hello() *pb.WorkFrame {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.outbox.restart()
-	hello := &pb.WorkerHello{Namespace: w.client.pool.namespace, WorkerName: w.config.Name, Functions: w.offers(), SdkName: sdkName, SdkVersion: Version}
+	hello := &pb.WorkerHello{
+		Namespace:  w.client.pool.namespace,
+		WorkerName: w.config.Name,
+		Functions:  w.offers(),
+		SdkName:    sdkName,
+		SdkVersion: Version,
+	}
 	var held []uint64
 	for token, a := range w.running {
 		if a.live {

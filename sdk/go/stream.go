@@ -79,7 +79,8 @@ func (c *conn) open(ctx context.Context, secure bool, method, token string, requ
 	})
 	go func() {
 		defer close(s.answered)
-		s.response, s.failure = c.RoundTrip((&http.Request{Method: http.MethodPost, URL: target, Header: header, Body: body}).WithContext(s.ctx))
+		post := &http.Request{Method: http.MethodPost, URL: target, Header: header, Body: body}
+		s.response, s.failure = c.RoundTrip(post.WithContext(s.ctx))
 	}()
 	return s, nil
 }
@@ -143,13 +144,14 @@ func (s *stream) closeSend() { s.requests.Close() }
 func (s *stream) receive(message proto.Message) (bool, *Error) {
 	<-s.answered
 	err := s.failure
-	if err == nil && s.response.Header.Get("Grpc-Status") != "" {
-		return false, trailerError(s.response.Header)
-	}
-	if err == nil && (s.response.StatusCode != http.StatusOK || !strings.HasPrefix(s.response.Header.Get("Content-Type"), "application/grpc")) {
-		return false, s.httpError()
-	}
 	if err == nil {
+		header := s.response.Header
+		if header.Get("Grpc-Status") != "" {
+			return false, trailerError(header)
+		}
+		if s.response.StatusCode != http.StatusOK || !strings.HasPrefix(header.Get("Content-Type"), "application/grpc") {
+			return false, s.httpError()
+		}
 		s.receiving, err = readMessage(s.response.Body, s.receiving)
 		if err == io.EOF {
 			return false, trailerError(s.response.Trailer)

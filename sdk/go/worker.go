@@ -182,7 +182,8 @@ func (w *Worker) withdraw(err *Error) bool {
 	}
 	w.mu.Unlock()
 	if newest != nil {
-		w.log.Error("gearmesh: the cluster has rejected a function; the worker continues without it", "function", newest.offer.Name, "error", err)
+		w.log.Error("gearmesh: the cluster has rejected a function; the worker continues without it",
+			"function", newest.offer.Name, "error", err)
 	}
 	return newest != nil
 }

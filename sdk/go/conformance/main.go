@@ -87,7 +87,8 @@ func main() {
 		case err != nil:
 			emitError(c.Ref, err)
 		case c.Do == "work":
-			worker = gearmesh.NewWorker(client, gearmesh.WorkerConfig{Concurrency: c.Concurrency, StopTimeout: max(1, time.Duration(c.StopMs)*time.Millisecond)})
+			stopTimeout := max(1, time.Duration(c.StopMs)*time.Millisecond)
+			worker = gearmesh.NewWorker(client, gearmesh.WorkerConfig{Concurrency: c.Concurrency, StopTimeout: stopTimeout})
 			for _, name := range c.Functions {
 				offer(worker, name)
 			}

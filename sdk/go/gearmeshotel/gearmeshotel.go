@@ -32,7 +32,10 @@ func Submissions(provider trace.TracerProvider) gearmesh.SubmitMiddleware {
 		return func(ctx context.Context, jobs []*gearmesh.Submission) ([]gearmesh.SubmitResult, error) {
 			spans := make([]trace.Span, len(jobs))
 			for i, job := range jobs {
-				options := []trace.SpanStartOption{attributes("send", job.Namespace(), job.Function, job.Key), trace.WithSpanKind(trace.SpanKindProducer)}
+				options := []trace.SpanStartOption{
+					attributes("send", job.Namespace(), job.Function, job.Key),
+					trace.WithSpanKind(trace.SpanKindProducer),
+				}
 				if given := parse(job.Traceparent); given.IsValid() {
 					options = append(options, trace.WithSpanKind(trace.SpanKindClient), trace.WithLinks(trace.Link{SpanContext: given}))
 				}
