@@ -194,11 +194,11 @@ func testMany(t *testing.T, p place) {
 	contains(t, err, "2 of 1202 submissions")
 	is(t, results[total].Err, gearmesh.ErrInvalidField)
 
-	var tokens [total]atomic.Uint64
+	var seen [total]atomic.Bool
 	var left sync.WaitGroup
 	left.Add(total)
 	echo.Handle(p.worker, func(_ context.Context, job *gearmesh.Job[[]byte]) ([]byte, error) {
-		if i := must(strconv.Atoi(string(bytes.TrimSpace(job.Input)))); tokens[i].CompareAndSwap(0, job.LeaseToken) {
+		if i := must(strconv.Atoi(string(bytes.TrimSpace(job.Input)))); !seen[i].Swap(true) {
 			left.Done()
 		}
 		return nil, nil
