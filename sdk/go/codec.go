@@ -23,6 +23,9 @@ func encode(value any) (Payload, error) {
 	case Payload:
 		return value, checkText("ContentType", value.ContentType)
 	case []byte:
+		if len(value) == 0 {
+			return Payload{}, nil
+		}
 		return Payload{value, "application/octet-stream"}, nil
 	}
 	data, err := json.Marshal(value)
