@@ -3,6 +3,7 @@ package gearmesh
 import (
 	"context"
 	"errors"
+	"sync/atomic"
 	"time"
 
 	"gearmesh.invalid/sdk/go/internal/pb"
@@ -46,12 +47,32 @@ func (w *Worker) launch(count int) {
 	}
 	w.mu.Unlock()
 	w.launching.Add(int32(len(started)))
-	for _, a := range started {
-		go w.execute(a)
+	go w.work(&batch{jobs: started})
+}
+
+// batch holds jobs that were launched together.
+type batch struct {
+	jobs  []*Assignment
+	taken atomic.Int32
+	// hasSpare is true while a goroutine for the batch has been created and has not begun to run.
+	hasSpare atomic.Bool
+}
+
+// work runs jobs of the batch. A spare goroutine takes over the rest if a handler waits, so short jobs share a few goroutines,
+// and no job waits for the end of another.
+func (w *Worker) work(b *batch) {
+	b.hasSpare.Store(false)
+	for taken := int(b.taken.Add(1)); taken <= len(b.jobs); taken = int(b.taken.Add(1)) {
+		if taken < len(b.jobs) && b.hasSpare.CompareAndSwap(false, true) {
+			go w.work(b)
+		}
+		a := b.jobs[taken-1]
+		b.jobs[taken-1] = nil
+		w.execute(a)
 	}
 }
 
-// execute runs an attempt in its own goroutine.
+// execute runs an attempt, and frees its slot.
 func (w *Worker) execute(a *Assignment) {
 	if w.launching.Add(-1) == 0 {
 		wake(w.launched)

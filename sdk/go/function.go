@@ -120,7 +120,7 @@ type Job[In any] struct {
 
 // Handle registers the handler of the function, or replaces it. It may be called while the worker runs.
 //
-// Each attempt has its own goroutine. Its context ends with one of these causes (see context.Cause): [ErrLeaseLost],
+// Attempts run concurrently. The context of each ends with one of these causes (see context.Cause): [ErrLeaseLost],
 // a [*CancelledError], context.DeadlineExceeded for the run timeout, or [ErrStopping].
 //
 // An error or a panic fails the attempt, and the job is retried. [Permanent], [RetryAfter], [Snooze], [ErrRelease] and [Failure]

@@ -41,6 +41,7 @@ func TestNode(t *testing.T) {
 		"many":        testMany,
 		"atomic":      testAtomic,
 		"concurrent":  testConcurrent,
+		"slots":       testSlots,
 		"large":       testLarge,
 		"unique":      testUnique,
 		"groups":      testGroups,
@@ -250,6 +251,22 @@ func testConcurrent(t *testing.T, p place) {
 	must(p.client.CloseGroup(ctx, gate.ID))
 	callers.Wait()
 	equal(t, must(ticket.Result(ctx)), 42)
+}
+
+// testSlots needs all jobs of one frame to run at the same time.
+func testSlots(t *testing.T, p place) {
+	var arrived sync.WaitGroup
+	arrived.Add(16)
+	count.Handle(p.worker, func(context.Context, *gearmesh.Job[int]) (int, error) {
+		arrived.Done()
+		arrived.Wait()
+		return 1, nil
+	})
+	results := must(p.client.SubmitMany(t.Context(), slices.Repeat([]*gearmesh.Submission{count.Submission(0)}, 16)...))
+	gearmeshtest.RunWorker(t, p.worker)
+	for _, result := range results {
+		equal(t, must(count.Ticket(p.client, result.ID).Result(t.Context())), 1)
+	}
 }
 
 func testLarge(t *testing.T, p place) {

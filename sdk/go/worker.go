@@ -84,7 +84,7 @@ type Worker struct {
 	log    *slog.Logger
 	// sendable wakes the writer of the stream, and changed wakes stop.
 	sendable, changed chan struct{}
-	// launching counts the handlers whose goroutines have not begun to run. The last one wakes launched.
+	// launching counts the launched jobs that have not begun to run. The last one wakes launched.
 	launching atomic.Int32
 	launched  chan struct{}
 
