@@ -248,7 +248,7 @@ const GEARMAN = section(
 const RESERVED = new Map(
   Object.entries({
     include: 'define the functions in this file, or start one agent for each file',
-    crontab: 'define a function for the command, and run "gearmesh schedules create"',
+    crontab: 'run "gearmesh import crontab"',
   }).map(([key, advice]) => [key, `is not supported by this version: ${advice}`]),
 );
 
