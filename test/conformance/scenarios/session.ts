@@ -191,6 +191,8 @@ export const SESSION: Record<string, Scenario> = {
     const [token, stubborn] = [await w.job(), await w.job()];
     w.adapter.send({ do: 'stop' });
     expect((await w.adapter.event('aborted', { token })).why).toBe('stopping');
+    await w.flush(token);
+    expect(w.stream.all('outcomes'), 'outcomes while the handlers still run').toEqual([]);
     w.adapter.step(token, { how: 'throw', message: 'interrupted' });
     expect((await w.stream.outcome(token)).kind).toBe(OutcomeKind.RELEASE);
     expect((await w.stream.outcome(stubborn)).kind).toBe(OutcomeKind.RELEASE);

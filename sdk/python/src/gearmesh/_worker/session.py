@@ -58,6 +58,7 @@ class Session:
         self.unanswered: dict[int, Lease] = {}
         self.welcome: Welcome | None = None
         self.is_stopping = False
+        self._has_interrupted = False
         self._transport = transport
         self._hello = hello
         self._functions = {function.name: function for function in hello.functions}
@@ -187,6 +188,13 @@ class Session:
         self.is_stopping = True
         self.outbox.credit = self.outbox.sent_credit
 
+    def interrupt_all(self) -> None:
+        """Asks the handlers to stop. Each job is released when its handler has ended."""
+        self._has_interrupted = True
+        for lease in self.running.values():
+            if lease.is_live and lease.is_started:
+                self.executor.interrupt(lease.token, Interrupted("stopping", "the worker stops"))
+
     def release_all(self) -> None:
         for lease in list(self.running.values()):
             if lease.is_live:
@@ -221,7 +229,9 @@ class Session:
     def finish(self, outcome: JobOutcome) -> None:
         with self.lock:
             lease = self.running[outcome.lease_token]
-            if lease.is_live and len(outcome.result) > self._inline_bytes:
+            if self._has_interrupted:
+                self._end(lease, outcomes.released(lease.job))
+            elif lease.is_live and len(outcome.result) > self._inline_bytes:
                 self._begin_upload(lease, outcome)
             else:
                 self._end(lease, outcome)

@@ -26,6 +26,8 @@ from gearmesh.v1.worker_pb2 import WorkerFunction, WorkerHello
 
 log = logging.getLogger("gearmesh.worker")
 
+#: Time for interrupted handlers to end before a stopping worker releases their jobs.
+_INTERRUPT_SECONDS = 5.0
 #: Time limit for each of the last steps of a stop.
 _GOODBYE_SECONDS = 2.0
 #: Interval at which a stopping or starting worker reads the flags that signal handlers set.
@@ -212,14 +214,21 @@ class Worker:
             self._leave(session, connection)
 
     def _leave(self, session: Session, connection: Connection) -> None:
-        until = time.monotonic() + self._stop_seconds
-        with session.lock:
-            log.info("stopping; %d jobs are running", len(session.running))
-            session.stop_accepting()
+        def wait_until_idle(seconds: float) -> None:
+            until = time.monotonic() + seconds
             while (
                 (session.running or session.unanswered) and not self._is_hurried and time.monotonic() < until
             ):
                 session.changed.wait(_POLL_SECONDS)
+
+        with session.lock:
+            log.info("stopping; %d jobs are running", len(session.running))
+            session.stop_accepting()
+            wait_until_idle(self._stop_seconds)
+            # Another worker must not start a job while its handler still cleans up here.
+            session.interrupt_all()
+            if session.running and self._stop_seconds > 0:
+                wait_until_idle(_INTERRUPT_SECONDS)
             session.release_all()
             # A disconnected worker does not wait: the cluster takes its jobs back after the grace period.
             session.changed.wait_for(
