@@ -92,6 +92,9 @@ func (w *Worker) execute(a *Assignment) {
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		if a.live {
+			if errors.Is(context.Cause(a.ctx), ErrStopping) {
+				message = a.release("the worker stops")
+			}
 			w.end(a, context.Canceled)
 			w.report(a, message)
 		}
@@ -131,13 +134,10 @@ func (w *Worker) completed(a *Assignment) (*pb.JobOutcome, error) {
 		return message, nil
 	}
 	w.mu.Lock()
-	size, inlineBytes, blobBytes := uint64(len(a.result.Data)), w.session.inlineBytes, w.session.blobBytes
+	size, inlineBytes := uint64(len(a.result.Data)), w.session.inlineBytes
 	w.mu.Unlock()
 	if size <= inlineBytes {
 		return message, nil
-	}
-	if size > blobBytes {
-		return nil, newError(ErrPayloadTooLarge, "the result has %d bytes; the limit is %d", size, blobBytes)
 	}
 	// The result still counts after a cancellation, so only the end of the lease ends the upload.
 	ctx, cancel := a.whileLeased(context.Background())
@@ -150,7 +150,7 @@ func (w *Worker) completed(a *Assignment) (*pb.JobOutcome, error) {
 // failed returns the outcome of a handler that has returned an error, and logs a failure that counts.
 func (w *Worker) failed(ctx context.Context, a *Assignment, err error) *pb.JobOutcome {
 	w.mu.Lock()
-	live, inlineBytes := a.live, w.session.inlineBytes
+	live, inlineBytes := a.live && !errors.Is(context.Cause(a.ctx), ErrStopping), w.session.inlineBytes
 	w.mu.Unlock()
 	message := outcomeOf(err, context.Cause(ctx), a.wire.Key != "")
 	if failure := message.Error; live && failure != nil {

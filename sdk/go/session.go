@@ -3,7 +3,6 @@ package gearmesh
 import (
 	"cmp"
 	"context"
-	"math"
 	"runtime"
 	"sync"
 	"time"
@@ -40,8 +39,8 @@ type session struct {
 	grace *time.Timer
 	// skew is the time of the cluster minus the local time.
 	skew time.Duration
-	// inlineBytes and blobBytes limit a result in a frame and in an upload.
-	inlineBytes, blobBytes uint64
+	// inlineBytes limits a result in a frame. The node checks an upload, because that limit can change.
+	inlineBytes uint64
 }
 
 // stayConnected opens one stream after the other, until the worker leaves or cannot continue.
@@ -209,7 +208,6 @@ func (w *Worker) attach(welcome *pb.Welcome, endpoint string) {
 		s.skew = time.Until(welcome.ServerTime.AsTime())
 	}
 	s.inlineBytes = cmp.Or(welcome.Limits.GetPayloadBytesMax(), inlineBytesMax)
-	s.blobBytes = cmp.Or(welcome.Limits.GetBlobBytesMax(), math.MaxUint64)
 	w.mu.Unlock()
 	w.log.Info("gearmesh: the worker is connected", "node", welcome.Node, "endpoint", endpoint, "resumed", resumed)
 }

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
-	"math"
 	"os"
 	"runtime"
 	"slices"
@@ -21,6 +20,9 @@ import (
 
 // farewellTimeout limits each wait for the node while a worker stops.
 const farewellTimeout = 3 * time.Second
+
+// interruptTimeout is the time for handlers to return after ErrStopping, before their jobs are released.
+const interruptTimeout = 5 * time.Second
 
 // WorkerConfig describes a worker.
 type WorkerConfig struct {
@@ -121,7 +123,7 @@ func NewWorker(client *Client, config WorkerConfig) *Worker {
 		running:    map[uint64]*Assignment{},
 		unanswered: map[uint64]*outcome{},
 		outbox:     outbox{progress: map[uint64]*pb.Progress{}, dataBytesMax: 256 << 10},
-		session:    session{inlineBytes: inlineBytesMax, blobBytes: math.MaxUint64},
+		session:    session{inlineBytes: inlineBytesMax},
 	}
 }
 
@@ -254,6 +256,16 @@ func (w *Worker) stop() {
 	w.log.Info("gearmesh: the worker stops", "running", running)
 	open := w.client.pool.open
 	w.await(open, w.config.StopTimeout, func() bool { return len(w.running) == 0 && len(w.unanswered) == 0 })
+
+	// Another worker must not start a job while its handler still cleans up here.
+	w.mu.Lock()
+	for _, a := range w.running {
+		a.cancel(ErrStopping)
+	}
+	w.mu.Unlock()
+	if w.config.StopTimeout > 0 {
+		w.await(open, interruptTimeout, func() bool { return len(w.running) == 0 })
+	}
 
 	w.mu.Lock()
 	w.releaseAll(true)
