@@ -236,6 +236,9 @@ export class LocalSession implements WorkerSession {
   /** An outcome implies the start. A release does not, but a job that a gRPC worker returns must go to the end of its queue. */
   #settleStart({ kind, token }: SessionOutcome): void {
     if (!this.#reserves && !this.#queue.mayHaveAhead) return;
+    // A worker need not acknowledge a job whose outcome it sends at once.
+    const at = this.#sentAhead.indexOf(token);
+    if (at >= 0) this.start(this.#sentAhead.splice(at, 1)[0]!);
     if (kind === 'release' && !this.#reserves) this.#starts.reportNow([token]);
     else this.#starts.remove(token);
     // A reserved job returns to the head of its queue, so the jobs behind it must return too.

@@ -26,9 +26,7 @@ export const GO_BUGS: Record<string, Edit[]> = {
       'case false:',
     ),
   ],
-  'lost-lease': [
-    edit('attempt.go', 'if a.live { w.end(a, context.Canceled)', 'if true { w.end(a, context.Canceled)'),
-  ],
+  'lost-lease': [edit('attempt.go', 'if a.live { if errors.Is(', 'if true { if errors.Is(')],
   'lost-session': [
     edit('session.go', 'lost := w.endAll() if sessionEnded {', 'var lost []*Assignment; if sessionEnded {'),
   ],

@@ -9,7 +9,7 @@ export const RELATED: readonly Mutant[] = [
     name: 'edit joins a running job',
     rule: 'the last edit is always processed',
     foundBy: 'last-edit',
-    edits: [{ text: 'if (token !== 0 && unique.waiting)', replacement: 'if (false)' }],
+    edits: [{ text: '(token !== 0 && unique.waiting) ||', replacement: '' }],
   },
   {
     ...RELATIONS,

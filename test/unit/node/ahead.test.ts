@@ -24,6 +24,7 @@ class QuickWorker {
   readonly cancelled: number[] = [];
   session!: WorkerSession;
   jobMs = 0.2;
+  acknowledges = true;
   stopsAt = (count: number): boolean => count === 60;
   isStopped = false;
   #credit = 1;
@@ -44,7 +45,7 @@ class QuickWorker {
           this.payloads.push(Buffer.from(one.job.payload).toString());
           this.isStopped = this.stopsAt(this.got.push(one));
           if (reserves) this.session.start(one.token);
-          else this.session.ack([one.token]);
+          else if (this.acknowledges) this.session.ack([one.token]);
           if (!this.isStopped) fixture.world.after(this.jobMs, () => this.finish());
         }
       },
@@ -194,13 +195,17 @@ it('sends a gRPC worker the attempt and the deadline that the job is about to ha
   expect(job(60).dueWall - deadlineWall).toBeLessThan(100);
 });
 
-it('puts a job that a gRPC worker returns at the end of its queue', async () => {
-  await fill();
-  const worker = await stoppedWorker();
-  worker.finish('release');
-  await fixture.until(() => job(60).state === 'succeeded');
-  expect(worker.payloads).toEqual([...numbers(200), '60']);
-});
+it.each([true, false])(
+  'puts a job that a gRPC worker returns at the end of its queue (acknowledged: %s)',
+  async (acknowledges) => {
+    await fill();
+    const worker = await QuickWorker.open(node, { acknowledges });
+    await fixture.until(() => worker.isStopped);
+    worker.finish('release');
+    await fixture.until(() => job(60).state === 'succeeded');
+    expect(worker.payloads).toEqual([...numbers(200), '60']);
+  },
+);
 
 it('rule: reserved ahead - a resumed session starts the job that its worker holds', async () => {
   await fill();
