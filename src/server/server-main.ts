@@ -5,10 +5,10 @@ import { differentSettings, type ServerConfig } from '../config/index.js';
 import { createLogger } from '../obs/index.js';
 import { realDisk } from '../storage/index.js';
 import { paceCollector } from './collector.js';
-import { disableFastApiCalls, limitInlining } from './compiler.js';
 import { openFilesMax } from './connection-limiter.js';
 import { heapFlags } from './engine-flags.js';
 import { EXIT_CODES } from './exit-codes.js';
+import { disableFastApiCalls } from './fast-calls.js';
 import { safeToStop } from './kubernetes/safe-stop.js';
 import { StatefulSet } from './kubernetes/stateful-set.js';
 import type { ServerMemory } from './memory/server-memory.js';
@@ -29,7 +29,6 @@ export async function runServer(memory: ServerMemory, context: ProcessContext): 
     node: config.id,
   });
   disableFastApiCalls();
-  limitInlining();
   paceCollector(memory.plan?.slackBytes);
   if (memory.plan !== null) log.info('process.memory', divisionOf(memory, context));
   for (const warning of config.warnings) log.warn('config.warning', {}, warning);

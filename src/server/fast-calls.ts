@@ -10,12 +10,3 @@ import { setFlagsFromString } from 'node:v8';
 export function disableFastApiCalls(): void {
   if (Number.parseInt(process.versions.node, 10) > 20) setFlagsFromString('--no-turbo-fast-api-calls');
 }
-
-/**
- * Lets V8 inline about a sixth of the usual amount of code. A new node otherwise spends up to half of its CPU time on compilation
- * during its first seconds under load. The compiled code is as fast as before.
- */
-export function limitInlining(): void {
-  setFlagsFromString('--max-inlined-bytecode-size=100');
-  setFlagsFromString('--max-inlined-bytecode-size-cumulative=150');
-}
