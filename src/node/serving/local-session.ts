@@ -185,9 +185,10 @@ export class LocalSession implements WorkerSession {
     const { core, clock, proposals } = this.#parts;
     const nowMs = clock.monotonicMs();
     for (const { token } of outcomes) this.#pace.ended(token, nowMs);
+    const running = this.#created.size - this.#settling;
     this.#settling += outcomes.length;
     const jobs = credit === 0 ? [] : this.#takeJobs(credit);
-    const ahead = credit === 0 ? null : this.#aheadCommand();
+    const ahead = credit === 0 ? null : this.#aheadCommand(running);
     const total = credit === 0 ? 0 : this.#queue.takeCredit();
     const settled = new Promise<OutcomeResult[]>((resolve, reject) => {
       const placed: Outcome[] = [];
@@ -246,10 +247,9 @@ export class LocalSession implements WorkerSession {
   }
 
   /** A worker that runs many jobs at once gains nothing, because it is not idle while it waits for the log. */
-  #aheadCommand(): Command | null {
+  #aheadCommand(running: number): Command | null {
     const { core } = this.#parts;
     const count = this.#pace.depth;
-    const running = this.#created.size - this.#settling;
     if (count < Math.max(1, running) || this.#isLeaving || this.#queue.isReturning) return null;
     if (core.level < AHEAD_LEVEL || !core.mayFillAhead(this.id)) return null;
     this.#queue.mayHaveAhead = true;

@@ -161,6 +161,21 @@ describe.each([
   });
 });
 
+it('reserves nothing for a worker that reports many jobs at once', async () => {
+  await fill(undefined, 1_000);
+  const { session, got } = await fixture.worker(node, 40);
+  const result = { result: Buffer.alloc(0), resultBlob: null, resultContentType: '', dataCount: 0 };
+  for (let credit = 80; credit <= 1_000; credit += 40) {
+    await fixture.until(() => got.length === credit - 40);
+    await fixture.pass(1);
+    const outcomes = got
+      .slice(-40)
+      .map(({ token }) => ({ kind: 'complete', token, jobId: '', ...result }) as const);
+    void session.settle(outcomes, credit);
+  }
+  expect(new Set(got.map((one) => one.job.state))).toEqual(new Set(['running']));
+});
+
 it('reserves nothing for long jobs', async () => {
   await fill();
   const worker = await QuickWorker.open(node, { jobMs: 20 });
