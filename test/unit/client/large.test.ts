@@ -160,7 +160,7 @@ describe('a large payload', () => {
   });
 
   test('times out without an answer', async () => {
-    const done = client.submit('f', randomBytes(LARGE_BYTES), { timeoutMs: 80 });
+    const done = client.submit('f', randomBytes(LARGE_BYTES), { timeoutMs: 1_500 });
     await (await a.uploads.next()).whole;
     expect(await failure(done)).toMatchObject({ reason: 'TIMED_OUT', outcome: 'NOT_APPLIED' });
   });
