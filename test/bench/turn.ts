@@ -2,8 +2,8 @@ import { cpuOf, fdatasync, percentile, quiet, sorted, spin } from './gauge.js';
 import type { Load, RunningPeer } from './peers/peer.js';
 import type { Figures, MachineSpeed, Report } from './report.js';
 
-/** Number of warm-up jobs of W3, after which the code of client, nodes and worker is compiled. */
-const WARM_STARTS = 1_000;
+/** Number of warm-up jobs of W3, after which most of the code of client, nodes and worker is compiled. */
+const WARM_STARTS = 3_000;
 /** Number of measured jobs of W3. */
 const COUNTED_STARTS = 600;
 /** Time between two jobs of W3, in milliseconds. */

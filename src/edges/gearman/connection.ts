@@ -117,7 +117,7 @@ export class Connection
   }
 
   get functions(): Iterable<string> {
-    return this.#worker?.functions ?? [];
+    return this.#worker?.offered.keys() ?? [];
   }
 
   /** Checks the caller after `unauthenticatedMs`, so that a silent client without a credential cannot keep the connection. */

@@ -71,15 +71,10 @@ export class GrabQueue {
     const { api, clock, reservations } = this.#deps;
     const nowMs = clock.monotonicMs();
     const other = reservations.oldest(this.#worker.offered);
-    if (other !== null && api.featureLevel() >= AHEAD_LEVEL) {
-      if (nowMs - other.sinceMs >= TAKE_OVER_MS) this.#worker.takeOver(other);
-      else if (mayWait) this.#after(TAKE_OVER_MS + 1, () => this.noJobYet(false));
-      else this.#noJob(nowMs);
-    } else this.#noJob(nowMs);
-  }
-
-  #noJob(nowMs: number): void {
-    if (this.#jobExpectedUntilMs > nowMs) this.answerWithin(this.#jobExpectedUntilMs - nowMs);
+    const mayTakeOver = other !== null && api.featureLevel() >= AHEAD_LEVEL;
+    if (mayTakeOver && nowMs - other.sinceMs >= TAKE_OVER_MS) this.#worker.takeOver(other);
+    else if (mayTakeOver && mayWait) this.#after(TAKE_OVER_MS + 1, () => this.noJobYet(false));
+    else if (this.#jobExpectedUntilMs > nowMs) this.answerWithin(this.#jobExpectedUntilMs - nowMs);
     else this.answer(NO_JOB);
   }
 

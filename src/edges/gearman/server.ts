@@ -75,7 +75,8 @@ export function createGearmanServer(options: GearmanServerOptions): GearmanServe
   let lastNumber = 0;
   const accept = (socket: Socket): void => {
     const caller = gate.connect('gearman', front.remoteOf(socket)).caller();
-    const connection = new Connection({ ...shared, caller, api: caller.api }, socket, ++lastNumber, {
+    // With the spread at the end, the objects of all connections have the same hidden class in Node.js 20.
+    const connection = new Connection({ caller, api: caller.api, ...shared }, socket, ++lastNumber, {
       closed: (ended) => connections.delete(ended),
     });
     connections.add(connection);

@@ -80,10 +80,6 @@ export class GearmanWorker implements SessionPort, Grabber, Reserver {
     return this.#session.id;
   }
 
-  get functions(): Iterable<string> {
-    return this.offered.keys();
-  }
-
   canDo(name: string, timeoutMs: number): void {
     if (this.offered.get(name) === timeoutMs) return;
     this.offered.set(name, timeoutMs);
@@ -431,9 +427,9 @@ export class GearmanWorker implements SessionPort, Grabber, Reserver {
   }
 
   #complete(held: HeldJob, result: Buffer, resultBlob: BlobRef | null, upload?: Upload): void {
-    const { token, jobId, nextChunk } = held;
-    const outcome = { kind: 'complete', token, jobId, result, resultBlob, resultContentType: '' } as const;
-    this.#settle(held, { ...outcome, dataCount: nextChunk }, upload);
+    const { token, jobId, nextChunk: dataCount } = held;
+    const kind = 'complete';
+    this.#settle(held, { kind, token, jobId, result, resultBlob, resultContentType: '', dataCount }, upload);
   }
 
   #settle(held: HeldJob, outcome: SessionOutcome, upload?: Upload): void {

@@ -5,7 +5,7 @@ import type { Report } from '../report.js';
 import { PACE_MS } from '../turn.js';
 
 /** Number of warm-up jobs, of measured jobs, and of the fdatasync calls that measure the disk. */
-const WARM = 300;
+const WARM = 1_000;
 const COUNTED = 400;
 const GAUGE_SYNCS = 300;
 
