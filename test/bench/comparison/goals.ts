@@ -12,9 +12,9 @@ export interface Goal {
 }
 
 const GOALS: readonly Goal[] = [
-  { workload: 'W1', figure: 'perSecond', side: 'nats', least: 2 },
+  { workload: 'W1', figure: 'perSecond', side: 'nats-always', least: 2 },
   { workload: 'W1', figure: 'perSecond', side: 'rabbitmq', least: 4.5 },
-  { workload: 'W2', figure: 'perSecond', side: 'nats', least: 3 },
+  { workload: 'W2', figure: 'perSecond', side: 'nats-always', least: 3 },
   { workload: 'W2', figure: 'perSecond', side: 'rabbitmq', least: 4 },
   { workload: 'W3', figure: 'p50', side: 'rabbitmq', most: 0.8 },
   { workload: 'W6', figure: 'p50', side: 'rabbitmq', most: 0.24 },

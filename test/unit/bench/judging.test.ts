@@ -45,7 +45,7 @@ describe('limits', () => {
 
   test('do not apply to other systems', () => {
     const { report, lines } = newReport();
-    report.add('W1', '', { perSecond: 1, serversUs: 1_000 }, { side: 'nats' });
+    report.add('W1', '', { perSecond: 1, serversUs: 1_000 }, { side: 'nats-always' });
     report.checkLimits();
     expect(lines.join('\n')).not.toContain('serversUs');
   });
@@ -58,11 +58,11 @@ describe('ratios', () => {
       report.add('W1', '', { perSecond: ours, serversUs: 10, clientUs: 2 }, { run: run + 1 });
     }
     for (const [run, theirs] of [41, 40, 10].entries()) {
-      report.add('W1', '', { perSecond: theirs, serversUs: 50 }, { run: run + 1, side: 'nats' });
+      report.add('W1', '', { perSecond: theirs, serversUs: 50 }, { run: run + 1, side: 'nats-always' });
     }
     report.add('W3', '', { p50: 2 }, { run: 1 });
     report.add('W3', '', { p50: 2 }, { run: 1, side: 'rabbitmq' });
-    report.add('W3', '', { p50: 1 }, { run: 1, side: 'nats' });
+    report.add('W3', '', { p50: 1 }, { run: 1, side: 'nats-always' });
     return report;
   };
 
@@ -75,7 +75,7 @@ describe('ratios', () => {
   });
 
   test('are shown in tables with all systems, their guarantees and missing figures', () => {
-    const lines = markdown(bench(), compared(bench()), new Map([['nats', 'files of two nodes']])).split('\n');
+    const lines = markdown(bench(), compared(bench()), new Map([['nats-always', 'files of two nodes']])).split('\n');
     expect(lines).toContain(
       '| nats: files of two nodes | 40.00/s (10.00 to 41.00) | – | 50.0 + – | – | 5.00 | ≥ 2 |',
     );
