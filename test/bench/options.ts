@@ -6,7 +6,7 @@ const DEFAULT_SCALE = 1_000_000;
 
 export const HELP = `Measures a three-node cluster of real processes on this machine, with real fdatasync and 100-byte jobs. Other installed
 systems run the same workloads in turn.
-    npm run bench                       all workloads except W7d, W20, W22 and W26, in about twenty minutes
+    npm run bench                       all workloads except W7d, W20, W22 and W26, in about forty minutes
     npm run bench -- --only W1,W3       only these workloads
     npm run bench -- --peers none       other systems to measure: none, a list of names (rabbitmq,gearmand), or all (default)
     npm run bench -- --runs 5           number of runs of each repeated workload (3)
