@@ -22,7 +22,7 @@ export const INLINE_BYTES = 256 << 10;
 /** Size of a payload that any practical limit permits in a message, bytes. */
 const SAFE_BYTES = 1 << 10;
 /** Name of the limit in errors about payloads that must be uploaded instead. */
-const INLINE_LIMIT = 'limits.payload-bytes-max';
+export const INLINE_LIMIT = 'limits.payload-bytes-max';
 /** Number of retries after which an upload fails, even if each attempt makes progress. */
 const TRIES_MAX = 10;
 const NO_BYTES = new Uint8Array(0);

@@ -1,8 +1,10 @@
 import { type JobOutcome, OutcomeKind, type OutcomeResult } from '../../proto/gen/gearmesh/v1/worker.js';
 import type { GearmeshError } from '../client/errors.js';
+import { INLINE_LIMIT } from '../client/large.js';
 import { errorOfStatus, isRetryable } from '../client/status.js';
 import type { Outbox } from './outbox.js';
 import { bareOutcome, type Running } from './running.js';
+import { readThrown } from './thrown.js';
 import type { JobReport } from './types.js';
 
 const SNOOZE_UNSUPPORTED = 'a snooze needs feature level 5, so this attempt counts: upgrade the cluster';
@@ -15,6 +17,8 @@ interface Unanswered {
   readonly error: Error | undefined;
   /** True if this is the failure that `#replace` sent because the cluster rejected the handler's outcome. */
   readonly replaced: boolean;
+  /** True while `#upload` sends the result. The outcome is then not sent again. */
+  readonly isUploading?: boolean;
 }
 
 export interface OutcomesHost {
@@ -22,6 +26,8 @@ export interface OutcomesHost {
   settled(report: JobReport): void;
   /** Outcomes were rejected with a temporary error or because of the credential. They must be sent again, on another stream. */
   reconnect(error: GearmeshError): void;
+  /** The upload of a rejected result has ended. Its outcome is settled, or the outbox has its failure. */
+  uploadEnded(): void;
 }
 
 /**
@@ -56,7 +62,8 @@ export class Outcomes {
 
   /** Puts all unanswered outcomes into the outbox again, with their logs. */
   resendAll(): void {
-    for (const { outcome, running } of this.#unanswered.values()) {
+    for (const { outcome, running, isUploading } of this.#unanswered.values()) {
+      if (isUploading) continue;
       running.jobLog?.resend();
       this.#outbox.outcome(outcome);
     }
@@ -76,13 +83,29 @@ export class Outcomes {
       this.#unanswered.delete(result.leaseToken);
       if (refusal === null) this.#settled(entry, entry.type, entry.error);
       else if (refusal.reason === 'LEASE_LOST' || entry.replaced) this.#settled(entry, 'lost', refusal);
+      else if (refusal.metadata.limit === INLINE_LIMIT) void this.#upload(entry, refusal);
       else this.#replace(entry, refusal);
     }
     if (temporary !== null) this.#host.reconnect(temporary);
   }
 
+  /** Uploads a result that exceeds a limit for frames which was lowered after the worker had connected. Never rejects. */
+  async #upload(entry: Unanswered, refusal: GearmeshError): Promise<void> {
+    const { running, outcome } = entry;
+    this.#unanswered.set(outcome.leaseToken, { ...entry, isUploading: true });
+    try {
+      await running.uploadRejected(outcome, Number(refusal.metadata.value));
+      this.#unanswered.delete(outcome.leaseToken);
+      this.#settled(entry, 'succeeded', undefined);
+    } catch (error) {
+      const thrown = readThrown(error);
+      this.add(running, running.outcomeOf(thrown), 'failed', thrown.error);
+    }
+    this.#host.uploadEnded();
+  }
+
   /**
-   * Replaces an outcome that the cluster rejected, e.g. because the result is too large. The job fails with that error.
+   * Replaces an outcome that the cluster rejected, e.g. because a field is invalid. The job fails with that error.
    * A rejected snooze becomes a retry with the same delay.
    */
   #replace(entry: Unanswered, refusal: GearmeshError): void {

@@ -38,8 +38,8 @@ const encoder = new TextEncoder();
 /** Parts of the worker that a running job uses. */
 export interface RunningHost {
   readonly outbox: Outbox;
-  /** Size limit of a data chunk, and of a result in a frame, bytes. */
-  readonly payloadBytesMax: number;
+  /** Size limit of a data chunk, and of a result in a frame, bytes. The cluster may have changed it since. */
+  payloadBytesMax: number;
   /** Size limit of an uploaded result, bytes. The cluster may have changed it since. */
   blobBytesMax: number;
   /** Size limit of a payload in memory, bytes. */
@@ -237,10 +237,24 @@ export class Running implements JobContext {
       const { bytes, contentType } = result;
       return { ...this.#outcome(OutcomeKind.COMPLETE), result: bytes, resultContentType: contentType };
     }
+    return this.#upload(result, this.#inactiveSignal());
+  }
+
+  /**
+   * Adopts a lowered limit for results in frames, and completes the job with an upload of the result that the cluster rejected
+   * for it. Rejects with the errors of `complete`.
+   */
+  uploadRejected({ result, resultContentType: contentType }: JobOutcome, bytesMax: number): Promise<null> {
+    if (bytesMax > 0) this.#host.payloadBytesMax = bytesMax;
+    // The signal of the job was aborted when it produced its outcome.
+    return this.#upload({ source: bytesSource(result), contentType }, new AbortController().signal);
+  }
+
+  #upload(result: LargeResult, signal: AbortSignal): Promise<null> {
     const leased = { jobId: this.job.id, leaseToken: this.leaseToken };
     const { large } = this.#host;
     return large
-      .complete(leased, this.#chunks, result, () => this.jobLog, this.#inactiveSignal())
+      .complete(leased, this.#chunks, result, () => this.jobLog, signal)
       .then(
         () => null,
         (error: GearmeshError) => {
@@ -252,7 +266,7 @@ export class Running implements JobContext {
   #bySize(encoded: EncodedPayload): EncodedPayload | LargeResult {
     const { bytes, contentType } = encoded;
     if (bytes.length <= this.#host.payloadBytesMax) return encoded;
-    // Only the node knows the present limit. It rejects a larger upload at its first message.
+    // The limit for uploads can change, so the node checks it. It rejects a larger upload at its first message.
     return { source: bytesSource(bytes), contentType };
   }
 

@@ -88,7 +88,7 @@ export class Worker extends EventEmitter<WorkerEvents> {
   readonly #running = new Map<number, Running>();
   readonly #starts = new StartQueue<Start>((start) => void this.#runGearmeshJob(start));
   readonly #heartbeatMs: number;
-  readonly #host: RunningHost & { payloadBytesMax: number };
+  readonly #host: RunningHost;
   readonly #credit = new Credit(this.#outbox);
   #phase: 'new' | 'running' | 'stopping' | 'stopped' = 'new';
   #scheduled = false;
@@ -129,6 +129,10 @@ export class Worker extends EventEmitter<WorkerEvents> {
     this.#outcomes = new Outcomes(this.#outbox, {
       settled: (report) => this.#reporter.job(report),
       reconnect: (error) => this.#connection.leave(error),
+      uploadEnded: () => {
+        this.#schedule();
+        this.#waiter.check();
+      },
     });
     this.#connection = new Connection(this.#pool, new Cursor(this.#pool, 0, route), {
       hello: (session) => this.#hello(session),

@@ -1,10 +1,11 @@
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
+import { Worker } from '../../src/worker/index.js';
 import { gearmesh } from '../support/cli.js';
 import { RealCluster } from '../support/real-cluster.js';
 
 /**
  * Goal: an operator notices that a replicated setting given to a node has no effect in a running cluster. Such a value
- * counts only when the cluster forms (docs/reference/configuration.md).
+ * counts only when the cluster forms (docs/reference/configuration.md). A change in the cluster applies to running workers.
  */
 const WARNING = 'config.ignored';
 
@@ -26,4 +27,17 @@ it('a node logs once at each start which of its settings differ from those of th
   node.start();
   await node.logged([WARNING, 'limits.jobs-max = 9 (the cluster has 7); ']);
   expect(node.log().split(WARNING)).toHaveLength(2);
+});
+
+it('a running worker uploads a result that exceeds a lowered limits.payload-bytes-max', async () => {
+  const client = cluster.client();
+  onTestFinished(() => client.close());
+  const result = 'x'.repeat(5_000);
+  const worker = new Worker({ endpoints: cluster.endpoints }).handle('report', () => result);
+  onTestFinished(() => worker.stop({ timeoutMs: 0 }));
+  await worker.start();
+  await client.cluster.changeSettings({ payloadBytesMax: 1_000 });
+  const run = client.run('report');
+  expect(await (await run.result).text()).toBe(result);
+  expect(await client.get(run.jobId)).toMatchObject({ state: 'succeeded', attempt: 1 });
 });

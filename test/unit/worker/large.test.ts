@@ -1,14 +1,16 @@
 import { createHash, randomBytes } from 'node:crypto';
+import { status } from '@grpc/grpc-js';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { PayloadPart } from '../../../proto/gen/gearmesh/v1/payloads.js';
 import {
   type Assignment,
   type CompleteJobRequest,
+  type JobOutcome,
   LeaseLostReason,
   OutcomeKind,
 } from '../../../proto/gen/gearmesh/v1/worker.js';
 import { NonRetryableError, Worker, type WorkerOptions } from '../../../src/worker/index.js';
-import { noLeader, ScriptedNode } from '../client/scripted-node.js';
+import { noLeader, refusal, ScriptedNode } from '../client/scripted-node.js';
 import { assignment, WorkSession } from './work-session.js';
 
 /**
@@ -206,5 +208,51 @@ describe('a large result', () => {
     await lost;
     await upload.cancelled;
     expect(completed).toEqual([]);
+  });
+});
+
+describe('a result that exceeds a lowered limit for frames', () => {
+  const result = randomBytes(101);
+
+  /** Assigns a job, and rejects its outcome like a node whose limit is now 100 bytes. */
+  async function rejected(): Promise<WorkSession> {
+    const node = await attached({ printFailures: false }, () => result);
+    node.send({ assignments: [assignment(1)] });
+    await nextOutcome(node);
+    const metadata = { limit: 'limits.payload-bytes-max', value: '100' };
+    const error = refusal(status.RESOURCE_EXHAUSTED, 'PAYLOAD_TOO_LARGE', { metadata });
+    node.send({ outcomeResults: [{ leaseToken: 1, revision: '', error }] });
+    return node;
+  }
+
+  async function nextOutcome(node: WorkSession): Promise<JobOutcome> {
+    let frame = await node.next();
+    while (frame.outcomes.length === 0) frame = await node.next();
+    return frame.outcomes[0]!;
+  }
+
+  test('is uploaded, and so is the next one without a rejection', async () => {
+    const node = await rejected();
+    const done = ended('succeeded');
+    expect((await (await a.uploads.next()).take()).bytes.equals(result)).toBe(true);
+    await done;
+    expect(completed).toMatchObject([{ leaseToken: 1, resultBlob: { size: result.length } }]);
+    node.send({ assignments: [assignment(2)] });
+    expect((await (await a.uploads.next()).take()).bytes.equals(result)).toBe(true);
+  });
+
+  test('keeps its lease through a reconnect, and is not sent in a frame again', async () => {
+    const node = await rejected();
+    await a.uploads.next();
+    node.end();
+    const first = await (await b.works.next()).frames.next();
+    expect([first.hello?.resume?.heldTokens, first.outcomes]).toEqual([[1], []]);
+  });
+
+  test('fails the job if the upload is too large as well', async () => {
+    const node = await rejected();
+    (await a.uploads.next()).fail(refusal(status.RESOURCE_EXHAUSTED, 'PAYLOAD_TOO_LARGE'));
+    const error = { code: 'PAYLOAD_TOO_LARGE' };
+    expect(await nextOutcome(node)).toMatchObject({ kind: OutcomeKind.FAIL, retryable: false, error });
   });
 });
