@@ -244,7 +244,7 @@ func (c *Client) correct(job *pending) bool {
 		}
 		job.spec.Id = ""
 		return true
-	case err.limit() == "limits.payload-bytes-max":
+	case err.limit() == inlineLimit:
 		limit, invalid := strconv.ParseInt(err.Metadata["value"], 10, 64)
 		if invalid == nil {
 			c.submitter.inlineBytes.Store(min(limit, inlineBytesMax))

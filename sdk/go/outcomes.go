@@ -2,6 +2,7 @@ package gearmesh
 
 import (
 	"cmp"
+	"strconv"
 
 	"google.golang.org/protobuf/proto"
 
@@ -73,6 +74,11 @@ func (w *Worker) replace(o *outcome, err *Error) {
 	}
 	next := failureInstead(o.message, string(err.Reason), err.Message)
 	switch {
+	case len(o.message.Result) > 0 && err.limit() == inlineLimit:
+		if limit, invalid := strconv.ParseUint(err.Metadata["value"], 10, 64); invalid == nil {
+			w.session.inlineBytes = limit
+		}
+		fallthrough
 	case o.message.ResultBlob != nil && err.Reason == ErrNotFound && o.rejections < 3:
 		o.uploading = true
 		go w.uploadAgain(o, proto.CloneOf(o.message))
@@ -89,9 +95,10 @@ func (w *Worker) replace(o *outcome, err *Error) {
 	w.resend(o, next)
 }
 
-// uploadAgain replaces a result that the cluster no longer has.
+// uploadAgain replaces a result that the cluster no longer has, or that exceeds a lowered limit for frames.
 func (w *Worker) uploadAgain(o *outcome, next *pb.JobOutcome) {
 	var err *Error
+	next.Result = nil
 	if next.ResultBlob, err = w.client.pool.upload(w.client.pool.open, o.job.result.Data); err != nil {
 		next = failureInstead(next, string(err.Reason), err.Message)
 		next.Retryable = true

@@ -17,6 +17,8 @@ import (
 const (
 	// inlineBytesMax is the size above which a payload is uploaded, even if the cluster permits more in a message.
 	inlineBytesMax = 256 << 10
+	// inlineLimit is the name of the cluster's limit for payloads and results in a message.
+	inlineLimit = "limits.payload-bytes-max"
 	// messageBytesMax is below the size at which a node ends the stream, with the jobs of other callers.
 	messageBytesMax = 4<<20 - 64<<10
 	// framesInFlightMax is small, so that jobs gather in large frames while the node is busy.

@@ -83,6 +83,19 @@ export const PAYLOADS: Record<string, Scenario> = {
     expect(cuts).toBe(2);
   },
 
+  async 'lowered-limit'(scene) {
+    const { nodes, adapter } = await working(scene);
+    const result = randomBytes(CUT_BYTES);
+    nodes.onResponse = (call, response) => {
+      const limits = call.method === 'work' ? (response as ResponseOf<'work'>).welcome?.limits : undefined;
+      if (limits !== undefined) limits.payloadBytesMax = LARGE_BYTES;
+    };
+    const answer = adapter.run(Buffer.from('x'));
+    adapter.finish((await adapter.event('job')).token, result);
+    expect((await answer).is).toBe('done');
+    expectBytes('the result', resultOf(await answer), result);
+  },
+
   async download(scene) {
     const { nodes, adapter } = await working(scene);
     // Every download is cut, so one that restarts at the beginning never ends.

@@ -62,6 +62,7 @@ export const PYTHON_BUGS: Record<string, readonly Edit[]> = {
 
   json: [codec('JSON = "application/json"', 'JSON = "text/plain"')],
   upload: [payloads('except grpc.RpcError as failed:', 'except KeyError as failed:')],
+  'lowered-limit': [session('(is_limit_lowered and outcome.result)', 'False')],
   download: [
     payloads(
       'except GearmeshError as error:',

@@ -80,6 +80,7 @@ export const TYPESCRIPT_BUGS: Sdk['bugs'] = {
 
   json: [inWorker('defined-handler', 'error instanceof MismatchError ?', 'false ?')],
   upload: [inClient('upload', 'isTransient || isRetryable(error) ||', 'isTransient ||')],
+  'lowered-limit': [inWorker('outcomes', 'refusal.metadata.limit === INLINE_LIMIT', 'false')],
   download: [inClient('download', '{ ...target, part, offset }', '{ ...target, part, offset: 0 }')],
   checksum: [inClient('download', '!hash.digest().equals(sha256)', 'false')],
   environment: [inClient('environment', '?? environment.GEARMESH_NAMESPACE')],

@@ -315,8 +315,12 @@ class Session:
         lease.repairs += 1
         if error.reason == "LEASE_LOST" or lease.repairs > _REPAIRS_MAX:
             return
-        if error.reason == "NOT_FOUND" and lease.result and lease.repairs < _REPAIRS_MAX:
-            # The node has lost the upload. The slot has already been given to the next job.
+        is_limit_lowered = error.metadata.get("limit") == "limits.payload-bytes-max"
+        if is_limit_lowered:
+            self._inline_bytes = int(error.metadata.get("value", self._inline_bytes))
+        is_upload_lost = error.reason == "NOT_FOUND" and lease.result
+        if (is_upload_lost or (is_limit_lowered and outcome.result)) and lease.repairs < _REPAIRS_MAX:
+            # The slot has already been given to the next job.
             lease.is_live, lease.has_slot = True, False
             self.running[lease.token] = lease
             self._begin_upload(lease, outcome)
