@@ -1,13 +1,13 @@
 /** Checks of a node as a member of its cluster: its connections, its data, and the limits that it applies. */
+
 import { counted, whole } from '../live/phrases.js';
+import { warningShare } from '../live/verdict.js';
 import type { LimitReading } from '../obs/index.js';
 import type { PeerCheck } from '../peer/index.js';
 import { type Finding, findingsOf, orElse } from './finding.js';
 
-/** As in the alert GearmeshLimitNear. The cluster itself keeps the use of the limits on groups at 90%. */
+/** As in the alert GearmeshLimitNear. */
 const LIMIT_SHARE = 0.8;
-const GROUP_LIMIT_SHARE = 0.92;
-const GROUP_LIMITS = ['limits.groups-max', 'limits.kept-jobs-max'];
 
 export function checkPeers(node: string, peers: readonly PeerCheck[]): Finding[] {
   if (peers.length === 0) return [];
@@ -112,7 +112,7 @@ export function checkRestore(paused: number): Finding[] {
 export function checkLimits(limits: readonly LimitReading[]): Finding[] {
   const { ok, warning, error } = findingsOf('limits');
   const problems = limits.flatMap(({ name, value, used }) => {
-    const share = GROUP_LIMITS.includes(name) ? GROUP_LIMIT_SHARE : LIMIT_SHARE;
+    const share = warningShare(name, LIMIT_SHARE);
     if (used === null || value === 0 || used <= value * share) return [];
     // At its limit of ids, the cluster shortens the dedupe window before it rejects jobs.
     const rejects = used >= value && name !== 'limits.dedupe-entries-max';

@@ -95,6 +95,11 @@ const LIMIT_SHARE = 0.9;
 /** A certificate is a problem in its last 14 days, but only in the last fifth of its use, because it may be short-lived. */
 const CERTIFICATE_MS = 14 * 86_400_000;
 
+/** Share of a limit above which its use is a problem. A busy cluster itself keeps the use of the limits on groups near 90 %. */
+export function warningShare(limit: string, usual: number): number {
+  return limit === 'limits.groups-max' || limit === 'limits.kept-jobs-max' ? 0.92 : usual;
+}
+
 /** Shortest time that can count as slow. */
 export const SLOW_MS_MIN = 60_000;
 
@@ -159,7 +164,7 @@ function clusterProblems(cluster: ClusterFacts, now: number): Finding[] {
   if (cluster.hashDisagreement !== '')
     add('diverged', '', `The nodes have diverged: ${cluster.hashDisagreement}.`);
   for (const { name, value, used } of cluster.limits ?? []) {
-    if (used === null || value === 0 || used <= value * LIMIT_SHARE) continue;
+    if (used === null || value === 0 || used <= value * warningShare(name, LIMIT_SHARE)) continue;
     add('limit', name, `${Math.floor((100 * used) / value)} % of ${name} is used.`);
   }
   return found;

@@ -67,6 +67,10 @@ describe('the verdict', () => {
     ['jobs that a limit holds back', facts({ ...backlog, held: 5, usualWaitMs: 1 })],
     ['the moment in which a limit opens', facts({ ...backlog, heldAt: NOW - 1_000, usualWaitMs: 1 })],
     ['90 % of a limit', limit(90, 100)],
+    [
+      '91 % of a limit on groups',
+      facts({}, { limits: [{ name: 'limits.groups-max', used: 91, value: 100 }] }),
+    ],
     ['a limit that is switched off', limit(5, 0)],
     ['a certificate with 15 days left', node({ certificateExpiresAt: NOW + 15 * DAY })],
     [
