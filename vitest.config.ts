@@ -6,6 +6,7 @@ import { defineConfig, type Plugin } from 'vitest/config';
 /** Files that need a process and modules of their own. Other files without servers share them, which saves most imports. */
 const ISOLATED = [
   // They replace modules.
+  'test/unit/agent/peers.test.ts',
   'test/unit/storage/real-directories.test.ts',
   'test/torture/checksums-off.test.ts',
   'test/unit/access/credentials/egress-proxy.test.ts',

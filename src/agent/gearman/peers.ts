@@ -9,7 +9,7 @@ export interface Peer {
   readonly inode: number;
 }
 
-/** A reading may have begun before the connection, and can skip a line while other sockets come and go. */
+/** A reading can skip a line while other sockets come and go. */
 const READINGS_MAX = 4;
 /** An IPv6 socket reaches an IPv4 address through ::ffff:a.b.c.d. */
 const TABLES = [
@@ -19,8 +19,8 @@ const TABLES = [
 /** Positions in a line, counted from the local address. */
 const FIELD = { uid: 6, inode: 8 } as const;
 
-/** Connections that arrive together share one reading. */
-const readings = new Map<string, Promise<string>>();
+/** Latest reading of each table. Connections that arrive before it begins share it. */
+const readings = new Map<string, { readonly text: Promise<string>; hasBegun: boolean }>();
 
 /** Returns undefined if the peer has closed its socket. `socket` is an accepted IPv4 connection. */
 export async function peerOf(socket: Socket): Promise<Peer | undefined> {
@@ -41,14 +41,17 @@ export async function peerOf(socket: Socket): Promise<Peer | undefined> {
   return undefined;
 }
 
+/** A reading that has already begun may list an earlier connection from the same port, so it is not used. */
 function read(path: string): Promise<string> {
-  const reading =
-    readings.get(path) ??
-    readFile(path, 'latin1')
-      .catch(() => '') // the host has no IPv6
-      .finally(() => readings.delete(path));
+  const latest = readings.get(path);
+  if (latest?.hasBegun === false) return latest.text;
+  const text = Promise.resolve(latest?.text).then(() => {
+    reading.hasBegun = true;
+    return readFile(path, 'latin1').catch(() => ''); // the host has no IPv6
+  });
+  const reading = { text, hasBegun: false };
   readings.set(path, reading);
-  return reading;
+  return text;
 }
 
 function hex(prefix: readonly number[], address: string, port: number): string {
