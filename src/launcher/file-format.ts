@@ -222,7 +222,7 @@ const PROGRAM = section(
       duration(0),
       'Time for the job of a Gearman worker when the program is stopped. Default 30s.',
     ],
-    'kill-after': [duration(0), 'Time between the stop signal and SIGKILL. Default 30s.'],
+    'kill-after': [duration(0), 'Time between the stop signal and SIGKILL. Default 45s.'],
     log: [logPath, 'File to which the output is appended. Default: the log of the agent.'],
     'error-log': [logPath, 'File to which the error output is appended. Default: log.'],
   },

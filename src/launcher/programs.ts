@@ -10,8 +10,8 @@ import { requireProtected } from './trusted-files.js';
 
 export type ProgramDefinition = Definition<ProgramPlan, ProgramEntry>;
 
-/** A program finishes its own job after the stop signal, so it gets more time than a command. */
-const KILL_AFTER_MS = 30_000;
+/** A worker with an SDK waits 30 s for its jobs and 5 s for their aborted handlers, and then releases the jobs. */
+const KILL_AFTER_MS = 45_000;
 /** Matches `{{copy}}`, which is the text `{copy}`, and `{copy}` or `{copy:DIGITS}` unless they follow a dollar sign. */
 const PLACEHOLDER = /\{(\{copy(?::[1-9])?\})\}|(?<!\$)\{copy(?::([1-9]))?\}/g;
 

@@ -142,6 +142,29 @@ describe.skipIf(lacks())('the file (tested only as root)', () => {
     expect(named).toEqual(found === '' ? [] : [found]);
   });
 
+  it('is checked by "agent check", which prints the warnings', async () => {
+    host.write(
+      'agent.yaml',
+      running('/bin/echo, ">>", /var/log/a') + program('copies: 1').replace('cat', 'cat, 2>&1'),
+    );
+    expect(await host.cli('check', '--config', host.file)).toMatchObject({
+      code: 0,
+      stderr: expect.stringMatching(
+        /^warning: \S+:3: .* gets ">>" as an argument.*\nwarning: \S+:8: .* gets "2>&1" as/m,
+      ),
+    });
+  });
+
+  it('gives a program the time that an SDK needs to stop, within the limit of the service', async () => {
+    const { configuration } = await loadConfiguration(host.write('agent.yaml', program('copies: 1')), []);
+    const { stopAfterMs, killAfterMs } = configuration!.programs.get('p')!.plan;
+    const unit = readFileSync(join(ROOT, 'deploy/gearmesh-agent.service'), 'utf8');
+    expect(killAfterMs).toBeGreaterThan(40_000);
+    expect(Number(/^TimeoutStopSec=(\d+)$/m.exec(unit)![1]) * 1_000).toBeGreaterThan(
+      stopAfterMs + killAfterMs,
+    );
+  });
+
   it('is copied into a folder that the base image has, so that its mode does not apply to the folder', () => {
     const read = (path: string): string => readFileSync(join(ROOT, path), 'utf8');
     const [, folder] = /^COPY --chmod=\d+ \S+ (\S+)\//m.exec(read('docs/operating/agent-hosts.md'))!;
