@@ -58,7 +58,9 @@ describe.skipIf(lacks('perl')).concurrent('programs (tested only as root)', () =
     expect(await host.reload()).toContain('as daemon: cannot write the log /etc/out.log');
   });
 
-  it('sends the stop signal to the first process or the group, then SIGKILL', async ({ onTestFinished }) => {
+  it('sends the stop signal at once to the first process or the group, then SIGKILL', async ({
+    onTestFinished,
+  }) => {
     const host = at.host(onTestFinished);
     // The parent reports whether its child has got a signal before the parent sent its own.
     const script = `$SIG{QUIT} = sub { $quit = 1 }; $SIG{USR1} = sub { $asked = 1 };
@@ -75,7 +77,7 @@ describe.skipIf(lacks('perl')).concurrent('programs (tested only as root)', () =
           deaf: sh(`trap '' TERM; ${STAY}`, { ...SLOW, 'kill-after': '50ms' }),
           wrapped: sh(`sh -c '${STAY}'; true`, SLOW),
         },
-        { 'kill-after': '1h' },
+        { 'stop-after': '1h', 'kill-after': '1h' },
       )
       .start();
     const pids = (await Promise.all(names.map((name) => host.copies(name, 1)))).flat();
