@@ -303,6 +303,7 @@ export const ROOMS: Readonly<Record<string, Room>> = {
       'type client',
       'live/phrases',
       'live/restart-check',
+      'live/verdict',
       'state/levels',
       'type obs',
       'type peer',
@@ -414,7 +415,7 @@ export const ROOMS: Readonly<Record<string, Room>> = {
   },
   'src/cli': {
     purpose:
-      'the command `gearmesh`; except for `server`, `dev` and `demo`, it uses the cluster only as a client',
+      'the command `gearmesh`; except for `server`, `dev`, `demo` and the data directories of `backup`, it is only a client',
     imports: [
       'base',
       'state/errors',
