@@ -46,7 +46,11 @@ export class FlowModel {
     this.running = this.running.filter((other) => other !== job);
     this.waiting = this.waiting.filter((other) => other !== job);
     if (queuesAgain) this.waiting.push(job);
-    else if (job.key.lock === job) job.key.lock = null;
+    else if (job.key.lock === job) {
+      job.key.lock = null;
+      // The key gets a new turn, also if the job was cancelled between two attempts.
+      job.key.standing = '';
+    }
   }
 
   /** Starts up to `credit` jobs and returns their seqs. */
