@@ -66,6 +66,7 @@ export interface RaftHooks {
  * - It counts its own entries only once they are durable.
  * - It appends proposed entries as an array, because the number of arguments of a call is limited.
  * - It sends entries and the commit index only in `flush`, once per turn.
+ * - As a learner, it sends its commit index with a rejected vote.
  * - It draws the election timeout from the injected random source.
  */
 export class RaftLibrary {
@@ -143,6 +144,9 @@ export class RaftLibrary {
       if (message.type === MessageType.MsgApp) {
         this.#sentCommit.set(message.to, message.commit);
         if (this.#commitOnly && message.entries.length === 0) message.context = COMMIT_ONLY;
+      } else if (isRejectedVote(message) && !raft.promotable()) {
+        message.commit = raft.raftLog.committed;
+        message.logTerm = raft.raftLog.term(message.commit)[0];
       }
       send(message);
     };
@@ -235,11 +239,22 @@ export class RaftLibrary {
     const { raft } = this;
     const before = raft.msgs.length;
     raft.Step(message);
+    if (isRejectedVote(message)) this.#takeCommit(message);
     const { type, context, entries } = message;
     if (type !== MessageType.MsgApp || context !== COMMIT_ONLY || entries.length > 0) return;
     raft.msgs = raft.msgs.filter(
       (sent, i) => i < before || sent.type !== MessageType.MsgAppResp || sent.reject,
     );
+  }
+
+  /**
+   * Takes the commit index from a learner that has rejected a vote. A former voter with the longest log neither votes nor starts an
+   * election, and a candidate needs its vote until it knows that the change of the membership is committed.
+   */
+  #takeCommit({ commit, logTerm }: Message): void {
+    const { raft } = this;
+    if (this.isLeader || logTerm === 0 || !raft.raftLog.maybeCommit(commit, logTerm)) return;
+    if (this.#hasUnappliedChange()) raft.becomeFollower(raft.term, raft.lead);
   }
 
   /** At the leader: reports that its own log is durable up to `index`. This may commit entries and release reads. */
@@ -282,6 +297,10 @@ export class RaftLibrary {
     }
     return best;
   }
+}
+
+function isRejectedVote({ type, reject }: Message): boolean {
+  return reject && (type === MessageType.MsgPreVoteResp || type === MessageType.MsgVoteResp);
 }
 
 function loggerOf(options: ConsensusSettings): Logger {

@@ -52,6 +52,24 @@ export function membershipConformance(factory: Factory, codec: Codec): void {
     cluster.elect(4);
   });
 
+  test('a demoted voter with the longest log does not prevent an election', () => {
+    const cluster = new Cluster({ factory, codec, voters: [1, 2] });
+    const leader = cluster.elect(1);
+    expect(change(leader, '', { kind: 'demote', id: 2 })).toBe('accepted');
+    cluster.settle();
+    leader.syncs = false;
+    leader.consensus.propose([bytes('only at the learner')]);
+    cluster.settle();
+    cluster.crash(1);
+    cluster.restart(1);
+    leader.syncs = true;
+    cluster.settle();
+    expect([leader.membership.voters, cluster.node(2).membership.voters]).toEqual([[1, 2], [1]]);
+    cluster.tick(100);
+    cluster.propose(cluster.leader, 'a');
+    for (const node of cluster.all) expect(cluster.commands(node)).toEqual(['a']);
+  });
+
   test('a removed node does not count for a quorum', () => {
     const cluster = three();
     const leader = cluster.elect(1);
