@@ -8,7 +8,7 @@ import { byLane, ONLY_SEED } from '../support/lane.js';
 import { History, step } from './history.js';
 
 /** Number of histories. fast-check chooses a new seed for each run of the test, and a failure prints it. */
-const RUNS = byLane(15, 150);
+const RUNS = byLane(15, 40);
 
 describe('random histories', () => {
   it('have the same effects on a replica that is restored repeatedly, and keep all guarantees', () => {

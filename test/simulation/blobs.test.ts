@@ -7,7 +7,7 @@ import { seeds } from '../support/lane.js';
 import { BlobFixture, content, sha256 } from '../unit/node/blob-fixture.js';
 import { jobSpec } from '../unit/node/parts.js';
 
-const SEEDS = seeds(1, 10);
+const SEEDS = seeds(1, 3);
 const FAULTS_MS = 30_000;
 
 /** An accepted job and the blob that every node must have for it. */

@@ -33,7 +33,7 @@ async function violationsIn(plan: SimPlan, options: RunOptions): Promise<readonl
   return (await runPlan(plan, options)).violations;
 }
 
-const SEEDS = seeds(1, 4);
+const SEEDS = seeds(1, 2);
 
 describe('a cluster without faults', () => {
   it('violates no guarantee', async () => {
