@@ -3,6 +3,7 @@ import { functionsFull } from './commands/submit.js';
 import type { Restore } from './interface.js';
 import { startWaiterGrace } from './jobs/waiters.js';
 import { SUPPORTED_LEVEL } from './levels.js';
+import { removeIfDone } from './matching/classes.js';
 import { beginClose, releaseJobs } from './sessions-end.js';
 import { numberBase, type State } from './state.js';
 import type { Effects } from './types.js';
@@ -105,5 +106,8 @@ export function endSessions(state: State): void {
   state.stepsLeft = Number.POSITIVE_INFINITY;
   const sessions = Array.from(state.sessions.all());
   for (const session of sessions) beginClose(state, session);
-  for (const session of sessions) if (!session.removed) releaseJobs(state, session, false);
+  for (const session of sessions) {
+    // After damage, a session that was already closing may have lost all its jobs.
+    if (!releaseJobs(state, session, false)) removeIfDone(state, session);
+  }
 }

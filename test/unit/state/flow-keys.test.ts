@@ -179,6 +179,19 @@ describe('keys', () => {
     expect(flowViolations(copy.core)).toEqual([]);
   });
 
+  it('that are lost with the last jobs of a closing session leave neither the session nor its sweep', () => {
+    const f = withFlow({}, { sweepSteps: 2 });
+    submitKeys(f, 'abcdefghijkl');
+    const session = f.open(12);
+    f.ticks();
+    f.do((b) => b.sessionClose(session, 1));
+    expect(f.core.counts().sessions).toBe(1);
+    const copy = f.replica(/^keys/);
+    copy.core.startNewCluster(copy.core.appliedIndex + 1, new Uint8Array(0));
+    copy.ticks();
+    expect(copy.core.counts()).toMatchObject({ sessions: 0, jobs: 0 });
+  });
+
   it('and the schedule are stored in a cohort, which ends with its last job', () => {
     const f = withFlow({ perKey: { runningMax: 1 } }, { retentionMs: 0 });
     const { id, nextWall } = f.core.schedule(f.schedule({}, { key: 'a' }))!;
