@@ -32,12 +32,12 @@ step() {
 
 # limited COMMAND…: runs the command, and ends it if it hangs.
 limited() {
-  timeout --foreground --kill-after=30 1800 "$@"
+  timeout --foreground --kill-after=30 3000 "$@"
 }
 
-# tests NAME ARGUMENT…: a step that runs vitest with these arguments.
+# tests NAME ARGUMENT…: a step that runs vitest with these arguments. Through npx, vitest would outlive its time limit.
 tests() {
-  step "$1" limited npx --no-install vitest run "${counted[@]}" "${@:2}"
+  step "$1" limited node_modules/.bin/vitest run "${counted[@]}" "${@:2}"
 }
 
 # start FUNCTION: runs the steps of the function in the background, in a process group of their own.

@@ -11,6 +11,8 @@ export class RealNodes {
   readonly #started = new Map<string, Promise<RealCluster | SecureCluster>>();
   /** Resolves when the latest borrower of the cluster with this name has returned it. */
   readonly #returned = new Map<string, Promise<void>>();
+  /** Resolves when the latest start has ended. Clusters start in turn, because all at once exceed their time limit. */
+  #latest: Promise<unknown> = Promise.resolve();
 
   /** One node that is never stopped. */
   plain(): Promise<RealCluster> {
@@ -57,8 +59,11 @@ export class RealNodes {
   }
 
   #once<T extends RealCluster | SecureCluster>(name: string, start: () => Promise<T>): Promise<T> {
-    // All clusters start at once, which can exceed their time limit on a busy machine.
-    if (!this.#started.has(name)) this.#started.set(name, start().catch(start));
+    if (!this.#started.has(name)) {
+      const started = this.#latest.then(start);
+      this.#started.set(name, started);
+      this.#latest = started.catch(() => {});
+    }
     return this.#started.get(name) as Promise<T>;
   }
 }

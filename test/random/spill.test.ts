@@ -5,6 +5,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { describe, expect, it } from 'vitest';
 import { type Core, createCore, encodeEntry, encodeNodeUp, type JobSpec } from '../../src/state/index.js';
+import { byLane } from '../support/lane.js';
 import {
   CoreFixture,
   complete,
@@ -195,10 +196,10 @@ class Pair {
 describe('a replica with most jobs on disk', () => {
   for (const [seed, memoryBytes] of [
     [1, 0],
-    [2, 0],
     [3, 200_000],
+    [2, 0],
     [4, 50_000],
-  ] as const) {
+  ].slice(0, byLane(2, 4)) as [number, number][]) {
     it(`is equal to one with all jobs in memory (${seed})`, () => {
       const pair = new Pair(seed, memoryBytes);
       pair.submit(300);

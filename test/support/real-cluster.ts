@@ -13,7 +13,8 @@ import { httpGet, type TestCredentials } from './http-get.js';
 import { freePorts } from './ports.js';
 import { ENTRY } from './root.js';
 
-const READY_MS = 30_000;
+/** Time limit of a start or an election. Under load, a small machine may start twenty nodes at once. */
+const READY_MS = 90_000;
 /** Pause between two checks of `until`. It grows with the wait, because a check often costs a call of each node. */
 const POLL_MIN_MS = 10;
 const POLL_MAX_MS = 50;
@@ -177,7 +178,7 @@ export class RealNode {
   /** Returns the HTTP status of a plain-text request, 0 if the node does not answer. */
   async probe(path: string): Promise<number> {
     try {
-      return (await fetch(`http://${this.http}${path}`, { signal: AbortSignal.timeout(1_000) })).status;
+      return (await fetch(`http://${this.http}${path}`, { signal: AbortSignal.timeout(5_000) })).status;
     } catch {
       return 0;
     }

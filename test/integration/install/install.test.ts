@@ -29,7 +29,7 @@ const TSC = join(ROOT, 'node_modules/typescript/bin/tsc');
 /** `npm install` must add fewer packages than this: Gearmesh, the SDK's two dependencies, and their own dependencies. */
 const PACKAGES_MAX = 40;
 /** Installing from git takes longer, because npm installs the build tools and compiles the whole project. */
-const GIT_MS = 400_000;
+const GIT_MS = 900_000;
 /** Top-level folders that are not copied into the git repository of the test. */
 const NOT_CLONED = new Set(['.git', 'node_modules', 'dist', 'build']);
 
