@@ -349,7 +349,8 @@ class RaftConsensus implements Consensus {
     if (!this.#reads.pending) return;
     const { raft, isLeader } = this.#library;
     if (!raft.hasLeader() || (isLeader && !raft.committedEntryInCurrentTerm())) return;
-    const nextRequest = this.#reads.nextRequest(raft.lead, raft.term, isLeader);
+    // A leader that has become the only voter may never get a response to a heartbeat. The library answers its repetition at once.
+    const nextRequest = this.#reads.nextRequest(raft.lead, raft.term, isLeader && !raft.prs.isSingleton());
     if (nextRequest === null) return;
     const m = new Message({ type: MessageType.MsgReadIndex });
     m.entries = [new Entry({ data: nextRequest })];

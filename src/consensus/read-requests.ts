@@ -44,10 +44,10 @@ export class ReadRequests {
   }
 
   /**
-   * Returns the id of the request to send to `leader` now, or null. A follower repeats an unanswered request after `retryTicks`.
-   * A leader need not repeat its own request, because the library sends it to the followers with every heartbeat.
+   * Returns the id of the request to send to `leader` now, or null. An unanswered request is repeated after `retryTicks`, unless
+   * `isInHeartbeats`: the library sends the request of a leader to the other voters with every heartbeat.
    */
-  nextRequest(leader: string, term: number, isLeader: boolean): string | null {
+  nextRequest(leader: string, term: number, isInHeartbeats: boolean): string | null {
     const request = this.#request;
     if (request === null) {
       if (this.#waiting.length === 0) return null;
@@ -62,7 +62,7 @@ export class ReadRequests {
       return this.#request.id;
     }
     const same = request.leader === leader && request.term === term;
-    if (same && (isLeader || request.ticks < this.#retryTicks)) return null;
+    if (same && (isInHeartbeats || request.ticks < this.#retryTicks)) return null;
     request.leader = leader;
     request.term = term;
     request.ticks = 0;

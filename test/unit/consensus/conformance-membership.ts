@@ -70,6 +70,19 @@ export function membershipConformance(factory: Factory, codec: Codec): void {
     for (const node of cluster.all) expect(cluster.commands(node)).toEqual(['a']);
   });
 
+  test('a read that is pending when the leader becomes the only voter is answered, and so is the next one', () => {
+    const cluster = new Cluster({ factory, codec, voters: [1, 2] });
+    const leader = cluster.elect(1);
+    expect(change(leader, '', { kind: 'remove', id: 2 })).toBe('accepted');
+    cluster.drain(leader);
+    leader.consensus.readIndex('during');
+    cluster.settle();
+    expect([leader.membership.voters, leader.reads]).toEqual([[1], []]);
+    leader.consensus.readIndex('after');
+    cluster.tick(10);
+    expect(leader.reads.map((read) => read.context)).toEqual(['during', 'after']);
+  });
+
   test('a removed node does not count for a quorum', () => {
     const cluster = three();
     const leader = cluster.elect(1);
