@@ -88,7 +88,9 @@ export async function run(
     return { summary, observations, stage };
   } catch (error) {
     process.stderr.write(`${stage.cluster.logs()}\n`);
-    await stage.close({ keep: options.keep });
+    const keep = options.keep || stage.findings.length > 0;
+    await stage.close({ keep });
+    if (keep) log(`data kept in ${stage.cluster.directory}`);
     throw error;
   }
 }

@@ -30,20 +30,21 @@ async function change(
     ...(stage.security?.secure.adminFlags ?? []),
   ];
   const args = [ENTRY, 'cluster', kind, ...nodes.map(({ name }) => name), ...flags];
-  let last = '';
+  const outputs = new Set<string>();
   while (stage.now() < end) {
     const child = spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'pipe'] });
     const timeout = setTimeout(() => child.kill('SIGKILL'), COMMAND_TIMEOUT_MS);
     const output = Promise.all([text(child.stdout), text(child.stderr)]);
     const [code] = (await once(child, 'exit')) as [number | null];
     clearTimeout(timeout);
-    last = (await output).join('').trim();
+    const last = (await output).join('').trim();
+    outputs.add(code === null ? `${last} (killed at the time limit)` : last);
     // An earlier attempt with an unknown outcome may have removed the nodes.
     if (code === 0 || (kind === 'remove' && last.includes('is not a member'))) return true;
     await sleep(RETRY_MS);
   }
   stage.reportFinding(
-    `cluster ${kind} ${namesOf(nodes)} did not succeed within ${TIMEOUT_MS / 1_000} s: ${last}`,
+    `cluster ${kind} ${namesOf(nodes)} did not succeed within ${TIMEOUT_MS / 1_000} s: ${[...outputs].join('\n')}`,
   );
   return false;
 }
