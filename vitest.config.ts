@@ -47,6 +47,16 @@ const TIMED = [
   'test/compat/releases/{rollout,upgrade}.test.ts',
 ];
 
+/** The longest file with real processes. Projects start in the order of their names, so it does not run alone at the end. */
+const INSTALL = ['test/integration/install/*.test.ts'];
+
+/** Tests of real clusters that only `.ci/run long` runs, because they take minutes. Other files test the same features. */
+const LONG = [
+  'test/compat/gearman-large.test.ts',
+  'test/fault/{backup-follow,checkpoints,deep-queue,groups,outbox}.test.ts',
+  'test/kubernetes/{backup,from-release}.test.ts',
+];
+
 const below = (...folders: string[]): string[] => folders.map((folder) => `test/${folder}/**/*.test.ts`);
 
 const DIST = join(import.meta.dirname, 'dist');
@@ -70,7 +80,7 @@ const BUILT = {
 
 /** A project without the files that the lists above assign to others. Groups run one after the other, in ascending order. */
 function project(name: string, groupOrder: number, include: string[], options: Record<string, unknown>) {
-  const exclude = [ISOLATED, SLOW_UNIT, RULES, SMOKE, TIMED]
+  const exclude = [ISOLATED, SLOW_UNIT, RULES, SMOKE, TIMED, INSTALL, LONG]
     .flat()
     .filter((files) => !include.includes(files));
   const plugins = 'globalSetup' in options ? [compiledImports] : [];
@@ -122,6 +132,7 @@ export default defineConfig({
       ...['integration', 'examples', 'compat', 'fault', 'agent', 'browser'].map((name) =>
         project(name, 3, below(name), { ...PROCESSES, maxWorkers: OVERLAPPING }),
       ),
+      project('install', 3, INSTALL, { ...PROCESSES, maxWorkers: OVERLAPPING }),
       // The scenarios of one file mostly wait, so many run at once. Some wait for the cluster of another one.
       project('conformance', 6, below('conformance'), {
         ...PROCESSES,
@@ -131,6 +142,7 @@ export default defineConfig({
       // Each file runs a control plane and up to five nodes.
       project('kubernetes', 5, below('kubernetes'), { ...PROCESSES, maxWorkers: availableParallelism() }),
       project('timed', 4, TIMED, { ...PROCESSES, maxWorkers: 1 }),
+      project('long', 7, LONG, { ...PROCESSES, maxWorkers: availableParallelism() }),
     ],
   },
 });

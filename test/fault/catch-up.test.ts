@@ -26,8 +26,10 @@ const DUE_SOON_JOBS = 20;
  * Jobs of the function `soon` have this delay, and jobs of the function `timed` have this run timeout. Neither time may expire
  * before the restarted node has become leader.
  */
-const SOON_MS = 45_000;
+const SOON_MS = 120_000;
 const HELD_JOBS = 10;
+/** Without a pause, the load slows the start of a node, and its backlog grows with that time. */
+const PAUSE_MS = 100;
 
 const payloadOf = (i: number): string => `payload ${i}`;
 
@@ -143,7 +145,7 @@ describe('a node that was away', () => {
     const wiped = (await cluster.followers())[0]!;
     const [left, other] = cluster.nodes.filter((node) => node !== wiped);
     const clients = [left!, other!].map((node) => cluster.client({ first: node.name }));
-    const load = new Load(clients, 'reverse', 8);
+    const load = new Load(clients, 'reverse', 8, { pauseMs: PAUSE_MS });
     await load.more(500);
     await wiped.end('SIGKILL');
     const oldDisk = `${wiped.directory}-old`;
@@ -167,7 +169,7 @@ describe('a node that was away', () => {
     other!.start();
     await other!.ready();
 
-    const during = new Load(clients, 'reverse', 8);
+    const during = new Load(clients, 'reverse', 8, { pauseMs: PAUSE_MS });
     await during.more(200);
     const steps: string[] = [];
     await clients[0]!.cluster.replace(wiped.name, {

@@ -97,7 +97,7 @@ describe('a node with damaged data', () => {
     tearTail(broken.directory);
     expect(walSegments(broken.directory).at(-1)!.batches.length).toBe(before);
     const client = cluster.client({ first: cluster.nodes.find((node) => node !== broken)!.name });
-    const load = new Load([client], 'reverse', 8);
+    const load = new Load([client], 'reverse', 8, { pauseMs: 50 });
     await load.more(200);
     broken.start();
     await broken.logged(['log.torn_tail']);

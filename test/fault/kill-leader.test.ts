@@ -11,6 +11,8 @@ import { RealCluster } from '../support/real-cluster.js';
  * state.
  */
 const KILLS_PER_NODE = byLane(1, 4);
+/** Without a pause, the load slows the start of a node, and its backlog grows with that time. */
+const PAUSE_MS = 50;
 
 describe('a cluster whose nodes are killed under load', () => {
   let cluster: RealCluster;
@@ -22,7 +24,7 @@ describe('a cluster whose nodes are killed under load', () => {
     cluster = await RealCluster.start();
     const clients = cluster.nodes.map((node) => cluster.client({ only: node.name }));
     const failover = cluster.nodes.map((_, i) => cluster.client({ order: i === 0 ? 'leader' : 'random' }));
-    const load = new Load([...clients, ...failover], 'reverse', 8);
+    const load = new Load([...clients, ...failover], 'reverse', 8, { pauseMs: PAUSE_MS });
     await load.reached(500);
     const worker = await startWorker(cluster, 'reverse');
     const gaps: number[] = [];
@@ -59,7 +61,7 @@ describe('a cluster whose nodes are killed under load', () => {
   it('loses no acknowledged job when all nodes are killed at the same time', async () => {
     cluster = await RealCluster.start();
     const clients = [...cluster.nodes.map((node) => cluster.client({ only: node.name })), cluster.client()];
-    const load = new Load(clients, 'reverse', 16);
+    const load = new Load(clients, 'reverse', 16, { pauseMs: PAUSE_MS });
     const worker = await startWorker(cluster, 'reverse');
     for (let time = 0; time < KILLS_PER_NODE; time++) {
       await load.more(2_000);

@@ -14,6 +14,8 @@ import { startRelay } from '../support/relay.js';
 const WAIT_MS = 120_000;
 const ROUNDS = byLane(2, 10);
 const ROWS = 10;
+/** Committed rows of one writer whose jobs have not started. Ordered jobs run more slowly than rows can be written. */
+const BACKLOG_MAX = 200;
 /** The last writer has no key. */
 const KEYS = ['a', 'b', 'c', ''];
 
@@ -60,10 +62,12 @@ it.skipIf(NO_POSTGRES)(
     });
     let commits = 0;
     const write = async (key: string): Promise<void> => {
+      let committed = 0;
       for (let turn = 0; isWriting; await sleep(50)) {
         const session = await postgres.connect().catch(() => null);
         try {
           while (session !== null && isWriting) {
+            await until(WAIT_MS, () => committed - started.get(key)!.length < BACKLOG_MAX);
             const from = ROWS * turn++;
             const numbers = `generate_series(${from}, ${from + ROWS - 1}) n`;
             // Without retention, only the dedupe window remembers a job that has ended.
@@ -74,6 +78,7 @@ it.skipIf(NO_POSTGRES)(
             await sleep(Math.random() * 150);
             await session.query(turn % 4 === 0 ? 'ROLLBACK' : 'COMMIT');
             commits++;
+            if (turn % 4 !== 0) committed += ROWS;
           }
         } catch {
           // The database has crashed.

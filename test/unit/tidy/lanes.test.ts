@@ -1,4 +1,4 @@
-/** Goal: every test file runs in exactly one of `npm test` and the rest of `.ci/run`. */
+/** Goal: every test file runs in exactly one of `npm test`, the rest of `.ci/run`, and `.ci/run long clusters`. */
 import { execFileSync } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
@@ -26,8 +26,9 @@ it('each test file is in exactly one project', () => {
 
 it('each project is run once, by npm test or by .ci/run', () => {
   const { scripts } = JSON.parse(text('package.json')) as { readonly scripts: { readonly test: string } };
-  const [checks] = text('.ci/run').split('\nlong() {');
-  expect([...projectsIn(scripts.test), ...projectsIn(checks!)].sort()).toEqual(
+  const [checks, long] = text('.ci/run').split('\nlong() {');
+  const clusters = /clusters\)[^;]+;;/.exec(long!)![0];
+  expect([...projectsIn(scripts.test), ...projectsIn(checks!), ...projectsIn(clusters)].sort()).toEqual(
     [...new Set(listed.map(({ projectName }) => projectName))].sort(),
   );
 });
