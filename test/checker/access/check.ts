@@ -77,9 +77,10 @@ function* revokedAdministrator({ changes, finals }: AccessHistory, keys: Keys): 
     const end = keys.get(change.by)?.endOf('manage', '*');
     if (end === undefined) continue;
     const isLate = end === null || change.begin > end.at || change.revision > end.revision;
+    const own = changes.find(({ issued }) => issued === change.by)?.token;
+    // One log entry can contain the withdrawal and any other changes.
     const withdrawal = changes.find(
-      // One log entry can contain the withdrawal and changes by its administrator.
-      ({ revision, end: at, by }) => revision === end?.revision && at === end.at && by !== change.by,
+      ({ token, revision, end: at }) => token === own && revision === end?.revision && at === end.at,
     );
     const isWrong = isLate
       ? change.fate === 'done' || finals.some((final) => shows(final, change))

@@ -39,6 +39,11 @@ const rotate = (lifetimeMs: number, overlapMs: number): AccessChange =>
   change(1_000, { action: 'token.rotate', token: 'app', lifetimeMs, overlapMs }, 'k2');
 const guest = (begin: number, by = 'd1'): AccessChange =>
   change(begin, { action: 'token.create', token: 'guest' }, '', by);
+/** A change with the revision and the times of `DISMISS`. */
+const inEntry = (by: string, token: string): AccessChange => ({
+  ...change(1_000, { action: 'token.create', token }, '', by),
+  address: `host:${token}`,
+});
 
 function read(asOf: number, fields: Partial<Success> = {}): Success {
   return { ...PLACE, activity: 'read', fn: 'mail', asOf, at: asOf + 5, revision: 0, ...fields };
@@ -150,10 +155,16 @@ const CASES: Record<keyof typeof ACCESS_RULES, Record<'rejects' | 'accepts', Rec
         auditOf([DISMISS]),
         ['guest'],
       ),
+      'a change behind the revocation in one log entry': ending([DISMISS, inEntry('d1', 'guest')]),
       'a change by a submitter': { changes: [guest(500, 'k1')] },
     },
     accepts: {
       'a change that is applied before the revocation': ending([{ ...guest(1_005), ...UNANSWERED }, DISMISS]),
+      'a change between another one and the revocation in one log entry': ending([
+        inEntry('line-1', 'other'),
+        inEntry('d1', 'guest'),
+        DISMISS,
+      ]),
       'a late call without an effect': ending(
         [DISMISS, { ...guest(1_100), ...UNANSWERED }],
         auditOf([DISMISS]),
