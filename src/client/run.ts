@@ -7,7 +7,6 @@ import {
   type JobSpec,
 } from '../../proto/gen/gearmesh/v1/job.js';
 import { serverStream } from './calls.js';
-import { isTlsError } from './connect-error.js';
 import { timestampMs } from './convert.js';
 import type { Opened } from './endpoints.js';
 import { AbortedError, closedError, GearmeshError, type Outcome, timedOut } from './errors.js';
@@ -21,7 +20,7 @@ import { EventBuffer, type RunEvent } from './run-events.js';
 import { EventReader } from './run-reader.js';
 import type { RunHost, RunStart } from './run-types.js';
 import { bytesSource, type Source } from './source.js';
-import { type CallStatus, endedEarlyError, errorOfCall, isAccessError, isRetryable } from './status.js';
+import { type CallStatus, endedEarlyError, errorOfCall, isRetryable } from './status.js';
 import { timerMs } from './timers.js';
 import type { Change, SubmitResult } from './types.js';
 import { isUploadRetryable, uploadError } from './upload.js';
@@ -406,8 +405,7 @@ export class Run<Result = JobResult> implements AsyncIterable<RunEvent> {
   #fail(error: GearmeshError): void {
     if (this.#settled) return;
     // A submitted job continues although its caller can no longer follow it.
-    const isCutOff = (isAccessError(error) || isTlsError(error)) && this.#outcome() === 'UNKNOWN';
-    const known = this.#inDoubt || isCutOff ? error.inDoubt() : error;
+    const known = this.#inDoubt || this.#outcome() === 'UNKNOWN' ? error.inDoubt() : error;
     const spec = this.#submitted;
     const hasJoinedWindow = this.#disposition === 'coalesced' && spec?.unique?.window !== undefined;
     const final = spec === null ? known : explainJoin(known, hasJoinedWindow).withId('jobId', this.jobId);

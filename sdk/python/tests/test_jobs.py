@@ -215,9 +215,10 @@ def test_events_of_a_job(app):
 def test_a_wait_has_a_time_limit(app):
     idle = app.declare("idle")
     job = idle.submit()
-    for wait in (job.result, lambda seconds: idle.run(timeout=seconds)):
-        with pytest.raises(TimeoutError):
+    for wait, submits in ((job.result, False), (lambda seconds: idle.run(timeout=seconds), True)):
+        with pytest.raises(TimeoutError) as late:
             wait(0.2)
+        assert late.value.in_doubt == submits
     job.cancel("not needed")
     with pytest.raises(gearmesh.JobFailed, match="was cancelled") as raised:
         job.result(WAIT)

@@ -120,7 +120,7 @@ describe.concurrent.each(releasedPrograms())('a cluster of release %s', (version
       `${version}: ${notes.accepted.size} jobs accepted in ${((to - from) / 1_000).toFixed(0)} s, ` +
         `longest time without an accepted job ${gap.toFixed(0)} ms, ${undecided.length} jobs undecided`,
     );
-    expect(violations.map(({ rule, text }) => `${rule}: ${text}`)).toEqual([]);
+    expect(violations).toEqual([]);
   });
 });
 

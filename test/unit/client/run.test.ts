@@ -238,6 +238,18 @@ describe('a run whose stream fails', () => {
     await run.result;
   });
 
+  test('has the outcome UNKNOWN if it cannot follow an accepted job', async () => {
+    const run = client.run('f');
+    const first = await a.runs.next();
+    const jobId = first.request.job!.id;
+    first.send({ kind: Kind.ACCEPTED, jobId, state: JobState.QUEUED });
+    await run[Symbol.asyncIterator]().next();
+    first.fail(refusal(status.UNAVAILABLE, 'SHUTTING_DOWN'));
+    (await b.watches.next()).fail(refusal(status.NOT_FOUND, 'NOT_FOUND'));
+    const expected = { reason: 'NOT_FOUND', outcome: 'UNKNOWN', metadata: { jobId } };
+    await expect(run.result).rejects.toMatchObject(expected);
+  });
+
   test('submits the job with a new id if the cluster rejects the timestamp in the first id', async () => {
     const run = client.run('f');
     const first = await a.runs.next();

@@ -5,7 +5,7 @@ from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, Any, Generic, TypeVar, Unpack, cast
 
 from gearmesh import _run
-from gearmesh._errors import BatchError
+from gearmesh._errors import BatchError, GearmeshError, JobFailed
 from gearmesh._handler import Definition
 from gearmesh._job import Job, deadline_of, result_of
 from gearmesh._options import Options, Template, merged
@@ -119,7 +119,13 @@ class Function(Generic[In, Out]):
             events = _run.start(submitter, job, deadline, stop)
         if job._error is not None:
             raise job._error
-        return cast(Out, result_of(submitter.transport, events, self._definition.result))
+        try:
+            return cast(Out, result_of(submitter.transport, events, self._definition.result))
+        except GearmeshError as error:
+            # The job exists, so a repetition without its id would run it a second time.
+            error.in_doubt = not isinstance(error, JobFailed)
+            error.metadata.setdefault("job_id", job.job_id)
+            raise
 
     def _job(self, job: Submission) -> Job[Out]:
         if job._error is not None:
