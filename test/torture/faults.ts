@@ -5,7 +5,7 @@ import { MemoryDisk } from '../simulator/memory-disk.js';
 import { type Counted, type FailureMode, type Fault, FaultyDisk } from '../support/faulty-disk.js';
 import { seeded } from '../unit/storage/support.js';
 import { settingOf } from './crashes.js';
-import { Violation } from './examine.js';
+import { type Setting, Violation } from './examine.js';
 import type { Expected } from './models.js';
 import { type Step, Workload } from './workload.js';
 
@@ -59,6 +59,7 @@ class Faulted {
   readonly memory = new MemoryDisk();
   readonly disk: FaultyDisk;
   readonly workload: Workload;
+  readonly #setting: Setting;
   #rejected: 'FULL' | 'FAILED' | null = null;
   /** False after an error that would stop a node. */
   #continues = true;
@@ -68,7 +69,8 @@ class Faulted {
     this.#seed = seed;
     this.#fault = fault;
     this.disk = new FaultyDisk(this.memory, fault);
-    this.workload = new Workload(() => this.#process(), seeded(seed), settingOf(seed));
+    this.#setting = settingOf(seed);
+    this.workload = new Workload(() => this.#process(), seeded(seed), this.#setting);
   }
 
   #process() {
@@ -139,7 +141,7 @@ class Faulted {
           return disk.mount();
         },
         seeded(this.#seed + 7),
-        { ...settingOf(this.#seed + 11), segmentBytes: settingOf(this.#seed).segmentBytes },
+        { ...this.#setting, random: settingOf(this.#seed + 11).random },
         expected,
       );
       try {
