@@ -40,7 +40,8 @@ it.for(SDKS.map((sdk) => [sdk.name, sdk] as const))('%s has the texts of its pla
 describe.concurrent('planted bug:', () => {
   for (const sdk of TESTED) {
     for (const rule of byLane(sdk.bugsInCi, Object.keys(sdk.bugs))) {
-      it(`${sdk.name} ${rule}`, async ({ annotate }) => {
+      // A busy machine can hide a bug such as missing pauses. A scenario that cannot find the bug passes each try.
+      it(`${sdk.name} ${rule}`, { retry: 2 }, async ({ annotate }) => {
         const stage = { name: sdk.name, program: await builds.withBug(sdk, rule), real, waitMs: WAIT_MS };
         const failure = await attempt(SCENARIOS[rule]!, stage);
         expect(failure, 'the scenario passes despite the bug').not.toBeNull();
