@@ -48,7 +48,8 @@ const runningGroups = new Set<number>();
 
 /**
  * Runs a command. The run ends when the command exits. Processes that it leaves in its process group are then terminated. The run
- * of a terminated command ends with its whole group, because its job may start again at once.
+ * of a terminated command ends with its whole group, because its job may start again at once. The pipes stay open until the group
+ * has ended: SIGPIPE would kill a process that prints while it handles SIGTERM.
  */
 export function runCommand(run: CommandRun): RunningCommand {
   // In a separate process group, the command does not receive Ctrl-C from the terminal, so the worker can let it finish. Signals to
@@ -64,8 +65,7 @@ export function runCommand(run: CommandRun): RunningCommand {
   };
   if (child.pid !== undefined) runningGroups.add(child.pid);
   const output = new PassThrough();
-  output.once('close', () => child.stdout.destroy());
-  child.stdout.pipe(output);
+  child.stdout.pipe(output).once('close', () => discard(child.stdout));
   let tail: Buffer = Buffer.alloc(0);
   const lines = new JobLines(run.log);
   child.stderr.on('data', (chunk: Buffer) => {
@@ -85,26 +85,25 @@ export function runCommand(run: CommandRun): RunningCommand {
       output.end();
       reject(error);
     });
-    child.once('exit', (code, signal) => {
+    child.once('exit', async (code, signal) => {
       run.signal.removeEventListener('abort', end);
       const awaited = terminated;
       const hasLeftovers = awaited === undefined && signalGroup(child.pid!, 0);
       end();
       child.stdin.destroy();
-      void Promise.all([
-        awaited,
-        closeWhenRead(child.stdout, output),
-        closeWhenRead(child.stderr),
-        closeWhenRead(control),
-      ]).then(() => {
-        requests.flush();
-        lines.flush();
-        if (hasLeftovers) run.log('warning: the command left processes behind, which are terminated');
-        output.end();
-        // Without its complete input, the command has failed regardless of its exit code.
-        if (broken !== null) reject(broken.error);
-        else resolve({ code, signal, errorTail: tail.toString('utf8').trim() });
-      });
+      await awaited;
+      await Promise.all([
+        closeWhenRead(child.stdout, terminated!, output),
+        closeWhenRead(child.stderr, terminated!),
+        closeWhenRead(control, terminated!),
+      ]);
+      requests.flush();
+      lines.flush();
+      if (hasLeftovers) run.log('warning: the command left processes behind, which are terminated');
+      output.end();
+      // Without its complete input, the command has failed regardless of its exit code.
+      if (broken !== null) reject(broken.error);
+      else resolve({ code, signal, errorTail: tail.toString('utf8').trim() });
     });
   });
   result.catch(() => {}); // the caller awaits it after the output
@@ -141,12 +140,12 @@ function startLine({ command, args, environment }: CommandRun): [string, readonl
 }
 
 /**
- * Closes a pipe of a command that has exited, after reading everything that the command wrote. Processes that it left behind may
- * keep the other end open forever. `sink`: stream to which the data is piped, if any.
+ * Resolves after reading everything that an exited command wrote to a pipe. Discards later data, and closes the pipe at `groupEnded`:
+ * processes outside of the group may keep the other end open forever. `sink`: stream to which the data is piped, if any.
  */
-async function closeWhenRead(pipe: Readable, sink?: Writable): Promise<void> {
+async function closeWhenRead(pipe: Readable, groupEnded: Promise<void>, sink?: Writable): Promise<void> {
   const socket = pipe as Socket;
-  while (!socket.readableEnded && !socket.destroyed) {
+  while (!socket.readableEnded && !socket.destroyed && !sink?.destroyed) {
     if (sink?.writableNeedDrain) {
       await new Promise<void>((resolve) => {
         sink.once('drain', resolve);
@@ -159,7 +158,12 @@ async function closeWhenRead(pipe: Readable, sink?: Writable): Promise<void> {
     await nextTurn();
     if (socket.bytesRead === before && socket.readableLength === 0 && !sink?.writableNeedDrain) break;
   }
-  socket.destroy();
+  discard(socket);
+  void groupEnded.then(() => socket.destroy());
+}
+
+function discard(pipe: Readable): void {
+  pipe.unpipe().removeAllListeners('data').resume();
 }
 
 /** Writes the input to the command. Rejects only if reading the input fails. The command may end before it has read all input. */

@@ -1,7 +1,8 @@
-import { existsSync, mkdtempSync, rmSync } from 'node:fs';
+import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { expect, test } from 'vitest';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { expect, onTestFinished, test } from 'vitest';
 import type { CommandRun } from '../../../src/cli/run-command.js';
 import { runCommand } from '../../../src/cli/run-command.js';
 
@@ -109,6 +110,30 @@ test('a run ends when the command exits, and its background processes are termin
 test('a background process that ignores SIGTERM is killed after the grace period', async () => {
   const result = await run(leaving("trap '' TERM;", { killGraceMs: 50 }));
   await expect.poll(() => isAlive(Number(result.errorTail)), { timeout: 10_000 }).toBe(false);
+});
+
+test.each([
+  ['the command is terminated', 'wait', 'ready\ntidy'],
+  ['the command has exited', 'until [ -e ready ]; do sleep 0.01; done', 'ready'],
+  ['the output is no longer read', 'echo more; wait', 'ready\ntidy'],
+])('a child can print while it handles SIGTERM after %s', async (reason, rest, errorTail) => {
+  const directory = mkdtempSync(join(tmpdir(), 'gearmesh-run-'));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const exists = (name: string) => expect.poll(() => existsSync(join(directory, name)), { timeout: 30_000 });
+  // The child prints only after the exit of its parent was handled.
+  const tidy = 'until [ -e go ]; do sleep 0.01; done; echo out; echo tidy >&2; : >done; exit';
+  const child = `trap ": >term; ${tidy}" TERM; sleep 300 & echo ready >&2; : >ready; wait`;
+  const args = ['-c', `cd "$0"; sh -c '${child}' & ${rest}`, directory];
+  const command = runCommand(options('', { command: '/bin/sh', args, killGraceMs: 60_000 }));
+  await exists('ready').toBe(true);
+  if (reason.includes('output')) for await (const _ of command.output) break;
+  if (reason.includes('exited')) await command.result;
+  command.end();
+  await exists('term').toBe(true);
+  await sleep(100);
+  writeFileSync(join(directory, 'go'), '');
+  await exists('done').toBe(true);
+  expect((await command.result).errorTail).toBe(errorTail);
 });
 
 test('a run does not wait for processes outside of its process group or for stalled input', async () => {
