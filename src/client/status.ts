@@ -31,6 +31,8 @@ const REFUSED = /^Stream refused by server$|^Write error: .*\bNGHTTP2_REFUSED_ST
 const PROXY_LIMIT = 'Received HTTP status code 413';
 /** Message of grpc-js for a stream that a proxy ended after the response had begun. */
 const PROXY_RESET = /^Received RST_STREAM with code 2\b/;
+/** Message of grpc-js for a stream that was reset with ENHANCE_YOUR_CALM, possibly after the request was processed. */
+const OVERLOAD_RESET = 'Bandwidth exhausted';
 
 /** Reasons of temporary errors, which a retry at another node may avoid. */
 const TEMPORARY_REASONS = new Set<Reason>([
@@ -62,7 +64,7 @@ export function errorOfCall(status: CallStatus): GearmeshError {
     return new GearmeshError('RESOURCE_EXHAUSTED', 'PAYLOAD_TOO_LARGE', message, { outcome: 'UNKNOWN' });
   }
   const code = codeName(status.code);
-  if (CONNECTION_LOST_CODES.has(status.code)) {
+  if (CONNECTION_LOST_CODES.has(status.code) || status.details.startsWith(OVERLOAD_RESET)) {
     const hint = PROXY_RESET.test(status.details)
       ? '; if a proxy is in between, it must not limit the size or duration of requests'
       : '';

@@ -5,16 +5,20 @@ import json
 import random
 import re
 import socket
+import threading
+from contextlib import suppress
 from dataclasses import dataclass
 from datetime import datetime
 from functools import partial
 
+import grpc
 import pytest
 from conftest import ROOT
 
 import gearmesh
 from gearmesh import Backoff, Context, Debounce, Progress, Unique
 from gearmesh._settings import is_loopback, resolve
+from gearmesh._status import error_of_call
 from gearmesh._values import cut, ulids
 from gearmesh._worker.outbox import JobLog
 from gearmesh.testing import arun_handler, record, run_handler
@@ -196,3 +200,28 @@ def test_record(app):
         (5, group.id, ()),
         (0, "", (group.id,)),
     ]
+
+
+def test_a_call_that_is_reset_for_excessive_load_is_in_doubt():
+    def frame(kind, payload=b"", stream=0):
+        return len(payload).to_bytes(3, "big") + bytes([kind, 0]) + stream.to_bytes(4, "big") + payload
+
+    def reset(server):
+        settings, rst_stream, enhance_your_calm = 4, 3, (11).to_bytes(4, "big")
+        with server.accept()[0] as connection, suppress(ConnectionResetError):
+            connection.sendall(frame(settings))
+            received = b""
+            while b"request" not in received:
+                received += connection.recv(4096)
+            connection.sendall(frame(rst_stream, enhance_your_calm, stream=1))
+            while connection.recv(4096):
+                pass
+
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        threading.Thread(target=reset, args=(server,), daemon=True).start()
+        endpoint = f"127.0.0.1:{server.getsockname()[1]}"
+        with grpc.insecure_channel(endpoint) as channel, pytest.raises(grpc.RpcError) as failed:
+            channel.unary_unary("/any/Call")(b"request", timeout=60)
+    assert failed.value.code() == grpc.StatusCode.RESOURCE_EXHAUSTED
+    error = error_of_call(failed.value, endpoint)
+    assert (error.reason, error.in_doubt) == ("CONNECTION_LOST", True)

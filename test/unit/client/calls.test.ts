@@ -182,6 +182,24 @@ test.each([
   expect(errorOfCall({ code: status.UNAVAILABLE, details, metadata: new Metadata() }).outcome).toBe(outcome);
 });
 
+test('a call that is reset for excessive load has an unknown outcome, and is not repeated', async () => {
+  let received = 0;
+  const overloaded = createServer().on('stream', (stream) => {
+    received++;
+    stream.on('error', () => {}).resume();
+    stream.once('end', () => stream.close(constants.NGHTTP2_ENHANCE_YOUR_CALM));
+  });
+  await once(overloaded.listen(0, '127.0.0.1'), 'listening');
+  const other = new Client({ endpoints: `127.0.0.1:${(overloaded.address() as AddressInfo).port}` });
+  await expect(other.retry('j')).rejects.toMatchObject({
+    outcome: 'UNKNOWN',
+    message: expect.stringContaining('Bandwidth exhausted'),
+  });
+  expect(received).toBe(1);
+  await other.close();
+  overloaded.close();
+});
+
 test('a call that a node refused without processing it is sent to the next node, even if it is not repeatable', async () => {
   const refusing = createServer();
   refusing.on('stream', (stream) => {

@@ -48,7 +48,8 @@ def error_of_call(failed: grpc.RpcError, endpoint: str) -> GearmeshError:
         if key == "grpc-status-details-bin":
             with contextlib.suppress(DecodeError):
                 return error_of_status(status_pb2.Status.FromString(value))
-    if code not in _LOST:
+    # A reset with ENHANCE_YOUR_CALM has the code RESOURCE_EXHAUSTED, and may follow the change.
+    if code not in _LOST and "RST_STREAM" not in details:
         is_access = code.name in ("UNAUTHENTICATED", "PERMISSION_DENIED")
         return GearmeshError(f"{code.name}: {details}", code.name if is_access else "OTHER")
     if _NOT_SENT.search(details):
