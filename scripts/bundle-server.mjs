@@ -78,7 +78,7 @@ const channelz = (protos) => ({
  */
 const PROGRAM = './program.mjs';
 const PROGRAM_EXPORTS = `export const main = async (entry) => (await import('./src/cli/main.js')).main(entry);
-export const runAgentProcess = async () => (await import('./src/agent/main.js')).runAgentProcess();`;
+export const runAgentProcess = async () => (await import('./src/agent/process/main.js')).runAgentProcess();`;
 
 const withoutProgram = {
   name: 'without-program',

@@ -1,4 +1,4 @@
-import type { ExitName } from '../server/exit-codes.js';
+import type { ExitName } from '../base/exit-codes.js';
 
 /** Ends a command with a message for people and an exit code for scripts. */
 export class CliError extends Error {

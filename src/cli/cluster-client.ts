@@ -1,6 +1,6 @@
 import { type Command, commandLine } from '../base/command-line.js';
+import type { ExitName } from '../base/exit-codes.js';
 import type { Client, GearmeshError, Reason } from '../client/index.js';
-import type { ExitName } from '../server/exit-codes.js';
 import type { ErrorCode } from '../state/errors.js';
 import { CliError } from './cli-error.js';
 import { clusterTrouble, reportTrouble } from './cluster-trouble.js';

@@ -1,4 +1,4 @@
-import { addressProblem, isLoopback } from '../client/addresses.js';
+import { addressProblem, isLoopback } from '../client/connection/addresses.js';
 import { CliError } from './cli-error.js';
 import type { CliContext } from './context.js';
 import { type CredentialFlags, type Credentials, credentialsOf } from './credentials.js';

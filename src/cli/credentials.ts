@@ -1,6 +1,11 @@
 import { Option } from 'commander';
 import type { Flags } from '../base/command-line.js';
-import { type GivenFile, tlsInFiles, tokenInFile, tokenInText } from '../client/credential-files.js';
+import {
+  type GivenFile,
+  tlsInFiles,
+  tokenInFile,
+  tokenInText,
+} from '../client/connection/credential-files.js';
 import type { ClientOptions } from '../client/index.js';
 import { CliError } from './cli-error.js';
 import type { CliCommand } from './command.js';

@@ -1,6 +1,6 @@
 import { PassThrough } from 'node:stream';
 import type { Argument, Option } from 'commander';
-import { EXIT_CODES } from '../server/exit-codes.js';
+import { EXIT_CODES } from '../base/exit-codes.js';
 import { addClusterFlags } from './cluster-client.js';
 import { type CliCommand, command } from './command.js';
 import type { CliContext } from './context.js';

@@ -5,12 +5,12 @@ import {
   FindingStatus,
   type NodeReport,
 } from '../../proto/gen/gearmesh/v1/diagnosis.js';
-import { callOnce, type Method } from '../client/calls.js';
-import { fromCluster } from '../client/convert.js';
-import { Credentials } from '../client/credentials.js';
-import { Cursor, EndpointPool } from '../client/endpoints.js';
+import { callOnce, type Method } from '../client/connection/calls.js';
+import { Credentials } from '../client/connection/credentials.js';
+import { Cursor, EndpointPool } from '../client/connection/endpoints.js';
+import { toRead } from '../client/connection/reads.js';
 import { type ClusterInfo, GearmeshError, type SecurityOptions } from '../client/index.js';
-import { toRead } from '../client/reads.js';
+import { fromCluster } from '../client/jobs/convert.js';
 import { bestView, checkCluster, checkOneCluster } from '../doctor/cluster-checks.js';
 import { CHECKS, type Finding, findingsOf, orElse } from '../doctor/finding.js';
 

@@ -1,6 +1,6 @@
+import { timerMs } from '../client/common/timers.js';
 import type { Client, JobEndedError, Run, RunEvent } from '../client/index.js';
 import { contentJson, errorJson } from '../client/json-shapes.js';
-import { timerMs } from '../client/timers.js';
 import { CliError } from './cli-error.js';
 import { type ClusterFlags, cliError, nextCommand } from './cluster-client.js';
 import type { CliContext } from './context.js';

@@ -1,11 +1,11 @@
 import { readdirSync, statSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { basename, dirname, join, resolve } from 'node:path';
+import { type AgentFile, originOf, STANDARD_INPUT } from '../agent/importers/agent-file.js';
+import { type CronEntry, cronEntries } from '../agent/importers/cron-entries.js';
+import { readCrontab } from '../agent/importers/crontab.js';
+import { Findings } from '../agent/importers/types.js';
 import { ICU_ZONE_DATA } from '../base/zone-data.js';
-import { type AgentFile, originOf, STANDARD_INPUT } from '../importers/agent-file.js';
-import { type CronEntry, cronEntries } from '../importers/cron-entries.js';
-import { readCrontab } from '../importers/crontab.js';
-import { Findings } from '../importers/types.js';
 import { CliError } from './cli-error.js';
 import { type ClusterFlags, withClient } from './cluster-client.js';
 import { DEFAULT_ENDPOINT, endpointList } from './connection.js';

@@ -8,10 +8,10 @@ import {
   entriesText,
   type Present,
   STANDARD_INPUT,
-} from '../importers/agent-file.js';
-import type { Entry, Findings } from '../importers/types.js';
-import { IS_ROOT } from '../launcher/accounts.js';
-import { DEFAULT_FILE } from '../launcher/places.js';
+} from '../agent/importers/agent-file.js';
+import type { Entry, Findings } from '../agent/importers/types.js';
+import { IS_ROOT } from '../agent/launcher/accounts.js';
+import { DEFAULT_FILE } from '../agent/launcher/places.js';
 import { CliError } from './cli-error.js';
 import { type CliContext, print, printNotice } from './context.js';
 import { counted } from './plural.js';

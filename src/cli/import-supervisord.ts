@@ -1,7 +1,7 @@
 import { hostname } from 'node:os';
-import { originOf } from '../importers/agent-file.js';
-import { importSupervisord } from '../importers/supervisord.js';
-import { Findings } from '../importers/types.js';
+import { originOf } from '../agent/importers/agent-file.js';
+import { importSupervisord } from '../agent/importers/supervisord.js';
+import { Findings } from '../agent/importers/types.js';
 import type { CliContext } from './context.js';
 import { FILE_MIB_MAX, type HostImportFlags, openAgentFile, ownUser, runImport } from './import-run.js';
 import { counted } from './plural.js';

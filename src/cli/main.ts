@@ -1,8 +1,8 @@
 import { setMaxListeners } from 'node:events';
 import { type Command, CommanderError } from 'commander';
+import { stopWithNpm } from '../agent/launcher/npm-parent.js';
+import { EXIT_CODES, type ExitName } from '../base/exit-codes.js';
 import { ConfigError } from '../config/index.js';
-import { stopWithNpm } from '../launcher/npm-parent.js';
-import { EXIT_CODES, type ExitName } from '../server/exit-codes.js';
 import { CliError } from './cli-error.js';
 import type { CliContext } from './context.js';
 import { printNotice } from './context.js';

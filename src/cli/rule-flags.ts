@@ -1,7 +1,7 @@
 /** The flags of `submit` that relate a job to other jobs. */
 import { InvalidArgumentError } from 'commander';
 import type { After } from '../client/index.js';
-import { AFTER_FORMS, parseAfter } from '../client/rule-options.js';
+import { AFTER_FORMS, parseAfter } from '../client/jobs/rule-options.js';
 import type { CliCommand } from './command.js';
 import { durationWithUnit, oneOf, positiveDuration } from './values.js';
 

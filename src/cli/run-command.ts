@@ -3,9 +3,9 @@ import { existsSync } from 'node:fs';
 import type { Socket } from 'node:net';
 import { PassThrough, type Readable, type Writable } from 'node:stream';
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
-import { InputAnswers, requestedInput } from '../agent/input-answers.js';
-import { JobLines } from '../agent/job-lines.js';
-import { IGNORE_REAL_TIME_SIGNALS } from '../launcher/real-time-signals.js';
+import { IGNORE_REAL_TIME_SIGNALS } from '../agent/launcher/real-time-signals.js';
+import { InputAnswers, requestedInput } from '../agent/process/input-answers.js';
+import { JobLines } from '../agent/process/job-lines.js';
 import type { JobContext } from '../worker/index.js';
 
 export interface CommandRun {

@@ -1,5 +1,5 @@
+import type { TlsProblem } from '../client/common/security-options.js';
 import type { GearmeshError } from '../client/index.js';
-import type { TlsProblem } from '../client/security-options.js';
 
 const TLS_HINTS: Readonly<Record<string, string>> = {
   required:

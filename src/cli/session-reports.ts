@@ -1,4 +1,4 @@
-import { TlsMismatchError } from '../client/connect-error.js';
+import { TlsMismatchError } from '../client/connection/connect-error.js';
 import { GearmeshError, type Worker } from '../worker/index.js';
 import { cliError } from './cluster-client.js';
 import { type CliContext, printNotice } from './context.js';

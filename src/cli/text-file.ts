@@ -1,4 +1,4 @@
-import { fileProblem, unreadable } from '../client/credential-files.js';
+import { fileProblem, unreadable } from '../client/connection/credential-files.js';
 import { readLimitedText } from '../config/read-file.js';
 import { CliError } from './cli-error.js';
 

@@ -1,20 +1,11 @@
 import { JobAction, JobOrder, JobServiceService, ListJobsRequest } from '../../proto/gen/gearmesh/v1/job.js';
-import { Access } from './access.js';
-import { endpointList } from './addresses.js';
-import { type BulkOptions, type BulkResult, changeMany } from './bulk.js';
-import { type Calls, unary } from './calls.js';
-import { toUpdate } from './changes.js';
-import { Cluster } from './cluster.js';
-import { converted, fromFailures, fromJob, toDuration } from './convert.js';
-import { Credentials } from './credentials.js';
-import type { JobDefinition, PayloadAnd, WithInput } from './definition.js';
-import { Cursor, EndpointPool } from './endpoints.js';
-import { withEnvironment } from './environment.js';
-import type { GearmeshError } from './errors.js';
-import { LevelCheck, olderNodeError, unaryOfLevel5 } from './feature-level.js';
-import { Groups, type GroupsHost } from './groups.js';
-import { Intake, type JobInput, type Outlet } from './intake.js';
-import { hasNewCondition, JOB_FILTER, type JobFilter, toFilter } from './job-filter.js';
+import { Access } from './administration/access.js';
+import { type BulkOptions, type BulkResult, changeMany } from './administration/bulk.js';
+import { toUpdate } from './administration/changes.js';
+import { Cluster } from './administration/cluster.js';
+import { hasNewCondition, JOB_FILTER, type JobFilter, toFilter } from './administration/job-filter.js';
+import { Queues } from './administration/queues.js';
+import type { GearmeshError } from './common/errors.js';
 import {
   CALL_OPTIONS,
   CANCEL_OPTIONS,
@@ -25,19 +16,8 @@ import {
   SECURITY_OPTIONS,
   VIEWS,
   warnOfUnknown,
-} from './known-options.js';
-import { LargePayloads, PAYLOAD_BYTES_MAX } from './large.js';
-import { routeOf } from './leader.js';
-import { Members } from './members.js';
-import type { SubmitMiddleware } from './middleware.js';
-import type { OutboxOptions, SqlConnection } from './outbox.js';
-import type { PayloadInput, PayloadStream } from './payload.js';
-import { Queues } from './queues.js';
-import { pages, toRead, toView } from './reads.js';
-import type { JobResult } from './result.js';
-import type { Run } from './run.js';
-import { Schedules } from './schedules.js';
-import { Submissions, type SubmitManyOptions } from './submissions.js';
+} from './common/known-options.js';
+import type { PayloadInput, PayloadStream } from './common/payload.js';
 import type {
   CallOptions,
   CancelOptions,
@@ -49,9 +29,29 @@ import type {
   ReadOptions,
   SubmitOptions,
   SubmitResult,
-} from './types.js';
-import { JobIdGenerator } from './ulid.js';
-import { Workflow, type WorkflowOptions } from './workflow.js';
+} from './common/types.js';
+import { endpointList } from './connection/addresses.js';
+import { type Calls, unary } from './connection/calls.js';
+import { Credentials } from './connection/credentials.js';
+import { Cursor, EndpointPool } from './connection/endpoints.js';
+import { withEnvironment } from './connection/environment.js';
+import { LevelCheck, olderNodeError, unaryOfLevel5 } from './connection/feature-level.js';
+import { routeOf } from './connection/leader.js';
+import { pages, toRead, toView } from './connection/reads.js';
+import { Groups, type GroupsHost } from './groups/groups.js';
+import { Workflow, type WorkflowOptions } from './groups/workflow.js';
+import { converted, fromFailures, fromJob, toDuration } from './jobs/convert.js';
+import type { JobDefinition, PayloadAnd, WithInput } from './jobs/definition.js';
+import type { JobResult } from './results/result.js';
+import { Schedules } from './schedules/schedules.js';
+import { Intake, type JobInput, type Outlet } from './submission/intake.js';
+import { LargePayloads, PAYLOAD_BYTES_MAX } from './submission/large.js';
+import { Members } from './submission/members.js';
+import type { SubmitMiddleware } from './submission/middleware.js';
+import type { OutboxOptions, SqlConnection } from './submission/outbox.js';
+import type { Run } from './submission/run.js';
+import { Submissions, type SubmitManyOptions } from './submission/submissions.js';
+import { JobIdGenerator } from './submission/ulid.js';
 
 export type { JobInput, SubmitManyOptions };
 export { endpointList };

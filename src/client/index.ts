@@ -18,9 +18,13 @@
  *
  * @module gearmesh/client
  */
-export type { Access } from './access.js';
-export type * from './access-types.js';
-export type { BulkOptions, BulkResult } from './bulk.js';
+export type { Access } from './administration/access.js';
+export type * from './administration/access-types.js';
+export type { BulkOptions, BulkResult } from './administration/bulk.js';
+export type { Cluster, ReplaceOptions } from './administration/cluster.js';
+export type { JobFilter } from './administration/job-filter.js';
+export type { ListKeysOptions, ListQueuesOptions, Queues } from './administration/queues.js';
+export type { ClusterSettings } from './administration/settings.js';
 export {
   Client,
   type FailuresOptions,
@@ -30,8 +34,6 @@ export {
   type SubmitManyOptions,
   type WatchOptions,
 } from './client.js';
-export type { Cluster, ReplaceOptions } from './cluster.js';
-export { defineJob, type JobDefaults, type JobDefinition } from './definition.js';
 export {
   AbortedError,
   type FieldViolation,
@@ -44,14 +46,8 @@ export {
   type Outcome,
   type Reason,
   type StatusCode,
-} from './errors.js';
-export { toMermaid } from './group-picture.js';
-export type * from './group-types.js';
-export type { Groups } from './groups.js';
-export type { JobFilter } from './job-filter.js';
-export type * from './limit-types.js';
-export type { Submission, SubmitMiddleware } from './middleware.js';
-export type { OutboxOptions, SqlConnection } from './outbox.js';
+} from './common/errors.js';
+export type * from './common/limit-types.js';
 export {
   decodeJson,
   decodePayload,
@@ -61,18 +57,22 @@ export {
   type JsonValue,
   type PayloadInput,
   type PayloadStream,
-} from './payload.js';
-export type { ListKeysOptions, ListQueuesOptions, Queues } from './queues.js';
-export type { JobResult } from './result.js';
-export type * from './rule-types.js';
-export type { Run } from './run.js';
-export type { RunEvent } from './run-events.js';
-export type * from './schedule-types.js';
-export type { GetScheduleOptions, ListSchedulesOptions, Schedules } from './schedules.js';
-export type { Json } from './schema.js';
-export type * from './security-options.js';
-export type { ClusterSettings } from './settings.js';
-export { PayloadStreamError } from './source.js';
-export type * from './types.js';
-export { PayloadLostError } from './upload.js';
-export type { AfterStep, Step, StepOptions, Workflow, WorkflowOptions } from './workflow.js';
+} from './common/payload.js';
+export type * from './common/rule-types.js';
+export type * from './common/security-options.js';
+export type * from './common/types.js';
+export { toMermaid } from './groups/group-picture.js';
+export type * from './groups/group-types.js';
+export type { Groups } from './groups/groups.js';
+export type { AfterStep, Step, StepOptions, Workflow, WorkflowOptions } from './groups/workflow.js';
+export { defineJob, type JobDefaults, type JobDefinition } from './jobs/definition.js';
+export type { Json } from './jobs/schema.js';
+export { PayloadStreamError } from './payloads/source.js';
+export { PayloadLostError } from './payloads/upload.js';
+export type { JobResult } from './results/result.js';
+export type { RunEvent } from './results/run-events.js';
+export type * from './schedules/schedule-types.js';
+export type { GetScheduleOptions, ListSchedulesOptions, Schedules } from './schedules/schedules.js';
+export type { Submission, SubmitMiddleware } from './submission/middleware.js';
+export type { OutboxOptions, SqlConnection } from './submission/outbox.js';
+export type { Run } from './submission/run.js';

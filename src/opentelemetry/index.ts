@@ -23,8 +23,8 @@ import {
   SpanStatusCode,
   trace,
 } from '@opentelemetry/api';
-import { GearmeshError } from '../client/errors.js';
-import type { Submission, SubmitMiddleware } from '../client/middleware.js';
+import { GearmeshError } from '../client/common/errors.js';
+import type { Submission, SubmitMiddleware } from '../client/submission/middleware.js';
 import type { HandlerMiddleware } from '../worker/middleware.js';
 import { readThrown } from '../worker/thrown.js';
 import { SDK_VERSION } from '../worker/version.js';

@@ -1,6 +1,6 @@
 import { Socket } from 'node:net';
 import pg from 'pg';
-import { settledWithin } from '../client/backoff.js';
+import { settledWithin } from '../client/connection/backoff.js';
 
 const CONNECT_MS = 10_000;
 /** Time without an answer after which the connection counts as lost, milliseconds. */

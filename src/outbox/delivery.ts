@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import type { Client, JobInput } from '../client/client.js';
-import { GearmeshError } from '../client/errors.js';
-import { isRetryable } from '../client/status.js';
+import { GearmeshError } from '../client/common/errors.js';
+import { isRetryable } from '../client/connection/status.js';
 import { jobIdOf, parseOptions, type Row, toJob } from './row.js';
 import type { Refusal, Table } from './table.js';
 

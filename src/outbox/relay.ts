@@ -1,6 +1,6 @@
-import { delay } from '../client/backoff.js';
 import type { Client } from '../client/client.js';
-import { GearmeshError } from '../client/errors.js';
+import { GearmeshError } from '../client/common/errors.js';
+import { delay } from '../client/connection/backoff.js';
 import { Database } from './database.js';
 import { type Delivered, deliver } from './delivery.js';
 import type { Row } from './row.js';

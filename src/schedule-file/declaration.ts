@@ -4,8 +4,8 @@ import { parseMs } from '../base/durations.js';
 import type { Complete } from '../base/fields.js';
 import { momentIn } from '../base/moment.js';
 import { suggestion } from '../base/similar.js';
-import type { JsonValue } from '../client/payload.js';
-import type { DeclaredSchedule } from '../client/schedule-types.js';
+import type { JsonValue } from '../client/common/payload.js';
+import type { DeclaredSchedule } from '../client/schedules/schedule-types.js';
 
 /** Largest file, MiB. */
 export const FILE_MIB_MAX = 1;

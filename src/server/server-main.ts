@@ -1,4 +1,5 @@
 import { getHeapStatistics } from 'node:v8';
+import { EXIT_CODES } from '../base/exit-codes.js';
 import { systemRandom } from '../base/random.js';
 import { systemClock } from '../base/system-clock.js';
 import { differentSettings, type ServerConfig } from '../config/index.js';
@@ -7,7 +8,6 @@ import { realDisk } from '../storage/index.js';
 import { paceCollector } from './collector.js';
 import { openFilesMax } from './connection-limiter.js';
 import { heapFlags } from './engine-flags.js';
-import { EXIT_CODES } from './exit-codes.js';
 import { disableFastApiCalls } from './fast-calls.js';
 import { safeToStop } from './kubernetes/safe-stop.js';
 import { StatefulSet } from './kubernetes/stateful-set.js';

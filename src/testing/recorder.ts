@@ -7,15 +7,15 @@ import {
 } from '../../proto/gen/gearmesh/v1/group.js';
 import { JobEvent, JobEventKind, type JobSpec } from '../../proto/gen/gearmesh/v1/job.js';
 import type { StandIn } from '../client/client.js';
-import { toTimestamp } from '../client/convert.js';
-import { AbortedError, closedError, GearmeshError } from '../client/errors.js';
-import type { PayloadStream } from '../client/payload.js';
-import type { ForegroundJob } from '../client/pending-jobs.js';
-import { toRead } from '../client/reads.js';
-import { Run } from '../client/run.js';
-import type { RunHost, RunStart } from '../client/run-types.js';
-import { toBytesOrSource } from '../client/source.js';
-import type { CallOptions, SubmitResult } from '../client/types.js';
+import { AbortedError, closedError, GearmeshError } from '../client/common/errors.js';
+import type { PayloadStream } from '../client/common/payload.js';
+import type { CallOptions, SubmitResult } from '../client/common/types.js';
+import { toRead } from '../client/connection/reads.js';
+import { toTimestamp } from '../client/jobs/convert.js';
+import { toBytesOrSource } from '../client/payloads/source.js';
+import type { ForegroundJob } from '../client/submission/pending-jobs.js';
+import { Run } from '../client/submission/run.js';
+import type { RunHost, RunStart } from '../client/submission/run-types.js';
 import type { Handler } from '../worker/types.js';
 import { attempt } from './attempt.js';
 

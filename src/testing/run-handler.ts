@@ -1,11 +1,16 @@
-import { converted } from '../client/convert.js';
-import { type InputOf, isDefinition, type JobDefinition, type PayloadAnd } from '../client/definition.js';
-import { specOf } from '../client/intake.js';
-import { type Known, rejectUnknown } from '../client/known-options.js';
-import { decodePayload, decodeText, type PayloadInput } from '../client/payload.js';
-import { prepare } from '../client/prepare.js';
-import { readJson } from '../client/schema.js';
-import { JobIdGenerator } from '../client/ulid.js';
+import { type Known, rejectUnknown } from '../client/common/known-options.js';
+import { decodePayload, decodeText, type PayloadInput } from '../client/common/payload.js';
+import { converted } from '../client/jobs/convert.js';
+import {
+  type InputOf,
+  isDefinition,
+  type JobDefinition,
+  type PayloadAnd,
+} from '../client/jobs/definition.js';
+import { prepare } from '../client/jobs/prepare.js';
+import { readJson } from '../client/jobs/schema.js';
+import { specOf } from '../client/submission/intake.js';
+import { JobIdGenerator } from '../client/submission/ulid.js';
 import { handlerOf } from '../worker/defined-handler.js';
 import { withMiddleware } from '../worker/middleware.js';
 import type { Handler } from '../worker/types.js';

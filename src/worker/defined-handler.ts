@@ -1,6 +1,6 @@
-import { isDefinition, type JobDefinition } from '../client/definition.js';
-import { JSON_TYPE } from '../client/payload.js';
-import { MismatchError, readJson, writeJson } from '../client/schema.js';
+import { JSON_TYPE } from '../client/common/payload.js';
+import { isDefinition, type JobDefinition } from '../client/jobs/definition.js';
+import { MismatchError, readJson, writeJson } from '../client/jobs/schema.js';
 import { NonRetryableError, throwIfOutcome } from './errors.js';
 import type { Job, JobContext } from './job.js';
 import type { Handler } from './types.js';

@@ -1,4 +1,4 @@
-import { warnOfUnknown } from '../client/known-options.js';
+import { warnOfUnknown } from '../client/common/known-options.js';
 
 /** Thrown by a handler if a retry would fail too. The job fails without further attempts. */
 export class NonRetryableError extends Error {

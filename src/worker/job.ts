@@ -1,11 +1,11 @@
 import type { Assignment } from '../../proto/gen/gearmesh/v1/worker.js';
 import type { Exhaustive } from '../base/fields.js';
-import { fromPriority, fromTimestamp } from '../client/convert.js';
-import type { JobDefinition } from '../client/definition.js';
-import { collect } from '../client/download.js';
-import { tooLargeForMemory } from '../client/large.js';
-import { decodeJson, decodePayload, decodeText, type PayloadInput } from '../client/payload.js';
-import type { Priority } from '../client/types.js';
+import { decodeJson, decodePayload, decodeText, type PayloadInput } from '../client/common/payload.js';
+import type { Priority } from '../client/common/types.js';
+import { fromPriority, fromTimestamp } from '../client/jobs/convert.js';
+import type { JobDefinition } from '../client/jobs/definition.js';
+import { collect } from '../client/payloads/download.js';
+import { tooLargeForMemory } from '../client/submission/large.js';
 import type { RetryAfter } from './errors.js';
 import type { Inputs } from './inputs.js';
 

@@ -1,10 +1,10 @@
 import { CompleteJobRequest, WorkerServiceService } from '../../proto/gen/gearmesh/v1/worker.js';
-import { callOnce } from '../client/calls.js';
-import { download } from '../client/download.js';
-import type { Cursor } from '../client/endpoints.js';
-import type { GearmeshError } from '../client/errors.js';
-import { uploadAndUse } from '../client/large.js';
-import { bytesSource, type Source } from '../client/source.js';
+import type { GearmeshError } from '../client/common/errors.js';
+import { callOnce } from '../client/connection/calls.js';
+import type { Cursor } from '../client/connection/endpoints.js';
+import { download } from '../client/payloads/download.js';
+import { bytesSource, type Source } from '../client/payloads/source.js';
+import { uploadAndUse } from '../client/submission/large.js';
 import type { JobLog } from './job-log.js';
 
 /** Longest time without progress at a node, milliseconds. */

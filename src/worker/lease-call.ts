@@ -1,9 +1,9 @@
-import { delay } from '../client/backoff.js';
-import type { Method, RetrySafety } from '../client/calls.js';
-import type { Cursor } from '../client/endpoints.js';
-import { GearmeshError } from '../client/errors.js';
-import { unaryOfLevel5 } from '../client/feature-level.js';
-import { isRetryable } from '../client/status.js';
+import { GearmeshError } from '../client/common/errors.js';
+import { delay } from '../client/connection/backoff.js';
+import type { Method, RetrySafety } from '../client/connection/calls.js';
+import type { Cursor } from '../client/connection/endpoints.js';
+import { unaryOfLevel5 } from '../client/connection/feature-level.js';
+import { isRetryable } from '../client/connection/status.js';
 
 /** Time after which a call that has no answer is repeated at the next node, milliseconds. */
 const CALL_MS = 5_000;

@@ -1,9 +1,9 @@
 /** Checks and defaults of the options of a worker. The functions throw RangeError or TypeError for invalid values. */
 import { hostname } from 'node:os';
 import { endpointList, positive } from '../client/client.js';
-import { Credentials } from '../client/credentials.js';
-import { EndpointPool } from '../client/endpoints.js';
-import { ENDPOINT_ORDERS, type Known, SECURITY_OPTIONS } from '../client/known-options.js';
+import { ENDPOINT_ORDERS, type Known, SECURITY_OPTIONS } from '../client/common/known-options.js';
+import { Credentials } from '../client/connection/credentials.js';
+import { EndpointPool } from '../client/connection/endpoints.js';
 import type { WorkerOptions } from './types.js';
 
 const CONNECT_TIMEOUT_MS = 1_000;

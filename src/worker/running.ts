@@ -1,10 +1,7 @@
 import { type Assignment, type JobOutcome, OutcomeKind } from '../../proto/gen/gearmesh/v1/worker.js';
 import { cutText } from '../base/cut-text.js';
-import { toDuration } from '../client/convert.js';
-import type { JobDefinition } from '../client/definition.js';
-import type { Cursor } from '../client/endpoints.js';
-import { GearmeshError } from '../client/errors.js';
-import { warnOfUnknown, warnOnce } from '../client/known-options.js';
+import { GearmeshError } from '../client/common/errors.js';
+import { warnOfUnknown, warnOnce } from '../client/common/known-options.js';
 import {
   bytesOf,
   type EncodedPayload,
@@ -13,8 +10,11 @@ import {
   type PayloadInput,
   type PayloadStream,
   STREAM_TYPE,
-} from '../client/payload.js';
-import { bytesSource, toBytesOrSource } from '../client/source.js';
+} from '../client/common/payload.js';
+import type { Cursor } from '../client/connection/endpoints.js';
+import { toDuration } from '../client/jobs/convert.js';
+import type { JobDefinition } from '../client/jobs/definition.js';
+import { bytesSource, toBytesOrSource } from '../client/payloads/source.js';
 import { Checkpoints } from './checkpoints.js';
 import { checkedDelay, JobAbortedError, RetryAfter, throwIfOutcome } from './errors.js';
 import { checkStep, Inputs } from './inputs.js';

@@ -5,10 +5,10 @@ import {
   WorkerServiceService,
   type WorkFrame,
 } from '../../proto/gen/gearmesh/v1/worker.js';
-import { duplex } from '../client/calls.js';
-import { fromDuration } from '../client/convert.js';
-import { GearmeshError } from '../client/errors.js';
-import { type CallStatus, errorOfCall } from '../client/status.js';
+import { GearmeshError } from '../client/common/errors.js';
+import { duplex } from '../client/connection/calls.js';
+import { type CallStatus, errorOfCall } from '../client/connection/status.js';
+import { fromDuration } from '../client/jobs/convert.js';
 import { emptyFrame } from './outbox.js';
 
 /**

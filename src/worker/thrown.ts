@@ -1,7 +1,7 @@
 import { isUint8Array } from 'node:util/types';
-import { GearmeshError } from '../client/errors.js';
-import { bytesOf, type PayloadStream } from '../client/payload.js';
-import { PayloadStreamError } from '../client/source.js';
+import { GearmeshError } from '../client/common/errors.js';
+import { bytesOf, type PayloadStream } from '../client/common/payload.js';
+import { PayloadStreamError } from '../client/payloads/source.js';
 import { NonRetryableError, ReleaseJob, RetryAfter, Snooze } from './errors.js';
 import { stackOf } from './stack.js';
 import { describe, isA, property, text } from './values.js';

@@ -1,8 +1,8 @@
 import type { ChannelOptions } from '@grpc/grpc-js';
-import type { JobDefinition } from '../client/definition.js';
-import type { PayloadInput, PayloadStream } from '../client/payload.js';
-import type { SecurityOptions } from '../client/security-options.js';
-import type { EndpointOrder } from '../client/types.js';
+import type { PayloadInput, PayloadStream } from '../client/common/payload.js';
+import type { SecurityOptions } from '../client/common/security-options.js';
+import type { EndpointOrder } from '../client/common/types.js';
+import type { JobDefinition } from '../client/jobs/definition.js';
 import type { Job, JobContext } from './job.js';
 
 /** Options of `Worker`. Its constructor throws RangeError for a number outside its range. */

@@ -9,15 +9,15 @@ import type {
   WorkFrame,
 } from '../../proto/gen/gearmesh/v1/worker.js';
 import { positive } from '../client/client.js';
-import { timestampMs, toDuration } from '../client/convert.js';
-import type { JobDefinition } from '../client/definition.js';
-import { Cursor, type EndpointPool } from '../client/endpoints.js';
-import { withEnvironment } from '../client/environment.js';
-import { closedError, GearmeshError } from '../client/errors.js';
-import { rejectUnknown, warnOfUnknown } from '../client/known-options.js';
-import { INLINE_BYTES, PAYLOAD_BYTES_MAX } from '../client/large.js';
-import { routeOf } from '../client/leader.js';
-import type { PayloadInput, PayloadStream } from '../client/payload.js';
+import { closedError, GearmeshError } from '../client/common/errors.js';
+import { rejectUnknown, warnOfUnknown } from '../client/common/known-options.js';
+import type { PayloadInput, PayloadStream } from '../client/common/payload.js';
+import { Cursor, type EndpointPool } from '../client/connection/endpoints.js';
+import { withEnvironment } from '../client/connection/environment.js';
+import { routeOf } from '../client/connection/leader.js';
+import { timestampMs, toDuration } from '../client/jobs/convert.js';
+import type { JobDefinition } from '../client/jobs/definition.js';
+import { INLINE_BYTES, PAYLOAD_BYTES_MAX } from '../client/submission/large.js';
 import { Connection } from './connection.js';
 import { Credit } from './credit.js';
 import { JobAbortedError } from './errors.js';

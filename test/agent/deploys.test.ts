@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { Splitter } from '../../src/agent/gearman/pieces.js';
+import { Splitter } from '../../src/agent/process/gearman/pieces.js';
 import { packetTypeName } from '../../src/edges/gearman/packets.js';
 import { byLane } from '../support/lane.js';
 import { freePorts } from '../support/ports.js';

@@ -12,10 +12,10 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { stringify } from 'yaml';
-import { askAgent } from '../../src/agent/control-socket.js';
-import type { AgentStatus, FunctionStatus, ProgramStatus } from '../../src/agent/status.js';
-import { controlSocketIn } from '../../src/launcher/places.js';
-import { ifPossible } from '../../src/launcher/tools.js';
+import { controlSocketIn } from '../../src/agent/launcher/places.js';
+import { ifPossible } from '../../src/agent/launcher/tools.js';
+import { askAgent } from '../../src/agent/process/control-socket.js';
+import type { AgentStatus, FunctionStatus, ProgramStatus } from '../../src/agent/process/status.js';
 import type { CliResult } from '../support/cli.js';
 import { until } from '../support/real-cluster.js';
 import { REQUIRED } from '../support/required.js';

@@ -120,11 +120,11 @@ describe.skipIf(lacks('php', 'ruby', 'python3', 'convert', 'tini', 'systemd-anal
         .filter(({ url }) => url.startsWith('file:'))
         .map(({ url }) => readFileSync(new URL(url), 'utf8'));
       const modules = [...new Set(texts.join('\n').match(/(?<=^\/\/ )(src|proto|\S*node_modules)\/\S+$/gm))];
-      expect(modules).toContain('src/launcher/run.ts');
+      expect(modules).toContain('src/agent/launcher/run.ts');
       const others = modules.filter(
-        (name) => !/^src\/(launcher|base|config)\/|node_modules\/yaml\//.test(name),
+        (name) => !/^src\/(agent\/launcher|base|config)\/|node_modules\/yaml\//.test(name),
       );
-      expect(others.sort()).toEqual(['src/client/addresses.ts', 'src/server/exit-codes.ts']);
+      expect(others).toEqual(['src/client/connection/addresses.ts']);
     });
 
     it('works under the entry point of the image, with four capabilities', async () => {

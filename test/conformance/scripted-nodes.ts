@@ -17,7 +17,7 @@ import { PayloadServiceService } from '../../proto/gen/gearmesh/v1/payloads.js';
 import { QueueServiceService } from '../../proto/gen/gearmesh/v1/queue.js';
 import { type JobOutcome, WorkerServiceService, type WorkFrame } from '../../proto/gen/gearmesh/v1/worker.js';
 import type { Status } from '../../proto/gen/google/rpc/status.js';
-import { toDuration } from '../../src/client/convert.js';
+import { toDuration } from '../../src/client/jobs/convert.js';
 import { freePorts } from '../support/ports.js';
 import { failCall, type RawCall, ScriptedStream, tokenOf } from './scripted-stream.js';
 import type { Trial } from './trial.js';

@@ -8,7 +8,7 @@ import {
   WorkFrame,
 } from '../../proto/gen/gearmesh/v1/worker.js';
 import type { Status } from '../../proto/gen/google/rpc/status.js';
-import { JobIdGenerator } from '../../src/client/ulid.js';
+import { JobIdGenerator } from '../../src/client/submission/ulid.js';
 import { toServiceError } from '../unit/client/scripted-node.js';
 import type { Trial } from './trial.js';
 

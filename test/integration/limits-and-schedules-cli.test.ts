@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import type { Client, JobInfo, ListOptions } from '../../src/client/index.js';
-import { JobIdGenerator } from '../../src/client/ulid.js';
+import { JobIdGenerator } from '../../src/client/submission/ulid.js';
 import { type Handler, NonRetryableError, ReleaseJob, Worker } from '../../src/worker/index.js';
 import { RealCluster } from '../support/real-cluster.js';
 import { gearmesh } from '../unit/cli/context.js';

@@ -6,7 +6,7 @@ import { Client as GrpcClient } from '@grpc/grpc-js';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { ULID_BYTES, ulidFromBytes } from '../../src/base/ulid.js';
 import type { Client, GearmeshError, JobOptions } from '../../src/client/index.js';
-import { Submissions } from '../../src/client/submissions.js';
+import { Submissions } from '../../src/client/submission/submissions.js';
 import { type Handler, NonRetryableError, Worker } from '../../src/worker/index.js';
 import { Gate } from '../support/gate.js';
 import { RealCluster, until } from '../support/real-cluster.js';

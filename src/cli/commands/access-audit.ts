@@ -1,5 +1,5 @@
 import { printable } from '../../base/printable.js';
-import { delay } from '../../client/backoff.js';
+import { delay } from '../../client/connection/backoff.js';
 import type { Client, GearmeshError } from '../../client/index.js';
 import type { AuditRecord } from '../../state/access/types.js';
 import { exportLine, verifyExport } from '../access/audit-export.js';

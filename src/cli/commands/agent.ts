@@ -1,12 +1,12 @@
 import { resolve } from 'node:path';
-import { askAgent, type ControlAnswer, type ControlRequest } from '../../agent/control-socket.js';
-import type { AgentStatus } from '../../agent/status.js';
+import type { LauncherFlags } from '../../agent/launcher/arguments.js';
+import type { FunctionDefinition } from '../../agent/launcher/definitions.js';
+import { controlSocketIn, DEFAULT_FILE, defaultRuntimeDirectory } from '../../agent/launcher/places.js';
+import type { ProgramDefinition } from '../../agent/launcher/programs.js';
+import { askAgent, type ControlAnswer, type ControlRequest } from '../../agent/process/control-socket.js';
+import type { AgentStatus } from '../../agent/process/status.js';
+import { EXIT_CODES } from '../../base/exit-codes.js';
 import { printable } from '../../base/printable.js';
-import type { LauncherFlags } from '../../launcher/arguments.js';
-import type { FunctionDefinition } from '../../launcher/definitions.js';
-import { controlSocketIn, DEFAULT_FILE, defaultRuntimeDirectory } from '../../launcher/places.js';
-import type { ProgramDefinition } from '../../launcher/programs.js';
-import { EXIT_CODES } from '../../server/exit-codes.js';
 import { CliError } from '../cli-error.js';
 import { type CliCommand, command } from '../command.js';
 import { type CliContext, print, printJson, printNotice, table } from '../context.js';
@@ -49,7 +49,7 @@ export function agentCommand(context: CliContext): CliCommand {
   agent.action(async () => {
     if (agent.args.length > 0) agent.error(`error: unknown command '${agent.args[0]}'`);
     // The entry point normally starts the launcher itself, without loading the other commands.
-    const { runLauncher } = await import('../../launcher/main.js');
+    const { runLauncher } = await import('../../agent/launcher/main.js');
     context.exitCode = await runLauncher(context.entry, flags());
   });
   agent.addCommand(
@@ -110,7 +110,7 @@ export function agentCommand(context: CliContext): CliCommand {
     command('schema', 'Print a JSON Schema of the file of the agent, for editors.')
       .example('gearmesh agent schema', 'Print the schema')
       .action(async () => {
-        const { jsonSchema } = await import('../../launcher/file-format.js');
+        const { jsonSchema } = await import('../../agent/launcher/file-format.js');
         print(context, JSON.stringify(jsonSchema(), null, 2));
       }),
   );
@@ -118,8 +118,8 @@ export function agentCommand(context: CliContext): CliCommand {
 }
 
 async function check(context: CliContext, file: string): Promise<void> {
-  const { controllersOf } = await import('../../launcher/cgroups.js');
-  const { loadConfiguration } = await import('../../launcher/configuration.js');
+  const { controllersOf } = await import('../../agent/launcher/cgroups.js');
+  const { loadConfiguration } = await import('../../agent/launcher/configuration.js');
   const { configuration, problems } = await loadConfiguration(file, controllersOf());
   for (const warning of configuration?.warnings ?? []) printNotice(context, `warning: ${warning}`);
   const errors = configuration?.obstacles ?? problems;

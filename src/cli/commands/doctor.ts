@@ -1,6 +1,6 @@
+import { EXIT_CODES } from '../../base/exit-codes.js';
 import { printable } from '../../base/printable.js';
 import type { GearmeshError } from '../../client/index.js';
-import { EXIT_CODES } from '../../server/exit-codes.js';
 import { addClusterFlags, type ClusterFlags, cliError } from '../cluster-client.js';
 import type { CliCommand } from '../command.js';
 import { command } from '../command.js';

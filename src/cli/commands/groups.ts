@@ -1,5 +1,5 @@
 import { printable } from '../../base/printable.js';
-import { toMermaid } from '../../client/group-picture.js';
+import { toMermaid } from '../../client/groups/group-picture.js';
 import type { Client, GearmeshError, GroupInfo, GroupState, JobInfo } from '../../client/index.js';
 import { groupJson } from '../../client/json-shapes.js';
 import { GROUP_STATES } from '../../state/types.js';

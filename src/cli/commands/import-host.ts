@@ -1,5 +1,5 @@
 import { Option } from 'commander';
-import { DEFAULT_FILE } from '../../launcher/places.js';
+import { DEFAULT_FILE } from '../../agent/launcher/places.js';
 import { addClusterFlags } from '../cluster-client.js';
 import { type CliCommand, command } from '../command.js';
 import type { CliContext } from '../context.js';

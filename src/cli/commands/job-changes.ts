@@ -1,4 +1,5 @@
 import { printable } from '../../base/printable.js';
+import { hasNewCondition } from '../../client/administration/job-filter.js';
 import type {
   BulkOptions,
   BulkResult,
@@ -7,7 +8,6 @@ import type {
   GearmeshError,
   JobFilter,
 } from '../../client/index.js';
-import { hasNewCondition } from '../../client/job-filter.js';
 import { BULK_STATES, type BulkAction } from '../../state/types.js';
 import { CliError } from '../cli-error.js';
 import { addClusterFlags, type ClusterFlags, namespaceOf, withClient } from '../cluster-client.js';

@@ -1,6 +1,6 @@
 import { InvalidArgumentError } from 'commander';
 import { printable } from '../../base/printable.js';
-import { OUTBOX_TABLE, tableName } from '../../client/outbox.js';
+import { OUTBOX_TABLE, tableName } from '../../client/submission/outbox.js';
 import { schemaSql } from '../../outbox/schema.js';
 import { CliError } from '../cli-error.js';
 import { addClusterFlags, type ClusterFlags, namespaceOf } from '../cluster-client.js';

@@ -1,5 +1,5 @@
 import { printableLines } from '../../base/printable.js';
-import { delay } from '../../client/backoff.js';
+import { delay } from '../../client/connection/backoff.js';
 import type { Client } from '../../client/index.js';
 import { clusterJson, queueJson } from '../../client/json-shapes.js';
 import { addClusterFlags, type ClusterFlags, withClient } from '../cluster-client.js';

@@ -1,6 +1,6 @@
+import type { ExitName } from '../../base/exit-codes.js';
 import type { Client, JobOptions } from '../../client/index.js';
-import { type RuleOptions, ruleProblem, rulesOf } from '../../client/rule-options.js';
-import type { ExitName } from '../../server/exit-codes.js';
+import { type RuleOptions, ruleProblem, rulesOf } from '../../client/jobs/rule-options.js';
 import { CliError } from '../cli-error.js';
 import { addClusterFlags, type ClusterFlags, cliError, withClient } from '../cluster-client.js';
 import type { CliCommand } from '../command.js';

@@ -1,4 +1,4 @@
-import { isLoopback } from '../../client/addresses.js';
+import { isLoopback } from '../../client/connection/addresses.js';
 import type { GearmeshError } from '../../client/index.js';
 import { CliError } from '../cli-error.js';
 import { type ClusterFlags, withClient } from '../cluster-client.js';

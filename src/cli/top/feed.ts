@@ -1,7 +1,8 @@
 import { type ClientOptions, WebSocket } from 'ws';
-import { hostsOf, isLoopback } from '../../client/addresses.js';
-import { delay } from '../../client/backoff.js';
-import { TlsSettings } from '../../client/tls.js';
+import type { ExitName } from '../../base/exit-codes.js';
+import { hostsOf, isLoopback } from '../../client/connection/addresses.js';
+import { delay } from '../../client/connection/backoff.js';
+import { TlsSettings } from '../../client/connection/tls.js';
 import {
   type BrowserMessage,
   CLOSE,
@@ -10,7 +11,6 @@ import {
   type Welcome,
 } from '../../live/protocol.js';
 import type { Views } from '../../live/view-types.js';
-import type { ExitName } from '../../server/exit-codes.js';
 import { CliError } from '../cli-error.js';
 import { type DashboardSource, HTTP_HINT, isReachableFrom } from './addresses.js';
 import type { Board, Selection } from './board.js';

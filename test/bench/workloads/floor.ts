@@ -14,7 +14,7 @@ import { Client, credentials } from '@grpc/grpc-js';
 import { WebSocket } from 'ws';
 import { JobState } from '../../../proto/gen/gearmesh/v1/common.js';
 import { Disposition, SubmitFrame, SubmitFrameResult } from '../../../proto/gen/gearmesh/v1/job.js';
-import { JobIdGenerator } from '../../../src/client/ulid.js';
+import { JobIdGenerator } from '../../../src/client/submission/ulid.js';
 import { CONNECTIONS, FUNCTION, IN_FLIGHT, payload } from '../bench-cluster.js';
 import { ECHO, type FloorConfig } from '../children/floor-config.js';
 import type { Context } from '../context.js';

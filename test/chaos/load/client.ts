@@ -5,7 +5,7 @@ import {
   type JobOptions,
   type SubmitResult,
 } from '../../../src/client/index.js';
-import { JobIdGenerator } from '../../../src/client/ulid.js';
+import { JobIdGenerator } from '../../../src/client/submission/ulid.js';
 import type { SeededRandom } from '../../simulator/random.js';
 import { type CredentialSource, sdkOptions } from '../security.js';
 import { Stoppable } from '../stoppable.js';

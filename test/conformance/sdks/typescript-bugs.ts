@@ -25,7 +25,7 @@ export const TYPESCRIPT_BUGS: Sdk['bugs'] = {
   outcome: [inWorker('worker', 'this.#outcomes.resendAll();')],
   'held-leases': [inWorker('worker', 'for (const token of this.#outcomes.tokens()) held.push(token);')],
   reconnect: [inWorker('connection', 'this.#session = { id: welcome', 'this.#session ??= { id: welcome')],
-  backoff: [inClient('backoff', 'if (failures < endpoints) return 0;', 'return 0;')],
+  backoff: [inClient('connection/backoff', 'if (failures < endpoints) return 0;', 'return 0;')],
   redirect: [inWorker('connection', 'isNextChosen = this.#move(frame, opened.endpoint);')],
   'lost-lease': [inWorker('running', "if (kind === 'lease-lost') this.#deactivate();")],
   'lost-session': [inWorker('connection', 'this.#events.sessionLost(); continue;', 'continue;')],
@@ -65,39 +65,43 @@ export const TYPESCRIPT_BUGS: Sdk['bugs'] = {
 
   'job-id': [
     inClient(
-      'submitter',
+      'submission/submitter',
       'if (batch.jobs.length > 0) this.#queue.putBack(batch);',
       `for (const job of batch.jobs) job.spec = { ...job.spec, id: this.#host.ids.next() };
        if (batch.jobs.length > 0) this.#queue.putBack(batch);`,
     ),
   ],
-  clock: [inClient('ulid', 'this.#skewMs = skew;')],
-  reasons: [inClient('status', "'OUTCOME_UNKNOWN',")],
-  follow: [inClient('submit-channel', 'this.#detachAll(error ?? endedEarlyError());')],
+  clock: [inClient('submission/ulid', 'this.#skewMs = skew;')],
+  reasons: [inClient('connection/status', "'OUTCOME_UNKNOWN',")],
+  follow: [inClient('submission/submit-channel', 'this.#detachAll(error ?? endedEarlyError());')],
   'feature-level': [
-    inClient('feature-level', 'this.#confirmed = Math.max(this.#confirmed, 4);', 'this.#confirmed = 5;'),
+    inClient(
+      'connection/feature-level',
+      'this.#confirmed = Math.max(this.#confirmed, 4);',
+      'this.#confirmed = 5;',
+    ),
   ],
 
   json: [inWorker('defined-handler', 'error instanceof MismatchError ?', 'false ?')],
-  upload: [inClient('upload', 'isTransient || isRetryable(error) ||', 'isTransient ||')],
+  upload: [inClient('payloads/upload', 'isTransient || isRetryable(error) ||', 'isTransient ||')],
   'lowered-limit': [inWorker('outcomes', 'refusal.metadata.limit === INLINE_LIMIT', 'false')],
-  download: [inClient('download', '{ ...target, part, offset }', '{ ...target, part, offset: 0 }')],
-  checksum: [inClient('download', '!hash.digest().equals(sha256)', 'false')],
-  environment: [inClient('environment', '?? environment.GEARMESH_NAMESPACE')],
+  download: [inClient('payloads/download', '{ ...target, part, offset }', '{ ...target, part, offset: 0 }')],
+  checksum: [inClient('payloads/download', '!hash.digest().equals(sha256)', 'false')],
+  environment: [inClient('connection/environment', '?? environment.GEARMESH_NAMESPACE')],
   tls: [
     inClient(
-      'tls',
+      'connection/tls',
       'createFromSecureContext(this.#context, {',
       'createFromSecureContext(this.#context, { rejectUnauthorized: false,',
     ),
   ],
-  'plain-token': [inClient('addresses', "host === 'localhost' ||", 'true ||')],
-  rotation: [inClient('credential-files', 'statSync(file.path).isFile()', 'false')],
+  'plain-token': [inClient('connection/addresses', "host === 'localhost' ||", 'true ||')],
+  rotation: [inClient('connection/credential-files', 'statSync(file.path).isFile()', 'false')],
   refusal: [inWorker('connection', 'if (this.#refusals % endpoints === 0) await this.#pause();')],
-  proxy: [inClient('link', "(process.env.grpc_proxy ?? '') === '' ||")],
+  proxy: [inClient('connection/link', "(process.env.grpc_proxy ?? '') === '' ||")],
   'killed-nodes': [inWorker('worker', 'held.push(running.leaseToken);')],
   'paused-node': [
-    inClient('link', "'grpc.keepalive_time_ms': 2_000,"),
-    inClient('submitter', 'if (stalled) this.#leaveStream(null);'),
+    inClient('connection/link', "'grpc.keepalive_time_ms': 2_000,"),
+    inClient('submission/submitter', 'if (stalled) this.#leaveStream(null);'),
   ],
 };

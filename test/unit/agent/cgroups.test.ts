@@ -3,7 +3,7 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'n
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { RunCgroup, takeCgroup } from '../../../src/launcher/cgroups.js';
+import { RunCgroup, takeCgroup } from '../../../src/agent/launcher/cgroups.js';
 
 test('the launcher moves into a leaf, and writes the limits of a run', () => {
   const folder = mkdtempSync(join(tmpdir(), 'gearmesh-cgroup-'));

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { type ControlEvent, ControlParser } from '../../../src/agent/control-lines.js';
+import { type ControlEvent, ControlParser } from '../../../src/agent/process/control-lines.js';
 
 function parse(text: string, step: number, isKept = true): ControlEvent[] {
   const events: ControlEvent[] = [];

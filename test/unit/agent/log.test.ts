@@ -14,7 +14,7 @@ console.log(String(process.stderr.writableLength));
 process.stderr.once('drain', () => log('last'));`;
 
 it('drops lines while nobody reads the log, and reports their number', async () => {
-  const module = pathToFileURL(join(ROOT, 'dist/src/launcher/log.js')).href;
+  const module = pathToFileURL(join(ROOT, 'dist/src/agent/launcher/log.js')).href;
   const child = spawn(process.execPath, ['--input-type=module', '-e', WRITER, module]);
   const [waiting] = await once(child.stdout, 'data');
   const lines = (await text(child.stderr)).trimEnd().split('\n');

@@ -2,7 +2,7 @@ import type { Socket } from 'node:net';
 import { endianness } from 'node:os';
 import { setImmediate as turn } from 'node:timers/promises';
 import { expect, test, vi } from 'vitest';
-import { peerOf } from '../../../src/agent/gearman/peers.js';
+import { peerOf } from '../../../src/agent/process/gearman/peers.js';
 
 /** One function for each reading that has begun, which ends it with a text. */
 const readings = vi.hoisted((): ((text: string) => void)[] => []);

@@ -1,5 +1,11 @@
 import { expect, test } from 'vitest';
-import { firstArgument, HEAD_BYTES, type Piece, Splitter, TEXT } from '../../../src/agent/gearman/pieces.js';
+import {
+  firstArgument,
+  HEAD_BYTES,
+  type Piece,
+  Splitter,
+  TEXT,
+} from '../../../src/agent/process/gearman/pieces.js';
 import { HEADER_BYTES, type PacketType, response } from '../../../src/edges/gearman/packets.js';
 import { Mutations } from '../../support/gearman-fuzz.js';
 import { seeds } from '../../support/lane.js';

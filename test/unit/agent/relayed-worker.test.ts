@@ -1,6 +1,11 @@
 import { expect, test } from 'vitest';
-import { firstArgument, type Outlet, type Piece, Splitter } from '../../../src/agent/gearman/pieces.js';
-import { RelayedWorker } from '../../../src/agent/gearman/relayed-worker.js';
+import {
+  firstArgument,
+  type Outlet,
+  type Piece,
+  Splitter,
+} from '../../../src/agent/process/gearman/pieces.js';
+import { RelayedWorker } from '../../../src/agent/process/gearman/relayed-worker.js';
 import {
   PACKET_TYPE,
   type PacketName,

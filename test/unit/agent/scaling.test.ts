@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { Scaling, type Use } from '../../../src/agent/scaling.js';
+import { Scaling, type Use } from '../../../src/agent/process/scaling.js';
 
 /** Returns the sizes during 13 seconds, from `size` on. */
 function sizes(

@@ -1,10 +1,10 @@
 import { execFileSync } from 'node:child_process';
 import { describe, expect, test } from 'vitest';
+import { EXIT_CODES } from '../../../src/base/exit-codes.js';
 import type { CliCommand } from '../../../src/cli/command.js';
 import { cliPage } from '../../../src/cli/docs.js';
 import { program } from '../../../src/cli/program.js';
 import { flagOf, OPTIONS } from '../../../src/config/index.js';
-import { EXIT_CODES } from '../../../src/server/exit-codes.js';
 import { gearmesh, testContext } from './context.js';
 
 /** Returns the command and all of its subcommands, with their names. */

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
-import { failureOf } from '../../../src/agent/exit-failure.js';
+import { failureOf } from '../../../src/agent/process/exit-failure.js';
 import { table } from '../../../src/cli/context.js';
 import { dateTime } from '../../../src/cli/local-time.js';
 import { readPayload } from '../../../src/cli/read-payload.js';

@@ -12,8 +12,8 @@ import {
   Queue,
   type SetQueueLimitsRequest,
 } from '../../../proto/gen/gearmesh/v1/queue.js';
+import { errorOfCall } from '../../../src/client/connection/status.js';
 import { Client } from '../../../src/client/index.js';
-import { errorOfCall } from '../../../src/client/status.js';
 import { noLeader, refusal, ScriptedNode } from './scripted-node.js';
 
 let a: ScriptedNode;

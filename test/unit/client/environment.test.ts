@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { withEnvironment } from '../../../src/client/environment.js';
+import { withEnvironment } from '../../../src/client/connection/environment.js';
 import { Client } from '../../../src/client/index.js';
 import { Worker } from '../../../src/worker/index.js';
 import { ScriptedNode } from './scripted-node.js';

@@ -4,7 +4,7 @@ import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { Group, GroupState, ListGroupsResponse } from '../../../proto/gen/gearmesh/v1/group.js';
 import type { SubmitJobsRequest } from '../../../proto/gen/gearmesh/v1/job.js';
 import { ulidTimeMs } from '../../../src/base/ulid.js';
-import { fromGroup } from '../../../src/client/group-convert.js';
+import { fromGroup } from '../../../src/client/groups/group-convert.js';
 import { Client, toMermaid, type Workflow } from '../../../src/client/index.js';
 import { accepted, created, noLeader, refusal, ScriptedNode } from './scripted-node.js';
 

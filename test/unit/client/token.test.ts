@@ -5,7 +5,7 @@ import { credentials } from '@grpc/grpc-js';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { Job, JobState } from '../../../proto/gen/gearmesh/v1/common.js';
 import { JobEventKind, SubmitJobsResponse } from '../../../proto/gen/gearmesh/v1/job.js';
-import { Credentials } from '../../../src/client/credentials.js';
+import { Credentials } from '../../../src/client/connection/credentials.js';
 import { Client } from '../../../src/client/index.js';
 import { Worker } from '../../../src/worker/index.js';
 import { accepted, created, ScriptedNode, unauthenticated } from './scripted-node.js';

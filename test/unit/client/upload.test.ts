@@ -4,8 +4,8 @@
  */
 import { Client, credentials } from '@grpc/grpc-js';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { bytesSource, type Source } from '../../../src/client/source.js';
-import { upload } from '../../../src/client/upload.js';
+import { bytesSource, type Source } from '../../../src/client/payloads/source.js';
+import { upload } from '../../../src/client/payloads/upload.js';
 import { ScriptedNode } from './scripted-node.js';
 
 let node: ScriptedNode;

@@ -1,10 +1,10 @@
 /** Durations, job ids, payloads and backoff. */
 import { describe, expect, test } from 'vitest';
 import { isUlid, ulidTimeMs } from '../../../src/base/ulid.js';
-import { backoffMs } from '../../../src/client/backoff.js';
-import { toDuration } from '../../../src/client/convert.js';
+import { backoffMs } from '../../../src/client/connection/backoff.js';
 import { decodeJson, decodePayload, decodeText, encodePayload } from '../../../src/client/index.js';
-import { JobIdGenerator } from '../../../src/client/ulid.js';
+import { toDuration } from '../../../src/client/jobs/convert.js';
+import { JobIdGenerator } from '../../../src/client/submission/ulid.js';
 
 describe('a duration', () => {
   test.each([

@@ -3,8 +3,8 @@ import { expect, test } from 'vitest';
 import { Cluster, Node } from '../../../proto/gen/gearmesh/v1/cluster.js';
 import { FindingStatus } from '../../../proto/gen/gearmesh/v1/diagnosis.js';
 import { findingsText } from '../../../src/cli/commands/doctor.js';
-import { fromCluster } from '../../../src/client/convert.js';
 import type { ClusterInfo } from '../../../src/client/index.js';
+import { fromCluster } from '../../../src/client/jobs/convert.js';
 import { checkCluster } from '../../../src/doctor/cluster-checks.js';
 import type { Finding } from '../../../src/doctor/finding.js';
 import {

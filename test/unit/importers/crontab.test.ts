@@ -1,12 +1,12 @@
 /** Goal: a crontab has the meaning that Debian's cron gives it, and each other line is named. */
 import { describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
+import { entriesText } from '../../../src/agent/importers/agent-file.js';
+import { type CronOptions, cronEntries } from '../../../src/agent/importers/cron-entries.js';
+import { readCrontab } from '../../../src/agent/importers/crontab.js';
+import { Findings } from '../../../src/agent/importers/types.js';
+import { withParameters } from '../../../src/agent/launcher/parameters.js';
 import { decodeText } from '../../../src/base/decode-text.js';
-import { entriesText } from '../../../src/importers/agent-file.js';
-import { type CronOptions, cronEntries } from '../../../src/importers/cron-entries.js';
-import { readCrontab } from '../../../src/importers/crontab.js';
-import { Findings } from '../../../src/importers/types.js';
-import { withParameters } from '../../../src/launcher/parameters.js';
 import { SeededRandom } from '../../simulator/random.js';
 import { seeds } from '../../support/lane.js';
 

@@ -1,8 +1,8 @@
 /** Goal: each line of a file of supervisord is carried over or named. test/agent/import-references compares with its parser. */
 import { expect, it } from 'vitest';
+import { importSupervisord } from '../../../src/agent/importers/supervisord.js';
+import { Findings } from '../../../src/agent/importers/types.js';
 import { decodeText } from '../../../src/base/decode-text.js';
-import { importSupervisord } from '../../../src/importers/supervisord.js';
-import { Findings } from '../../../src/importers/types.js';
 
 const PROGRAM = '[program:p]\ncommand=/bin/p\nuser=ann\n';
 

@@ -1,9 +1,9 @@
 import { readFileSync } from 'node:fs';
 import { Registry } from 'prom-client';
-import { AgentMetrics } from '../../../src/agent/metrics.js';
-import type { AgentStatus } from '../../../src/agent/status.js';
-import { AGENT_FILE, jsonSchema } from '../../../src/launcher/file-format.js';
-import { YamlFile } from '../../../src/launcher/shapes.js';
+import { AGENT_FILE, jsonSchema } from '../../../src/agent/launcher/file-format.js';
+import { YamlFile } from '../../../src/agent/launcher/shapes.js';
+import { AgentMetrics } from '../../../src/agent/process/metrics.js';
+import type { AgentStatus } from '../../../src/agent/process/status.js';
 
 /** A key of the agent's file. */
 export interface AgentKey {

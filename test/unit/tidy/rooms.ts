@@ -256,12 +256,12 @@ export const ROOMS: Readonly<Record<string, Room>> = {
     imports: [
       'base',
       'proto',
-      'client/convert',
-      'client/group-convert',
-      'client/job-rules',
+      'client/jobs/convert',
+      'client/groups/group-convert',
+      'client/jobs/job-rules',
       'client/json-shapes',
-      'client/rule-options',
-      'client/schedule-convert',
+      'client/jobs/rule-options',
+      'client/schedules/schedule-convert',
       'schedule-file/declaration',
       'node/contract/operations/schedule-sets',
       'state/errors',
@@ -352,19 +352,12 @@ export const ROOMS: Readonly<Record<string, Room>> = {
     imports: ['proto', 'client', 'worker'],
     packages: ['node:*'],
   },
-  'src/launcher': {
+  'src/agent/launcher': {
     purpose: 'the root process of `gearmesh agent`: reads its file, starts and kills commands',
-    imports: [
-      'base',
-      'config/option',
-      'config/file-text',
-      'client/addresses',
-      'type worker/job',
-      'server/exit-codes',
-    ],
+    imports: ['base', 'config/option', 'config/file-text', 'client/connection/addresses', 'type worker/job'],
     packages: ['node:*', 'yaml'],
   },
-  'src/agent': {
+  'src/agent/process': {
     purpose:
       'the unprivileged process of `gearmesh agent`: session, payloads, results, programs, local Gearman port, status',
     imports: [
@@ -373,23 +366,23 @@ export const ROOMS: Readonly<Record<string, Room>> = {
       'edges/gearman/packets',
       'edges/gearman/text',
       'base/durations',
-      'server/exit-codes',
-      'launcher/messages',
-      'launcher/job-facts',
-      'launcher/log',
+      'base/exit-codes',
+      'agent/launcher/messages',
+      'agent/launcher/job-facts',
+      'agent/launcher/log',
     ],
     packages: ['node:*', 'prom-client'],
   },
-  'src/schedule-file': {
-    purpose: 'reads the file that declares a set of schedules, for the command line and the HTTP API',
-    imports: ['base', 'client/payload', 'client/schedule-types', 'config/file-text'],
-    packages: ['yaml'],
-  },
-  'src/importers': {
+  'src/agent/importers': {
     purpose:
       'converts crontabs and the files of supervisord into entries of the file of the agent, and into schedules',
-    imports: ['base', 'type client/schedule-types', 'launcher'],
+    imports: ['base', 'type client/schedules/schedule-types', 'agent/launcher'],
     packages: ['node:*', 'yaml'],
+  },
+  'src/schedule-file': {
+    purpose: 'reads the file that declares a set of schedules, for the command line and the HTTP API',
+    imports: ['base', 'client/common/payload', 'client/schedules/schedule-types', 'config/file-text'],
+    packages: ['yaml'],
   },
   'src/outbox': {
     purpose: 'the table of the outbox in PostgreSQL, and the relay that moves its rows into the cluster',
@@ -430,11 +423,11 @@ export const ROOMS: Readonly<Record<string, Room>> = {
       'live/restart-check',
       'live/view-types',
       'live/waiting',
-      'launcher',
-      'agent',
+      'agent/launcher',
+      'agent/process',
       'config',
       'schedule-file',
-      'importers',
+      'agent/importers',
       'outbox',
       'doctor',
       'proto',
@@ -448,7 +441,7 @@ export const ROOMS: Readonly<Record<string, Room>> = {
   },
   cmd: {
     purpose: 'the entry point',
-    imports: ['base/node-versions', 'cli', 'launcher', 'agent'],
+    imports: ['base/node-versions', 'cli', 'agent/launcher', 'agent/process'],
     packages: ['node:*'],
   },
   proto: {

@@ -1,4 +1,4 @@
-import { fromGroup } from '../../../client/group-convert.js';
+import { fromGroup } from '../../../client/groups/group-convert.js';
 import { groupJson } from '../../../client/json-shapes.js';
 import type { ReadOptions } from '../../../node/contract/interface.js';
 import { GROUP_STATES, type GroupView } from '../../../state/types.js';

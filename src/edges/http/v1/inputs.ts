@@ -1,7 +1,7 @@
 /** The jobs for which a leased job has waited. */
 import { Input } from '../../../../proto/gen/gearmesh/v1/worker.js';
 import { nextTurn } from '../../../base/clock.js';
-import { fromJobError, fromState } from '../../../client/convert.js';
+import { fromJobError, fromState } from '../../../client/jobs/convert.js';
 import { inputJson } from '../../../client/json-shapes.js';
 import { findInput, listInputs as listPage } from '../../grpc/inputs.js';
 import { DEFAULT_API_LIMITS, JOBS_PAGE_MAX } from '../../grpc/limits.js';

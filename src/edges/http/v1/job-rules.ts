@@ -1,14 +1,14 @@
 /** The options of a submission that relate its job to other jobs. */
 
 import type { JobSpec as ProtoSpec } from '../../../../proto/gen/gearmesh/v1/job.js';
-import { withRules } from '../../../client/job-rules.js';
+import { withRules } from '../../../client/jobs/job-rules.js';
 import {
   AFTER_FORMS,
   parseAfter,
   type RuleOptions,
   ruleProblem,
   rulesOf,
-} from '../../../client/rule-options.js';
+} from '../../../client/jobs/rule-options.js';
 import { GROUP_LEVEL } from '../../../state/types.js';
 import { DELAY_MS_MAX, DURATION_MS_MAX, UNIQUE_KEY_BYTES_MAX } from '../../grpc/limits.js';
 import type { Call } from './call.js';

@@ -1,6 +1,6 @@
 import { JobView, Priority } from '../../../../proto/gen/gearmesh/v1/common.js';
 import type { UpdateJobRequest } from '../../../../proto/gen/gearmesh/v1/job.js';
-import { fromJob } from '../../../client/convert.js';
+import { fromJob } from '../../../client/jobs/convert.js';
 import { jobJson } from '../../../client/json-shapes.js';
 import type { JobReadOptions, PlacedJob } from '../../../node/contract/interface.js';
 import { GearmeshError } from '../../../state/errors.js';

@@ -1,5 +1,5 @@
 import { nextTurn } from '../../../base/clock.js';
-import { fromFailures } from '../../../client/convert.js';
+import { fromFailures } from '../../../client/jobs/convert.js';
 import { failuresJson } from '../../../client/json-shapes.js';
 import type { ReadOptions } from '../../../node/contract/interface.js';
 import { toFailures } from '../../grpc/failures.js';

@@ -1,5 +1,5 @@
 import { appliedJson } from '../../../client/json-shapes.js';
-import { toDeclared } from '../../../client/schedule-convert.js';
+import { toDeclared } from '../../../client/schedules/schedule-convert.js';
 import { SET_SCHEDULES_MAX } from '../../../node/contract/operations/schedule-sets.js';
 import {
   type Declaration,

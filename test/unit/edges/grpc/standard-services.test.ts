@@ -9,7 +9,7 @@ import {
   HealthCheckResponse_ServingStatus as Serving,
 } from '../../../../proto/gen/grpc/health/v1/health.js';
 import type { ServerReflectionRequest } from '../../../../proto/gen/grpc/reflection/v1/reflection.js';
-import { errorOfCall } from '../../../../src/client/status.js';
+import { errorOfCall } from '../../../../src/client/connection/status.js';
 import { DEFAULT_API_LIMITS } from '../../../../src/edges/grpc/limits.js';
 import { ROOT } from '../../../support/root.js';
 import { Answers, errorOf, type GrpcFixture, startGrpcFixture, unary } from './harness.js';

@@ -1,0 +1,135 @@
+import { randomInt } from 'node:crypto';
+import { once } from 'node:events';
+import { connect, isIP, type Socket } from 'node:net';
+import { connect as connectTls } from 'node:tls';
+import { TlsSettings } from '../../../client/connection/tls.js';
+import { PACKET_TYPE, packet, REQUEST_MAGIC } from '../../../edges/gearman/packets.js';
+import { log, messageOf } from '../../launcher/log.js';
+import type { Address, GearmanSettings, Secrets } from '../../launcher/messages.js';
+
+interface Node extends Address {
+  /** Connections of relays. */
+  readonly sockets: Set<Socket>;
+  probe?: Socket;
+  /** Number of probes since the last answer. They are counted, not timed, so that a stall of this process blames no node. */
+  unanswered: number;
+}
+
+const CONNECT_MS_MAX = 5_000;
+const PROBE_MS = 1_000;
+const UNANSWERED_MAX = 10;
+const REPEAT_MS = 60_000;
+const TLS_CACHE_MS = 10_000;
+/** The only request that needs no permission. */
+const PROBE = packet(REQUEST_MAGIC, PACKET_TYPE.OPTION_REQ, ['exceptions']);
+
+/** The Gearman ports of the cluster. New connections go to one node until it fails. */
+export class Nodes {
+  /** Latest error; '' once a node has answered after it. */
+  error = '';
+  readonly #nodes: readonly Node[];
+  readonly #secrets: (() => Promise<Secrets>) | undefined;
+  #preferred: number;
+  #logged = { error: '', until: 0 };
+  #tls: { readonly until: number; readonly settings: Promise<TlsSettings> } | undefined;
+
+  constructor({ nodes, hasTls }: GearmanSettings, secrets: () => Promise<Secrets>) {
+    this.#nodes = nodes.map((address) => ({ ...address, sockets: new Set(), unanswered: 0 }));
+    this.#secrets = hasTls ? secrets : undefined;
+    this.#preferred = randomInt(nodes.length);
+    setInterval(() => {
+      for (const node of this.#nodes) void this.#probe(node);
+    }, PROBE_MS).unref();
+  }
+
+  /** Tries each node once. Returns undefined if none accepts the connection. */
+  async connect(): Promise<Socket | undefined> {
+    const first = this.#preferred;
+    const errors: string[] = [];
+    for (const node of [...this.#nodes.slice(first), ...this.#nodes.slice(0, first)]) {
+      let socket: Socket | undefined;
+      try {
+        socket = await this.#open(node);
+        socket.setTimeout(CONNECT_MS_MAX, () => socket!.destroy(new Error('no answer')));
+        await once(socket, this.#secrets === undefined ? 'connect' : 'secureConnect');
+        return this.#adopt(node, socket.setTimeout(0));
+      } catch (error) {
+        errors.push(`${nameOf(node)}: ${messageOf(error) || (error as NodeJS.ErrnoException).code}`);
+        this.#leave(node);
+      }
+    }
+    this.report(`no node is reachable (${errors.sort().join('; ')})`);
+    return undefined;
+  }
+
+  /** Logs a repeated error once a minute. */
+  report(error: string): void {
+    this.error = error;
+    if (error === this.#logged.error && performance.now() < this.#logged.until) return;
+    this.#logged = { error, until: performance.now() + REPEAT_MS };
+    log(`warning: Gearman port: ${error}`);
+  }
+
+  #adopt(node: Node, socket: Socket): Socket {
+    node.sockets.add(socket);
+    socket.on('error', (error) => this.report(`${nameOf(node)}: ${error.message}`));
+    // This listener runs before Node.js ends the other direction.
+    socket.prependOnceListener('end', () => {
+      if (socket.writableEnded) return;
+      this.#leave(node);
+      if (socket.bytesRead === 0)
+        this.report(`${nameOf(node)} closed a connection without an answer: see the log of the node`);
+    });
+    return socket.once('close', (hadError) => {
+      node.sockets.delete(socket);
+      if (hadError) this.#leave(node);
+    });
+  }
+
+  #leave(node: Node): void {
+    if (this.#nodes[this.#preferred] === node) this.#preferred = (this.#preferred + 1) % this.#nodes.length;
+  }
+
+  async #open({ host, port }: Address): Promise<Socket> {
+    if (this.#secrets === undefined) return connect({ host, port, noDelay: true });
+    // A client of a web server may connect for each request, and root reads the files.
+    if (this.#tls === undefined || this.#tls.until < performance.now()) {
+      const settings = this.#secrets().then(({ tls }) => TlsSettings.of(tls ?? {}));
+      this.#tls = { until: performance.now() + TLS_CACHE_MS, settings };
+    }
+    const options = (await this.#tls.settings).socketOptions(host);
+    const servername = isIP(host) === 0 ? host : undefined;
+    return connectTls({ ...options, host, port, servername }).setNoDelay();
+  }
+
+  /** Without probes, a sleeping worker would wait forever for a node that hangs or has lost its network. */
+  async #probe(node: Node): Promise<void> {
+    if (node.unanswered++ === UNANSWERED_MAX) {
+      for (const socket of node.sockets) socket.destroy(new Error('no answer'));
+    } else if (node.sockets.size > 0) {
+      if (node.probe?.destroyed !== false) node.probe = await this.#openProbe(node);
+      node.probe?.write(PROBE);
+      return;
+    }
+    node.probe?.destroy();
+    node.unanswered = 0;
+  }
+
+  async #openProbe(node: Node): Promise<Socket | undefined> {
+    const socket = await this.#open(node).catch(() => undefined);
+    // A node that rejects the probe, for example at its limit of connections, still serves the others.
+    const answered = (): void => {
+      node.unanswered = 0;
+    };
+    return socket
+      ?.on('data', answered)
+      .on('end', answered)
+      .on('error', ({ code = '' }: NodeJS.ErrnoException) => {
+        if (!/UNREACH|TIMEDOUT/.test(code)) answered();
+      });
+  }
+}
+
+function nameOf({ host, port }: Address): string {
+  return `${isIP(host) === 6 ? `[${host}]` : host}:${port}`;
+}

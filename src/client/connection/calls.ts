@@ -1,0 +1,147 @@
+import {
+  type ClientDuplexStream,
+  type ClientReadableStream,
+  connectivityState,
+  type Client as GrpcClient,
+  type ServiceError,
+} from '@grpc/grpc-js';
+import { AbortedError, type GearmeshError, timedOut } from '../common/errors.js';
+import { timerMs } from '../common/timers.js';
+import type { CallOptions } from '../common/types.js';
+import { ConnectError } from './connect-error.js';
+import type { Cursor } from './endpoints.js';
+import { FullDisks } from './full-disks.js';
+import { countLongCall, metadataFor } from './link.js';
+import { Renewal } from './renewal.js';
+import { errorOfCall, isRetryable } from './status.js';
+
+/** Method of a generated service definition. */
+export interface Method<Q, R> {
+  readonly path: string;
+  readonly requestSerialize: (value: Q) => Buffer;
+  readonly responseDeserialize: (value: Buffer) => R;
+}
+
+/**
+ * Whether a call may be retried after its connection was lost. `read`: the call changes nothing. `repeatable`: a
+ * second call has no further effect, though its answer may differ. `once`: the call must not be sent again if it may
+ * have been applied.
+ */
+export type RetrySafety = 'read' | 'repeatable' | 'once';
+
+/** State that all unary calls of a client share: the current endpoint and the default time limit. */
+export interface Calls {
+  readonly cursor: Cursor;
+  readonly timeoutMs: number;
+  /** Answers the calls instead of the cluster. */
+  readonly standIn?: { call(path: string, request: unknown): unknown } | undefined;
+}
+
+/**
+ * Sends a unary call. Tries one endpoint after the other until one answers, a permanent error occurs, or the time
+ * limit has passed. Rejects with GearmeshError.
+ */
+export async function unary<Q, R>(
+  calls: Calls,
+  method: Method<Q, R>,
+  request: Q,
+  options: CallOptions,
+  retrySafety: RetrySafety,
+): Promise<R> {
+  const { cursor, standIn } = calls;
+  if (standIn !== undefined) return standIn.call(method.path, request) as R;
+  const { signal } = options;
+  const bytes = method.requestSerialize(request); // outside the loop: an encoding error must not count as a lost connection
+  const until = performance.now() + (options.timeoutMs ?? calls.timeoutMs);
+  const full = new FullDisks(cursor.endpoints);
+  const renewal = new Renewal(cursor);
+  let inDoubt = false;
+  const withOutcome = (error: GearmeshError): GearmeshError => {
+    if (retrySafety === 'read') return error.certain();
+    return inDoubt ? error.inDoubt() : error;
+  };
+  for (let tries = 0; ; tries++) {
+    let endpoint = -1;
+    try {
+      const opened = await renewal.open(until, tries, signal);
+      endpoint = opened.endpoint;
+      const answer = await callOnce(opened.client, method, bytes, until, signal);
+      cursor.succeeded(endpoint);
+      return answer;
+    } catch (thrown) {
+      const error = thrown as GearmeshError;
+      const unknown = error.outcome === 'UNKNOWN';
+      inDoubt ||= unknown;
+      if (endpoint < 0 || (retrySafety === 'once' && unknown)) throw withOutcome(error);
+      if (renewal.shouldRepeat(error)) continue;
+      if (!isRetryable(error) && !full.mayFitElsewhere(error, endpoint)) throw withOutcome(error);
+      cursor.failed(endpoint);
+      if (performance.now() >= until) throw withOutcome(error);
+    }
+  }
+}
+
+const identity = (bytes: Buffer): Buffer => bytes;
+
+/**
+ * Sends a unary call to one node, without retries. `until` is the deadline by `performance.now()`. Rejects with GearmeshError.
+ */
+export function callOnce<Q, R>(
+  client: GrpcClient,
+  method: Method<Q, R>,
+  request: Buffer,
+  until: number,
+  signal: AbortSignal | undefined,
+): Promise<R> {
+  if (client.getChannel().getConnectivityState(false) === connectivityState.SHUTDOWN) {
+    return Promise.reject(new ConnectError('the connection was closed before the call', false));
+  }
+  return new Promise((resolve, reject) => {
+    const onAbort = (): void => call.cancel();
+    const call = client.makeUnaryRequest(
+      method.path,
+      identity,
+      method.responseDeserialize,
+      request,
+      metadataFor(client),
+      { deadline: Date.now() + timerMs(Math.max(0, until - performance.now())) },
+      (error: ServiceError | null, value?: R) => {
+        signal?.removeEventListener('abort', onAbort);
+        if (error === null) resolve(value as R);
+        else if (signal?.aborted) reject(new AbortedError(signal, 'UNKNOWN'));
+        else if (performance.now() >= until - 1) reject(timedOut('the call', 'UNKNOWN', errorOfCall(error)));
+        else reject(errorOfCall(error));
+      },
+    );
+    signal?.addEventListener('abort', onAbort, { once: true });
+  });
+}
+
+/**
+ * Opens a call with a stream of answers, and counts it as a long-running call of its connection. Throws if the request cannot be
+ * encoded.
+ */
+export function serverStream<Q, R>(
+  client: GrpcClient,
+  method: Method<Q, R>,
+  request: Q,
+): ClientReadableStream<R> {
+  const stream = client.makeServerStreamRequest(
+    method.path,
+    identity,
+    method.responseDeserialize,
+    method.requestSerialize(request),
+    metadataFor(client),
+  );
+  countLongCall(client, stream);
+  return stream;
+}
+
+export function duplex<Q, R>(client: GrpcClient, method: Method<Q, R>): ClientDuplexStream<Q, R> {
+  return client.makeBidiStreamRequest(
+    method.path,
+    method.requestSerialize,
+    method.responseDeserialize,
+    metadataFor(client),
+  );
+}

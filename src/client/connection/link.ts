@@ -1,0 +1,260 @@
+import type { EventEmitter } from 'node:events';
+import { type ChannelOptions, Client, connectivityState, Metadata } from '@grpc/grpc-js';
+import { closedError } from '../common/errors.js';
+import { timerMs } from '../common/timers.js';
+import { isLoopback } from './addresses.js';
+import { ConnectError, type ConnectFailure, connectFailureOf } from './connect-error.js';
+import type { Credentials } from './credentials.js';
+import { Handshakes } from './handshakes.js';
+import { TlsSettings } from './tls.js';
+
+export interface PoolOptions {
+  /** `host:port` of the endpoints, in the order in which they are tried. */
+  readonly endpoints: readonly string[];
+  readonly credentials: Credentials;
+  /** Channel options that override those of the SDK. */
+  readonly channelOptions: ChannelOptions;
+  /** Time limit for connecting to an endpoint, milliseconds. */
+  readonly connectTimeoutMs: number;
+  /** Time for which every endpoint may refuse connections before a call fails, milliseconds. Default: no limit. */
+  readonly refusedMs?: number | undefined;
+  /** Maximum number of long-running calls per connection, see `Link.hasRoom`. Default 900. */
+  readonly callsPerConnection?: number | undefined;
+}
+
+/**
+ * Default limit of long-running calls per connection. A connection supports 1,000 concurrent calls; further ones wait without an
+ * error. The remaining 100 are reserved for short calls.
+ */
+const LONG_CALLS_MAX = 900;
+
+/**
+ * Time for which a TLS connection that the server has accepted stays open after `connectTimeoutMs`, milliseconds. A busy node
+ * queues handshakes. If each attempt began at the end of that queue, hardly any would succeed.
+ */
+const HANDSHAKE_MS = 10_000;
+
+/** Options of all connections. */
+const CHANNEL_OPTIONS: ChannelOptions = {
+  // Gives each link its own connection. Otherwise grpc-js shares one HTTP/2 connection between channels.
+  'grpc.use_local_subchannel_pool': 1,
+  // The server limits the size of messages.
+  'grpc.max_receive_message_length': -1,
+  'grpc.max_send_message_length': -1,
+  // Detects a frozen or disconnected node within about 4 s while calls are open.
+  'grpc.keepalive_time_ms': 2_000,
+  'grpc.keepalive_timeout_ms': 2_000,
+  // The SDK must know which calls were sent twice, so the SDK itself retries calls.
+  'grpc.enable_retries': 0,
+  'grpc.service_config_disable_resolution': 1,
+};
+
+/**
+ * Returns 1 if the connection may use a proxy. Only `grpc_proxy` is respected: `http_proxy` and `https_proxy` are meant for web
+ * traffic, and would send the connections to the cluster through the web proxy too.
+ */
+function usesProxy(address: string): 0 | 1 {
+  return (process.env.grpc_proxy ?? '') === '' || isLoopback(address) ? 0 : 1;
+}
+
+/** State of one connection of a link. */
+interface Usage {
+  readonly credentials: Credentials;
+  /** Certificates with which the connection was opened. */
+  readonly tls: TlsSettings | null;
+  /** Null without TLS. */
+  readonly handshakes: Handshakes | null;
+  /** Number of open long-running calls. */
+  longCalls: number;
+  /** True if the link no longer offers the connection. */
+  isRetired: boolean;
+}
+
+const usages = new WeakMap<Client, Usage>();
+
+/** Returns the headers for a call on this connection. */
+export function metadataFor(client: Client): Metadata {
+  return usages.get(client)?.credentials.metadata() ?? new Metadata();
+}
+
+/** True if the certificates have changed since the connection was opened. */
+export function hasOldCertificates(client: Client): boolean {
+  const { tls, credentials } = usages.get(client)!;
+  return tls !== credentials.tls;
+}
+
+/** Counts a long-running call until it ends. Call this in the same turn of the event loop as `hasRoom`. */
+export function countLongCall(client: Client, call: EventEmitter): void {
+  const usage = usages.get(client);
+  if (usage === undefined) return;
+  usage.longCalls++;
+  call.once('status', () => {
+    usage.longCalls--;
+    if (usage.isRetired) closeIfUnused(client, usage);
+  });
+}
+
+/** Waits for the end of the turn, because the call that uses an upload follows it on the same connection. Open calls continue. */
+function closeIfUnused(client: Client, usage: Usage): void {
+  setImmediate(() => {
+    if (usage.longCalls === 0) client.close();
+  });
+}
+
+/**
+ * HTTP/2 connections to one endpoint. A further connection is opened when all others have reached their limit of
+ * long-running calls.
+ */
+export class Link {
+  readonly address: string;
+  readonly #options: PoolOptions;
+  readonly #longCallsMax: number;
+  readonly #clients: Client[] = [];
+  #dialing: Promise<Client> | null = null;
+  /** Result for the present callers of `open`. It settles like `#dialing`, unless `#endWait` rejects it earlier. */
+  #opening: Promise<Client> | null = null;
+  #endWait: ((error: Error) => void) | null = null;
+  /** Connection that is being opened. It is not in `#clients`. */
+  #connecting: Client | null = null;
+  #closed = false;
+
+  constructor(address: string, options: PoolOptions) {
+    this.address = address;
+    this.#options = options;
+    this.#longCallsMax = options.callsPerConnection ?? LONG_CALLS_MAX;
+  }
+
+  /** A connected client that has room for a long-running call, or null. */
+  get connected(): Client | null {
+    for (const client of this.#clients) {
+      const isReady = client.getChannel().getConnectivityState(false) === connectivityState.READY;
+      if (isReady && this.hasRoom(client)) return client;
+    }
+    return null;
+  }
+
+  /**
+   * True if another long-running call can start on this connection. Check it again right before the call, because
+   * other callers share the connection.
+   */
+  hasRoom(client: Client): boolean {
+    return usages.get(client)!.longCalls < this.#longCallsMax;
+  }
+
+  /** Returns a connected client. Rejects with CONNECTION_FAILED, CREDENTIALS_FAILED or CLOSED; then nothing was sent. */
+  open(): Promise<Client> {
+    const client = this.connected;
+    if (client !== null) return Promise.resolve(client);
+    this.#opening ??= new Promise<Client>((resolve, reject) => {
+      this.#endWait = reject;
+      this.#dialing ??= this.#dial().finally(() => {
+        this.#dialing = null;
+      });
+      this.#dialing.then(resolve, reject);
+    }).finally(() => {
+      this.#opening = null;
+    });
+    return this.#opening;
+  }
+
+  /** Stops offering the connections that were opened with other certificates. Each closes when its calls have ended. */
+  retireOutdated(): void {
+    for (const client of this.#clients.filter(hasOldCertificates)) {
+      this.#clients.splice(this.#clients.indexOf(client), 1);
+      const usage = usages.get(client)!;
+      usage.isRetired = true;
+      closeIfUnused(client, usage);
+    }
+  }
+
+  close(): void {
+    this.#closed = true;
+    this.#connecting?.close();
+    for (const client of this.#clients.splice(0)) client.close();
+  }
+
+  async #dial(): Promise<Client> {
+    const { credentials } = this.#options;
+    if (credentials.isRenewable) {
+      await credentials.update();
+      this.retireOutdated();
+    }
+    const unused = this.#clients.findIndex((one) => this.hasRoom(one));
+    let client = unused < 0 ? this.#make(credentials) : this.#clients.splice(unused, 1)[0]!;
+    let failure = await this.#connect(client);
+    // A proxy drops connections too while its node is down, and a port may accept both TLS and plain text. TLS is therefore the
+    // cause only if plain text fails before and after an answer in TLS.
+    if (failure?.kind === 'dropped' && !credentials.isEncrypted && (await this.#offersTls())) {
+      client = this.#make(credentials);
+      failure = await this.#connect(client);
+      if (failure?.kind === 'dropped')
+        failure = { kind: 'refused', why: 'the port requires TLS', tls: 'required' };
+    }
+    if (this.#closed) throw closedError('NOT_APPLIED');
+    this.#connecting = null;
+    if (failure !== null) throw this.#errorOf(failure);
+    this.#clients.push(client);
+    return client;
+  }
+
+  #errorOf({ why, kind, tls }: ConnectFailure): ConnectError {
+    return new ConnectError(`cannot connect to ${this.address}: ${why}`, kind !== 'silent', tls);
+  }
+
+  /** True if the endpoint answers a TLS handshake. Sends no call and no credential. */
+  async #offersTls(): Promise<boolean> {
+    const client = this.#make(TlsSettings.of({}));
+    const failure = await this.#connect(client);
+    client.close();
+    return failure === null || (failure.tls !== undefined && failure.tls !== 'not-offered');
+  }
+
+  #make(source: Credentials | TlsSettings): Client {
+    if (this.#closed) throw closedError('NOT_APPLIED');
+    const { credentials, channelOptions } = this.#options;
+    const transport = source.transport(this.address, {
+      ...CHANNEL_OPTIONS,
+      'grpc.enable_http_proxy': usesProxy(this.address),
+      ...channelOptions,
+    });
+    const handshakes = transport.credentials._isSecure() ? new Handshakes(transport.credentials) : null;
+    const client = new Client(
+      this.address,
+      handshakes?.credentials ?? transport.credentials,
+      transport.options,
+    );
+    usages.set(client, { credentials, tls: credentials.tls, handshakes, longCalls: 0, isRetired: false });
+    return client;
+  }
+
+  /** Returns null when the client is connected. Otherwise closes the client. */
+  async #connect(client: Client): Promise<ConnectFailure | null> {
+    this.#connecting = client;
+    const channel = client.getChannel();
+    const { connectTimeoutMs, credentials } = this.#options;
+    let until = Date.now() + timerMs(connectTimeoutMs);
+    const handshakeUntil = until + HANDSHAKE_MS;
+    let failure: ConnectFailure = { kind: 'silent', why: `no answer within ${connectTimeoutMs} ms` };
+    for (;;) {
+      const state = channel.getConnectivityState(true);
+      if (state === connectivityState.READY) return null;
+      if (state === connectivityState.SHUTDOWN) break;
+      if (state === connectivityState.TRANSIENT_FAILURE) {
+        failure = await connectFailureOf(client);
+        break;
+      }
+      const changed = await new Promise<boolean>((resolve) => {
+        channel.watchConnectivityState(state, until, (error) => resolve(error === undefined));
+      });
+      if (changed) continue;
+      const mayBeQueued = credentials.isEncrypted && usages.get(client)!.handshakes?.hasBegun;
+      if (!mayBeQueued || Date.now() >= handshakeUntil) break;
+      // The callers continue with the next endpoint. If they return, they wait for the same connection.
+      this.#endWait?.(this.#errorOf(failure));
+      until = Math.min(handshakeUntil, Date.now() + timerMs(connectTimeoutMs));
+    }
+    // The next attempt needs a new channel, because a failed one waits for its own backoff.
+    client.close();
+    return failure;
+  }
+}

@@ -1,0 +1,196 @@
+import { GroupServiceService } from '../../../proto/gen/gearmesh/v1/group.js';
+import { AbortedError, GearmeshError, timedOut } from '../common/errors.js';
+import { CALL_OPTIONS, type Known, READ_OPTIONS, rejectUnknown } from '../common/known-options.js';
+import type { CallOptions, Change, ReadOptions } from '../common/types.js';
+import { delay, settledWithin } from '../connection/backoff.js';
+import type { Calls } from '../connection/calls.js';
+import { unaryOfLevel5 } from '../connection/feature-level.js';
+import { pages, toRead } from '../connection/reads.js';
+import { converted, toCount } from '../jobs/convert.js';
+import { flag, milliseconds, requiredText } from '../jobs/job-rules.js';
+import type { Members } from '../submission/members.js';
+import type { JobIdGenerator } from '../submission/ulid.js';
+import { fromGroup, type NewGroup, toGroupState, toNewGroup } from './group-convert.js';
+import type {
+  CloseGroupOptions,
+  GroupInfo,
+  GroupOptions,
+  ListGroupsOptions,
+  WaitOptions,
+} from './group-types.js';
+
+const GROUP_OPTIONS: Known<GroupOptions> = {
+  ...CALL_OPTIONS,
+  id: true,
+  name: true,
+  parentId: true,
+  keep: true,
+  failFast: true,
+  idleTimeoutMs: true,
+  retentionMs: true,
+};
+const LIST_OPTIONS: Known<ListGroupsOptions> = {
+  ...READ_OPTIONS,
+  states: true,
+  name: true,
+  parentId: true,
+  pageSize: true,
+};
+/** Range of the pause between two reads of `wait`, milliseconds. */
+const POLL_MS_MIN = 10;
+const POLL_MS_MAX = 1_000;
+
+/** Parts of the client that groups and workflows use. */
+export interface GroupsHost {
+  readonly calls: Calls;
+  readonly namespace: string;
+  readonly ids: JobIdGenerator;
+  readonly members: Members;
+}
+
+/** Creates a group, or returns the one with the same id and options. */
+export async function createGroup(
+  host: GroupsHost,
+  group: NewGroup,
+  options: CallOptions,
+): Promise<GroupInfo> {
+  const { calls, namespace, members } = host;
+  const { createGroup: method } = GroupServiceService;
+  // The caller begins again, so it will repeat the submissions that were rejected.
+  members.forget(group.groupId);
+  return fromGroup(await unaryOfLevel5(calls, method, { ...group, namespace }, options, 'repeatable'));
+}
+
+/**
+ * Management of groups: sets of jobs with a common end. Available as `client.groups`. Below feature level 5, all calls reject with
+ * WRONG_STATE.
+ *
+ * @example
+ * const { id: groupId } = await client.groups.create();
+ * await client.submit('notify', 'album 7', { after: { groupId } });
+ * await client.submitMany(files.map((payload) => ({ function: 'thumbnail', payload, groupId })));
+ * await client.groups.close(groupId);
+ */
+export class Groups {
+  readonly #host: GroupsHost;
+
+  constructor(host: GroupsHost) {
+    this.#host = host;
+  }
+
+  /**
+   * Creates an open group. If a group with this id and the same options exists, returns it in its current state. Rejects with
+   * ID_REUSED if its options differ. After an error with the outcome UNKNOWN, pass `metadata.groupId` of the error as `id`.
+   */
+  async create(options: GroupOptions = {}): Promise<GroupInfo> {
+    const group = converted(() => {
+      rejectUnknown('options', options, GROUP_OPTIONS);
+      return toNewGroup(options.id ?? this.#host.ids.next(), options);
+    });
+    return createGroup(this.#host, group, options).catch((error: GearmeshError) => {
+      throw error.withId('groupId', group.groupId);
+    });
+  }
+
+  /**
+   * Closes a group. It ends when all its members have ended, and accepts further members until then.
+   *
+   * The call first waits for the pending submissions of this client to the group; `timeoutMs` begins after that. If one of its
+   * submissions since `create` was rejected, the group stays open, and the call rejects with the reason of that submission.
+   */
+  async close(groupId: string, options: CloseGroupOptions = {}): Promise<GroupInfo> {
+    const { calls, members } = this.#host;
+    const request = this.#request(groupId, options, { ...CALL_OPTIONS, ignoreRejected: true });
+    const ignoresRejected = converted(() => flag('ignoreRejected', options.ignoreRejected));
+    const { signal } = options;
+    await settledWithin(members.settled(groupId), Infinity, signal);
+    if (signal?.aborted) throw new AbortedError(signal, 'NOT_APPLIED');
+    const cause = members.rejection(groupId);
+    if (cause !== undefined && !ignoresRejected) {
+      const message =
+        `the group was not closed, because the submission of a member failed: ${cause.message}. ` +
+        'Submit the member again and close the group with ignoreRejected, or cancel the group';
+      throw new GearmeshError(cause.code, cause.reason, message, { cause });
+    }
+    const group = await unaryOfLevel5(calls, GroupServiceService.closeGroup, request, options, 'repeatable');
+    members.forget(groupId);
+    return fromGroup(group);
+  }
+
+  /** Closes a group and its nested groups, and cancels their members. Rejects with WRONG_STATE if it has succeeded or failed. */
+  async cancel(groupId: string, options: CallOptions = {}): Promise<GroupInfo> {
+    const { calls } = this.#host;
+    const request = this.#request(groupId, options, CALL_OPTIONS);
+    return fromGroup(
+      await unaryOfLevel5(calls, GroupServiceService.cancelGroup, request, options, 'repeatable'),
+    );
+  }
+
+  /**
+   * Deletes a group that has ended, with its nested groups. Its id can then be used again. Rejects with WRONG_STATE if the group
+   * has not ended, or if an unfinished job names it in `after`.
+   */
+  async delete(groupId: string, options: CallOptions = {}): Promise<Change> {
+    const request = this.#request(groupId, options, CALL_OPTIONS);
+    return unaryOfLevel5(this.#host.calls, GroupServiceService.deleteGroup, request, options, 'repeatable');
+  }
+
+  /** Returns a group. Rejects with NOT_FOUND. `client.list({ groupId })` returns its members. */
+  async get(groupId: string, options: ReadOptions = {}): Promise<GroupInfo> {
+    const request = { ...this.#request(groupId, options, READ_OPTIONS), ...toRead(options) };
+    return fromGroup(
+      await unaryOfLevel5(this.#host.calls, GroupServiceService.getGroup, request, options, 'read'),
+    );
+  }
+
+  /** Iterates over groups, newest first. Pages are fetched on demand; `timeoutMs` applies to each page. */
+  async *list(options: ListGroupsOptions = {}): AsyncGenerator<GroupInfo, void, undefined> {
+    const { calls, namespace } = this.#host;
+    const request = converted(() => {
+      rejectUnknown('options', options, LIST_OPTIONS);
+      const { states = [], name = '', parentId = '' } = options;
+      if (!Array.isArray(states)) throw new TypeError('states: expected a list');
+      return {
+        namespace,
+        states: states.map(toGroupState),
+        name: name === '' ? '' : requiredText('name', name),
+        parentId: parentId === '' ? '' : requiredText('parentId', parentId),
+        pageSize: toCount('pageSize', options.pageSize) ?? 0,
+        ...toRead(options),
+      };
+    });
+    const read = (pageToken: string) =>
+      unaryOfLevel5(calls, GroupServiceService.listGroups, { ...request, pageToken }, options, 'read');
+    for await (const page of pages(read)) yield* page.groups.map(fromGroup);
+  }
+
+  /**
+   * Waits for the end of a group, and returns it, also if it has failed. Reads the group at least once a second. Rejects with
+   * TIMED_OUT after `timeoutMs`, and like `get` if no node answers within the client's `timeoutMs`.
+   */
+  async wait(groupId: string, options: WaitOptions = {}): Promise<GroupInfo> {
+    this.#request(groupId, options, CALL_OPTIONS);
+    const { signal, timeoutMs = Infinity } = options;
+    if (timeoutMs !== Infinity) converted(() => milliseconds('timeoutMs', timeoutMs, 1));
+    const until = performance.now() + timeoutMs;
+    for (let pauseMs = POLL_MS_MIN; ; pauseMs = Math.min(POLL_MS_MAX, pauseMs * 1.5)) {
+      const leftMs = until - performance.now();
+      if (signal?.aborted) throw new AbortedError(signal, 'NOT_APPLIED');
+      if (leftMs <= 0) throw timedOut('the wait for the group', 'NOT_APPLIED');
+      const group = await this.get(groupId, {
+        signal,
+        timeoutMs: Math.min(leftMs, this.#host.calls.timeoutMs),
+      });
+      if (group.state !== 'open' && group.state !== 'closed') return group;
+      await delay(Math.min(pauseMs, until - performance.now()), signal);
+    }
+  }
+
+  /** Checks the arguments of a call for one group. Throws INVALID_FIELD. */
+  #request<Options>(groupId: string, options: Options, known: Known<NoInfer<Options>>) {
+    return converted(() => {
+      rejectUnknown('options', options, known);
+      return { namespace: this.#host.namespace, groupId: requiredText('groupId', groupId) };
+    });
+  }
+}

@@ -1,0 +1,228 @@
+import type { Blob } from '../../../proto/gen/gearmesh/v1/common.js';
+import {
+  JobServiceService,
+  type JobSpec,
+  type SubmitJobsResponse,
+} from '../../../proto/gen/gearmesh/v1/job.js';
+import { GearmeshError } from '../common/errors.js';
+import type { SubmitResult } from '../common/types.js';
+import { callOnce } from '../connection/calls.js';
+import type { Cursor, Opened } from '../connection/endpoints.js';
+import { type LevelCheck, levelOf } from '../connection/feature-level.js';
+import { FullDisks } from '../connection/full-disks.js';
+import { Renewal } from '../connection/renewal.js';
+import { errorOfStatus, isRetryable } from '../connection/status.js';
+import { fromSubmitResult, timestampMs } from '../jobs/convert.js';
+import { collect, type DownloadTarget, download } from '../payloads/download.js';
+import type { Source } from '../payloads/source.js';
+import { isUploadRetryable, upload, uploadError } from '../payloads/upload.js';
+import type { Turn } from './order.js';
+import type { JobIdGenerator } from './ulid.js';
+
+/** Default size limit for payloads and results in memory, bytes. */
+export const PAYLOAD_BYTES_MAX = 64 << 20;
+/** Default of the cluster's limit for payloads in messages, bytes. */
+export const INLINE_BYTES = 256 << 10;
+/** Size of a payload that any practical limit permits in a message, bytes. */
+const SAFE_BYTES = 1 << 10;
+/** Name of the limit in errors about payloads that must be uploaded instead. */
+export const INLINE_LIMIT = 'limits.payload-bytes-max';
+/** Number of retries after which an upload fails, even if each attempt makes progress. */
+const TRIES_MAX = 10;
+const NO_BYTES = new Uint8Array(0);
+
+export interface TransferOptions {
+  /** Longest time without progress, milliseconds. */
+  readonly timeoutMs: number;
+  /** True if time spent waiting for data from the source does not count towards `timeoutMs`. */
+  readonly allowsSilentSource?: boolean;
+  readonly signal?: AbortSignal;
+  /** Turn for which the call waits after the upload. */
+  readonly turn?: Turn | null;
+}
+
+/**
+ * Sends the call that uses an uploaded blob. The call goes to the node that received the upload. Another node would first have to
+ * check that a majority stores the blob. Rejects with GearmeshError.
+ */
+export type UseBlob<R> = (opened: Opened, blob: Blob, until: number) => Promise<R>;
+
+/**
+ * Uploads a source and sends the call that uses the upload, both to the same node. After a temporary error, repeats both at
+ * another node if the source can be read again.
+ *
+ * Rejects with GearmeshError, whose `outcome` refers to the call, not to the upload.
+ */
+export async function uploadAndUse<R>(
+  cursor: Cursor,
+  source: Source,
+  transfer: TransferOptions,
+  use: UseBlob<R>,
+): Promise<R> {
+  try {
+    return await tryNodes(cursor, source, transfer, use);
+  } finally {
+    source.close();
+  }
+}
+
+async function tryNodes<R>(
+  cursor: Cursor,
+  source: Source,
+  { timeoutMs, allowsSilentSource, signal, turn }: TransferOptions,
+  use: UseBlob<R>,
+): Promise<R> {
+  const full = new FullDisks(cursor.endpoints);
+  const renewal = new Renewal(cursor);
+  if (!source.repeatable) await cursor.pool.updateCredentials();
+  let inDoubt = false;
+  let until = performance.now() + timeoutMs;
+  const onProgress = (): void => {
+    until = performance.now() + timeoutMs;
+    turn?.order.progressed();
+  };
+  for (let tries = 0; ; tries++) {
+    const opened = await renewal.open(until, tries, signal).catch((error: GearmeshError) => {
+      throw inDoubt ? error.inDoubt() : error;
+    });
+    let isUploaded = false;
+    try {
+      const blob = await upload(opened.client, source, {
+        idleMs: timeoutMs,
+        allowsSilentSource,
+        signal,
+        onProgress,
+      });
+      await turn?.untilClear({ timeoutMs, signal });
+      until = performance.now() + timeoutMs;
+      isUploaded = true;
+      const answer = await use(opened, blob, until);
+      cursor.succeeded(opened.endpoint);
+      return answer;
+    } catch (thrown) {
+      const error = thrown as GearmeshError;
+      inDoubt ||= isUploaded && error.outcome === 'UNKNOWN';
+      if (source.repeatable && renewal.shouldRepeat(error)) continue;
+      const canRetry =
+        (isUploadRetryable(error, source) ||
+          (source.repeatable && full.mayFitElsewhere(error, opened.endpoint))) &&
+        tries < TRIES_MAX &&
+        performance.now() < until &&
+        !signal?.aborted;
+      if (canRetry || isRetryable(error)) cursor.failed(opened.endpoint);
+      if (!canRetry) {
+        throw uploadError(inDoubt ? error.inDoubt() : error.certain(), source);
+      }
+    }
+  }
+}
+
+/** Transfers payloads and results that are too large for messages. */
+export class LargePayloads {
+  readonly #cursor: Cursor;
+  readonly #level: LevelCheck;
+  readonly #ids: JobIdGenerator;
+  readonly #namespace: string;
+  readonly #timeoutMs: number;
+  readonly #bytesMax: number;
+  /** Largest payload that is sent in a message, bytes. Adjusted when a server reports another limit. */
+  inlineBytesMax = INLINE_BYTES;
+  /** Largest payload that the cluster is expected to accept in a message, bytes. Lower until a node has answered. */
+  safeBytesMax = SAFE_BYTES;
+
+  constructor(
+    cursor: Cursor,
+    level: LevelCheck,
+    ids: JobIdGenerator,
+    namespace: string,
+    timeoutMs: number,
+    bytesMax: number,
+  ) {
+    this.#cursor = cursor;
+    this.#level = level;
+    this.#ids = ids;
+    this.#namespace = namespace;
+    this.#timeoutMs = timeoutMs;
+    this.#bytesMax = bytesMax;
+  }
+
+  /** Returns true if a payload was rejected because it must be uploaded. Adopts the limit that the error names. */
+  learnInlineLimit(error: unknown): boolean {
+    if (!(error instanceof GearmeshError) || error.metadata.limit !== INLINE_LIMIT) return false;
+    const limit = Number(error.metadata.value);
+    if (!(limit > 0)) return false;
+    this.inlineBytesMax = this.safeBytesMax = limit;
+    return true;
+  }
+
+  /** Adopts the limit in the result of a frame. Older nodes send 0. */
+  confirmInlineLimit(limit: number): void {
+    if (limit > 0) this.inlineBytesMax = Math.min(limit, INLINE_BYTES);
+    this.safeBytesMax = this.inlineBytesMax;
+  }
+
+  /**
+   * Uploads a payload and submits its job. If the SDK chooses the id, it does so only after the upload, because an id could
+   * expire during a long upload.
+   */
+  submit(spec: JobSpec, ownId: boolean, source: Source, transfer: TransferOptions): Promise<SubmitResult> {
+    let job: JobSpec = { ...spec, payload: NO_BYTES };
+    let sends = 0;
+    const use = async (opened: Opened, payloadBlob: Blob, until: number): Promise<SubmitResult> => {
+      if (this.#level.isNeededFor(spec)) await this.#level.require(spec.function, transfer, levelOf(spec));
+      for (;;) {
+        if (ownId && sends === 0) job = { ...job, id: this.#ids.next() };
+        sends++;
+        const jobs = [{ ...job, payloadBlob }];
+        const request = { namespace: this.#namespace, jobs, allOrNothing: false };
+        const { submitJobs } = JobServiceService;
+        const bytes = submitJobs.requestSerialize(request);
+        const answer = await callOnce(opened.client, submitJobs, bytes, until, transfer.signal);
+        const error = this.#refusal(answer);
+        if (error === null) return fromSubmitResult(answer.results[0]!);
+        const wrongClock = error.reason === 'ID_TOO_OLD' || error.reason === 'ID_IN_FUTURE';
+        // If the id was rejected because of its time, the job is submitted once more. The new id uses the server time from the
+        // answer. The upload can be used again, because a rejected submission does not consume it.
+        if (!wrongClock || !ownId || sends > 1) throw error;
+        job = { ...job, id: this.#ids.next() };
+      }
+    };
+    return uploadAndUse(this.#cursor, source, transfer, use).catch((error: GearmeshError) => {
+      throw error.withId('jobId', job.id);
+    });
+  }
+
+  /** Returns the error of the submitted job, or null if it was accepted. Also passes the server time to the id generator. */
+  #refusal({ serverTime, results }: SubmitJobsResponse): GearmeshError | null {
+    if (serverTime !== undefined) this.#ids.observe(timestampMs(serverTime));
+    const error = results[0]?.error;
+    return error === undefined ? null : errorOfStatus(error);
+  }
+
+  /** Uploads the payload of a followed job to the given node. */
+  upload(opened: Opened, source: Source, transfer: TransferOptions, onProgress: () => void): Promise<Blob> {
+    return upload(opened.client, source, { idleMs: transfer.timeoutMs, signal: transfer.signal, onProgress });
+  }
+
+  /** Streams the payload or result of a job. */
+  stream(
+    jobId: string,
+    part: DownloadTarget['part'],
+    { timeoutMs = this.#timeoutMs, signal }: Partial<TransferOptions> = {},
+  ): AsyncGenerator<Uint8Array, void, undefined> {
+    const target = { namespace: this.#namespace, jobId, part, leaseToken: 0 };
+    return download(target, { cursor: this.#cursor, idleMs: timeoutMs, signal });
+  }
+
+  /** Returns the payload or result of a job. Rejects with PAYLOAD_TOO_LARGE if it exceeds the client's limit for memory. */
+  async fetch(jobId: string, part: DownloadTarget['part'], size: number): Promise<Uint8Array> {
+    if (size > this.#bytesMax) throw tooLargeForMemory(part, size, this.#bytesMax);
+    return collect(this.stream(jobId, part));
+  }
+}
+
+export function tooLargeForMemory(part: string, size: number, bytesMax: number): GearmeshError {
+  const message = `the ${part} has ${size} bytes, more than payloadBytesMax (${bytesMax}): read it with stream()`;
+  const metadata = { limit: 'payloadBytesMax', value: String(bytesMax) };
+  return new GearmeshError('RESOURCE_EXHAUSTED', 'PAYLOAD_TOO_LARGE', message, { metadata });
+}
