@@ -11,12 +11,12 @@
  *   - A change of settings is refused if `initialBackoffMs` would exceed `maxBackoffMs`.
  *   - A purge closes its queue until the waiting jobs are removed.
  * - 3: the commands `actor` and `access`, with the pages `enforced`, `tokens/N`, `grants/N`, `audit/N` and `audit-end`.
- * - 4:
+ * - 4, release 0.2.0:
  *   - Keys and limits: the commands `queueFlow` and `keyFlow`, the key of a submission, the outcome `pausesKey`, the setting
  *     `keysMax`, and the pages `cohorts/N` and `keys/N`.
  *   - Timings of schedules: the commands `zone`, `scheduleSet` and `scheduleAct`, the extras in the record of a schedule, and the
  *     pages `zones/N` and `schedule-totals`. Jobs carry the id of their schedule, and a firing takes several steps of an entry.
- * - 5, open until the next release:
+ * - 5, release 0.3.0:
  *   - The commands `changeJobs`, `updateJob`, `acknowledgeJob`, `failuresDelivered`, `appendLog`, `saveCheckpoint` and
  *     `queueDefaults`, the outcome `snooze`, and the stack of an error. Pages of jobs can end with attachments.
  *   - Retry policies store their fallbacks. Functions store their defaults, and count their evicted failed jobs.
@@ -36,6 +36,7 @@
  *   - A job that is cancelled between two attempts has the error CANCELLED, not that of its last attempt.
  *   - Backups: the commands `noteBackup` and `resumeRestored`, two times in `meta`, and the flag `pausedByRestore` of functions.
  *   - The commands `reserveAhead`, `returnAhead` and `passReserved`, and `FLAG_AHEAD` of jobs.
+ * - 6: open until the next release.
  */
 export const FIRST_LEVEL = 1;
 
@@ -46,4 +47,4 @@ export const CORRECTED_LEVEL = 5;
 export const BACKUP_LEVEL = 5;
 
 /** Highest feature level that this version supports. */
-export const SUPPORTED_LEVEL = 5;
+export const SUPPORTED_LEVEL = 6;

@@ -9,12 +9,16 @@ export const FIRST_FORMAT = 1;
 /** Version 0.1.0 refuses to start with this format. The format adds the fields `setAside` and `unfinished`. */
 export const SECOND_FORMAT = 2;
 /** Version 0.2.0 refuses to start with this format. Its fields are those of format 2. */
-const NEWEST_FORMAT = 3;
+const THIRD_FORMAT = 3;
+/** Version 0.3.0 refuses to start with this format. Its fields are those of format 2. */
+const NEWEST_FORMAT = 4;
+const FORMATS = [FIRST_FORMAT, SECOND_FORMAT, THIRD_FORMAT, NEWEST_FORMAT];
 const IDENTITY = 'identity';
 
 /** Returns the lowest format that all versions without this feature level refuse. */
 export function formatOfLevel(level: number): number {
-  return level >= 5 ? NEWEST_FORMAT : level > 1 ? SECOND_FORMAT : FIRST_FORMAT;
+  if (level >= 6) return NEWEST_FORMAT;
+  return level === 5 ? THIRD_FORMAT : level > 1 ? SECOND_FORMAT : FIRST_FORMAT;
 }
 
 /** Remaining steps of `DataDirectory.setAside`, stored in the identity until all are done. */
@@ -70,8 +74,7 @@ export async function readIdentity(disk: Disk, folder: string): Promise<StoredId
 
 function readFields(fields: Record<string, unknown>): StoredIdentity | null {
   const { formatVersion, diskId, nodeName, setAside = null } = fields;
-  if (formatVersion !== FIRST_FORMAT && formatVersion !== SECOND_FORMAT && formatVersion !== NEWEST_FORMAT)
-    return null;
+  if (typeof formatVersion !== 'number' || !FORMATS.includes(formatVersion)) return null;
   if (typeof diskId !== 'string' || typeof nodeName !== 'string') return null;
   if (setAside !== null && typeof setAside !== 'string') return null;
   let cluster: Identity['cluster'] = null;

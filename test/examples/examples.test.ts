@@ -396,7 +396,7 @@ const README_COMMANDS: Readonly<Record<string, Expected>> = {
   'npm install git+GIT_URL': {},
   'npx gearmesh dev': {},
   'npm pack': {},
-  'npm install /path/to/gearmesh-0.3.0-dev.tgz': {},
+  'npm install /path/to/gearmesh-0.4.0-dev.tgz': {},
   'npx --package git+GIT_URL gearmesh dev': {},
   'npm run demo': DEMO,
   'npm ci && npm test': {},

@@ -72,7 +72,7 @@ describe('the data directory', () => {
   it('rule: newer data - a directory in a newer format is rejected and not modified', async () => {
     const disk = new MemoryDisk();
     await (await open(disk)).close();
-    await rewriteIdentity(disk, (line) => line.replace('"formatVersion":1', '"formatVersion":4'));
+    await rewriteIdentity(disk, (line) => line.replace('"formatVersion":1', '"formatVersion":5'));
     const before = contents(disk);
     await expect(open(disk)).rejects.toMatchObject({
       code: 'FORMAT',
@@ -120,14 +120,20 @@ describe('the data directory', () => {
     expect(disk.changes).toBe(changes);
   });
 
-  it('gets format 3 for feature level 5, also while the format of a lower level is written', async () => {
-    const disk = new MemoryDisk();
-    const directory = await open(disk);
-    await directory.join(CLUSTER);
-    await Promise.all([2, 5, 2].map((level) => directory.raiseFormat(level)));
-    disk.crashKeeping({ names: [], files: [] });
-    expect((await open(disk)).identity.formatVersion).toBe(3);
-  });
+  it.each([
+    [3, 5],
+    [4, 6],
+  ])(
+    'gets format %i for feature level %i, also while the format of a lower level is written',
+    async (format, level) => {
+      const disk = new MemoryDisk();
+      const directory = await open(disk);
+      await directory.join(CLUSTER);
+      await Promise.all([2, level, 2].map((one) => directory.raiseFormat(one)));
+      disk.crashKeeping({ names: [], files: [] });
+      expect((await open(disk)).identity.formatVersion).toBe(format);
+    },
+  );
 
   it('rejects an identity with a flipped bit in any byte', async () => {
     const whole = new MemoryDisk();
