@@ -195,18 +195,21 @@ describe('a WebSocket', () => {
     expect(await page.closed).toBe(code);
   });
 
-  it('is closed without a hello, without answers to pings, and after too many messages', {
-    retry: 1,
-  }, async () => {
-    const { f, at } = await start();
+  it('is closed without a hello, without answers to pings, and after too many messages', async () => {
+    const { f, at, server } = await start();
+    const wire = connect(server.port, '127.0.0.1');
     const [deaf, noisy, silent] = [
       await LivePage.open(at, { autoPong: false }),
-      await LivePage.open(at),
+      await LivePage.open(at, { createConnection: () => wire }),
       new LivePage(at),
     ];
     await once(silent.socket, 'open');
-    for (let i = 0; i < 500; i++) noisy.send({ unwatch: i });
-    await expect.poll(() => noisy.refused?.reason, { timeout: 10_000 }).toBe('LIMIT_REACHED');
+    // The node stops reading at the limit, and refuses only a page whose excess it has already read. The messages share one packet.
+    wire.cork();
+    for (let i = 0; i < 2 * LIMITS.messagesPerSecond; i++) noisy.send({ unwatch: i });
+    wire.uncork();
+    await once(noisy.socket, 'message');
+    expect(noisy.refused?.reason).toBe('LIMIT_REACHED');
     await f.pass(51);
     expect(await Promise.all([noisy.closed, silent.closed, deaf.closed])).toEqual([1008, 1008, 1006]);
   });

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { Client } from '../../../src/client/index.js';
 import { NonRetryableError, Worker } from '../../../src/worker/index.js';
 import { freePorts } from '../../support/ports.js';
+import { until } from '../../support/real-cluster.js';
 import { gearmesh } from '../cli/context.js';
 import { type Fields, fieldsOf } from './fields.js';
 import { type HttpApi, observeHttpApi } from './http-api.js';
@@ -69,15 +70,15 @@ export async function observe(): Promise<Observed> {
     await queues(samples);
     await schedules(samples, client, directory);
     await samples.run('status');
-    await samples.run('top');
     await samples.run('cluster status');
     await samples.run('doctor');
     await backups(samples, directory);
     await samples.run('cluster settings get');
     await samples.run('cluster settings set', ['limits.jobs-max=5000000']);
-    const labelValues = fixedLabels(await (await fetch(`http://${http}/metrics`)).text());
     await samples.run('bench', ['--jobs', '10']);
     await withStandIns(samples);
+    await top(samples, client);
+    const labelValues = fixedLabels(await (await fetch(`http://${http}/metrics`)).text());
     const httpApi = await observeHttpApi(http, client);
     await security(samples, directory, tokenFile);
     return {
@@ -108,22 +109,48 @@ class Samples {
 
   /** Runs a command with `--json`, records its output, and returns it. */
   async run(command: string, more: readonly string[] = [], endpoint = this.#endpoint): Promise<unknown> {
+    const value = await this.output(command, more, endpoint);
+    const variant = more.find((word) => VARIANTS.has(word));
+    this.record(variant === undefined ? command : `${command} ${variant}`, value);
+    return value;
+  }
+
+  /** Runs a command with `--json`, and returns its output. */
+  async output(command: string, more: readonly string[] = [], endpoint = this.#endpoint): Promise<unknown> {
     const at = OFFLINE.has(command) ? [] : ['--endpoint', endpoint];
     const args = [...command.split(' '), ...more, ...at, '--json'];
     const { out, err } = await gearmesh(args);
     if (out === '') throw new Error(`gearmesh ${args.join(' ')} printed no JSON: ${err}`);
     // `access audit` prints one line for each record.
-    const value: unknown = JSON.parse(command === 'access audit' ? out.split('\n')[0]! : out);
-    const variant = more.find((word) => VARIANTS.has(word));
-    const name = `gearmesh ${command}${variant === undefined ? '' : ` ${variant}`}`;
+    return JSON.parse(command === 'access audit' ? out.split('\n')[0]! : out);
+  }
+
+  record(command: string, value: unknown): void {
+    const name = `gearmesh ${command}`;
     this.#byCommand.set(name, [...(this.#byCommand.get(name) ?? []), value]);
-    return value;
   }
 
   fields(): Readonly<Record<string, Fields>> {
     const sorted = [...this.#byCommand].sort(([a], [b]) => (a < b ? -1 : 1));
     return Object.fromEntries(sorted.map(([name, values]) => [name, fieldsOf(values)]));
   }
+}
+
+/**
+ * Records a board that has a time to start, and the problem of a function without workers. The node reads its counters once a
+ * second, and does not count the jobs that started before its first reading.
+ */
+async function top(samples: Samples, client: Client): Promise<void> {
+  type Board = { time_to_start_ms: object | null; problems: { kind: string }[] };
+  await until(60_000, async () => {
+    await client.run('plain', 'text').result;
+    const board = (await samples.output('top')) as Board;
+    // Other problems depend on the machine.
+    const problems = board.problems.filter(({ kind }) => kind === 'no-workers');
+    if (board.time_to_start_ms === null || problems.length === 0) return false;
+    samples.record('top', { ...board, problems });
+    return true;
+  });
 }
 
 async function backups(samples: Samples, directory: string): Promise<void> {
@@ -142,6 +169,7 @@ async function jobs(samples: Samples, client: Client, worker: Worker): Promise<v
     await ctx.data('data');
     return job.payload;
   });
+  worker.handle('plain', (job) => job.payload);
   worker.handle('fail', (job) => {
     throw new NonRetryableError('no', { code: 'NO', details: job.payload });
   });
@@ -151,6 +179,7 @@ async function jobs(samples: Samples, client: Client, worker: Worker): Promise<v
   });
   worker.handle('hold', () => held);
   await worker.start();
+  await client.submit('unserved', 'text');
   const ids: string[] = [];
   for (const args of [
     ['echo', 'text'],
@@ -187,7 +216,10 @@ async function jobs(samples: Samples, client: Client, worker: Worker): Promise<v
     await samples.run('jobs get', [id]);
     await samples.run('jobs explain', [id]);
   }
-  for (const id of ids.slice(0, 2)) await samples.run('jobs watch', [id]);
+  // A watch gets the data of a job only shortly after its end, so the watched jobs have none.
+  const plain = await client.submit('plain', 'text', { resultRetentionMs: 600_000 });
+  await client.watch(plain.jobId).result;
+  for (const id of [plain.jobId, ids[1]!]) await samples.run('jobs watch', [id]);
   await samples.run('jobs list');
   await samples.run('jobs failures');
   await samples.run('jobs acknowledge', [ids[1]!]);

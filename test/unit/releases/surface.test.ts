@@ -32,11 +32,6 @@ const releases = versions.map((version) => ({
 let today: Surface;
 beforeAll(async () => {
   today = await surface();
-  // The surface is observed at a running node, and can be incomplete on a busy machine. A removed name is missing both times.
-  const missing = releases.flatMap(({ released }) => broken(released, today));
-  if (missing.length === 0) return;
-  console.warn(`observing the surface again: ${missing.join('; ')}`);
-  today = await surface();
 });
 
 describe.each(releases)('release $version', ({ released }) => {
