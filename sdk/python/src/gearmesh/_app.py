@@ -2,23 +2,22 @@
 
 import contextlib
 import inspect
-import os
 from collections.abc import Callable, Coroutine, Iterator, Mapping, Sequence
 from functools import partial
 from typing import Any, Protocol, Self, TypeVar, Unpack, overload
 
 from gearmesh import _schedules
+from gearmesh._client import Client
 from gearmesh._context import Context
 from gearmesh._function import Function
 from gearmesh._group import Group
-from gearmesh._handler import Definition
+from gearmesh._handler import Definition, Handlers
 from gearmesh._job import Job
 from gearmesh._options import Options, merged
 from gearmesh._schedules import Schedule, ScheduleChanges
-from gearmesh._settings import TLS, Settings, Token, resolve
-from gearmesh._submit import Middleware, Submission, Submitter
+from gearmesh._settings import TLS, Token, resolve
+from gearmesh._submit import Submission
 from gearmesh._threads import in_thread
-from gearmesh._transport import Transport
 from gearmesh._values import Seconds, optional_duration, seconds, text, whole
 from gearmesh.v1.group_pb2 import CreateGroupRequest
 
@@ -46,7 +45,7 @@ class Decorator(Protocol):
     def __call__(self, handler: Callable[[In], Out], /) -> Function[In, Out]: ...
 
 
-class App:
+class App(Client):
     """Functions, and the cluster that runs them. Connects at its first use in each process.
 
     Without `endpoints`, it reads the same environment variables as the command `gearmesh`. `token` may be a
@@ -63,16 +62,10 @@ class App:
         tls: TLS | None = None,
         timeout: Seconds = 30,
     ) -> None:
-        self._settings: Callable[[], Settings] = partial(
-            resolve, endpoints, namespace, token, tls, seconds("timeout", timeout)
-        )
+        super().__init__(partial(resolve, endpoints, namespace, token, tls, seconds("timeout", timeout)))
         if endpoints is not None:
             self._settings()
-        self._definitions: dict[str, Definition] = {}
-        self._submit_middleware: list[Middleware] = []
-        self._handler_middleware: list[Callable[[Context], contextlib.AbstractContextManager[object]]] = []
-        #: By process id. A forked process must neither use nor close the connections of its parent.
-        self._submitters: dict[int, Submitter] = {}
+        self._handlers = Handlers()
 
     def function(self, name: str, *, concurrency: int | None = None, **options: Unpack[Options]) -> Decorator:
         """Decorator that defines a function by its handler. The annotations give the types.
@@ -178,14 +171,8 @@ class App:
 
     def around_handler(self, middleware: AroundHandler) -> AroundHandler:
         """Decorator for a generator that yields once, while a handler runs. The first is the outermost."""
-        self._handler_middleware.append(_context_manager(middleware))
+        self._handlers.middleware.append(_context_manager(middleware))
         return middleware
-
-    def close(self) -> None:
-        """Closes the connections of this process. A later call opens new ones."""
-        submitter = self._submitters.pop(os.getpid(), None)
-        if submitter is not None:
-            submitter.transport.close()
 
     def __enter__(self) -> Self:
         return self
@@ -198,21 +185,7 @@ class App:
     ) -> Function[Any, Any]:
         if concurrency is not None:
             definition.concurrency = whole("concurrency", concurrency, 1, 1_000_000)
-        return Function(self, definition, merged({}, options))
-
-    def _register(self, definition: Definition) -> None:
-        if self._definitions.setdefault(definition.name, definition) is not definition:
-            raise ValueError(f"the function {definition.name} already has a handler")
-
-    def _submitter(self) -> Submitter:
-        """Uses no lock, which a fork could copy while it is held. A surplus transport has no channels."""
-        pid = os.getpid()
-        return self._submitters.get(pid) or self._submitters.setdefault(
-            pid, Submitter(Transport(self._settings()))
-        )
-
-    def _transport(self) -> Transport:
-        return self._submitter().transport
+        return Function(self, self._handlers, definition, merged({}, options))
 
 
 def _context_manager(

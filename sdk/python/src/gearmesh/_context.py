@@ -6,23 +6,21 @@ import threading
 from collections.abc import AsyncIterator, Iterator, Mapping
 from contextvars import ContextVar
 from datetime import datetime
-from typing import TYPE_CHECKING, Any, Generic, Protocol, TypeVar, cast, overload
+from typing import Any, Generic, Protocol, TypeVar, cast, overload
 
 from google.protobuf.message import Message
 
 from gearmesh._codec import Codec, untyped
 from gearmesh._errors import GearmeshError, Interrupted, InvalidPayload
-from gearmesh._job import STATES, State, failure_of
+from gearmesh._job import STATES, Job, State, failure_of
 from gearmesh._payloads import download
 from gearmesh._threads import Stop, in_thread
 from gearmesh._transport import Transport, Tries
 from gearmesh._values import Seconds, cut, seconds, to_datetime
 from gearmesh.v1 import common_pb2, payloads_pb2, worker_pb2
 
-if TYPE_CHECKING:
-    from gearmesh._function import Function
-
 T = TypeVar("T")
+Out = TypeVar("Out", covariant=True)
 M = TypeVar("M", bound=Message)
 
 _CHECKPOINT_BYTES = 64 << 10
@@ -38,6 +36,16 @@ class Host(Protocol):
     def log(self, token: int, text: bytes) -> None: ...
     def data(self, token: int, chunk: bytes) -> None: ...
     def finish(self, outcome: worker_pb2.JobOutcome) -> None: ...
+
+
+class Producer(Protocol[Out]):
+    """A `Function`, as far as a reader of its results needs it."""
+
+    @property
+    def name(self) -> str: ...
+    @property
+    def _result_codec(self) -> Codec: ...
+    def job(self, id: str) -> Job[Out]: ...
 
 
 class Input(Generic[T]):
@@ -201,10 +209,10 @@ class Context:
     @overload
     def inputs(self) -> Iterator[Input[Any]]: ...
     @overload
-    def inputs(self, function: "Function[Any, T]") -> Iterator[Input[T]]: ...
-    def inputs(self, function: "Function[Any, Any] | None" = None) -> Iterator[Input[Any]]:
+    def inputs(self, function: Producer[T]) -> Iterator[Input[T]]: ...
+    def inputs(self, function: Producer[Any] | None = None) -> Iterator[Input[Any]]:
         """Yields the jobs for which this job has waited, or only those of `function`."""
-        codec = untyped() if function is None else function._definition.result
+        codec = untyped() if function is None else function._result_codec
         request = worker_pb2.ListInputsRequest(lease_token=self.lease_token)
         while True:
             page = self._call("ListInputs", request, worker_pb2.ListInputsResponse)
@@ -218,7 +226,7 @@ class Context:
     @overload
     def ainputs(self) -> AsyncIterator[Input[Any]]: ...
     @overload
-    def ainputs(self, function: "Function[Any, T]") -> AsyncIterator[Input[T]]: ...
+    def ainputs(self, function: Producer[T]) -> AsyncIterator[Input[T]]: ...
     async def ainputs(self, function: Any = None) -> AsyncIterator[Input[Any]]:
         inputs = self.inputs(function)
         while (found := await in_thread(lambda: next(inputs, None))) is not None:

@@ -2,11 +2,13 @@
 
 import asyncio
 from collections.abc import Callable, Iterable
-from typing import TYPE_CHECKING, Any, Generic, TypeVar, Unpack, cast
+from typing import Any, Generic, TypeVar, Unpack, cast
 
 from gearmesh import _run
+from gearmesh._client import Client
+from gearmesh._codec import Codec
 from gearmesh._errors import BatchError, GearmeshError, JobFailed
-from gearmesh._handler import Definition
+from gearmesh._handler import Definition, Handlers
 from gearmesh._job import Job, deadline_of, result_of
 from gearmesh._options import Options, Template, merged
 from gearmesh._schedules import Schedule, Timing
@@ -14,9 +16,6 @@ from gearmesh._submit import Submission, wrapped
 from gearmesh._threads import Stop, in_thread
 from gearmesh._values import Seconds, text
 from gearmesh.v1.job_pb2 import JobSpec
-
-if TYPE_CHECKING:
-    from gearmesh._app import App
 
 In = TypeVar("In")
 Out = TypeVar("Out")
@@ -29,8 +28,9 @@ _NONE: Any = None
 class Function(Generic[In, Out]):
     """Result of `App.function` or `App.declare`. Each method that waits has a variant for asyncio."""
 
-    def __init__(self, app: "App", definition: Definition, options: Options) -> None:
-        self._app = app
+    def __init__(self, client: Client, handlers: Handlers, definition: Definition, options: Options) -> None:
+        self._client = client
+        self._handlers = handlers
         self._definition = definition
         self._options = options
         self._template = Template(definition.name, options)
@@ -39,18 +39,22 @@ class Function(Generic[In, Out]):
     def name(self) -> str:
         return self._definition.name
 
+    @property
+    def _result_codec(self) -> Codec:
+        return self._definition.result
+
     def __repr__(self) -> str:
         return f"<Function {self.name}>"
 
     def handle(self, handler: H) -> H:
         """Decorator that gives a declared function its handler."""
         self._definition.set_handler(handler)
-        self._app._register(self._definition)
+        self._handlers.add(self._definition)
         return handler
 
     def using(self, **options: Unpack[Options]) -> "Function[In, Out]":
         """Returns the same function with further options for its jobs."""
-        return Function(self._app, self._definition, merged(self._options, options))
+        return Function(self._client, self._handlers, self._definition, merged(self._options, options))
 
     def submit(self, input: In = _NONE, /) -> Job[Out]:
         """Returns when the job is on disk on a majority of the nodes. Raises GearmeshError."""
@@ -80,7 +84,7 @@ class Function(Generic[In, Out]):
 
     def job(self, id: str) -> Job[Out]:
         """Returns the job of an earlier submission. Makes no call."""
-        return Job(self._app, text("id", id), self._definition.result)
+        return Job(self._client, text("id", id), self._result_codec)
 
     def schedule(self, input: In = _NONE, /, *, paused: bool = False, **timing: Unpack[Timing]) -> Schedule:
         """Declares a recurring job for `App.apply_schedules`. Makes no call."""
@@ -94,18 +98,18 @@ class Function(Generic[In, Out]):
         return self._template.spec(received, payload, content_type, foreground=foreground)
 
     def _submissions(self, inputs: Iterable[In]) -> list[Submission]:
-        namespace = self._app._transport().settings.namespace
+        namespace = self._client._transport().settings.namespace
         return [Submission(namespace, self._spec(input)) for input in inputs]
 
     def _submit(self, inputs: Iterable[In], atomic: bool) -> list[Submission]:
         jobs = self._submissions(inputs)
-        with wrapped(jobs, self._app._submit_middleware):
-            self._app._submitter().submit(jobs, atomic=atomic)
+        with wrapped(jobs, self._client._submit_middleware):
+            self._client._submitter().submit(jobs, atomic=atomic)
         return jobs
 
     async def _asubmit(self, inputs: Iterable[In], atomic: bool) -> list[Submission]:
-        jobs, submitter = self._submissions(inputs), self._app._submitter()
-        with wrapped(jobs, self._app._submit_middleware):
+        jobs, submitter = self._submissions(inputs), self._client._submitter()
+        with wrapped(jobs, self._client._submit_middleware):
             if atomic:
                 await in_thread(lambda: submitter.submit(jobs, atomic=True))
             else:
@@ -113,14 +117,14 @@ class Function(Generic[In, Out]):
         return jobs
 
     def _run(self, spec: JobSpec, deadline: float | None, stop: Stop) -> Out:
-        submitter = self._app._submitter()
+        submitter = self._client._submitter()
         job = Submission(submitter.transport.settings.namespace, spec)
-        with wrapped([job], self._app._submit_middleware):
+        with wrapped([job], self._client._submit_middleware):
             events = _run.start(submitter, job, deadline, stop)
         if job._error is not None:
             raise job._error
         try:
-            return cast(Out, result_of(submitter.transport, events, self._definition.result))
+            return cast(Out, result_of(submitter.transport, events, self._result_codec))
         except GearmeshError as error:
             # The job exists, so a repetition without its id would run it a second time.
             error.in_doubt = not isinstance(error, JobFailed)
@@ -130,7 +134,7 @@ class Function(Generic[In, Out]):
     def _job(self, job: Submission) -> Job[Out]:
         if job._error is not None:
             raise job._error
-        return Job(self._app, job.job_id, self._definition.result, job._disposition)
+        return Job(self._client, job.job_id, self._result_codec, job._disposition)
 
     def _jobs(self, jobs: list[Submission]) -> list[Job[Out]]:
         errors = [(at, job._error) for at, job in enumerate(jobs) if job._error is not None]

@@ -4,16 +4,14 @@ import contextlib
 import time
 from dataclasses import dataclass
 from types import TracebackType
-from typing import TYPE_CHECKING, Any, Literal, Self
+from typing import Any, Literal, Self
 
+from gearmesh._client import Client
 from gearmesh._errors import GearmeshError, TimedOut
 from gearmesh._job import deadline_of
 from gearmesh._threads import Stop, in_thread
 from gearmesh._values import Seconds
 from gearmesh.v1 import group_pb2
-
-if TYPE_CHECKING:
-    from gearmesh._app import App
 
 GroupState = Literal["open", "closed", "succeeded", "failed", "cancelled", "unknown"]
 _STATES: dict[int, GroupState] = {1: "open", 2: "closed", 3: "succeeded", 4: "failed", 5: "cancelled"}
@@ -35,9 +33,9 @@ class GroupInfo:
 class Group:
     """Reference to a group. `with` creates it and then closes it, or cancels it after an exception."""
 
-    def __init__(self, app: "App", request: group_pb2.CreateGroupRequest) -> None:
+    def __init__(self, client: Client, request: group_pb2.CreateGroupRequest) -> None:
         self.id = request.group_id
-        self._app = app
+        self._client = client
         self._request = request
 
     def __repr__(self) -> str:
@@ -108,7 +106,7 @@ class Group:
         return info
 
     def _call(self, method: str, request: Any) -> GroupInfo:
-        transport = self._app._transport()
+        transport = self._client._transport()
         request.namespace = transport.settings.namespace
         group = transport.call(f"GroupService/{method}", request, group_pb2.Group)
         counts, state = group.counts, _STATES.get(group.state, "unknown")

@@ -1,5 +1,6 @@
-"""Reads the signature of a handler."""
+"""The handlers of an application, and their signatures."""
 
+import contextlib
 import inspect
 import typing
 from collections.abc import Callable
@@ -81,6 +82,18 @@ class Definition:
         except (NameError, pydantic.PydanticUserError) as error:
             reason = str(error).partition(". ")[0]
             raise TypeError(f"{subject} needs a type that can be written as JSON: {reason}") from error
+
+
+class Handlers:
+    """The functions of an `App` that have a handler, by name, and the middleware around them."""
+
+    def __init__(self) -> None:
+        self.definitions: dict[str, Definition] = {}
+        self.middleware: list[Callable[[Context], contextlib.AbstractContextManager[object]]] = []
+
+    def add(self, definition: Definition) -> None:
+        if self.definitions.setdefault(definition.name, definition) is not definition:
+            raise ValueError(f"the function {definition.name} already has a handler")
 
 
 def _annotated(handler: Any) -> Any:

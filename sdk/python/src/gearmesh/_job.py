@@ -5,8 +5,9 @@ import time
 from collections.abc import AsyncIterator, Iterator, Mapping
 from dataclasses import dataclass
 from datetime import datetime
-from typing import TYPE_CHECKING, Any, Generic, Literal, TypeVar, cast
+from typing import Any, Generic, Literal, TypeVar, cast
 
+from gearmesh._client import Client
 from gearmesh._codec import Codec, untyped
 from gearmesh._errors import Failure, GearmeshError, JobFailed, TimedOut
 from gearmesh._payloads import download
@@ -17,9 +18,6 @@ from gearmesh._transport import Transport, Tries
 from gearmesh._values import Seconds, optional_duration, seconds, to_datetime
 from gearmesh.v1 import common_pb2, job_pb2, payloads_pb2
 from gearmesh.v1.job_pb2 import JobEvent
-
-if TYPE_CHECKING:
-    from gearmesh._app import App
 
 Out = TypeVar("Out", covariant=True)
 State = Literal["scheduled", "queued", "running", "succeeded", "failed", "cancelled", "expired", "unknown"]
@@ -101,14 +99,14 @@ class JobInfo:
 class Job(Generic[Out]):
     """Reference to a job in the cluster. `disposition` is the effect of the submission that returned it."""
 
-    __slots__ = ("id", "disposition", "_app", "_codec")
+    __slots__ = ("id", "disposition", "_client", "_codec")
 
     def __init__(
-        self, app: "App", id: str, codec: Codec | None, disposition: Disposition | None = None
+        self, client: Client, id: str, codec: Codec | None, disposition: Disposition | None = None
     ) -> None:
         self.id = id
         self.disposition = disposition
-        self._app = app
+        self._client = client
         self._codec = codec
 
     def __repr__(self) -> str:
@@ -124,11 +122,11 @@ class Job(Generic[Out]):
 
     def events(self, timeout: Seconds | None = None) -> Iterator[Event]:
         """Yields the events of the job until it has ended. Raises TimedOut after `timeout`."""
-        return _events(watch(self._app._transport(), self.id, deadline_of(timeout), Stop()))
+        return _events(watch(self._client._transport(), self.id, deadline_of(timeout), Stop()))
 
     async def aevents(self, timeout: Seconds | None = None) -> AsyncIterator[Event]:
         stop = Stop()
-        events = _events(watch(self._app._transport(), self.id, deadline_of(timeout), stop))
+        events = _events(watch(self._client._transport(), self.id, deadline_of(timeout), stop))
         try:
             while (event := await in_thread(lambda: next(events, None))) is not None:
                 yield event
@@ -136,7 +134,7 @@ class Job(Generic[Out]):
             stop.set()
 
     def info(self) -> JobInfo:
-        job = read_job(self._app._transport(), self.id)
+        job = read_job(self._client._transport(), self.id)
         return JobInfo(
             id=job.id,
             function=job.function,
@@ -158,7 +156,7 @@ class Job(Generic[Out]):
 
     def cancel(self, reason: str = "", *, grace: Seconds | None = None) -> None:
         """Cancels the job. A running handler has `grace` to end. Raises WRONG_STATE if the job has ended."""
-        transport = self._app._transport()
+        transport = self._client._transport()
         request = job_pb2.CancelJobRequest(
             namespace=transport.settings.namespace,
             job_id=self.id,
@@ -171,7 +169,7 @@ class Job(Generic[Out]):
         await in_thread(lambda: self.cancel(reason, grace=grace))
 
     def _result(self, deadline: float | None, stop: Stop) -> Out:
-        transport = self._app._transport()
+        transport = self._client._transport()
         return cast(Out, result_of(transport, watch(transport, self.id, deadline, stop), self._codec))
 
 

@@ -35,7 +35,9 @@ Loader = Callable[[], App]
 
 def loader_of(app: App) -> Loader:
     """Returns a function with which a new process finds the app again."""
-    modules = list(dict.fromkeys(getattr(d.handler, "__module__", "") for d in app._definitions.values()))
+    modules = list(
+        dict.fromkeys(getattr(d.handler, "__module__", "") for d in app._handlers.definitions.values())
+    )
     for name in [*modules, *sys.modules]:
         for attribute, value in list(getattr(sys.modules.get(name), "__dict__", {}).items()):
             if value is app:
@@ -257,7 +259,7 @@ def _serve(load: Loader, connection: Connection) -> None:
         os.set_inheritable(connection.fileno(), False)
     app = load()
     pipe = _Pipe(connection)
-    runner = Runner(app, _Relay(pipe), app._transport())
+    runner = Runner(app._handlers, _Relay(pipe), app._transport())
     pipe.send("ready")
     with contextlib.suppress(EOFError, OSError):
         while True:

@@ -7,18 +7,15 @@ import logging
 import threading
 from collections import deque
 from collections.abc import Callable, Sequence
-from typing import TYPE_CHECKING, Any, Protocol
+from typing import Any, Protocol
 
 from gearmesh._context import Context, Host, current
 from gearmesh._errors import Interrupted, InvalidPayload, PermanentError, Release, RetryLater, Snooze
-from gearmesh._handler import Definition
+from gearmesh._handler import Definition, Handlers
 from gearmesh._threads import spawn
 from gearmesh._transport import Transport
 from gearmesh._worker import outcomes
 from gearmesh.v1.worker_pb2 import OUTCOME_KIND_COMPLETE, OUTCOME_KIND_FAIL, Assignment, JobOutcome
-
-if TYPE_CHECKING:
-    from gearmesh._app import App
 
 log = logging.getLogger("gearmesh.worker")
 
@@ -33,10 +30,14 @@ class Executor(Protocol):
 
 class Runner:
     def __init__(
-        self, app: "App", host: Host, transport: Transport, loop: asyncio.AbstractEventLoop | None = None
+        self,
+        handlers: Handlers,
+        host: Host,
+        transport: Transport,
+        loop: asyncio.AbstractEventLoop | None = None,
     ) -> None:
-        self._definitions = app._definitions
-        self.middleware = app._handler_middleware
+        self._definitions = handlers.definitions
+        self.middleware = handlers.middleware
         self._host = host
         self._transport = transport
         self._contexts: dict[int, Context] = {}

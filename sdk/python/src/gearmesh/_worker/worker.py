@@ -63,7 +63,8 @@ class Worker:
             raise ValueError(f"heartbeat_interval: expected 1 to 600 seconds, not {heartbeat_interval!r}")
         self._app = app if isinstance(app, App) else app()
         self._load = None if isinstance(app, App) else app
-        self._definitions = dict(self._app._definitions) if processes else self._app._definitions
+        definitions = self._app._handlers.definitions
+        self._definitions = dict(definitions) if processes else definitions
         self._functions = _selected(self._definitions, functions)
         if not self._functions:
             raise ValueError(
@@ -192,7 +193,7 @@ class Worker:
                 cleanup.callback(pool.close)
                 pool.wait_until_started()
             else:
-                session.executor = Runner(self._app, session, transport, loop)
+                session.executor = Runner(self._app._handlers, session, transport, loop)
                 cleanup.callback(session.executor.close)
             if self._stop_requested_at is not None:
                 return

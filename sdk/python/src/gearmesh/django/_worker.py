@@ -41,7 +41,7 @@ def load(alias: str, queues: list[str] | None) -> App:
         raise CommandError(
             f"--queue: expected one of {', '.join(sorted(backend.queues))}, not {min(unknown)!r}"
         )
-    if not tasks and not backend.app._definitions:
+    if not tasks and not backend.app._handlers.definitions:
         raise CommandError(
             "no tasks were found: put them into the module tasks of an app, or list it in MODULES"
         )
@@ -52,7 +52,7 @@ def load(alias: str, queues: list[str] | None) -> App:
                 function.handle(_handler(backend, task.using(queue_name=queue, backend=alias)))
     # Outermost, so that the middleware of the project also has a usable connection.
     backend.app.around_handler(_fresh_connections)
-    backend.app._handler_middleware.insert(0, backend.app._handler_middleware.pop())
+    backend.app._handlers.middleware.insert(0, backend.app._handlers.middleware.pop())
     configure_logging()
     return backend.app
 

@@ -87,7 +87,7 @@ class _Attempt:
         job.created_at.GetCurrentTime()
         inputs = worker_pb2.ListInputsResponse(inputs=[_input(*given) for given in options.get("inputs", ())])
         answers = {"WorkerService/SaveCheckpoint": self._save, "WorkerService/ListInputs": lambda _: inputs}
-        self.runner = Runner(function._app, self, Offline(answers))
+        self.runner = Runner(function._handlers, self, Offline(answers))
         self.runner.middleware = [self._observe, *self.runner.middleware]
         self.ctx = self.runner.context(job)
 

@@ -1,0 +1,34 @@
+"""The connection of an application to its cluster."""
+
+import os
+from collections.abc import Callable
+
+from gearmesh._settings import Settings
+from gearmesh._submit import Middleware, Submitter
+from gearmesh._transport import Transport
+
+
+class Client:
+    """The part of `App` that functions, jobs and groups use for their calls."""
+
+    def __init__(self, settings: Callable[[], Settings]) -> None:
+        self._settings = settings
+        self._submit_middleware: list[Middleware] = []
+        #: By process id. A forked process must neither use nor close the connections of its parent.
+        self._submitters: dict[int, Submitter] = {}
+
+    def close(self) -> None:
+        """Closes the connections of this process. A later call opens new ones."""
+        submitter = self._submitters.pop(os.getpid(), None)
+        if submitter is not None:
+            submitter.transport.close()
+
+    def _submitter(self) -> Submitter:
+        """Uses no lock, which a fork could copy while it is held. A surplus transport has no channels."""
+        pid = os.getpid()
+        return self._submitters.get(pid) or self._submitters.setdefault(
+            pid, Submitter(Transport(self._settings()))
+        )
+
+    def _transport(self) -> Transport:
+        return self._submitter().transport
