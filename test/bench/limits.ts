@@ -1,4 +1,5 @@
-import type { Figures } from './report.js';
+/** The numbers that a run has measured, by name. */
+export type Figures = Readonly<Record<string, number>>;
 
 /** A limit for a figure of a workload. `most` may be a function of other figures of the run, such as the disk's latency. */
 export interface Limit {

@@ -1,13 +1,11 @@
 import { median } from './gauge.js';
-import { checkLimit, LIMITS, type Limit } from './limits.js';
+import { checkLimit, type Figures, LIMITS, type Limit } from './limits.js';
 
 /** Speed of the machine before and after a run, as the duration of `spin` in milliseconds. */
 export interface MachineSpeed {
   readonly spinBefore: number;
   readonly spinAfter: number;
 }
-
-export type Figures = Readonly<Record<string, number>>;
 
 export interface Row {
   readonly workload: string;

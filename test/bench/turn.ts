@@ -1,6 +1,7 @@
 import { cpuOf, fdatasync, percentile, quiet, sorted, spin } from './gauge.js';
+import type { Figures } from './limits.js';
 import type { Load, RunningPeer } from './peers/peer.js';
-import type { Figures, MachineSpeed, Report } from './report.js';
+import type { MachineSpeed, Report } from './report.js';
 
 /** Number of warm-up jobs of W3, after which most of the code of client, nodes and worker is compiled. */
 const WARM_STARTS = 3_000;

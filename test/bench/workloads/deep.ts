@@ -4,10 +4,10 @@ import { fillQueue, payload, waiting } from '../bench-cluster.js';
 import type { Context } from '../context.js';
 import { peakBytes, percentile, residentBytes, sorted, spin } from '../gauge.js';
 import { Gearmesh } from '../gearmesh.js';
+import type { Figures } from '../limits.js';
 import { Pace } from '../load.js';
 import { shareOf } from '../options.js';
 import { probe, probedCluster } from '../probe.js';
-import type { Figures } from '../report.js';
 
 /** Function of the waiting jobs. */
 const DEEP = 'deep';

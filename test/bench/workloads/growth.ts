@@ -4,8 +4,9 @@ import { startCluster } from '../clusters.js';
 import type { Context } from '../context.js';
 import { quiet, spin } from '../gauge.js';
 import { Gearmesh, type OwnLoad } from '../gearmesh.js';
+import type { Figures } from '../limits.js';
 import { Workers } from '../load.js';
-import { digits, type Figures, type Report } from '../report.js';
+import { digits, type Report } from '../report.js';
 
 const SECONDS_MAX = 2;
 /** Numbers of waiting jobs (W5j), functions (W5f) and workers (W5w) for which the loads are repeated. */

@@ -5,8 +5,8 @@ import { functionNames, payload, serversCpuUs, withClients } from '../bench-clus
 import { startCluster } from '../clusters.js';
 import type { Context } from '../context.js';
 import { cpuUs, median, percentile, quiet, sorted, spin } from '../gauge.js';
+import type { Figures } from '../limits.js';
 import { Child, Pace } from '../load.js';
-import type { Figures } from '../report.js';
 
 /** Number of watchers in each step. The last step has none again, which shows whether the speed of the machine has changed. */
 const WATCHERS = [0, 1, 5, 64, 0];

@@ -87,20 +87,43 @@ function wrongPackage(folder: string, specifier: string): string | null {
   return packages.some(fits) ? null : `${shortName(folder)} must not import the package ${specifier}`;
 }
 
-/** Returns groups of files that import one another, directly or through others. Type imports count too. */
+/** Returns the paths that the relative imports of a TypeScript or JavaScript file can mean. */
+function scriptTargets(source: Source): string[] {
+  return importsOf(source)
+    .filter(({ specifier }) => specifier.startsWith('.'))
+    .map(({ specifier }) => posix.join(posix.dirname(source.path), specifier))
+    .flatMap((path) => [path, path.replace(/js$/, 'ts'), path.replace(/js$/, 'tsx')]);
+}
+
+const PYTHON_ROOT = 'sdk/python/src';
+const PYTHON_IMPORT = /^[ \t]*(?:from (\.*)([\w.]*) )?import (?:\(([^)]*)\)|(.*))/gm;
+
+/** Returns the files that a Python file imports, at any indentation. `from a import b` means the module `a.b` if it exists. */
+function pythonTargets({ path, text }: Source, paths: ReadonlySet<string>): string[] {
+  const filesOf = (module: string): string[] => [`${module}.py`, `${module}/__init__.py`];
+  return [...text.replace(/#.*/g, '').matchAll(PYTHON_IMPORT)].flatMap(([, dots, from, list, line]) => {
+    const base = dots ? posix.join(path, '../'.repeat(dots.length)) : PYTHON_ROOT;
+    const parent = posix.join(base, from?.replaceAll('.', '/') ?? '').replace(/\/$/, '');
+    return (list ?? line!).split(',').flatMap((entry) => {
+      const name = entry.trim().split(' ')[0]!.replaceAll('.', '/');
+      if (name === '') return [];
+      return [...filesOf(`${parent}/${name}`), ...filesOf(parent)].find((file) => paths.has(file)) ?? [];
+    });
+  });
+}
+
+/**
+ * Returns groups of files that import one another, directly or through others. Imports of types and imports inside functions
+ * count too. The compiler of Go rejects circles by itself.
+ */
 export function importCircles(sources: readonly Source[]): string[][] {
-  const inRooms = sources.filter(({ path }) => /\.tsx?$/.test(path) && folderOf(path) !== undefined);
-  const paths = new Set(inRooms.map(({ path }) => path));
-  const imports = new Map<string, string[]>();
-  for (const source of inRooms) {
-    const targets = importsOf(source)
-      .filter(({ specifier }) => specifier.startsWith('.'))
-      .map(({ specifier }) => posix.join(posix.dirname(source.path), specifier).replace(/\.js$/, '.ts'));
-    imports.set(
-      source.path,
-      targets.flatMap((target) => [target, `${target}x`]).filter((target) => paths.has(target)),
-    );
-  }
+  const code = sources.filter(({ path }) => /\.(tsx?|m[jt]s|py)$/.test(path));
+  const paths = new Set(code.map(({ path }) => path));
+  const targetsOf = (source: Source): string[] =>
+    source.path.endsWith('.py')
+      ? pythonTargets(source, paths)
+      : scriptTargets(source).filter((target) => paths.has(target));
+  const imports = new Map(code.map((source) => [source.path, targetsOf(source)]));
   return stronglyConnected(imports).filter((group) => group.length > 1);
 }
 

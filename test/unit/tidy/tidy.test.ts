@@ -79,6 +79,33 @@ describe('the rule that imports follow the table of rooms', () => {
     expect(importCircles(circle)).toEqual([['src/base/a.ts', 'src/base/b.ts', 'src/base/c.ts']]);
   });
 
+  test.each([
+    ['scripts/a.mjs', "import './b.mjs';", 'scripts/b.mjs', "await import('./a.mjs');"],
+    ['cmd/a.ts', "import '../src/cli/b.js';", 'src/cli/b.tsx', "export type * from '../../cmd/a.js';"],
+    ['test/a.ts', "import './b.js';", 'test/b.ts', "type A = import('./a.js').A;"],
+  ])('detects a circle through %s', (a, first, b, second) => {
+    expect(importCircles([file(a, first), file(b, second)])).toEqual([[a, b]]);
+  });
+
+  test.each([
+    ['from sdk.a import A', 1],
+    ['import os, sdk.a as a', 1],
+    ['from . import a', 1],
+    ['from .a import A', 1],
+    ['from sdk import (\n    c,  # )\n    a,\n)', 1],
+    ['from sdk import A', 1],
+    ['if TYPE_CHECKING:\n    from sdk.a import A', 1],
+    ['def f():\n    import sdk.a', 1],
+    ['from sdk import (\n    c,\n)', 0],
+    ['# import sdk.a', 0],
+  ])('finds for the Python import %j %i circles', (text, count) => {
+    const modules = { __init__: 'from sdk.a import A', a: 'from sdk.b import B', b: text, c: '' };
+    const sources = Object.entries(modules).map(([name, code]) =>
+      file(`sdk/python/src/sdk/${name}.py`, code),
+    );
+    expect(importCircles(sources)).toHaveLength(count);
+  });
+
   test('detects every form of import', () => {
     const text = [
       "import a from './a.js';",
