@@ -1,6 +1,6 @@
 /** Goal: the chart renders the same objects as Kustomize, passes the rules for manifests, and rejects wrong values by name. */
 import { spawnSync } from 'node:child_process';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdtempSync, readdirSync, readFileSync, readlinkSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, relative } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -12,9 +12,9 @@ import { faults, type Tree } from '../unit/deploy/manifests.js';
 const NAMESPACE = 'some-namespace';
 const textOf = (path: string): string => readFileSync(join(ROOT, path), 'utf8');
 
-function helm(values: object) {
+function helm(values: object, chart = 'k8s/chart') {
   const input = JSON.stringify({ image: { repository: 'gearmesh', tag: 'v1' }, ...values });
-  const args = ['template', 'gearmesh', 'k8s/chart', '-n', NAMESPACE, '-f', '-'];
+  const args = ['template', 'gearmesh', chart, '-n', NAMESPACE, '-f', '-'];
   // The empty configuration keeps Helm away from any cluster of this machine.
   return spawnSync('helm', args, {
     cwd: ROOT,
@@ -122,6 +122,36 @@ describe.skipIf(NO_HELM)('the chart', () => {
       },
     });
   });
+
+  const linked = { monitoring, grafanaDashboard: { enabled: true } };
+
+  it('has the alerts and the dashboard in its archive', () => {
+    const archives = join(folder, 'archives');
+    const packed = spawnSync('helm', ['package', 'k8s/chart', '-d', archives], {
+      cwd: ROOT,
+      encoding: 'utf8',
+    });
+    expect(packed.status, packed.stderr).toBe(0);
+    expect(comparable(objectsOf(helm(linked, join(archives, readdirSync(archives)[0]!))))).toMatchObject({
+      'PrometheusRule/gearmesh': { spec: parse(textOf('deploy/prometheus-rules.yml')) },
+      'ConfigMap/gearmesh-dashboard': {
+        data: { 'gearmesh.json': textOf('deploy/grafana/dashboards/gearmesh.json') },
+      },
+    });
+  });
+
+  it.each(['dashboard.json', 'prometheus-rules.yml'])(
+    'rejects a checkout in which %s is not a link',
+    (name) => {
+      const chart = join(folder, `without-link-${name}`);
+      cpSync(join(ROOT, 'k8s/chart'), chart, { recursive: true });
+      rmSync(join(chart, 'files', name));
+      writeFileSync(join(chart, 'files', name), readlinkSync(join(ROOT, 'k8s/chart/files', name)));
+      const { status, stderr } = helm(linked, chart);
+      expect(status).toBe(1);
+      expect(stderr).toContain(`files/${name} is not a symbolic link`);
+    },
+  );
 
   it.each<[string, object]>([
     ['image.repository', { image: {} }],

@@ -10,6 +10,18 @@ labels:
 {{ if ne .Values.tls.source "none" }}true{{ end }}
 {{- end }}
 
+{{/*
+The content of a file in files/, which holds symbolic links into deploy/. The arguments are the root context and the path.
+Without support for links, Git writes the target of a link as its content.
+*/}}
+{{- define "gearmesh.file" -}}
+{{- $content := (first .).Files.Get (last .) -}}
+{{- if hasPrefix "../" $content -}}
+{{ fail (printf "%s is not a symbolic link in this checkout: clone with git -c core.symlinks=true, or replace the file with a copy of %s" (last .) $content) }}
+{{- end -}}
+{{ $content }}
+{{- end }}
+
 {{/* The fields that all pods share. */}}
 {{- define "gearmesh.pod" -}}
 serviceAccountName: gearmesh

@@ -9,5 +9,5 @@ metadata:
     {{- toYaml . | nindent 4 }}
     {{- end }}
 data:
-  gearmesh.json: {{ .Files.Get "files/dashboard.json" | toJson }}
+  gearmesh.json: {{ include "gearmesh.file" (list . "files/dashboard.json") | toJson }}
 {{- end }}

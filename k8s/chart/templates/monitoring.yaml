@@ -43,5 +43,5 @@ metadata:
     {{- toYaml . | nindent 4 }}
     {{- end }}
 spec:
-  {{- .Files.Get "files/prometheus-rules.yml" | nindent 2 }}
+  {{- include "gearmesh.file" (list . "files/prometheus-rules.yml") | nindent 2 }}
 {{- end }}
