@@ -1,7 +1,7 @@
 /** Checks of the status of a cluster. They work with the status of every release. */
 
+import { counted, roughly } from '../base/phrases.js';
 import type { ClusterInfo } from '../client/index.js';
-import { counted, roughly } from '../live/phrases.js';
 import { canLose } from '../live/restart-check.js';
 import { BACKUP_LEVEL } from '../state/levels.js';
 import { type Finding, findingsOf, orElse } from './finding.js';

@@ -1,5 +1,5 @@
 /** Checks of the machine of a node: disk, clock, open files and memory. */
-import { counted, roughly, rounded, whole } from '../live/phrases.js';
+import { counted, roughly, rounded, whole } from '../base/phrases.js';
 import { type Finding, findingsOf, orElse } from './finding.js';
 
 /** A disk that needs longer for half of its syncs is too slow for a log. Local SSDs need about 1 ms. */

@@ -1,7 +1,7 @@
 /** Checks of the certificates and the access control of a node. */
 import type { AccessMode } from '../access/types.js';
+import { roughly } from '../base/phrases.js';
 import type { CertificateState } from '../front/types.js';
-import { roughly } from '../live/phrases.js';
 import { type Finding, findingsOf, orElse } from './finding.js';
 
 /** As in the alert: a certificate needs attention in its last 14 days, but only in the last fifth of its validity. */

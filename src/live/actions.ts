@@ -1,9 +1,9 @@
 import type { Clock } from '../base/clock.js';
+import { jobsAre, labelOf } from '../base/phrases.js';
 import type { CallOptions, NodeApi, ReadOptions } from '../node/contract/interface.js';
 import { GearmeshError } from '../state/errors.js';
 import { type BlobRef, DEFAULT_NAMES, type JobView, type PriorityRank } from '../state/types.js';
 import { changeMany } from './bulk-actions.js';
-import { jobsAre, labelOf } from './phrases.js';
 import { type Ask, type Done, LIMITS } from './protocol.js';
 import { invalid } from './requests.js';
 import { type FunctionAction, PRIORITIES } from './view-types.js';

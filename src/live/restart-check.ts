@@ -1,4 +1,4 @@
-import { counted } from './phrases.js';
+import { counted } from '../base/phrases.js';
 
 interface NodeInfo {
   readonly name: string;

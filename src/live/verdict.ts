@@ -1,4 +1,4 @@
-import { counted, cut, jobsAre, labelOf, roughly, rounded, whole } from './phrases.js';
+import { counted, cut, jobsAre, labelOf, roughly, rounded, whole } from '../base/phrases.js';
 import type { FunctionName, Problem } from './view-types.js';
 
 /* Decides what is wrong with a cluster. Times are wall ms. An optional fact that is absent causes no problem. */

@@ -1,8 +1,8 @@
 /** All actions: the request, the confirmation, and the command that does the same. */
 
 import type { Command } from '../../base/command-line.js';
+import { counted, cut, labelOf, whole } from '../../base/phrases.js';
 import type { GroupDetail } from '../../live/group-types.js';
-import { counted, cut, labelOf, whole } from '../../live/phrases.js';
 import type { Ask } from '../../live/protocol.js';
 import type {
   FailureAction,

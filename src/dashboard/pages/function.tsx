@@ -1,5 +1,5 @@
 import type { VNode } from 'preact';
-import { capitalized, counted, labelOf } from '../../live/phrases.js';
+import { capitalized, counted, labelOf } from '../../base/phrases.js';
 import type { FunctionDetail, FunctionName } from '../../live/view-types.js';
 import { ActionButtons } from '../actions/buttons.js';
 import { functionActions } from '../actions/catalog.js';

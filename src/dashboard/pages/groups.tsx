@@ -1,6 +1,6 @@
 import type { VNode } from 'preact';
+import { counted } from '../../base/phrases.js';
 import type { GroupRow, GroupState } from '../../live/group-types.js';
-import { counted } from '../../live/phrases.js';
 import { duration, number } from '../format.js';
 import { groupHref } from '../links.js';
 import { GROUP_STATES, Progress } from '../parts/group-state.js';

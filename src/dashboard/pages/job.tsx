@@ -1,5 +1,5 @@
 import type { ComponentChildren, VNode } from 'preact';
-import { capitalized, counted, cut, labelOf } from '../../live/phrases.js';
+import { capitalized, counted, cut, labelOf } from '../../base/phrases.js';
 import type { AttemptRow, ErrorText, JobDetail, JobRow } from '../../live/view-types.js';
 import { ActionButtons } from '../actions/buttons.js';
 import { jobActions } from '../actions/catalog.js';

@@ -1,6 +1,6 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
-import { counted } from '../../live/phrases.js';
+import { counted } from '../../base/phrases.js';
 import type { Overview, Range, Status } from '../../live/view-types.js';
 import { duration, NONE, number } from '../format.js';
 import { FirstSteps, needsFirstSteps } from '../parts/first-steps.js';

@@ -1,6 +1,6 @@
 import type { VNode } from 'preact';
+import { capitalized } from '../../base/phrases.js';
 import type { JobStanding } from '../../live/group-types.js';
-import { capitalized } from '../../live/phrases.js';
 import type { JobStateName } from '../../live/view-types.js';
 import type { IconName, Tone } from './icon.js';
 import { State } from './layout.js';

@@ -1,6 +1,6 @@
 import type { VNode } from 'preact';
+import { capitalized, counted } from '../../base/phrases.js';
 import type { GroupRow, On, StepRow } from '../../live/group-types.js';
-import { capitalized, counted } from '../../live/phrases.js';
 import { number } from '../format.js';
 import { groupHref, jobHref } from '../links.js';
 import { GROUP_STATES, Progress } from './group-state.js';

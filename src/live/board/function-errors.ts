@@ -1,5 +1,5 @@
+import { cut } from '../../base/phrases.js';
 import type { FailedAttempt } from '../../state/inspect/failures.js';
-import { cut } from '../phrases.js';
 import type { FunctionDetail, FunctionName } from '../view-types.js';
 
 const FUNCTIONS_MAX = 500;

@@ -1,7 +1,7 @@
+import { rounded } from '../../base/phrases.js';
 import { GearmeshError } from '../../state/errors.js';
 import type { Audience } from '../audience.js';
 import type { Series } from '../board/series.js';
-import { rounded } from '../phrases.js';
 import {
   type Chart,
   CLUSTER_SERIES,

@@ -1,6 +1,6 @@
+import { cut } from '../../base/phrases.js';
 import { TOKEN_PREFIX } from '../../state/access/names.js';
 import type { Core } from '../../state/interface.js';
-import { cut } from '../phrases.js';
 import { canLose, checkRestart } from '../restart-check.js';
 import type { ClusterDetail } from '../view-types.js';
 import type { ViewContext } from './context.js';

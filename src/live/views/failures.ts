@@ -1,6 +1,6 @@
+import { cut } from '../../base/phrases.js';
 import { errorSignature } from '../../state/jobs/error-signature.js';
 import { type FailureGroup, REPAIR_LEVEL } from '../../state/types.js';
-import { cut } from '../phrases.js';
 import type { FailedCounts, FailureAction, FailureList, FailureRow, Query } from '../view-types.js';
 import { each, type Steps, type ViewContext } from './context.js';
 import { accepts, DEFAULT_ROWS, finder, fitting } from './lists.js';

@@ -1,3 +1,4 @@
+import { jobsAre, roughly, rounded } from '../../base/phrases.js';
 import { GearmeshError } from '../../state/errors.js';
 import {
   DEFAULT_NAMES,
@@ -7,7 +8,6 @@ import {
   type Settings,
 } from '../../state/types.js';
 import { FunctionFigures } from '../board/function-figures.js';
-import { jobsAre, roughly, rounded } from '../phrases.js';
 import { type Finding, verdict } from '../verdict.js';
 import {
   FUNCTION_SERIES,

@@ -1,8 +1,8 @@
+import { cut } from '../../base/phrases.js';
 import { GearmeshError } from '../../state/errors.js';
 import type { ListedGroup } from '../../state/inspect/types.js';
 import { type AfterView, GROUP_LEVEL, type GroupView, type Step } from '../../state/types.js';
 import type { ConditionRow, GroupDetail, GroupList, GroupRow, GroupsQuery, StepRow } from '../group-types.js';
-import { cut } from '../phrases.js';
 import type { ListQuery } from '../view-types.js';
 import { each, type Steps, type ViewContext } from './context.js';
 import { accepts, DEFAULT_ROWS, finder, fitting, ROW_BYTES_MAX } from './lists.js';

@@ -1,6 +1,6 @@
 import { longestUnit } from '../../base/durations.js';
+import { capitalized, counted, roughly, whole } from '../../base/phrases.js';
 import type { FlowLimit, QueueView } from '../../state/types.js';
-import { capitalized, counted, roughly, whole } from '../phrases.js';
 import type { Wording } from '../waiting.js';
 
 function rate(starts: number, perMs: number): string {

@@ -1,5 +1,6 @@
 import { characterStart, cutBytes } from '../../base/cut-text.js';
 import type { Exhaustive } from '../../base/fields.js';
+import { cut } from '../../base/phrases.js';
 import { GearmeshError } from '../../state/errors.js';
 import {
   type Attempt,
@@ -9,7 +10,6 @@ import {
   REPAIR_LEVEL,
   STACK_BYTES_MAX,
 } from '../../state/types.js';
-import { cut } from '../phrases.js';
 import {
   type AttemptRow,
   type ErrorText,

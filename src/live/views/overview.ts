@@ -1,5 +1,5 @@
+import { rounded } from '../../base/phrases.js';
 import type { FunctionFigures } from '../board/function-figures.js';
-import { rounded } from '../phrases.js';
 import { canLose } from '../restart-check.js';
 import { bySeverity, healthySentence, severityRank } from '../verdict.js';
 import type { Overview, Status } from '../view-types.js';

@@ -1,5 +1,4 @@
-import { longestUnit } from '../base/durations.js';
-import type { FunctionName } from './view-types.js';
+import { longestUnit } from './durations.js';
 
 /** A whole number with commas between the thousands. */
 export function whole(value: number): string {
@@ -37,6 +36,6 @@ export function capitalized(text: string): string {
   return text.charAt(0).toUpperCase() + text.slice(1);
 }
 
-export function labelOf(name: FunctionName): string {
+export function labelOf(name: { readonly namespace: string; readonly function: string }): string {
   return name.namespace === 'default' ? name.function : `${name.function} in ${name.namespace}`;
 }
