@@ -136,6 +136,8 @@ export interface Lease {
    * Earliest time at which the lease can expire; a request may end it sooner. Absent for a lease that is tied to a connection.
    */
   readonly until?: number;
+  /** True if the job may have been reserved ahead. Reads then show it as queued until its start is committed. */
+  readonly isAhead?: boolean;
   /** The checkpoint with which the attempt begins; '': none. Absent if the protocol does not show it. */
   readonly checkpoint?: string;
 }

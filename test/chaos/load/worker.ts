@@ -206,6 +206,8 @@ class WorkerRun {
         job: name,
         token: ctx.leaseToken,
         attempt: ctx.attempt,
+        // An assignment does not show whether its job was reserved ahead.
+        isAhead: job.key === '',
         function: job.function,
         payload: recordedText(payload),
       });

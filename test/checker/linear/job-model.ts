@@ -20,6 +20,8 @@ export type JobState =
       readonly attempt: number;
       /** Token of the current lease; 0: none, or one that was not observed. */
       readonly token: number;
+      /** True if the lease `token` was reserved ahead, and no read has shown its start. */
+      readonly isAhead?: boolean;
       /** Largest observed token. */
       readonly granted: number;
       readonly cancelling: boolean;
@@ -49,7 +51,12 @@ export interface JobCall extends Operation {
     | { readonly kind: 'joined' }
     /** `mayBeGone`: the job may have been deleted, or its retention may have passed. */
     | { readonly kind: 'seen'; readonly seen: SeenJob | 'absent'; readonly mayBeGone: boolean }
-    | { readonly kind: 'granted'; readonly token: number; readonly attempt: number }
+    | {
+        readonly kind: 'granted';
+        readonly token: number;
+        readonly attempt: number;
+        readonly isAhead: boolean;
+      }
     | {
         readonly kind: 'settle';
         readonly token: number;
@@ -87,8 +94,8 @@ export class JobModel implements Model<JobState, JobCall> {
       case 'absent':
         return 'absent';
       case 'live': {
-        const { kind, attempt, token, granted, cancelling, settled } = state;
-        return `${kind} ${attempt} ${token} ${granted}${cancelling ? ' cancelling' : ''} ${settled}`;
+        const { kind, attempt, token, isAhead, granted, cancelling, settled } = state;
+        return `${kind}${isAhead && token !== 0 ? ' ahead' : ''} ${attempt} ${token} ${granted}${cancelling ? ' cancelling' : ''} ${settled}`;
       }
       case 'ended':
         return `${state.state} ${state.result} ${state.errorCode} ${state.attempt} ${state.granted} ${state.settled}`;
@@ -106,7 +113,7 @@ export class JobModel implements Model<JobState, JobCall> {
       case 'seen':
         return this.#observed(state, call.seen, call.mayBeGone);
       case 'granted':
-        return this.#granted(state, call.token, call.attempt);
+        return this.#granted(state, call);
       case 'settle':
         return this.#settled(state, call);
       default: {
@@ -141,9 +148,10 @@ export class JobModel implements Model<JobState, JobCall> {
       const same = from.token === 0 ? attempt >= before : attempt === before;
       return state === 'running' && same ? [{ ...from, attempt }] : [];
     }
+    if (from.isAhead && from.token !== 0 && state === 'queued' && attempt === before - 1) return [from];
     const elsewhere: Live = { ...from, kind: state as Live['kind'], attempt, token: 0 };
     if (state === kind && attempt === before) {
-      return kind === 'running' && from.token !== 0 ? [from, elsewhere] : [from];
+      return kind === 'running' && from.token !== 0 ? [{ ...from, isAhead: false }, elsewhere] : [from];
     }
     return attempt >= leastAttempts(from, elsewhere.kind) ? [elsewhere] : [];
   }
@@ -180,10 +188,13 @@ export class JobModel implements Model<JobState, JobCall> {
     }
   }
 
-  #granted(state: JobState, token: number, attempt: number): readonly JobState[] {
+  #granted(
+    state: JobState,
+    { token, attempt, isAhead }: Extract<JobCall['call'], { kind: 'granted' }>,
+  ): readonly JobState[] {
     if (state.phase !== 'live' || state.cancelling || token <= state.granted) return [];
     if (attempt > this.#traits.maxAttempts || attempt - 1 < leastAttempts(state, 'queued')) return [];
-    return [{ ...state, kind: 'running', attempt, token, granted: token }];
+    return [{ ...state, kind: 'running', attempt, token, isAhead, granted: token }];
   }
 
   #settled(state: JobState, call: Extract<JobCall['call'], { kind: 'settle' }>): readonly JobState[] {

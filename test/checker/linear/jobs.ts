@@ -107,12 +107,12 @@ function leases(history: JobHistory, tokens: TokenOrder): Evidence[] {
   const list: Evidence[] = [];
   let before = 0;
   for (const event of history.leases) {
-    const { token, attempt } = event;
+    const { token, attempt, isAhead = false } = event;
     if (token === 0 || attempt === 0 || token === before) continue;
     before = token;
     const begin = Math.max(history.createdAfter, tokens.grantedAfter(token));
     const end = Math.max(begin, tokens.grantedBefore(token));
-    list.push({ begin, end, call: { kind: 'granted', token, attempt }, event });
+    list.push({ begin, end, call: { kind: 'granted', token, attempt, isAhead }, event });
   }
   return list;
 }

@@ -54,6 +54,7 @@ export function recordLease(
     attempt: showsToken ? one.attempt : 0,
     function: one.job.function,
     payload: textOf(one.job.payload, one.job.payloadBlob),
+    ...(showsToken && one.job.state !== 'running' && { isAhead: true }),
     ...(until === null ? {} : { until }),
     ...(showsToken && { checkpoint: checkpoint === undefined ? '' : textOf(checkpoint.value, null) }),
   });
