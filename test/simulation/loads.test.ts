@@ -32,6 +32,8 @@ it('limits, rates, order, turns, schedules, repairs and groups hold after a rais
     'failuresAcknowledged',
     'jobsWithStacks',
     'jobsWithLogs',
+    'jobsReservedAhead',
+    'jobsReturnedAhead',
   ];
   expect(wanted.filter((state) => !states[state])).toEqual([]);
 });

@@ -83,7 +83,7 @@ const RESIZE = 'resize';
 export const FAULT_KINDS = [...CLUSTER_FAULTS, OLD_DISK, RESIZE, ...ACCESS_FAULTS] as const;
 export type FaultKind = (typeof FAULT_KINDS)[number];
 
-/** Additions to the basic load. They need feature level 4, the last three level 5. With any of them, most jobs have keys. */
+/** Additions to the basic load. They need feature level 4, the last four level 5. With any of them, most jobs have keys. */
 export const LOADS = [
   /** Concurrency limits of functions and keys. */
   'limits',
@@ -101,6 +101,8 @@ export const LOADS = [
   'sets',
   /** Debounce, windows, groups with callbacks, and workflows, in a namespace of their own. */
   'relations',
+  /** Bursts of short jobs for workers with one slot, so that jobs are reserved ahead. The plan draws it last. */
+  'ahead',
 ] as const;
 export type Load = (typeof LOADS)[number];
 
@@ -139,9 +141,12 @@ export function planOf(seed: number): SimPlan {
   const workers = random.pick([3, 5, 8]);
   // Half of all runs have access control, but fewer of those that would test upgrades.
   if (random.chance(faults.includes('upgrade') ? 350 : 700)) faults.push(...ACCESS_FAULTS);
-  const loads = random.chance(700) ? LOADS.filter((load) => random.chance(LOAD_PERMILLE[load] ?? 600)) : [];
+  const loads: Load[] = random.chance(700)
+    ? LOADS.filter((load) => load !== 'ahead' && random.chance(LOAD_PERMILLE[load] ?? 600))
+    : [];
   if (random.chance(share)) faults.push(OLD_DISK);
   if (random.chance(Math.min(share, 500))) faults.push(RESIZE);
+  if (loads.length > 0 && random.chance(700)) loads.push('ahead');
   return {
     seed,
     nodes,

@@ -24,6 +24,9 @@ const REPLY_GRACE_MS = 500;
  */
 const QUIET_WORK_MS = 120;
 
+/** Functions of the load `ahead`. Their jobs have no keys, and take a few milliseconds. Only the last has a worker that reserves. */
+export const QUICK_FUNCTIONS = ['thumb', 'crop'];
+
 /** Result of a call, as its caller knows it. */
 export interface Reply<T> {
   readonly node: string;
@@ -101,6 +104,11 @@ export class WorkloadContext {
   /** True under the load `repair`. */
   get repairs(): boolean {
     return this.loads.includes('repair');
+  }
+
+  /** Empty without the load `ahead`. */
+  get quickFunctions(): readonly string[] {
+    return this.loads.includes('ahead') ? QUICK_FUNCTIONS : [];
   }
 
   hasLevel(level: number): boolean {

@@ -10,8 +10,9 @@ import type { ScheduleScribe } from '../journal/schedule-scribe.js';
 import type { SetScribe } from '../journal/set-scribe.js';
 import type { Load } from '../plan.js';
 import { BulkOperator } from './bulk-operator.js';
+import { BurstClient } from './burst-client.js';
 import { SimClient } from './client.js';
-import { WorkloadContext } from './context.js';
+import { QUICK_FUNCTIONS, WorkloadContext } from './context.js';
 import { CronClient } from './cron-client.js';
 import { checkReports, describeUnfinished, recordFinalStates } from './final-states.js';
 import { FlowOperator } from './flow-operator.js';
@@ -22,15 +23,15 @@ import { RelationClient } from './relation-client.js';
 import { RelationWorker } from './relation-worker.js';
 import { RepairOperator } from './repair-operator.js';
 import { ScheduleClient } from './schedule-client.js';
-import { SessionWorker } from './session-worker.js';
+import { SessionWorker, type WorkerOptions } from './session-worker.js';
 import { SetClient } from './set-client.js';
-import {
-  ALL_FUNCTIONS,
-  FUNCTIONS,
-  PURGED_FUNCTION,
-  RESERVED_FUNCTIONS,
-  SCHEDULED_FUNCTION,
-} from './specs.js';
+import { FUNCTIONS, PURGED_FUNCTION, SCHEDULED_FUNCTION } from './specs.js';
+
+/** The workers of the load `ahead`. */
+const QUICK_WORKERS: readonly WorkerOptions[] = [
+  { reserves: false, offersAll: false, quickFunctions: QUICK_FUNCTIONS },
+  { reserves: true, offersAll: false, quickFunctions: QUICK_FUNCTIONS.slice(-1) },
+];
 
 export interface WorkloadOptions {
   readonly clients: number;
@@ -53,7 +54,8 @@ export interface WorkloadOptions {
 export class Workload {
   readonly #context: WorkloadContext;
   readonly #clients: readonly SimClient[];
-  readonly #workers: readonly (SessionWorker | Poller)[];
+  readonly #workers: (SessionWorker | Poller)[];
+  readonly #bursts: BurstClient | undefined;
   readonly #operator: Operator;
   readonly #scheduler: ScheduleClient;
   readonly #flowOperator: FlowOperator | null;
@@ -74,7 +76,7 @@ export class Workload {
     this.#workers = Array.from({ length: options.workers }, (_, i) => {
       const name = `w${i}`;
       if (i % 4 === 3) return new Poller(context, name);
-      return new SessionWorker(context, name, { reserves: reserves(i), offersAll: i === 0 });
+      return new SessionWorker(context, name, { reserves: i % 4 === 2, offersAll: i === 0 });
     });
     this.#operator = new Operator(context);
     this.#scheduler = new ScheduleClient(context);
@@ -86,6 +88,11 @@ export class Workload {
     this.#scheduleScribe = scheduleScribe;
     this.#sets = setScribe === undefined ? null : new SetClient(context, setScribe);
     this.#setScribe = setScribe;
+    if (loads.includes('ahead')) {
+      this.#bursts = new BurstClient(context);
+      for (const worker of QUICK_WORKERS)
+        this.#workers.push(new SessionWorker(context, `w${this.#workers.length}`, worker));
+    }
     if (relationScribe === undefined) return;
     const worker = new RelationWorker(context);
     this.#related = { worker, client: new RelationClient(context, relationScribe, worker) };
@@ -155,9 +162,12 @@ export class Workload {
     };
     add('scheduler', ['submitter', 'viewer'], [SCHEDULED_FUNCTION]);
     for (const i of this.#clients.keys())
-      add(`c${i}`, ['submitter', 'operator'], [...FUNCTIONS, PURGED_FUNCTION]);
-    for (const i of this.#workers.keys())
-      add(`w${i}`, ['worker', 'viewer'], reserves(i) ? RESERVED_FUNCTIONS : ALL_FUNCTIONS);
+      add(
+        `c${i}`,
+        ['submitter', 'operator'],
+        [...FUNCTIONS, PURGED_FUNCTION, ...this.#context.quickFunctions],
+      );
+    for (const [i, worker] of this.#workers.entries()) add(`w${i}`, ['worker', 'viewer'], worker.functions);
     const access = new AccessControl(this.#context, users);
     await access.start();
     return access;
@@ -179,6 +189,7 @@ export class Workload {
     if (this.#repairOperator !== null) context.runInBackground('operator', this.#repairOperator.run());
     if (this.#cron !== null) context.runInBackground('scheduler', this.#cron.run());
     if (this.#sets !== null) context.runInBackground('scheduler', this.#sets.run());
+    if (this.#bursts !== undefined) context.runInBackground('operator', this.#bursts.run());
     for (const user of Object.values(this.#related ?? {})) context.runInBackground('operator', user.run());
   }
 
@@ -216,9 +227,4 @@ export class Workload {
     ]);
     recordFinalStates(this.#context.cluster, this.#context, this.#scheduler, creators);
   }
-}
-
-/** True if the worker with this index reserves jobs, as a Gearman worker does. */
-function reserves(index: number): boolean {
-  return index % 4 === 2;
 }

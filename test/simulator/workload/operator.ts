@@ -157,7 +157,7 @@ export class Operator {
   }
 
   async #undo(): Promise<void> {
-    for (const fn of FUNCTIONS)
+    for (const fn of [...FUNCTIONS, ...this.#context.quickFunctions])
       await this.#callUntilDone((node, call) =>
         node.change('resumeQueue', { namespace: NAMESPACE, fn }, call),
       );

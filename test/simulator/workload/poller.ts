@@ -21,6 +21,7 @@ const SLOW_PERMILLE = 60;
 
 /** A worker without a session. It leases jobs, extends leases and reports outcomes by calls, each to any node. */
 export class Poller {
+  readonly functions = ALL_FUNCTIONS;
   readonly #context: WorkloadContext;
   readonly #random: SeededRandom;
   readonly #name: string;

@@ -18,6 +18,9 @@ import { upload } from './upload.js';
 
 /** A few jobs take this many times as long as ordinary jobs. */
 const LONG_FACTOR = 25;
+const QUICK_MS = 3;
+/** Probability that a quick worker leaves its node during a job, in permille. */
+const QUICK_LEAVE_PERMILLE = 10;
 const RETRY_MS = [10, 250] as const;
 /** Longest time after which a node notices that a worker has died, in milliseconds. */
 const DETECTION_MAX_MS = 5_000;
@@ -34,6 +37,8 @@ export interface WorkerOptions {
   readonly reserves: boolean;
   /** True if the worker always offers all functions. */
   readonly offersAll: boolean;
+  /** If set, the worker offers these functions only, has one or two slots, and takes `QUICK_MS` at most for a job. */
+  readonly quickFunctions?: readonly string[];
 }
 
 interface HeldJob extends LeasedJob {
@@ -79,6 +84,16 @@ export class SessionWorker {
     }
   }
 
+  /** All functions that the worker ever offers. */
+  get functions(): readonly string[] {
+    const { quickFunctions, reserves } = this.#options;
+    return quickFunctions ?? (reserves ? RESERVED_FUNCTIONS : ALL_FUNCTIONS);
+  }
+
+  get #isQuick(): boolean {
+    return this.#options.quickFunctions !== undefined;
+  }
+
   /** Stops the worker and all its jobs. */
   stop(): void {
     this.#deaths += 1;
@@ -118,7 +133,8 @@ export class SessionWorker {
     this.#connection = connection;
     connection.session = value;
     for (const token of value.lostTokens) this.#dropLease(token);
-    connection.grantCredit(Math.max(0, 1 + random.below(context.profile.concurrency) - this.#held.size));
+    const slots = 1 + random.below(this.#isQuick ? 2 : context.profile.concurrency);
+    connection.grantCredit(Math.max(0, slots - this.#held.size));
     for (const one of early) context.runInBackground(this.#name, this.#work(connection, one));
     // Outcomes without a reply are sent again, even if their leases have ended: the first report may have been applied.
     for (const outcome of [...this.#unanswered.values()])
@@ -148,8 +164,8 @@ export class SessionWorker {
 
   #functions(): FunctionSpec[] {
     const random = this.#random;
-    if (this.#options.reserves)
-      return RESERVED_FUNCTIONS.map((name) => ({ name, concurrency: 0, runTimeoutMs: 0 }));
+    if (this.#isQuick || this.#options.reserves)
+      return this.functions.map((name) => ({ name, concurrency: 0, runTimeoutMs: 0 }));
     const names = this.#options.offersAll ? ALL_FUNCTIONS : ALL_FUNCTIONS.filter(() => random.chance(700));
     return (names.length === 0 ? ALL_FUNCTIONS : names).map((name) => ({
       name,
@@ -217,7 +233,7 @@ export class SessionWorker {
     const random = this.#random;
     const deaths = this.#deaths;
     if (this.#options.reserves) {
-      await world.sleep(random.between(0, random.chance(100) ? 600 : 10));
+      await world.sleep(random.between(0, this.#isQuick ? 1 : random.chance(100) ? 600 : 10));
       if (this.#deaths !== deaths) return;
       // The worker returns the job without starting it, like a Gearman worker that has taken another job or gone to
       // sleep.
@@ -230,7 +246,10 @@ export class SessionWorker {
     } else if (connection.isOpen) {
       connection.send((session) => session.ack([one.token]));
     }
-    const ms = random.between(0, this.#context.workMs) * (random.chance(30) ? LONG_FACTOR : 1);
+    if (this.#isQuick && random.chance(QUICK_LEAVE_PERMILLE)) connection.close('worker-left');
+    const ms =
+      random.between(0, this.#isQuick ? QUICK_MS : this.#context.workMs) *
+      (random.chance(30) ? LONG_FACTOR : 1);
     const chunks = random.chance(60) ? 1 + random.below(3) : 0;
     for (let i = 0; i < chunks; i++) {
       await world.sleep(ms / (chunks + 1));
