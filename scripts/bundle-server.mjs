@@ -83,7 +83,10 @@ export const runAgentProcess = async () => (await import('./src/agent/process/ma
 const withoutProgram = {
   name: 'without-program',
   setup(bundler) {
-    bundler.onResolve({ filter: /\/src\/(cli|agent)\/main\.js$/ }, () => ({ path: PROGRAM, external: true }));
+    bundler.onResolve({ filter: /\/src\/(cli|agent\/process)\/main\.js$/ }, () => ({
+      path: PROGRAM,
+      external: true,
+    }));
   },
 };
 
