@@ -5,7 +5,9 @@ logs=$(mktemp -d)
 steps=$logs/steps
 # One line for each test file, written by reporter.mjs.
 export TEST_RESULTS=$logs/files
-touch "$steps" "$TEST_RESULTS"
+# One line for each test and for each omitted check, in the format of reporter.mjs.
+export TEST_STATES=$logs/states
+touch "$steps" "$TEST_RESULTS" "$TEST_STATES"
 # Flags of vitest with which its results are counted.
 counted=(--reporter default --reporter ./.ci/reporter.mjs)
 # Process ids of the background jobs, by name.
@@ -28,6 +30,45 @@ step() {
   printf -- '--- %s: %s in %d s\n' "$name" "$([ $status -eq 0 ] && echo ok || echo "FAILED ($status)")" $((SECONDS - begin))
   echo "$((SECONDS - begin)) $status $name" >>"$steps"
   return $status
+}
+
+# skip PLACE WHAT: records a check or an installation that this run omits.
+skip() {
+  echo "skipped: $2"
+  printf 'skipped\t%s\t%s\n' "$1" "$2" >>"$TEST_STATES"
+}
+
+# partly NAME COMMAND…: a step whose program prints a line with "skipped: " for each check that it omits.
+partly() {
+  step "$1" noting_skips "$@"
+}
+
+noting_skips() {
+  local output=$logs/output.$BASHPID status
+  "${@:2}" 2>&1 | tee "$output"
+  status=${PIPESTATUS[0]}
+  awk -v place="$1" '/skipped: / { sub(/^skipped: /, ""); $1 = $1; print "skipped\t" place "\t" $0 }' "$output" >>"$TEST_STATES"
+  return "$status"
+}
+
+# audit: fails if a dependency has a security advisory. Passes if the registry returns no report, for example a mirror without
+# advisories, because this is no fault of the change.
+audit() {
+  local report
+  report=$(npm audit --json 2>/dev/null)
+  node -e '
+    let report = null;
+    try { report = JSON.parse(require("node:fs").readFileSync(0, "utf8")); } catch {}
+    const counts = report?.metadata?.vulnerabilities;
+    if (counts === undefined) {
+      console.log("skipped: the registry returned no advisory report: " + (report?.message ?? "no message"));
+    } else {
+      console.log(JSON.stringify(counts));
+      if (counts.total > 0) {
+        for (const [name, v] of Object.entries(report.vulnerabilities)) console.log(name + ": " + v.severity);
+        process.exitCode = 1;
+      }
+    }' <<<"$report"
 }
 
 # limited COMMAND…: runs the command, and ends it if it hangs.
@@ -55,13 +96,32 @@ finish() {
   grep -v ' s elapsed$' "$logs/$1.log"
 }
 
-# summary: prints the times, the failed steps and the numbers of tests, and exits with the status of the whole run.
+# skipped: prints the skipped tests and checks by their place, with up to ten names for each. A test that another step ran is not listed.
+skipped() {
+  awk -F '\t' '
+    NR == FNR { if ($1 != "skipped") ran[$2, $3]; next }
+    $1 != "skipped" || ($2, $3) in ran { next }
+    { total++; if (++count[$2] == 1) places[++n] = $2; if (count[$2] <= 10) names[$2] = names[$2] "    " $3 "\n" }
+    END {
+      printf "=== %d skipped\n", total
+      for (i = 1; i <= n; i++) {
+        place = places[i]
+        printf "%s: %d\n%s", place, count[place], names[place]
+        if (count[place] > 10) printf "    and %d more\n", count[place] - 10
+      }
+    }
+  ' "$TEST_STATES" "$TEST_STATES"
+}
+
+# summary: prints the times, the failed steps, what was skipped and the numbers of tests, and exits with the status of the whole run.
 summary() {
   printf '\n=== slowest test files\n'
   sort -rn "$TEST_RESULTS" | awk 'NR <= 20 { printf "%6d s  %s\n", $1, $4 }'
   printf '\n=== steps (those in the background overlap others)\n'
   awk '{ seconds = $1; status = $2; $1 = $2 = ""; printf "%6d s%s%s\n", seconds, $0, status ? ": FAILED" : "" }' "$steps"
   printf '%6d s  in all\n\n' "$SECONDS"
+  skipped
+  echo
   # A failure without a failed test, such as a lint error or a file that cannot be loaded, counts as one failed test.
   awk -v broken="$(awk '$2 != 0' "$steps" | wc -l)" '
     { passed += $2; failed += $3 }
