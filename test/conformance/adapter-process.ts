@@ -4,9 +4,6 @@ import type { Answer, Command, Event, Request, Step } from './protocol.js';
 import type { Program } from './sdk.js';
 import type { Trial } from './trial.js';
 
-/** An adapter that does not start fails every scenario, which says nothing about a planted bug. */
-export class StartError extends Error {}
-
 const START_MS = 120_000;
 /** Variables of this process that must not reach an SDK. */
 const OWN_VARIABLES = /^GEARMESH_|_proxy$/i;
@@ -50,7 +47,8 @@ export class Adapter {
     await trial
       .until('the event "ready"', () => adapter.find('ready'), START_MS)
       .catch((error: Error) => {
-        throw new StartError(error.message);
+        // This is no omission: an adapter that does not start fails every scenario.
+        throw new Error(error.message);
       });
     return adapter;
   }

@@ -1,4 +1,4 @@
-/** Goal: the scenario of a rule fails for an SDK that breaks the rule. */
+/** Goal: for an SDK that breaks a rule, the scenario of the rule fails at a check of this rule. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
@@ -7,11 +7,13 @@ import { ROOT } from '../support/root.js';
 import { Builds, planted, TESTED } from './builds.js';
 import { RealNodes } from './real-nodes.js';
 import { SCENARIOS } from './scenarios/index.js';
-import { attempt } from './scene.js';
+import { play } from './scene.js';
 import { SDKS } from './sdks/index.js';
 import { TYPESCRIPT } from './sdks/typescript.js';
+import { Breach, Trial } from './trial.js';
 
-const WAIT_MS = 20_000;
+/** The bugs of the short lane fail assertions. Many others fail only at the end of a wait. */
+const WAIT_MS = byLane(90_000, 30_000);
 const RULES = Object.keys(SCENARIOS).sort();
 
 const builds = new Builds();
@@ -37,15 +39,29 @@ it.for(SDKS.map((sdk) => [sdk.name, sdk] as const))('%s has the texts of its pla
   for (const rule of Object.keys(sdk.bugs)) expect(planted(sdk, rule).size).toBeGreaterThan(0);
 });
 
+it('only a failed check of the rule is a breach', async ({ onTestFinished }) => {
+  const trial = new Trial(0);
+  onTestFinished(() => trial.close());
+  const never = () => trial.until('an event', () => false);
+  await expect(trial.rule(never)).rejects.toBeInstanceOf(Breach);
+  await expect(trial.rule(() => expect(1).toBe(2))).rejects.toBeInstanceOf(Breach);
+  await expect(never()).rejects.not.toBeInstanceOf(Breach);
+  await expect(trial.rule(() => Promise.reject(new Error('no cluster')))).rejects.not.toBeInstanceOf(Breach);
+  trial.violate('the adapter has exited');
+  await expect(trial.rule(never)).rejects.not.toBeInstanceOf(Breach);
+});
+
 describe.concurrent('planted bug:', () => {
   for (const sdk of TESTED) {
     for (const rule of byLane(sdk.bugsInCi, Object.keys(sdk.bugs))) {
-      // A busy machine can hide a bug such as missing pauses. A scenario that cannot find the bug passes each try.
-      it(`${sdk.name} ${rule}`, { retry: 2 }, async ({ annotate }) => {
+      it(`${sdk.name} ${rule}`, async ({ annotate }) => {
         const stage = { name: sdk.name, program: await builds.withBug(sdk, rule), real, waitMs: WAIT_MS };
-        const failure = await attempt(SCENARIOS[rule]!, stage);
-        expect(failure, 'the scenario passes despite the bug').not.toBeNull();
-        await annotate(failure!.error.message.split('\n')[0]!);
+        const failure = await play(SCENARIOS[rule]!, stage).then(
+          () => new Error('the scenario passes despite the bug'),
+          (error: Error) => error,
+        );
+        if (!(failure.cause instanceof Breach)) throw failure;
+        await annotate(failure.cause.message.split('\n')[0]!);
       });
     }
   }

@@ -8,10 +8,10 @@ import { ROOT } from '../support/root.js';
 import type { Program, Sdk } from './sdk.js';
 import { SDKS } from './sdks/index.js';
 
-/** The SDKs of this lane whose tools are installed. */
-export const TESTED = SDKS.filter((sdk) => !sdk.long || FRESH_SEED !== undefined).filter(
-  (sdk) => REQUIRED || sdk.isInstalled(),
-);
+const OF_LANE = SDKS.filter((sdk) => !sdk.long || FRESH_SEED !== undefined);
+/** The SDKs of this lane whose tools are installed, and the others. */
+export const TESTED = OF_LANE.filter((sdk) => REQUIRED || sdk.isInstalled());
+export const MISSING = OF_LANE.filter((sdk) => !TESTED.includes(sdk));
 
 /** Folders that are not copied: hidden ones, and compiled Python, which could hide an edit. */
 const NOT_COPIED = /^\.|^__pycache__$/;

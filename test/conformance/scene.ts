@@ -2,16 +2,13 @@ import type { Client, JobInfo } from '../../src/client/index.js';
 import { type Handler, Worker } from '../../src/worker/index.js';
 import { Gate } from '../support/gate.js';
 import type { RealCluster } from '../support/real-cluster.js';
-import { Adapter, StartError } from './adapter-process.js';
+import { Adapter } from './adapter-process.js';
 import type { RealNodes } from './real-nodes.js';
 import { ScriptedNodes, type ScriptOptions } from './scripted-nodes.js';
 import type { Program } from './sdk.js';
 import { Trial } from './trial.js';
 
 export type Scenario = (scene: Scene) => Promise<void>;
-
-/** Number of runs of a scenario that fails after a disturbance. */
-const RUNS_MAX = 3;
 
 /** What a scenario needs besides its script. */
 export interface Stage {
@@ -79,31 +76,15 @@ export function languageOf(sdkName: string): string {
   return sdkName.replace(/-.*/, '');
 }
 
-/** Runs a scenario once. Returns null if it passes. Throws if its adapter does not start. */
-export async function attempt(
-  scenario: Scenario,
-  stage: Stage,
-): Promise<{ error: Error; isDisturbed: boolean } | null> {
+/** Runs a scenario. If it fails, throws an error with the trace, whose `cause` is the failure. */
+export async function play(scenario: Scenario, stage: Stage): Promise<void> {
   const scene = new Scene(stage);
   try {
     await scenario(scene);
     scene.checkViolations();
-    return null;
   } catch (cause) {
-    const error = new Error(`${(cause as Error).message}\n${scene.trace}`, { cause });
-    if (cause instanceof StartError) throw error;
-    return { error, isDisturbed: scene.isDisturbed };
+    throw new Error(`${(cause as Error).message}\n${scene.trace}`, { cause });
   } finally {
     await scene.close();
-  }
-}
-
-/** Runs a scenario, and throws if it fails. A run that failed after a disturbance is repeated. */
-export async function play(scenario: Scenario, stage: Stage): Promise<void> {
-  for (let run = 1; ; run++) {
-    const failure = await attempt(scenario, stage);
-    if (failure === null) return;
-    if (!failure.isDisturbed || run === RUNS_MAX) throw failure.error;
-    console.warn(`a disturbed run has failed, and is repeated: ${failure.error.message}`);
   }
 }

@@ -123,6 +123,13 @@ export class ScriptedNodes {
     return this.#trial.until('a new stream', () => this.#welcomed[at]);
   }
 
+  /** Returns the largest number of streams so far beyond `perSecond` for each second since `from` (monotonic milliseconds). */
+  burst(from: number, perSecond: number): number {
+    const allowed = ({ openedAt }: ScriptedStream): number =>
+      (perSecond * Math.max(0, openedAt - from)) / 1_000;
+    return Math.max(...this.streams.map((stream, earlier) => earlier + 1 - allowed(stream)));
+  }
+
   /** Returns the outcomes of a lease on all streams. */
   outcomes(token: number): JobOutcome[] {
     return this.streams.flatMap((stream) => stream.all('outcomes')).filter((one) => one.leaseToken === token);

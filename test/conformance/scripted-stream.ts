@@ -10,7 +10,7 @@ import {
 import type { Status } from '../../proto/gen/google/rpc/status.js';
 import { JobIdGenerator } from '../../src/client/submission/ulid.js';
 import { toServiceError } from '../unit/client/scripted-node.js';
-import type { Trial } from './trial.js';
+import { Omission, type Trial } from './trial.js';
 
 export type RawCall = ServerDuplexStream<Buffer, Buffer>;
 
@@ -36,6 +36,8 @@ export class ScriptedStream {
   /** Index of the node. */
   readonly node: number;
   readonly token: string;
+  /** Time at which the stream arrived, monotonic milliseconds. */
+  readonly openedAt = performance.now();
   readonly frames: WorkFrame[] = [];
   /** Secret in the welcome of this stream. */
   secret: Uint8Array = Buffer.alloc(0);
@@ -64,7 +66,6 @@ export class ScriptedStream {
     });
     const left = (): void => {
       if (this.isEnded) return;
-      trial.isDisturbed = true;
       trial.note(`the worker leaves node ${node}`);
       this.#end();
     };
@@ -112,7 +113,7 @@ export class ScriptedStream {
   until<T>(what: string, check: () => T): Promise<Exclude<T, undefined | null | false>> {
     return this.#trial.until(what, () => {
       const found = check();
-      if (!found && this.isEnded) throw new Error(`the stream has ended before ${what}`);
+      if (!found && this.isEnded) throw new Omission(`the stream has ended before ${what}`);
       return found;
     });
   }

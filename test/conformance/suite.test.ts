@@ -1,6 +1,6 @@
 /** Goal: each SDK follows each rule for clients and workers, and runs the jobs of the other SDKs. */
 import { afterAll, describe, expect, it } from 'vitest';
-import { Builds, TESTED } from './builds.js';
+import { Builds, MISSING, TESTED } from './builds.js';
 import { RealNodes } from './real-nodes.js';
 import { SCENARIOS } from './scenarios/index.js';
 import { languageOf, play, type Stage } from './scene.js';
@@ -20,12 +20,12 @@ async function stageOf(sdk: Sdk): Promise<Stage> {
   return { name: sdk.name, program: await builds.of(sdk), real, waitMs: WAIT_MS };
 }
 
+for (const sdk of MISSING) it.skip(`${sdk.name}: its tools are not installed`);
+
 describe.concurrent('conformance:', () => {
   for (const [rule, scenario] of Object.entries(SCENARIOS)) {
-    for (const sdk of TESTED)
-      it.skipIf(rule in (sdk.skips ?? {}))(`${sdk.name} ${rule}`, async () =>
-        play(scenario, await stageOf(sdk)),
-      );
+    for (const sdk of TESTED.filter(({ skips = {} }) => !(rule in skips)))
+      it(`${sdk.name} ${rule}`, async () => play(scenario, await stageOf(sdk)));
   }
 
   for (const sdk of TESTED)

@@ -5,9 +5,13 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 
 const POLL_MS = 100;
-/** Delay of a timer that shows an overloaded machine, milliseconds. An SDK may then drop a connection for a missed ping. */
-const STALL_MS = 1_000;
 const TRACE_LINES = 120;
+
+/** The SDK has not done what a scenario waits for. */
+export class Omission extends Error {}
+
+/** A check of the rule of the scenario has failed. */
+export class Breach extends Error {}
 
 /** One run of a scenario: its waits, its trace, and the things to remove at its end. */
 export class Trial {
@@ -16,8 +20,6 @@ export class Trial {
   readonly folder = mkdtempSync(join(tmpdir(), 'gearmesh-conformance-'));
   /** Time limit of each wait, milliseconds. */
   readonly waitMs: number;
-  /** True if the machine stalled or the SDK dropped a stream. The order of events may then differ from the script. */
-  isDisturbed = false;
   readonly #began = performance.now();
   readonly #trace: string[] = [];
   readonly #cleanups: (() => unknown)[] = [];
@@ -27,12 +29,7 @@ export class Trial {
   constructor(waitMs: number) {
     this.waitMs = waitMs;
     this.defer(() => rmSync(this.folder, { recursive: true, force: true }));
-    let last = performance.now();
-    const timer = setInterval(() => {
-      if (performance.now() - last > STALL_MS) this.isDisturbed = true;
-      last = performance.now();
-      this.#wake();
-    }, POLL_MS);
+    const timer = setInterval(() => this.#wake(), POLL_MS);
     this.defer(() => clearInterval(timer));
   }
 
@@ -61,16 +58,27 @@ export class Trial {
       this.checkViolations();
       const found = await check();
       if (found) return found as Exclude<T, undefined | null | false>;
-      if (performance.now() > end) throw new Error(`waited in vain for ${what}`);
+      if (performance.now() > end) throw new Omission(`waited in vain for ${what}`);
       await changed;
     }
   }
 
-  /** Gives the SDK time to do something wrong. Resolves with the seconds that have passed. */
-  async observe(ms: number): Promise<number> {
-    const began = performance.now();
-    await sleep(ms);
-    return (performance.now() - began) / 1_000;
+  /**
+   * Runs the checks that state the rule of the scenario, as opposed to its preparation and to other rules. A failed assertion or an
+   * omission becomes a `Breach`. Other errors, such as the exit of an adapter, stay as they are.
+   */
+  async rule<T>(checks: () => T | Promise<T>): Promise<T> {
+    try {
+      return await checks();
+    } catch (cause) {
+      const isBreach = cause instanceof Omission || (cause as Error).name === 'AssertionError';
+      throw isBreach ? new Breach((cause as Error).message, { cause }) : cause;
+    }
+  }
+
+  /** Gives the SDK time to do something wrong. */
+  observe(ms: number): Promise<void> {
+    return sleep(ms);
   }
 
   checkViolations(): void {

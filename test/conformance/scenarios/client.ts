@@ -58,17 +58,19 @@ export const CLIENT: Record<string, Scenario> = {
     };
     const answer = await (await scene.adapter(nodes.environment)).submit();
     const ids = (await scene.jobs()).map(({ id }) => id);
-    expect(ids, 'jobs of one submission').toHaveLength(1);
-    expect(answer).toMatchObject({ is: 'done', id: ids[0] });
-    expect([...new Set(sent.map(({ id }) => id))]).toEqual(ids);
-    expect(sent.at(-1)!.node).toBe(1 - lostAt);
+    await scene.rule(() => {
+      expect(ids, 'jobs of one submission').toHaveLength(1);
+      expect(answer).toMatchObject({ is: 'done', id: ids[0] });
+      expect([...new Set(sent.map(({ id }) => id))]).toEqual(ids);
+      expect(sent.at(-1)!.node).toBe(1 - lostAt);
+    });
   },
 
   async clock(scene) {
     for (const hours of [1, -1]) {
       const cluster = await scene.real.skewed(hours);
       const answer = await (await scene.adapter({ GEARMESH_ENDPOINT: cluster.endpoints[0]! })).submit();
-      expect(answer).toMatchObject({ is: 'done' });
+      await scene.rule(() => expect(answer).toMatchObject({ is: 'done' }));
       expect(await scene.jobs(cluster)).toMatchObject([{ id: (answer as { id: string }).id }]);
     }
   },
@@ -91,7 +93,7 @@ export const CLIENT: Record<string, Scenario> = {
       nodes.onResponse = () => {};
     };
     const answer = await adapter.submit();
-    expect(answer).toMatchObject({ is: 'done', id: sent[0]?.id });
+    await scene.rule(() => expect(answer).toMatchObject({ is: 'done', id: sent[0]?.id }));
     for (const reason of ['WRONG_STATE', 'OF_A_LATER_VERSION']) {
       errors.push(
         refusal(status.FAILED_PRECONDITION, reason, { message: 'NO_LEADER: unavailable, try again' }),
@@ -119,7 +121,9 @@ export const CLIENT: Record<string, Scenario> = {
     await scene.observe(200);
     nodes.kill(node);
     killed.open();
-    expect(await answer).toMatchObject({ is: 'done', result: base64('output') });
+    await scene.rule(async () =>
+      expect(await answer).toMatchObject({ is: 'done', result: base64('output') }),
+    );
     expect(await scene.jobs()).toHaveLength(1);
     expect(await adapter.run('bad')).toMatchObject({ is: 'error', reason: 'NO_FILE' });
   },
@@ -134,10 +138,10 @@ export const CLIENT: Record<string, Scenario> = {
     };
     const refused = { is: 'error', reason: 'WRONG_STATE' };
     expect(await adapter.submit()).toMatchObject({ is: 'done' });
-    expect(await adapter.submit({ key: 'acme' })).toMatchObject(refused);
+    await scene.rule(async () => expect(await adapter.submit({ key: 'acme' })).toMatchObject(refused));
     missing.shift();
     expect(await adapter.submit({ key: 'acme' })).toMatchObject({ is: 'done' });
-    expect(await adapter.submit({ debounce: 'page' })).toMatchObject(refused);
+    await scene.rule(async () => expect(await adapter.submit({ debounce: 'page' })).toMatchObject(refused));
     missing.shift();
     expect(await adapter.submit({ debounce: 'page' })).toMatchObject({ is: 'done' });
     const jobs = await scene.jobs();
@@ -148,6 +152,6 @@ export const CLIENT: Record<string, Scenario> = {
     const adapter = await scene.adapter((await scene.scripted()).environment);
     for (const fork of [undefined, true, true, undefined] as const)
       expect(await adapter.submit({ fork })).toMatchObject({ is: 'done' });
-    expect(await scene.jobs()).toHaveLength(4);
+    await scene.rule(async () => expect(await scene.jobs()).toHaveLength(4));
   },
 };

@@ -52,12 +52,14 @@ export const CONNECTING: Record<string, Scenario> = {
       GEARMESH_CLIENT_CERT: certFile,
       GEARMESH_CLIENT_KEY: keyFile,
     });
-    expect(await certified.submit({ function: 'other' })).toMatchObject(DONE);
+    await scene.rule(async () => expect(await certified.submit({ function: 'other' })).toMatchObject(DONE));
 
     const adapter = await scene.adapter({ ...environment, ...token });
     adapter.work();
     await roundTrip(scene, adapter);
-    expect(await refused, 'a node with the certificate of another CA').toMatchObject({ is: 'error' });
+    await scene.rule(async () =>
+      expect(await refused, 'a node with the certificate of another CA').toMatchObject({ is: 'error' }),
+    );
   },
 
   async refusal(scene) {
@@ -65,22 +67,27 @@ export const CONNECTING: Record<string, Scenario> = {
     const adapter = await scene.adapter({ ...nodes.environment, GEARMESH_TOKEN: 'fixed' });
     for (const reason of ['UNAUTHENTICATED', 'PERMISSION_DENIED'] as const) {
       const sent = submissions(nodes, (call) => call.fail(refusal(status[reason], reason)));
-      expect(await adapter.submit()).toMatchObject({ is: 'error', reason });
-      expect(sent).toHaveLength(1);
+      await scene.rule(async () => {
+        expect(await adapter.submit()).toMatchObject({ is: 'error', reason });
+        expect(sent).toHaveLength(1);
+      });
     }
     nodes.onHello = unauthenticated;
     adapter.work();
-    await scene.until('a hello', () => nodes.streams[0]);
-    const seconds = await scene.observe(2_000);
-    expect(nodes.streams.length, 'number of streams').toBeLessThanOrEqual(2 + 2 * seconds);
+    const { openedAt } = await scene.until('a hello', () => nodes.streams[0]);
+    await scene.observe(2_000);
+    await scene.rule(() =>
+      expect(nodes.burst(openedAt, 2), 'streams without a pause').toBeLessThanOrEqual(2),
+    );
 
     // A worker that has had a session may be more persistent than one that has just started.
     const w = await Working.start(scene, { environment: { GEARMESH_TOKEN: 'fixed' } });
     await w.job();
     w.nodes.onHello = unauthenticated;
+    const from = performance.now();
     w.stream.fail(unauthenticated());
-    const later = await scene.observe(2_000);
-    expect(w.nodes.streams.length, 'number of streams').toBeLessThanOrEqual(3 + 2 * later);
+    await scene.observe(2_000);
+    await scene.rule(() => expect(w.nodes.burst(from, 2), 'streams without a pause').toBeLessThanOrEqual(3));
   },
 
   async expiry(scene) {
@@ -89,9 +96,9 @@ export const CONNECTING: Record<string, Scenario> = {
     });
     w.stream.send({ redirect: { reason: 'the credential expires' } });
     await scene.observe(1_500);
-    const token = await w.job();
+    const token = await scene.rule(() => w.job());
     scene.write('token', 'new\n');
-    expect(await w.next()).toMatchObject({ token: 'new', held: [token] });
+    await scene.rule(async () => expect(await w.next()).toMatchObject({ token: 'new', held: [token] }));
   },
 
   async rotation(scene) {
@@ -105,7 +112,7 @@ export const CONNECTING: Record<string, Scenario> = {
     await w.job();
     valid = 'new';
     scene.write('token', 'new\n');
-    expect(await w.adapter.submit()).toMatchObject(DONE);
+    await scene.rule(async () => expect(await w.adapter.submit()).toMatchObject(DONE));
     w.stream.fail(unauthenticated());
     expect((await w.next()).token).toBe('new');
   },
@@ -116,8 +123,10 @@ export const CONNECTING: Record<string, Scenario> = {
       GEARMESH_ENDPOINT: disguised(nodes.endpoints[0]!),
       GEARMESH_TOKEN: 'secret',
     });
-    expect(await adapter.submit()).toMatchObject({ is: 'error' });
-    expect(nodes.calls).toEqual([]);
+    await scene.rule(async () => {
+      expect(await adapter.submit()).toMatchObject({ is: 'error' });
+      expect(nodes.calls).toEqual([]);
+    });
   },
 
   async proxy(scene) {
@@ -129,17 +138,15 @@ export const CONNECTING: Record<string, Scenario> = {
       HTTP_PROXY: proxy.url,
       HTTPS_PROXY: proxy.url,
     };
-    const isTunnelled = async (environment: Record<string, string>): Promise<boolean> => {
+    const expectTunnel = async (what: string, isUsed: boolean, environment: Record<string, string>) => {
       expect(await (await scene.adapter(environment)).submit()).toMatchObject(DONE);
-      return proxy.tunnels > 0;
+      await scene.rule(() => expect(proxy.tunnels > 0, what).toBe(isUsed));
     };
     const remote = { GEARMESH_ENDPOINT: disguised(endpoint) };
-    expect(await isTunnelled({ ...remote, ...web }), 'https_proxy is used').toBe(false);
+    await expectTunnel('https_proxy is used', false, { ...remote, ...web });
     const grpc = { grpc_proxy: proxy.url };
-    expect(await isTunnelled({ GEARMESH_ENDPOINT: endpoint, ...grpc }), 'loopback uses the proxy').toBe(
-      false,
-    );
-    expect(await isTunnelled({ ...remote, ...grpc }), 'grpc_proxy is used').toBe(true);
+    await expectTunnel('loopback uses the proxy', false, { GEARMESH_ENDPOINT: endpoint, ...grpc });
+    await expectTunnel('grpc_proxy is used', true, { ...remote, ...grpc });
   },
 
   async environment(scene) {
@@ -155,7 +162,7 @@ export const CONNECTING: Record<string, Scenario> = {
       ...Object.fromEntries(empty),
     });
     expect(await adapter.submit()).toMatchObject(DONE);
-    expect(await scene.jobs(), 'jobs in GEARMESH_NAMESPACE').toHaveLength(1);
+    await scene.rule(async () => expect(await scene.jobs(), 'jobs in GEARMESH_NAMESPACE').toHaveLength(1));
     expect(nodes.calls.filter(({ token }) => token !== '')).toEqual([]);
     const invalid = {
       GEARMESH_ENDPOINT: `http://${nodes.endpoints[1]}`,

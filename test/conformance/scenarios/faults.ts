@@ -64,7 +64,7 @@ export const FAULTS: Record<string, Scenario> = {
       const paused = node();
       scene.note(`${paused.name} is paused`);
       paused.signal('SIGSTOP');
-      await expectEcho(client.adapter.run('during the pause'), 'during the pause');
+      await scene.rule(() => expectEcho(client.adapter.run('during the pause'), 'during the pause'));
       paused.signal('SIGCONT');
       await cluster.ready();
     }
@@ -85,16 +85,23 @@ export const FAULTS: Record<string, Scenario> = {
       answers.push(...payloads.slice(JOBS / 2).map((payload) => adapter.run(payload)));
       scene.note(`${node.name} ends`);
       await node.end(i === 1 ? 'SIGTERM' : 'SIGKILL');
-      for (const [n, answer] of answers.entries()) await expectEcho(answer, payloads[n]!);
+      await scene.rule(async () => {
+        for (const [n, answer] of answers.entries()) await expectEcho(answer, payloads[n]!);
+      });
       if (node === cluster.nodes.at(-1)) break;
       node.start();
       await cluster.ready();
     }
-    expect(adapter.all('aborted')).toEqual([]);
-    adapter.finish(held.token);
-    const client = await scene.client(cluster);
-    await scene.until('the end of the long job', async () => (await client.get(held.id)).state !== 'running');
-    await expectOneAttemptEach(scene, cluster, adapter, 3 * JOBS + 1);
+    await scene.rule(async () => {
+      expect(adapter.all('aborted')).toEqual([]);
+      adapter.finish(held.token);
+      const client = await scene.client(cluster);
+      await scene.until(
+        'the end of the long job',
+        async () => (await client.get(held.id)).state !== 'running',
+      );
+      await expectOneAttemptEach(scene, cluster, adapter, 3 * JOBS + 1);
+    });
   },
 
   async 'paused-worker'(scene) {
@@ -113,7 +120,9 @@ export const FAULTS: Record<string, Scenario> = {
     await scene.until('the end of the lease', async () => (await client.get(jobId)).state !== 'running');
     await client.cluster.changeSettings(PATIENT);
     adapter.signal('SIGCONT');
-    expect((await adapter.event('aborted', { token: old.token })).why).toBe('lease-lost');
+    await scene.rule(async () =>
+      expect((await adapter.event('aborted', { token: old.token })).why).toBe('lease-lost'),
+    );
     const { token } = await adapter.event('job', { id: jobId, attempt: 2 });
     adapter.finish(old.token, 'old');
     adapter.finish(token, 'new');

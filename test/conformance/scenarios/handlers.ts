@@ -40,15 +40,17 @@ export const HANDLERS: Record<string, Scenario> = {
   async deadline(scene) {
     const w = await Working.start(scene, { skewMs: -HOUR_MS });
     const early = w.stream.assign({ deadline: w.nodes.time(2_000) });
-    const late = await w.job({ deadline: w.nodes.time(HOUR_MS / 2) });
-    // On a slow machine the deadline passes before the handler starts.
-    await scene.until(
-      'the end of the job with the early deadline',
-      () => w.adapter.find('aborted', { token: early, why: 'timeout' }) ?? w.nodes.outcomes(early)[0],
-    );
-    w.adapter.finish(late);
-    expect((await w.stream.outcome(late)).kind).toBe(COMPLETE);
-    expect(w.adapter.all('aborted', { token: late })).toEqual([]);
+    const late = await scene.rule(() => w.job({ deadline: w.nodes.time(HOUR_MS / 2) }));
+    await scene.rule(async () => {
+      // On a slow machine the deadline passes before the handler starts.
+      await scene.until(
+        'the end of the job with the early deadline',
+        () => w.adapter.find('aborted', { token: early, why: 'timeout' }) ?? w.nodes.outcomes(early)[0],
+      );
+      w.adapter.finish(late);
+      expect((await w.stream.outcome(late)).kind).toBe(COMPLETE);
+      expect(w.adapter.all('aborted', { token: late })).toEqual([]);
+    });
   },
 
   async cancellation(scene) {
@@ -56,23 +58,27 @@ export const HANDLERS: Record<string, Scenario> = {
     const tokens = [await w.job(), await w.job()] as const;
     const grace = { seconds: 600 };
     w.stream.send({ cancels: tokens.map((leaseToken) => ({ leaseToken, reason: 'not needed', grace })) });
-    for (const token of tokens) expect((await w.adapter.event('aborted', { token })).why).toBe('cancelled');
-    w.adapter.finish(tokens[0]);
-    w.adapter.step(tokens[1], { how: 'throw', message: 'interrupted' });
-    expect((await w.stream.outcome(tokens[0])).kind).toBe(COMPLETE);
-    expect((await w.stream.outcome(tokens[1])).kind).toBe(FAIL);
+    await scene.rule(async () => {
+      for (const token of tokens) expect((await w.adapter.event('aborted', { token })).why).toBe('cancelled');
+      w.adapter.finish(tokens[0]);
+      w.adapter.step(tokens[1], { how: 'throw', message: 'interrupted' });
+      expect((await w.stream.outcome(tokens[0])).kind).toBe(COMPLETE);
+      expect((await w.stream.outcome(tokens[1])).kind).toBe(FAIL);
+    });
   },
 
   async errors(scene) {
     const w = await Working.start(scene);
     for (const how of ['throw', 'panic', 'permanent'] as const) {
       const { kind, retryable, error } = await outcomeOf(w, { how, message: 'no café' });
-      expect({ how, kind, retryable }).toEqual({ how, kind: FAIL, retryable: how !== 'permanent' });
-      expect(error).toMatchObject({
-        code: expect.stringMatching(/./),
-        message: expect.stringContaining('no café'),
+      await scene.rule(() => {
+        expect({ how, kind, retryable }).toEqual({ how, kind: FAIL, retryable: how !== 'permanent' });
+        expect(error).toMatchObject({
+          code: expect.stringMatching(/./),
+          message: expect.stringContaining('no café'),
+        });
+        if (how === 'panic') expect(error!.stack).not.toBe('');
       });
-      if (how === 'panic') expect(error!.stack).not.toBe('');
     }
   },
 
@@ -81,7 +87,9 @@ export const HANDLERS: Record<string, Scenario> = {
     const retry = { kind: FAIL, retryable: true, retryAfter: DELAY };
     for (const pause_key of [false, true]) {
       const outcome = await outcomeOf(w, { how: 'retry', ms: DELAY_MS, pause_key }, 'acme');
-      expect(outcome).toMatchObject({ ...retry, pauseKey: pause_key ? DELAY : undefined });
+      await scene.rule(() =>
+        expect(outcome).toMatchObject({ ...retry, pauseKey: pause_key ? DELAY : undefined }),
+      );
     }
     expect(await outcomeOf(w, { how: 'snooze', ms: DELAY_MS })).toMatchObject({
       kind: SNOOZE,
@@ -97,7 +105,7 @@ export const HANDLERS: Record<string, Scenario> = {
     };
     const retry = { kind: FAIL, retryable: true, retryAfter: DELAY, pauseKey: undefined };
     const snoozed = await outcomeOf(w, { how: 'snooze', ms: DELAY_MS });
-    expect(await w.stream.outcome(snoozed.leaseToken, 1)).toMatchObject(retry);
+    await scene.rule(async () => expect(await w.stream.outcome(snoozed.leaseToken, 1)).toMatchObject(retry));
     // A worker may omit `pause_key` for a job without a key. Jobs with a key exist only at levels that accept it.
     const paused = await outcomeOf(w, { how: 'retry', ms: DELAY_MS, pause_key: true });
     expect(paused.pauseKey ? await w.stream.outcome(paused.leaseToken, 1) : paused).toMatchObject(retry);
@@ -119,17 +127,19 @@ export const HANDLERS: Record<string, Scenario> = {
       nominalAt: { seconds: 1_800_000_000, nanos: 250_000_000 },
       checkpoint: { value: bytes.subarray(1), contentType: 'application/octet-stream' },
     });
-    expect(w.adapter.find('job', { token })).toMatchObject({
-      id: jobId,
-      function: 'f',
-      attempt: 3,
-      payload: base64(bytes),
-      key: 'café',
-      metadata: { tenant: 'acme' },
-      schedule_id: '01JBQ7M3Z8X4T6V2N5R9K0W1YD',
-      nominal_ms: 1_800_000_000_250,
-      checkpoint: base64(bytes.subarray(1)),
-    });
+    await scene.rule(() =>
+      expect(w.adapter.find('job', { token })).toMatchObject({
+        id: jobId,
+        function: 'f',
+        attempt: 3,
+        payload: base64(bytes),
+        key: 'café',
+        metadata: { tenant: 'acme' },
+        schedule_id: '01JBQ7M3Z8X4T6V2N5R9K0W1YD',
+        nominal_ms: 1_800_000_000_250,
+        checkpoint: base64(bytes.subarray(1)),
+      }),
+    );
     w.adapter.finish(token, bytes);
     expect(await w.stream.outcome(token)).toMatchObject({ jobId, result: bytes });
   },
@@ -140,7 +150,9 @@ export const HANDLERS: Record<string, Scenario> = {
     w.adapter.step(token, { how: 'log', text: 'café one' });
     await w.stream.until('the first line', () => storedLog(w.stream).includes('café one'));
     await w.cut();
-    await w.stream.until('the first line again', () => storedLog(w.stream).includes('café one'));
+    await scene.rule(() =>
+      w.stream.until('the first line again', () => storedLog(w.stream).includes('café one')),
+    );
     w.adapter.step(token, { how: 'log', text: 'café two' });
     w.adapter.step(token, { how: 'progress', done: 2, total: 3 });
     w.adapter.finish(token);
@@ -168,8 +180,10 @@ export const HANDLERS: Record<string, Scenario> = {
     await scene.until('three checkpoints', () => w.adapter.all('saved').length === 3);
     expect(w.adapter.all('saved').map(({ ok }) => ok === true)).toEqual([true, true, false]);
     const [one, two] = ['one', 'two'].map((value) => [...new Set(numbers.get(value))]);
-    expect([one!.length, two!.length], 'numbers for each value').toEqual([1, 1]);
-    expect(one![0]).toBeGreaterThan(0);
-    expect(two![0]).toBeGreaterThan(one![0]!);
+    await scene.rule(() => {
+      expect([one!.length, two!.length], 'numbers for each value').toEqual([1, 1]);
+      expect(one![0]).toBeGreaterThan(0);
+      expect(two![0]).toBeGreaterThan(one![0]!);
+    });
   },
 };

@@ -20,7 +20,7 @@ export async function roundTrip(scene: Scene, adapter: Adapter): Promise<void> {
   const [payload, result] = [randomBytes(LARGE_BYTES), randomBytes(LARGE_BYTES)];
   const answer = adapter.run(payload);
   const job = await scene.until('the job', () => adapter.find('job') ?? adapter.find('error'));
-  if (job.is === 'error') throw new Error(job.message);
+  if (job.is === 'error') expect.fail(job.message);
   expectBytes('the payload', job.payload, payload);
   expect(job.attempt).toBe(1);
   adapter.finish(job.token, result);
@@ -46,8 +46,10 @@ export const PAYLOADS: Record<string, Scenario> = {
     expect(await adapter.ask({ do: 'call', input })).toMatchObject({ is: 'done', output });
     const client = await scene.client();
     const stored = await client.get((await scene.jobs())[0]!.id, { view: 'full' });
-    for (const type of [stored.contentType, stored.resultContentType])
-      expect(type).toMatch(/^application\/json\b/);
+    await scene.rule(() => {
+      for (const type of [stored.contentType, stored.resultContentType])
+        expect(type).toMatch(/^application\/json\b/);
+    });
     expect([stored.payload, stored.result].map((bytes) => JSON.parse(`${Buffer.from(bytes)}`))).toEqual([
       input,
       output,
@@ -62,11 +64,13 @@ export const PAYLOADS: Record<string, Scenario> = {
       return client.run('greet', Buffer.from(text), options).result;
     };
     expect(await (await run(JSON.stringify(input))).json()).toEqual(output);
-    for (const text of ['{"name":', '{"name":"a","numbers":"none"}', '{"name":"unencodable","numbers":[]}'])
-      expect(await run(text).catch((error) => error), text).toMatchObject({
-        reason: 'JOB_FAILED',
-        attempt: 1,
-      });
+    await scene.rule(async () => {
+      for (const text of ['{"name":', '{"name":"a","numbers":"none"}', '{"name":"unencodable","numbers":[]}'])
+        expect(await run(text).catch((error) => error), text).toMatchObject({
+          reason: 'JOB_FAILED',
+          attempt: 1,
+        });
+    });
   },
 
   async upload(scene) {
@@ -79,7 +83,7 @@ export const PAYLOADS: Record<string, Scenario> = {
       cuts++;
       call.fail();
     };
-    await roundTrip(scene, adapter);
+    await scene.rule(() => roundTrip(scene, adapter));
     expect(cuts).toBe(2);
   },
 
@@ -92,8 +96,10 @@ export const PAYLOADS: Record<string, Scenario> = {
     };
     const answer = adapter.run(Buffer.from('x'));
     adapter.finish((await adapter.event('job')).token, result);
-    expect((await answer).is).toBe('done');
-    expectBytes('the result', resultOf(await answer), result);
+    await scene.rule(async () => {
+      expect((await answer).is).toBe('done');
+      expectBytes('the result', resultOf(await answer), result);
+    });
   },
 
   async download(scene) {
@@ -102,7 +108,7 @@ export const PAYLOADS: Record<string, Scenario> = {
     nodes.onResponse = (call) => {
       if (call.method === 'downloadPayload' && call.bytes > CUT_BYTES) call.fail();
     };
-    await roundTrip(scene, adapter);
+    await scene.rule(() => roundTrip(scene, adapter));
   },
 
   async checksum(scene) {
@@ -118,7 +124,7 @@ export const PAYLOADS: Record<string, Scenario> = {
     const answer = adapter.run(payload);
     // The worker may download the payload again, or fail the attempt.
     const job = await adapter.event('job');
-    expectBytes('the payload', job.payload, payload);
+    await scene.rule(() => expectBytes('the payload', job.payload, payload));
     damages++;
     adapter.finish(job.token, result);
     if ((await answer).is === 'done') expectBytes('the result', resultOf(await answer), result);

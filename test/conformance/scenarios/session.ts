@@ -23,23 +23,24 @@ export const SESSION: Record<string, Scenario> = {
         .flatMap((stream) => stream.frames)
         .filter((frame) => !frame.hello && !frame.credit && frame.acks.length === 0).length;
     const wanted = beats() + (isBlockable ? 1 : 2);
-    await scene.until('heartbeats', () => beats() >= wanted, scene.waitMs + intervalMs);
+    await scene.rule(() => scene.until('heartbeats', () => beats() >= wanted, scene.waitMs + intervalMs));
   },
 
   async silence(scene) {
     const w = await Working.start(scene, { heartbeatMs: 1_000 });
     const token = await w.job();
     w.stream.isSilent = true;
-    expect((await w.next()).held).toEqual([token]);
+    await scene.rule(async () => expect((await w.next()).held).toEqual([token]));
   },
 
   async backoff(scene) {
     const w = await Working.start(scene);
     const token = await w.job();
     w.nodes.onHello = noLeader;
+    const from = performance.now();
     w.stream.fail(noLeader());
-    const seconds = await scene.observe(3_000);
-    expect(w.nodes.streams.length, 'number of streams').toBeLessThan(20 + 5 * seconds);
+    await scene.observe(3_000);
+    await scene.rule(() => expect(w.nodes.burst(from, 5), 'streams without a pause').toBeLessThan(20));
     w.nodes.onHello = () => undefined;
     expect((await w.next()).held).toEqual([token]);
   },
@@ -49,15 +50,15 @@ export const SESSION: Record<string, Scenario> = {
     expect(w.stream.hello).toMatchObject({ namespace: scene.namespace, functions: [{ name: 'f' }] });
     const [ended, running] = [await w.job(), await w.job(), await w.job()];
     await w.flush(running);
-    expect(w.stream.credit, 'credit with all slots busy').toBe(3);
+    await scene.rule(() => expect(w.stream.credit, 'credit with all slots busy').toBe(3));
     w.adapter.finish(ended);
     await w.credit(4);
     await w.flush(running);
-    expect(w.stream.credit, 'credit after one job').toBe(4);
+    await scene.rule(() => expect(w.stream.credit, 'credit after one job').toBe(4));
     await w.cut();
     await w.credit(1);
     await w.flush(running);
-    expect(w.stream.credit, 'credit of a new stream with one free slot').toBe(1);
+    await scene.rule(() => expect(w.stream.credit, 'credit of a new stream with one free slot').toBe(1));
     w.adapter.finish(running);
     expect(await w.credit(2)).toBe(2);
   },
@@ -65,7 +66,7 @@ export const SESSION: Record<string, Scenario> = {
   async acknowledgement(scene) {
     const w = await Working.start(scene);
     const { token, unblock } = await w.blockingJob();
-    await w.stream.acknowledged(token);
+    await scene.rule(() => w.stream.acknowledged(token));
     await unblock();
     await w.adapter.event('job', { token });
   },
@@ -78,9 +79,13 @@ export const SESSION: Record<string, Scenario> = {
     const sent = await w.stream.outcome(token);
     expect(sent).toMatchObject({ kind: OutcomeKind.COMPLETE, result: Buffer.from('done') });
     await w.cut();
-    expect(await w.stream.outcome(token)).toEqual(sent);
-    w.stream.send({ outcomeResults: [{ leaseToken: token, error: noLeader() }] });
-    expect(await scene.until('the outcome after NO_LEADER', () => w.nodes.outcomes(token)[2])).toEqual(sent);
+    await scene.rule(async () => {
+      expect(await w.stream.outcome(token)).toEqual(sent);
+      w.stream.send({ outcomeResults: [{ leaseToken: token, error: noLeader() }] });
+      expect(await scene.until('the outcome after NO_LEADER', () => w.nodes.outcomes(token)[2])).toEqual(
+        sent,
+      );
+    });
   },
 
   async 'held-leases'(scene) {
@@ -92,8 +97,11 @@ export const SESSION: Record<string, Scenario> = {
       await w.stream.outcome(token);
     }
     const running = await w.job();
-    expect((await w.cut()).held).toEqual([unanswered, running]);
-    await w.stream.acknowledged(running);
+    await w.cut();
+    await scene.rule(async () => {
+      expect(w.stream.held).toEqual([unanswered, running]);
+      await w.stream.acknowledged(running);
+    });
   },
 
   async reconnect(scene) {
@@ -103,7 +111,9 @@ export const SESSION: Record<string, Scenario> = {
       tokens.push(await w.job());
       const { node, secret } = w.stream;
       w.nodes.kill(node);
-      expect((await w.next()).hello.resume).toMatchObject({ sessionId: 1, secret });
+      await scene.rule(async () =>
+        expect((await w.next()).hello.resume).toMatchObject({ sessionId: 1, secret }),
+      );
     }
     for (const token of tokens) {
       w.adapter.finish(token);
@@ -117,7 +127,7 @@ export const SESSION: Record<string, Scenario> = {
     const token = await w.job();
     const other = 1 - w.stream.node;
     w.stream.send({ redirect: { endpoints: [w.nodes.endpoints[other]!], reason: 'too many workers' } });
-    expect(await w.next()).toMatchObject({ node: other, held: [token] });
+    await scene.rule(async () => expect(await w.next()).toMatchObject({ node: other, held: [token] }));
     const second = await w.job();
     w.stream.send({ drain: { reason: 'the node is stopping' } });
     w.stream.fail(refusal(status.UNAVAILABLE, 'SHUTTING_DOWN'));
@@ -130,7 +140,9 @@ export const SESSION: Record<string, Scenario> = {
     const w = await Working.start(scene, { concurrency: 3 });
     const [lost, rejected] = [await w.job(), await w.job()];
     w.stream.send({ leasesLost: [{ leaseToken: lost, reason: LeaseLostReason.RELEASED }] });
-    expect((await w.adapter.event('aborted', { token: lost })).why).toBe('lease-lost');
+    await scene.rule(async () =>
+      expect((await w.adapter.event('aborted', { token: lost })).why).toBe('lease-lost'),
+    );
     await w.flush(rejected);
     expect(w.stream.credit, 'credit while the handler still runs').toBe(3);
     w.adapter.finish(lost);
@@ -141,7 +153,9 @@ export const SESSION: Record<string, Scenario> = {
     const running = await w.job();
     expect((await w.cut()).held).toEqual([running]);
     await w.flush(running);
-    expect([lost, rejected].map((token) => w.nodes.outcomes(token).length)).toEqual([0, 1]);
+    await scene.rule(() =>
+      expect([lost, rejected].map((token) => w.nodes.outcomes(token).length)).toEqual([0, 1]),
+    );
   },
 
   async 'lost-session'(scene) {
@@ -149,7 +163,9 @@ export const SESSION: Record<string, Scenario> = {
     const token = await w.job();
     w.nodes.onHello = ({ hello }) => hello.resume && refusal(status.FAILED_PRECONDITION, 'SESSION_UNKNOWN');
     expect((await w.cut()).hello).toMatchObject({ namespace: scene.namespace, functions: [{ name: 'f' }] });
-    expect((await w.adapter.event('aborted', { token })).why).toBe('lease-lost');
+    await scene.rule(async () =>
+      expect((await w.adapter.event('aborted', { token })).why).toBe('lease-lost'),
+    );
     w.adapter.finish(token);
     expect(await w.credit(4)).toBe(4);
     await w.job();
@@ -161,7 +177,9 @@ export const SESSION: Record<string, Scenario> = {
     const token = await w.job();
     w.nodes.onHello = noLeader;
     w.stream.fail();
-    expect((await w.adapter.event('aborted', { token })).why).toBe('lease-lost');
+    await scene.rule(async () =>
+      expect((await w.adapter.event('aborted', { token })).why).toBe('lease-lost'),
+    );
   },
 
   async stop(scene) {
@@ -169,20 +187,22 @@ export const SESSION: Record<string, Scenario> = {
     const { stream, adapter } = w;
     const token = await w.job();
     adapter.send({ do: 'stop' });
-    await stream.until('an empty list of functions', () =>
-      stream.frames.some((frame) => frame.functionsChanged?.functions.length === 0),
-    );
-    expect((await stream.outcome(stream.assign())).kind).toBe(OutcomeKind.RELEASE);
+    await scene.rule(async () => {
+      await stream.until('an empty list of functions', () =>
+        stream.frames.some((frame) => frame.functionsChanged?.functions.length === 0),
+      );
+      expect((await stream.outcome(stream.assign())).kind).toBe(OutcomeKind.RELEASE);
+    });
     w.nodes.onOutcome = () => 'hold';
     adapter.finish(token);
     expect((await stream.outcome(token)).kind).toBe(OutcomeKind.COMPLETE);
     await scene.observe(300);
     const goodbye = (): boolean => stream.frames.some((frame) => frame.goodbye !== undefined);
-    expect(goodbye(), 'goodbye before the answer').toBe(false);
+    await scene.rule(() => expect(goodbye(), 'goodbye before the answer').toBe(false));
     stream.send({ outcomeResults: [{ leaseToken: token, revision: '1' }] });
     await stream.until('goodbye', goodbye);
     await adapter.event('stopped');
-    expect(stream.credit).toBe(4);
+    await scene.rule(() => expect(stream.credit).toBe(4));
     expect(adapter.all('job')).toHaveLength(1);
   },
 
@@ -194,8 +214,10 @@ export const SESSION: Record<string, Scenario> = {
     await w.flush(token);
     expect(w.stream.all('outcomes'), 'outcomes while the handlers still run').toEqual([]);
     w.adapter.step(token, { how: 'throw', message: 'interrupted' });
-    expect((await w.stream.outcome(token)).kind).toBe(OutcomeKind.RELEASE);
-    expect((await w.stream.outcome(stubborn)).kind).toBe(OutcomeKind.RELEASE);
+    await scene.rule(async () => {
+      expect((await w.stream.outcome(token)).kind).toBe(OutcomeKind.RELEASE);
+      expect((await w.stream.outcome(stubborn)).kind).toBe(OutcomeKind.RELEASE);
+    });
     w.adapter.finish(stubborn);
     await w.stream.until('goodbye', () => w.stream.frames.some((frame) => frame.goodbye !== undefined));
     await w.adapter.event('stopped');
@@ -210,9 +232,9 @@ export const SESSION: Record<string, Scenario> = {
       return frame.functionsChanged!.functions.map(({ name }) => name).sort();
     };
     w.adapter.send({ do: 'offer', function: 'g' });
-    expect(await offered()).toEqual(['f', 'g']);
+    await scene.rule(async () => expect(await offered()).toEqual(['f', 'g']));
     await w.cut();
-    expect(await offered()).toEqual(['f', 'g']);
+    await scene.rule(async () => expect(await offered()).toEqual(['f', 'g']));
     await w.credit(1);
     await w.adapter.event('job', { token: await w.job({ function: 'g' }), function: 'g' });
   },
@@ -222,7 +244,9 @@ export const SESSION: Record<string, Scenario> = {
     w.stream.send({}, UNKNOWN_FIELDS);
     const token = await w.job({ priority: 99 as number }, UNKNOWN_FIELDS);
     w.stream.send({ leasesLost: [{ leaseToken: token, reason: 99 as number }] });
-    expect((await w.adapter.event('aborted', { token })).why).toBe('lease-lost');
+    await scene.rule(async () =>
+      expect((await w.adapter.event('aborted', { token })).why).toBe('lease-lost'),
+    );
     await w.job();
   },
 };
