@@ -84,7 +84,9 @@ function project(name: string, groupOrder: number, include: string[], options: R
     .flat()
     .filter((files) => !include.includes(files));
   const plugins = 'globalSetup' in options ? [compiledImports] : [];
-  return { plugins, test: { name, include, exclude, sequence: { groupOrder }, ...options } };
+  // The default limit of `expect.poll` is one second.
+  const expect = { poll: { timeout: 45_000 } };
+  return { plugins, test: { name, include, exclude, expect, sequence: { groupOrder }, ...options } };
 }
 
 /** Tests in one process. A large young generation and a collector without threads save a fifth of their CPU time. */
@@ -107,9 +109,12 @@ const COMPUTING = {
 /** Tests that start the built program. */
 const PROCESSES = {
   ...BUILT,
-  testTimeout: 300_000,
-  hookTimeout: 180_000,
+  testTimeout: 600_000,
+  hookTimeout: 600_000,
 };
+
+/** Settings of nodes in tests that are not about failover. A busy machine then causes no election, and idle nodes cost less. */
+const CALM = { env: { GEARMESH_ELECTION_TIMEOUT_MS: '1500', GEARMESH_HEARTBEAT_MS: '200' } };
 
 /** Number of files with real processes that run at once. Each keeps about half a core busy. */
 const OVERLAPPING = availableParallelism() + 2;
@@ -129,8 +134,11 @@ export default defineConfig({
       project('random', 2, below('random'), COMPUTING),
       project('simulation', 2, below('simulation'), COMPUTING),
       project('torture', 2, below('torture'), COMPUTING),
-      ...['integration', 'examples', 'compat', 'fault', 'agent', 'browser'].map((name) =>
+      ...['examples', 'compat', 'fault', 'agent'].map((name) =>
         project(name, 3, below(name), { ...PROCESSES, maxWorkers: OVERLAPPING }),
+      ),
+      ...['integration', 'browser'].map((name) =>
+        project(name, 3, below(name), { ...PROCESSES, ...CALM, maxWorkers: OVERLAPPING }),
       ),
       project('install', 3, INSTALL, { ...PROCESSES, maxWorkers: OVERLAPPING }),
       // The scenarios of one file mostly wait, so many run at once. Some wait for the cluster of another one.

@@ -6,6 +6,7 @@ import {
   type Failure,
   type NodeMessage,
   PROTOCOL,
+  SILENCE_MS,
   type Welcome,
 } from '../live/protocol.js';
 import type { Query, ViewName, Views } from '../live/view-types.js';
@@ -13,8 +14,6 @@ import { recall, remember, Store } from './store.js';
 
 /** Delay between two attempts to connect, ms. It doubles after each round through all nodes, and varies by ±50 %. */
 const RETRY_MS = { first: 100, most: 5_000 };
-/** A node sends the view `status` every second. After this time without a message, the node counts as failed, ms. */
-const SILENCE_MS = 6_000;
 /** Delays of the attempts to get a fresh JWT from a proxy, ms. By the clock of the proxy, the old one may expire a little later. */
 const RENEWAL_MS = [0, 1_000, 3_000];
 

@@ -44,6 +44,9 @@ export const LIMITS = {
   partBytes: 131_072,
 } as const;
 
+/** A node sends the view `status` every second. After this time without a message, a page treats the node as failed, ms. */
+export const SILENCE_MS = 6_000;
+
 /** Codes with which the node closes a WebSocket. */
 export const CLOSE = {
   /** The browser broke the protocol or a limit. */

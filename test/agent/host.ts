@@ -17,7 +17,7 @@ import { ifPossible } from '../../src/agent/launcher/tools.js';
 import { askAgent } from '../../src/agent/process/control-socket.js';
 import type { AgentStatus, FunctionStatus, ProgramStatus } from '../../src/agent/process/status.js';
 import type { CliResult } from '../support/cli.js';
-import { until } from '../support/real-cluster.js';
+import { until, WAIT_MS } from '../support/real-cluster.js';
 import { REQUIRED } from '../support/required.js';
 import { ENTRY } from '../support/root.js';
 
@@ -39,7 +39,7 @@ export function sh(script: string, more: object = {}): object {
 }
 
 export function eventually(condition: () => Promise<boolean> | boolean): Promise<void> {
-  return until(60_000, condition);
+  return until(WAIT_MS, condition);
 }
 
 /** Parses the text of /proc/PID/status. */

@@ -111,6 +111,7 @@ describe.skipIf(NO_CHROMIUM)('an open page', () => {
     await tab.button('Resume').waitFor();
     node.signal('SIGSTOP');
     await tab.button('Resume').click();
+    await tab.watchSilence();
     await tab.shows('Could not confirm whether the action was applied', '.outcome');
     await tab.shows(new RegExp(`Live from (?!${node.name})`), 'header');
     await node.end('SIGKILL');

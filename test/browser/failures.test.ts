@@ -6,10 +6,9 @@ import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import type { Handler } from '../../src/worker/index.js';
 import { Snooze } from '../../src/worker/index.js';
 import { freePorts } from '../support/ports.js';
-import { RealCluster, until } from '../support/real-cluster.js';
+import { RealCluster, until, WAIT_MS } from '../support/real-cluster.js';
 import { NO_CHROMIUM } from './chromium.js';
 import { PATIENT, useStage } from './stage.js';
-import { WAIT_MS } from './tab.js';
 
 const LETTERS = 562;
 const BROKEN_LETTERS = 7;

@@ -234,8 +234,7 @@ describe.skipIf(NO_CHROMIUM)('the dashboard', () => {
       await tab.inspect('chart-as-table');
     });
 
-    // A page also reconnects if a busy machine stalls it for seconds. A link that ends the connection fails each try.
-    test('stays connected after a link to something that does not exist', { retry: 2 }, async () => {
+    test('stays connected after a link to something that does not exist', async () => {
       const { tab } = stage;
       const hellos = (): number => tab.sent.filter((message) => message.includes('hello')).length;
       const before = hellos();

@@ -1,12 +1,12 @@
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, expect } from 'vitest';
-import type { RealCluster } from '../support/real-cluster.js';
+import { type RealCluster, WAIT_MS } from '../support/real-cluster.js';
 import { ROOT } from '../support/root.js';
 import { ShellLine } from '../support/shell.js';
 import { launch } from './chromium.js';
 import { startNodes } from './nodes.js';
 import { Shop } from './shop.js';
-import { Tab, WAIT_MS } from './tab.js';
+import { Tab } from './tab.js';
 
 /** The program as the package contains it. It starts faster than the compiled modules. */
 const PROGRAM = join(ROOT, 'dist/gearmesh.mjs');

@@ -2,11 +2,11 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import axe from 'axe-core';
 import type { Browser, CDPSession, Locator, Page } from 'playwright-core';
+import { SILENCE_MS } from '../../src/live/protocol.js';
 import { byLane } from '../support/lane.js';
-import { type RealCluster, until } from '../support/real-cluster.js';
+import { type RealCluster, until, WAIT_MS } from '../support/real-cluster.js';
 import { ROOT } from '../support/root.js';
 
-export const WAIT_MS = 60_000;
 /** Height of the window, px. */
 const HEIGHT = 800;
 const SCREENSHOTS = join(ROOT, 'build/screenshots');
@@ -36,6 +36,12 @@ export const LOOKS: readonly Look[] = [
 const OVERFLOWS = `[...document.querySelectorAll('html, dialog, .card, .outcome, thead tr')]
   .filter((element) => element.scrollWidth > element.clientWidth)
   .map((element) => 'too wide: ' + element.tagName + ' ' + element.textContent.slice(0, 60))`;
+
+/** Keeps a page from leaving a silent node, which a busy machine can cause. Runs in the browser, before the page. */
+const ENDURE_SILENCE = `{
+  const setTimer = setTimeout;
+  window.setTimeout = (call, ms, ...rest) => setTimer(call, ms === ${SILENCE_MS} && !window.leavesSilentNodes ? 1e9 : ms, ...rest);
+}`;
 
 /** Chromium itself logs each failed WebSocket, and requests the icon of the tab again after each navigation. */
 const NODE_IS_DOWN =
@@ -84,6 +90,7 @@ export class Tab {
       // The certificates of the nodes come from a CA of the test.
       ignoreHTTPSErrors: true,
     });
+    await page.addInitScript(ENDURE_SILENCE);
     mkdirSync(SCREENSHOTS, { recursive: true });
     return new Tab(page, await page.context().newCDPSession(page), cluster);
   }
@@ -164,6 +171,12 @@ export class Tab {
       await this.look(look);
       await this.inspect(name);
     }
+  }
+
+  /** Lets the loaded page leave a silent node, as it does for users. Resolves when the page has restarted its timer. */
+  async watchSilence(): Promise<void> {
+    await this.page.evaluate('window.leavesSilentNodes = true');
+    await this.page.evaluate("document.dispatchEvent(new Event('visibilitychange'))");
   }
 
   /** From now on, a refused connection is no fault. */

@@ -144,7 +144,7 @@ export class Stage {
   async leader(): Promise<RealNode | null> {
     for (const node of this.cluster.nodes) {
       if (this.#down.has(node)) continue;
-      const info = await this.cluster.info(node.name).catch(() => null);
+      const info = await this.cluster.info(node.name, 2_000).catch(() => null);
       const named = this.cluster.nodes.find(({ name }) => name === info?.leader);
       if (named !== undefined) return named;
     }

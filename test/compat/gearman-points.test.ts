@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { PACKET_TYPE, packet, REQUEST_MAGIC, RESPONSE_MAGIC } from '../../src/edges/gearman/packets.js';
 import { argsOf, RawGearman } from '../support/gearman.js';
-import { RealCluster, until } from '../support/real-cluster.js';
+import { RealCluster, until, WAIT_MS } from '../support/real-cluster.js';
 
 /**
  * Goal: the cluster has the behaviour on which real Gearman clients and workers depend, byte by byte, at three nodes.
@@ -45,7 +45,7 @@ const newFunction = (): string => `f-${randomUUID()}`;
 /** Resolves once `status` at the node shows these counts of a function: all jobs, running jobs, workers. */
 async function statusIs(node: 1 | 2 | 3, fn: string, ...counts: number[]): Promise<void> {
   const asking = await at(node);
-  await until(10_000, async () =>
+  await until(WAIT_MS, async () =>
     (await asking.text('status', 'list')).split('\n').includes([fn, ...counts].join('\t')),
   );
 }
@@ -225,16 +225,16 @@ describe('gearman', () => {
     const worker = await workerAt(2, fn);
     await worker.work();
     // GRAB_JOB is answered before the start of the job is committed.
-    await until(5_000, async () => (await status())[2] === '1');
+    await until(WAIT_MS, async () => (await status())[2] === '1');
     expect(await status()).toEqual([unique, '1', '1', '0', '0', '0']);
     for (let i = 1; i <= 5; i++) {
       worker.send('WORK_STATUS', handle, String(i), '5');
       await worker.packetsSoFar();
-      await until(5_000, async () => (await status())[3] === String(i));
+      await until(WAIT_MS, async () => (await status())[3] === String(i));
     }
     expect(await status()).toEqual([unique, '1', '1', '5', '5', '0']);
     worker.send('WORK_COMPLETE', handle, '');
-    await until(5_000, async () => (await status())[1] === '0');
+    await until(WAIT_MS, async () => (await status())[1] === '0');
     expect(await status()).toEqual([unique, '0', '0', '0', '0', '0']);
   });
 
@@ -513,7 +513,7 @@ describe('gearman', () => {
       (await asking.send('GET_STATUS_UNIQUE', 'u16').expect('STATUS_RES_UNIQUE')).split('\0').at(-1)!;
     expect(await waiting()).toBe('2');
     one.end();
-    await until(5_000, async () => (await waiting()) === '1');
+    await until(WAIT_MS, async () => (await waiting()) === '1');
     await statusIs(3, fn, 1, 0, 0);
     two.end();
     await statusIs(3, fn, 0, 0, 0);

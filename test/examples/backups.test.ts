@@ -12,10 +12,9 @@ import { Worker } from '../../src/worker/index.js';
 import { startRestored, untilStored } from '../support/backups.js';
 import { Exercise } from '../support/exercise.js';
 import { freePorts } from '../support/ports.js';
-import { until } from '../support/real-cluster.js';
+import { until, WAIT_MS } from '../support/real-cluster.js';
 
 const SHOWN_SECOND = '2030-01-31T14:02:00';
-const WAIT_MS = 120_000;
 
 async function jobsOf(client: Client): Promise<JobInfo[]> {
   const jobs: JobInfo[] = [];

@@ -11,7 +11,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { freeDevPort } from '../support/ports.js';
-import { until } from '../support/real-cluster.js';
+import { until, WAIT_MS } from '../support/real-cluster.js';
 import { ENTRY, ROOT } from '../support/root.js';
 import { ShellLine } from '../support/shell.js';
 import { codeBlocks, section, shellCommands } from '../support/shell-examples.js';
@@ -125,5 +125,5 @@ test('a new file restores the access of the administrator', async () => {
   await expectEnd('npx gearmesh access secret new.token', /wrote/, 0);
   await expectEnd('npx gearmesh access grants --token-file new.token', /the token is unknown/, 6);
   renameSync(join(project, 'new.token'), join(project, 'secrets/admin.token'));
-  await until(30_000, async () => (await start('npx gearmesh access grants').ended).code === 0);
+  await until(WAIT_MS, async () => (await start('npx gearmesh access grants').ended).code === 0);
 });

@@ -13,7 +13,7 @@ import {
   untilStored,
 } from '../support/backups.js';
 import { CliProcess } from '../support/cli.js';
-import { RealCluster, until } from '../support/real-cluster.js';
+import { RealCluster, until, WAIT_MS } from '../support/real-cluster.js';
 
 function clientOf(cluster: RealCluster): Client {
   const client = cluster.client();
@@ -88,7 +88,7 @@ it('shows a gap if a payload file is gone, writes periodic bases, and refuses an
 
   const follow = startFollow(cluster, '--base-every', '1ms');
   await follow.printed('the backup has a gap');
-  await until(60_000, async () => (await backupJson<Listed>(['list', store])).bases.length >= 3);
+  await until(WAIT_MS, async () => (await backupJson<Listed>(['list', store])).bases.length >= 3);
   await client.submit('mail', 'not on the old copy');
   await untilStored([store]);
   await follow.stop();

@@ -2,7 +2,7 @@ import { afterEach, describe, expect, it } from 'vitest';
 import type { Run, RunEvent } from '../../src/client/index.js';
 import { Worker } from '../../src/worker/index.js';
 import { Gate } from '../support/gate.js';
-import { RealCluster, type RealNode } from '../support/real-cluster.js';
+import { RealCluster, type RealNode, WAIT_MS } from '../support/real-cluster.js';
 
 /**
  * Goal: background and foreground jobs survive the loss of a leader, and a foreground client that reconnects to any node gets the
@@ -11,7 +11,6 @@ import { RealCluster, type RealNode } from '../support/real-cluster.js';
  */
 const CHUNKS = 40;
 const CHUNKS_BEFORE_WAIT = 20;
-const WAIT_MS = 30_000;
 
 /** Starts a worker that sends half of its data, waits for `goOn`, sends more, waits for `finish`, and sends the rest. */
 async function startSender(

@@ -1,11 +1,10 @@
 import { expect, it, onTestFinished } from 'vitest';
 import { Worker } from '../../src/worker/index.js';
 import { Gate } from '../support/gate.js';
-import { RealCluster, until } from '../support/real-cluster.js';
+import { RealCluster, until, WAIT_MS } from '../support/real-cluster.js';
 
 /** Goal: failovers neither lose a member of a group, nor start its callback early or twice. */
 const MEMBERS = 10_000;
-const WAIT_MS = 120_000;
 
 it('a group of 10,000 members completes while the leader is killed three times', async () => {
   const cluster = await RealCluster.start({ flags: ['--node-down-ms', '500'] });

@@ -7,7 +7,7 @@ import { gearmesh } from '../support/cli.js';
 import { expectAllDone, startWorker } from '../support/jobs.js';
 import { Load } from '../support/load.js';
 import { freePorts } from '../support/ports.js';
-import { type RealCluster, type RealNode, until } from '../support/real-cluster.js';
+import { type RealCluster, type RealNode, until, WAIT_MS } from '../support/real-cluster.js';
 import { SecureCluster } from '../support/secure-cluster.js';
 
 /** The steps of docs/operating/membership.md, with TLS, while clients submit jobs and a worker runs them. */
@@ -42,7 +42,7 @@ describe('a cluster whose members change under load', { timeout: 120_000 }, () =
   ];
   /** Waits until all members serve, and returns them. A learner has the suffix `?`. */
   const members = async (through: string): Promise<string> => {
-    await until(30_000, async () =>
+    await until(WAIT_MS, async () =>
       (await cluster.info(through)).nodes.every((node) => node.condition === 'serving'),
     ).catch(async () => expect.fail(`${JSON.stringify(await cluster.info(through))}\n${cluster.logs()}`));
     const { nodes } = await cluster.info(through);
@@ -149,7 +149,7 @@ describe('a cluster whose members change under load', { timeout: 120_000 }, () =
   it('moves a node with its disk to another address, only on request', async () => {
     await cluster.node('n4').end('SIGTERM');
     const address = await startAt('n4', '127.0.0.2', '--join', ...peers('n2'));
-    await until(30_000, async () => (await cluster.info('n2')).joining.length === 1);
+    await until(WAIT_MS, async () => (await cluster.info('n2')).joining.length === 1);
     expect((await cluster.info('n2')).nodes[2]).toMatchObject({ condition: 'unreachable' });
     expect(await succeeds('n2', 'replace', 'n4')).toContain(`n4 moves to ${address}`);
     expect(await members('n3')).toBe('n2 n3 n4');
@@ -161,7 +161,7 @@ describe('a cluster whose members change under load', { timeout: 120_000 }, () =
     await cluster.node('n3').end('SIGKILL');
     rmSync(cluster.node('n3').directory, { recursive: true });
     await startAt('n3', '127.0.0.3', '--join', ...peers('n2'));
-    await until(30_000, async () => (await cluster.info('n2')).joining.length === 1);
+    await until(WAIT_MS, async () => (await cluster.info('n2')).joining.length === 1);
     await succeeds('n2', 'replace', 'n3');
     expect(await members('n2')).toBe('n2 n3 n4');
   });

@@ -15,7 +15,7 @@ import {
 } from '../../proto/gen/gearmesh/v1/worker.js';
 import { gearmesh } from '../support/cli.js';
 import { rawCall, refusal } from '../support/raw.js';
-import { RealCluster, until } from '../support/real-cluster.js';
+import { RealCluster, until, WAIT_MS } from '../support/real-cluster.js';
 
 /**
  * Goal: clients always learn whether a call was applied, not applied, or has an unknown outcome (docs/using/guarantees.md, promise
@@ -23,7 +23,6 @@ import { RealCluster, until } from '../support/real-cluster.js';
  * deadline is applied once there is a leader again.
  */
 const DEADLINE_MS = 1_500;
-const WAIT_MS = 20_000;
 
 describe('after the loss of two of three nodes,', () => {
   let cluster: RealCluster;

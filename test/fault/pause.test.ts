@@ -3,7 +3,7 @@ import type { ClusterInfo } from '../../src/client/index.js';
 import { RawGearman } from '../support/gearman.js';
 import { expectAllDone, startWorker } from '../support/jobs.js';
 import { Load } from '../support/load.js';
-import { RealCluster, until } from '../support/real-cluster.js';
+import { RealCluster, until, WAIT_MS } from '../support/real-cluster.js';
 
 /**
  * Goal: a frozen node does not disturb the cluster and returns no outdated state. Each job has the same final outcome at every
@@ -13,7 +13,7 @@ import { RealCluster, until } from '../support/real-cluster.js';
 const FREEZE_MS = 5_000;
 /** Limit for the time between two acknowledgements. */
 const GAP_MAX_MS = 1_500;
-const WAIT_MS = 20_000;
+const PAUSE_MS = 20;
 
 describe('a cluster with a frozen node', () => {
   let cluster: RealCluster;
@@ -28,14 +28,15 @@ describe('a cluster with a frozen node', () => {
   }
 
   it('keeps working while a follower is frozen for 5 s, and the follower catches up', async () => {
-    cluster = await RealCluster.start();
+    // The election timer of the frozen node expires, but a short delay of the leader causes no election.
+    cluster = await RealCluster.start({ flags: ['--election-timeout-ms', String(GAP_MAX_MS)] });
     const frozen = (await cluster.followers())[0]!;
     const others = cluster.nodes.filter((node) => node !== frozen);
     const clients = others.map((node) => cluster.client({ only: node.name }));
     // This client is connected to the frozen node and must find another one by itself.
     const affected = cluster.client({ first: frozen.name });
     await affected.submit('reverse', 'before', { resultRetentionMs: 3_600_000 });
-    const load = new Load(clients, 'reverse', 8);
+    const load = new Load(clients, 'reverse', 8, { pauseMs: PAUSE_MS });
     await load.more(500);
     const { term } = await cluster.info(others[0]!.name);
     frozen.signal('SIGSTOP');
@@ -67,7 +68,7 @@ describe('a cluster with a frozen node', () => {
     const others = cluster.nodes.filter((node) => node !== old);
     const atOld = cluster.client({ only: old.name });
     const clients = others.map((node) => cluster.client({ only: node.name }));
-    const load = new Load(clients, 'reverse', 8);
+    const load = new Load(clients, 'reverse', 8, { pauseMs: PAUSE_MS });
     await load.more(500);
     await atOld.queues.list();
     const { term } = await own(old.name);

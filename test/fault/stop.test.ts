@@ -37,7 +37,7 @@ describe('stopping with SIGTERM', () => {
   it('exits with 0, transfers leadership and moves workers without failed calls', async () => {
     cluster = await RealCluster.start();
     const clients = cluster.nodes.map((node) => cluster.client({ first: node.name }));
-    const load = new Load(clients, 'reverse', 8);
+    const load = new Load(clients, 'reverse', 8, { pauseMs: 10 });
     await load.more(500);
     const led: string[] = [];
     for (const node of cluster.nodes) {

@@ -5,7 +5,7 @@ import { afterEach, describe, expect, it } from 'vitest';
 import { type JobReport, type SessionReport, Worker } from '../../src/worker/index.js';
 import { Gate } from '../support/gate.js';
 import { completeJob, refusal } from '../support/raw.js';
-import { RealCluster, until } from '../support/real-cluster.js';
+import { RealCluster, until, WAIT_MS } from '../support/real-cluster.js';
 import { ROOT } from '../support/root.js';
 
 /**
@@ -15,7 +15,6 @@ import { ROOT } from '../support/root.js';
  * are refused.
  */
 const GRACE_MS = 1_500;
-const WAIT_MS = 20_000;
 
 /** A worker in its own process that takes jobs and never ends them. */
 const STUCK = `

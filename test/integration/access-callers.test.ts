@@ -7,10 +7,8 @@ import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { EXPIRED } from '../support/certificates.js';
 import { type CallerOptions, type Ending, GrpcCaller, type OpenCall } from '../support/grpc-caller.js';
 import { MockIssuer } from '../support/issuer.js';
-import { type RealNode, until } from '../support/real-cluster.js';
+import { type RealNode, until, WAIT_MS } from '../support/real-cluster.js';
 import { SecureCluster } from '../support/secure-cluster.js';
-
-const WAIT_MS = 60_000;
 
 let secure: SecureCluster;
 let node: RealNode;

@@ -7,11 +7,9 @@ import { run } from '../../src/cli/main.js';
 import { Client } from '../../src/client/index.js';
 import { CliProcess } from '../support/cli.js';
 import { freeDevPort } from '../support/ports.js';
-import { until } from '../support/real-cluster.js';
+import { until, WAIT_MS } from '../support/real-cluster.js';
 import { SecureCluster } from '../support/secure-cluster.js';
 import { type CommandOutcome, gearmesh, testContext } from '../unit/cli/context.js';
-
-const WAIT_MS = 30_000;
 
 let secure: SecureCluster;
 beforeAll(async () => {

@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { gearmesh } from '../support/cli.js';
 import { GrpcCaller } from '../support/grpc-caller.js';
-import { RealCluster, until } from '../support/real-cluster.js';
+import { RealCluster, until, WAIT_MS } from '../support/real-cluster.js';
 
 const METRIC = 'gearmesh_last_backup_timestamp_seconds';
 const TIME = '2020-01-01T00:00:00.000Z';
@@ -44,7 +44,7 @@ it('the status and the metrics show the time of the last backup', async ({ onTes
   expect(await node.text('/metrics')).toContain(`\n${METRIC} 0\n`);
   await grpc.call('BackupService/NoteBackup', { completeAt: TIME });
   expect(await status()).toContain(`last backup ${TIME}`);
-  await until(30_000, async () =>
+  await until(WAIT_MS, async () =>
     (await node.text('/metrics')).includes(`${METRIC} ${Date.parse(TIME) / 1000}`),
   );
 });

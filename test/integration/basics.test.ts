@@ -6,7 +6,7 @@ import { type Handler, JobAbortedError, NonRetryableError, Worker } from '../../
 import { Gate } from '../support/gate.js';
 import { expectOrderOfSubmissions } from '../support/order.js';
 import { completeJob, rawCall, refusal } from '../support/raw.js';
-import { RealCluster, until } from '../support/real-cluster.js';
+import { RealCluster, until, WAIT_MS } from '../support/real-cluster.js';
 
 /**
  * Goal: each feature works through the SDK, with client and worker at different nodes of a real cluster, and is checked at a
@@ -15,7 +15,6 @@ import { RealCluster, until } from '../support/real-cluster.js';
  */
 const KEPT = { resultRetentionMs: 60_000 } as const;
 const JOBS_PER_FUNCTION = 100;
-const WAIT_MS = 20_000;
 const FAST_RETRY = { initialBackoffMs: 100, maxBackoffMs: 100, jitter: 0 } as const;
 
 let cluster: RealCluster;

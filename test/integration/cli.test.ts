@@ -5,14 +5,13 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Client } from '../../src/client/index.js';
 import { CliProcess, gearmesh } from '../support/cli.js';
 import { freeDevPort } from '../support/ports.js';
-import { until } from '../support/real-cluster.js';
+import { until, WAIT_MS } from '../support/real-cluster.js';
 
 /**
  * Goal: the command line works as documented in docs/reference/cli.md: the output of `dev --json`, the format of `--json`, and exit
  * codes that distinguish the kinds of failure.
  */
 const HOST = /^127\.0\.0\.1:\d+$/;
-const WAIT_MS = 30_000;
 
 interface DevLine {
   readonly ready: boolean;

@@ -9,7 +9,7 @@ import { compose, mountsOf, PREPARATIONS, type Service } from '../support/compos
 import { httpRequest } from '../support/http-request.js';
 import { freePorts } from '../support/ports.js';
 import { whyNoPromtool } from '../support/promtool.js';
-import { until } from '../support/real-cluster.js';
+import { until, WAIT_MS } from '../support/real-cluster.js';
 import { ENTRY, ROOT } from '../support/root.js';
 
 /**
@@ -17,7 +17,6 @@ import { ENTRY, ROOT } from '../support/root.js';
  * of one user on loopback, and each volume is a folder.
  */
 const NODES = ['n0', 'n1', 'n2'];
-const WAIT_MS = 60_000;
 
 describe('the services of deploy/compose.yaml', () => {
   const root = mkdtempSync(join(tmpdir(), 'gearmesh-compose-'));

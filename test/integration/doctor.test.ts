@@ -6,12 +6,17 @@ import { cliError } from '../../src/cli/cluster-client.js';
 import { examine, type ShownFinding } from '../../src/cli/examine.js';
 import { EXPIRED } from '../support/certificates.js';
 import { gearmesh } from '../support/cli.js';
-import { RealCluster, type RealClusterOptions, type RealNode, until } from '../support/real-cluster.js';
+import {
+  RealCluster,
+  type RealClusterOptions,
+  type RealNode,
+  until,
+  WAIT_MS,
+} from '../support/real-cluster.js';
 import { unpackProgram } from '../support/releases/recorded.js';
 import { SecureCluster } from '../support/secure-cluster.js';
 import { whyNoStrace } from '../support/strace.js';
 
-const WAIT_MS = 30_000;
 const DAY_MS = 86_400_000;
 const FLAGS = ['--segment-bytes', '4MiB'];
 

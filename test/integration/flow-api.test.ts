@@ -3,9 +3,8 @@ import type { JsonObject } from '@bufbuild/protobuf';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { GrpcCaller } from '../support/grpc-caller.js';
 import { PlainHttp } from '../support/plain-http.js';
-import { RealCluster, type RealNode, until } from '../support/real-cluster.js';
+import { RealCluster, type RealNode, until, WAIT_MS } from '../support/real-cluster.js';
 
-const WAIT_MS = 30_000;
 const TOO_LOW = { message: expect.stringContaining('needs feature level 4, the cluster uses level 3') };
 const CREATED = { disposition: 'DISPOSITION_CREATED' };
 

@@ -1,8 +1,7 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Worker } from '../../src/worker/index.js';
-import { RealCluster, until } from '../support/real-cluster.js';
+import { RealCluster, until, WAIT_MS } from '../support/real-cluster.js';
 
-const WAIT_MS = 100_000;
 const JOBS = 30;
 /** Disk reserve of n1. No test machine has that much free space, so n1 regards its disk as nearly full. */
 const RESERVE = '1024GiB';

@@ -6,7 +6,7 @@ import { run } from '../../src/cli/main.js';
 import type { Client } from '../../src/client/index.js';
 import { RawGearman } from '../support/gearman.js';
 import { PlainHttp } from '../support/plain-http.js';
-import { RealCluster, until } from '../support/real-cluster.js';
+import { RealCluster, until, WAIT_MS } from '../support/real-cluster.js';
 import { ROOT } from '../support/root.js';
 import { gearmesh, testContext } from '../unit/cli/context.js';
 
@@ -47,7 +47,7 @@ async function riseOf(series: string): Promise<() => Promise<number>> {
   const read = async () => {
     // The node caches a scrape for a moment. Each new one differs, at least in the CPU time of the process.
     const cached = await scrape();
-    await until(10_000, async () => (await scrape()) !== cached);
+    await until(WAIT_MS, async () => (await scrape()) !== cached);
     return Number((await scrape()).split(`\n${series} `)[1]!.split('\n')[0]);
   };
   const before = await read();

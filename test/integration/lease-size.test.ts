@@ -5,9 +5,8 @@ import {
   WorkerServiceService,
 } from '../../proto/gen/gearmesh/v1/worker.js';
 import { rawCall, refusal } from '../support/raw.js';
-import { RealCluster } from '../support/real-cluster.js';
+import { RealCluster, WAIT_MS } from '../support/real-cluster.js';
 
-const WAIT_MS = 20_000;
 const JOBS = 30;
 const PAYLOAD = Buffer.alloc(200_000, 'x');
 

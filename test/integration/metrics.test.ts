@@ -4,7 +4,7 @@ import { SCRAPED_METRICS } from '../../src/obs/definitions.js';
 import { COUNTERS, EVENT_LOOP, HISTOGRAMS } from '../../src/obs/recorded-metrics.js';
 import { Worker } from '../../src/worker/index.js';
 import { parseMetrics, type Scrape } from '../support/prometheus.js';
-import { RealCluster, until } from '../support/real-cluster.js';
+import { RealCluster, until, WAIT_MS } from '../support/real-cluster.js';
 
 /**
  * Goal: operators get complete and correct metrics from every node. /metrics is valid in Prometheus' text format and has every
@@ -12,7 +12,6 @@ import { RealCluster, until } from '../support/real-cluster.js';
  * from one that is not ready.
  */
 const JOBS = 20;
-const WAIT_MS = 20_000;
 
 let cluster: RealCluster;
 let client: Client;

@@ -9,11 +9,10 @@ import { type TestCa, TestCertificates } from '../support/certificates.js';
 import { CliProcess, gearmesh } from '../support/cli.js';
 import { freePorts } from '../support/ports.js';
 import { NO_POSTGRES, POSTGRES_PASSWORD, Postgres } from '../support/postgres.js';
-import { RealCluster, until } from '../support/real-cluster.js';
+import { RealCluster, until, WAIT_MS } from '../support/real-cluster.js';
 import { startRelay } from '../support/relay.js';
 import { SecureCluster } from '../support/secure-cluster.js';
 
-const WAIT_MS = 60_000;
 const TABLE = 'gearmesh_outbox';
 
 let certificates: TestCertificates;

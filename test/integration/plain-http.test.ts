@@ -9,11 +9,10 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Client } from '../../src/client/index.js';
 import { ROUTES } from '../../src/edges/http/v1/routes.js';
 import { answerOf, type PlainAnswer, PlainHttp } from '../support/plain-http.js';
-import { type RealNode, until } from '../support/real-cluster.js';
+import { type RealNode, until, WAIT_MS } from '../support/real-cluster.js';
 import { SecureCluster } from '../support/secure-cluster.js';
 import { gearmesh } from '../unit/cli/context.js';
 
-const WAIT_MS = 30_000;
 const MIB = 1 << 20;
 const BLOB_MIB_MAX = 256;
 const UNKNOWN = '01ARZ3NDEKTSV4RRFFQ69G5FAV';

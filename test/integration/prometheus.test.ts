@@ -9,7 +9,7 @@ import { RULES_PATH, readRules } from '../support/alert-rules.js';
 import { dashboardQueries, readDashboard } from '../support/dashboard.js';
 import { freePorts } from '../support/ports.js';
 import { metricComplaints, whyNoPromtool } from '../support/promtool.js';
-import { RealCluster, until } from '../support/real-cluster.js';
+import { RealCluster, until, WAIT_MS } from '../support/real-cluster.js';
 import { ROOT } from '../support/root.js';
 
 /**
@@ -18,7 +18,6 @@ import { ROOT } from '../support/root.js';
  */
 // Debian's package contains both promtool and prometheus, so it is enough to check for promtool.
 const missing = whyNoPromtool();
-const WAIT_MS = 60_000;
 
 /** Values for the variables of the dashboard. */
 const VARIABLES: Readonly<Record<string, string>> = {

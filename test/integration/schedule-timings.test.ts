@@ -22,10 +22,9 @@ import { Client, type DeclaredSchedule } from '../../src/client/index.js';
 import { toTimestamp } from '../../src/edges/grpc/time.js';
 import { Worker } from '../../src/worker/index.js';
 import { rawCall } from '../support/raw.js';
-import { RealCluster, until } from '../support/real-cluster.js';
+import { RealCluster, until, WAIT_MS } from '../support/real-cluster.js';
 import { gearmesh } from '../unit/cli/context.js';
 
-const WAIT_MS = 30_000;
 const ids = new UlidSource(systemRandom);
 let cluster: RealCluster;
 

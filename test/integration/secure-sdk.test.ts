@@ -8,7 +8,7 @@ import { Client, type SecurityOptions, type TlsOptions } from '../../src/client/
 import { auditHash } from '../../src/state/access/audit-hash.js';
 import { Worker } from '../../src/worker/index.js';
 import { EXPIRED } from '../support/certificates.js';
-import { until } from '../support/real-cluster.js';
+import { until, WAIT_MS } from '../support/real-cluster.js';
 import { SecureCluster } from '../support/secure-cluster.js';
 
 /** Lifetime of a credential whose worker is redirected after a few seconds, milliseconds. */
@@ -135,7 +135,7 @@ test('submissions and a followed job continue through rotations of the token, an
   });
   for (let round = 0; round < 4; round++) {
     const before = ids.length;
-    await until(30_000, () => ids.length > before + 50);
+    await until(WAIT_MS, () => ids.length > before + 50);
     token = admin.access.rotateToken('rotated').then(({ secret }) => secret);
     await token;
   }
@@ -164,7 +164,7 @@ async function expectRenewal(principal: string, options: SecurityOptions, renew:
   worker.on('session', ({ type }) => sessions.push(type));
   worker.handle(principal, async () => {
     renew();
-    await until(30_000, () => sessions.includes('resumed'));
+    await until(WAIT_MS, () => sessions.includes('resumed'));
     await admin.access.ungrant({ principal, role: 'worker' });
   });
   await worker.start();

@@ -4,10 +4,9 @@ import type { Client } from '../../src/client/index.js';
 import { type Handler, type JobContext, Snooze, Worker, type WorkerOptions } from '../../src/worker/index.js';
 import { Gate } from '../support/gate.js';
 import { freePorts } from '../support/ports.js';
-import { RealCluster, until } from '../support/real-cluster.js';
+import { RealCluster, until, WAIT_MS } from '../support/real-cluster.js';
 
 /** Goal: the stack, log, checkpoint and snooze of a handler reach its job. */
-const WAIT_MS = 20_000;
 let cluster: RealCluster;
 let client: Client;
 

@@ -9,7 +9,7 @@ import type { Client, GearmeshError, JobOptions } from '../../src/client/index.j
 import { Submissions } from '../../src/client/submission/submissions.js';
 import { type Handler, NonRetryableError, Worker } from '../../src/worker/index.js';
 import { Gate } from '../support/gate.js';
-import { RealCluster, until } from '../support/real-cluster.js';
+import { RealCluster, until, WAIT_MS } from '../support/real-cluster.js';
 
 const LARGE = 'x'.repeat(400 << 10);
 let cluster: RealCluster;
@@ -294,7 +294,7 @@ describe('workflows', () => {
     );
     await client.cluster.changeSettings({ dedupeWindowMs: 1_000, dedupeWindowMinMs: 1_000 });
     const { createdAt } = await client.groups.get('late');
-    await until(30_000, async () => {
+    await until(WAIT_MS, async () => {
       const bytes = randomBytes(ULID_BYTES);
       bytes.writeUIntBE(createdAt.getTime(), 0, 6);
       const [result] = await client.submitMany([{ function: 'probe', id: ulidFromBytes(bytes) }]);
@@ -365,7 +365,7 @@ describe('workflows', () => {
       return flow;
     };
     await crashAt(2, (signal) => declareFragile().start({ signal }));
-    await until(10_000, async () => (await client.groups.get('fragile')).counts.failed === 1);
+    await until(WAIT_MS, async () => (await client.groups.get('fragile')).counts.failed === 1);
     await declareFragile().start();
     expect((await client.groups.wait('fragile')).counts).toMatchObject({ failed: 1, skipped: 2 });
     await client.retryMany({ groupId: 'fragile', states: ['failed'] });

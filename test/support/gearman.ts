@@ -10,7 +10,7 @@ import {
   REQUEST_MAGIC,
 } from '../../src/edges/gearman/packets.js';
 
-const WAIT_MS = 15_000;
+const WAIT_MS = 60_000;
 
 type Name = keyof typeof PACKET_TYPE;
 

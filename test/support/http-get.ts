@@ -15,7 +15,7 @@ export async function httpGet(
   { tls, token }: TestCredentials,
 ): Promise<{ readonly status: number; readonly body: string }> {
   const headers = token === undefined ? {} : { authorization: `Bearer ${token}` };
-  const options = { ...tls, headers, agent: false, signal: AbortSignal.timeout(5_000) };
+  const options = { ...tls, headers, agent: false, signal: AbortSignal.timeout(60_000) };
   const [get, scheme] = tls === undefined ? [getPlain, 'http'] : [getSecure, 'https'];
   const answer = await new Promise<IncomingMessage>((resolve, reject) => {
     get(`${scheme}://${address}${path}`, options, resolve).on('error', reject);

@@ -1,8 +1,6 @@
 import { once } from 'node:events';
 import { WebSocket } from 'ws';
-import { type RealNode, until } from './real-cluster.js';
-
-const WAIT_MS = 10_000;
+import { type RealNode, until, WAIT_MS } from './real-cluster.js';
 
 /** Environment for nodes that a test passes to `memoryAfterCollection`. The debugger uses any free port. */
 export const INSPECTABLE = { NODE_OPTIONS: '--inspect-port=127.0.0.1:0' };

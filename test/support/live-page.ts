@@ -9,9 +9,7 @@ import {
   type Welcome,
 } from '../../src/live/protocol.js';
 import type { Query, Views } from '../../src/live/view-types.js';
-import { until } from './real-cluster.js';
-
-const WAIT_MS = 20_000;
+import { until, WAIT_MS } from './real-cluster.js';
 
 type Options = ClientOptions & { readonly token?: string };
 type Reply = { readonly data?: unknown; readonly done?: Done; readonly error?: Failure };

@@ -13,8 +13,10 @@ import { httpGet, type TestCredentials } from './http-get.js';
 import { freePorts } from './ports.js';
 import { ENTRY } from './root.js';
 
-/** Time limit of a start or an election. Under load, a small machine may start twenty nodes at once. */
-const READY_MS = 90_000;
+/** Time limit of a wait for something that must happen. It only ends a test that hangs, so it allows for a very busy machine. */
+export const WAIT_MS = 120_000;
+/** Time after which a search for the leader leaves a node, which may be frozen. */
+const SEARCH_MS = 2_000;
 /** Pause between two checks of `until`. It grows with the wait, because a check often costs a call of each node. */
 const POLL_MIN_MS = 10;
 const POLL_MAX_MS = 50;
@@ -138,7 +140,7 @@ export class RealNode {
 
   /** Waits until the process ends by itself. Resolves with its exit code. */
   async exited(): Promise<number | null> {
-    await until(READY_MS, () => !this.running).catch(() => {
+    await until(WAIT_MS, () => !this.running).catch(() => {
       throw new Error(`${this.name} is still running; its log ends with\n${this.log().slice(-3_000)}`);
     });
     return this.#process?.exitCode ?? null;
@@ -150,7 +152,7 @@ export class RealNode {
 
   /** Resolves once the log contains all texts. `from` is the position in characters at which the search begins. */
   async logged(texts: readonly string[], from = 0): Promise<void> {
-    await until(READY_MS, () => texts.every((text) => this.log().slice(from).includes(text))).catch(() => {
+    await until(WAIT_MS, () => texts.every((text) => this.log().slice(from).includes(text))).catch(() => {
       throw new Error(
         `${this.name} did not log ${texts.join(' … ')}; its log ends with\n${this.log().slice(-3_000)}`,
       );
@@ -170,7 +172,7 @@ export class RealNode {
 
   /** Resolves once the node reports that it is ready. */
   async ready(): Promise<void> {
-    await until(READY_MS, async () => (await this.probe('/readyz')) === 200).catch((error: unknown) => {
+    await until(WAIT_MS, async () => (await this.probe('/readyz')) === 200).catch((error: unknown) => {
       throw new Error(`${this.name} is not ready: ${String(error)}\n${this.log().slice(-3_000)}`);
     });
   }
@@ -178,7 +180,7 @@ export class RealNode {
   /** Returns the HTTP status of a plain-text request, 0 if the node does not answer. */
   async probe(path: string): Promise<number> {
     try {
-      return (await fetch(`http://${this.http}${path}`, { signal: AbortSignal.timeout(5_000) })).status;
+      return (await fetch(`http://${this.http}${path}`, { signal: AbortSignal.timeout(20_000) })).status;
     } catch {
       return 0;
     }
@@ -329,7 +331,7 @@ export class RealCluster {
   /** Resolves once every running node reports that it is ready. */
   async ready(): Promise<void> {
     if (!this.nodes.some((node) => node.running)) throw new Error(`no node is running\n${this.logs()}`);
-    await until(READY_MS, async () => {
+    await until(WAIT_MS, async () => {
       for (const node of this.nodes) {
         if (node.running && (await node.probe('/readyz')) !== 200) return false;
       }
@@ -340,11 +342,11 @@ export class RealCluster {
   }
 
   /** Returns one node's view of the cluster. Default: that of the first running node. */
-  async info(name?: string): Promise<ClusterInfo> {
+  async info(name?: string, timeoutMs = 30_000): Promise<ClusterInfo> {
     const asked = name === undefined ? this.nodes.find((node) => node.running)! : this.node(name);
     const client = this.client({ only: asked.name });
     try {
-      return await client.cluster.get({ consistency: 'eventual', timeoutMs: 2_000 });
+      return await client.cluster.get({ consistency: 'eventual', timeoutMs });
     } finally {
       await client.close();
     }
@@ -352,9 +354,9 @@ export class RealCluster {
 
   async leader(): Promise<RealNode> {
     let name = '';
-    await until(READY_MS, async () => {
+    await until(WAIT_MS, async () => {
       for (const node of this.nodes.filter((one) => one.running)) {
-        const info = await this.info(node.name).catch(() => null);
+        const info = await this.info(node.name, SEARCH_MS).catch(() => null);
         name = info?.leader ?? '';
         if (name !== '' && this.node(name).running) return true;
       }
@@ -372,7 +374,7 @@ export class RealCluster {
   async agreedHash(options: { damaged?: RealNode | readonly RealNode[] } = {}): Promise<string> {
     const damaged = [options.damaged ?? []].flat();
     let hash = '';
-    await until(READY_MS, async () => {
+    await until(WAIT_MS, async () => {
       const seen = new Set<string>();
       for (const node of this.nodes.filter((one) => one.running)) {
         const info = await this.info(node.name);

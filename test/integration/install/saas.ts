@@ -13,13 +13,12 @@ import { Client, type JobInfo, type ListOptions } from '../../../src/client/inde
 import { launch, NO_CHROMIUM } from '../../browser/chromium.js';
 import { freeDevPort, freePorts } from '../../support/ports.js';
 import { NO_POSTGRES, Postgres } from '../../support/postgres.js';
-import { until } from '../../support/real-cluster.js';
+import { until, WAIT_MS } from '../../support/real-cluster.js';
 import { ROOT } from '../../support/root.js';
 import { ShellLine, type ShellOptions } from '../../support/shell.js';
 import { shellCommands } from '../../support/shell-examples.js';
 
 const EXAMPLE = join(ROOT, 'examples/saas');
-const WAIT_MS = 60_000;
 const PHOTO = '<svg xmlns="http://www.w3.org/2000/svg" width="30" height="20"/>';
 const MARKUP = '<img src=x>';
 
