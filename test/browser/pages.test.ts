@@ -178,9 +178,10 @@ describe.skipIf(NO_CHROMIUM)('the dashboard', () => {
       await tab.go('jobs', { function: 'import' });
       await tab.shows('1–50 of 1,284');
       const first = await tab.rows();
-      await tab.button('Next').click();
+      // A slow node sends a page in parts. A pointer that ends up over the table would hold the first part.
+      await tab.button('Next').press('Enter');
       await expect.poll(async () => new Set([...first, ...(await tab.rows())]).size, PATIENT).toBe(100);
-      await tab.button('Previous').click();
+      await tab.button('Previous').press('Enter');
       await expect.poll(() => tab.rows(), PATIENT).toEqual(first);
     });
 

@@ -78,7 +78,7 @@ describe('the systemd unit of the server', () => {
     expect(setting('Restart')).toBe('on-failure');
     expect(await node.end('SIGTERM')).toBe(EXIT_CODES.OK.code);
 
-    writeFileSync(file, 'heartbeat-ms: never\n');
+    writeFileSync(file, 'node-down-ms: never\n');
     node.start();
     expect(String(await node.exited())).toBe(setting('RestartPreventExitStatus'));
   });
