@@ -64,7 +64,8 @@ const FILES = [
   zone,
 ];
 
-const COMMANDS = byNumber([
+/** The function that reads and applies each command, by its number. */
+export const COMMANDS = byNumber([
   { number: JOB_COMMAND.submit, readAndApply: submit },
   { number: JOB_COMMAND.submitAll, readAndApply: submitAll },
   { number: JOB_COMMAND.outcomes, readAndApply: outcomes },

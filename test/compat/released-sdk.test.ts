@@ -16,6 +16,9 @@ const PROJECT = {
   include: ['*.ts'],
 };
 
+/** The programs of these releases need a cluster. Later ones start their own node. */
+const NEED_CLUSTER = ['0.1.0', '0.2.0'];
+
 let project: string;
 
 /** Runs Node.js with these arguments, and returns its output. Rejects with the output unless the exit code is 0. */
@@ -46,9 +49,11 @@ afterAll(() => {
 });
 
 it.concurrent.each(releases())('the program of release %s compiles and works', async (version) => {
-  const cluster = await prepareAdministered({});
-  await cluster.launch();
-  const environment = { GEARMESH_ENDPOINT: cluster.endpoints.join(), ADMIN_TOKEN: ADMIN.token };
-  const output = await run([join(project, `out/${version}.js`)], environment).finally(() => cluster.remove());
+  const cluster = NEED_CLUSTER.includes(version) ? await prepareAdministered({}) : null;
+  await cluster?.launch();
+  const environment = { GEARMESH_ENDPOINT: cluster?.endpoints.join() ?? '', ADMIN_TOKEN: ADMIN.token };
+  const output = await run([join(project, `out/${version}.js`)], environment).finally(() =>
+    cluster?.remove(),
+  );
   expect(output).toContain('everything works');
 });

@@ -11,14 +11,14 @@ export interface CliResult {
 
 /** The command as users type it in a checkout. */
 const BY_NPX = ['npx', '--no-install', 'gearmesh'];
-/** The same program without the delay of npx. */
-const BY_NODE = [process.execPath, ENTRY];
 
 export interface CliOptions {
   /** Standard input of the command. Default: empty. */
   readonly input?: string;
   /** True to start the command through npx. */
   readonly npx?: boolean;
+  /** Entry file of another program than the compiled sources, for example that of a release. */
+  readonly program?: string;
   /** Further environment variables. */
   readonly environment?: Readonly<Record<string, string>>;
 }
@@ -31,9 +31,12 @@ export class CliProcess {
   #stderr = '';
   #watchers: (() => void)[] = [];
 
-  constructor(args: readonly string[], { input, npx = false, environment }: CliOptions = {}) {
-    const [program, ...words] = [...(npx ? BY_NPX : BY_NODE), ...args];
-    this.child = spawn(program!, words, {
+  constructor(
+    args: readonly string[],
+    { input, npx = false, program = ENTRY, environment }: CliOptions = {},
+  ) {
+    const [command, ...words] = [...(npx ? BY_NPX : [process.execPath, program]), ...args];
+    this.child = spawn(command!, words, {
       cwd: ROOT,
       stdio: [input === undefined ? 'ignore' : 'pipe', 'pipe', 'pipe'],
       env: { ...process.env, NO_COLOR: '1', ...environment },

@@ -1,6 +1,14 @@
 import { type ChildProcess, execFile, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { chownSync, existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  chownSync,
+  existsSync,
+  mkdtempSync,
+  readdirSync,
+  realpathSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { promisify } from 'node:util';
@@ -74,6 +82,13 @@ export class Postgres {
     const client = new pg.Client(this.url).on('error', () => {});
     await client.connect();
     return client;
+  }
+
+  /** Returns the SQL that creates all tables with their rows, without the comments and settings of `pg_dump`. */
+  async dump(): Promise<string> {
+    const program = join(realpathSync(join(BIN!, 'postgres')), '../pg_dump');
+    const { stdout } = await promisify(execFile)(program, ['--no-owner', '--inserts', this.url]);
+    return stdout.replace(/^(--.*|\\.*|SET .*|SELECT pg_catalog\.set_config.*|)\n/gm, '');
   }
 
   /** Starts the server, also after `crash`. Resolves when it accepts sessions. */

@@ -4,18 +4,19 @@ import { afterEach, describe, expect, it } from 'vitest';
 import { findDivergence, type RealCluster } from '../../support/real-cluster.js';
 import { differences, readContents } from '../../support/releases/contents.js';
 import {
-  CONTENTS,
   callerOf,
   DATA,
+  directoriesOf,
   openRecorded,
   RELEASES,
-  type Recorded,
+  readRecorded,
   releases,
 } from '../../support/releases/recorded.js';
 
 /**
  * Goal: an upgrade loses no data. The current program opens each recorded data directory. Its API returns the same
- * jobs, queues, keys, schedules, settings, payloads, results, tokens, grants and audit records as the API of the release.
+ * jobs, queues, keys, schedules, groups, settings, payloads, results, tokens, grants and audit records as the API of the
+ * release.
  */
 describe.concurrent.each(releases())('the data of release %s', (version) => {
   let cluster: RealCluster;
@@ -23,25 +24,24 @@ describe.concurrent.each(releases())('the data of release %s', (version) => {
     await cluster.remove();
   });
 
-  it.sequential.each([
-    ['one', 'one node'],
-    ['three', 'three nodes'],
-    ['torn', 'a node that lost power during a write'],
-  ])('is complete after an upgrade (recording "%s", of %s)', async (part) => {
-    const folder = join(RELEASES, version, part);
-    const recorded = JSON.parse(readFileSync(join(folder, CONTENTS), 'utf8')) as Recorded;
-    expect(recorded.contents.jobs.length).toBeGreaterThan(0);
-    cluster = await openRecorded(readFileSync(join(folder, DATA)), recorded);
-    for (const node of cluster.nodes) {
-      expect(differences(recorded.contents, await readContents(node.grpc))).toEqual([]);
-    }
-    for (const [secret, principal] of Object.entries(recorded.secrets ?? {}))
-      expect(await callerOf(cluster, secret)).toBe(principal);
-    const client = cluster.client();
-    const { jobId } = await client.submit('new', 'after the upgrade');
-    expect((await client.get(jobId)).state).toBe('queued');
-    await client.close();
-    await cluster.agreedHash();
-    expect(cluster.nodes.map((node) => findDivergence(node))).toEqual(cluster.nodes.map(() => null));
-  });
+  it.sequential.each(directoriesOf(version))(
+    'is complete after an upgrade (recording "%s")',
+    async (part) => {
+      const folder = join(RELEASES, version, part);
+      const recorded = readRecorded(version, part);
+      expect(recorded.contents.jobs.length).toBeGreaterThan(0);
+      cluster = await openRecorded(readFileSync(join(folder, DATA)), recorded);
+      for (const node of cluster.nodes) {
+        expect(differences(recorded.contents, await readContents(node.grpc))).toEqual([]);
+      }
+      for (const [secret, principal] of Object.entries(recorded.secrets ?? {}))
+        expect(await callerOf(cluster, secret)).toBe(principal);
+      const client = cluster.client();
+      const { jobId } = await client.submit('new', 'after the upgrade');
+      expect((await client.get(jobId)).state).toBe('queued');
+      await client.close();
+      await cluster.agreedHash();
+      expect(cluster.nodes.map((node) => findDivergence(node))).toEqual(cluster.nodes.map(() => null));
+    },
+  );
 });

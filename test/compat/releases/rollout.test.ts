@@ -10,7 +10,7 @@ import { Load } from '../../support/load.js';
 import { parseMetrics } from '../../support/prometheus.js';
 import { refusal } from '../../support/raw.js';
 import { RealCluster, type RealNode, until } from '../../support/real-cluster.js';
-import { releasedPrograms, unpackProgram } from '../../support/releases/recorded.js';
+import { releases, unpackProgram } from '../../support/releases/recorded.js';
 import { ENTRY } from '../../support/root.js';
 import { SecureCluster } from '../../support/secure-cluster.js';
 
@@ -32,7 +32,7 @@ interface Application {
 /**
  * Goal: the rollout in docs/operating/move-to-tls.md works without downtime, and its two metrics show when the next step is safe.
  */
-describe.concurrent.each(releasedPrograms())('a plain-text cluster of release %s', (version) => {
+describe.concurrent.each(releases())('a plain-text cluster of release %s', (version) => {
   let directory: string;
   let cluster: RealCluster;
   let secure: SecureCluster;

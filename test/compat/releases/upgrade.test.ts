@@ -11,7 +11,7 @@ import { longestGap } from '../../chaos/summary.js';
 import { examine } from '../../checker/index.js';
 import { SeededRandom } from '../../simulator/random.js';
 import { findDivergence, RealCluster, type RealNode, until } from '../../support/real-cluster.js';
-import { LEVELS, releasedPrograms, unpackProgram } from '../../support/releases/recorded.js';
+import { LEVELS, releases, unpackProgram } from '../../support/releases/recorded.js';
 import { ENTRY } from '../../support/root.js';
 
 /** Number of client calls per second. */
@@ -27,7 +27,7 @@ const END_MS = 120_000;
  * continue meanwhile, and nodes are killed between the restarts. Afterwards the checker verifies the history of all
  * clients and workers.
  */
-describe.concurrent.each(releasedPrograms())('a cluster of release %s', (version) => {
+describe.concurrent.each(releases())('a cluster of release %s', (version) => {
   let directory: string;
   let cluster: RealCluster;
   /**

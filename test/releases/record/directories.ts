@@ -98,13 +98,13 @@ export async function recordTorn(program: string, folder: string): Promise<void>
 }
 
 /** Returns the state hash on which all nodes agree, with its log index. */
-async function stateOf(cluster: RealCluster): Promise<StateHash> {
+export async function stateOf(cluster: RealCluster): Promise<StateHash> {
   const [index, hash] = (await cluster.agreedHash()).split(' ');
   return { index: Number(index), hash: hash! };
 }
 
 /** Packs the data directories of stopped nodes, without their log output and the token file. */
-function packNodes(directory: string): Buffer {
+export function packNodes(directory: string): Buffer {
   for (const name of readdirSync(directory)) if (name.endsWith('.log')) rmSync(join(directory, name));
   rmSync(join(directory, TOKEN_FILE));
   return packTree(directory);
@@ -117,19 +117,20 @@ export function snapshotsOf(node: { readonly directory: string }): string {
 
 /**
  * Opens the packed directories with the program of the release, reads the whole state, and writes directories and
- * contents to `folder`. Reads the contents twice, and leaves out fields that depend on the time of reading. Returns the log
- * output of the first node.
+ * contents to `folder`. Reads the contents twice, and leaves out fields that depend on the time of reading. The second
+ * reading is from `other`. Returns the log output of the first node.
  */
-async function writeRecorded(
+export async function writeRecorded(
   folder: string,
   data: Buffer,
   recorded: Omit<Recorded, 'contents'>,
   program: string,
+  other = { data, recordedAt: recorded.recordedAt },
 ): Promise<string> {
   const readings: Contents[] = [];
   let log = '';
-  for (let time = 0; time < 2; time++) {
-    const cluster = await openRecorded(data, recorded, program);
+  for (const one of [{ data }, other]) {
+    const cluster = await openRecorded(one.data, { ...recorded, ...one }, program);
     try {
       readings.push(await readContents(cluster.endpoints[0]!));
       log = cluster.nodes[0]!.log();

@@ -17,6 +17,8 @@ import {
   useTimings,
 } from '../../support/releases/features.js';
 import { administrator, callerOf } from '../../support/releases/recorded.js';
+import { useRelations } from '../../support/releases/relations.js';
+import { useRepairs } from '../../support/releases/repairs.js';
 
 const CALL_MS = 20_000;
 const WAIT_MS = 30_000;
@@ -65,6 +67,8 @@ export async function fill(cluster: RealCluster): Promise<Filled> {
   await other.close();
   const admin = administrator(cluster, 'features');
   await useKeys(admin);
+  await useRepairs(admin);
+  await useRelations(admin);
   const backfilling = await useTimings(admin);
   const secrets = await useAccess(admin);
   const used = await callerOf(cluster, Object.keys(secrets)[0]!);
@@ -95,6 +99,10 @@ async function changeSettings(cluster: RealCluster): Promise<void> {
     attemptsKept: 6,
     retainedBytesMax: 123_456_789,
     keysMax: 4_321,
+    groupsMax: 5_432,
+    keptJobsMax: 6_543,
+    cohortsMax: 7_654,
+    windowsMax: 8_765,
   };
   const request = ChangeSettingsRequest.fromPartial({ settings });
   await rawCall(cluster.endpoints[0]!, ClusterServiceService.changeSettings, request, CALL_MS);
@@ -142,7 +150,7 @@ async function schedules(client: Client): Promise<void> {
  * again.
  */
 async function ended(cluster: RealCluster, client: Client): Promise<void> {
-  const worker = new Worker({ endpoints: cluster.endpoints, name: 'recorded worker' });
+  const worker = new Worker({ endpoints: cluster.endpoints, name: 'recorded worker', printFailures: false });
   worker.handle('work', async (job, ctx) => {
     const task = job.text();
     ctx.progress(1, 3, `began ${task}`);

@@ -1,6 +1,5 @@
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { SUPPORTED_LEVEL } from '../../../src/state/levels.js';
 import { SeededRandom } from '../../simulator/random.js';
 import { type RealCluster, type RealNode, until } from '../../support/real-cluster.js';
 import { ADMIN } from '../../support/releases/contents.js';
@@ -52,6 +51,7 @@ const FLAGS = [
  */
 export async function recordLog(
   program: string,
+  highestLevel: number,
   seed: number,
   folder: string,
   print: (line: string) => void,
@@ -72,7 +72,7 @@ export async function recordLog(
       workers.push(await RandomWorker.start(`worker ${i}`, cluster, random.fork()));
     }
     for (let round = 0; round < ROUNDS; round++) {
-      if (round > 0 && round % ROUNDS_PER_LEVEL === 0 && work.level < SUPPORTED_LEVEL)
+      if (round > 0 && round % ROUNDS_PER_LEVEL === 0 && work.level < highestLevel)
         work.level = await raiseLevel(cluster, work.level + 1);
       const calls = async (): Promise<void> => {
         for (let i = 0; i < CALLS_PER_ROUND / PARALLEL; i++) await work.step();

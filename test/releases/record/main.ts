@@ -3,24 +3,28 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { packTree } from '../../support/releases/packed-tree.js';
-import { PROGRAM, RELEASES } from '../../support/releases/recorded.js';
+import { LEVELS, PROGRAM, RELEASES } from '../../support/releases/recorded.js';
+import { recordBackups } from './backups.js';
+import { recordChart } from './chart.js';
 import { recordCluster, recordTorn } from './directories.js';
+import { recordImports } from './imports.js';
 import { recordLog } from './log.js';
-import { bundleProgram, commitOf } from './program.js';
+import { recordOutbox } from './outbox.js';
+import { bundleProgram, CHECKOUT, checkOut, commitOf, removeCheckout } from './program.js';
 
 const HELP = `Records a release, so that later versions can be tested against its program and its data.
 
     npm run release:record -- --commit REV --version V
 
   --commit REV    revision of the release: a tag, a branch or a hash
-  --version V     version of the release; the recording is written to test/compat/releases/V
+  --version V     version of the release, as in LEVELS; the recording is written to test/compat/releases/V
   --seed N        seed of the random work in the recorded log (1)
-  --only PARTS    records only these parts: program, one, three, torn, log
+  --only PARTS    records only these parts: program, one, three, torn, backup, outbox, chart, imports, log
 
 The nodes of the release run as separate processes on loopback. The release is built with the npm packages of this checkout.
-If its package-lock.json differs, its own packages are installed.
+If its dependencies differ, its own packages are installed. The part outbox needs PostgreSQL, and the part chart needs Helm.
 `;
-const PARTS = ['program', 'one', 'three', 'torn', 'log'] as const;
+const PARTS = ['program', 'one', 'three', 'torn', 'backup', 'outbox', 'chart', 'imports', 'log'] as const;
 
 process.exitCode = await main();
 
@@ -38,10 +42,7 @@ async function main(): Promise<number> {
   const { commit, version, seed, only } = values;
   const parts = only.split(',');
   const isWrong =
-    commit === '' ||
-    !/^\d+\.\d+\.\d+$/.test(version) ||
-    !/^\d+$/.test(seed) ||
-    parts.some((part) => !isPart(part));
+    commit === '' || !(version in LEVELS) || !/^\d+$/.test(seed) || parts.some((part) => !isPart(part));
   if (values.help || isWrong) {
     process.stdout.write(HELP);
     return values.help ? 0 : 2;
@@ -50,14 +51,21 @@ async function main(): Promise<number> {
   const directory = mkdtempSync(join(tmpdir(), 'gearmesh-release-'));
   try {
     print(`${version}: bundling ${commitOf(commit)}`);
-    const program = bundleProgram(commit, directory);
+    checkOut(commit);
+    const program = bundleProgram(directory);
     mkdirSync(folder, { recursive: true });
     if (parts.includes('program')) writeFileSync(join(folder, PROGRAM), packTree(directory));
     if (parts.includes('one')) await recordCluster(program, 1, join(folder, 'one'));
     if (parts.includes('three')) await recordCluster(program, 3, join(folder, 'three'));
     if (parts.includes('torn')) await recordTorn(program, join(folder, 'torn'));
-    if (parts.includes('log')) await recordLog(program, Number(seed), join(folder, 'log'), print);
+    if (parts.includes('backup')) await recordBackups(program, join(folder, 'backup'));
+    if (parts.includes('outbox')) await recordOutbox(program, join(folder, 'outbox'));
+    if (parts.includes('chart')) recordChart(join(CHECKOUT, 'k8s/chart'), join(folder, 'chart'));
+    if (parts.includes('imports')) await recordImports(program, join(folder, 'imports'));
+    if (parts.includes('log'))
+      await recordLog(program, LEVELS[version]!, Number(seed), join(folder, 'log'), print);
   } finally {
+    removeCheckout();
     rmSync(directory, { recursive: true, force: true });
   }
   for (const item of readdirSync(folder, { recursive: true, withFileTypes: true })) {

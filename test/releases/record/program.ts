@@ -1,47 +1,49 @@
 import { execFileSync } from 'node:child_process';
 import { cpSync, existsSync, mkdirSync, readFileSync, rmSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import { CliProcess } from '../../support/cli.js';
 import { ROOT } from '../../support/root.js';
 
-const CHECKOUT = join(ROOT, 'build/release-checkout');
-const BUNDLE = join(ROOT, 'build/release-bundle');
+/** Folder with the sources of the release, between `checkOut` and `removeCheckout`. */
+export const CHECKOUT = join(ROOT, 'build/release-checkout');
 
-/**
- * Checks out a revision below `build/`, bundles it and copies the files that a server needs at run time into
- * `directory`. Returns the path of the entry file. The checkout is removed afterwards.
- */
-export function bundleProgram(revision: string, directory: string): string {
+/** Writes the sources of a revision to `CHECKOUT`. They use the packages of this checkout if both have the same dependencies. */
+export function checkOut(revision: string): void {
   removeCheckout();
-  run('git', ['worktree', 'add', '--detach', '--force', CHECKOUT, revision], ROOT);
-  try {
-    installPackages();
-    run(process.execPath, ['scripts/bundle.mjs', '--out', BUNDLE], CHECKOUT);
-    rmSync(directory, { recursive: true, force: true });
-    mkdirSync(directory, { recursive: true });
-    for (const name of ['gearmesh.mjs', 'program.mjs', 'proto']) {
-      // The bundle of 0.1.0 is a single file.
-      if (name === 'program.mjs' && !existsSync(join(BUNDLE, name))) continue;
-      cpSync(join(BUNDLE, name), join(directory, name), { recursive: true });
-    }
-  } finally {
-    removeCheckout();
-  }
-  return join(directory, 'gearmesh.mjs');
-}
-
-/** Links to `node_modules` of this checkout if the revision has the same package-lock.json. Otherwise runs `npm ci`. */
-function installPackages(): void {
-  const lockOf = (folder: string): string => readFileSync(join(folder, 'package-lock.json'), 'utf8');
-  if (lockOf(CHECKOUT) === lockOf(ROOT)) {
+  mkdirSync(CHECKOUT, { recursive: true });
+  run('git', ['archive', '--output', join(CHECKOUT, 'sources.tar'), revision], ROOT);
+  run('tar', ['-xf', 'sources.tar'], CHECKOUT);
+  if (dependenciesOf(CHECKOUT) === dependenciesOf(ROOT)) {
     symlinkSync(join(ROOT, 'node_modules'), join(CHECKOUT, 'node_modules'), 'dir');
   } else run('npm', ['ci', '--ignore-scripts', '--prefer-offline'], CHECKOUT);
 }
 
-function removeCheckout(): void {
-  // `node_modules` may be a symbolic link to that of this checkout. It is removed first, so that git cannot follow it.
-  rmSync(join(CHECKOUT, 'node_modules'), { recursive: true, force: true });
-  if (existsSync(CHECKOUT)) run('git', ['worktree', 'remove', '--force', CHECKOUT], ROOT);
-  rmSync(BUNDLE, { recursive: true, force: true });
+function dependenciesOf(folder: string): string {
+  const { packages } = JSON.parse(readFileSync(join(folder, 'package-lock.json'), 'utf8'));
+  return JSON.stringify({ ...packages, '': null });
+}
+
+export function removeCheckout(): void {
+  rmSync(CHECKOUT, { recursive: true, force: true });
+}
+
+/** Bundles the release, and copies the files that a server needs at run time into `directory`. Returns the path of the entry file. */
+export function bundleProgram(directory: string): string {
+  const bundle = join(CHECKOUT, 'build/bundle');
+  run(process.execPath, ['scripts/bundle.mjs', '--out', bundle], CHECKOUT);
+  for (const name of ['gearmesh.mjs', 'program.mjs', 'proto']) {
+    // The bundle of 0.1.0 is a single file.
+    if (name === 'program.mjs' && !existsSync(join(bundle, name))) continue;
+    cpSync(join(bundle, name), join(directory, name), { recursive: true });
+  }
+  return join(directory, 'gearmesh.mjs');
+}
+
+/** Imports a TypeScript module of the release. `path` is relative to its repository. */
+export async function importReleased<Module>(path: string): Promise<Module> {
+  const { loadTs } = await import(pathToFileURL(join(CHECKOUT, 'scripts/load-ts.mjs')).href);
+  return loadTs(path);
 }
 
 /** Returns the full commit hash of a revision. Throws if the revision does not exist. */
@@ -50,6 +52,13 @@ export function commitOf(revision: string): string {
     cwd: ROOT,
     encoding: 'utf8',
   }).trim();
+}
+
+/** Runs a command of a release, and returns its standard output. Rejects unless the exit code is 0. */
+export async function outputOf(program: string, args: readonly string[], environment = {}): Promise<string> {
+  const { code, stdout, stderr } = await new CliProcess(args, { program, environment }).ended;
+  if (code !== 0) throw new Error(`gearmesh ${args.join(' ')} exited with ${code}: ${stderr}`);
+  return stdout;
 }
 
 function run(program: string, args: readonly string[], cwd: string): void {

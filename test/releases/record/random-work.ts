@@ -20,6 +20,7 @@ import { RawGearman } from '../../support/gearman.js';
 import { rawCall } from '../../support/raw.js';
 import type { RealCluster } from '../../support/real-cluster.js';
 import { sleep } from './hash-log.js';
+import { randomChange, randomRules } from './random-relations.js';
 
 export const FUNCTIONS = ['alpha', 'beta', 'gamma'];
 /** Time limit of a call. Timeouts are expected, because nodes are killed during the calls. */
@@ -32,6 +33,8 @@ const PRIORITIES = ['high', 'normal', 'low'] as const;
 const ZONES = ['UTC', 'Europe/Berlin', 'America/Sao_Paulo'];
 /** First feature level with keys, limits and timings. */
 const KEY_LEVEL = 4;
+/** First feature level with groups, conditions, rules for unique keys and bulk changes. */
+const RELATION_LEVEL = 5;
 const DAY_MS = 86_400_000;
 const ms = (value: number) => ({ seconds: Math.floor(value / 1_000), nanos: (value % 1_000) * 1e6 });
 
@@ -75,10 +78,18 @@ export class RandomWork {
     [2, () => this.#changeSettings()],
     [5, () => this.#gearman()],
     [4, () => this.#follow()],
-    [4, () => this.#atKeyLevel(() => this.#limitFlow())],
-    [4, () => this.#atKeyLevel(() => this.#limitKey())],
-    [2, () => this.#atKeyLevel(() => this.#timedSchedule())],
-    [6, () => this.#atKeyLevel(() => this.#changeSchedule())],
+    [4, () => this.#from(KEY_LEVEL, () => this.#limitFlow())],
+    [4, () => this.#from(KEY_LEVEL, () => this.#limitKey())],
+    [2, () => this.#from(KEY_LEVEL, () => this.#timedSchedule())],
+    [6, () => this.#from(KEY_LEVEL, () => this.#changeSchedule())],
+    [16, () => this.#from(RELATION_LEVEL, () => this.#submitRelated())],
+    [
+      16,
+      () =>
+        this.#from(RELATION_LEVEL, () =>
+          randomChange(this.#random, this.#client, this.#function(), this.#job()),
+        ),
+    ],
     [3, () => sleep(this.#random.below(150))],
   ];
 
@@ -167,6 +178,11 @@ export class RandomWork {
     this.#jobs.push(jobId);
   }
 
+  async #submitRelated(): Promise<void> {
+    const rules = randomRules(this.#random, this.#random.pick(KEYS), this.#job());
+    this.#jobs.push((await this.#client.submit(this.#function(), this.#payload(), rules)).jobId);
+  }
+
   async #submitMany(): Promise<void> {
     const allOrNothing = this.#random.chance(500);
     const jobs: JobInput[] = Array.from({ length: 2 + this.#random.below(12) }, () => ({
@@ -245,8 +261,8 @@ export class RandomWork {
     this.#schedules.push(made.scheduleId);
   }
 
-  #atKeyLevel(call: () => Promise<unknown>): Promise<unknown> {
-    return this.level >= KEY_LEVEL ? call() : this.#submit();
+  #from(level: number, call: () => Promise<unknown>): Promise<unknown> {
+    return this.level >= level ? call() : this.#submit();
   }
 
   #limit(): Limit {

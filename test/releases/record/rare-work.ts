@@ -2,10 +2,17 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { exportJWK, generateKeyPair, SignJWT } from 'jose';
+import { BackupServiceService, NoteBackupRequest } from '../../../proto/gen/gearmesh/v1/backup.js';
 import { Worker } from '../../../src/worker/index.js';
+import { rawCall } from '../../support/raw.js';
 import { type RealCluster, until } from '../../support/real-cluster.js';
+import { ADMIN } from '../../support/releases/contents.js';
+import { survivesEviction, useCorrections } from '../../support/releases/corrections.js';
 import { useAccess, useKeys, useTimings } from '../../support/releases/features.js';
 import { administrator, callerOf } from '../../support/releases/recorded.js';
+import { useRelations } from '../../support/releases/relations.js';
+import { useRepairs } from '../../support/releases/repairs.js';
+import { useReservations } from './reservations.js';
 
 const WAIT_MS = 30_000;
 const ISSUER = 'https://issuer.invalid';
@@ -36,7 +43,23 @@ export async function rareWork(
 ): Promise<void> {
   const admin = administrator(cluster, 'rare');
   const { client } = admin;
-  await useKeys(admin);
+  // Random work leaves short retentions and low limits, with which the jobs of these calls would not stay.
+  await client.cluster.changeSettings({
+    retainedJobsMax: 1_000,
+    jobsPerFunctionMax: 1_000,
+    retentionMs: 60_000,
+    failedRetentionMs: 60_000,
+  });
+  for (const use of [useKeys, useRepairs, useRelations, useCorrections, survivesEviction]) {
+    await use(admin);
+    await hashed();
+  }
+  await useReservations(cluster);
+  const note = NoteBackupRequest.fromPartial({
+    completeAt: { seconds: Math.floor(Date.now() / 1_000) - 60 },
+  });
+  await rawCall(admin.endpoint, BackupServiceService.noteBackup, note, WAIT_MS, ADMIN);
+  await client.queues.resumeRestored();
   await hashed();
   const backfilling = await useTimings(admin);
   await hashed();
@@ -67,5 +90,11 @@ export async function rareWork(
   await until(WAIT_MS, async () => (await client.queues.list()).every((one) => one.function !== 'unused'));
   await client.cluster.changeSettings(settings);
   await hashed();
+
+  // Of the two nodes that remain, one becomes a learner. Its promotion needs no snapshot.
+  await client.cluster.remove(['n3']);
+  await cluster.node('n3').end('SIGKILL');
+  for (const { name, role } of (await client.cluster.get()).nodes)
+    if (role === 'learner') await client.cluster.promote(name);
   await client.close();
 }

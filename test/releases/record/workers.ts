@@ -1,4 +1,4 @@
-import { NonRetryableError, RetryAfter, Worker } from '../../../src/worker/index.js';
+import { type JobContext, NonRetryableError, RetryAfter, Snooze, Worker } from '../../../src/worker/index.js';
 import { ResettableProxy } from '../../chaos/load/resettable-proxy.js';
 import type { SeededRandom } from '../../simulator/random.js';
 import type { RealCluster } from '../../support/real-cluster.js';
@@ -20,7 +20,12 @@ export class RandomWorker {
   private constructor(name: string, proxies: readonly ResettableProxy[], random: SeededRandom) {
     this.#random = random;
     this.#proxies = proxies;
-    this.#worker = new Worker({ endpoints: proxies.map((proxy) => proxy.address), concurrency: 4, name });
+    this.#worker = new Worker({
+      endpoints: proxies.map((proxy) => proxy.address),
+      concurrency: 4,
+      name,
+      printFailures: false,
+    });
     for (const fn of FUNCTIONS) this.#worker.handle(fn, (_job, ctx) => this.#work(ctx));
   }
 
@@ -31,15 +36,18 @@ export class RandomWorker {
     return worker;
   }
 
-  async #work(ctx: { progress(numerator: number, denominator: number): void }): Promise<string> {
+  async #work(ctx: JobContext): Promise<string> {
     // Of 100 attempts, 30 report progress, and 5 of those are slow. Another 30 fail: 10 with the normal backoff, 10 with their
-    // own retry delay, and 10 without a retry.
+    // own retry delay, and 10 without a retry. Of the others, 5 snooze. Some store a log or a checkpoint, from feature level 5 on.
     const dice = this.#random.below(100);
     await sleep(this.#random.below(dice < 5 ? 3_000 : 30));
     if (dice < 30) ctx.progress(dice, 100);
+    if (dice % 7 === 0) ctx.log('dice', dice);
+    if (dice % 11 === 0) await ctx.checkpoint(dice).catch(() => {});
     if (dice >= 90) throw new NonRetryableError('for good');
     if (dice >= 80) throw new RetryAfter(this.#random.below(300), 'later', { pauseKey: dice >= 85 });
     if (dice >= 70) throw new Error('by chance');
+    if (dice >= 65) throw new Snooze(1 + this.#random.below(300), { pauseKey: dice >= 68 });
     return `result ${dice}`;
   }
 

@@ -12,6 +12,11 @@ import {
   GetSettingsRequest,
 } from '../../../proto/gen/gearmesh/v1/cluster.js';
 import { Consistency, JobView } from '../../../proto/gen/gearmesh/v1/common.js';
+import {
+  GetGroupRequest,
+  GroupServiceService,
+  ListGroupsRequest,
+} from '../../../proto/gen/gearmesh/v1/group.js';
 import { JobServiceService, ListJobsRequest } from '../../../proto/gen/gearmesh/v1/job.js';
 import {
   DownloadPayloadRequest,
@@ -24,12 +29,14 @@ import {
   QueueServiceService,
 } from '../../../proto/gen/gearmesh/v1/queue.js';
 import { ListSchedulesRequest, ScheduleServiceService } from '../../../proto/gen/gearmesh/v1/schedule.js';
+import { GROUP_LEVEL } from '../../../src/state/types.js';
 import { rawCall } from '../raw.js';
 
 /** Credentials of the administrator of all recorded clusters. */
 export const ADMIN = { token: 'the-administrator-of-recorded-releases' };
 
 const CALL_MS = 20_000;
+const ACCESS_LEVEL = 3;
 /** Values of up to this many bytes are recorded as text. For longer values, size and digest are recorded. */
 const SHOWN_BYTES = 64;
 /** Requests a list that is short enough for one page. */
@@ -46,6 +53,9 @@ export interface Contents {
   readonly jobs: readonly Plain[];
   /** The keys of each queue, in the order of `queues`. */
   readonly keys: readonly Plain[];
+  /** Empty below feature level 5. */
+  readonly groups: readonly Plain[];
+  /** The fields from here to `enforced` are empty below feature level 3. */
   readonly tokens: readonly Plain[];
   readonly grants: readonly Plain[];
   readonly audit: readonly Plain[];
@@ -86,9 +96,12 @@ export async function readContents(endpoint: string): Promise<Contents> {
       queue.keys === 0 ? [] : plain((await callOnce(endpoint, QueueServiceService.listKeys, request)).keys),
     );
   }
+  const { featureLevel } = await clusterAt(endpoint);
   const jobs: Plain[] = [];
+  const groups: Plain[] = [];
   const blobs: Record<string, string> = {};
   for (const namespace of new Set(queues.map((queue) => queue.namespace))) {
+    if (featureLevel >= GROUP_LEVEL) groups.push(...(await readGroups(endpoint, namespace)));
     let pageToken = '';
     do {
       const request = ListJobsRequest.fromPartial({
@@ -117,8 +130,23 @@ export async function readContents(endpoint: string): Promise<Contents> {
     jobs,
     blobs,
     keys,
-    ...(await readAccess(endpoint)),
+    groups,
+    ...(featureLevel >= ACCESS_LEVEL
+      ? await readAccess(endpoint)
+      : { tokens: [], grants: [], audit: [], enforced: false }),
   };
+}
+
+/** Reads each group by itself, because a list has no steps. */
+async function readGroups(endpoint: string, namespace: string): Promise<Plain[]> {
+  const { listGroups, getGroup } = GroupServiceService;
+  const { groups } = await callOnce(
+    endpoint,
+    listGroups,
+    ListGroupsRequest.fromPartial({ ...ONE_PAGE, namespace }),
+  );
+  const requests = groups.map(({ id }) => GetGroupRequest.fromPartial({ namespace, groupId: id }));
+  return Promise.all(requests.map(async (request) => plain(await callOnce(endpoint, getGroup, request))));
 }
 
 async function readAccess(

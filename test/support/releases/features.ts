@@ -12,10 +12,10 @@ import type { Client, Timing } from '../../../src/client/index.js';
 import { rawCall, refusal } from '../raw.js';
 import { until } from '../real-cluster.js';
 
-const CALL_MS = 20_000;
+export const CALL_MS = 20_000;
 const HOUR_MS = 3_600_000;
-const DAY_MS = 24 * HOUR_MS;
-const DAY = { seconds: DAY_MS / 1_000, nanos: 0 };
+export const DAY_MS = 24 * HOUR_MS;
+export const DAY = { seconds: DAY_MS / 1_000, nanos: 0 };
 const TRACE = '00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01';
 
 /** A client with the administrator token, its namespace, and the gRPC address of a node. */

@@ -10,7 +10,7 @@ import { unpackTree } from './packed-tree.js';
 /** Directory with one folder for each recorded release, named by its version. */
 export const RELEASES = join(ROOT, 'test/compat/releases');
 /** Highest feature level of each release. */
-export const LEVELS: Readonly<Record<string, number>> = { '0.1.0': 1, '0.2.0': 4 };
+export const LEVELS: Readonly<Record<string, number>> = { '0.1.0': 1, '0.2.0': 4, '0.3.0': 5 };
 /** File with the packed program of a release. */
 export const PROGRAM = 'program';
 /** File with the packed data directories of a cluster. Each directory has the name of its node. */
@@ -22,7 +22,8 @@ export const HASHES = 'hashes.json';
 /** File in the directory of a cluster with the administrator token. */
 export const TOKEN_FILE = 'admin.token';
 
-const CLOCK = pathToFileURL(join(ROOT, 'test/support/releases/clock.mjs')).href;
+/** Module for `node --import`: the wall clock begins at the time in the variable `RECORDED_AT`. */
+export const CLOCK = pathToFileURL(join(ROOT, 'test/support/releases/clock.mjs')).href;
 /** Flags with the smallest allowed file sizes, so that a node writes little when it opens a recording. */
 export const SMALL_FILES = [
   '--segment-bytes',
@@ -59,9 +60,18 @@ export function releases(): string[] {
     .sort();
 }
 
-/** Returns the versions whose program is recorded too, so that tests can start its nodes. */
-export function releasedPrograms(): string[] {
-  return releases().filter((version) => existsSync(join(RELEASES, version, PROGRAM)));
+/** Returns the versions whose recording has this file or folder. */
+export function releasesWith(part: string): string[] {
+  return releases().filter((version) => existsSync(join(RELEASES, version, part)));
+}
+
+/** Returns the names of the recordings of data directories of a release. */
+export function directoriesOf(version: string): string[] {
+  return ['one', 'three', 'torn', 'backup'].filter((part) => releasesWith(part).includes(version));
+}
+
+export function readRecorded(version: string, part: string): Recorded {
+  return JSON.parse(readFileSync(join(RELEASES, version, part, CONTENTS), 'utf8'));
 }
 
 /** Unpacks the program of a release into `directory`. Returns its entry file. */
@@ -92,11 +102,10 @@ export async function callerOf(cluster: RealCluster, token: string): Promise<str
 }
 
 /**
- * Starts a cluster on recorded data directories and resolves when it is ready. The clocks of its nodes begin at the time
- * of the recording. `program` is the entry file of a release; without it the compiled sources run.
+ * Prepares a cluster whose clocks begin at the time of a recording. `program` is the entry file of a release; without it the compiled
+ * sources run.
  */
-export async function openRecorded(
-  packed: Uint8Array,
+export async function prepareRecorded(
   { nodes, recordedAt }: Pick<Recorded, 'nodes' | 'recordedAt'>,
   program?: string,
 ): Promise<RealCluster> {
@@ -108,13 +117,17 @@ export async function openRecorded(
     environment: { RECORDED_AT: recordedAt },
   });
   cluster.useCredentials(ADMIN);
-  try {
-    unpackTree(packed, cluster.directory);
-    for (const node of cluster.nodes) node.start();
-    await cluster.ready();
-    return cluster;
-  } catch (error) {
-    await cluster.remove();
-    throw error;
-  }
+  return cluster;
+}
+
+/** Starts a cluster of `prepareRecorded` on packed data directories, and resolves when it is ready. */
+export async function openRecorded(
+  packed: Uint8Array,
+  recorded: Pick<Recorded, 'nodes' | 'recordedAt'>,
+  program?: string,
+): Promise<RealCluster> {
+  const cluster = await prepareRecorded(recorded, program);
+  unpackTree(packed, cluster.directory);
+  await cluster.launch();
+  return cluster;
 }

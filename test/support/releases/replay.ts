@@ -1,6 +1,5 @@
 import { SILENT_LOG } from '../../../src/base/log.js';
 import { systemClock } from '../../../src/base/system-clock.js';
-import type { LogEntry } from '../../../src/consensus/types.js';
 import { DEFAULT_TIMINGS, type NodeOptions } from '../../../src/node/contract/options.js';
 import { type Booted, boot } from '../../../src/node/engine/boot.js';
 import { applyEntry } from '../../../src/node/replication/apply-entry.js';
@@ -49,14 +48,9 @@ async function withBooted<T>(
 
 /**
  * Applies the log entries after the newest snapshot of a data directory. Returns the state hash at each index of `indexes`, which
- * must ascend. Throws if the log lacks an entry. `visit` is called with each entry before it is applied.
+ * must ascend. Throws if the log lacks an entry.
  */
-export function replay(
-  path: string,
-  nodeName: string,
-  indexes: readonly number[],
-  visit: (entry: LogEntry) => void = () => {},
-): Promise<StateHash[]> {
+export function replay(path: string, nodeName: string, indexes: readonly number[]): Promise<StateHash[]> {
   return withBooted(path, nodeName, ({ core, wal }) =>
     indexes.map((index) => {
       if (core.appliedIndex > index)
@@ -64,10 +58,8 @@ export function replay(
           `cannot compute the state hash at index ${index}: the snapshot has index ${core.appliedIndex}`,
         );
       while (core.appliedIndex < index) {
-        for (const entry of wal.read(core.appliedIndex + 1, index, READ_BYTES)) {
-          visit(entry);
+        for (const entry of wal.read(core.appliedIndex + 1, index, READ_BYTES))
           applyEntry(core, entry, NO_EFFECTS);
-        }
       }
       return { index, hash: core.stateHash() };
     }),

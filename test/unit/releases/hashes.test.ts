@@ -1,19 +1,33 @@
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
+import { COMMANDS } from '../../../src/state/apply.js';
 import { unpackTree } from '../../support/releases/packed-tree.js';
 import {
-  CONTENTS,
   DATA,
+  directoriesOf,
   HASHES,
   RELEASES,
-  type Recorded,
+  readRecorded,
   releases,
   type StateHash,
 } from '../../support/releases/recorded.js';
 import { replay, rewriteSnapshot } from '../../support/releases/replay.js';
-import { FORMATS, leadingCommands } from './formats.js';
+import { FORMATS } from './formats.js';
+
+/** Collects the numbers of the commands that are applied until the end of the test. */
+function watchCommands(): Set<number> {
+  const found = new Set<number>();
+  const original = COMMANDS.slice();
+  const watched = original.map((apply, number): typeof apply => (state, reader) => {
+    found.add(number);
+    apply!(state, reader);
+  });
+  Object.assign(COMMANDS, watched);
+  onTestFinished(() => void Object.assign(COMMANDS, original));
+  return found;
+}
 
 /**
  * Goal: nodes of two versions can run in one cluster, because they compute the same state from the same log. The tests apply
@@ -35,17 +49,14 @@ describe.each(releases())('the present state machine and that of release %s', (v
     unpackTree(read('log', DATA), directory);
     const indexes = recorded.map(({ index }) => index);
     expect(indexes.length).toBeGreaterThan(50);
-    const found = new Set<number>();
-    const hashes = await replay(directory, 'n1', indexes, (entry) => {
-      for (const command of leadingCommands(entry)) found.add(command);
-    });
-    expect(hashes).toEqual(recorded);
+    const found = watchCommands();
+    expect(await replay(directory, 'n1', indexes)).toEqual(recorded);
     expect([...found].sort((a, b) => a - b)).toEqual(FORMATS[version]!.commands);
   });
 
   it('write the same bytes for every kind of snapshot page', async () => {
     const kinds = new Set<string>();
-    for (const part of ['one', 'three']) {
+    for (const part of directoriesOf(version).filter((one) => one !== 'torn')) {
       unpackTree(read(part, DATA), join(directory, part));
       const { stored, rewritten } = await rewriteSnapshot(join(directory, part, 'n1'), 'n1');
       expect(rewritten).toEqual(stored);
@@ -54,10 +65,10 @@ describe.each(releases())('the present state machine and that of release %s', (v
     expect(kinds).toEqual(new Set(FORMATS[version]!.pages));
   });
 
-  it.each(['one', 'three', 'torn'])(
+  it.each(directoriesOf(version))(
     'compute the same hash from the snapshots and logs of the recording "%s"',
     async (part) => {
-      const { nodes, state } = JSON.parse(read(part, CONTENTS).toString()) as Recorded;
+      const { nodes, state } = readRecorded(version, part);
       unpackTree(read(part, DATA), directory);
       for (let i = 1; i <= nodes; i++) {
         expect(await replay(join(directory, `n${i}`), `n${i}`, [state.index])).toEqual([state]);

@@ -216,10 +216,12 @@ async function jobs(samples: Samples, client: Client, worker: Worker): Promise<v
     await samples.run('jobs get', [id]);
     await samples.run('jobs explain', [id]);
   }
-  // A watch gets the data of a job only shortly after its end, so the watched jobs have none.
-  const plain = await client.submit('plain', 'text', { resultRetentionMs: 600_000 });
-  await client.watch(plain.jobId).result;
-  for (const id of [plain.jobId, ids[1]!]) await samples.run('jobs watch', [id]);
+  await samples.run('jobs watch', [ids[1]!]);
+  // A watch gets the data of a job only if it begins before its end, or shortly after it.
+  await until(60_000, async () => {
+    const { jobId } = await client.submit('echo', 'text');
+    return 'data' in ((await samples.run('jobs watch', [jobId])) as object);
+  });
   await samples.run('jobs list');
   await samples.run('jobs failures');
   await samples.run('jobs acknowledge', [ids[1]!]);

@@ -29,10 +29,13 @@ const releases = versions.map((version) => ({
   released: JSON.parse(readFileSync(join(RELEASES, version, 'surface.json'), 'utf8')) as Surface,
 }));
 
+/** The observation runs every command, which takes minutes on a busy machine. */
+const OBSERVE_MS = 600_000;
+
 let today: Surface;
 beforeAll(async () => {
   today = await surface();
-});
+}, OBSERVE_MS);
 
 describe.each(releases)('release $version', ({ released }) => {
   test('nothing is missing and no type has changed', () => {

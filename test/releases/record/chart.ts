@@ -1,0 +1,84 @@
+import { cpSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { CASES, type ChartCase, factsOf, pathsOf } from '../../support/releases/chart-facts.js';
+
+const image = { repository: 'images.example/gearmesh', tag: 'v7' };
+
+/** Together, these set each value of the chart to something else than its default. */
+const VALUES = [
+  {
+    image: { ...image, pullPolicy: 'Always', pullSecrets: ['pull'] },
+    replicas: 5,
+    storage: { size: '77Gi', className: 'fast' },
+    resources: { requests: { cpu: '2', memory: '3Gi' }, limits: { memory: '4Gi' } },
+    tls: {
+      source: 'cert-manager',
+      secretName: 'own-tls',
+      acceptPlainText: true,
+      extraDnsNames: ['jobs.example'],
+    },
+    adminSecretName: 'own-admin',
+    serviceAccountTokens: { enabled: true, issuer: 'https://issuer.example' },
+    networkPolicy: { clients: [{ namespaceSelector: { matchLabels: { team: 'shop' } } }] },
+    monitoring: { enabled: true, labels: { release: 'prometheus' }, tokenSecretName: 'own-metrics' },
+    grafanaDashboard: { enabled: true, labels: { grafana_dashboard: 'jobs' } },
+    requireReadyPods: false,
+    minReadySeconds: 33,
+    preStopSeconds: 8,
+    extraArgs: ['--jobs-failed-retention-ms=14d'],
+    extraEnv: [{ name: 'TZ', value: 'UTC' }],
+    separateMachines: false,
+    podAnnotations: { owner: 'platform' },
+    nodeSelector: { disk: 'local' },
+    tolerations: [{ key: 'dedicated', operator: 'Exists' }],
+    priorityClassName: 'critical',
+  },
+  {
+    image,
+    tls: { source: 'none' },
+    networkPolicy: { enabled: false },
+    backup: {
+      ...{ to: '/backups/new', schedule: '0 3 * * *', follow: true, keep: '30d' },
+      ...{ envSecretName: 's3', keySecretName: 'backup-key', claimName: 'own-claim' },
+      resources: { requests: { cpu: '300m', memory: '700Mi' } },
+    },
+    restore: { from: '/backups/old', toTime: '2030-06-01T14:01:00Z', tokens: 'drop' },
+  },
+];
+
+/** Records the default values of the chart in the folder `chart`, and the effect of each value. */
+export function recordChart(chart: string, folder: string): void {
+  cpSync(join(chart, 'values.yaml'), join(folder, 'values.yaml'));
+  const cases = VALUES.map((values): ChartCase => {
+    const facts = factsOf(chart, values);
+    return {
+      values,
+      effects: Object.fromEntries(
+        pathsOf(values).map((path) => [path, effectsOf(chart, values, path, facts)]),
+      ),
+    };
+  });
+  writeFileSync(join(folder, CASES), `${JSON.stringify(cases, null, 1)}\n`);
+}
+
+/** Compares the `facts` of all values with those without the value at `path`. An object that comes or goes is one effect. */
+function effectsOf(chart: string, values: object, path: string, facts: ReadonlySet<string>): string[] {
+  const rest = structuredClone(values);
+  const keys = path.split('.');
+  const parent = keys.slice(0, -1).reduce((inner, key) => Reflect.get(inner, key), rest);
+  const value = String(Reflect.get(parent, keys.at(-1)!));
+  Reflect.deleteProperty(parent, keys.at(-1)!);
+  let without: ReadonlySet<string>;
+  try {
+    without = factsOf(chart, rest);
+  } catch {
+    // The other values need this one.
+    without = new Set([...facts].filter((fact) => !fact.includes(value)));
+  }
+  const onlyIn = (one: ReadonlySet<string>, other: ReadonlySet<string>): string[] =>
+    [...one].filter((fact) => !other.has(fact) && (!fact.includes('=') || other.has(fact.split('.')[0]!)));
+  return [
+    ...onlyIn(facts, without).map((fact) => `+${fact}`),
+    ...onlyIn(without, facts).map((fact) => `-${fact}`),
+  ];
+}
