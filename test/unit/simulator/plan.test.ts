@@ -26,6 +26,10 @@ it('every kind of fault is in many plans, and some plans have all kinds', () => 
   expect(PLANS.some(({ faults }) => faults.length === FAULT_KINDS.length)).toBe(true);
 });
 
+it('more than a third of the plans have the load that reserves jobs ahead', () => {
+  expect(PLANS.filter(({ loads }) => loads.includes('ahead')).length / PLANS.length).toBeGreaterThan(0.42);
+});
+
 it('about half of the plans have access control', () => {
   const share = PLANS.filter(({ faults }) => faults.includes('revoke')).length / PLANS.length;
   expect(share).toBeGreaterThan(0.44);
