@@ -117,7 +117,9 @@ class KubernetesCluster {
     const environment = { KUBECONFIG: this.api.kubeconfig, HOME: this.folder, no_proxy: '*', NO_PROXY: '*' };
     const shell = new ShellLine(FUNCTIONS + line, { cwd: this.folder, environment });
     this.#shells.add(shell);
-    return shell.ended.finally(() => this.#shells.delete(shell));
+    const result = await shell.ended.finally(() => this.#shells.delete(shell));
+    // Helm logs each link of the chart that it follows. The manual omits these lines.
+    return { ...result, stderr: result.stderr.replace(/^.*found symbolic link in path.*\n/gm, '') };
   }
 
   /** Runs a command line that must succeed. Returns its output. */
