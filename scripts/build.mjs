@@ -19,6 +19,12 @@ const dist = join(root, 'dist');
 /** File in dist/ with the digest of its sources. */
 const STAMP = 'sources.sha256';
 
+/**
+ * Names of the files that a build reads. Other files appear beside them while tests run, such as the bytecode of Python. They must
+ * not cause a build, which rewrites modules while the tests load them.
+ */
+const SOURCE = /\.(tsx?|[cm]?js|json|css|html|svg)$/;
+
 const digest = digestOf(
   'package-lock.json',
   'tsconfig.json',
@@ -67,12 +73,12 @@ function declareCommonJs() {
   writeFileSync(join(to, 'package.json'), '{ "type": "commonjs" }\n');
 }
 
-/** Returns the digest of the names and contents of all files. */
+/** Returns the digest of the names and contents of all sources. */
 function digestOf(...places) {
   const hash = createHash('sha256');
   for (const place of places) {
     const at = join(root, place);
-    const files = statSync(at).isFile() ? [at] : filesBelow(at);
+    const files = statSync(at).isFile() ? [at] : filesBelow(at).filter((file) => SOURCE.test(file));
     for (const file of files) {
       const content = readFileSync(file);
       hash.update(`${relative(root, file)}\0${content.length}\0`).update(content);
