@@ -101,7 +101,7 @@ export const LOADS = [
   'sets',
   /** Debounce, windows, groups with callbacks, and workflows, in a namespace of their own. */
   'relations',
-  /** Bursts of short jobs for workers with one slot, so that jobs are reserved ahead. The plan draws it last. */
+  /** Bursts of short jobs for workers with one or two slots, so that jobs are reserved ahead. The plan draws it last. */
   'ahead',
 ] as const;
 export type Load = (typeof LOADS)[number];

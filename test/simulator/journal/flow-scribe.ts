@@ -10,6 +10,7 @@ import type {
 } from '../../checker/journal/journal.js';
 import { describeSettings } from '../../checker/journal/settings.js';
 import { MANAGED_KEYS, PAUSED_KEY, workerPauseMs } from '../workload/keys.js';
+import { QUICK_FUNCTIONS } from '../workload/context.js';
 import { LIMITED_FUNCTIONS, NAMESPACE } from '../workload/specs.js';
 import type { Scribe } from './journal.js';
 
@@ -152,9 +153,11 @@ export class FlowScribe implements Scribe<FlowEvent> {
 
   /** Records what a command has changed. `checkSettings` compares these changes with the requests. */
   #readSettings(core: Core): void {
-    for (const fn of LIMITED_FUNCTIONS) {
+    for (const fn of [...LIMITED_FUNCTIONS, ...QUICK_FUNCTIONS]) {
       const { all, perKey, ordered, stopAfterFailure } = core.queue(NAMESPACE, fn)?.flow ?? NO_FLOW;
       this.#noteSettings(fn, { type: 'queue', function: fn, all, perKey, ordered, stopAfterFailure });
+    }
+    for (const fn of LIMITED_FUNCTIONS) {
       for (const key of MANAGED_KEYS) {
         const { limit, weight, pausedUntilWall } = core.key(NAMESPACE, fn, key);
         this.#noteSettings(`${fn}/${key}`, { type: 'key', function: fn, key, limit, weight });

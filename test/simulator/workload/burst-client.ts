@@ -1,6 +1,7 @@
 import type { JobSpec } from '../../../src/state/types.js';
 import type { SeededRandom } from '../random.js';
 import { ignoreReply, type WorkloadContext } from './context.js';
+import type { FlowOperator } from './flow-operator.js';
 import { GUEST } from './keys.js';
 import { read } from './reads.js';
 import { NAMESPACE, SpecSource } from './specs.js';
@@ -21,9 +22,11 @@ export class BurstClient {
   readonly #random: SeededRandom;
   readonly #specs: SpecSource;
   readonly #submitter: Submitter;
+  readonly #limits: FlowOperator;
 
-  constructor(context: WorkloadContext) {
+  constructor(context: WorkloadContext, limits: FlowOperator) {
     this.#context = context;
+    this.#limits = limits;
     this.#random = context.random.fork();
     this.#specs = new SpecSource(context, this.#random, 'bursts');
     this.#submitter = new Submitter(context, this.#random, USER);
@@ -75,6 +78,7 @@ export class BurstClient {
       const keyed = this.#job(fn, { key: `${GUEST}0`, retentionMs: 200, retry: null });
       return this.#submitter.submitUntilKnown([keyed], SEPARATELY);
     }
+    if (action < 98) return this.#limits.limitBriefly(fn, random.between(0, 5 * STEP_MS));
     for (const operation of ['pauseQueue', 'resumeQueue'] as const) {
       await context.callAnyNode(
         USER,

@@ -39,6 +39,13 @@ export class FlowOperator {
     }
   }
 
+  /** Sets a limit on running jobs, and removes it after `ms`. */
+  async limitBriefly(fn: string, ms: number): Promise<void> {
+    await this.#setQueue(fn, { ...NO_FLOW, all: { ...NO_LIMIT, runningMax: this.#random.pick([1, 2]) } });
+    await this.#context.world.sleep(ms);
+    await this.#setQueue(fn, NO_FLOW);
+  }
+
   async #act(): Promise<void> {
     const random = this.#random;
     const fn = random.pick(LIMITED_FUNCTIONS);
@@ -137,8 +144,8 @@ export class FlowOperator {
 
   /** Lets the backlog end quickly. Reads the state each time, because a request without a reply can take effect late. */
   async #removeLimits(): Promise<void> {
-    const { cluster } = this.#context;
-    for (const fn of LIMITED_FUNCTIONS) {
+    const { cluster, quickFunctions } = this.#context;
+    for (const fn of [...LIMITED_FUNCTIONS, ...quickFunctions]) {
       const core = cluster.leader?.node?.booted?.core;
       if (core === undefined || this.#context.phase === 'ended') return;
       const { all, perKey, ordered } = core.queue(NAMESPACE, fn)?.flow ?? NO_FLOW;

@@ -89,7 +89,7 @@ export class Workload {
     this.#sets = setScribe === undefined ? null : new SetClient(context, setScribe);
     this.#setScribe = setScribe;
     if (loads.includes('ahead')) {
-      this.#bursts = new BurstClient(context);
+      this.#bursts = new BurstClient(context, this.#flowOperator!);
       for (const worker of QUICK_WORKERS)
         this.#workers.push(new SessionWorker(context, `w${this.#workers.length}`, worker));
     }

@@ -37,7 +37,7 @@ export interface WorkerOptions {
   readonly reserves: boolean;
   /** True if the worker always offers all functions. */
   readonly offersAll: boolean;
-  /** If set, the worker offers these functions only, has one or two slots, and takes `QUICK_MS` at most for a job. */
+  /** If set, the worker offers these functions only, has one or two slots, and takes up to `QUICK_MS` for an ordinary job. */
   readonly quickFunctions?: readonly string[];
 }
 
