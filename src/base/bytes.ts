@@ -1,5 +1,7 @@
 import { invariant } from './invariant.js';
 
+export const NO_BYTES: Buffer = Buffer.alloc(0);
+
 /**
  * Appends numbers, strings and bytes to a growing buffer. Numbers are little-endian. Strings and bytes are prefixed with their
  * length in bytes, as a u32. `take` copies the content once, and the buffer is reused.

@@ -1,6 +1,5 @@
-import { ByteReader, type ByteWriter, MalformedBytesError } from '../base/bytes.js';
+import { ByteReader, type ByteWriter, MalformedBytesError, NO_BYTES } from '../base/bytes.js';
 import type { Exhaustive } from '../base/fields.js';
-import { NO_BYTES } from './format.js';
 import type { JobSpec } from './types.js';
 
 /*

@@ -1,5 +1,5 @@
 /** Declarations of stored bytes. The writer, the reader and the types of a command or record derive from its format. */
-import { type ByteReader, type ByteWriter, MalformedBytesError } from '../base/bytes.js';
+import { type ByteReader, type ByteWriter, MalformedBytesError, NO_BYTES } from '../base/bytes.js';
 import { invariant } from '../base/invariant.js';
 
 /** `read` throws MalformedBytesError. What it returns does not refer to the bytes of the reader. */
@@ -22,8 +22,6 @@ export const text: Format<string> = {
   write: (out, value) => out.string(value),
   read: (reader) => reader.string(),
 };
-
-export const NO_BYTES = Buffer.alloc(0);
 
 export const bytes: Format<Buffer, Uint8Array> = {
   write: (out, value) => out.bytes(value),

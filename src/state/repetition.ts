@@ -10,6 +10,7 @@ import type { JobRecord } from './jobs/record.js';
 import { CORRECTED_LEVEL } from './levels.js';
 import { SUBMITTED_RETRY } from './shared-formats.js';
 import type { State } from './state.js';
+import type { FunctionName } from './tables/function-order.js';
 import { FOLLOWED_RETENTION_MS_MIN } from './types.js';
 
 /*
@@ -17,11 +18,6 @@ import { FOLLOWED_RETENTION_MS_MIN } from './types.js';
  * body, so it covers the traceparent and none of the options. Below `CORRECTED_LEVEL` it decides alone. From that level on, the
  * traceparent is left out, because each try can have its own, and the options count.
  */
-
-export interface FunctionName {
-  readonly namespace: string;
-  readonly name: string;
-}
 
 type Content = Pick<SubmittedSpec, 'body' | 'uniqueKey' | 'key' | 'priority'> & {
   readonly payloadBlob: Parameters<typeof BLOB_CONTENT.write>[1] | null;

@@ -1,9 +1,9 @@
+import { NO_BYTES } from '../base/bytes.js';
 import type { Complete, Exhaustive } from '../base/fields.js';
 import type { Submission } from './bodies.js';
 import { readResult, readSubmission } from './bodies.js';
 import { ALIAS, Dedupe } from './dedupe.js';
 import { heldOfJob } from './flow/views.js';
-import { NO_BYTES } from './format.js';
 import { afterView } from './groups/views.js';
 import { dueOf } from './jobs/due.js';
 import { FLAG_FOREGROUND, PAYLOAD, RESULT, RUNNING, SCHEDULED, SUCCEEDED } from './jobs/fields.js';

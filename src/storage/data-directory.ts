@@ -6,10 +6,9 @@ import { diskError, StorageError } from './errors.js';
 import {
   checkOwner,
   damagedFile,
-  FIRST_FORMAT,
   formatOfLevel,
   readIdentity,
-  SECOND_FORMAT,
+  SET_ASIDE_FORMAT,
   type StoredIdentity,
   writeIdentity,
 } from './identity.js';
@@ -182,7 +181,7 @@ class OpenDirectory implements DataDirectory {
       // new disk.
       const identity = {
         ...newIdentity(nodeName, this.#random),
-        formatVersion: SECOND_FORMAT,
+        formatVersion: SET_ASIDE_FORMAT,
         setAside: folder,
       };
       const unfinished = { moved: false, notes };
@@ -317,7 +316,7 @@ function checkNoOrphans(path: string, names: readonly string[], nodeName: string
 
 function newIdentity(nodeName: string, random: Random): Identity {
   const diskId = Buffer.from(random.bytes(16)).toString('hex');
-  return { formatVersion: FIRST_FORMAT, diskId, nodeName, cluster: null, setAside: null };
+  return { formatVersion: formatOfLevel(1), diskId, nodeName, cluster: null, setAside: null };
 }
 
 /**
@@ -327,7 +326,7 @@ function newIdentity(nodeName: string, random: Random): Identity {
 function withSetAsideMark(identity: Identity, names: readonly string[]): Identity {
   const folder = names.findLast((name) => name.startsWith(SET_ASIDE_PREFIX));
   if (folder === undefined || identity.cluster !== null || identity.setAside !== null) return identity;
-  return { ...identity, formatVersion: SECOND_FORMAT, setAside: folder };
+  return { ...identity, formatVersion: SET_ASIDE_FORMAT, setAside: folder };
 }
 
 /** Creates the folder of notes, durably, and removes the remains of interrupted writes. */

@@ -4,21 +4,20 @@ import { readJson, writeJson } from './durable-file.js';
 import { diskError, newerFormat, StorageError } from './errors.js';
 import type { Identity } from './types.js';
 
-/** Format that version 0.1.0 reads and writes. */
-export const FIRST_FORMAT = 1;
-/** Version 0.1.0 refuses to start with this format. The format adds the fields `setAside` and `unfinished`. */
-export const SECOND_FORMAT = 2;
-/** Version 0.2.0 refuses to start with this format. Its fields are those of format 2. */
-const THIRD_FORMAT = 3;
-/** Version 0.3.0 refuses to start with this format. Its fields are those of format 2. */
-const NEWEST_FORMAT = 4;
-const FORMATS = [FIRST_FORMAT, SECOND_FORMAT, THIRD_FORMAT, NEWEST_FORMAT];
+/** A release refuses to start with a format whose first feature level it does not have. */
+const FORMATS = [
+  { format: 1, firstLevel: 0 },
+  { format: 2, firstLevel: 2 },
+  { format: 3, firstLevel: 5 },
+  { format: 4, firstLevel: 6 },
+];
+/** First format with the fields `setAside` and `unfinished`. Later formats have the same fields. */
+export const SET_ASIDE_FORMAT = 2;
 const IDENTITY = 'identity';
 
 /** Returns the lowest format that all versions without this feature level refuse. */
 export function formatOfLevel(level: number): number {
-  if (level >= 6) return NEWEST_FORMAT;
-  return level === 5 ? THIRD_FORMAT : level > 1 ? SECOND_FORMAT : FIRST_FORMAT;
+  return FORMATS.findLast(({ firstLevel }) => firstLevel <= level)!.format;
 }
 
 /** Remaining steps of `DataDirectory.setAside`, stored in the identity until all are done. */
@@ -43,7 +42,7 @@ export async function writeIdentity(
 ): Promise<void> {
   const { formatVersion, diskId, nodeName, cluster, setAside } = identity;
   const first = { formatVersion, diskId, nodeName, cluster };
-  const value = formatVersion === FIRST_FORMAT ? first : { ...first, setAside, unfinished };
+  const value = formatVersion < SET_ASIDE_FORMAT ? first : { ...first, setAside, unfinished };
   try {
     await writeJson(disk, folder, IDENTITY, value);
   } catch (error) {
@@ -66,15 +65,16 @@ export async function readIdentity(disk: Disk, folder: string): Promise<StoredId
   if (value === null) return null;
   const fields = asRecord(value);
   const formatVersion = fields?.formatVersion;
-  if (typeof formatVersion === 'number' && formatVersion > NEWEST_FORMAT) throw newerFormat(folder);
+  if (typeof formatVersion === 'number' && formatVersion > FORMATS.at(-1)!.format) throw newerFormat(folder);
   const stored = fields === null ? null : readFields(fields);
   if (stored === null) throw damagedIdentity(path);
   return stored;
 }
 
 function readFields(fields: Record<string, unknown>): StoredIdentity | null {
-  const { formatVersion, diskId, nodeName, setAside = null } = fields;
-  if (typeof formatVersion !== 'number' || !FORMATS.includes(formatVersion)) return null;
+  const { diskId, nodeName, setAside = null } = fields;
+  const formatVersion = FORMATS.find(({ format }) => format === fields.formatVersion)?.format;
+  if (formatVersion === undefined) return null;
   if (typeof diskId !== 'string' || typeof nodeName !== 'string') return null;
   if (setAside !== null && typeof setAside !== 'string') return null;
   let cluster: Identity['cluster'] = null;

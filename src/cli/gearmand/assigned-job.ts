@@ -1,4 +1,5 @@
 import { createHash } from 'node:crypto';
+import { NO_BYTES } from '../../base/bytes.js';
 import { ulidFromBytes } from '../../base/ulid.js';
 import { argumentsOf, PACKET_TYPE } from '../../edges/gearman/packets.js';
 import { functionName, REDUCER_KEY, uniqueKeyOf } from '../../edges/gearman/submissions.js';
@@ -12,8 +13,6 @@ export interface AssignedJob {
   readonly payload: Buffer;
 }
 
-const EMPTY = Buffer.alloc(0);
-
 /** Reads a JOB_ASSIGN, JOB_ASSIGN_UNIQ or JOB_ASSIGN_ALL packet. Returns null for other types and invalid packets. */
 export function assignedJob(type: number, body: Buffer): AssignedJob | null {
   const count = type === PACKET_TYPE.JOB_ASSIGN ? 3 : type === PACKET_TYPE.JOB_ASSIGN_UNIQ ? 4 : 5;
@@ -24,8 +23,8 @@ export function assignedJob(type: number, body: Buffer): AssignedJob | null {
   return {
     handle: handle.toString('latin1'),
     function: fn,
-    unique: count > 3 ? args[2]! : EMPTY,
-    reducer: count > 4 ? args[3]! : EMPTY,
+    unique: count > 3 ? args[2]! : NO_BYTES,
+    reducer: count > 4 ? args[3]! : NO_BYTES,
     payload: args.at(-1)!,
   };
 }

@@ -1,3 +1,4 @@
+import { NO_BYTES } from '../../base/bytes.js';
 import { HEADER_BYTES, REQUEST_MAGIC, RESPONSE_MAGIC, TYPE_MAX } from './packets.js';
 
 /** Events of a decoder. They are called in the order of the bytes, within a call of `push` or `resume`. */
@@ -41,7 +42,6 @@ export interface DecoderLimits {
 
 /** Parts below this size are copied or joined, so that they do not keep a large buffer alive. */
 const PART_BYTES = 256;
-const NOTHING: Buffer = Buffer.alloc(0);
 const LF = 10;
 const CR = 13;
 
@@ -67,7 +67,7 @@ export class Decoder {
   #size = 0;
   /** Bytes of the current packet's body that have not arrived yet. */
   #remaining = 0;
-  #head = NOTHING;
+  #head = NO_BYTES;
   #receiver: LargeBody | null = null;
   #parts: Buffer[] = [];
   #partsBytes = 0;
@@ -236,7 +236,7 @@ export class Decoder {
 
   #skipEnded(): void {
     const head = this.#head;
-    this.#head = NOTHING;
+    this.#head = NO_BYTES;
     this.#state = 'between';
     if (this.#magic === RESPONSE_MAGIC) this.#events.responseMagic(this.#type);
     else this.#events.tooLarge(this.#type, this.#size, head);
@@ -286,7 +286,7 @@ export class Decoder {
   }
 
   #releaseParts(): void {
-    this.#head = NOTHING;
+    this.#head = NO_BYTES;
     this.#parts = [];
     this.#partsBytes = 0;
   }

@@ -1,3 +1,4 @@
+import { NO_BYTES } from '../../base/bytes.js';
 import type { TextEnds } from '../../base/report-text.js';
 import type { BlobRef } from '../../state/types.js';
 import type { LargeBody } from './decoder.js';
@@ -23,7 +24,6 @@ export interface LargePort {
   upload(size: number, permitted: Promise<void> | null): Upload;
 }
 
-const NOTHING = Buffer.alloc(0);
 const DISCARDED: LargeBody = { chunk() {}, end() {} };
 
 /** True for packet types whose last argument may be stored as a blob. */
@@ -160,7 +160,7 @@ function complete(port: LargePort, handle: string, size: number): LargeBody | nu
   let held: HeldJob | null = null;
   const body = uploadBody(
     port.upload(size, null),
-    NOTHING,
+    NO_BYTES,
     (blob, upload) => worker.resultStored(held, blob, upload),
     (error) => worker.resultNotStored(held, error),
   );

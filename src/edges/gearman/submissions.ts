@@ -1,4 +1,5 @@
 import { createHash } from 'node:crypto';
+import { NO_BYTES } from '../../base/bytes.js';
 import { type CalendarFields, parseCalendar } from '../../base/calendar.js';
 import type { Complete } from '../../base/fields.js';
 import {
@@ -56,7 +57,6 @@ export const SUBMIT_KINDS: ReadonlyMap<number, SubmitKind> = new Map<PacketType,
 
 const SCHEDULED = kind(1, false, 'calendar');
 
-const NOTHING = Buffer.alloc(0);
 const NO_METADATA: readonly (readonly [string, string])[] = [];
 /** Key of a job's metadata that holds the reducer. */
 export const REDUCER_KEY = 'gearman-reducer';
@@ -81,7 +81,7 @@ export function jobSpec(
   blob: BlobRef | null,
 ): Complete<JobSpec, 'key'> | WireError {
   const [name, unique, third, fourth] = args as [Buffer, Buffer, Buffer, Buffer];
-  const payload = blob === null ? args.at(-1)! : NOTHING;
+  const payload = blob === null ? args.at(-1)! : NO_BYTES;
   const settings = deps.api.settings();
   if (unique.length > UNIQUE_BYTES_MAX) {
     return refuse(

@@ -1,3 +1,4 @@
+import { NO_BYTES } from '../../base/bytes.js';
 import type { Assignment, SessionOutcome, SessionPort } from '../../node/contract/interface.js';
 import type { GearmeshError } from '../../state/errors.js';
 import type { BlobRef, FunctionSpec, JobError, LeaseLostReason } from '../../state/types.js';
@@ -26,7 +27,6 @@ export interface WorkerPort {
   reject(error: WireError): void;
 }
 
-const NOTHING = Buffer.alloc(0);
 /** Number of handles remembered after WORK_EXCEPTION, to ignore the WORK_FAIL that workers then send for the same job. */
 const EXCEPTION_HANDLES_MAX = 64;
 const NOOP = response(PACKET_TYPE.NOOP);
@@ -213,7 +213,7 @@ export class GearmanWorker implements SessionPort, Grabber, Reserver {
   resultStored(held: HeldJob | null, blob: BlobRef, upload: Upload): void {
     if (held === null || !this.#storing.has(held)) upload.discard();
     else {
-      this.#complete(held, NOTHING, blob, upload);
+      this.#complete(held, NO_BYTES, blob, upload);
       this.#sendOutcomes();
     }
   }
@@ -246,7 +246,7 @@ export class GearmanWorker implements SessionPort, Grabber, Reserver {
     const held = this.#held.get(handle);
     if (held === undefined) return;
     const message = `the result has about ${size} bytes, the limit is ${limit}`;
-    this.#fail(held, { code: 'RESULT_TOO_LARGE', message, details: NOTHING });
+    this.#fail(held, { code: 'RESULT_TOO_LARGE', message, details: NO_BYTES });
   }
 
   /** The connection has ended. Running jobs and the reserved one return to the queue. */
@@ -365,7 +365,7 @@ export class GearmanWorker implements SessionPort, Grabber, Reserver {
     this.#reserved?.end();
     this.#reserved = null;
     const out = assignPacket(this.#grabs.kind, held);
-    held.payload = NOTHING;
+    held.payload = NO_BYTES;
     // After a retry, WORK_FAIL for this handle belongs to the new attempt.
     this.#failedByException.delete(held.handle);
     const session = this.#session.current!;

@@ -211,35 +211,34 @@ export abstract class NodeCalls implements NodeApi {
   }
 
   /** Calls `find` as soon as the state is as new as the caller requires. */
-  async #read<T>(read: ReadOptions, find: (core: Core) => T): Promise<T> {
-    const { booted, engine } = this.requireServing();
-    await waitForState(engine.reads, read);
-    return find(booted.core);
-  }
-
-  async getJob(namespace: string, id: string, read: JobReadOptions): Promise<PlacedJob> {
-    const { booted, engine } = this.requireServing();
-    await waitForState(engine.reads, read);
-    const job = booted.core.findJob(namespace, id);
-    if (job === null) throw new GearmeshError('NOT_FOUND', { message: `job ${id} not found` });
-    const place = read.withPlace === true && job.state === 'queued' ? booted.core.placeInLine(job.seq) : null;
-    return place === null ? job : { ...job, place };
-  }
-
-  async findJob(namespace: string, by: JobReference, read: ReadOptions): Promise<JobView | null> {
-    const { booted, engine } = this.requireServing();
-    await waitForState(engine.reads, read);
-    const { core } = booted;
-    const job = core.job('seq' in by ? by.seq : core.seqOfUnique(namespace, by.uniqueKey, by.among));
-    return job !== null && job.namespace === namespace ? job : null;
-  }
-
-  async listJobs(query: JobQuery, read: ReadOptions): Promise<JobPage> {
+  async #read<T>(read: ReadOptions, find: (core: Core, running: Running) => T | Promise<T>): Promise<T> {
     const running = this.requireServing();
     await waitForState(running.engine.reads, read);
-    if (query.key || query.scheduleId) needsLevel(running, FLOW_LEVEL, 'a filter by key or schedule');
-    if (query.groupId) needsLevel(running, GROUP_LEVEL, 'a filter by group');
-    return running.booted.core.listJobs({ ...query, budget: Math.min(query.budget, LIST_BUDGET) });
+    return find(running.booted.core, running);
+  }
+
+  getJob(namespace: string, id: string, read: JobReadOptions): Promise<PlacedJob> {
+    return this.#read(read, (core) => {
+      const job = core.findJob(namespace, id);
+      if (job === null) throw new GearmeshError('NOT_FOUND', { message: `job ${id} not found` });
+      const place = read.withPlace === true && job.state === 'queued' ? core.placeInLine(job.seq) : null;
+      return place === null ? job : { ...job, place };
+    });
+  }
+
+  findJob(namespace: string, by: JobReference, read: ReadOptions): Promise<JobView | null> {
+    return this.#read(read, (core) => {
+      const job = core.job('seq' in by ? by.seq : core.seqOfUnique(namespace, by.uniqueKey, by.among));
+      return job !== null && job.namespace === namespace ? job : null;
+    });
+  }
+
+  listJobs(query: JobQuery, read: ReadOptions): Promise<JobPage> {
+    return this.#read(read, (core, running) => {
+      if (query.key || query.scheduleId) needsLevel(running, FLOW_LEVEL, 'a filter by key or schedule');
+      if (query.groupId) needsLevel(running, GROUP_LEVEL, 'a filter by group');
+      return core.listJobs({ ...query, budget: Math.min(query.budget, LIST_BUDGET) });
+    });
   }
 
   listFailures(namespace: string, fn: string, read: ReadOptions): Promise<readonly FailureGroup[]> {
@@ -290,22 +289,20 @@ export abstract class NodeCalls implements NodeApi {
     );
   }
 
-  async readQueues(read: ReadOptions): Promise<QueueReading> {
-    const { engine, queues } = this.requireServing();
-    await waitForState(engine.reads, read);
-    return queues.current(read.signal);
+  readQueues(read: ReadOptions): Promise<QueueReading> {
+    return this.#read(read, (_, { queues }) => queues.current(read.signal));
   }
 
   async nextQueueReading(number: number, call: CallOptions): Promise<QueueReading> {
     return this.requireServing().queues.after(number, call.signal);
   }
 
-  async getQueue(namespace: string, fn: string, read: ReadOptions): Promise<QueueView> {
-    const { booted, engine } = this.requireServing();
-    await waitForState(engine.reads, read);
-    const queue = booted.core.queue(namespace, fn);
-    if (queue === null) throw queueError(new GearmeshError('NOT_FOUND'), fn);
-    return queue;
+  getQueue(namespace: string, fn: string, read: ReadOptions): Promise<QueueView> {
+    return this.#read(read, (core) => {
+      const queue = core.queue(namespace, fn);
+      if (queue === null) throw queueError(new GearmeshError('NOT_FOUND'), fn);
+      return queue;
+    });
   }
 
   listSessions(namespace: string, read: ReadOptions): Promise<readonly SessionView[]> {
@@ -380,10 +377,8 @@ export abstract class NodeCalls implements NodeApi {
     return sendData(engine, booted.core, token, firstNumber, chunks, call);
   }
 
-  async cluster(read: ReadOptions): Promise<ClusterView> {
-    const { booted, engine } = this.requireServing();
-    await waitForState(engine.reads, read);
-    return this.knownCluster({ booted, engine });
+  cluster(read: ReadOptions): Promise<ClusterView> {
+    return this.#read(read, (_, running) => this.knownCluster(running));
   }
 
   /** The cluster as this node knows it, without any wait. */
@@ -421,19 +416,19 @@ export abstract class NodeCalls implements NodeApi {
     return this.#read(read, (core) => core.settings);
   }
 
-  async getSchedule(namespace: string, id: string, read: ReadOptions): Promise<ScheduleView> {
-    const { booted, engine } = this.requireServing();
-    await waitForState(engine.reads, read);
-    const schedule = booted.core.findSchedule(namespace, id);
-    if (schedule === null) throw new GearmeshError('NOT_FOUND', { message: `schedule ${id} not found` });
-    return schedule;
+  getSchedule(namespace: string, id: string, read: ReadOptions): Promise<ScheduleView> {
+    return this.#read(read, (core) => {
+      const schedule = core.findSchedule(namespace, id);
+      if (schedule === null) throw new GearmeshError('NOT_FOUND', { message: `schedule ${id} not found` });
+      return schedule;
+    });
   }
 
-  async findSchedule(namespace: string, seq: number, read: ReadOptions): Promise<ScheduleView | null> {
-    const { booted, engine } = this.requireServing();
-    await waitForState(engine.reads, read);
-    const schedule = booted.core.schedule(seq);
-    return schedule?.namespace === namespace ? schedule : null;
+  findSchedule(namespace: string, seq: number, read: ReadOptions): Promise<ScheduleView | null> {
+    return this.#read(read, (core) => {
+      const schedule = core.schedule(seq);
+      return schedule?.namespace === namespace ? schedule : null;
+    });
   }
 
   listSchedules(query: ScheduleQuery, read: ReadOptions): Promise<SchedulePage> {

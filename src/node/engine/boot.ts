@@ -55,6 +55,7 @@ export interface Booted {
   readonly spill: OpenSpill;
   readonly history: LogHistory;
   readonly raftId: number;
+  /** Voters and learners. Like members and term, they are those of the last applied entry. */
   readonly membership: Membership;
   /** Members from the state. A node that was just added has no state yet, so it gets them from its formation note. */
   readonly members: readonly Member[];

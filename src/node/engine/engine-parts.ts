@@ -1,31 +1,12 @@
-import type { Consensus, Membership } from '../../consensus/types.js';
-import type { Core } from '../../state/interface.js';
-import type { BlobStore, OpenSpill } from '../../storage/index.js';
-import type { SnapshotStore, Wal } from '../../storage/types.js';
-import type { Member } from '../contract/members.js';
 import type { NodeOptions } from '../contract/options.js';
 import type { JoinRequests } from '../members/join-requests.js';
-import type { LogHistory } from '../replication/log-history.js';
 import type { PeerRequests } from '../replication/peer-requests.js';
+import type { Booted } from './boot.js';
 
 /** The parts that an engine uses, and the callbacks into the node. */
-export interface EngineParts {
+export interface EngineParts extends Booted {
   readonly options: NodeOptions;
-  readonly core: Core;
-  readonly consensus: Consensus;
-  readonly wal: Wal;
-  readonly store: SnapshotStore;
-  readonly blobStore: BlobStore;
-  readonly spill: OpenSpill;
   readonly requests: PeerRequests;
-  readonly history: LogHistory;
-  /** Raft id of this node. */
-  readonly raftId: number;
-  /** Voters and learners, members, and term, as of the last entry that was applied before the engine starts. */
-  readonly membership: Membership;
-  readonly members: readonly Member[];
-  readonly configuration: number;
-  readonly appliedTerm: number;
   readonly clusterId: string;
   readonly joinRequests: JoinRequests;
   readonly membersChanged: () => void;

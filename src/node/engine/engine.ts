@@ -134,7 +134,7 @@ export class Engine {
       proposals: () => this.proposals,
       snapshots: () => this.snapshots,
       commitBroadcast: this.#commitBroadcast,
-      proposeNodeUp: () => clients.registration.propose(),
+      resend: () => clients.resend(),
     });
     this.duties = new LeaderDuties({
       engine: parts,

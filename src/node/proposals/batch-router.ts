@@ -19,7 +19,8 @@ export interface BatchRouterParts {
   readonly proposals: () => ProposalQueue;
   readonly snapshots: () => Snapshots;
   readonly commitBroadcast: Pick<CommitBroadcast, 'batchReceived'>;
-  readonly proposeNodeUp: () => void;
+  /** See `LocalClients.resend`. */
+  readonly resend: () => void;
 }
 
 /** Sends batches to the leader and Raft messages to the other members, and receives batches at the leader. */
@@ -80,8 +81,7 @@ export class BatchRouter {
     const proposals = this.#parts.proposals();
     if (from !== this.#parts.cluster.leaderName) return;
     if (frame.reason === 'ready') {
-      proposals.resendFrom(0);
-      if (proposals.incarnation === 0) this.#parts.proposeNodeUp();
+      this.#parts.resend();
     } else if (frame.incarnation !== proposals.incarnation) {
       return;
     } else if (frame.reason === 'busy') {

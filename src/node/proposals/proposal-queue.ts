@@ -4,7 +4,7 @@ import type { Log } from '../../base/log.js';
 import { GearmeshError } from '../../state/errors.js';
 import type { BatchBuilder, Core } from '../../state/interface.js';
 import { limitReached } from '../../state/limits.js';
-import type { CommandResult, Disposition, Refusal } from '../../state/types.js';
+import type { CommandResult, Disposition, Effects, Refusal } from '../../state/types.js';
 import type { NodeObserver } from '../contract/options.js';
 
 /** Maximum size of a batch with several proposals, so that it fits into one log entry of at most 1 MiB. */
@@ -20,18 +20,7 @@ const GATHER_MS = 4;
  * Receives the answers to the commands of one proposal while its batch is applied. `position` counts the answers of this
  * proposal from 0.
  */
-export interface AnswerHandler {
-  submitted?(
-    position: number,
-    disposition: Disposition,
-    seq: number,
-    refusal: Refusal | null,
-    limit: string,
-    limitValue: number,
-  ): void;
-  outcome?(position: number, token: number, refusal: Refusal | null, revision: number): void;
-  command?(position: number, result: CommandResult): void;
-}
+export type AnswerHandler = Partial<Pick<Effects, 'submitted' | 'outcome' | 'command'>>;
 
 /** The commands of one call, to be encoded into a batch. */
 export interface Proposal extends AnswerHandler {

@@ -54,6 +54,18 @@ export function hasEnded(core: Core, outcome: Outcome): boolean {
   return state === null || state === 'failed' || state === 'cancelled' || state === 'expired';
 }
 
+/** A session at the moment when it is opened or attached. */
+export interface SessionStart {
+  readonly id: number;
+  readonly epoch: number;
+  readonly secret: Uint8Array;
+  readonly namespace: string;
+  readonly port: SessionPort;
+  readonly lostTokens: readonly number[];
+  readonly heldTokens: readonly number[];
+  readonly credit: number;
+}
+
 /**
  * A session whose worker is connected to this node. Turns messages of the worker into commands, and applied changes into
  * messages. Lease tokens can be guessed, so a message about the lease of another session needs the consent of the port.
@@ -91,16 +103,7 @@ export class LocalSession implements WorkerSession {
 
   constructor(
     parts: SessionsParts,
-    o: {
-      id: number;
-      epoch: number;
-      secret: Uint8Array;
-      namespace: string;
-      port: SessionPort;
-      lostTokens: readonly number[];
-      heldTokens: readonly number[];
-      credit: number;
-    },
+    o: SessionStart,
     starts: StartReports,
     onEnd: (session: LocalSession) => void,
     needsDelivery: (session: LocalSession) => void,

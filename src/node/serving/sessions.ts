@@ -1,7 +1,7 @@
 import { GearmeshError } from '../../state/errors.js';
 import type { LeaseLostReason } from '../../state/types.js';
-import type { SessionPort, WorkerSession } from '../contract/interface.js';
-import { LocalSession, type SessionsParts, sessionContinues } from './local-session.js';
+import type { WorkerSession } from '../contract/interface.js';
+import { LocalSession, type SessionStart, type SessionsParts, sessionContinues } from './local-session.js';
 import { StartReports } from './start-reports.js';
 
 /** The sessions whose workers are connected to this node. */
@@ -36,16 +36,7 @@ export class Sessions {
   }
 
   /** Adds a session. Called while the command that opened or attached it is applied. */
-  add(o: {
-    id: number;
-    epoch: number;
-    secret: Uint8Array;
-    namespace: string;
-    port: SessionPort;
-    lostTokens: readonly number[];
-    heldTokens: readonly number[];
-    credit: number;
-  }): WorkerSession {
+  add(o: SessionStart): WorkerSession {
     this.#local
       .get(o.id)
       ?.ended(new GearmeshError('SESSION_UNKNOWN', { message: 'the worker attached again' }));

@@ -32,6 +32,9 @@ export interface CommandKind {
   readonly readAndApply: (state: State, reader: ByteReader) => void;
 }
 
+/** The values from which a declared command is created. */
+export type FieldsOf<Declared extends (fields: never) => unknown> = Parameters<Declared>[0];
+
 const scratch = new ByteWriter();
 
 /** Declares a command of the log. The result creates such commands. Export it from a file that `apply.ts` lists. */

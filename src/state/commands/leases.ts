@@ -1,7 +1,7 @@
 import { count, f64, list, type ReadOf, text } from '../format.js';
-import { returnUnstarted } from '../jobs/attempts.js';
+import { returnUnstarted, revokeLease } from '../jobs/attempts.js';
 import { setTimer } from '../jobs/due.js';
-import { acknowledge, assign, start, unassign } from '../jobs/leases.js';
+import { acknowledge, assign, start } from '../jobs/leases.js';
 import { recordOf } from '../jobs/record.js';
 import { emptyAhead, fillAhead } from '../matching/ahead.js';
 import { matchLater, stopPoll, updateAvailability } from '../matching/availability.js';
@@ -72,7 +72,7 @@ export const returnAhead = declare({
   answers: 1,
   apply(state, { session: id, epoch, after }) {
     const session = state.sessions.get(id);
-    const isAttached = session?.epoch === epoch && session.incarnation !== 0 && !session.closing;
+    const isAttached = session?.epoch === epoch && session.isAttached;
     answer(state, { value: isAttached ? emptyAhead(state, session, after) : 0 });
   },
 });
@@ -90,10 +90,8 @@ export const passReserved = declare({
     const seq = state.tokens.get(token);
     const job = seq === 0 ? null : recordOf(state, seq);
     if (job === null || !job.isReserved) return;
-    state.pages.touch(job.page);
     const { isAhead } = job;
-    const holder = unassign(state, job);
-    state.effects.leaseLost(holder.id, holder.epoch, seq, token, 'released');
+    const holder = revokeLease(state, job, 'released');
     const session = state.sessions.get(to);
     const isFree =
       session !== null && session.available > 0 && !session.isPoll && session.cls.limits === null;

@@ -1,6 +1,7 @@
-import { NO_BYTES } from '../format.js';
+import { NO_BYTES } from '../../base/bytes.js';
 import { TOTAL } from '../functions.js';
 import { CORRECTED_LEVEL } from '../levels.js';
+import type { Session } from '../matching/class.js';
 import { removeIfDone } from '../matching/classes.js';
 import type { State } from '../state.js';
 import { mix32 } from '../tables/hash.js';
@@ -44,17 +45,23 @@ export const TIMED_OUT = lostLease('TIMEOUT', 'the run timeout passed', 0);
  */
 export function loseLease(state: State, seq: number, reason: LeaseLostReason, lost: LostLease | null): void {
   const job = recordOf(state, seq);
-  state.pages.touch(job.page);
-  const { token } = job;
   const { isReserved: reserved, isAhead } = job;
-  const session = unassign(state, job);
-  if (!reserved) addToTotal(state, job.fn, TOTAL.leasesLost);
-  state.effects.leaseLost(session.id, session.epoch, seq, token, reason);
+  const session = revokeLease(state, job, reason);
   if (reserved) returnUnstarted(state, job, isAhead);
   else if (job.isCancelRequested) endCancelled(state, job);
   else if (lost === null) requeueReleased(state, job);
   else failAttempt(state, job, lost.error, true, lost.retryAfterMs);
   removeIfDone(state, session);
+}
+
+/** Ends the lease of a job and reports that to its session, which is returned. The job is then in no list. */
+export function revokeLease(state: State, job: JobRecord, reason: LeaseLostReason): Session {
+  state.pages.touch(job.page);
+  const { token, isReserved: reserved } = job;
+  const session = unassign(state, job);
+  if (!reserved) addToTotal(state, job.fn, TOTAL.leasesLost);
+  state.effects.leaseLost(session.id, session.epoch, job.seq, token, reason);
+  return session;
 }
 
 /** Returns a reserved job whose lease has ended. A job that was reserved ahead gives way to newer content with its unique key. */

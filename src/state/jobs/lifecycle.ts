@@ -1,5 +1,5 @@
+import { NO_BYTES } from '../../base/bytes.js';
 import { leaveLane } from '../flow/job-steps.js';
-import { NO_BYTES } from '../format.js';
 import type { FunctionState } from '../functions.js';
 import { unblock } from '../groups/conditions.js';
 import type { State } from '../state.js';

@@ -1,5 +1,5 @@
+import { NO_BYTES } from '../../base/bytes.js';
 import { joinLane } from '../flow/job-steps.js';
-import { NO_BYTES } from '../format.js';
 import { listBlocked } from '../groups/conditions.js';
 import { CORRECTED_LEVEL } from '../levels.js';
 import { announceJob } from '../matching/availability.js';

@@ -1,7 +1,6 @@
-import { ByteWriter } from '../../base/bytes.js';
+import { ByteWriter, NO_BYTES } from '../../base/bytes.js';
 import { characterStart } from '../../base/cut-text.js';
 import { readResult, writeResult } from '../bodies.js';
-import { NO_BYTES } from '../format.js';
 import type { State } from '../state.js';
 import { type Checkpoint, type JobError, LOG_BYTES_MAX } from '../types.js';
 import { attemptsIn, historyOf, type StoredAttempt, sharedError } from './history.js';

@@ -1,6 +1,6 @@
+import { NO_BYTES } from '../../base/bytes.js';
 import { releaseBlobs } from '../blob-claims.js';
 import { hasContent, readSubmission } from '../bodies.js';
-import { NO_BYTES } from '../format.js';
 import { digestWithTrace, repetitionDigestOfJob } from '../repetition.js';
 import type { State } from '../state.js';
 import type { BlobRef, PriorityRank } from '../types.js';

@@ -55,8 +55,8 @@ export function emptyAhead(state: State, session: Session, after: number): numbe
 }
 
 function takesAhead(state: State, session: Session): boolean {
-  const isAttached = session.incarnation !== 0 && !session.stalled && !session.closing;
-  return isAttached && !session.isPoll && session.cls.limits === null && state.lostData === null;
+  if (!session.isAttached || session.stalled) return false;
+  return !session.isPoll && session.cls.limits === null && state.lostData === null;
 }
 
 /** False if `fillAhead` would find no job. Changes nothing. */

@@ -1,3 +1,4 @@
+import { NO_BYTES } from '../../base/bytes.js';
 import type { JobTable } from '../jobs/table.js';
 import { JobList } from '../jobs/table.js';
 import type { ListPage } from '../tables/list-pages.js';
@@ -186,8 +187,6 @@ export class SessionClass {
   }
 }
 
-const NO_SECRET = Buffer.alloc(0);
-
 /** The fields of a session that never change. */
 export type SessionTerms = Pick<Session, 'id' | 'namespace' | 'name'> &
   Partial<Pick<Session, 'secretDigest' | 'resumable' | 'reserves' | 'requestId' | 'durationMs'>>;
@@ -256,7 +255,7 @@ export class Session {
     this.id = terms.id;
     this.namespace = terms.namespace;
     this.name = terms.name;
-    this.secretDigest = terms.secretDigest ?? NO_SECRET;
+    this.secretDigest = terms.secretDigest ?? NO_BYTES;
     this.resumable = terms.resumable ?? false;
     this.reserves = terms.reserves ?? false;
     this.requestId = terms.requestId ?? '';
@@ -268,9 +267,14 @@ export class Session {
     return this.requestId !== '';
   }
 
+  /** False while the session is detached or closing. */
+  get isAttached(): boolean {
+    return this.incarnation !== 0 && !this.closing;
+  }
+
   /** Number of jobs that can be assigned to the session now. */
   get available(): number {
-    if (this.incarnation === 0 || this.stalled || this.closing || this.stopped) return 0;
+    if (!this.isAttached || this.stalled || this.stopped) return 0;
     return this.granted > this.assigned ? this.granted - this.assigned : 0;
   }
 }

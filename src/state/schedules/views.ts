@@ -1,3 +1,4 @@
+import { NO_BYTES } from '../../base/bytes.js';
 import { readSubmission } from '../bodies.js';
 import type { SchedulePage, ScheduleQuery } from '../interface.js';
 import type { State } from '../state.js';
@@ -7,7 +8,6 @@ import { idText } from './ids.js';
 import { jitterDelayMs } from './plan.js';
 import type { Schedule } from './table.js';
 
-const NO_BYTES = new Uint8Array(0);
 const NO_EXTRAS = new ScheduleExtras();
 
 export function scheduleView(state: State, schedule: Schedule): ScheduleView {

@@ -3,8 +3,8 @@ import type { FunctionState } from '../functions.js';
 import { type JobRecord, recordOf } from '../jobs/record.js';
 import { CORRECTED_LEVEL } from '../levels.js';
 import { purgeEarly } from '../purge.js';
-import type { FunctionName } from '../repetition.js';
 import type { State } from '../state.js';
+import type { FunctionName } from '../tables/function-order.js';
 import { mixText } from '../tables/hash.js';
 import type { Disposition } from '../types.js';
 

@@ -3,6 +3,7 @@ import { type ByteReader, type ByteWriter, MalformedBytesError } from '../../bas
 import { FROM_ACCEPTANCE } from '../groups/format.js';
 import { RUNNING } from '../jobs/fields.js';
 import { type Pages, PlainPage } from '../snapshot/page.js';
+import type { FunctionName } from '../tables/function-order.js';
 import { HashIndex } from '../tables/hash-index.js';
 import { TimerHeap } from '../tables/timer-heap.js';
 import { ulidOf } from '../ulid-words.js';
@@ -19,10 +20,8 @@ const STATE_SHIFT = 29;
 /** Ended windows are removed at multiples of this time, so that a page is searched at most once a second. */
 const SWEEP_US = 1_000_000;
 
-type FunctionName = { readonly namespace: string; readonly name: string };
-
-/** The fields of a job's record that its window needs. */
-interface JobRecord {
+/** The fields of a `JobRecord` that its window needs. That class depends on `State`, which contains this table. */
+interface WindowOwner {
   readonly seq: number;
   readonly state: number;
   readonly fn: FunctionName;
@@ -58,7 +57,7 @@ class WindowPage extends PlainPage {
     return this.words[row * WORDS + SEQ + 1]! >>> STATE_SHIFT;
   }
 
-  setJob(row: number, job: JobRecord): void {
+  setJob(row: number, job: WindowOwner): void {
     const at = row * WORDS;
     for (let word = 0; word < 4; word++) this.words[at + ID + word] = job.idWord(word);
     this.words[at + SEQ] = job.seq >>> 0;
@@ -118,7 +117,7 @@ export class WindowTable {
   }
 
   /** Opens the window of a new job. An ended window with the same key is replaced. */
-  open(job: JobRecord, endUs: number): void {
+  open(job: WindowOwner, endUs: number): void {
     const [page, row] = this.#place(this.#slotOf(job.fn, job.extras!.uniqueKey) || this.#add());
     this.#pages.touch(page);
     page.setJob(row, job);
@@ -126,7 +125,7 @@ export class WindowTable {
     this.#review(page);
   }
 
-  jobEnded(job: JobRecord, nowUs: number): void {
+  jobEnded(job: WindowOwner, nowUs: number): void {
     const slot = this.#slotOf(job.fn, job.extras!.uniqueKey);
     if (slot === 0) return;
     const [page, row] = this.#place(slot);

@@ -1,7 +1,7 @@
 import { createBatchBuilder } from '../../../src/state/batch-builder.js';
 import * as access from '../../../src/state/commands/access.js';
 import * as cluster from '../../../src/state/commands/cluster.js';
-import type { Command } from '../../../src/state/commands/declare.js';
+import type { Command, FieldsOf } from '../../../src/state/commands/declare.js';
 import * as flow from '../../../src/state/commands/flow.js';
 import * as jobs from '../../../src/state/commands/jobs.js';
 import * as leases from '../../../src/state/commands/leases.js';
@@ -16,7 +16,6 @@ import type { BatchBuilder } from '../../../src/state/interface.js';
 import type { ScheduleRequest } from '../../../src/state/schedules/types.js';
 import type { FlowChange, FunctionSpec, JobState, KeyChange } from '../../../src/state/types.js';
 
-type FieldsOf<Declared extends (fields: never) => unknown> = Parameters<Declared>[0];
 export type ScheduleAction =
   | { kind: 'pause' | 'resume' | 'trigger' }
   | { kind: 'backfill'; startWall: number; endWall: number };

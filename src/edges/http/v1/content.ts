@@ -1,4 +1,6 @@
 /** Payloads, results and messages in the bodies of requests and responses. */
+
+import { NO_BYTES } from '../../../base/bytes.js';
 import { TextEnds } from '../../../base/report-text.js';
 import type { BlobWriter } from '../../../node/contract/interface.js';
 import { GearmeshError } from '../../../state/errors.js';
@@ -9,8 +11,6 @@ import { blobTooLarge } from '../../grpc/validate-payload.js';
 import type { Call } from './call.js';
 import type { Exchange } from './exchange.js';
 import { contentHeaders, type Headers, type Reply } from './responses.js';
-
-const NO_BYTES = Buffer.alloc(0);
 
 /** `bytes` is empty if `blob` is set. */
 interface Content {

@@ -1,5 +1,6 @@
 import { noteBackup, resumeRestored } from '../../../state/commands/backups.js';
-import { type FieldsOf, onCluster } from './operation.js';
+import type { FieldsOf } from '../../../state/commands/declare.js';
+import { onCluster } from './operation.js';
 
 export const BACKUP_OPERATIONS = {
   noteBackup: onCluster({

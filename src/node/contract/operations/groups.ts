@@ -1,8 +1,9 @@
+import type { FieldsOf } from '../../../state/commands/declare.js';
 import { groupCancel, groupClose, groupCreate, groupDelete } from '../../../state/commands/groups.js';
 import { GearmeshError } from '../../../state/errors.js';
 import type { GroupView } from '../../../state/types.js';
 import { joinError } from '../group-errors.js';
-import type { FieldsOf, Operation, Plan, Row } from './operation.js';
+import type { Operation, Plan, Row } from './operation.js';
 
 type OnGroup = FieldsOf<typeof groupClose>;
 

@@ -64,9 +64,6 @@ export interface Plan<Result> {
   readonly explain?: (general: GearmeshError, answer: CommandResult) => GearmeshError;
 }
 
-/** The request that consists of the fields of a command. */
-export type FieldsOf<Declared extends (fields: never) => unknown> = Parameters<Declared>[0];
-
 /** A row of the table, for a helper that adds the subject. */
 export type Row<Request, Result> = Omit<Operation<Request, Result>, 'subject'>;
 

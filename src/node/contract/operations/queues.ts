@@ -1,4 +1,5 @@
 import type { Scope } from '../../../state/access/types.js';
+import type { FieldsOf } from '../../../state/commands/declare.js';
 import { keyFlow, queueFlow } from '../../../state/commands/flow.js';
 import {
   pause,
@@ -11,7 +12,7 @@ import {
 import type { LimitChange } from '../../../state/flow/types.js';
 import { DEFAULT_NAMES } from '../../../state/types.js';
 import { queueError } from '../answers.js';
-import type { AuditTarget, FieldsOf, Operation, Row } from './operation.js';
+import type { AuditTarget, Operation, Row } from './operation.js';
 
 /** The audit record and the errors of an operation on a queue name its function. */
 function onQueue<Request extends Scope>(
