@@ -37,17 +37,13 @@ const README = readFileSync(join(ROOT, 'README.md'), 'utf8');
 
 /** Commands that cannot run here as printed: a pattern, the command that runs instead ('': none), and the reason. */
 const REPLACEMENTS: readonly (readonly [line: RegExp, instead: (line: string) => string, why: string])[] = [
-  [/^npm ci && npm test$/, () => '', 'it takes minutes, and .ci/run runs the same command'],
+  [/^npm test$/, () => '', 'it takes minutes, and .ci/run runs the same command'],
   [
     /^npm ci && npm start$/,
     () => 'npm start -- --base-port PORT',
     'npm ci would replace the packages that this test uses',
   ],
-  [
-    /^npm pack$|^npm install|^npx --package|^npx gearmesh dev$/,
-    () => '',
-    'test/integration/install runs these commands outside the checkout',
-  ],
+  [/^npm pack$|^npm install/, () => '', 'test/integration/install runs these commands outside the checkout'],
   [/10\.0\.0\.1/, (line) => `${line} --check`, 'this machine does not have these addresses'],
   [
     /^gearmesh dev/,
@@ -393,13 +389,10 @@ const README_COMMANDS: Readonly<Record<string, Expected>> = {
   'npx gearmesh status': { stdout: /leader n\d[\s\S]*reverse/ },
   'npx gearmesh jobs list': { stdout: /reverse +succeeded/ },
   [`export GEARMESH_ENDPOINT=${SHOWN_ADDRESSES.join(',')}`]: {},
-  'npm install git+GIT_URL': {},
-  'npx gearmesh dev': {},
   'npm pack': {},
   'npm install /path/to/gearmesh-0.4.0-dev.tgz': {},
-  'npx --package git+GIT_URL gearmesh dev': {},
   'npm run demo': DEMO,
-  'npm ci && npm test': {},
+  'npm test': {},
 };
 
 /** Replaces addresses, ports and ids of an example by those of this cluster. */

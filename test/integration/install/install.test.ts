@@ -1,6 +1,6 @@
 /**
- * Goal: the package can be installed and used in each way that README.md describes, in an empty folder outside the
- * checkout, with a server, a worker and a client, from ES modules and from CommonJS.
+ * Goal: the package can be installed and used in each way that README.md and docs/using/install.md describe, in an empty
+ * folder outside the checkout, with a server, a worker and a client, from ES modules and from CommonJS.
  */
 import { spawnSync } from 'node:child_process';
 import {
