@@ -56,8 +56,9 @@ writeFileSync(join(dist, STAMP), digest);
 
 async function bundle() {
   // Imported late, because esbuild is slow to load and most runs with --if-changed end before this step.
-  const { bundleServer } = await import('./bundle-server.mjs');
+  const { bundleServer, cacheProgram } = await import('./bundle-server.mjs');
   await bundleServer({ out: dist, protos: '../proto' });
+  await cacheProgram(dist);
 }
 
 /**

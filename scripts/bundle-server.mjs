@@ -1,13 +1,15 @@
 // Bundles the command and the server. The bundle contains all packages in the tested versions, so nothing has to be
 // installed where it runs. Of @coaty/consensus.raft it contains only the Raft port, without sqlite3, @coaty/core and rxjs, which
 // a dependency on that package would install.
+import { createHash } from 'node:crypto';
 import { chmodSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { isBuiltin } from 'node:module';
 import { dirname, join } from 'node:path';
-import { fileURLToPath } from 'node:url';
+import { fileURLToPath, pathToFileURL } from 'node:url';
 import { build } from 'esbuild';
 import { licences, packageFolders, unwanted } from './bundle-contents.mjs';
 import { bundleDashboard } from './bundle-dashboard.mjs';
+import { cacheKey, compile, EXPORT, exportsOf } from './program-loader.mjs';
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..');
 
@@ -77,15 +79,16 @@ const channelz = (protos) => ({
  * the whole text of a loaded file in memory. Everything else is in this file.
  */
 const PROGRAM = './program.mjs';
-const PROGRAM_EXPORTS = `export const main = async (entry) => (await import('./src/cli/main.js')).main(entry);
-export const runAgentProcess = async () => (await import('./src/agent/process/main.js')).runAgentProcess();`;
+const PROGRAM_EXPORTS = `export const cli = () => import('./src/cli/main.js');
+export const agent = () => import('./src/agent/process/main.js');
+export const server = () => import('./src/server/server-main.js');
+export const worker = () => import('./src/worker/index.js');`;
 
 const withoutProgram = {
   name: 'without-program',
   setup(bundler) {
     bundler.onResolve({ filter: /\/src\/(cli|agent\/process)\/main\.js$/ }, () => ({
-      path: PROGRAM,
-      external: true,
+      path: join(root, 'scripts/program-loader.mjs'),
     }));
   },
 };
@@ -115,21 +118,49 @@ export async function bundleServer({ out, protos }) {
   const done = await build({
     ...options,
     stdin: { contents: PROGRAM_EXPORTS, resolveDir: root },
+    format: 'cjs',
+    // Cached code cannot call `import()`.
+    supported: { 'dynamic-import': false },
+    define: { ...options.define, 'import.meta.url': '__url' },
+    banner: {
+      js: `${EXPORT}(function (require, __filename, __dirname, __url) { 'use strict'; const module = {};`,
+    },
+    footer: { js: 'return module.exports; });' },
     plugins: [replace, channelz(protos)],
   });
-  const [output] = Object.values(done.metafile.outputs);
   // Calls of `require` may remain in the bundle: packages such as ws load their optional dependencies this way, in a try block.
-  const missing = output.imports.filter(
-    ({ external, kind, path }) => external && kind !== 'require-call' && !isBuiltin(path),
-  );
+  const missing = Object.values(done.metafile.inputs)
+    .flatMap((input) => input.imports)
+    .filter(
+      ({ external, kind, path }) =>
+        external && kind !== 'require-call' && path !== '<runtime>' && !isBuiltin(path),
+    );
   if (missing.length > 0)
     throw new Error(`the bundle still imports ${missing.map((i) => i.path).join(', ')}`);
   const inputs = [...Object.keys(done.metafile.inputs), ...(await bundleDashboard(out))];
   const forbidden = unwanted(inputs);
   if (forbidden.length > 0) throw new Error(`these must not be in the bundle:\n  ${forbidden.join('\n  ')}`);
-  replaceFile(join(out, PROGRAM), done.outputFiles[0].contents, 0o644);
+  // esbuild leaves other characters than ASCII in comments. With them, V8 would keep two bytes for each character of the file.
+  const text = done.outputFiles[0].text.replace(
+    /[\x80-\uffff]/g,
+    (one) => `\\u${one.charCodeAt(0).toString(16).padStart(4, '0')}`,
+  );
+  replaceFile(join(out, PROGRAM), `${text}// ${createHash('sha256').update(text).digest('hex')}`, 0o644);
   replaceFile(join(out, 'gearmesh.mjs'), entry.outputFiles[0].contents, 0o755);
   replaceFile(join(out, 'THIRD-PARTY-LICENSES'), licences(root, packageFolders(inputs)), 0o644);
+}
+
+/** Writes program.cache beside the program in the folder `out`. It contains the functions that run while the modules load. */
+export async function cacheProgram(out) {
+  const url = pathToFileURL(join(out, PROGRAM));
+  const source = readFileSync(url, 'utf8');
+  const script = compile(url, source);
+  for (const load of Object.values(exportsOf(url, script.runInThisContext()))) await load();
+  replaceFile(
+    join(out, 'program.cache'),
+    Buffer.concat([cacheKey(source), script.createCachedData()]),
+    0o644,
+  );
 }
 
 /** Replaces a file atomically, because a cluster that runs from it may start a node at any time. */
