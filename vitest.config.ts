@@ -134,10 +134,8 @@ export default defineConfig({
       project('random', 2, below('random'), COMPUTING),
       project('simulation', 2, below('simulation'), COMPUTING),
       project('torture', 2, below('torture'), COMPUTING),
-      ...['examples', 'compat', 'fault', 'agent'].map((name) =>
-        project(name, 3, below(name), { ...PROCESSES, maxWorkers: OVERLAPPING }),
-      ),
-      ...['integration', 'browser'].map((name) =>
+      project('fault', 3, below('fault'), { ...PROCESSES, maxWorkers: OVERLAPPING }),
+      ...['integration', 'browser', 'examples', 'compat', 'agent'].map((name) =>
         project(name, 3, below(name), { ...PROCESSES, ...CALM, maxWorkers: OVERLAPPING }),
       ),
       project('install', 3, INSTALL, { ...PROCESSES, maxWorkers: OVERLAPPING }),

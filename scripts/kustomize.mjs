@@ -41,8 +41,10 @@ function built({ module, version }, root) {
   const program = join(folder, 'kustomize');
   if (!existsSync(program)) {
     mkdirSync(folder, { recursive: true });
-    const env = { ...process.env, GOBIN: folder };
-    const done = output('go', ['install', `${module}@${version}`], { env, timeout: BUILD_MS });
+    const env = { ...process.env, GOBIN: folder, CGO_ENABLED: '0' };
+    // The program runs only a few times, so its optimisation costs more than it saves.
+    const quick = '-gcflags=all=-N -l -dwarf=false';
+    const done = output('go', ['install', quick, `${module}@${version}`], { env, timeout: BUILD_MS });
     if (done.text === 'ENOENT')
       return { why: 'building it requires Go, which is not installed', possible: false };
     if (!done.ok) return { why: done.text.trim(), possible: true };

@@ -31,18 +31,9 @@ describe.skipIf(lacks('php', 'ruby', 'python3', 'convert', 'tini', 'systemd-anal
     beforeAll(async () => {
       place = new Host([]);
       prefix = join(place.folder, 'local');
-      // The tarball is packed from a copy without scripts, because "npm pack" in the checkout would rewrite dist/.
-      const copy = join(place.folder, 'package');
-      await run(process.execPath, [join(ROOT, 'scripts/bundle.mjs'), '--out', join(copy, 'dist')]);
-      for (const name of ['deploy', 'examples', 'proto'])
-        cpSync(join(ROOT, name), join(copy, name), { recursive: true });
-      place.write(
-        'package/package.json',
-        JSON.stringify({ ...JSON.parse(source('package.json')), scripts: {} }),
-      );
       const empty = join(place.folder, 'empty');
       mkdirSync(empty);
-      await run('npm', ['pack', '--pack-destination', empty], { cwd: copy });
+      await run('npm', ['pack', '--pack-destination', empty], { cwd: ROOT });
       await run(
         'sh',
         ['-c', `umask 022; ${INSTALL.replace('sudo ', '').replace('/usr/local', prefix)} --prefer-offline`],

@@ -24,6 +24,7 @@ import { ROOT } from '../support/root.js';
  * (docs/using/guarantees.md, promises 2 and 5).
  */
 const FOLDER = join(ROOT, 'test/compat/python');
+const EXAMPLE = join(ROOT, 'examples/python/reverse.py');
 const INSTALL_MS = 240_000;
 const RUN_MS = 120_000;
 
@@ -174,10 +175,19 @@ describe.skipIf(missing !== null)(
       expect(steps.get('goodbye')).toMatchObject({ assignments: 0, code: 'OK' });
     });
 
+    it('runs the example program', () => {
+      const done = spawnSync((found as { program: string }).program, [EXAMPLE], {
+        encoding: 'utf8',
+        env: { ...process.env, GEARMESH_ENDPOINT: cluster.endpoints.join() },
+        timeout: RUN_MS,
+      });
+      expect(done.status, done.stderr).toBe(0);
+      expect(done.stdout).toMatch(/ACCEPTED[\s\S]*ENDED\n!dlroW olleH\nNOT_FOUND/);
+    });
+
     it('runs the example worker, which extends leases and continues when nodes fail', async () => {
       const program = (found as { program: string }).program;
-      const example = join(ROOT, 'examples/python/reverse.py');
-      const worker = spawn(program, [join(FOLDER, 'example.py'), example], {
+      const worker = spawn(program, [join(FOLDER, 'example.py'), EXAMPLE], {
         stdio: ['pipe', 'pipe', 'inherit'],
         env: { ...process.env, GEARMESH_ENDPOINT: cluster.endpoints.join() },
       });

@@ -27,7 +27,7 @@ import { codeBlocks, commandExamples, section, shellCommands } from '../support/
 
 /**
  * Goal: every published example works as printed. This test runs the examples of `--help` and docs/reference/cli.md, all commands
- * and programs of README.md, and everything in examples/ against a cluster of real nodes. The addresses and ids in the examples are
+ * and programs of README.md, and the examples in TypeScript and shell against a cluster of real nodes. The addresses and ids in the examples are
  * replaced by those of that cluster. The commands in `REPLACEMENTS` are changed or skipped.
  */
 const SHOWN_ID = '01JZ0000000000000000000000';
@@ -575,15 +575,4 @@ describe('examples/', () => {
     await expect(client.run('words', ' ').result).rejects.toThrow('the payload contains no words');
     expect((await serving.stop()).code).toBe(0);
   });
-
-  const python = process.env.PYTHON ?? 'python3';
-  const grpcio = spawnSync(python, ['-c', 'import grpc, grpc_tools']).status === 0;
-  it.skipIf(!grpcio)(
-    'contains a Python client (skipped without grpcio and grpcio-tools; PYTHON selects the interpreter)',
-    async () => {
-      const done = await (await start(`${python} examples/python/reverse.py`)).ended;
-      expect(done.code, done.stderr).toBe(0);
-      expect(done.stdout).toMatch(/ACCEPTED[\s\S]*ENDED\n!dlroW olleH\nNOT_FOUND/);
-    },
-  );
 });

@@ -91,13 +91,6 @@ function npm(): GearmanClient[] {
   });
 }
 
-/** Languages for which the tests have no Gearman client, with the reason that the titles of the skipped tests show. */
-const UNTESTED = [
-  ['Go', 'the tests have no Gearman client in Go'],
-  ['Java', 'the tests have no Gearman client in Java'],
-  ['Ruby', 'the tests have no Gearman client in Ruby'],
-] as const;
-
 /** Returns the clients that Debian's packages provide. */
 export function debianClients(): [php: GearmanClient, perl: GearmanClient] {
   return [
@@ -118,12 +111,7 @@ export function debianClients(): [php: GearmanClient, perl: GearmanClient] {
 
 /** Returns all clients, including those that are not available. */
 export function gearmanClients(): GearmanClient[] {
-  return [
-    ...debianClients(),
-    python(),
-    ...npm(),
-    ...UNTESTED.map(([name, why]) => installed(name, [name], false, why)),
-  ];
+  return [...debianClients(), python(), ...npm()];
 }
 
 /** Returns the reason why Debian's `gearman` and `gearadmin` are not available, '' if they are. */

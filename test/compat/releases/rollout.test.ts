@@ -6,6 +6,7 @@ import type { SecurityOptions } from '../../../src/client/index.js';
 import { longestGap } from '../../chaos/summary.js';
 import { gearmesh } from '../../support/cli.js';
 import { expectAllDone, startWorker } from '../../support/jobs.js';
+import { byLane } from '../../support/lane.js';
 import { Load } from '../../support/load.js';
 import { parseMetrics } from '../../support/prometheus.js';
 import { refusal } from '../../support/raw.js';
@@ -14,6 +15,8 @@ import { releases, unpackProgram } from '../../support/releases/recorded.js';
 import { ENTRY } from '../../support/root.js';
 import { SecureCluster } from '../../support/secure-cluster.js';
 
+/** The first release has no TLS, so its way is the longest. upgrade.test.ts restarts the other releases under load too. */
+const VERSIONS = byLane(releases().slice(0, 1), releases());
 const FUNCTION = 'reverse';
 /** Number of jobs that the cluster must accept after each step. */
 const JOBS_BETWEEN = 50;
@@ -32,7 +35,7 @@ interface Application {
 /**
  * Goal: the rollout in docs/operating/move-to-tls.md works without downtime, and its two metrics show when the next step is safe.
  */
-describe.concurrent.each(releases())('a plain-text cluster of release %s', (version) => {
+describe.concurrent.each(VERSIONS)('a plain-text cluster of release %s', (version) => {
   let directory: string;
   let cluster: RealCluster;
   let secure: SecureCluster;
