@@ -10,20 +10,6 @@ import { type FunctionAction, PRIORITIES } from './view-types.js';
 
 const LOCAL: ReadOptions = { consistency: 'eventual', minRevision: 0 };
 
-const NOT_WAITING = 'the job has changed since it was shown, or no longer waits';
-
-/** What WRONG_STATE means for the actions on a job. */
-const WRONG_STATES = {
-  retry:
-    'the job has not failed, expired or been cancelled, one of its conditions cannot be met, or an unfinished job has its unique key',
-  cancel: 'the job has already ended',
-  delete: 'the job has not ended; cancel it first',
-  acknowledge: 'the job has not failed',
-  'run-now': 'the job no longer waits',
-  update: NOT_WAITING,
-  'update-payload': NOT_WAITING,
-} as const;
-
 /** Performs an action with the caller's own `NodeApi`, which checks and audits it. Resolves once the cluster has applied it. */
 export async function perform(api: NodeApi, clock: Clock, ask: Ask, call: CallOptions): Promise<Done> {
   switch (ask.do) {
@@ -40,7 +26,7 @@ export async function perform(api: NodeApi, clock: Clock, ask: Ask, call: CallOp
     case 'run-now':
     case 'update':
     case 'update-payload':
-      return { text: await changeJob(api, ask, call).catch((error: unknown) => explain(error, ask)) };
+      return { text: await changeJob(api, ask, call) };
     case 'retry-failures':
     case 'acknowledge-failures':
     case 'delete-failures':
@@ -67,15 +53,7 @@ export async function perform(api: NodeApi, clock: Clock, ask: Ask, call: CallOp
   }
 }
 
-type JobAsk = Extract<Ask, { do: keyof typeof WRONG_STATES }>;
-
-function explain(error: unknown, ask: JobAsk): never {
-  if (!(error instanceof GearmeshError) || error.outcome === 'UNKNOWN') throw error;
-  if (error.code === 'WRONG_STATE') throw new GearmeshError(error.code, { message: WRONG_STATES[ask.do] });
-  if (error.code === 'NOT_FOUND')
-    throw new GearmeshError(error.code, { message: `job ${ask.job} not found` });
-  throw error;
-}
+type JobAsk = Exclude<Extract<Ask, { job: string }>, PartAsk>;
 
 async function changeJob(api: NodeApi, ask: JobAsk, call: CallOptions): Promise<string> {
   const { namespace, job: id } = ask;

@@ -171,7 +171,7 @@ describe.skipIf(NO_CHROMIUM)('a night without the mail server', () => {
     await shop.client.update(jobId, { priority: 'low' });
     await tab.shows('PriorityLow');
     await tab.button('Save').click();
-    await tab.shows(/not applied.*has changed since it was shown/, '.outcome');
+    await tab.shows(/not applied.*has changed since it was read/, '.outcome');
 
     await tab.button('Edit priority or time').click();
     await tab.page.getByLabel('Priority').selectOption('high');

@@ -207,7 +207,7 @@ describe('the WebSocket of the dashboard', () => {
   it('changes jobs and functions, and reports refusals', async () => {
     const { jobId: job } = await client.submit('report', '');
     expect(await outcome({ do: 'delete', namespace, job })).toBe(
-      'WRONG_STATE NOT_APPLIED: the job has not ended; cancel it first',
+      `WRONG_STATE NOT_APPLIED: job ${job} cannot be deleted before it has ended: cancel it or wait for it`,
     );
     for (const [action, state] of [
       ['cancel', 'cancelled'],

@@ -5,7 +5,6 @@ import { jobJson } from '../../../client/json-shapes.js';
 import type { JobReadOptions, PlacedJob } from '../../../node/contract/interface.js';
 import { GearmeshError } from '../../../state/errors.js';
 import { toJob } from '../../grpc/convert.js';
-import { rethrowForJob } from '../../grpc/job-steps.js';
 import { DURATION_MS_MAX } from '../../grpc/limits.js';
 import { updateJob } from '../../grpc/update-job.js';
 import { invalid } from '../../grpc/validate.js';
@@ -60,14 +59,14 @@ export async function cancel(call: Call): Promise<Reply> {
   const cancelled = exchange.step((step) =>
     api.change('cancelJob', { namespace, id: target, reason, graceMs }, step),
   );
-  return changed(await cancelled.catch(rethrowForJob('cancel', target)));
+  return changed(await cancelled);
 }
 
 /** Returns the handler of a change that needs only the id of its job. */
 export function changeJob(action: 'retry' | 'delete' | 'acknowledge'): Handler {
   return async ({ exchange, api, namespace, target }) => {
     const change = exchange.step((step) => api.change(`${action}Job`, { namespace, id: target }, step));
-    return changed(await change.catch(rethrowForJob(action, target)));
+    return changed(await change);
   };
 }
 

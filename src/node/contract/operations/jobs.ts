@@ -3,20 +3,35 @@ import { acknowledgeJob, cancel, deleteJob, retry } from '../../../state/command
 import { appendLog, saveCheckpoint } from '../../../state/commands/reports.js';
 import { OTHER_REVISION, RESERVED_AHEAD, updateJob } from '../../../state/commands/update-job.js';
 import { GearmeshError } from '../../../state/errors.js';
+import type { CommandResult } from '../../../state/types.js';
 import type { ById, Operation, Plan } from './operation.js';
 
 type Rules = Pick<Operation<ById, unknown>, 'permission' | 'repeatable'>;
+
+/** Returns the reason for WRONG_STATE, as the words after "job ID". */
+type WrongState = (answer: CommandResult) => string;
+
+/** Returns a `Plan.explain` that names the job. */
+function jobError(id: string, wrongState: WrongState) {
+  return (general: GearmeshError, answer: CommandResult): GearmeshError => {
+    const { refusal } = answer;
+    if (refusal !== 'NOT_FOUND' && refusal !== 'WRONG_STATE') return general;
+    const reason = refusal === 'NOT_FOUND' ? 'not found' : wrongState(answer);
+    return new GearmeshError(refusal, { message: `job ${id} ${reason}` });
+  };
+}
 
 /** Changes of single jobs are not audited, except that of a payload. */
 function onJob<Request extends ById>(
   rules: Rules,
   commandOf: (request: Request) => Command,
+  wrongState: WrongState,
 ): Operation<Request, unknown> {
   return {
     ...rules,
     subject: ({ namespace, id }) => ({ kind: 'job', namespace, id }),
     action: null,
-    plan: (request) => ({ command: commandOf(request) }),
+    plan: (request) => ({ command: commandOf(request), explain: jobError(request.id, wrongState) }),
   };
 }
 
@@ -36,6 +51,11 @@ function onLease<Request extends { readonly token: number }>(
 
 export type JobUpdate = FieldsOf<typeof updateJob>;
 
+const notUpdated: WrongState = ({ value }) =>
+  value === OTHER_REVISION
+    ? 'has changed since it was read: read it again'
+    : 'cannot be changed: it must be scheduled or queued, and no worker may have reserved it; to correct a failed job, pause its queue or key, retry the job, update it, and resume';
+
 function planUpdate(update: JobUpdate): Plan<unknown> {
   const { namespace, id } = update;
   return {
@@ -43,12 +63,7 @@ function planUpdate(update: JobUpdate): Plan<unknown> {
     feature: 'an update of a job',
     target: { namespace, job: id },
     isPassing: ({ value }) => value === RESERVED_AHEAD,
-    explain: (general, { value }) =>
-      value === OTHER_REVISION
-        ? new GearmeshError(general.code, {
-            message: `job ${id} has changed since that revision: read it again`,
-          })
-        : general,
+    explain: jobError(id, notUpdated),
   };
 }
 
@@ -58,26 +73,29 @@ const NOT_RETRIED: Readonly<Record<string, string>> = {
   superseded: 'cannot run, because a newer job with its unique key has taken its place',
 };
 
-function planRetry(request: ById): Plan<unknown> {
-  return {
-    command: retry(request),
-    explain: (general, { limit }) =>
-      limit in NOT_RETRIED
-        ? new GearmeshError(general.code, { message: `job ${request.id} ${NOT_RETRIED[limit]}` })
-        : general,
-  };
-}
+const notRetried: WrongState = ({ limit }) =>
+  NOT_RETRIED[limit] ??
+  'cannot be retried: its state must be failed, cancelled or expired, and its unique key, if any, must not be in use';
 
+const OPERATE: Rules = { permission: 'operate', repeatable: false };
 const UPDATE = {
-  ...onJob({ permission: 'updateJobs', repeatable: 'same effect' }, updateJob),
+  ...onJob({ permission: 'updateJobs', repeatable: 'same effect' }, updateJob, notUpdated),
   plan: planUpdate,
 };
 
 export const JOB_OPERATIONS = {
-  cancelJob: onJob({ permission: 'cancel', repeatable: 'same effect' }, cancel),
-  retryJob: { ...onJob({ permission: 'operate', repeatable: false }, retry), plan: planRetry },
-  deleteJob: onJob({ permission: 'operate', repeatable: false }, deleteJob),
-  acknowledgeJob: onJob({ permission: 'operate', repeatable: false }, acknowledgeJob),
+  cancelJob: onJob(
+    { permission: 'cancel', repeatable: 'same effect' },
+    cancel,
+    () => 'cannot be cancelled: it has already ended',
+  ),
+  retryJob: onJob(OPERATE, retry, notRetried),
+  deleteJob: onJob(
+    OPERATE,
+    deleteJob,
+    () => 'cannot be deleted before it has ended: cancel it or wait for it',
+  ),
+  acknowledgeJob: onJob(OPERATE, acknowledgeJob, () => 'cannot be acknowledged: its state must be failed'),
   updateJob: {
     ...UPDATE,
     plan: (update: Omit<JobUpdate, 'payload'>) => planUpdate({ ...update, payload: undefined }),

@@ -1,0 +1,26 @@
+import { expect, it } from 'vitest';
+import { SimFixture } from './sim-fixture.js';
+
+it('a rejected change names the job and the reason', async () => {
+  const fixture = await SimFixture.started(11);
+  const node = fixture.follower.node!;
+  const id = await fixture.submit(fixture.follower, { function: 'report' });
+  const job = { namespace: 'default', id };
+  const cancel = { ...job, reason: '', graceMs: 0 };
+  const update = { ...job, ifRevision: 0, priority: undefined, runAtWall: undefined, delayMs: 0 };
+  const rejects = (change: Promise<unknown>, text: string, code = 'WRONG_STATE') =>
+    expect(fixture.settled(change)).rejects.toMatchObject({
+      code,
+      outcome: 'NOT_APPLIED',
+      message: expect.stringContaining(`${id} ${text}`),
+    });
+  await rejects(node.change('retryJob', job, {}), 'cannot be retried: its state must be failed');
+  await rejects(node.change('deleteJob', job, {}), 'cannot be deleted before it has ended');
+  await rejects(node.change('acknowledgeJob', job, {}), 'cannot be acknowledged');
+  await rejects(node.change('updateJob', { ...update, ifRevision: 1 }, {}), 'has changed since it was read');
+  await fixture.settled(node.change('cancelJob', cancel, {}));
+  await rejects(node.change('updateJob', update, {}), 'cannot be changed');
+  await fixture.settled(node.change('deleteJob', job, {}));
+  await rejects(node.change('deleteJob', job, {}), 'not found', 'NOT_FOUND');
+  await rejects(node.change('deleteSchedule', job, {}), 'not found', 'NOT_FOUND');
+});
