@@ -2,15 +2,13 @@
 
 import { counted, roughly } from '../base/phrases.js';
 import type { ClusterInfo } from '../client/index.js';
-import { canLose } from '../live/restart-check.js';
+import { canLose } from '../health/restart-check.js';
+import { problemsOf, RECOVERY, replaceAction } from '../health/rules.js';
 import { BACKUP_LEVEL } from '../state/levels.js';
-import { type Finding, findingsOf, orElse } from './finding.js';
-
-type Member = ClusterInfo['nodes'][number];
+import { type Finding, findingsOf } from './finding.js';
 
 /** As in the alert GearmeshBackupOld. */
 const BACKUP_AGE_MS_MAX = 26 * 3_600_000;
-const RECOVERY = 'docs/operating/recovery.md';
 
 /** Returns the most reliable view: that of a leader, or of a node that knows one, in the newest term. */
 export function bestView(views: readonly ClusterInfo[]): ClusterInfo | undefined {
@@ -44,90 +42,45 @@ export function checkCluster(views: readonly ClusterInfo[], nowWall: number): Fi
       ),
     ];
   }
+  // A difference of hashes may be known to only some of the nodes.
+  const hashDisagreement = views.find((view) => view.hashDisagreement !== '')?.hashDisagreement ?? '';
+  const problems = [
+    ...problemsOf({ ...cluster, hashDisagreement })
+      .filter(({ node }) => !cluster.joining.some(({ name }) => name === node))
+      .map(({ check, node, severity, text, action }) => findingsOf(check, node)[severity](text, action)),
+    ...checkCutOff(cluster, views),
+    ...checkJoining(cluster),
+  ];
+  const fine = [
+    findingsOf('leader').ok(`${cluster.leader}, term ${cluster.term}`),
+    findingsOf('members').ok(`serving: ${namesOf(cluster.nodes)}`),
+    findingsOf('replicas').ok('no difference between state hashes'),
+  ];
   return [
-    ...checkLeader(cluster, views),
-    ...checkMembers(cluster),
+    ...problems,
+    ...fine.filter(({ check }) => !problems.some((problem) => problem.check === check)),
     ...checkVoters(cluster),
-    ...checkReplicas(views),
     ...checkVersions(cluster),
     ...checkLevel(cluster),
     checkBackup(cluster, nowWall),
   ];
 }
 
-function checkLeader(cluster: ClusterInfo, views: readonly ClusterInfo[]): Finding[] {
-  const { ok, error } = findingsOf('leader');
-  const { leader, nodes, answeredBy } = cluster;
-  const problems = views.flatMap((view) => {
-    const ofNode = findingsOf('leader', view.answeredBy);
+function checkCutOff({ leader }: ClusterInfo, views: readonly ClusterInfo[]): Finding[] {
+  return views.flatMap((view) => {
     if (view.leader !== '' || leader === '') return [];
-    return ofNode.error(`knows no leader, although ${leader} leads`, 'see the findings on peers and data');
+    const { error } = findingsOf('leader', view.answeredBy);
+    return error(`knows no leader, although ${leader} leads`, 'see the findings on peers and data');
   });
-  if (leader !== '') return orElse(problems, ok(`${leader}, term ${cluster.term}`));
-  const withData = nodes.filter((node) => node.reachable && node.condition !== 'empty');
-  return [
-    error(
-      `no node that has answered knows a leader or accepts jobs; ${answeredBy} counts ${withData.length} of ${counted(nodes.length, 'node')} as running with data`,
-      `start or reconnect more than half of the voters, and empty no disk: ${RECOVERY}#no-majority-is-left`,
-    ),
-    ...problems,
-  ];
 }
 
-function checkMembers(cluster: ClusterInfo): Finding[] {
-  const { nodes, joining } = cluster;
-  const isJoining = ({ name }: Member): boolean => joining.some((one) => one.name === name);
-  const problems = [
-    ...nodes.flatMap((member) => (isJoining(member) ? null : memberProblem(member, cluster)) ?? []),
-    ...joining.map(({ name, peerAddress }) => {
-      const { warning, error } = findingsOf('members', name);
-      return nodes.some((member) => member.name === name)
-        ? error(`is not connected, and asks to join from ${peerAddress}`, replaceAction(name, cluster))
-        : warning(`asks to join from ${peerAddress}`, `run "gearmesh cluster add ${name}", or stop the node`);
-    }),
-  ];
-  return orElse(problems, findingsOf('members').ok(`serving: ${namesOf(nodes)}`));
-}
-
-function replaceAction(name: string, { leader }: ClusterInfo): string {
-  return leader === '' ? `follow ${RECOVERY}#no-majority-is-left` : `run "gearmesh cluster replace ${name}"`;
-}
-
-function memberProblem({ name, role, condition }: Member, cluster: ClusterInfo): Finding | null {
-  const { answeredBy } = cluster;
-  const { warning, error } = findingsOf('members', name);
-  switch (condition) {
-    case 'serving':
-      if (role !== 'learner') return null;
-      return warning(
-        'is a learner that has caught up, but does not vote',
-        `add another node, so that the number of voters can stay odd, or run "gearmesh cluster promote ${name}"`,
-      );
-    case 'unreachable':
-      return error(
-        `unreachable from ${answeredBy}`,
-        `start the node; if its disk is lost, start it with an empty one and run "gearmesh cluster replace ${name}"`,
-      );
-    case 'empty':
-      return error('runs without its data, and does not vote', replaceAction(name, cluster));
-    case 'stalled':
-      return warning(
-        'applies the log too slowly, so its workers get no jobs',
-        'check the processor, the memory and the disk of its machine',
-      );
-    case 'catching-up':
-      return warning(
-        'is a learner that is catching up, and does not vote',
-        'wait; if the command that added or replaced the node has ended early, run it again',
-      );
-    case 'starting':
-      return warning('is connected, but does not serve yet', 'wait; if this lasts, read its log');
-    case 'draining':
-      return warning(
-        'is stopping or being removed',
-        'wait until it serves again or has left, before you stop another node',
-      );
-  }
+function checkJoining(cluster: ClusterInfo): Finding[] {
+  return cluster.joining.map(({ name, peerAddress }) => {
+    const { warning, error } = findingsOf('members', name);
+    return cluster.nodes.some((member) => member.name === name)
+      ? error(`is not connected, and asks to join from ${peerAddress}`, replaceAction(name, cluster))
+      : warning(`asks to join from ${peerAddress}`, `run "gearmesh cluster add ${name}", or stop the node`);
+  });
 }
 
 function checkVoters(cluster: ClusterInfo): Finding[] {
@@ -140,13 +93,6 @@ function checkVoters(cluster: ClusterInfo): Finding[] {
   if (losses === 0) return [warning(text, 'stop no node until the other members serve again')];
   if (voters % 2 === 1) return [ok(text)];
   return [warning(`${text}; an even number adds no tolerance`, 'add or remove one node')];
-}
-
-function checkReplicas(views: readonly ClusterInfo[]): Finding[] {
-  const { ok, error } = findingsOf('replicas');
-  const difference = views.find((view) => view.hashDisagreement !== '')?.hashDisagreement;
-  if (difference === undefined) return [ok('no difference between state hashes')];
-  return [error(difference, 'restart no node, and follow docs/operating/troubleshooting.md#replicas-differ')];
 }
 
 function checkVersions({ nodes }: ClusterInfo): Finding[] {
@@ -199,6 +145,6 @@ function checkBackup({ lastBackupAt, featureLevel }: ClusterInfo, nowWall: numbe
   return warning(text, 'check the job that makes the backups, and run "gearmesh backup create"');
 }
 
-function namesOf(members: readonly Member[]): string {
+function namesOf(members: ClusterInfo['nodes']): string {
   return members.map(({ name }) => name).join(', ');
 }

@@ -1,5 +1,6 @@
 /** Checks of the machine of a node: disk, clock, open files and memory. */
 import { counted, roughly, rounded, whole } from '../base/phrases.js';
+import { FREE_SPACE } from '../health/rules.js';
 import { type Finding, findingsOf, orElse } from './finding.js';
 
 /** A disk that needs longer for half of its syncs is too slow for a log. Local SSDs need about 1 ms. */
@@ -40,13 +41,12 @@ export interface SpaceFacts {
 export function checkSpace(node: string, { freeBytes, reserveBytes, growthBytes }: SpaceFacts): Finding[] {
   const { ok, warning, error } = findingsOf('disk-space', node);
   const free = `${size(freeBytes)} free`;
-  const action = 'enlarge the volume or free some space: docs/operating/troubleshooting.md#a-disk-is-full';
   if (freeBytes < reserveBytes)
-    return [error(`${free}, less than disk-reserve-bytes (${size(reserveBytes)})`, action)];
+    return [error(`${free}, less than disk-reserve-bytes (${size(reserveBytes)})`, FREE_SPACE)];
   const neededBytes = reserveBytes + growthBytes;
   if (freeBytes >= neededBytes) return [ok(free)];
   return [
-    warning(`${free}; the log, the next snapshot and the reserve can need ${size(neededBytes)}`, action),
+    warning(`${free}; the log, the next snapshot and the reserve can need ${size(neededBytes)}`, FREE_SPACE),
   ];
 }
 

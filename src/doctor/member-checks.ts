@@ -1,7 +1,7 @@
 /** Checks of a node as a member of its cluster: its connections, its data, and the limits that it applies. */
 
 import { counted, whole } from '../base/phrases.js';
-import { warningShare } from '../live/verdict.js';
+import { isLimitNear } from '../health/rules.js';
 import type { LimitReading } from '../obs/index.js';
 import type { PeerCheck } from '../peer/index.js';
 import { type Finding, findingsOf, orElse } from './finding.js';
@@ -112,8 +112,7 @@ export function checkRestore(paused: number): Finding[] {
 export function checkLimits(limits: readonly LimitReading[]): Finding[] {
   const { ok, warning, error } = findingsOf('limits');
   const problems = limits.flatMap(({ name, value, used }) => {
-    const share = warningShare(name, LIMIT_SHARE);
-    if (used === null || value === 0 || used <= value * share) return [];
+    if (used === null || !isLimitNear(name, value, used, LIMIT_SHARE)) return [];
     // At its limit of ids, the cluster shortens the dedupe window before it rejects jobs.
     const rejects = used >= value && name !== 'limits.dedupe-entries-max';
     return (rejects ? error : warning)(

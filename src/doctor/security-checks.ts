@@ -2,10 +2,9 @@
 import type { AccessMode } from '../access/types.js';
 import { roughly } from '../base/phrases.js';
 import type { CertificateState } from '../front/types.js';
+import { expiresSoon } from '../health/rules.js';
 import { type Finding, findingsOf, orElse } from './finding.js';
 
-/** As in the alert: a certificate needs attention in its last 14 days, but only in the last fifth of its validity. */
-const EXPIRY_MS = 14 * 86_400_000;
 const RENEW = 'docs/operating/certificates.md#renew-a-certificate';
 /** The kubelet writes each version of a Secret or ConfigMap to a folder with such a name, and later deletes that folder. */
 const VERSION_FOLDER = /\/\.\.\d{4}(_\d\d){5}\.\d+(\/|$)/;
@@ -24,7 +23,7 @@ export function checkCertificates(node: string, state: CertificateState, nowWall
     if (leftMs <= 0) {
       const action = `renew or remove it, and restart no node until then: ${RENEW}`;
       problems.push(error(`${file}: a certificate expired ${roughly(-leftMs)} ago`, action));
-    } else if (leftMs < Math.min(EXPIRY_MS, (untilWall - fromWall) / 5)) {
+    } else if (expiresSoon(fromWall, untilWall, nowWall)) {
       problems.push(warning(`${file}: a certificate expires in ${roughly(leftMs)}`, `renew it: ${RENEW}`));
     }
   }

@@ -1,7 +1,15 @@
 import { counted, cut, jobsAre, labelOf, roughly, rounded, whole } from '../base/phrases.js';
-import type { FunctionName, Problem } from './view-types.js';
+import {
+  type ClusterFacts,
+  expiresSoon,
+  headlineOf,
+  isLimitNear,
+  type NodeFacts,
+  problemsOf,
+} from '../health/rules.js';
+import { type FunctionName, PROBLEM_KINDS, type Problem } from './view-types.js';
 
-/* Decides what is wrong with a cluster. Times are wall ms. An optional fact that is absent causes no problem. */
+/* Adds the problems of functions to those of `src/health`. Times are wall ms. An optional fact that is absent causes no problem. */
 
 export interface FunctionFacts extends FunctionName {
   /** Queued jobs, including the `held` ones. */
@@ -35,18 +43,12 @@ export interface FunctionFacts extends FunctionName {
   readonly queueProblemSince?: number;
 }
 
-export interface ClusterFacts {
-  readonly hasLeader: boolean;
-  readonly nodes: readonly {
-    readonly name: string;
-    readonly condition: string;
-    readonly diskLow?: boolean;
+export interface BoardFacts extends ClusterFacts {
+  readonly nodes: readonly (NodeFacts & {
     readonly certificateExpiresAt?: number;
     /** First use of that certificate. */
     readonly certificateSeenAt?: number;
-  }[];
-  /** Description of differing state hashes; '' if they agree. */
-  readonly hashDisagreement: string;
+  })[];
   readonly limits?: readonly {
     readonly name: string;
     readonly value: number;
@@ -57,7 +59,7 @@ export interface ClusterFacts {
 export interface Facts {
   readonly now: number;
   /** Null if the caller may not read the status of the cluster. */
-  readonly cluster: ClusterFacts | null;
+  readonly cluster: BoardFacts | null;
   readonly functions: Iterable<FunctionFacts>;
 }
 
@@ -68,23 +70,6 @@ export interface Finding extends Problem {
   readonly weight: number;
 }
 
-/** The kinds of problems, the most severe first. */
-const SEVERITIES: Readonly<Record<Problem['kind'], Problem['severity']>> = {
-  'no-leader': 'error',
-  'node-offline': 'error',
-  'disk-low': 'error',
-  diverged: 'error',
-  failing: 'error',
-  'no-workers': 'warning',
-  blocked: 'warning',
-  slow: 'warning',
-  paused: 'warning',
-  failed: 'warning',
-  limit: 'warning',
-  certificate: 'warning',
-};
-const KINDS = Object.keys(SEVERITIES);
-
 const FAILED_SHARE = 0.2;
 const FAILED_PER_MINUTE = 10;
 /** A shorter time without a worker is normal between two polls, and during the restart of a worker. */
@@ -92,13 +77,6 @@ const UNSERVED_MS = 3_000;
 /** Within this time, a node acknowledges a failure that it has delivered to a waiting caller. */
 const DELIVERY_MS = 1_500;
 const LIMIT_SHARE = 0.9;
-/** A certificate is a problem in its last 14 days, but only in the last fifth of its use, because it may be short-lived. */
-const CERTIFICATE_MS = 14 * 86_400_000;
-
-/** Share of a limit above which its use is a problem. A busy cluster itself keeps the use of the limits on groups near 90 %. */
-export function warningShare(limit: string, usual: number): number {
-  return limit === 'limits.groups-max' || limit === 'limits.kept-jobs-max' ? 0.92 : usual;
-}
 
 /** Shortest time that can count as slow. */
 export const SLOW_MS_MIN = 60_000;
@@ -118,7 +96,7 @@ export function verdict({ now, cluster, functions }: Facts, before: readonly Fin
 
 /** 0 for the most severe kind. */
 export function severityRank(kind: Problem['kind']): number {
-  return KINDS.indexOf(kind);
+  return PROBLEM_KINDS.indexOf(kind);
 }
 
 export function bySeverity(a: Finding, b: Finding): number {
@@ -132,40 +110,23 @@ export function healthySentence(jobsPerSecond: number, startMs: number | null): 
   return `Everything is healthy: ${rate} jobs/s${startMs === null ? '' : `, ${roughly(startMs)} to start`}.`;
 }
 
-function clusterProblems(cluster: ClusterFacts, now: number): Finding[] {
+function clusterProblems(cluster: BoardFacts, now: number): Finding[] {
   const found: Finding[] = [];
-  const add = (kind: Problem['kind'], subject: string, text: string, since = now): void => {
-    found.push({
-      kind,
-      severity: SEVERITIES[kind],
-      text,
-      since,
-      target: null,
-      key: `${kind} ${subject}`,
-      weight: 0,
-    });
-  };
-  if (!cluster.hasLeader) add('no-leader', '', 'No leader. New jobs are not accepted.');
-  for (const {
-    name,
-    condition,
-    diskLow,
-    certificateExpiresAt: expiresAt = 0,
-    certificateSeenAt = 0,
-  } of cluster.nodes) {
-    if (condition === 'unreachable') add('node-offline', name, `${name} is offline.`);
-    if (condition === 'empty') add('node-offline', name, `${name} has lost its data and must be replaced.`);
-    if (diskLow === true) add('disk-low', name, `${name} is low on disk space.`);
-    if (expiresAt !== 0 && expiresAt - now < Math.min(CERTIFICATE_MS, (now - certificateSeenAt) / 4)) {
-      const when = expiresAt <= now ? 'has expired' : `expires in ${roughly(expiresAt - now)}`;
-      add('certificate', name, `A certificate of ${name} ${when}.`, 0);
-    }
+  const common = { severity: 'warning', since: now, target: null, weight: 0 } as const;
+  for (const problem of problemsOf(cluster)) {
+    const { kind, severity, check, node } = problem;
+    if (kind === 'change') continue;
+    found.push({ ...common, kind, severity, text: headlineOf(problem), key: `${kind} ${check} ${node}` });
   }
-  if (cluster.hashDisagreement !== '')
-    add('diverged', '', `The nodes have diverged: ${cluster.hashDisagreement}.`);
+  for (const { name, certificateExpiresAt: expiresAt = 0, certificateSeenAt = 0 } of cluster.nodes) {
+    if (expiresAt === 0 || !expiresSoon(certificateSeenAt, expiresAt, now)) continue;
+    const text = `A certificate of ${name} ${expiresAt <= now ? 'has expired' : `expires in ${roughly(expiresAt - now)}`}.`;
+    found.push({ ...common, kind: 'certificate', text, since: 0, key: `certificate ${name}` });
+  }
   for (const { name, value, used } of cluster.limits ?? []) {
-    if (used === null || value === 0 || used <= value * warningShare(name, LIMIT_SHARE)) continue;
-    add('limit', name, `${Math.floor((100 * used) / value)} % of ${name} is used.`);
+    if (used === null || !isLimitNear(name, value, used, LIMIT_SHARE)) continue;
+    const text = `${Math.floor((100 * used) / value)} % of ${name} is used.`;
+    found.push({ ...common, kind: 'limit', text, key: `limit ${name}` });
   }
   return found;
 }
@@ -175,15 +136,8 @@ function functionProblems(fn: FunctionFacts, now: number): Finding[] {
   const add = (kind: Problem['kind'], text: string, weight: number, since: number): void => {
     const target = { namespace: fn.namespace, function: fn.function };
     const key = `${kind} ${fn.namespace} ${fn.function}`;
-    found.push({
-      kind,
-      severity: SEVERITIES[kind],
-      text: `${labelOf(fn)} ${text}.`,
-      since,
-      target,
-      key,
-      weight,
-    });
+    const severity = kind === 'failing' ? 'error' : 'warning';
+    found.push({ kind, severity, text: `${labelOf(fn)} ${text}.`, since, target, key, weight });
   };
   const { failedPerMinute: failed, attemptsPerMinute: attempts, waiting, oldestAt, topError = '' } = fn;
   if (isFailing(fn)) {

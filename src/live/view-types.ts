@@ -104,20 +104,25 @@ export interface List<Row> {
   readonly total: number;
 }
 
+/** The most severe first. */
+export const PROBLEM_KINDS = [
+  'no-leader',
+  'node-offline',
+  'disk-low',
+  'diverged',
+  'failing',
+  'node-sick',
+  'no-workers',
+  'blocked',
+  'slow',
+  'paused',
+  'failed',
+  'limit',
+  'certificate',
+] as const;
+
 export interface Problem {
-  readonly kind:
-    | 'no-leader'
-    | 'node-offline'
-    | 'disk-low'
-    | 'diverged'
-    | 'failing'
-    | 'no-workers'
-    | 'blocked'
-    | 'slow'
-    | 'paused'
-    | 'failed'
-    | 'limit'
-    | 'certificate';
+  readonly kind: (typeof PROBLEM_KINDS)[number];
   readonly severity: 'error' | 'warning';
   /** One or two sentences, without the time. */
   readonly text: string;

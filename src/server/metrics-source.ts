@@ -2,7 +2,7 @@ import type { Clock } from '../base/clock.js';
 import { ICU_ZONE_DATA } from '../base/zone-data.js';
 import type { ServerConfig } from '../config/index.js';
 import { OPTION_OF_SETTING } from '../config/options.js';
-import { canLose } from '../live/restart-check.js';
+import { canLose } from '../health/restart-check.js';
 import type { GearmeshNode } from '../node/index.js';
 import type { LimitReading, MetricsSource, PeerReading, StateReading } from '../obs/index.js';
 import type { NetworkTransport } from '../peer/index.js';

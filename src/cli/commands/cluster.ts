@@ -1,5 +1,6 @@
 import type { Client, ClusterInfo, NodeCondition, RecoveryInfo } from '../../client/index.js';
 import { clusterJson, recoveryJson } from '../../client/json-shapes.js';
+import { type HealthProblem, headlineOf, problemsOf } from '../../health/rules.js';
 import { addClusterFlags, type ClusterFlags, clusterCommandLine, withClient } from '../cluster-client.js';
 import type { CliCommand } from '../command.js';
 import { command } from '../command.js';
@@ -104,8 +105,14 @@ export function clusterText(context: CliContext, info: ClusterInfo): string {
     const verb = info.nodes.some((node) => node.name === name) ? 'replace' : 'add';
     lines.push(`${name} at ${peerAddress} asks to join: gearmesh cluster ${verb} ${name}`);
   }
-  if (info.hashDisagreement !== '') lines.push('', `THE REPLICAS DISAGREE: ${info.hashDisagreement}`);
+  const problems = problemsOf(info).filter(({ kind }) => kind !== 'change');
+  if (problems.length > 0) lines.push('', ...problems.map(problemLine));
   return lines.join('\n');
+}
+
+function problemLine(problem: HealthProblem): string {
+  const { kind, severity, text } = problem;
+  return kind === 'diverged' ? `THE REPLICAS DISAGREE: ${text}` : `${severity}: ${headlineOf(problem)}`;
 }
 
 function transferCommand(context: CliContext): CliCommand {

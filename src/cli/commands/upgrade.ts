@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { EXIT_CODES } from '../../base/exit-codes.js';
-import { checkRestart } from '../../live/restart-check.js';
+import { checkRestart } from '../../health/restart-check.js';
 import { CliError } from '../cli-error.js';
 import { addClusterFlags, type ClusterFlags, withClient } from '../cluster-client.js';
 import type { CliCommand } from '../command.js';

@@ -1,4 +1,5 @@
 import type { Clock, Timer } from '../../base/clock.js';
+import { divertingProblem } from '../../health/readiness.js';
 import type { ClusterView, NodeApi } from '../../node/contract/interface.js';
 
 /** Result of a probe. Kubernetes uses only `ok`; `reason` is for people. */
@@ -27,17 +28,6 @@ const NOT_READY: Readonly<Record<Exclude<NodeApi['phase'], 'ready'>, string>> = 
   'catching-up': 'the node is catching up with the log',
   draining: 'the node is stopping, or was removed from its cluster: it accepts no new work',
   stopped: 'the node has stopped',
-};
-
-/**
- * A node whose disk is nearly full is not ready, provided that a majority of the voters has space. Without such a majority, all
- * nodes stay ready: workers must reach them, because only finished jobs free space. So a lack of disk space never takes a
- * majority of the voters out of service.
- */
-const REASON_BY_DISK_SPACE: Readonly<Record<NodeApi['diskSpace'], string>> = {
-  here: 'the node accepts work',
-  elsewhere: 'the disk is nearly full: free some space; other nodes accept new jobs',
-  nowhere: 'the node serves workers and refuses new jobs: the disks of too many nodes are nearly full',
 };
 
 /**
@@ -101,24 +91,28 @@ export class Probes {
     }
     // The phase may have changed during the call.
     if (this.#api.phase !== 'ready') return this.ready();
-    if (view.leader !== '') {
-      this.#leaderlessSinceMs = null;
-      const obstacle = this.#obstacle(view);
-      if (obstacle !== null) return { ...this.#verdict(false, obstacle), leader: view.leader };
-      const { diskSpace } = this.#api;
-      return {
-        ...this.#verdict(diskSpace !== 'elsewhere', REASON_BY_DISK_SPACE[diskSpace]),
-        leader: view.leader,
-      };
-    }
+    return { ...this.#verdict(...this.#judge(view)), leader: view.leader };
+  }
+
+  #judge(view: ClusterView): [ok: boolean, reason: string] {
     const now = this.#clock.monotonicMs();
-    this.#leaderlessSinceMs ??= now;
-    const seconds = Math.floor((now - this.#leaderlessSinceMs) / 1_000);
-    const ok = now - this.#leaderlessSinceMs < LEADERLESS_MAX_MS;
-    const reason = ok
-      ? 'the node accepts work; a leader is being elected'
-      : `no leader for ${seconds} s: a majority of the nodes is not running or cannot reach each other`;
-    return { ...this.#verdict(ok, reason), leader: '' };
+    const hasLeader = view.leader !== '';
+    this.#leaderlessSinceMs = hasLeader ? null : (this.#leaderlessSinceMs ?? now);
+    const leaderlessMs = now - (this.#leaderlessSinceMs ?? now);
+    if (leaderlessMs >= LEADERLESS_MAX_MS) {
+      const cause = 'a majority of the nodes is not running or cannot reach each other';
+      return [false, `no leader for ${Math.floor(leaderlessMs / 1_000)} s: ${cause}`];
+    }
+    const obstacle = hasLeader ? this.#obstacle(view) : null;
+    if (obstacle !== null) return [false, obstacle];
+    const problem = divertingProblem(this.#api, view);
+    if (problem !== undefined) return [false, `${problem.text}; other nodes accept new jobs`];
+    if (!hasLeader) return [true, 'the node accepts work; a leader is being elected'];
+    if (this.#api.diskSpace !== 'nowhere') return [true, 'the node accepts work'];
+    return [
+      true,
+      'the node serves workers and refuses new jobs: the disks of too many nodes are nearly full',
+    ];
   }
 
   #verdict(ok: boolean, reason: string): Verdict {

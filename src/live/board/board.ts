@@ -198,14 +198,14 @@ export class Board {
   }
 
   #judge({ leader, members, hashDisagreement }: ClusterView): void {
-    const nodes = members.map(({ name, condition }) => ({
-      ...this.reports.of(name),
-      name,
-      condition,
-      diskLow: this.#source.isDiskLow(name),
+    const nodes = members.map((member) => ({
+      ...this.reports.of(member.name),
+      ...member,
+      diskLow: this.#source.isDiskLow(member.name),
     }));
     const cluster = {
-      hasLeader: leader !== '',
+      answeredBy: this.#source.node.name,
+      leader,
       nodes,
       hashDisagreement: hashDisagreement ?? '',
       limits: this.limits,

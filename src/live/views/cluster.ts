@@ -1,7 +1,7 @@
 import { cut } from '../../base/phrases.js';
+import { canLose, checkRestart } from '../../health/restart-check.js';
 import { TOKEN_PREFIX } from '../../state/access/names.js';
 import type { Core } from '../../state/interface.js';
-import { canLose, checkRestart } from '../restart-check.js';
 import type { ClusterDetail } from '../view-types.js';
 import type { ViewContext } from './context.js';
 

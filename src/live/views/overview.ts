@@ -1,6 +1,6 @@
 import { rounded } from '../../base/phrases.js';
+import { canLose } from '../../health/restart-check.js';
 import type { FunctionFigures } from '../board/function-figures.js';
-import { canLose } from '../restart-check.js';
 import { bySeverity, healthySentence, severityRank } from '../verdict.js';
 import type { Overview, Status } from '../view-types.js';
 import { mean } from './charts.js';

@@ -4,7 +4,7 @@
  */
 import type { Clock } from '../../base/clock.js';
 import type { Log } from '../../base/log.js';
-import { checkRestart, type RestartCheck } from '../../live/restart-check.js';
+import { checkRestart, type RestartCheck } from '../../health/restart-check.js';
 import type { ClusterView, NodeApi } from '../../node/index.js';
 import { DeletedError, type StatefulSet } from './stateful-set.js';
 

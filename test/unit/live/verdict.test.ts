@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import {
-  type ClusterFacts,
+  type BoardFacts,
   type Facts,
   type FunctionFacts,
   healthySentence,
@@ -10,11 +10,11 @@ import {
 const NOW = 1_700_000_000_000;
 const [MINUTE, HOUR, DAY] = [60_000, 3_600_000, 86_400_000];
 
-function facts(fn: Partial<FunctionFacts>, cluster: Partial<ClusterFacts> = {}): Facts {
+function facts(fn: Partial<FunctionFacts>, cluster: Partial<BoardFacts> = {}): Facts {
   const idle = { waiting: 0, held: 0, running: 0, oldestAt: 0, failedPerMinute: 0, attemptsPerMinute: 0 };
   return {
     now: NOW,
-    cluster: { hasLeader: true, nodes: [], hashDisagreement: '', ...cluster },
+    cluster: { answeredBy: 'n1', leader: 'n1', nodes: [], hashDisagreement: '', ...cluster },
     functions: [{ namespace: 'default', function: 'mail', workers: 1, paused: false, ...idle, ...fn }],
   };
 }
@@ -26,7 +26,7 @@ const backlog = { waiting: 1_048_112, oldestAt: NOW - 12 * MINUTE };
 
 describe('the verdict', () => {
   it.each<[string, Facts]>([
-    ['No leader. New jobs are not accepted.', facts({}, { hasLeader: false })],
+    ['No leader. New jobs are not accepted.', facts({}, { leader: '' })],
     ['n2 is offline.', node({ condition: 'unreachable' })],
     ['n2 has lost its data and must be replaced.', node({ condition: 'empty' })],
     ['n2 is low on disk space.', node({ diskLow: true })],
@@ -84,7 +84,7 @@ describe('the verdict', () => {
   it('orders problems by severity, and keeps their starts', () => {
     const fn = { ...backlog, workers: 0, failedPerMinute: 11, attemptsPerMinute: 11 };
     const later = verdict(
-      { ...facts(fn, { ...limit(1, 1).cluster, hasLeader: false }), now: NOW + 5 },
+      { ...facts(fn, { ...limit(1, 1).cluster, leader: '' }), now: NOW + 5 },
       verdict(facts(fn)),
     );
     expect(later.map(({ kind, since }) => `${kind} ${since - NOW}`)).toEqual([

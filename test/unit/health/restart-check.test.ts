@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { ClusterInfo, NodeInfo } from '../../../src/client/index.js';
-import { checkRestart } from '../../../src/live/restart-check.js';
+import { checkRestart } from '../../../src/health/restart-check.js';
 
 /** Goal: a script can check whether the other nodes accept jobs while one node is down. */
 describe('the check before a restart', () => {

@@ -1,0 +1,98 @@
+/** Goal: `status`, `doctor`, the dashboard and the readiness probe agree, because they use the same rules. */
+import { expect, onTestFinished, test } from 'vitest';
+import { Cluster, Node } from '../../../proto/gen/gearmesh/v1/cluster.js';
+import { FindingStatus } from '../../../proto/gen/gearmesh/v1/diagnosis.js';
+import type { Clock } from '../../../src/base/clock.js';
+import { clusterText } from '../../../src/cli/commands/cluster.js';
+import type { CliContext } from '../../../src/cli/context.js';
+import type { ClusterInfo } from '../../../src/client/index.js';
+import { fromCluster } from '../../../src/client/jobs/convert.js';
+import { checkCluster } from '../../../src/doctor/cluster-checks.js';
+import { Probes } from '../../../src/edges/http/probes.js';
+import { NODE_RULES } from '../../../src/health/rules.js';
+import { verdict } from '../../../src/live/verdict.js';
+import type { NodeApi } from '../../../src/node/contract/interface.js';
+
+type Facts = Partial<ClusterInfo['nodes'][number]> & { readonly diskLow?: boolean };
+
+const STILL_CLOCK = { monotonicMs: () => 0, setTimer: () => ({ cancel() {} }) } as unknown as Clock;
+
+/** Returns the report of each consumer on three nodes that are healthy except for the given facts. The probe is that of n2. */
+async function reports(n2: Facts, fields: Partial<ClusterInfo> = {}) {
+  const empty = fromCluster({ ...Cluster.decode(new Uint8Array()), nodes: [Node.decode(new Uint8Array())] });
+  const healthy = { ...empty.nodes[0]!, role: 'follower', condition: 'serving' } as const;
+  const nodes = [{}, n2, {}].map((facts, at) => ({ ...healthy, name: `n${at + 1}`, ...facts }));
+  const cluster = { ...empty, leader: 'n1', answeredBy: 'n1', nodes, ...fields };
+  const api = {
+    name: 'n2',
+    phase: 'ready',
+    diskSpace: n2.diskLow ? 'elsewhere' : 'here',
+    cluster: async () => ({ ...cluster, members: nodes }),
+  } as unknown as NodeApi;
+  return {
+    status: clusterText({} as CliContext, cluster)
+      .split('\n\n')
+      .slice(2),
+    dashboard: verdict({ now: 0, cluster, functions: [] }).map(
+      ({ severity, text }) => `${severity}: ${text}`,
+    ),
+    doctor: checkCluster([cluster], 0)
+      .filter(({ status, check }) => status !== FindingStatus.OK && check !== 'voters' && check !== 'backup')
+      .map(({ status, check, node, text }) => `${FindingStatus[status]} ${check} ${node}: ${text}`),
+    probe: await new Probes(api, STILL_CLOCK).ready(),
+  };
+}
+
+test('no consumer finds a problem in a healthy cluster', async () => {
+  expect(await reports({})).toMatchObject({ status: [], dashboard: [], doctor: [], probe: { ok: true } });
+});
+
+test.each<[Facts, Partial<ClusterInfo>, string, string]>([
+  [{ condition: 'unreachable' }, {}, 'error: n2 is offline.', 'ERROR members n2'],
+  [{ condition: 'empty' }, {}, 'error: n2 has lost its data', 'ERROR members n2'],
+  [{ condition: 'stalled' }, {}, 'warning: n2: applies the log too slowly', 'WARNING members n2'],
+  [{ diskLow: true }, {}, 'error: n2 is low on disk space.', 'ERROR disk-space n2'],
+  [{}, { leader: '' }, 'error: No leader.', 'ERROR leader :'],
+])('the consumers agree on %o %o', async (n2, fields, line, finding) => {
+  const { status, dashboard, doctor } = await reports(n2, fields);
+  expect(status).toEqual([expect.stringContaining(line)]);
+  expect(dashboard).toEqual(status);
+  expect(doctor).toEqual([expect.stringContaining(finding)]);
+});
+
+test('the consumers agree on different hashes', async () => {
+  expect(await reports({}, { hashDisagreement: 'n1, n3' })).toMatchObject({
+    status: ['THE REPLICAS DISAGREE: n1, n3'],
+    dashboard: ['error: The nodes have diverged: n1, n3.'],
+    doctor: ['ERROR replicas : n1, n3'],
+  });
+});
+
+test.each<Facts>([
+  { condition: 'starting' },
+  { condition: 'draining' },
+  { condition: 'catching-up' },
+  { role: 'learner' },
+])('only doctor lists the normal change %o', async (n2) => {
+  const doctor = [expect.stringContaining('WARNING members n2')];
+  expect(await reports(n2)).toMatchObject({ status: [], dashboard: [], doctor });
+});
+
+test.each(['n1', ''])('a node with a nearly full disk is not ready (leader: "%s")', async (leader) => {
+  const reason = 'the disk is nearly full: free some space; other nodes accept new jobs';
+  expect((await reports({ diskLow: true }, { leader })).probe).toMatchObject({ ok: false, reason, leader });
+});
+
+test('one new entry of the table reaches every consumer', async () => {
+  const text = 'a sync has been pending for 14 s';
+  const problem = { kind: 'node-sick', severity: 'error', check: 'disk-sync', diverts: 'all' } as const;
+  const rules = NODE_RULES as (typeof NODE_RULES)[number][];
+  rules.push((node) => 'syncPendingMs' in node && { ...problem, text, action: 'check the disk' });
+  onTestFinished(() => void rules.pop());
+  expect(await reports({ syncPendingMs: 14_000 } as Facts)).toMatchObject({
+    status: [`error: n2: ${text}.`],
+    dashboard: [`error: n2: ${text}.`],
+    doctor: [`ERROR disk-sync n2: ${text}`],
+    probe: { ok: false, reason: expect.stringContaining(text) },
+  });
+});
