@@ -1,11 +1,10 @@
-import { once } from 'node:events';
-import { createServer, type Server } from 'node:http';
+import type { Server } from 'node:http';
+import { Counter, Gauge, Registry } from 'prom-client';
+import type { Address } from '../base/address.js';
+import { serveRegistry } from '../obs/metrics-port.js';
 import { Database } from './database.js';
 import type { Relay } from './relay.js';
 import { Table, type TableStatus } from './table.js';
-
-const CONNECTIONS_MAX = 16;
-const IDLE_MS = 30_000;
 
 /** Reads the status in a session of its own, so that it also works while the relay is stuck. Rejects with DatabaseError. */
 export async function readStatus(url: string, table: string, signal: AbortSignal): Promise<TableStatus> {
@@ -17,8 +16,8 @@ export async function readStatus(url: string, table: string, signal: AbortSignal
   }
 }
 
-/** Returns the text format of Prometheus. `status` is null if the table cannot be read. */
-function metricsText(relay: Relay, status: TableStatus | null): string {
+/** `status` is null if the table cannot be read. The metrics of the table are then absent. */
+function registryOf(relay: Relay, status: TableStatus | null): Registry {
   const metrics: [string, string, number | undefined][] = [
     ['active', '1 if this relay moves the rows, otherwise 0.', Number(relay.isActive)],
     ['submitted_total', 'Rows that the cluster has accepted from this relay.', relay.submitted],
@@ -32,37 +31,29 @@ function metricsText(relay: Relay, status: TableStatus | null): string {
       status === null ? undefined : status.oldestWaitingMs / 1_000,
     ],
   ];
-  return metrics
-    .filter(([, , value]) => value !== undefined)
-    .map(([short, help, value]) => {
-      const name = `gearmesh_outbox_${short}`;
-      const type = name.endsWith('_total') ? 'counter' : 'gauge';
-      return `# HELP ${name} ${help}\n# TYPE ${name} ${type}\n${name} ${value}\n`;
-    })
-    .join('');
+  const registry = new Registry();
+  for (const [name, help, value] of metrics) {
+    if (value === undefined) continue;
+    const options = { name: `gearmesh_outbox_${name}`, help, registers: [registry] };
+    if (name.endsWith('_total')) new Counter(options).inc(value);
+    else new Gauge(options).set(value);
+  }
+  return registry;
 }
 
 /** Serves `/metrics`. Concurrent requests share one call of `status`. Rejects if the address cannot be used. */
-export async function serveMetrics(
-  address: { readonly host: string; readonly port: number },
+export function serveMetrics(
+  address: Address,
   relay: Relay,
   status: () => Promise<TableStatus>,
 ): Promise<Server> {
   let reading: Promise<TableStatus | null> | null = null;
-  const server = createServer(async (request, response) => {
-    if (request.url?.split('?')[0] !== '/metrics') {
-      response.writeHead(404).end('not found: use /metrics\n');
-      return;
-    }
+  return serveRegistry(address, async () => {
     reading ??= status()
       .catch(() => null)
       .finally(() => {
         reading = null;
       });
-    const text = metricsText(relay, await reading);
-    response.setHeader('content-type', 'text/plain; version=0.0.4; charset=utf-8').end(text);
+    return registryOf(relay, await reading);
   });
-  server.maxConnections = CONNECTIONS_MAX;
-  await once(server.setTimeout(IDLE_MS).listen(address), 'listening');
-  return server;
 }

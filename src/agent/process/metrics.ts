@@ -1,6 +1,6 @@
-import { once } from 'node:events';
-import { createServer } from 'node:http';
 import { Counter, Gauge, Histogram, Registry } from 'prom-client';
+import type { Address } from '../../base/address.js';
+import { serveRegistry } from '../../obs/metrics-port.js';
 import type { AgentStatus, FunctionStatus, GearmanStatus, ProgramStatus } from './status.js';
 
 type Sample = readonly [labels: Record<string, string>, value: number];
@@ -9,8 +9,6 @@ type Read = (status: AgentStatus) => Sample[];
 const PREFIX = 'gearmesh_agent_';
 const BUCKETS = [0.001, 0.005, 0.025, 0.1, 0.5, 2, 10, 60, 600, 3_600];
 const OUTCOMES = ['succeeded', 'failed', 'released', 'lost'] as const;
-const CONNECTIONS_MAX = 32;
-const IDLE_MS = 10_000;
 
 function byFunction(read: (one: FunctionStatus) => number): Read {
   return ({ functions }) => functions.map((one) => [{ function: one.name }, read(one)]);
@@ -105,13 +103,8 @@ export class AgentMetrics {
   }
 
   /** Serves `/metrics`. Rejects if the address cannot be used. */
-  async listen(address: { readonly host: string; readonly port: number }): Promise<void> {
-    const server = createServer(async (request, response) => {
-      if (request.url?.split('?')[0] !== '/metrics') response.writeHead(404).end('not found: use /metrics\n');
-      else response.setHeader('content-type', this.#registry.contentType).end(await this.#registry.metrics());
-    });
-    server.maxConnections = CONNECTIONS_MAX;
-    await once(server.setTimeout(IDLE_MS).listen(address), 'listening');
+  async listen(address: Address): Promise<void> {
+    await serveRegistry(address, async () => this.#registry);
   }
 
   #histogram(name: string, help: string): Histogram {

@@ -375,6 +375,8 @@ export const ROOMS: Readonly<Record<string, Room>> = {
       'edges/gearman/text',
       'base/durations',
       'base/exit-codes',
+      'type base/address',
+      'obs/metrics-port',
       'agent/launcher/messages',
       'agent/launcher/job-facts',
       'agent/launcher/log',
@@ -394,8 +396,8 @@ export const ROOMS: Readonly<Record<string, Room>> = {
   },
   'src/outbox': {
     purpose: 'the table of the outbox in PostgreSQL, and the relay that moves its rows into the cluster',
-    imports: ['base/ulid', 'client'],
-    packages: ['node:*', 'pg'],
+    imports: ['type base/address', 'base/ulid', 'obs/metrics-port', 'client'],
+    packages: ['node:*', 'pg', 'prom-client'],
   },
   'src/backup': {
     purpose:
