@@ -30,6 +30,9 @@ export interface ClusterFlags extends ConnectionFlags {
  */
 export const REFUSED_MS = 2_000;
 
+export const EVENTUAL_HELP =
+  'Show what the contacted node knows, which may be out of date. Works without a leader.';
+
 /**
  * Adds the flags for connecting to a cluster. `json` false: the command prints no data and has no --json. `namespace` false: the
  * command has no --namespace. `timeout`: description of --timeout, if it differs from the usual one.

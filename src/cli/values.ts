@@ -1,4 +1,5 @@
 import { InvalidArgumentError } from 'commander';
+import type { Address } from '../base/address.js';
 import { parseMs } from '../base/durations.js';
 import { RATE_PER_MS_MAX, RATE_PER_MS_MIN } from '../state/types.js';
 
@@ -82,6 +83,12 @@ export function address(text: string): string {
   const port = Number(/^.+:(\d{1,5})$/.exec(text)?.[1] ?? 0);
   if (port >= 1 && port <= 65_535) return text;
   throw new InvalidArgumentError('Expected HOST:PORT.');
+}
+
+/** Splits a text that `address` has accepted. */
+export function splitAddress(text: string): Address {
+  const at = text.lastIndexOf(':');
+  return { host: text.slice(0, at).replace(/^\[(.*)\]$/, '$1'), port: Number(text.slice(at + 1)) };
 }
 
 export function orNone<T>(parse: (text: string) => T): (text: string) => T | 'none' {

@@ -1,7 +1,13 @@
 import type { Client, ClusterInfo, NodeCondition, RecoveryInfo } from '../../client/index.js';
 import { clusterJson, recoveryJson } from '../../client/json-shapes.js';
 import { type HealthProblem, headlineOf, problemsOf } from '../../health/rules.js';
-import { addClusterFlags, type ClusterFlags, clusterCommandLine, withClient } from '../cluster-client.js';
+import {
+  addClusterFlags,
+  type ClusterFlags,
+  clusterCommandLine,
+  EVENTUAL_HELP,
+  withClient,
+} from '../cluster-client.js';
 import type { CliCommand } from '../command.js';
 import { command } from '../command.js';
 import type { CliContext } from '../context.js';
@@ -39,10 +45,7 @@ function statusCommand(context: CliContext): CliCommand {
   const status = command(
     'status',
     'Show the leader, and the role, condition and progress of each node.',
-  ).option(
-    '--eventual',
-    'Show what the contacted node knows, which may be out of date. Works without a leader.',
-  );
+  ).option('--eventual', EVENTUAL_HELP);
   return addClusterFlags(status, { namespace: false })
     .note(STATUS_NOTES)
     .example('gearmesh cluster status', 'Show the status as a table')

@@ -2,7 +2,7 @@ import type { GearmeshError, JobInfo } from '../../client/index.js';
 import { jobJson } from '../../client/json-shapes.js';
 import { JOB_STATES } from '../../state/types.js';
 import { CliError } from '../cli-error.js';
-import { addClusterFlags, type ClusterFlags, withClient } from '../cluster-client.js';
+import { addClusterFlags, type ClusterFlags, EVENTUAL_HELP, withClient } from '../cluster-client.js';
 import type { CliCommand } from '../command.js';
 import { command } from '../command.js';
 import type { CliContext } from '../context.js';
@@ -53,10 +53,7 @@ function listCommand(context: CliContext): CliCommand {
       oneOf('newest', 'oldest'),
     )
     .option('--limit <N>', 'Maximum number of jobs.', wholeNumber(1, 1_000_000), 50)
-    .option(
-      '--eventual',
-      'Show what the contacted node knows, which may be out of date. Works without a leader.',
-    );
+    .option('--eventual', EVENTUAL_HELP);
   return addClusterFlags(list)
     .example('gearmesh jobs list', 'List the newest 50 jobs')
     .example(

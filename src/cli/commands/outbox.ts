@@ -8,7 +8,7 @@ import { type CliCommand, command } from '../command.js';
 import { connectionOf } from '../connection.js';
 import { type CliContext, fieldsText, print, printJson, printNotice, table } from '../context.js';
 import { outboxUrl } from '../outbox-url.js';
-import { address, positiveDuration } from '../values.js';
+import { address, positiveDuration, splitAddress } from '../values.js';
 
 interface TableFlags {
   readonly table?: string;
@@ -97,13 +97,12 @@ async function runRelay(context: CliContext, flags: RelayFlags): Promise<void> {
   const client = new Client({ ...connectionOf(context, flags), namespace, order: 'leader', timeoutMs });
   const log = (line: string): void => printNotice(context, printable(line));
   const relay = new Relay({ client, url, table: name, pollMs, signal, log });
-  const [, host, port] = /^\[?(.+?)\]?:(\d+)$/.exec(flags.listenMetrics ?? '') ?? [];
   const status = async () => readStatus(url(), name, signal);
   try {
     const metrics =
-      host === undefined
+      flags.listenMetrics === undefined
         ? null
-        : await serveMetrics({ host, port: Number(port) }, relay, status).catch((error: Error) => {
+        : await serveMetrics(splitAddress(flags.listenMetrics), relay, status).catch((error: Error) => {
             throw new CliError('USAGE', `--listen-metrics: ${error.message}`);
           });
     await relay.run();

@@ -2,7 +2,7 @@ import { printableLines } from '../../base/printable.js';
 import { delay } from '../../client/connection/backoff.js';
 import type { Client } from '../../client/index.js';
 import { clusterJson, queueJson } from '../../client/json-shapes.js';
-import { addClusterFlags, type ClusterFlags, withClient } from '../cluster-client.js';
+import { addClusterFlags, type ClusterFlags, EVENTUAL_HELP, withClient } from '../cluster-client.js';
 import type { CliCommand } from '../command.js';
 import { command } from '../command.js';
 import type { CliContext } from '../context.js';
@@ -22,10 +22,7 @@ const WATCH_INTERVAL_MS = 2_000;
 
 export function statusCommand(context: CliContext): CliCommand {
   const status = command('status', 'Show an overview of the nodes and queues.')
-    .option(
-      '--eventual',
-      'Show what the contacted node knows, which may be out of date. Works without a leader.',
-    )
+    .option('--eventual', EVENTUAL_HELP)
     .option('--watch [DURATION]', 'Repeat at this interval until Ctrl-C. Default interval: 2s.', duration);
   return addClusterFlags(status, { namespace: false })
     .example('gearmesh status', 'Show the status as tables')

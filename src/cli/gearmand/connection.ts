@@ -8,6 +8,7 @@ import {
   RESPONSE_MAGIC,
 } from '../../edges/gearman/packets.js';
 import { CliError } from '../cli-error.js';
+import { splitAddress } from '../values.js';
 
 const CONNECT_MS = 5_000;
 /** Largest packet that gearmand sends. A larger length means that the peer is not a Gearman server. */
@@ -145,9 +146,7 @@ function isError(parts: readonly Buffer[]): boolean {
 }
 
 function dial(address: string): Promise<Socket> {
-  const at = address.lastIndexOf(':');
-  const host = address.slice(0, at).replace(/^\[(.*)\]$/, '$1');
-  const socket = connect({ host, port: Number(address.slice(at + 1)) });
+  const socket = connect(splitAddress(address));
   socket.setNoDelay(true);
   return new Promise((resolve, reject) => {
     const failed = (why: string): void => {

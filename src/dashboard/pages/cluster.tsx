@@ -7,7 +7,7 @@ import { connection } from '../connection.js';
 import { bytes, NONE, number } from '../format.js';
 import { CommandLine } from '../parts/copy.js';
 import { Card, Count, Facts, Heading, Meter, State, Time, Verdict } from '../parts/layout.js';
-import { Unavailable } from '../parts/lists.js';
+import { UnavailablePage } from '../parts/lists.js';
 import { Problems, StateUnknown } from '../parts/problems.js';
 import { type Column, Table } from '../parts/table.js';
 import { useView } from '../view.js';
@@ -92,15 +92,7 @@ function conditionOf({ condition }: NodeRow): VNode {
 export function ClusterPage({ problems, isLive }: { problems: readonly Problem[]; isLive: boolean }): VNode {
   const view = useView({ view: 'cluster' });
   const cluster = view.data;
-  if (cluster === undefined)
-    return (
-      <>
-        <Heading title="Cluster" />
-        <Card>
-          <Unavailable view={view} />
-        </Card>
-      </>
-    );
+  if (cluster === undefined) return <UnavailablePage title="Cluster" view={view} />;
   const { nodes, canLose, featureLevel } = cluster;
   return (
     <>

@@ -10,7 +10,7 @@ import { listHref } from '../links.js';
 import { CommandLine } from '../parts/copy.js';
 import { BacklogChart, RateChart } from '../parts/history.js';
 import { Card, Count, Facts, Figure, Heading, Onward, Time } from '../parts/layout.js';
-import { Unavailable } from '../parts/lists.js';
+import { Unavailable, UnavailablePage } from '../parts/lists.js';
 import { Problems } from '../parts/problems.js';
 import { Table } from '../parts/table.js';
 import type { Params } from '../route.js';
@@ -27,15 +27,7 @@ export function FunctionPage({ params }: { params: Params }): VNode {
   const view = useView({ view: 'function', ...name });
   const { views } = useWelcome().you;
   const fn = view.data;
-  if (fn === undefined)
-    return (
-      <>
-        <Heading title={labelOf(name)} />
-        <Card>
-          <Unavailable view={view} />
-        </Card>
-      </>
-    );
+  if (fn === undefined) return <UnavailablePage title={labelOf(name)} view={view} />;
   return (
     <>
       <Heading title={labelOf(fn)} badge={<FunctionState of={fn} />} lead={fn.forecast}>

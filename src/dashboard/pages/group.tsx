@@ -10,7 +10,7 @@ import { GROUP_STATES, Progress } from '../parts/group-state.js';
 import type { Tone } from '../parts/icon.js';
 import { Standing } from '../parts/job-state.js';
 import { Card, Facts, Figure, Heading, Onward, Time, Verdict } from '../parts/layout.js';
-import { Unavailable } from '../parts/lists.js';
+import { Unavailable, UnavailablePage } from '../parts/lists.js';
 import { Workflow } from '../parts/workflow.js';
 import { href, type Params } from '../route.js';
 import { useView } from '../view.js';
@@ -28,15 +28,7 @@ export function GroupPage({ params: { id = '', namespace = 'default' } }: { para
   const view = useView({ view: 'group', namespace, group: id });
   const group = view.data;
   const title = `Group ${cut(id, 80)}`;
-  if (group === undefined)
-    return (
-      <>
-        <Heading title={title} />
-        <Card>
-          <Unavailable view={view} />
-        </Card>
-      </>
-    );
+  if (group === undefined) return <UnavailablePage title={title} view={view} />;
   const look = GROUP_STATES[group.state];
   return (
     <>

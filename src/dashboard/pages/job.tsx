@@ -11,7 +11,7 @@ import { CopyButton } from '../parts/copy.js';
 import { Icon, type IconName, type Tone } from '../parts/icon.js';
 import { isPending, JobState, jobLook } from '../parts/job-state.js';
 import { Card, Facts, Heading, Meter, Onward, Time, Verdict } from '../parts/layout.js';
-import { Unavailable } from '../parts/lists.js';
+import { UnavailablePage } from '../parts/lists.js';
 import type { Params } from '../route.js';
 import { age, useView } from '../view.js';
 import { SameFailures } from './failures.js';
@@ -24,15 +24,7 @@ export function JobPage({ params: { id = '', namespace } }: { params: Params }):
   const view = useView({ view: 'job', job: id, namespace });
   const job = view.data;
   const title = `Job ${shortId(id)}`;
-  if (job === undefined)
-    return (
-      <>
-        <Heading title={title} />
-        <Card>
-          <Unavailable view={view} />
-        </Card>
-      </>
-    );
+  if (job === undefined) return <UnavailablePage title={title} view={view} />;
   const step = job.groupId === '' ? undefined : job.metadata.find(([name]) => name === 'step')?.[1];
   return (
     <>

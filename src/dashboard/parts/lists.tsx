@@ -9,7 +9,7 @@ import { number } from '../format.js';
 import { href, type Params, route, setParams } from '../route.js';
 import type { View } from '../view.js';
 import { Icon } from './icon.js';
-import { Card, Empty } from './layout.js';
+import { Card, Empty, Heading } from './layout.js';
 
 const ROWS = 50;
 /** Pause in typing after which a filter applies, ms. */
@@ -159,5 +159,16 @@ export function Unavailable({ view: { error } }: { view: View<unknown> }): VNode
     <Empty title={error.reason.endsWith('NOT_FOUND') ? 'Not found' : 'Not available'}>
       <p class="muted">{capitalized(error.message)}</p>
     </Empty>
+  );
+}
+
+export function UnavailablePage({ title, view }: { title: string; view: View<unknown> }): VNode {
+  return (
+    <>
+      <Heading title={title} />
+      <Card>
+        <Unavailable view={view} />
+      </Card>
+    </>
   );
 }

@@ -4,7 +4,7 @@ import type { ReadOptions } from '../../../node/contract/interface.js';
 import { GROUP_STATES, type GroupView } from '../../../state/types.js';
 import { checkGroupName, createGroup as create, toGroup } from '../../grpc/groups.js';
 import { DEFAULT_API_LIMITS, JOBS_PAGE_DEFAULT, JOBS_PAGE_MAX } from '../../grpc/limits.js';
-import { checkPageToken, nextPageToken } from '../../grpc/read-options.js';
+import { checkPageToken, fillPage, nextPageToken } from '../../grpc/read-options.js';
 import { admitWait, type Call, type Handler, LATEST } from './call.js';
 import { throwWithOptionNames } from './options.js';
 import { changed, json, type Reply } from './responses.js';
@@ -86,13 +86,7 @@ export async function listGroups({ exchange, api, options, namespace }: Call): P
   const page = await exchange.step((step) =>
     api.listGroups({ ...filter, pageSize, after }, { ...LATEST, ...step }),
   );
-  const groups: object[] = [];
-  let bytes = 0;
-  for (const group of page.groups) {
-    if (bytes > DEFAULT_API_LIMITS.pageBytes) break;
-    groups.push(toGroupJson(group));
-    bytes += Buffer.byteLength(JSON.stringify(groups.at(-1)));
-  }
-  const next = groups.length < page.groups.length ? page.groups[groups.length - 1]!.seq : page.next;
+  const asJson = { encode: (group: object) => ({ finish: () => Buffer.from(JSON.stringify(group)) }) };
+  const [groups, next] = fillPage(page.groups, page.next, DEFAULT_API_LIMITS.pageBytes, asJson, toGroupJson);
   return json(200, { groups, next: nextPageToken(query, next) || null });
 }
