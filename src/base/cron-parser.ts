@@ -20,7 +20,7 @@ const SHORT_FORMS: ReadonlyMap<string, string> = new Map([
 
 type Draft = { -readonly [word in keyof Cron]: number };
 
-interface Field {
+export interface Field {
   readonly name: string;
   readonly min: number;
   readonly max: number;

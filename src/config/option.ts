@@ -53,6 +53,10 @@ interface Common {
   readonly secret?: boolean;
 }
 
+function common<T>(type: OptionType, fallback: T, { help, section, secret = false }: Common) {
+  return { type, unit: '', default: fallback, help, section, secret } as const;
+}
+
 const NAME = /^[A-Za-z0-9]([A-Za-z0-9._-]{0,61}[A-Za-z0-9])?$/;
 
 export function isName(text: string): boolean {
@@ -68,13 +72,8 @@ export function text(
   },
 ): Option<string> {
   return {
-    type: 'text',
-    unit: '',
-    default: fallback,
+    ...common('text', fallback, o),
     expected: o.expected,
-    help: o.help,
-    section: o.section,
-    secret: o.secret ?? false,
     placeholder: o.placeholder,
     parse: (value) => (o.valid(value) ? value : undefined),
     show: (value) => value,
@@ -104,13 +103,8 @@ export function onOff(fallback: boolean, o: Common): Option<boolean> {
     ['off', false],
   ]);
   return {
-    type: 'switch',
-    unit: '',
-    default: fallback,
+    ...common('switch', fallback, o),
     expected: 'true or false',
-    help: o.help,
-    section: o.section,
-    secret: o.secret ?? false,
     placeholder: '',
     parse: (value) => words.get(value.toLowerCase()),
     show: String,
@@ -119,13 +113,8 @@ export function onOff(fallback: boolean, o: Common): Option<boolean> {
 
 export function choice<const C extends string>(fallback: C, choices: readonly C[], o: Common): Option<C> {
   return {
-    type: 'choice',
-    unit: '',
-    default: fallback,
+    ...common('choice', fallback, o),
     expected: `one of ${choices.join(', ')}`,
-    help: o.help,
-    section: o.section,
-    secret: o.secret ?? false,
     placeholder: choices.join('|'),
     parse: (value) => choices.find((c) => c === value),
     show: (value) => value,
@@ -150,13 +139,9 @@ function inRange(value: number, range: Range): number | undefined {
 
 export function count(fallback: number, o: Common & Range & { readonly unit?: 'permille' }): Option<number> {
   return {
-    type: 'count',
+    ...common('count', fallback, o),
     unit: o.unit ?? '',
-    default: fallback,
     expected: `a whole number from ${o.min} to ${o.max}`,
-    help: o.help,
-    section: o.section,
-    secret: o.secret ?? false,
     placeholder: 'N',
     parse: (value) => parseWhole(value, o),
     show: String,
@@ -178,13 +163,9 @@ function showBytes(value: number): string {
 
 export function bytes(fallback: number, o: Common & Range): Option<number> {
   return {
-    type: 'bytes',
+    ...common('bytes', fallback, o),
     unit: 'bytes',
-    default: fallback,
     expected: `a size from ${showBytes(o.min)} to ${showBytes(o.max)}: a number of bytes, or a number with KiB, MiB or GiB`,
-    help: o.help,
-    section: o.section,
-    secret: o.secret ?? false,
     placeholder: 'BYTES',
     parse(value) {
       for (const [unit, size] of BYTE_UNITS) {
@@ -200,13 +181,9 @@ export function bytes(fallback: number, o: Common & Range): Option<number> {
 
 export function ms(fallback: number, o: Common & Range): Option<number> {
   return {
-    type: 'ms',
+    ...common('ms', fallback, o),
     unit: 'ms',
-    default: fallback,
     expected: `a duration from ${showMs(o.min)} to ${showMs(o.max)}: a number of milliseconds, or a number with ms, s, m, h or d`,
-    help: o.help,
-    section: o.section,
-    secret: o.secret ?? false,
     placeholder: 'MS',
     parse(value) {
       const duration = parseMs(value);
@@ -223,13 +200,8 @@ export function address(fallback: string, o: Common): Option<Address> {
   const value = parseAddress(fallback);
   if (value === undefined) throw new TypeError(`${fallback} is not an address`);
   return {
-    type: 'address',
-    unit: '',
-    default: value,
+    ...common('address', value, o),
     expected: ADDRESS_EXPECTED,
-    help: o.help,
-    section: o.section,
-    secret: o.secret ?? false,
     placeholder: 'HOST:PORT',
     parse: parseAddress,
     show: showAddress,
@@ -241,13 +213,8 @@ export function optionalAddress(o: Common, fallback = ''): Option<Address | null
   const value = fallback === '' ? null : parseAddress(fallback);
   if (value === undefined) throw new TypeError(`${fallback} is not an address`);
   return {
-    type: 'address',
-    unit: '',
-    default: value,
+    ...common('address', value, o),
     expected: `${ADDRESS_EXPECTED}, or an empty value`,
-    help: o.help,
-    section: o.section,
-    secret: o.secret ?? false,
     placeholder: 'HOST:PORT',
     parse: (value) => (value === '' ? null : parseAddress(value)),
     show: (value) => (value === null ? '' : showAddress(value)),
@@ -257,13 +224,8 @@ export function optionalAddress(o: Common, fallback = ''): Option<Address | null
 /** Names and addresses of the nodes of a cluster: `n1=host:port,n2=host:port`. */
 export function peers(o: Common): Option<readonly PeerEntry[]> {
   return {
-    type: 'peers',
-    unit: '',
-    default: [],
+    ...common('peers', [], o),
     expected: 'a list like n1=10.0.0.1:7731,n2=10.0.0.2:7731 in which no name or address appears twice',
-    help: o.help,
-    section: o.section,
-    secret: o.secret ?? false,
     placeholder: 'NAME=HOST:PORT,…',
     parse: parsePeers,
     show: (list) => list.map((p) => `${p.name}=${showAddress(p)}`).join(','),

@@ -39,10 +39,6 @@ export class ReadRequests {
     if (this.#request !== null) this.#request.ticks++;
   }
 
-  get hasResponses(): boolean {
-    return this.#responses.length > 0;
-  }
-
   /**
    * Returns the id of the request to send to `leader` now, or null. An unanswered request is repeated after `retryTicks`, unless
    * `isInHeartbeats`: the library sends the request of a leader to the other voters with every heartbeat.

@@ -1,59 +1,50 @@
 import { FLOW_METRICS } from './flow-metrics.js';
 import { GROUP_METRICS } from './group-metrics.js';
 import {
-  gauge,
+  labelled,
+  metric,
   ofState,
   oneOf,
   perFunction,
   perPriority,
-  plain,
   type ScrapedMetric,
+  single,
   total,
   traffic,
 } from './scraped-metric.js';
 import { SECURITY_METRICS } from './security-metrics.js';
-import type { StateReading } from './source.js';
+import type { PeerReading } from './source.js';
 
 const PHASES = ['starting', 'forming', 'catching-up', 'ready', 'draining', 'stopped'];
 const ROLES = ['leader', 'follower', 'candidate', 'learner'];
 
 const about: readonly ScrapedMetric[] = [
-  {
-    name: 'gearmesh_info',
-    type: 'gauge',
-    help: 'Always 1. The labels contain the name of the node, the name of its cluster, and the version that the node runs.',
-    labels: ['node', 'cluster', 'version'],
-    read: ({ source }) => [
+  metric(
+    'gearmesh_info',
+    'Always 1. The labels contain the name of the node, the name of its cluster, and the version that the node runs.',
+    ['node', 'cluster', 'version'],
+    ({ source }) => [
       {
         labels: { node: source.node, cluster: source.clusterName(), version: source.version },
         value: 1,
       },
     ],
-  },
-  {
-    name: 'gearmesh_phase',
-    type: 'gauge',
-    help: 'Phase of the node: 1 for the present phase, 0 for the others.',
-    labels: ['phase'],
-    read: ({ source }) => oneOf('phase', PHASES, source.phase()),
-  },
-  {
-    name: 'gearmesh_limit',
-    type: 'gauge',
-    help: 'Value of each limit, by the name of its setting.',
-    labels: ['limit'],
-    read: ({ source }) => source.limits().map((one) => ({ labels: { limit: one.name }, value: one.value })),
-  },
-  {
-    name: 'gearmesh_limit_used',
-    type: 'gauge',
-    help: 'Current usage of each limit, in the unit of gearmesh_limit. Absent for limits whose usage is not counted.',
-    labels: ['limit'],
-    read: ({ source }) =>
-      source
-        .limits()
-        .flatMap((one) => (one.used === null ? [] : [{ labels: { limit: one.name }, value: one.used }])),
-  },
+  ),
+  labelled(
+    'gearmesh_phase',
+    'Phase of the node: 1 for the present phase, 0 for the others.',
+    'phase',
+    ({ source }) => oneOf(PHASES, source.phase()),
+  ),
+  labelled('gearmesh_limit', 'Value of each limit, by the name of its setting.', 'limit', ({ source }) =>
+    source.limits().map((one) => [one.name, one.value]),
+  ),
+  labelled(
+    'gearmesh_limit_used',
+    'Current usage of each limit, in the unit of gearmesh_limit. Absent for limits whose usage is not counted.',
+    'limit',
+    ({ source }) => source.limits().map((one) => [one.name, one.used]),
+  ),
 ];
 
 const jobs: readonly ScrapedMetric[] = [
@@ -103,44 +94,34 @@ const jobs: readonly ScrapedMetric[] = [
     (one) => one.jobsMax,
   ),
   perFunction(
-    'gauge',
     'gearmesh_queue_scheduled_jobs',
     'Jobs that are waiting for their start time, their conditions or the next attempt.',
     (q) => q.scheduled,
   ),
-  perFunction('gauge', 'gearmesh_queue_running_jobs', 'Running jobs.', (q) => q.running),
+  perFunction('gearmesh_queue_running_jobs', 'Running jobs.', (q) => q.running),
   perFunction(
-    'gauge',
     'gearmesh_queue_unacknowledged_jobs',
     'Failed jobs that have not been retried, deleted or acknowledged. 0 below feature level 5.',
     (q) => q.unacknowledged,
   ),
   perFunction(
-    'gauge',
     'gearmesh_queue_oldest_age_seconds',
     'Time for which the oldest queued job has been in the queue. 0 if no job is queued.',
     (q, { source }) =>
       q.oldestWaitingWall === 0 ? 0 : Math.max(0, source.wallMs() - q.oldestWaitingWall) / 1_000,
   ),
+  perFunction('gearmesh_queue_workers', 'Connected workers that offer the function.', (q) => q.workers),
   perFunction(
-    'gauge',
-    'gearmesh_queue_workers',
-    'Connected workers that offer the function.',
-    (q) => q.workers,
-  ),
-  perFunction(
-    'gauge',
     'gearmesh_queue_credits',
     'Free credits of the worker sessions that offer the function: the number of further jobs that they can take now. A session with several functions counts for each of its functions.',
     (q) => q.credits,
   ),
   perFunction(
-    'gauge',
     'gearmesh_queue_paused',
     '1 while the queue is paused. For "(other)": the number of paused queues.',
     (q) => q.paused,
   ),
-  gauge(
+  single(
     'gearmesh_functions_folded',
     'Functions that have no series of their own on this node. Their values are summed under "(other)".',
     ({ folded }) => folded,
@@ -175,52 +156,46 @@ const jobs: readonly ScrapedMetric[] = [
     'Jobs that this node keeps only on disk, because the memory for jobs (--jobs-memory-bytes) is full.',
     (s) => s.counts.spilledJobs,
   ),
-  {
-    name: 'gearmesh_spill_loads_total',
-    type: 'counter',
-    help: 'Pages of up to 256 jobs that were loaded from disk into memory again.',
-    labels: [],
-    read: ({ state }) => (state === null ? [] : plain(state.counts.spillLoads)),
-  },
+  ofState(
+    'gearmesh_spill_loads_total',
+    'Pages of up to 256 jobs that were loaded from disk into memory again.',
+    (s) => s.counts.spillLoads,
+  ),
   ofState(
     'gearmesh_spill_bytes',
     'Size of the files with jobs that were moved from memory to disk.',
     (s) => s.storage.spillBytes,
   ),
   ofState('gearmesh_schedules', 'Schedules in the cluster.', (s) => s.counts.schedules),
-  {
-    name: 'gearmesh_schedule_firings_total',
-    type: 'counter',
-    help: 'Firings of schedules, by outcome: a job was created, the firing joined a job with the same unique key (coalesced), a limit prevented the job (skipped), the time was too long ago for the catch-up (missed), or an earlier job had not ended (overlapped).',
-    labels: ['outcome'],
-    read: ({ state }) =>
-      Object.entries(state?.counts.firings ?? {}).map(([outcome, value]) => ({ labels: { outcome }, value })),
-  },
+  labelled(
+    'gearmesh_schedule_firings_total',
+    'Firings of schedules, by outcome: a job was created, the firing joined a job with the same unique key (coalesced), a limit prevented the job (skipped), the time was too long ago for the catch-up (missed), or an earlier job had not ended (overlapped).',
+    'outcome',
+    ({ state }) => Object.entries(state?.counts.firings ?? {}),
+  ),
   ofState(
     'gearmesh_schedule_late_seconds',
     'Time by which the latest firing of a schedule was late. 0 until this node has applied a firing.',
     (s) => s.schedules.lateMs / 1_000,
   ),
-  {
-    name: 'gearmesh_zone_data_info',
-    type: 'gauge',
-    help: 'Always 1. of="cluster": each version of the time zone data that schedules use. of="node": the version in the Node.js of this node.',
-    labels: ['of', 'version'],
-    read: ({ state }) =>
+  metric(
+    'gearmesh_zone_data_info',
+    'Always 1. of="cluster": each version of the time zone data that schedules use. of="node": the version in the Node.js of this node.',
+    ['of', 'version'],
+    ({ state }) =>
       Object.entries(state?.schedules.zoneVersions ?? {}).flatMap(([of, versions]) =>
         versions.map((version) => ({ labels: { of, version }, value: 1 })),
       ),
-  },
+  ),
 ];
 
 const raft: readonly ScrapedMetric[] = [
-  {
-    name: 'gearmesh_raft_role',
-    type: 'gauge',
-    help: 'Raft role of this node: 1 for the present role, 0 for the others.',
-    labels: ['role'],
-    read: ({ state }) => (state === null ? [] : oneOf('role', ROLES, state.raft.role)),
-  },
+  labelled(
+    'gearmesh_raft_role',
+    'Raft role of this node: 1 for the present role, 0 for the others.',
+    'role',
+    ({ state }) => (state === null ? [] : oneOf(ROLES, state.raft.role)),
+  ),
   ofState('gearmesh_raft_term', 'Current Raft term.', (s) => s.raft.term),
   ofState('gearmesh_raft_leader_known', '1 while this node knows a leader.', (s) =>
     s.raft.leader === '' ? 0 : 1,
@@ -256,22 +231,17 @@ const raft: readonly ScrapedMetric[] = [
     'Normally 1. 0 indicates an error: this node and another node have different states at the same log index.',
     (s) => (s.hash.agrees ? 1 : 0),
   ),
-  {
-    ...ofState(
-      'gearmesh_state_hash_disagreements_total',
-      'Number of log indexes at which the state of another node differed.',
-      (s) => s.hash.disagreements,
-    ),
-    type: 'counter',
-  },
-  {
-    name: 'gearmesh_feature_level',
-    type: 'gauge',
-    help: 'of="cluster": feature level of the cluster. of="node": highest feature level that this node supports.',
-    labels: ['of'],
-    read: ({ state }) =>
-      Object.entries(state?.featureLevel ?? {}).map(([of, value]) => ({ labels: { of }, value })),
-  },
+  ofState(
+    'gearmesh_state_hash_disagreements_total',
+    'Number of log indexes at which the state of another node differed.',
+    (s) => s.hash.disagreements,
+  ),
+  labelled(
+    'gearmesh_feature_level',
+    'of="cluster": feature level of the cluster. of="node": highest feature level that this node supports.',
+    'of',
+    ({ state }) => Object.entries(state?.featureLevel ?? {}),
+  ),
   ofState('gearmesh_voters', 'Number of members that have a vote.', (s) => s.voters.count),
   ofState(
     'gearmesh_losses_tolerated',
@@ -289,7 +259,7 @@ const storage: readonly ScrapedMetric[] = [
   ),
   ofState('gearmesh_wal_bytes', 'Size of the log on disk.', (s) => s.storage.walBytes),
   ofState('gearmesh_wal_segments', 'Number of files of the log.', (s) => s.storage.walSegments),
-  gauge(
+  single(
     'gearmesh_snapshot_age_seconds',
     'Age of the newest snapshot. Absent if there is no snapshot.',
     (scrape) => {
@@ -314,88 +284,53 @@ const storage: readonly ScrapedMetric[] = [
   ),
 ];
 
-const ofBlobs = (
-  type: 'counter' | 'gauge',
-  name: string,
-  help: string,
-  read: (blobs: StateReading['blobs']) => number,
-): ScrapedMetric => ({ ...ofState(name, help, (s) => read(s.blobs)), type });
-
 const blobs: readonly ScrapedMetric[] = [
-  ofBlobs(
-    'gauge',
+  ofState(
     'gearmesh_blobs',
     'Blobs on the disk of this node: payloads and results that are stored as files outside the log.',
-    (b) => b.held,
+    (s) => s.blobs.held,
   ),
-  ofBlobs(
-    'gauge',
-    'gearmesh_blob_bytes',
-    'Total size of the blobs on the disk of this node.',
-    (b) => b.bytes,
-  ),
-  ofBlobs(
-    'gauge',
+  ofState('gearmesh_blob_bytes', 'Total size of the blobs on the disk of this node.', (s) => s.blobs.bytes),
+  ofState(
     'gearmesh_blobs_missing',
     'Blobs of existing jobs that this node does not have yet. The node fetches them from other nodes.',
-    (b) => b.missing,
+    (s) => s.blobs.missing,
   ),
-  ofBlobs('counter', 'gearmesh_blob_fetches_total', 'Blobs fetched from other nodes.', (b) => b.fetched),
-  ofBlobs(
-    'counter',
+  ofState('gearmesh_blob_fetches_total', 'Blobs fetched from other nodes.', (s) => s.blobs.fetched),
+  ofState(
     'gearmesh_blob_fetches_failed_total',
     'Failed attempts to fetch a blob from another node. They are retried.',
-    (b) => b.failedFetches,
+    (s) => s.blobs.failedFetches,
   ),
-  ofBlobs(
-    'gauge',
+  ofState(
     'gearmesh_blob_uploads',
     'Blobs that clients and workers are uploading to this node.',
-    (b) => b.uploads,
+    (s) => s.blobs.uploads,
   ),
 ];
 
+const perPeer = (name: string, help: string, read: (peer: PeerReading) => number | null): ScrapedMetric =>
+  labelled(name, help, 'peer', ({ source }) => source.peers().map((one) => [one.peer, read(one)]));
+
 const peers: readonly ScrapedMetric[] = [
-  {
-    name: 'gearmesh_peer_connected',
-    type: 'gauge',
-    help: '1 while all channels to the peer are open.',
-    labels: ['peer'],
-    read: ({ source }) =>
-      source.peers().map((one) => ({ labels: { peer: one.peer }, value: one.connected ? 1 : 0 })),
-  },
-  {
-    name: 'gearmesh_peer_log_conflict',
-    type: 'gauge',
-    help: 'Normally 0. 1 while this node and the peer ignore each other, because they have committed different logs.',
-    labels: ['peer'],
-    read: ({ source }) =>
-      source.peers().map((one) => ({ labels: { peer: one.peer }, value: one.hasLogConflict ? 1 : 0 })),
-  },
-  {
-    name: 'gearmesh_peer_clock_offset_seconds',
-    type: 'gauge',
-    help: 'Clock of the peer minus clock of this node. The measurement is accurate to half of the round-trip time.',
-    labels: ['peer'],
-    read: ({ source }) =>
-      source
-        .peers()
-        .flatMap((one) =>
-          one.clockOffsetMs === null ? [] : [{ labels: { peer: one.peer }, value: one.clockOffsetMs / 1000 }],
-        ),
-  },
-  {
-    name: 'gearmesh_peer_lag_entries',
-    type: 'gauge',
-    help: 'Number of log entries by which the peer is behind: the commit index of this node minus the applied index that the peer last reported.',
-    labels: ['peer'],
-    read: ({ source }) =>
-      source
-        .peers()
-        .flatMap((one) =>
-          one.lagEntries === null ? [] : [{ labels: { peer: one.peer }, value: one.lagEntries }],
-        ),
-  },
+  perPeer('gearmesh_peer_connected', '1 while all channels to the peer are open.', (one) =>
+    Number(one.connected),
+  ),
+  perPeer(
+    'gearmesh_peer_log_conflict',
+    'Normally 0. 1 while this node and the peer ignore each other, because they have committed different logs.',
+    (one) => Number(one.hasLogConflict),
+  ),
+  perPeer(
+    'gearmesh_peer_clock_offset_seconds',
+    'Clock of the peer minus clock of this node. The measurement is accurate to half of the round-trip time.',
+    (one) => (one.clockOffsetMs === null ? null : one.clockOffsetMs / 1000),
+  ),
+  perPeer(
+    'gearmesh_peer_lag_entries',
+    'Number of log entries by which the peer is behind: the commit index of this node minus the applied index that the peer last reported.',
+    (one) => one.lagEntries,
+  ),
   traffic('gearmesh_peer_sent_bytes_total', 'Bytes of frames sent to a peer.', (t) => t.sentBytes),
   traffic(
     'gearmesh_peer_received_bytes_total',
@@ -404,37 +339,31 @@ const peers: readonly ScrapedMetric[] = [
   ),
   traffic('gearmesh_peer_sent_frames_total', 'Frames sent to a peer.', (t) => t.sentFrames),
   traffic('gearmesh_peer_received_frames_total', 'Frames received from a peer.', (t) => t.receivedFrames),
-  {
-    name: 'gearmesh_peer_refused_frames_total',
-    type: 'counter',
-    help: 'Outgoing frames that were not sent because the queue of a peer was full or the frame exceeded the size limit.',
-    labels: [],
-    read: ({ source }) => plain(source.refusedFrames()),
-  },
-  {
-    name: 'gearmesh_peer_dropped_connections_total',
-    type: 'counter',
-    help: 'Connections at the peer port that this node closed because of invalid or missing data.',
-    labels: [],
-    read: ({ source }) => plain(source.droppedConnections()),
-  },
+  single(
+    'gearmesh_peer_refused_frames_total',
+    'Outgoing frames that were not sent because the queue of a peer was full or the frame exceeded the size limit.',
+    ({ source }) => source.refusedFrames(),
+  ),
+  single(
+    'gearmesh_peer_dropped_connections_total',
+    'Connections at the peer port that this node closed because of invalid or missing data.',
+    ({ source }) => source.droppedConnections(),
+  ),
 ];
 
 const gearman: readonly ScrapedMetric[] = [
-  gauge('gearmesh_gearman_connections', 'Open connections at the Gearman port of this node.', ({ source }) =>
+  single('gearmesh_gearman_connections', 'Open connections at the Gearman port of this node.', ({ source }) =>
     source.gearmanConnections(),
   ),
 ];
 
 const listeners: readonly ScrapedMetric[] = [
-  {
-    name: 'gearmesh_connections_refused_total',
-    type: 'counter',
-    help: 'Client connections that were refused because the listener reached its connection limit or the process reached its limit of open files.',
-    labels: ['listener'],
-    read: ({ source }) =>
-      source.refusedConnections().map(({ listener, count }) => ({ labels: { listener }, value: count })),
-  },
+  labelled(
+    'gearmesh_connections_refused_total',
+    'Client connections that were refused because the listener reached its connection limit or the process reached its limit of open files.',
+    'listener',
+    ({ source }) => source.refusedConnections().map(({ listener, count }) => [listener, count]),
+  ),
 ];
 
 /** Metrics that are read from the node at each scrape, in the order of the output. */

@@ -1,7 +1,7 @@
 /** Metrics of limits and keys. No label contains a key, because the number of keys is too large. */
 import { type FlowView, HELD_REASONS } from '../state/types.js';
 import type { Sample } from './instruments.js';
-import { plain, type ScrapedMetric } from './scraped-metric.js';
+import { metric, plain, type ScrapedMetric } from './scraped-metric.js';
 
 function perFlow(
   name: string,
@@ -9,19 +9,18 @@ function perFlow(
   labels: readonly string[],
   read: (flow: FlowView) => readonly Sample[],
 ): ScrapedMetric {
-  return {
+  return metric(
     name,
-    type: 'gauge',
-    help: `${help} Absent for functions without limits and keys.`,
-    labels: ['namespace', 'function', ...labels],
-    read: ({ functions }) =>
+    `${help} Absent for functions without limits and keys.`,
+    ['namespace', 'function', ...labels],
+    ({ functions }) =>
       functions.flatMap((one) =>
         (one.flow === undefined ? [] : read(one.flow)).map((sample) => ({
           ...sample,
           labels: { ...one.labels, ...sample.labels },
         })),
       ),
-  };
+  );
 }
 
 export const FLOW_METRICS: readonly ScrapedMetric[] = [

@@ -1,27 +1,16 @@
 import type { QueueReading } from '../node/contract/interface.js';
-import type { FlowView, QueueTotals } from '../state/types.js';
+import type { QueueTotals, QueueView } from '../state/types.js';
 import { OTHER } from './instruments.js';
 
 /** Values of the series of a function, or of all functions that are summed under `(other)`. */
-export interface FunctionReading {
+export interface FunctionReading
+  extends Pick<QueueView, JobFigure | 'workers' | 'credits' | 'jobsMax' | 'flow'> {
   readonly labels: { readonly namespace: string; readonly function: string };
-  /** Queued jobs of high, normal and low priority. */
-  readonly waiting: readonly [number, number, number];
-  readonly scheduled: number;
-  readonly running: number;
-  /** Failed jobs that need attention. */
-  readonly unacknowledged: number;
-  /** Time at which the oldest queued job was queued, milliseconds since 1970-01-01 UTC; 0 if no job is queued. */
-  readonly oldestWaitingWall: number;
-  readonly workers: number;
-  readonly credits: number;
   /** Number of paused queues: 0 or 1 for a single function. */
   readonly paused: number;
-  /** Limits of unfinished jobs for submissions of high, normal and low priority; 0: no limit. */
-  readonly jobsMax: readonly [number, number, number];
-  readonly totals: QueueTotals;
-  readonly flow?: FlowView | undefined;
 }
+
+type JobFigure = 'waiting' | 'scheduled' | 'running' | 'unacknowledged' | 'oldestWaitingWall' | 'totals';
 
 /**
  * Limits the number of series. The first `functionsMax` functions get their own series; all others are summed. A deleted function

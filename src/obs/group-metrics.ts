@@ -1,18 +1,13 @@
 /** Metrics of groups, conditions and the rules for unique keys. */
-import { ofState, plain, type ScrapedMetric } from './scraped-metric.js';
+import { labelled, ofState, type ScrapedMetric } from './scraped-metric.js';
 
 export const GROUP_METRICS: readonly ScrapedMetric[] = [
-  {
-    name: 'gearmesh_groups',
-    type: 'gauge',
-    help: 'Stored groups, including nested ones, by state: open, closed, succeeded, failed or cancelled.',
-    labels: ['state'],
-    read: (scrape) =>
-      Object.entries(scrape.state?.counts.groups ?? {}).map(([state, value]) => ({
-        labels: { state },
-        value,
-      })),
-  },
+  labelled(
+    'gearmesh_groups',
+    'Stored groups, including nested ones, by state: open, closed, succeeded, failed or cancelled.',
+    'state',
+    ({ state }) => Object.entries(state?.counts.groups ?? {}),
+  ),
   ofState(
     'gearmesh_jobs_blocked',
     'Scheduled jobs that wait for other jobs or for groups.',
@@ -33,23 +28,20 @@ export const GROUP_METRICS: readonly ScrapedMetric[] = [
     'Open windows of throttles and idempotency keys. limits.windows-max limits them.',
     (s) => s.counts.windows,
   ),
-  {
-    name: 'gearmesh_jobs_skipped_total',
-    type: 'counter',
-    help: 'Jobs that the cluster has cancelled by a rule, by their code. SKIPPED: a predecessor or the group has not succeeded. NOT_NEEDED: the job was meant for a failure that did not occur. SUPERSEDED: a newer job with the same unique key took its place.',
-    labels: ['code'],
-    read: ({ state }) => {
+  labelled(
+    'gearmesh_jobs_skipped_total',
+    'Jobs that the cluster has cancelled by a rule, by their code. SKIPPED: a predecessor or the group has not succeeded. NOT_NEEDED: the job was meant for a failure that did not occur. SUPERSEDED: a newer job with the same unique key took its place.',
+    'code',
+    ({ state }) => {
       if (state === null) return [];
       const { jobsSkipped, jobsNotNeeded, jobsSuperseded } = state.counts;
       const byCode = { SKIPPED: jobsSkipped, NOT_NEEDED: jobsNotNeeded, SUPERSEDED: jobsSuperseded };
-      return Object.entries(byCode).map(([code, value]) => ({ labels: { code }, value }));
+      return Object.entries(byCode);
     },
-  },
-  {
-    name: 'gearmesh_jobs_replaced_total',
-    type: 'counter',
-    help: 'Submissions that replaced the payload of a waiting job, as with debounce. They also count in gearmesh_jobs_coalesced_total.',
-    labels: [],
-    read: ({ state }) => (state === null ? [] : plain(state.counts.jobsReplaced)),
-  },
+  ),
+  ofState(
+    'gearmesh_jobs_replaced_total',
+    'Submissions that replaced the payload of a waiting job, as with debounce. They also count in gearmesh_jobs_coalesced_total.',
+    (s) => s.counts.jobsReplaced,
+  ),
 ];

@@ -35,11 +35,6 @@ export class Histogram {
     this.#sum += value;
   }
 
-  /** Observes each value divided by `perUnit`, e.g. 1,000 if the values are in milliseconds and the histogram is in seconds. */
-  observeMany(values: ArrayLike<number>, perUnit: number): void {
-    for (let i = 0; i < values.length; i++) this.observe(values[i]! / perUnit);
-  }
-
   samples(): Sample[] {
     const name = this.#name;
     let total = 0;

@@ -1,4 +1,5 @@
 import { collectDefaultMetrics, type Metric, Registry } from 'prom-client';
+import type { NodeObserver } from '../node/contract/options.js';
 import { SCRAPED_METRICS } from './definitions.js';
 import { FunctionFold } from './fold.js';
 import { Counter, Histogram, LabelledCounter, type Sample } from './instruments.js';
@@ -20,45 +21,18 @@ const NO_FUNCTIONS = { readings: [], folded: 0 };
 /** Interval that keeps the timer of `prom-client` from running, milliseconds. See `LoopDelay.standard`. */
 const NEVER_MS = 2 ** 31 - 1;
 
-/**
- * Metrics of a node. The node and its listeners record events with `synced` and the methods below it. These methods convert times
- * to seconds. All other values are read from `MetricsSource` at each scrape.
- */
-export interface NodeMetrics {
-  readonly contentType: string;
-  /** Sets the source. Before this call, scrapes contain only metrics that need no source. */
-  attach(source: MetricsSource): void;
-  /** Returns all metrics in the text format of Prometheus, version 0.0.4. */
-  text(): Promise<string>;
-  /** Returns the descriptions of all metrics, for `docs/reference/metrics.md`. */
-  table(): readonly MetricInfo[];
-  close(): void;
-
-  synced(milliseconds: number): void;
-  proposed(milliseconds: number, answers: number): void;
-  applied(entries: number): void;
-  leaderChanged(leader: string, term: number): void;
-  started(microseconds: number): void;
-  startedMany(microseconds: ArrayLike<number>): void;
-  ended(microseconds: number): void;
-  endedMany(microseconds: ArrayLike<number>): void;
-  snapshotTaken(milliseconds: number, bytes: number): void;
-  snapshotFailed(): void;
-  rpc(method: string, code: string): void;
-  error(reason: string): void;
-  httpCall(path: string, status: number): void;
-  gearmanPacket(type: string): void;
-  gearmanError(code: string): void;
-}
-
 export function createMetrics(
   source: MetricsSource | null = null,
   options: MetricsOptions = {},
 ): NodeMetrics {
-  return new Metrics(source, options);
+  return new NodeMetrics(source, options);
 }
 
-class Metrics implements NodeMetrics {
+/**
+ * Metrics of a node. The node and its listeners record events with `synced` and the methods below it. These methods convert times
+ * to seconds. All other values are read from `MetricsSource` at each scrape.
+ */
+export class NodeMetrics implements NodeObserver {
   readonly #registry = new Registry();
   readonly #table: MetricInfo[] = [];
   readonly #fold: FunctionFold;
@@ -87,11 +61,6 @@ class Metrics implements NodeMetrics {
     const seriesMax = options.seriesMax ?? SERIES_MAX;
     this.#source = source;
     this.#fold = new FunctionFold(options.functionsMax ?? FUNCTIONS_MAX);
-    this.#rpc = new LabelledCounter(COUNTERS.rpc.labels, seriesMax);
-    this.#errors = new LabelledCounter(COUNTERS.errors.labels, seriesMax);
-    this.#httpCalls = new LabelledCounter(COUNTERS.httpCalls.labels, seriesMax);
-    this.#gearmanPackets = new LabelledCounter(COUNTERS.gearmanPackets.labels, seriesMax);
-    this.#gearmanErrors = new LabelledCounter(COUNTERS.gearmanErrors.labels, seriesMax);
     for (const metric of SCRAPED_METRICS) {
       this.#register(metric, () => (this.#scrape === null ? [] : metric.read(this.#scrape)));
     }
@@ -106,11 +75,11 @@ class Metrics implements NodeMetrics {
     this.#registerCounter(COUNTERS.leaderLosses, this.#leaderLosses);
     this.#registerCounter(COUNTERS.elections, this.#elections);
     this.#registerCounter(COUNTERS.snapshotsFailed, this.#snapshotsFailed);
-    this.#registerCounter(COUNTERS.rpc, this.#rpc);
-    this.#registerCounter(COUNTERS.errors, this.#errors);
-    this.#registerCounter(COUNTERS.httpCalls, this.#httpCalls);
-    this.#registerCounter(COUNTERS.gearmanPackets, this.#gearmanPackets);
-    this.#registerCounter(COUNTERS.gearmanErrors, this.#gearmanErrors);
+    this.#rpc = this.#labelledCounter(COUNTERS.rpc, seriesMax);
+    this.#errors = this.#labelledCounter(COUNTERS.errors, seriesMax);
+    this.#httpCalls = this.#labelledCounter(COUNTERS.httpCalls, seriesMax);
+    this.#gearmanPackets = this.#labelledCounter(COUNTERS.gearmanPackets, seriesMax);
+    this.#gearmanErrors = this.#labelledCounter(COUNTERS.gearmanErrors, seriesMax);
     this.#register(EVENT_LOOP, () =>
       EVENT_LOOP_QUANTILES.map(({ quantile }) => ({
         labels: { quantile: String(quantile) },
@@ -131,10 +100,12 @@ class Metrics implements NodeMetrics {
     return this.#registry.contentType;
   }
 
+  /** Sets the source. Before this call, scrapes contain only metrics that need no source. */
   attach(source: MetricsSource): void {
     this.#source = source;
   }
 
+  /** Returns all metrics in the text format of Prometheus, version 0.0.4. */
   async text(): Promise<string> {
     const source = this.#source;
     if (source !== null) {
@@ -149,6 +120,7 @@ class Metrics implements NodeMetrics {
     return text;
   }
 
+  /** Returns the descriptions of all metrics, for `docs/reference/metrics.md`. */
   table(): readonly MetricInfo[] {
     const own = new Set(this.#table.map((info) => info.name));
     const theirs = this.#registry.getMetricsAsArray() as unknown as readonly RegisteredMetric[];
@@ -193,16 +165,8 @@ class Metrics implements NodeMetrics {
     this.#start.observe(microseconds / 1_000_000);
   }
 
-  startedMany(microseconds: ArrayLike<number>): void {
-    this.#start.observeMany(microseconds, 1_000_000);
-  }
-
   ended(microseconds: number): void {
     this.#end.observe(microseconds / 1_000_000);
-  }
-
-  endedMany(microseconds: ArrayLike<number>): void {
-    this.#end.observeMany(microseconds, 1_000_000);
   }
 
   snapshotTaken(milliseconds: number, _bytes: number): void {
@@ -247,10 +211,13 @@ class Metrics implements NodeMetrics {
     );
   }
 
-  #registerCounter(
-    of: { name: string; help: string; labels: readonly string[] },
-    counter: Counter | LabelledCounter,
-  ): void {
+  #labelledCounter(of: Omit<MetricInfo, 'type'>, seriesMax: number): LabelledCounter {
+    const counter = new LabelledCounter(of.labels, seriesMax);
+    this.#registerCounter(of, counter);
+    return counter;
+  }
+
+  #registerCounter(of: Omit<MetricInfo, 'type'>, counter: Counter | LabelledCounter): void {
     this.#register({ ...of, type: 'counter' }, () => counter.samples());
   }
 }

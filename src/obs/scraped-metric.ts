@@ -1,8 +1,10 @@
 /** Types and helpers for metrics that are read from the node at each scrape. */
+
+import type { PeerTraffic } from '../peer/options.js';
 import type { QueueTotals } from '../state/types.js';
 import type { FunctionReading } from './fold.js';
 import type { Sample } from './instruments.js';
-import type { MetricsSource, StateReading, TrafficReading } from './source.js';
+import type { MetricsSource, StateReading } from './source.js';
 
 /** Description of a metric: a row of `docs/reference/metrics.md`. */
 export interface MetricInfo {
@@ -28,39 +30,58 @@ export interface ScrapedMetric extends MetricInfo {
 
 export const plain = (value: number): readonly Sample[] => [{ labels: {}, value }];
 
-/** Returns one sample for each label value in `values`. The sample is 1 for `present`, and 0 for all others. */
-export const oneOf = (label: string, values: readonly string[], present: string): readonly Sample[] =>
-  values.map((value) => ({ labels: { [label]: value }, value: value === present ? 1 : 0 }));
+/** Values by the value of a label. Null: no sample. */
+type Series = readonly (readonly [label: string, value: number | null])[];
 
-/** A gauge without labels. It has no sample while `read` returns null. */
-export function gauge(name: string, help: string, read: (scrape: Scrape) => number | null): ScrapedMetric {
-  const readPlain = (scrape: Scrape) => {
-    const value = read(scrape);
-    return value === null ? [] : plain(value);
-  };
-  return { name, type: 'gauge', help, labels: [], read: readPlain };
+/** 1 for `present`, and 0 for all other `values`. */
+export const oneOf = (values: readonly string[], present: string): Series =>
+  values.map((value) => [value, value === present ? 1 : 0]);
+
+/** A counter if the name ends in `_total`, and otherwise a gauge. */
+export function metric(
+  name: string,
+  help: string,
+  labels: readonly string[],
+  read: ScrapedMetric['read'],
+): ScrapedMetric {
+  return { name, type: name.endsWith('_total') ? 'counter' : 'gauge', help, labels, read };
 }
 
-/** A gauge that is read from the state of the node. It has no sample until the node belongs to a cluster. */
+/** A metric without labels. It has no sample while `read` returns null. */
+export function single(name: string, help: string, read: (scrape: Scrape) => number | null): ScrapedMetric {
+  return metric(name, help, [], (scrape) => {
+    const value = read(scrape);
+    return value === null ? [] : plain(value);
+  });
+}
+
+/** A metric with one label. */
+export function labelled(
+  name: string,
+  help: string,
+  label: string,
+  read: (scrape: Scrape) => Series,
+): ScrapedMetric {
+  return metric(name, help, [label], (scrape) =>
+    read(scrape).flatMap(([key, value]) => (value === null ? [] : { labels: { [label]: key }, value })),
+  );
+}
+
+/** A metric that is read from the state of the node. It has no sample until the node belongs to a cluster. */
 export const ofState = (
   name: string,
   help: string,
   read: (state: StateReading) => number | null,
-): ScrapedMetric => gauge(name, help, ({ state }) => (state === null ? null : read(state)));
+): ScrapedMetric => single(name, help, ({ state }) => (state === null ? null : read(state)));
 
 export function perFunction(
-  type: 'counter' | 'gauge',
   name: string,
   help: string,
   read: (reading: FunctionReading, scrape: Scrape) => number,
 ): ScrapedMetric {
-  return {
-    name,
-    type,
-    help,
-    labels: ['namespace', 'function'],
-    read: (scrape) => scrape.functions.map((one) => ({ labels: one.labels, value: read(one, scrape) })),
-  };
+  return metric(name, help, ['namespace', 'function'], (scrape) =>
+    scrape.functions.map((one) => ({ labels: one.labels, value: read(one, scrape) })),
+  );
 }
 
 const PRIORITIES = ['high', 'normal', 'low'] as const;
@@ -71,45 +92,28 @@ export function perPriority(
   help: string,
   read: (reading: FunctionReading) => readonly number[],
 ): ScrapedMetric {
-  return {
-    name,
-    type: 'gauge',
-    help,
-    labels: ['namespace', 'function', 'priority'],
-    read: ({ functions }) =>
-      functions.flatMap((one) =>
-        PRIORITIES.map((priority, rank) => ({
-          labels: { ...one.labels, priority },
-          value: read(one)[rank] ?? 0,
-        })),
-      ),
-  };
+  return metric(name, help, ['namespace', 'function', 'priority'], ({ functions }) =>
+    functions.flatMap((one) =>
+      PRIORITIES.map((priority, rank) => ({
+        labels: { ...one.labels, priority },
+        value: read(one)[rank] ?? 0,
+      })),
+    ),
+  );
 }
 
 export const total = (name: string, help: string, key: keyof QueueTotals): ScrapedMetric =>
   perFunction(
-    'counter',
     name,
     `${help} Cluster-wide total since the queue was created, the same on every node.`,
-    (one) => {
-      return one.totals[key];
-    },
+    (one) => one.totals[key],
   );
 
-export function traffic(
-  name: string,
-  help: string,
-  read: (reading: TrafficReading) => number,
-): ScrapedMetric {
-  return {
-    name,
-    type: 'counter',
-    help,
-    labels: ['peer', 'channel'],
-    read: ({ source }) =>
-      source.traffic().map((one) => ({
-        labels: { peer: one.peer, channel: one.channel },
-        value: read(one),
-      })),
-  };
+export function traffic(name: string, help: string, read: (reading: PeerTraffic) => number): ScrapedMetric {
+  return metric(name, help, ['peer', 'channel'], ({ source }) =>
+    source.traffic().map((one) => ({
+      labels: { peer: one.peer, channel: one.channel },
+      value: read(one),
+    })),
+  );
 }

@@ -1,5 +1,7 @@
+import type { PortCounts } from '../front/types.js';
 import type { QueueReading } from '../node/contract/interface.js';
-import type { GroupState } from '../state/types.js';
+import type { PeerTraffic } from '../peer/options.js';
+import type { Core } from '../state/interface.js';
 
 /**
  * Values that the metrics read from a node once per scrape. All of them come from memory. All methods except `queues` are
@@ -17,7 +19,7 @@ export interface MetricsSource {
   /** Null until the node belongs to a cluster. */
   state(): StateReading | null;
   peers(): readonly PeerReading[];
-  traffic(): readonly TrafficReading[];
+  traffic(): readonly PeerTraffic[];
   /** Number of connections at the peer port that this node closed because of invalid or missing data. */
   droppedConnections(): number;
   /** Number of outgoing frames that were not sent. */
@@ -41,7 +43,7 @@ export interface TokenReading {
 }
 
 export interface SecurityReading {
-  readonly ports: readonly PortReading[];
+  readonly ports: readonly PortCounts[];
   /** End of the validity of each file of certificates, milliseconds since 1970-01-01 UTC. */
   readonly expiries: readonly { readonly setting: string; readonly wall: number }[];
   readonly mode: string;
@@ -52,38 +54,9 @@ export interface SecurityReading {
   }[];
 }
 
-/** See `PortCounts` in `src/front/types.ts`. */
-export interface PortReading {
-  readonly port: string;
-  readonly plain: number;
-  readonly handshakes: number;
-  readonly failedHandshakes: number;
-  readonly waiting: number;
-}
-
 /** Values of the replicated state on this node, and of its log and disk. */
 export interface StateReading {
-  readonly counts: {
-    readonly jobs: number;
-    readonly waiting: number;
-    readonly running: number;
-    readonly sessions: number;
-    readonly functions: number;
-    readonly dedupeEntries: number;
-    readonly payloadBytes: number;
-    readonly spilledJobs: number;
-    readonly spillLoads: number;
-    readonly schedules: number;
-    readonly groups: Readonly<Record<GroupState, number>>;
-    readonly blockedJobs: number;
-    readonly keptJobs: number;
-    readonly cohorts: number;
-    readonly windows: number;
-    /** Totals since the cluster formed. */
-    readonly jobsSkipped: number;
-    readonly jobsNotNeeded: number;
-    readonly jobsSuperseded: number;
-    readonly jobsReplaced: number;
+  readonly counts: ReturnType<Core['counts']> & {
     /** Firings of schedules since the cluster formed, by outcome. */
     readonly firings: Readonly<Record<'created' | 'coalesced' | 'skipped' | 'missed' | 'overlapped', number>>;
   };
@@ -146,15 +119,6 @@ export interface PeerReading {
   readonly clockOffsetMs: number | null;
   /** True if the peer has committed another log than this node. */
   readonly hasLogConflict: boolean;
-}
-
-export interface TrafficReading {
-  readonly peer: string;
-  readonly channel: string;
-  readonly sentBytes: number;
-  readonly receivedBytes: number;
-  readonly sentFrames: number;
-  readonly receivedFrames: number;
 }
 
 export interface LimitReading {

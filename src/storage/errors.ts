@@ -38,7 +38,7 @@ export function newerFormat(what: string): StorageError {
   return new StorageError('FORMAT', `${what} was written by a newer version of gearmesh: start that version`);
 }
 
-function systemCode(cause: unknown): string {
+export function systemCode(cause: unknown): string {
   return cause instanceof Error && 'code' in cause ? String(cause.code) : '';
 }
 

@@ -2,6 +2,7 @@ import { constants, fdatasync, readSync, writev, writevSync } from 'node:fs';
 import * as fs from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
 import type { Disk, DiskFile } from './disk.js';
+import { systemCode } from './errors.js';
 import { lockPath } from './real-lock.js';
 
 /**
@@ -122,7 +123,7 @@ async function makeDirectory(path: string): Promise<void> {
   try {
     await fs.mkdir(path, { mode: 0o700 });
   } catch (error) {
-    const code = codeOf(error);
+    const code = systemCode(error);
     if (code === 'ENOENT' && parent !== path) {
       await makeDirectory(parent);
       return makeDirectory(path);
@@ -130,7 +131,7 @@ async function makeDirectory(path: string): Promise<void> {
     if (!(await isDirectory(path))) throw error;
     // The parent of a mount point may be read-only or not accessible to this user. It does not need a sync.
     return syncDirectory(parent).catch((refused) => {
-      if (!UNSYNCABLE.has(codeOf(refused))) throw refused;
+      if (!UNSYNCABLE.has(systemCode(refused))) throw refused;
     });
   }
   await syncDirectory(parent);
@@ -146,10 +147,6 @@ async function isDirectory(path: string): Promise<boolean> {
   }
 }
 
-function codeOf(error: unknown): string {
-  return error instanceof Error && 'code' in error ? String(error.code) : '';
-}
-
 /** Returns the machine's disk, accessed through Node's file API. */
 export function realDisk(): Disk {
   return {
@@ -162,7 +159,7 @@ export function realDisk(): Disk {
         await fs.stat(path);
         return true;
       } catch (error) {
-        if (codeOf(error) === 'ENOENT') return false;
+        if (systemCode(error) === 'ENOENT') return false;
         throw error;
       }
     },

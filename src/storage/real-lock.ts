@@ -13,7 +13,7 @@ import * as fs from 'node:fs/promises';
 import { connect, createServer, type Server } from 'node:net';
 import { basename, dirname } from 'node:path';
 import type { DiskLock } from './disk.js';
-import { diskError, StorageError } from './errors.js';
+import { diskError, StorageError, systemCode } from './errors.js';
 
 /** From <fcntl.h> of macOS and the BSDs. Node does not export it. */
 const O_EXLOCK = 0x20;
@@ -32,17 +32,13 @@ function lockedError(path: string): StorageError {
   );
 }
 
-function codeOf(error: unknown): string {
-  return error instanceof Error && 'code' in error ? String(error.code) : '';
-}
-
 async function lockByOpening(path: string): Promise<DiskLock> {
   try {
     const flags = constants.O_RDWR | constants.O_CREAT | constants.O_NONBLOCK | O_EXLOCK;
     const handle = await fs.open(path, flags, 0o600);
     return { release: () => handle.close() };
   } catch (error) {
-    if (codeOf(error) === 'EAGAIN' || codeOf(error) === 'EWOULDBLOCK') throw lockedError(path);
+    if (systemCode(error) === 'EAGAIN' || systemCode(error) === 'EWOULDBLOCK') throw lockedError(path);
     throw diskError(`locking ${path}`, error);
   }
 }
@@ -59,7 +55,7 @@ async function lockBySockets(path: string): Promise<DiskLock> {
     try {
       abstract = await listen(`\0gearmesh-lock-${dev}-${ino}-${basename(path).slice(0, 32)}`);
     } catch (error) {
-      if (codeOf(error) === 'EADDRINUSE') throw lockedError(path);
+      if (systemCode(error) === 'EADDRINUSE') throw lockedError(path);
       throw diskError(`locking ${path}`, error);
     }
     const socketFile = await listenOnFile(path, `/proc/self/fd/${directory.fd}/${basename(path)}`);
@@ -89,7 +85,7 @@ async function listenOnFile(path: string, address: string): Promise<Server | nul
   try {
     return await listen(address);
   } catch (error) {
-    if (codeOf(error) === 'EADDRINUSE') throw lockedError(path);
+    if (systemCode(error) === 'EADDRINUSE') throw lockedError(path);
     return null;
   }
 }
@@ -103,7 +99,7 @@ function isListening(address: string): Promise<boolean> {
     });
     socket.once('error', (error) => {
       // EAGAIN means that the process exists and its queue of connections is full.
-      resolve(codeOf(error) === 'EAGAIN');
+      resolve(systemCode(error) === 'EAGAIN');
     });
   });
 }

@@ -1,16 +1,10 @@
 /** Converts the time fields of Debian's cron into an expression that has the same times in a schedule. */
 import { countMatches } from '../../base/cron.js';
-import { parseCron } from '../../base/cron-parser.js';
+import { type Field as CronField, parseCron } from '../../base/cron-parser.js';
 import type { Zone } from '../../base/zone.js';
 import { Rejection } from './types.js';
 
-interface Field {
-  readonly name: string;
-  readonly min: number;
-  readonly max: number;
-  /** Names of the values from `min` on. */
-  readonly names?: readonly string[];
-}
+type Field = Omit<CronField, 'words'>;
 
 const FIELDS: readonly Field[] = [
   { name: 'minute', min: 0, max: 59 },

@@ -65,15 +65,10 @@ export function ActionDialog(): VNode | null {
   if (dialog === null) return null;
   if ('confirm' in dialog) return <Confirmation action={dialog.confirm} />;
   return (
-    <Dialog title="Actions as commands" onClose={close}>
+    <Dialog title="Actions as commands" onClose={close} withCloseButton>
       {dialog.commands.map(({ title, command }) => (
         <CommandLine key={title} label={title} of={command} />
       ))}
-      <div class="row choices">
-        <button type="button" onClick={close}>
-          Close
-        </button>
-      </div>
     </Dialog>
   );
 }

@@ -36,7 +36,7 @@ export function Search({ onClose }: { onClose: () => void }): VNode {
     onClose();
   };
   return (
-    <Dialog title="Search" onClose={onClose}>
+    <Dialog title="Search" onClose={onClose} withCloseButton>
       <form onSubmit={submit}>
         <label>
           <small>Job ID, group ID, key, function or any text</small>
@@ -58,11 +58,6 @@ export function Search({ onClose }: { onClose: () => void }): VNode {
           </li>
         ))}
       </ul>
-      <div class="row choices">
-        <button type="button" onClick={onClose}>
-          Close
-        </button>
-      </div>
     </Dialog>
   );
 }

@@ -53,13 +53,8 @@ export function Shortcuts({ onClose }: { onClose: () => void }): VNode {
     ['This list', '?'],
   ] as const;
   return (
-    <Dialog title="Keyboard shortcuts" onClose={onClose}>
+    <Dialog title="Keyboard shortcuts" onClose={onClose} withCloseButton>
       <Facts of={keys.map(([name, key]) => [name, <kbd key={key}>{key}</kbd>])} />
-      <div class="row choices">
-        <button type="button" onClick={onClose}>
-          Close
-        </button>
-      </div>
     </Dialog>
   );
 }

@@ -5,11 +5,12 @@ interface DialogProps {
   readonly title: string;
   readonly description?: string;
   readonly onClose: () => void;
+  readonly withCloseButton?: boolean;
   readonly children: ComponentChildren;
 }
 
 /** A modal dialog that is open while it is rendered. The browser keeps the focus in it, and restores the focus afterwards. */
-export function Dialog({ title, description, onClose, children }: DialogProps): VNode {
+export function Dialog({ title, description, onClose, withCloseButton, children }: DialogProps): VNode {
   const dialog = useRef<HTMLDialogElement>(null);
   const id = useId();
   useLayoutEffect(() => {
@@ -29,6 +30,13 @@ export function Dialog({ title, description, onClose, children }: DialogProps): 
         <h2 id={id}>{title}</h2>
         {description && <p id={`${id}-text`}>{description}</p>}
         {children}
+        {withCloseButton && (
+          <div class="row choices">
+            <button type="button" onClick={onClose}>
+              Close
+            </button>
+          </div>
+        )}
       </div>
     </dialog>
   );

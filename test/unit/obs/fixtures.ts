@@ -40,6 +40,11 @@ export function stateOf(): StateReading {
   return {
     counts: {
       jobs: 1,
+      liveJobs: 0,
+      endedBytes: 0,
+      keys: 0,
+      blobs: 0,
+      blobBytes: 0,
       waiting: 2,
       running: 3,
       sessions: 4,

@@ -224,7 +224,7 @@ describe('functions above the limit of series', () => {
 describe('observed values', () => {
   it('are counted in cumulative buckets whose bounds are inclusive', () => {
     const histogram = new Histogram('h', [1, 2, 4]);
-    histogram.observeMany([500, 1_000, 1_001, 2_000, 4_001], 1_000);
+    for (const value of [0.5, 1, 1.001, 2, 4.001]) histogram.observe(value);
     histogram.observe(3);
     const of = Object.fromEntries(
       histogram
@@ -246,9 +246,10 @@ describe('observed values', () => {
     metrics.synced(2);
     metrics.proposed(30, 64);
     metrics.started(1_500_000);
-    metrics.startedMany(Float64Array.of(500_000, 1_000_000));
+    metrics.started(500_000);
+    metrics.started(1_000_000);
     metrics.ended(2_000_000);
-    metrics.endedMany([1_000_000]);
+    metrics.ended(1_000_000);
     metrics.snapshotTaken(250, 1);
     metrics.snapshotFailed();
     const { samples } = parse(await metrics.text());

@@ -301,7 +301,14 @@ export const ROOMS: Readonly<Record<string, Room>> = {
   },
   'src/obs': {
     purpose: 'metrics and the logger',
-    imports: ['base', 'state/types', CONTRACT],
+    imports: [
+      'base',
+      'state/types',
+      'type state/interface',
+      'type front/types',
+      'type peer/options',
+      CONTRACT,
+    ],
     packages: ['node:*', 'pino', 'prom-client'],
   },
   'src/doctor': {
