@@ -1,6 +1,13 @@
 import type { Client, ClusterInfo, NodeCondition, RecoveryInfo } from '../../client/index.js';
 import { clusterJson, recoveryJson } from '../../client/json-shapes.js';
-import { addClusterFlags, type ClusterFlags, clusterCommandLine, withClient } from '../cluster-client.js';
+import { type HealthProblem, headlineOf, problemsOf } from '../../health/rules.js';
+import {
+  addClusterFlags,
+  type ClusterFlags,
+  clusterCommandLine,
+  EVENTUAL_HELP,
+  withClient,
+} from '../cluster-client.js';
 import type { CliCommand } from '../command.js';
 import { command } from '../command.js';
 import type { CliContext } from '../context.js';
@@ -38,10 +45,7 @@ function statusCommand(context: CliContext): CliCommand {
   const status = command(
     'status',
     'Show the leader, and the role, condition and progress of each node.',
-  ).option(
-    '--eventual',
-    'Show what the contacted node knows, which may be out of date. Works without a leader.',
-  );
+  ).option('--eventual', EVENTUAL_HELP);
   return addClusterFlags(status, { namespace: false })
     .note(STATUS_NOTES)
     .example('gearmesh cluster status', 'Show the status as a table')
@@ -104,8 +108,14 @@ export function clusterText(context: CliContext, info: ClusterInfo): string {
     const verb = info.nodes.some((node) => node.name === name) ? 'replace' : 'add';
     lines.push(`${name} at ${peerAddress} asks to join: gearmesh cluster ${verb} ${name}`);
   }
-  if (info.hashDisagreement !== '') lines.push('', `THE REPLICAS DISAGREE: ${info.hashDisagreement}`);
+  const problems = problemsOf(info).filter(({ kind }) => kind !== 'change');
+  if (problems.length > 0) lines.push('', ...problems.map(problemLine));
   return lines.join('\n');
+}
+
+function problemLine(problem: HealthProblem): string {
+  const { kind, severity, text } = problem;
+  return kind === 'diverged' ? `THE REPLICAS DISAGREE: ${text}` : `${severity}: ${headlineOf(problem)}`;
 }
 
 function transferCommand(context: CliContext): CliCommand {

@@ -192,6 +192,12 @@ export const ROOMS: Readonly<Record<string, Room>> = {
     imports: ['base', 'state/errors', 'state/access/names', 'type access/types'],
     packages: ['node:*', 'jose'],
   },
+  'src/health': {
+    purpose:
+      'the rules by which `status`, `doctor`, the dashboard and the probes judge a cluster; whether a node can restart',
+    imports: ['base/phrases', CONTRACT],
+    packages: [],
+  },
   'src/edges/grpc': {
     purpose: 'gRPC: decode, check, call one method of `NodeApi`, encode',
     imports: [
@@ -231,6 +237,7 @@ export const ROOMS: Readonly<Record<string, Room>> = {
       'state/schedules/types',
       'state/setting-bounds',
       'access/rights',
+      'health',
       'type access',
       CONTRACT,
     ],
@@ -245,6 +252,7 @@ export const ROOMS: Readonly<Record<string, Room>> = {
       'state/access/types',
       'edges/http/v1',
       'type live',
+      'health',
       'live/protocol',
       CONTRACT,
       ...SECURITY,
@@ -293,7 +301,14 @@ export const ROOMS: Readonly<Record<string, Room>> = {
   },
   'src/obs': {
     purpose: 'metrics and the logger',
-    imports: ['base', 'state/types', CONTRACT],
+    imports: [
+      'base',
+      'state/types',
+      'type state/interface',
+      'type front/types',
+      'type peer/options',
+      CONTRACT,
+    ],
     packages: ['node:*', 'pino', 'prom-client'],
   },
   'src/doctor': {
@@ -302,8 +317,7 @@ export const ROOMS: Readonly<Record<string, Room>> = {
       'proto',
       'type client',
       'base/phrases',
-      'live/restart-check',
-      'live/verdict',
+      'health',
       'state/levels',
       'type obs',
       'type peer',
@@ -325,6 +339,7 @@ export const ROOMS: Readonly<Record<string, Room>> = {
       'access/credentials',
       'edges/*',
       'live',
+      'health',
       'doctor',
       'proto',
       'state/errors',
@@ -367,6 +382,8 @@ export const ROOMS: Readonly<Record<string, Room>> = {
       'edges/gearman/text',
       'base/durations',
       'base/exit-codes',
+      'type base/address',
+      'obs/metrics-port',
       'agent/launcher/messages',
       'agent/launcher/job-facts',
       'agent/launcher/log',
@@ -386,8 +403,8 @@ export const ROOMS: Readonly<Record<string, Room>> = {
   },
   'src/outbox': {
     purpose: 'the table of the outbox in PostgreSQL, and the relay that moves its rows into the cluster',
-    imports: ['base/ulid', 'client'],
-    packages: ['node:*', 'pg'],
+    imports: ['type base/address', 'base/ulid', 'obs/metrics-port', 'client'],
+    packages: ['node:*', 'pg', 'prom-client'],
   },
   'src/backup': {
     purpose:
@@ -419,7 +436,7 @@ export const ROOMS: Readonly<Record<string, Room>> = {
       'front/identity',
       'front/pem-file',
       'live/protocol',
-      'live/restart-check',
+      'health',
       'live/view-types',
       'live/waiting',
       'agent/launcher',
