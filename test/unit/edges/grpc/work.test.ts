@@ -47,6 +47,27 @@ const callsOf = (session: { calls: unknown[][] }, name: string) =>
 const outcome = (leaseToken: number) => ({ leaseToken, jobId: JOB_ID, kind: OutcomeKind.COMPLETE });
 
 describe('a Work stream', () => {
+  test('ends with an unknown outcome while the outcome of a job is unanswered', async () => {
+    const { stream, answers, session } = await attach();
+    session.answer = () => new Promise(() => {});
+    send(stream, { outcomes: [outcome(11)] });
+    send(stream, { hello: HELLO });
+    expect(detailsOf(await answers.end)).toMatchObject({
+      reason: 'INVALID_FIELD',
+      metadata: { outcome: 'UNKNOWN' },
+    });
+  });
+
+  test('accepts data up to the limit in its welcome after the limit was lowered', async () => {
+    const { stream, answers, session } = await attach();
+    const { payloadBytesMax } = answers.all[0]!.welcome!.limits!;
+    fixture.node.settingsNow.payloadBytesMax = 1_024;
+    for (const size of [payloadBytesMax, payloadBytesMax + 1])
+      send(stream, { data: [{ leaseToken: 11, chunks: [Buffer.alloc(size)] }] });
+    expect(detailsOf(await answers.end).reason).toBe('PAYLOAD_TOO_LARGE');
+    expect(callsOf(session, 'data')).toHaveLength(1);
+  });
+
   test('carries a whole session from hello to goodbye', async () => {
     const { stream, answers, session, port } = await attach();
     expect(fixture.node.calls.at(-1)).toEqual([
