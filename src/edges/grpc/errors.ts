@@ -63,19 +63,6 @@ function truncate(text: string, maxBytes: number): string {
   return `${bytes.toString('utf8', 0, end)}…`;
 }
 
-/**
- * Returns a `catch` handler that rethrows its error. If the error has only the general message of its code, it gets the message
- * from `messages` instead.
- */
-export function rethrowWith(messages: { readonly [code in ErrorCode]?: string }): (error: unknown) => never {
-  return (error) => {
-    if (!(error instanceof GearmeshError) || error.message !== ERRORS[error.code].message) throw error;
-    const message = messages[error.code];
-    if (message === undefined) throw error;
-    throw new GearmeshError(error.code, { message, outcome: error.outcome, metadata: error.metadata });
-  };
-}
-
 /** Returns GearmeshErrors unchanged, and INTERNAL with an unknown outcome for any other error. */
 function toGearmeshError(error: unknown): GearmeshError {
   if (error instanceof GearmeshError) return error;

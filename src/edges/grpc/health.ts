@@ -6,6 +6,8 @@ import {
   HealthCheckResponse_ServingStatus as Status,
 } from '../../../proto/gen/grpc/health/v1/health.js';
 import type { Timer } from '../../base/clock.js';
+import { divertingProblem } from '../../health/readiness.js';
+import type { ClusterView } from '../../node/contract/interface.js';
 import { GearmeshError } from '../../state/errors.js';
 import type { Handlers } from './add-service.js';
 import type { ResponseStream } from './call.js';
@@ -42,6 +44,7 @@ export class Health {
   }>();
   #timer: Timer | null = null;
   #leaderSeenMs: number;
+  #view: ClusterView | null = null;
   #stopped = false;
 
   readonly #services: readonly string[];
@@ -73,8 +76,8 @@ export class Health {
   /** Reads the state of the node and updates all statuses. Called every `healthPollMs`. */
   async poll(): Promise<void> {
     try {
-      const cluster = await this.#deps.api.cluster({ consistency: 'eventual', minRevision: 0 });
-      if (cluster.leader !== '') this.#leaderSeenMs = this.#deps.clock.monotonicMs();
+      this.#view = await this.#deps.api.cluster({ consistency: 'eventual', minRevision: 0 });
+      if (this.#view.leader !== '') this.#leaderSeenMs = this.#deps.clock.monotonicMs();
     } catch {
       // An error counts as a missing leader.
     }
@@ -93,8 +96,9 @@ export class Health {
     const { api, clock, draining, limits } = this.#deps;
     const isUp = !draining.aborted && api.phase !== 'draining' && api.phase !== 'stopped';
     const hasLeader = clock.monotonicMs() - this.#leaderSeenMs < limits.leaderlessMs;
-    const isReady = isUp && api.phase === 'ready' && hasLeader;
-    const acceptsJobs = isReady && api.diskSpace !== 'elsewhere';
+    const diverts = divertingProblem(api, this.#view)?.diverts;
+    const isReady = isUp && api.phase === 'ready' && hasLeader && diverts !== 'all';
+    const acceptsJobs = isReady && diverts === undefined;
     for (const service of this.#services) {
       const isServing = SERVICES_WITHOUT_LEADER.has(service)
         ? isUp

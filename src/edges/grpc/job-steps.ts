@@ -2,22 +2,6 @@
 import type { Assignment, JobReadOptions, NodeApi } from '../../node/contract/interface.js';
 import { GearmeshError } from '../../state/errors.js';
 import type { JobView, Outcome } from '../../state/types.js';
-import { rethrowWith } from './errors.js';
-
-const WRONG_STATES = {
-  cancel: 'cannot be cancelled: it has already ended',
-  retry:
-    'cannot be retried: its state must be failed, cancelled or expired, and its unique key, if any, must not be in use',
-  delete: 'cannot be deleted before it has ended: cancel it or wait for it',
-  acknowledge: 'cannot be acknowledged: its state must be failed',
-  update:
-    'cannot be changed: it must be scheduled or queued, and no worker may have reserved it; to correct a failed job, pause its queue or key, retry the job, update it, and resume',
-} as const;
-
-/** Returns a `catch` handler that names the job in the error of a change. */
-export function rethrowForJob(change: keyof typeof WRONG_STATES, id: string): (error: unknown) => never {
-  return rethrowWith({ NOT_FOUND: `job ${id} not found`, WRONG_STATE: `job ${id} ${WRONG_STATES[change]}` });
-}
 
 /** Reads the job from this node. If it is not found or `check` returns an error, reads it again with linearizable consistency. */
 export async function findJob(

@@ -1,11 +1,7 @@
 import { Job, JobView as ViewKind } from '../../../proto/gen/gearmesh/v1/common.js';
 import {
-  type AcknowledgeJobRequest,
-  type AcknowledgeJobResponse,
   type CancelJobRequest,
   type CancelJobResponse,
-  type DeleteJobRequest,
-  type DeleteJobResponse,
   type GetJobRequest,
   JobOrder,
   type JobServiceService,
@@ -23,7 +19,6 @@ import type { Deps } from './deps.js';
 import { listFailures } from './failures.js';
 import { runJob, watchJob } from './follow.js';
 import { checkFilter, isEmpty, ownConditions } from './job-filter.js';
-import { rethrowForJob } from './job-steps.js';
 import { DURATION_MS_MAX, JOBS_PAGE_DEFAULT, JOBS_PAGE_MAX, TEXT_BYTES_MAX } from './limits.js';
 import { checkPageToken, fillPage, nextPageToken, readOptions } from './read-options.js';
 import { toRevision } from './revision.js';
@@ -41,9 +36,9 @@ export const jobHandlers: Handlers<typeof JobServiceService> = {
   getJob,
   listJobs,
   cancelJob,
-  retryJob,
-  deleteJob,
-  acknowledgeJob,
+  retryJob: changeById('retryJob'),
+  deleteJob: changeById('deleteJob'),
+  acknowledgeJob: changeById('acknowledgeJob'),
   updateJob: async ({ api }, request, { signal }) =>
     toChangeResponse(await updateJob(api, new Checker(), request, { signal })),
   listFailures,
@@ -118,39 +113,12 @@ async function cancelJob(deps: Deps, request: CancelJobRequest, call: Call): Pro
   const graceMs = checker.duration('grace', request.grace, 0, DURATION_MS_MAX, defaultMs);
   const { namespace, id } = checkJobName(request, checker);
   return toChangeResponse(
-    await deps.api
-      .change('cancelJob', { namespace, id, reason, graceMs }, { signal: call.signal })
-      .catch(rethrowForJob('cancel', id)),
+    await deps.api.change('cancelJob', { namespace, id, reason, graceMs }, { signal: call.signal }),
   );
 }
 
-async function retryJob(deps: Deps, request: RetryJobRequest, call: Call): Promise<RetryJobResponse> {
-  const { namespace, id } = checkJobName(request);
-  return toChangeResponse(
-    await deps.api
-      .change('retryJob', { namespace, id }, { signal: call.signal })
-      .catch(rethrowForJob('retry', id)),
-  );
-}
-
-async function deleteJob(deps: Deps, request: DeleteJobRequest, call: Call): Promise<DeleteJobResponse> {
-  const { namespace, id } = checkJobName(request);
-  return toChangeResponse(
-    await deps.api
-      .change('deleteJob', { namespace, id }, { signal: call.signal })
-      .catch(rethrowForJob('delete', id)),
-  );
-}
-
-async function acknowledgeJob(
-  deps: Deps,
-  request: AcknowledgeJobRequest,
-  call: Call,
-): Promise<AcknowledgeJobResponse> {
-  const { namespace, id } = checkJobName(request);
-  return toChangeResponse(
-    await deps.api
-      .change('acknowledgeJob', { namespace, id }, { signal: call.signal })
-      .catch(rethrowForJob('acknowledge', id)),
-  );
+/** Returns the handler of a change that needs only the id of its job. */
+function changeById(name: 'retryJob' | 'deleteJob' | 'acknowledgeJob') {
+  return async ({ api }: Deps, request: RetryJobRequest, { signal }: Call): Promise<RetryJobResponse> =>
+    toChangeResponse(await api.change(name, checkJobName(request), { signal }));
 }

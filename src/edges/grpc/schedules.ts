@@ -27,7 +27,6 @@ import type { Handlers } from './add-service.js';
 import type { Call } from './call.js';
 import { DISPOSITIONS, toChosenRetry, toTemplate } from './convert.js';
 import type { Deps } from './deps.js';
-import { rethrowWith } from './errors.js';
 import { checkView } from './jobs.js';
 import { SCHEDULES_PAGE_DEFAULT, SCHEDULES_PAGE_MAX } from './limits.js';
 import { checkPageToken, fillPage, namespaceOrAll, nextPageToken, readOptions } from './read-options.js';
@@ -188,9 +187,7 @@ async function deleteSchedule(
   const namespace = checker.namespace('namespace', request.namespace);
   const id = checker.jobId('schedule_id', request.scheduleId);
   checker.throwIfInvalid();
-  const { revision } = await deps.api
-    .change('deleteSchedule', { namespace, id }, { signal: call.signal })
-    .catch(rethrowWith({ NOT_FOUND: `schedule ${id} not found` }));
+  const { revision } = await deps.api.change('deleteSchedule', { namespace, id }, { signal: call.signal });
   return { revision: toRevision(revision) };
 }
 

@@ -1,7 +1,6 @@
 import { Priority } from '../../../proto/gen/gearmesh/v1/common.js';
 import type { UpdateJobRequest } from '../../../proto/gen/gearmesh/v1/job.js';
 import type { CallOptions, ChangeResult, NodeApi } from '../../node/contract/interface.js';
-import { rethrowForJob } from './job-steps.js';
 import { DELAY_MS_MAX } from './limits.js';
 import { parseRevision } from './revision.js';
 import type { Checker } from './validate.js';
@@ -34,9 +33,7 @@ export function updateJob(
   checker.throwIfInvalid();
   const tooLarge = payloadTooLarge('payload', payload?.length ?? 0, api.settings());
   if (tooLarge !== null) throw tooLarge;
-  const changed =
-    payload === undefined
-      ? api.change('updateJob', update, call)
-      : api.change('updatePayload', { ...update, payload: { value: payload, contentType } }, call);
-  return changed.catch(rethrowForJob('update', update.id));
+  return payload === undefined
+    ? api.change('updateJob', update, call)
+    : api.change('updatePayload', { ...update, payload: { value: payload, contentType } }, call);
 }

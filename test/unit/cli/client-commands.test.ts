@@ -318,8 +318,8 @@ test.each([
   ['jobs delete', 'WRONG_STATE', 7, 'cannot be deleted before it has ended'],
   ['jobs delete', 'NOT_FOUND', 3, 'not found'],
   ['schedules delete', 'NOT_FOUND', 3, 'not found'],
-] as const)('gearmesh %s explains the error %s and names the id', async (words, reason, code, text) => {
-  const reject = () => Promise.reject(new GearmeshError(reason));
+] as const)('gearmesh %s prints the message of %s', async (words, reason, code, text) => {
+  const reject = () => Promise.reject(new GearmeshError(reason, { message: `${JOB_ID} ${text}` }));
   Object.assign(fixture.node.answers, {
     cancelJob: reject,
     retryJob: reject,

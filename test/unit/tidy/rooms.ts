@@ -214,6 +214,7 @@ export const ROOMS: Readonly<Record<string, Room>> = {
       'node/contract/bulk',
       'state/jobs/error-signature',
       'type state/job-filter',
+      'health',
       CONTRACT,
       ...SECURITY,
     ],
