@@ -12,6 +12,7 @@ import {
   readFileSync,
   realpathSync,
   rmSync,
+  statSync,
   symlinkSync,
   writeFileSync,
 } from 'node:fs';
@@ -19,7 +20,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join, relative, sep } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { freeDevPort } from '../../support/ports.js';
-import { ROOT } from '../../support/root.js';
+import { ENTRY, ROOT } from '../../support/root.js';
 import { ShellLine } from '../../support/shell.js';
 import { withoutCode } from '../../support/shell-examples.js';
 import { describeSaas } from './saas.js';
@@ -132,7 +133,13 @@ function filesOf(folder: string): string[] {
 describe.skipIf(!HAS_REGISTRY)('the package (tested only if an npm registry is reachable)', () => {
   beforeAll(() => {
     directory = realpathSync(mkdtempSync(join(tmpdir(), 'gearmesh-install-')));
+    // Other tests load modules from dist/ meanwhile, so the files that they leave must not cause a build.
+    const builtMs = statSync(ENTRY).mtimeMs;
+    const left = join(ROOT, 'test', `${process.pid}.log`);
+    writeFileSync(left, '');
     run('npm', ['pack', '--pack-destination', directory], ROOT);
+    rmSync(left);
+    expect(statSync(ENTRY).mtimeMs).toBe(builtMs);
     tarball = join(directory, readdirSync(directory).find((name) => name.endsWith('.tgz'))!);
   });
   afterAll(() => rmSync(directory, { recursive: true, force: true }));

@@ -1,5 +1,5 @@
 import { spawnSync } from 'node:child_process';
-import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
@@ -113,6 +113,28 @@ describe('the bundle', () => {
     }
     expect(text).toContain('The etcd Authors');
     expect(text).not.toMatch(/\n(rxjs|sqlite3|@coaty\/core) /);
+  });
+
+  it('runs from cached bytecode, unless the program has changed', () => {
+    const copy = mkdtempSync(join(tmpdir(), 'gearmesh-cached-'));
+    onTestFinished(() => rmSync(copy, { recursive: true }));
+    cpSync(out, copy, { recursive: true });
+    const bundler = JSON.stringify(join(ROOT, 'scripts/bundle-server.mjs'));
+    expect(node('-e', `import(${bundler}).then((m) => m.cacheProgram(process.argv[1]))`, copy).stderr).toBe(
+      '',
+    );
+    const file = join(copy, 'program.mjs');
+    const helpWith = (source: string): string => {
+      writeFileSync(file, source);
+      return node(join(copy, 'gearmesh.mjs'), 'server', '--help').stdout;
+    };
+    // The length stays the same, so only the digest in the last line shows the change.
+    const changed = readFileSync(file, 'utf8').replace(
+      'Time within which a worker',
+      'TIME within which a worker',
+    );
+    expect(helpWith(changed)).not.toContain('TIME within');
+    expect(helpWith(`${changed.slice(0, -1)}x`)).toContain('TIME within');
   });
 
   it('contains only the server, the dashboard, the protos and the licences', () => {
