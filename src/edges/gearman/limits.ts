@@ -96,5 +96,11 @@ export const UNNAMED_PREFIX = 'gearman-';
  */
 export const WAKE_GRACE_MS = 4;
 
+/**
+ * Replaces `reserveMs` for a job that began for a GRAB_JOB, but arrived after the NO_JOB of `grabTimeoutMs`. Such a job cannot be
+ * passed to another worker, and its release moves it to the end of its queue.
+ */
+export const BEGUN_RESERVE_MS = 1_000;
+
 /** Age at which a reserved job goes to another worker of the node that asks for a job, milliseconds. A free worker is quicker. */
 export const TAKE_OVER_MS = 2;

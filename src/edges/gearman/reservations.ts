@@ -1,6 +1,6 @@
 import type { Clock, Timer } from '../../base/clock.js';
 import type { NodeApi } from '../../node/contract/interface.js';
-import { type GearmanLimits, WAKE_GRACE_MS } from './limits.js';
+import { BEGUN_RESERVE_MS, type GearmanLimits, WAKE_GRACE_MS } from './limits.js';
 
 interface ReservationParts {
   readonly api: Pick<NodeApi, 'wakeWorkers'>;
@@ -11,6 +11,7 @@ interface ReservationParts {
 
 interface ReservedJob {
   readonly function: string;
+  readonly begun: boolean;
 }
 
 /** The worker for which a job is reserved. Both methods end the reservation. */
@@ -34,8 +35,8 @@ export class Reservation<Job extends ReservedJob = ReservedJob> {
   ) {
     this.sinceMs = clock.monotonicMs();
     this.#all = reservations;
-    reservations.add(this);
-    this.#timer = clock.setTimer(limits.reserveMs, () => {
+    if (!job.begun) reservations.add(this);
+    this.#timer = clock.setTimer(job.begun ? BEGUN_RESERVE_MS : limits.reserveMs, () => {
       api.wakeWorkers(job.function);
       this.#timer = clock.setTimer(WAKE_GRACE_MS, () =>
         worker.releaseReserved('the worker did not send GRAB_JOB in time'),

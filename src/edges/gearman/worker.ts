@@ -145,7 +145,8 @@ export class GearmanWorker implements SessionPort, Grabber, Reserver {
 
   /** True if the worker offers `fn`, has unused credit or a reserved job, and has no running job or pending request. */
   isWaitingFor(fn: string): boolean {
-    const idle = this.#held.size === (this.#reserved === null ? 0 : 1) && this.#storing.size === 0;
+    const idle =
+      this.#held.size === (this.#reserved?.job.begun === false ? 1 : 0) && this.#storing.size === 0;
     const nothingPending = this.#grabs.count + this.#outcomes.length + this.#pendingCredits === 0;
     const hasCredit = this.#hasCredit || this.#reserved !== null;
     return hasCredit && idle && nothingPending && this.offered.has(fn) && this.#session.current !== null;
