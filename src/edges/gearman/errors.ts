@@ -46,8 +46,11 @@ export interface WireError {
 }
 
 export function wireError(error: unknown): WireError {
-  if (error instanceof GearmeshError) return { code: CODES[error.code], text: error.message };
-  return { code: 'UNKNOWN_ERROR', text: 'internal error: a defect in Gearmesh' };
+  if (!(error instanceof GearmeshError))
+    return { code: 'UNKNOWN_ERROR', text: 'internal error: a defect in Gearmesh' };
+  // The packet has no field for the outcome, and the codes that invite a retry promise that nothing was applied.
+  const isInDoubt = error.retryable && error.outcome === 'UNKNOWN';
+  return { code: isInDoubt ? 'OUTCOME_UNKNOWN' : CODES[error.code], text: error.message };
 }
 
 export function errorPacket({ code, text }: WireError): Buffer {

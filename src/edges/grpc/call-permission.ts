@@ -1,5 +1,6 @@
 /** Checks that an admitted call still has its permission. */
-import { GearmeshError } from '../../state/errors.js';
+
+import { inDoubt } from '../../node/contract/in-doubt.js';
 import type { Deps } from './deps.js';
 import type { MethodPermission } from './method-permissions.js';
 
@@ -16,13 +17,8 @@ export function holdPermission(
   { caller }: Deps,
   permission: MethodPermission,
   stream: { onEnd(fn: () => void): void },
-  end: (error: GearmeshError) => void,
+  end: (error: unknown) => void,
 ): void {
   if (permission === 'open') return;
-  const outcome = CHANGING.has(permission) ? 'UNKNOWN' : 'NOT_APPLIED';
-  stream.onEnd(
-    caller!.hold(permission, ({ code, message, metadata }) =>
-      end(new GearmeshError(code, { message, metadata, outcome })),
-    ),
-  );
+  stream.onEnd(caller!.hold(permission, (error) => end(CHANGING.has(permission) ? inDoubt(error) : error)));
 }

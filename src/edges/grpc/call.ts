@@ -10,6 +10,7 @@ import {
   status,
 } from '@grpc/grpc-js';
 import type { Timer } from '../../base/clock.js';
+import { inDoubt } from '../../node/contract/in-doubt.js';
 import { GearmeshError } from '../../state/errors.js';
 import { checkAgain, holdPermission } from './call-permission.js';
 import type { Deps } from './deps.js';
@@ -40,6 +41,8 @@ export function shuttingDownError(): GearmeshError {
 /** Lifecycle of one call: deadline, cancellation, and final status. */
 export class Call {
   readonly method: string;
+  /** While this returns true, every error that ends the call has the outcome UNKNOWN. A handler with several steps sets it. */
+  mayBeApplied: (() => boolean) | null = null;
   readonly #deps: Deps;
   /** Milliseconds since 1970-01-01 UTC. Infinity: the call has no deadline. */
   readonly #deadline: number;
@@ -86,7 +89,8 @@ export class Call {
   }
 
   /** As `reportCallError`. A cancellation shortly before the deadline gets the status DEADLINE_EXCEEDED. */
-  reportError(error: unknown): CallStatus {
+  reportError(thrown: unknown): CallStatus {
+    const error = this.mayBeApplied?.() ? inDoubt(thrown) : thrown;
     const isLate = this.#isDeadlineNear && error instanceof GearmeshError && error.code === 'CANCELLED';
     return reportCallError(this.#deps, this.method, error, isLate ? status.DEADLINE_EXCEEDED : undefined);
   }

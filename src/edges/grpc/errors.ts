@@ -200,26 +200,18 @@ export function reportCallError(deps: Deps, method: string, error: unknown, code
   return callStatus;
 }
 
-/**
- * Returns a status with details for an error that comes from grpc-js itself, not from a handler: a message over the limit,
- * invalid compression, or a deadline.
- */
-export function describeLibraryError(code: status, details: string, messageBytesMax: number): CallStatus {
+/** Converts a status of grpc-js itself, not of a handler: a message over the limit, invalid compression, or a deadline. */
+export function libraryError(code: status, details: string, messageBytesMax: number): GearmeshError {
   switch (code) {
     case status.RESOURCE_EXHAUSTED:
-      return toCallStatus(
-        tooLarge('messageBytesMax', messageBytesMax, `${ERRORS.PAYLOAD_TOO_LARGE.message}: ${details}`),
-      );
+      return tooLarge('messageBytesMax', messageBytesMax, `${ERRORS.PAYLOAD_TOO_LARGE.message}: ${details}`);
     case status.DEADLINE_EXCEEDED:
-      return toCallStatus(
-        new GearmeshError('CANCELLED', { message: 'deadline exceeded', outcome: 'UNKNOWN' }),
-        code,
-      );
+      return new GearmeshError('CANCELLED', { message: 'deadline exceeded', outcome: 'UNKNOWN' });
     case status.CANCELLED:
-      return toCallStatus(new GearmeshError('CANCELLED', { message: details, outcome: 'UNKNOWN' }));
+      return new GearmeshError('CANCELLED', { message: details, outcome: 'UNKNOWN' });
     case status.UNIMPLEMENTED:
-      return toCallStatus(new GearmeshError('INVALID_FIELD', { message: details }), code);
+      return new GearmeshError('INVALID_FIELD', { message: details });
     default:
-      return toCallStatus(new GearmeshError('INTERNAL', { message: details, outcome: 'UNKNOWN' }), code);
+      return new GearmeshError('INTERNAL', { message: details, outcome: 'UNKNOWN' });
   }
 }

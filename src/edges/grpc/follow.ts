@@ -24,6 +24,7 @@ export async function runJob(
   out: ResponseStream<JobEvent>,
 ): Promise<void> {
   const { namespace, result } = await submitOne(deps, request, true, out);
+  out.mayBeApplied = () => true;
   // This node has already applied the submission, so a local read is sufficient.
   const read: ReadOptions = {
     consistency: 'eventual',
@@ -34,7 +35,9 @@ export async function runJob(
     await follow(deps, namespace, result.jobId, read, DISPOSITIONS[result.disposition], out);
   } catch (error) {
     const isGone = error instanceof GearmeshError && error.code === 'NOT_FOUND';
-    if (!isGone || request.job?.unique?.window === undefined) throw error;
+    if (!isGone || result.disposition !== 'coalesced' || request.job?.unique?.window === undefined)
+      throw error;
+    out.mayBeApplied = null;
     const message = `job.unique_key: the submission joined job ${result.jobId}, which is no longer stored`;
     throw new GearmeshError('NOT_FOUND', { message, metadata: { field: 'unique_key' } });
   }

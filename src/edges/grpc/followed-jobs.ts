@@ -1,5 +1,6 @@
 import { type FollowedEvent, type JobEvent, SubmitFrameResult } from '../../../proto/gen/gearmesh/v1/job.js';
 import { toBuffer } from '../../../proto/gen/to-buffer.js';
+import { inDoubt } from '../../node/contract/in-doubt.js';
 import type { SubmitResult, Watch } from '../../node/contract/interface.js';
 import type { ResponseStream } from './call.js';
 import { DISPOSITIONS } from './convert.js';
@@ -124,7 +125,7 @@ export class FollowedJobs {
   /** Stops following a job before its end. Without an error, the client continues with WatchJob. */
   #stop(job: Followed, cause?: unknown): void {
     if (job.isClosed) return;
-    const error = cause === undefined ? undefined : toItemStatus(this.#deps, cause);
+    const error = cause === undefined ? undefined : toItemStatus(this.#deps, inDoubt(cause));
     this.#push(job, { number: job.number, event: undefined, error });
     close(job);
   }

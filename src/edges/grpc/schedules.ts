@@ -19,6 +19,7 @@ import {
   parseCalendar,
 } from '../../base/calendar.js';
 import { gearmanHandle } from '../../base/gearman-handle.js';
+import { inDoubt } from '../../node/contract/in-doubt.js';
 import { GearmeshError } from '../../state/errors.js';
 import { type Limit, limitName } from '../../state/limits.js';
 import type { JobSpec, ScheduleView } from '../../state/types.js';
@@ -115,7 +116,8 @@ async function createSchedule(
 /** Returns null for NOT_FOUND: the schedule was deleted in the meantime. Rethrows other errors. */
 function nullIfNotFound(error: unknown): null {
   if (error instanceof GearmeshError && error.code === 'NOT_FOUND') return null;
-  throw error;
+  // The node may have repeated its own proposal, and so have created the schedule.
+  throw inDoubt(error);
 }
 
 function differsError(job: JobSpec, scheduleId: string, fields: readonly string[]): GearmeshError {

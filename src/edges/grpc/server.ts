@@ -25,6 +25,7 @@ import type { Clock } from '../../base/clock.js';
 import type { Log } from '../../base/log.js';
 import { systemClock } from '../../base/system-clock.js';
 import type { FrontPort } from '../../front/types.js';
+import { inDoubt } from '../../node/contract/in-doubt.js';
 import type { NodeApi } from '../../node/contract/interface.js';
 import { accessHandlers } from './access.js';
 import { addService, type ServiceHost } from './add-service.js';
@@ -34,7 +35,7 @@ import { channelzHandlers } from './channelz.js';
 import { clusterHandlers } from './cluster.js';
 import { Connections } from './connections.js';
 import type { ApiMetrics, Deps } from './deps.js';
-import { DETAILS_TRAILER, describeLibraryError } from './errors.js';
+import { DETAILS_TRAILER, libraryError, toCallStatus } from './errors.js';
 import { groupHandlers } from './groups.js';
 import { Health } from './health.js';
 import { jobHandlers } from './jobs.js';
@@ -211,13 +212,16 @@ function addErrorDetails(deps: Deps, permissions: MethodPermissions): ServerInte
         return;
       }
       hasFailed = true;
-      const described = describeLibraryError(
+      const error = libraryError(
         original.code as status,
         original.details ?? '',
         permissions.get(method.path) === 'open'
           ? deps.limits.openMessageBytesMax
           : deps.limits.messageBytesMax,
       );
+      // Earlier messages of a stream in both directions may be applied, and get no answer now.
+      const isDuplex = method.requestStream && method.responseStream;
+      const described = toCallStatus(isDuplex ? inDoubt(error) : error, original.code as status);
       deps.metrics?.error(described.reason);
       // Handlers count their calls. For a call with a single request, the handler starts only once the request has been read, so
       // a call that fails earlier must be counted here.

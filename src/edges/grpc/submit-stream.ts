@@ -55,6 +55,7 @@ class SubmitSession {
   constructor(deps: Deps, duplex: Duplex<SubmitFrame, SubmitFrameResult>) {
     this.#deps = deps;
     this.#duplex = duplex;
+    duplex.mayBeApplied = () => this.#head < this.#pending.length;
     this.#followed = new FollowedJobs(deps, duplex, () => this.#endWhenDone());
   }
 

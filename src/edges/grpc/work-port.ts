@@ -135,6 +135,7 @@ export class WorkPort implements SessionPort {
   /** Sends the results of the outcomes of one frame when the node returns them. */
   answerOutcomes(results: Promise<NodeOutcomeResult[]>, outcomes: readonly SessionOutcome[]): void {
     this.#pendingOutcomes++;
+    this.#duplex.mayBeApplied ??= () => this.#pendingOutcomes > 0 || !this.#frames.isEmpty;
     const done = () => {
       this.#pendingOutcomes--;
       this.#scheduleFlush();

@@ -1,6 +1,7 @@
 import { ACCESS_LEVEL } from '../../state/access/types.js';
 import { GearmeshError } from '../../state/errors.js';
 import type { MemberChange } from '../contract/cluster.js';
+import { inDoubt } from '../contract/in-doubt.js';
 import type { CallOptions, LeadershipResult, LevelResult } from '../contract/interface.js';
 import { MEMBERSHIP_LEVEL } from '../contract/members.js';
 import type { NodeOptions } from '../contract/options.js';
@@ -67,7 +68,7 @@ export class LeaderCalls {
         });
       }
     }
-    return this.#leadership(call);
+    return this.#leadership(call).catch((error: unknown) => Promise.reject(inDoubt(error)));
   }
 
   async changeMembers(
@@ -90,14 +91,14 @@ export class LeaderCalls {
     const stranger = names.find((name) => !isMember(name));
     if (kind !== 'add' && stranger !== undefined) throw notMember(stranger, engine.members);
     let revision = 0;
-    while (revision === 0 && !isRemoved()) {
+    for (let isRepeated = false; revision === 0 && !isRemoved(); isRepeated = true) {
       try {
         ({ revision } = await this.#changeAtLeader(change, call, progress));
       } catch (error) {
         // The next leader continues the change.
         const code = error instanceof GearmeshError && error.code;
         if (isRemoved()) break;
-        if (code !== 'NO_LEADER' && code !== 'OUTCOME_UNKNOWN') throw error;
+        if (code !== 'NO_LEADER' && code !== 'OUTCOME_UNKNOWN') throw isRepeated ? inDoubt(error) : error;
         if (call.signal?.aborted || running()?.engine !== engine) throw mayContinue();
         await this.#until(isRemoved, REPEAT_MS, call);
       }

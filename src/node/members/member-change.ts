@@ -3,6 +3,7 @@ import type { Announcement } from '../../peer/types.js';
 import { GearmeshError } from '../../state/errors.js';
 import { FIRST_LEVEL } from '../../state/levels.js';
 import type { MemberChange } from '../contract/cluster.js';
+import { inDoubt } from '../contract/in-doubt.js';
 import { MEMBERSHIP_LEVEL, type Member } from '../contract/members.js';
 import { askSupported } from '../replication/feature-levels.js';
 import { REQUEST_MS } from './learners.js';
@@ -29,7 +30,7 @@ export async function changeMembers(
   for (;;) {
     steps.checkLeader(change.kind === 'replace');
     // If the leader of a joint change fails, the next one completes it.
-    if (!roster.isJoint && (await steps[change.kind]())) return;
+    if (!roster.isJoint && (await steps[change.kind]().catch(steps.fail))) return;
     await new Promise<void>((resolve) => {
       roster.parts.options.clock.setTimer(POLL_MS, resolve);
     });
@@ -46,7 +47,7 @@ class Steps {
   readonly #startMs: number;
   /** By name: the highest progress that was reported, in tenths of the log. Under load, the share can fall again. */
   readonly #tenths = new Map<string, number>();
-  /** True once a replacement has changed the membership. */
+  /** True once the call may have changed the membership. */
   #isStarted = false;
 
   constructor(roster: Roster, names: readonly string[], report: (line: string) => void) {
@@ -63,7 +64,9 @@ class Steps {
     );
     if (absent.length > 0) {
       const nodes = absent.flatMap((name) => this.#newNode(name) ?? []);
-      if (nodes.length === absent.length) roster.add(nodes);
+      if (nodes.length < absent.length) return false;
+      roster.add(nodes);
+      this.#isStarted = true;
       return false;
     }
     const members = this.#names.map((name) => this.#sameDisk(this.#member(name)));
@@ -85,7 +88,9 @@ class Steps {
     if (!roster.learners.isConnected(member) && this.#hasWaited(CONNECT_MS)) {
       throw refused(`${member.name} cannot be reached at ${member.peer}`);
     }
-    if ((await this.#catchUp(member)) && this.#isLearner(member)) roster.promote([member]);
+    if (!(await this.#catchUp(member)) || !this.#isLearner(member)) return false;
+    roster.promote([member]);
+    this.#isStarted = true;
     return false;
   }
 
@@ -96,6 +101,7 @@ class Steps {
     if (names.length === 0) return true;
     try {
       roster.startRemoval(names, ready);
+      this.#isStarted = true;
     } catch (error) {
       // A new leader does not know yet how far the others are.
       if (this.#hasWaited(CONNECT_MS)) throw error;
@@ -137,6 +143,11 @@ class Steps {
       this.#start(`${name} has caught up`);
     return false;
   }
+
+  /** Rethrows the error of a step with the outcome of the whole call. */
+  readonly fail = (error: unknown): never => {
+    throw this.#isStarted ? inDoubt(error) : error;
+  };
 
   /** `isFinal`: the caller does not repeat the call at the next leader. */
   checkLeader(isFinal: boolean): void {

@@ -166,6 +166,58 @@ describe('the replacement of a node', () => {
   });
 });
 
+describe('a call that is refused after its first step has an unknown outcome', () => {
+  const stop = (): never => {
+    throw new GearmeshError('SHUTTING_DOWN');
+  };
+  const unknown = { code: 'SHUTTING_DOWN', outcome: 'UNKNOWN' };
+
+  it('in a transfer of leadership', async () => {
+    const fixture = await SimFixture.started(3);
+    const { leader } = fixture;
+    const moved = transfer(leader, '').catch((error: unknown) => error);
+    await new Promise(setImmediate);
+    Object.assign(leader.node!, { requireServing: stop });
+    expect(await fixture.settled(moved)).toMatchObject(unknown);
+  });
+
+  it('in a replacement', async () => {
+    const fixture = await SimFixture.started(3);
+    const { leader, follower } = fixture;
+    await wipe(fixture, follower);
+    const stopAtLearner = (line: string): unknown => line.endsWith('is a learner') && stop();
+    const replaced = leader.node!.changeMembers(
+      { kind: 'replace', names: [follower.name] },
+      {},
+      stopAtLearner,
+    );
+    expect(
+      await fixture.settled(
+        replaced.catch((error: unknown) => error),
+        30_000,
+      ),
+    ).toMatchObject(unknown);
+  });
+
+  it('in a change of the members that has lost its leader', async () => {
+    const fixture = await SimFixture.started(3);
+    const { leader, follower } = fixture;
+    const lines: string[] = [];
+    const added = follower.node!.changeMembers({ kind: 'add', names: ['n4'] }, {}, (line) =>
+      lines.push(line),
+    );
+    await fixture.until(() => lines.length > 0);
+    leader.kill(false);
+    Object.assign(follower.node!, { requireServing: stop });
+    expect(
+      await fixture.settled(
+        added.catch((error: unknown) => error),
+        30_000,
+      ),
+    ).toMatchObject(unknown);
+  });
+});
+
 describe('an error from another node', () => {
   it('arrives unchanged', () => {
     const error = new GearmeshError('LIMIT_REACHED', {

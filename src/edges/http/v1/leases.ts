@@ -1,6 +1,7 @@
 import { JobError } from '../../../../proto/gen/gearmesh/v1/common.js';
 import { JobOutcome, OutcomeKind } from '../../../../proto/gen/gearmesh/v1/worker.js';
 import { headline } from '../../../base/report-text.js';
+import { inDoubt } from '../../../node/contract/in-doubt.js';
 import type { Assignment, LeaseRequest, ReadOptions } from '../../../node/contract/interface.js';
 import { GearmeshError } from '../../../state/errors.js';
 import {
@@ -78,7 +79,7 @@ export async function lease(call: Call): Promise<Reply | null> {
     );
   } catch (error) {
     giveBack([assignment]);
-    throw error;
+    throw inDoubt(error);
   }
 }
 

@@ -1,4 +1,5 @@
 import { errorJson } from '../../../client/json-shapes.js';
+import { inDoubt } from '../../../node/contract/in-doubt.js';
 import type { SubmitResult } from '../../../node/contract/interface.js';
 import { GearmeshError } from '../../../state/errors.js';
 import type { JobSpec } from '../../../state/types.js';
@@ -72,7 +73,7 @@ export async function run(call: Call): Promise<Reply | null> {
       throw new GearmeshError('NOT_FOUND', { message });
     }
     // The job exists. An answer that invites a retry, or states that nothing was applied, would lead to a second job.
-    if (!error.retryable) throw new GearmeshError(error.code, { message: error.message, outcome: 'UNKNOWN' });
+    if (!error.retryable) throw inDoubt(error);
   }
   return json(202, { id }, locationHeaders(call, id));
 }

@@ -131,6 +131,15 @@ describe('a client', () => {
     expect(counted).toEqual(['SUBMIT_JOB', 'error NO_LEADER']);
   });
 
+  it('gets no code that invites a retry if its job may have been accepted', async () => {
+    const { node, open } = await startGateway();
+    const raw = await open();
+    for (const code of ['NO_LEADER', 'SHUTTING_DOWN', 'CANCELLED', 'LIMIT_REACHED'] as const) {
+      node.submitAnswer = () => Promise.reject(new GearmeshError(code, { outcome: 'UNKNOWN' }));
+      expect(await raw.send('SUBMIT_JOB', 'a', '', 'x').expect('ERROR')).toMatch(/^OUTCOME_UNKNOWN\0/);
+    }
+  });
+
   it('gets the events of its job from JOB_CREATED to the end', async () => {
     const { node, open } = await startGateway();
     const raw = await open();

@@ -115,7 +115,7 @@ test('calls that only watch are ended, and new connections are refused', async (
   const events = new Answers(job.runJob(RunJobRequest.create({ job: { function: 'f' } })));
   await node.until(() => node.watchers.length === 1);
   await server.drain('test');
-  expect(detailsOf(await events.end).reason).toBe('SHUTTING_DOWN');
+  expect(detailsOf(await events.end).metadata).toEqual({ cause: 'SHUTTING_DOWN', outcome: 'UNKNOWN' });
   const [host, port] = server.address.split(':') as [string, string];
   const [error] = await once(connect(Number(port), host), 'error');
   expect(error).toMatchObject({ code: 'ECONNREFUSED' });

@@ -95,7 +95,11 @@ test('a message over the limit is rejected in unary calls and streams', async ()
   const stream = fixture.job.submitStream();
   const answers = new Answers(stream);
   stream.write(SubmitFrame.create({ jobs: [{ function: 'f', payload: Buffer.alloc(5 << 20) }] }));
-  expect(detailsOf(await answers.end)).toMatchObject({ reason: 'PAYLOAD_TOO_LARGE', metadata });
+  // The error would also end the unanswered frames before this one.
+  expect(detailsOf(await answers.end)).toMatchObject({
+    reason: 'PAYLOAD_TOO_LARGE',
+    metadata: { ...metadata, outcome: 'UNKNOWN' },
+  });
   expect(fixture.node.submitted).toEqual([]);
   await submit({ function: 'f' });
 });

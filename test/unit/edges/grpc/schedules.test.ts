@@ -1,5 +1,5 @@
 import { status } from '@grpc/grpc-js';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { JobView, Priority, RetryPolicy } from '../../../../proto/gen/gearmesh/v1/common.js';
 import { Disposition, JobSpec } from '../../../../proto/gen/gearmesh/v1/job.js';
 import {
@@ -149,6 +149,8 @@ test('CreateSchedule with an existing unique key returns the existing schedule, 
   await expect(ask({ retry })).rejects.toThrow('differs in job.retry');
   fixture.node.scheduleViews = [{ ...existing, version: 2 }];
   expect(await ask({ retry })).toMatchObject({ disposition: Disposition.SAME_ID });
+  vi.spyOn(fixture.node, 'getSchedule').mockRejectedValueOnce(new GearmeshError('SHUTTING_DOWN'));
+  expect(await errorOf(ask({ retry }))).toMatchObject({ reason: 'OUTCOME_UNKNOWN' });
   fixture.node.scheduleViews = [scheduleView()];
 });
 

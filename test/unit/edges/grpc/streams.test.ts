@@ -4,6 +4,7 @@ import { Consistency, JobState } from '../../../../proto/gen/gearmesh/v1/common.
 import {
   Disposition,
   JobEventKind,
+  JobServiceService,
   JobSpec,
   RunJobRequest,
   SubmitFrame,
@@ -97,6 +98,19 @@ describe('SubmitStream', () => {
     stream.end();
     await answers.end;
     expect(answers.all[1]).toMatchObject({ frameId: 2, error: undefined });
+  });
+
+  test('ends with an unknown outcome if a damaged message follows an unanswered frame', async () => {
+    holdSubmissions();
+    const { path, requestSerialize, responseDeserialize } = JobServiceService.submitStream;
+    const stream = fixture.job.makeBidiStreamRequest(path, (bytes: Buffer) => bytes, responseDeserialize);
+    const answers = new Answers(stream);
+    stream.write(requestSerialize(frame(1, 'f')));
+    stream.write(Buffer.from([255]));
+    expect(detailsOf(await answers.end)).toMatchObject({
+      reason: 'INVALID_FIELD',
+      metadata: { outcome: 'UNKNOWN' },
+    });
   });
 
   test('answers all received frames during a shutdown, then ends with SHUTTING_DOWN', async () => {
@@ -197,6 +211,7 @@ describe('SubmitStream with keep_order and follow', () => {
       [1, undefined, undefined],
       [2, undefined, status.NOT_FOUND],
     ]);
+    expect(detailsOfStatus(events()[3]!.error!).metadata.outcome).toBe('UNKNOWN');
     expect(fixture.node.watchesClosed).toBe(2);
   });
 
@@ -303,6 +318,18 @@ describe('RunJob and WatchJob', () => {
     ];
     const events = new Answers(fixture.job.runJob(RunJobRequest.create({ job: { function: 'f' } })));
     expect(detailsOf(await events.end)).toMatchObject({ code: status.ALREADY_EXISTS, reason: 'ID_REUSED' });
+  });
+
+  test.each([
+    ['SHUTTING_DOWN', 'OUTCOME_UNKNOWN'],
+    ['UNAUTHENTICATED', 'UNAUTHENTICATED'],
+    ['NOT_FOUND', 'NOT_FOUND'],
+  ] as const)('end with an unknown outcome if %s prevents the watch of a new job', async (code, reason) => {
+    fixture.node.watchJob = () => Promise.reject(new GearmeshError(code));
+    const run = new Answers(fixture.job.runJob(RunJobRequest.create({ job: { function: 'f' } })));
+    expect(detailsOf(await run.end)).toMatchObject({ reason, metadata: { outcome: 'UNKNOWN' } });
+    const watch = new Answers(fixture.job.watchJob(WatchJobRequest.create({ jobId: JOB_ID })));
+    expect(detailsOf(await watch.end)).toMatchObject({ reason: code, metadata: { outcome: 'NOT_APPLIED' } });
   });
 
   test('close the watch when the client cancels', async () => {

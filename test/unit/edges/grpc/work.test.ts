@@ -47,6 +47,17 @@ const callsOf = (session: { calls: unknown[][] }, name: string) =>
 const outcome = (leaseToken: number) => ({ leaseToken, jobId: JOB_ID, kind: OutcomeKind.COMPLETE });
 
 describe('a Work stream', () => {
+  test('ends with an unknown outcome while the outcome of a job is unanswered', async () => {
+    const { stream, answers, session } = await attach();
+    session.answer = () => new Promise(() => {});
+    send(stream, { outcomes: [outcome(11)] });
+    send(stream, { hello: HELLO });
+    expect(detailsOf(await answers.end)).toMatchObject({
+      reason: 'INVALID_FIELD',
+      metadata: { outcome: 'UNKNOWN' },
+    });
+  });
+
   test('carries a whole session from hello to goodbye', async () => {
     const { stream, answers, session, port } = await attach();
     expect(fixture.node.calls.at(-1)).toEqual([

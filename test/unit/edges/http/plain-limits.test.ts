@@ -12,7 +12,7 @@ import type { BulkRequest, BulkStep } from '../../../../src/node/contract/bulk.j
 import { GearmeshError } from '../../../../src/state/errors.js';
 import { Gate } from '../../../support/gate.js';
 import { answerOf, PlainHttp } from '../../../support/plain-http.js';
-import { FakeNode } from '../grpc/fake-node.js';
+import { assignment, FakeNode } from '../grpc/fake-node.js';
 
 async function start(limits: Partial<PlainLimits>, idleMs = 0) {
   const node = new FakeNode();
@@ -85,6 +85,20 @@ it('a bulk change that fails after its first step gets 409 with its count, never
     json: { outcome: 'UNKNOWN', message: expect.stringContaining('at least 3 jobs were changed') },
   });
   expect((await http.call('POST bulk/retry?key=k&dry-run=true')).status).toBe(503);
+});
+
+it('a granted lease whose payload cannot be read gets 409, never 503', async () => {
+  const { node, http } = await start({});
+  const leased = assignment(11);
+  const payloadBlob = { id: 'a'.repeat(32), size: 9, digest: new Uint8Array(32) };
+  node.leaseJobs = async () => [{ ...leased, job: { ...leased.job, payloadBlob } }];
+  node.readBlob = () => {
+    throw new GearmeshError('SHUTTING_DOWN');
+  };
+  expect(await http.call('POST lease?function=f&once=r')).toMatchObject({
+    status: 409,
+    json: { outcome: 'UNKNOWN' },
+  });
 });
 
 it('a wait may be longer than the idle timeout of the server', async () => {
