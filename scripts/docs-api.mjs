@@ -180,7 +180,7 @@ delay before a retry. If a limit was reached, the metadata contain the name and 
 The metadata always contain \`outcome\`. \`NOT_APPLIED\`: the call changed nothing. \`UNKNOWN\`: the change may have been applied, or may
 still be applied. \`UNAVAILABLE\` from a server always means \`NOT_APPLIED\`; if the outcome is unknown, the server returns
 \`ABORTED\` with the reason \`OUTCOME_UNKNOWN\` instead.
-Client libraries also return \`UNAVAILABLE\` themselves if the connection is lost after a request was sent. There is then no
+Client libraries and proxies return statuses of their own, for example \`UNAVAILABLE\` if the connection is lost. There is then no
 \`ErrorInfo\`, and the outcome is unknown. If the server does not have the service or method, its gRPC library returns \`UNIMPLEMENTED\`
 without an \`ErrorInfo\`, and nothing was changed.
 

@@ -311,7 +311,7 @@ func (c *Client) call(ctx context.Context, method string, request, response prot
 	}
 	err := c.pool.call(ctx, method, request, response)
 	if err != nil && err.code == codeUnimplemented && need != "" {
-		return newError(ErrWrongState, "%s, and the node runs an older release: upgrade all nodes", need)
+		return newError(ErrWrongState, "%s, and the node runs an older release: upgrade all nodes", need).withOutcome(err.OutcomeUnknown)
 	}
 	return err
 }

@@ -91,9 +91,10 @@ func (e *Error) Is(target error) bool { return target == e.Reason }
 // Unwrap returns the cause, for example context.DeadlineExceeded.
 func (e *Error) Unwrap() error { return e.cause }
 
-// temporary reports whether another node may accept the same call.
+// temporary reports whether another node may accept the same call. A node gives up shortly before the deadline; the call
+// continues until its context ends, so that its error is always [ErrTimedOut].
 func (e *Error) temporary() bool {
-	return e.code == codeUnavailable || e.Reason == errConnectionLost || e.Reason == errOutcomeUnknown
+	return e.code == codeUnavailable || e.code == codeDeadlineExceeded || e.Reason == errConnectionLost || e.Reason == errOutcomeUnknown
 }
 
 func (e *Error) deniesAccess() bool {
@@ -149,7 +150,7 @@ func timedOut(last *Error) *Error {
 
 // statusError converts a status from a trailer or from a single result.
 func statusError(status *pb.Status) *Error {
-	err := &Error{Reason: errOther, Message: status.Message, code: status.Code}
+	err := &Error{Reason: errOther, Message: status.Message, OutcomeUnknown: true, code: status.Code}
 	for _, detail := range status.Details {
 		is := func(name string, message proto.Message) bool {
 			return strings.HasSuffix(detail.TypeUrl, "/google.rpc."+name) && proto.Unmarshal(detail.Value, message) == nil
@@ -168,10 +169,13 @@ func statusError(status *pb.Status) *Error {
 	if err.Reason != errOther {
 		return err
 	}
-	// Without ErrorInfo, the status comes from a proxy or from the gRPC library of the node.
+	// Without ErrorInfo, the status comes from a proxy or from the gRPC library of the node, possibly after the change.
 	switch status.Code {
 	case codeUnavailable, codeInternal, codeCancelled, codeUnknown, codeDeadlineExceeded:
 		return connectionLost("the connection was lost: %s", status.Message)
+	case codeUnimplemented:
+		// With this message, the node runs a release that lacks the method.
+		err.OutcomeUnknown = !strings.HasPrefix(status.Message, "The server does not implement the method")
 	case codeUnauthenticated:
 		err.Reason = ErrUnauthenticated
 	case codePermissionDenied:

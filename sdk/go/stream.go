@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -26,6 +27,8 @@ const (
 	receivedBytesMax = 64 << 20
 	// frameBytes is the size up to which jobs or outcomes share a frame.
 	frameBytes = 1 << 20
+	// timeoutMax is the longest time limit that is sent to the node. The header grpc-timeout has at most eight digits.
+	timeoutMax = 24 * time.Hour
 )
 
 // stream is one gRPC call on net/http's HTTP/2. Unlike grpc-go, net/http allows pings more often than every 10 s, shows when a
@@ -65,6 +68,9 @@ func (c *conn) open(ctx context.Context, secure bool, method, token string, requ
 	header := http.Header{"Content-Type": {"application/grpc"}, "Te": {"trailers"}, "User-Agent": {sdkName + "/" + Version}}
 	if token != "" {
 		header.Set("Authorization", "Bearer "+token)
+	}
+	if deadline, ok := ctx.Deadline(); ok && time.Until(deadline) <= timeoutMax {
+		header.Set("Grpc-Timeout", fmt.Sprintf("%dm", max(0, time.Until(deadline).Milliseconds())+1))
 	}
 	target := &url.URL{Scheme: "http", Host: c.node.address, Path: "/gearmesh.v1." + method}
 	if secure {
@@ -187,16 +193,21 @@ func (s *stream) receiveOnly(response proto.Message) *Error {
 	return err
 }
 
-// httpError describes an answer that does not come from a gRPC server.
+// httpError describes an answer that does not come from a gRPC server. It follows gRPC's "HTTP to gRPC Status Code Mapping",
+// whose other codes (INTERNAL, UNAVAILABLE and UNKNOWN) all mean a lost connection here.
 func (s *stream) httpError() *Error {
 	message := fmt.Sprintf("%s has answered with the HTTP status %s instead of gRPC", s.conn.node.address, s.response.Status)
-	switch status := s.response.StatusCode; {
-	case status == http.StatusTooManyRequests || status >= http.StatusInternalServerError:
-		return connectionLost("%s", message)
-	case status == http.StatusRequestEntityTooLarge:
+	switch s.response.StatusCode {
+	case http.StatusUnauthorized:
+		return statusError(&pb.Status{Code: codeUnauthenticated, Message: message})
+	case http.StatusForbidden:
+		return statusError(&pb.Status{Code: codePermissionDenied, Message: message})
+	case http.StatusNotFound:
+		return statusError(&pb.Status{Code: codeUnimplemented, Message: message})
+	case http.StatusRequestEntityTooLarge:
 		return newError(ErrPayloadTooLarge, "%s: a proxy must not limit the size of requests", message).withOutcome(true)
 	default:
-		return newError(errOther, "%s", message)
+		return connectionLost("%s", message)
 	}
 }
 

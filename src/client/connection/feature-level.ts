@@ -2,22 +2,25 @@ import { Consistency } from '../../../proto/gen/gearmesh/v1/common.js';
 import { GroupServiceService, ListGroupsRequest } from '../../../proto/gen/gearmesh/v1/group.js';
 import type { JobSpec } from '../../../proto/gen/gearmesh/v1/job.js';
 import { ListKeysRequest, QueueServiceService } from '../../../proto/gen/gearmesh/v1/queue.js';
-import { AbortedError, GearmeshError, timedOut } from '../common/errors.js';
+import { AbortedError, GearmeshError, type Outcome, timedOut } from '../common/errors.js';
 import type { CallOptions } from '../common/types.js';
 import { settledWithin } from './backoff.js';
 import { type Calls, unary } from './calls.js';
 
 /** Error for a node of a release without a feature. A newer node below the feature's level also answers with WRONG_STATE. */
-export function olderNodeError(need = 'keys, limits and cron schedules need feature level 4'): GearmeshError {
+export function olderNodeError(
+  need = 'keys, limits and cron schedules need feature level 4',
+  outcome?: Outcome,
+): GearmeshError {
   const message = `${need}, and the node runs an older release: upgrade all nodes`;
-  return new GearmeshError('FAILED_PRECONDITION', 'WRONG_STATE', message);
+  return new GearmeshError('FAILED_PRECONDITION', 'WRONG_STATE', message, { outcome });
 }
 
 /** Returns `unary` for methods that older releases do not have. */
 function unaryOfNewer(need?: string): typeof unary {
   return (...args) =>
     unary(...args).catch((error: GearmeshError) => {
-      throw error.code === 'UNIMPLEMENTED' ? olderNodeError(need) : error;
+      throw error.code === 'UNIMPLEMENTED' ? olderNodeError(need, error.outcome) : error;
     });
 }
 

@@ -33,6 +33,9 @@ const CONNECTION_LOST_CODES = new Set<number>([
  */
 const REFUSED = /^Stream refused by server$|^Write error: .*\bNGHTTP2_REFUSED_STREAM$/;
 
+/** Message of a node's gRPC library for a method that its release lacks. No handler has run. */
+const NO_METHOD = 'The server does not implement the method';
+
 /** Message of grpc-js for a request that exceeds the size limit of a proxy. A node never sends this status. */
 const PROXY_LIMIT = 'Received HTTP status code 413';
 /** Message of grpc-js for a stream that a proxy ended after the response had begun. */
@@ -58,13 +61,13 @@ export function isAccessError(error: GearmeshError): boolean {
   return error.code === 'UNAUTHENTICATED' || error.code === 'PERMISSION_DENIED';
 }
 
-/** Converts the final status of a failed call to an error. Assumes that the call may have reached the server. */
+/**
+ * Converts the final status of a failed call to an error. A proxy or a library can return any status after the node has applied
+ * the call, so the outcome of a status without the node's `ErrorInfo` is unknown.
+ */
 export function errorOfCall(status: CallStatus): GearmeshError {
-  const trailer = status.metadata.get(TRAILER)[0];
-  if (trailer instanceof Uint8Array) {
-    const decoded = decodeStatus(trailer);
-    if (decoded !== null) return errorOfStatus(decoded);
-  }
+  const own = errorOfTrailer(status.metadata.get(TRAILER)[0]);
+  if (own !== null && own.reason !== 'OTHER') return own;
   if (status.details.startsWith(PROXY_LIMIT)) {
     const message = `a proxy rejected the request as too large (HTTP status 413): remove its limit for request bodies, in nginx with "client_max_body_size 0"`;
     return new GearmeshError('RESOURCE_EXHAUSTED', 'PAYLOAD_TOO_LARGE', message, { outcome: 'UNKNOWN' });
@@ -83,10 +86,11 @@ export function errorOfCall(status: CallStatus): GearmeshError {
       },
     );
   }
-  if (status.code === grpcStatus.DEADLINE_EXCEEDED) {
-    return new GearmeshError(code, 'TIMED_OUT', status.details, { outcome: 'UNKNOWN' });
-  }
-  return new GearmeshError(code, 'OTHER', status.details);
+  const isMissing = code === 'UNIMPLEMENTED' && status.details.startsWith(NO_METHOD);
+  return new GearmeshError(code, code === 'DEADLINE_EXCEEDED' ? 'TIMED_OUT' : 'OTHER', status.details, {
+    ...own,
+    outcome: isMissing ? 'NOT_APPLIED' : 'UNKNOWN',
+  });
 }
 
 /** Returns the error for a stream that a node has ended before the end of a job that it follows. */
@@ -119,13 +123,13 @@ export function errorOfStatus(status: Status): GearmeshError {
     }
   }
   const code = codeName(status.code);
-  const outcome: Outcome = metadata.outcome === 'UNKNOWN' ? 'UNKNOWN' : 'NOT_APPLIED';
+  const outcome: Outcome = reason === 'OTHER' || metadata.outcome === 'UNKNOWN' ? 'UNKNOWN' : 'NOT_APPLIED';
   return new GearmeshError(code, reason, status.message, { outcome, metadata, violations, retryAfterMs });
 }
 
-function decodeStatus(bytes: Uint8Array): Status | null {
+function errorOfTrailer(trailer: unknown): GearmeshError | null {
   try {
-    return Status.decode(bytes);
+    return trailer instanceof Uint8Array ? errorOfStatus(Status.decode(trailer)) : null;
   } catch {
     return null; // not a status of Gearmesh: the caller uses the status of the call
   }

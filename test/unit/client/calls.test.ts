@@ -12,9 +12,10 @@ import {
   Queue,
   type SetQueueLimitsRequest,
 } from '../../../proto/gen/gearmesh/v1/queue.js';
+import { ErrorInfo } from '../../../proto/gen/google/rpc/error_details.js';
 import { errorOfCall } from '../../../src/client/connection/status.js';
 import { Client } from '../../../src/client/index.js';
-import { noLeader, refusal, ScriptedNode } from './scripted-node.js';
+import { noLeader, refusal, ScriptedNode, toServiceError } from './scripted-node.js';
 
 let a: ScriptedNode;
 let b: ScriptedNode;
@@ -180,6 +181,34 @@ test.each([
 ])('a call that ends with %s while its request is written has the outcome %s', (code, outcome) => {
   const details = `Write error: Stream closed with error code ${code}`;
   expect(errorOfCall({ code: status.UNAVAILABLE, details, metadata: new Metadata() }).outcome).toBe(outcome);
+});
+
+test('every status without the ErrorInfo of a node has an unknown outcome', () => {
+  const typeUrl = 'type.googleapis.com/google.rpc.ErrorInfo';
+  const foreign = ErrorInfo.encode({
+    reason: 'QUOTA',
+    domain: 'proxy',
+    metadata: { outcome: 'NOT_APPLIED' },
+  }).finish();
+  const damaged = Buffer.from([255]);
+  for (let code = status.CANCELLED; code <= status.UNAUTHENTICATED; code++) {
+    const bare = errorOfCall({ code, details: 'proxy', metadata: new Metadata() });
+    expect(bare.outcome).toBe('UNKNOWN');
+    for (const value of [foreign, damaged])
+      expect(errorOfCall(toServiceError({ code, message: 'proxy', details: [{ typeUrl, value }] }))).toEqual(
+        bare,
+      );
+  }
+});
+
+test('the error for an older node keeps the unknown outcome of an earlier attempt', async () => {
+  const message = 'The server does not implement the method';
+  a.unary.set('cancelGroup', throws({ code: status.UNAVAILABLE, message: 'lost', details: [] }));
+  b.unary.set('cancelGroup', throws({ code: status.UNIMPLEMENTED, message, details: [] }));
+  await expect(client.groups.cancel('g')).rejects.toMatchObject({
+    reason: 'WRONG_STATE',
+    outcome: 'UNKNOWN',
+  });
 });
 
 test('a call that is reset for excessive load has an unknown outcome, and is not repeated', async () => {

@@ -19,7 +19,11 @@ beforeEach(async () => {
   client = new Client({ endpoints: node.address });
   for (const method of ['listKeys', 'listGroups', 'createGroup', 'setQueueFlow', 'pauseSchedule']) {
     node.unary.set(method, () => {
-      throw { code: status.UNIMPLEMENTED, message: 'unknown method', details: [] };
+      throw {
+        code: status.UNIMPLEMENTED,
+        message: `The server does not implement the method ${method}`,
+        details: [],
+      };
     });
   }
   node.unary.set('listJobs', () => ListJobsResponse.create({ jobs: [{ id: 'of another key' }] }));

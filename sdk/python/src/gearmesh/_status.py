@@ -17,6 +17,8 @@ _TEMPORARY = frozenset(
 _LOST = frozenset(grpc.StatusCode[name] for name in ("UNAVAILABLE", "INTERNAL", "CANCELLED", "UNKNOWN"))
 #: Messages of the gRPC library for a call that was never sent.
 _NOT_SENT = re.compile(r"failed to connect to all addresses|errors resolving|DNS resolution failed")
+#: Message of a node's gRPC library for a method that its release lacks. No handler has run.
+_NO_METHOD = "The server does not implement the method"
 _TLS_MISMATCH = re.compile(
     r"CERTIFICATE_VERIFY_FAILED|WRONG_VERSION_NUMBER|not in peer certificate|Hostname Verification"
 )
@@ -37,21 +39,24 @@ def is_local_to_node(error: GearmeshError) -> bool:
 
 
 def error_of_call(failed: grpc.RpcError, endpoint: str) -> GearmeshError:
+    """A status without the node's ErrorInfo is in doubt: a proxy can send it after the change."""
     call = cast(grpc.Call, failed)
     code, details = call.code(), call.details() or ""
     if code == grpc.StatusCode.DEADLINE_EXCEEDED:
         return TimedOut(f"{endpoint} did not answer in time", "TIMED_OUT", in_doubt=True)
     if code == grpc.StatusCode.UNIMPLEMENTED:
         message = f"{endpoint} runs an older release that lacks this feature: upgrade all nodes ({details})"
-        return GearmeshError(message, "WRONG_STATE")
+        return GearmeshError(message, "WRONG_STATE", in_doubt=not details.startswith(_NO_METHOD))
     for key, value in cast("tuple[tuple[str, bytes], ...]", call.trailing_metadata() or ()):
         if key == "grpc-status-details-bin":
             with contextlib.suppress(DecodeError):
-                return error_of_status(status_pb2.Status.FromString(value))
+                error = error_of_status(status_pb2.Status.FromString(value))
+                if error.reason != "OTHER":
+                    return error
     # A reset with ENHANCE_YOUR_CALM has the code RESOURCE_EXHAUSTED, and may follow the change.
     if code not in _LOST and "RST_STREAM" not in details:
         is_access = code.name in ("UNAUTHENTICATED", "PERMISSION_DENIED")
-        return GearmeshError(f"{code.name}: {details}", code.name if is_access else "OTHER")
+        return GearmeshError(f"{code.name}: {details}", code.name if is_access else "OTHER", in_doubt=True)
     if _NOT_SENT.search(details):
         cause = details.rpartition("last error: ")[2]
         return GearmeshError(f"cannot connect to {endpoint}: {cause}", "CONNECTION_FAILED")
@@ -63,7 +68,7 @@ def connection_lost(message: str) -> GearmeshError:
 
 
 def error_of_status(status: status_pb2.Status) -> GearmeshError:
-    error = GearmeshError(status.message)
+    error = GearmeshError(status.message, in_doubt=True)
     info, retry = error_details_pb2.ErrorInfo(), error_details_pb2.RetryInfo()
     for detail in status.details:
         if detail.Unpack(info) and info.domain == "gearmesh":
