@@ -1,6 +1,7 @@
 import { CompleteJobRequest, WorkerServiceService } from '../../proto/gen/gearmesh/v1/worker.js';
 import type { GearmeshError } from '../client/common/errors.js';
 import { callOnce } from '../client/connection/calls.js';
+import { Delivery } from '../client/connection/delivery.js';
 import type { Cursor } from '../client/connection/endpoints.js';
 import { download } from '../client/payloads/download.js';
 import { bytesSource, type Source } from '../client/payloads/source.js';
@@ -47,12 +48,16 @@ export class LargeTransfers {
    */
   resultLimit(signal: AbortSignal): Promise<number> {
     const source = { ...bytesSource(new Uint8Array(1)), size: Number.MAX_SAFE_INTEGER };
-    return uploadAndUse(this.#cursor, source, { timeoutMs: IDLE_MS, signal }, async () => Infinity).catch(
-      (error: GearmeshError) => {
-        if (error.metadata.limit !== 'limits.blob-bytes-max') throw error;
-        return Number(error.metadata.value);
-      },
-    );
+    return uploadAndUse(
+      this.#cursor,
+      source,
+      { timeoutMs: IDLE_MS, signal },
+      new Delivery(),
+      async () => Infinity,
+    ).catch((error: GearmeshError) => {
+      if (error.metadata.limit !== 'limits.blob-bytes-max') throw error;
+      return Number(error.metadata.value);
+    });
   }
 
   /**
@@ -68,10 +73,12 @@ export class LargeTransfers {
     signal: AbortSignal,
   ): Promise<void> {
     const { appendLog, completeJob } = WorkerServiceService;
+    const delivery = new Delivery();
     return uploadAndUse(
       this.#cursor,
       source,
       { timeoutMs: IDLE_MS, allowsSilentSource: true, signal },
+      delivery,
       async ({ client }, resultBlob, until) => {
         // The completion could overtake the last lines on the stream. A rejected log must not prevent it.
         const lines = log()?.all();
@@ -85,6 +92,7 @@ export class LargeTransfers {
           resultContentType: contentType,
           dataCount,
         });
+        delivery.sent();
         await callOnce(client, completeJob, completeJob.requestSerialize(request), until, signal);
       },
     );

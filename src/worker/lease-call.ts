@@ -39,7 +39,7 @@ export async function callWithLease<Q, R>(
       if (error.outcome === 'UNKNOWN') outcome = 'UNKNOWN';
       if (signal.aborted || error.reason === 'LEASE_LOST') break;
       if (!isRetryable(error) && error.code !== 'DEADLINE_EXCEEDED') {
-        const options = { outcome: error.outcome, metadata: error.metadata, violations: error.violations };
+        const options = { outcome, metadata: error.metadata, violations: error.violations };
         throw new GearmeshError(error.code, error.reason, `${failure}: ${error.message}`, options);
       }
       cursor.failed(endpoint);

@@ -5,8 +5,9 @@ import { CALL_OPTIONS, READ_OPTIONS, warnOfUnknown } from '../common/known-optio
 import { timerMs } from '../common/timers.js';
 import type { CallOptions, ClusterInfo, ReadOptions, RecoveryInfo } from '../common/types.js';
 import { type Calls, callOnce, serverStream, unary } from '../connection/calls.js';
+import { Delivery } from '../connection/delivery.js';
 import { toRead } from '../connection/reads.js';
-import { type CallStatus, errorOfCall, isRetryable } from '../connection/status.js';
+import { type CallStatus, errorOfCall, isRetryable, outcomeOfSteps } from '../connection/status.js';
 import { fromCluster, fromTimestamp } from '../jobs/convert.js';
 import { type ClusterSettings, fromSettings, toSettings } from './settings.js';
 
@@ -155,15 +156,19 @@ export class Cluster {
     const { cursor, timeoutMs } = this.#calls;
     const until = performance.now() + (options.timeoutMs ?? timeoutMs);
     await cursor.pool.updateCredentials();
+    const delivery = new Delivery();
+    const fail = (error: unknown): Promise<never> => Promise.reject(delivery.withOutcome(error));
     for (let tries = 1; ; tries++) {
-      const { client, endpoint } = await cursor.open(until, 0, options.signal);
+      const { client, endpoint } = await cursor.open(until, 0, options.signal).catch(fail);
       try {
+        delivery.sent();
         return await followChange(serverStream(client, method, request), until, options);
       } catch (error) {
+        if (!(error instanceof GearmeshError)) throw error;
+        delivery.ended(outcomeOfSteps(error));
         // The endpoints often include the node that waits to be added.
-        const isOtherWorthTrying =
-          error instanceof GearmeshError && error.outcome === 'NOT_APPLIED' && isRetryable(error);
-        if (!isOtherWorthTrying || tries >= cursor.endpoints) throw error;
+        if (error.outcome === 'UNKNOWN' || !isRetryable(error) || tries >= cursor.endpoints)
+          return fail(error);
         cursor.failed(endpoint);
       }
     }

@@ -1,14 +1,13 @@
-import {
-  type ClientDuplexStream,
-  type ClientReadableStream,
-  connectivityState,
-  type Client as GrpcClient,
-  type ServiceError,
+import type {
+  ClientDuplexStream,
+  ClientReadableStream,
+  Client as GrpcClient,
+  ServiceError,
 } from '@grpc/grpc-js';
 import { AbortedError, type GearmeshError, timedOut } from '../common/errors.js';
 import { timerMs } from '../common/timers.js';
 import type { CallOptions } from '../common/types.js';
-import { ConnectError } from './connect-error.js';
+import { Delivery } from './delivery.js';
 import type { Cursor } from './endpoints.js';
 import { FullDisks } from './full-disks.js';
 import { countLongCall, metadataFor } from './link.js';
@@ -55,28 +54,25 @@ export async function unary<Q, R>(
   const until = performance.now() + (options.timeoutMs ?? calls.timeoutMs);
   const full = new FullDisks(cursor.endpoints);
   const renewal = new Renewal(cursor);
-  let inDoubt = false;
-  const withOutcome = (error: GearmeshError): GearmeshError => {
-    if (retrySafety === 'read') return error.certain();
-    return inDoubt ? error.inDoubt() : error;
-  };
+  const delivery = new Delivery();
   for (let tries = 0; ; tries++) {
     let endpoint = -1;
     try {
       const opened = await renewal.open(until, tries, signal);
       endpoint = opened.endpoint;
+      if (retrySafety !== 'read') delivery.sent();
       const answer = await callOnce(opened.client, method, bytes, until, signal);
       cursor.succeeded(endpoint);
       return answer;
     } catch (thrown) {
       const error = thrown as GearmeshError;
-      const unknown = error.outcome === 'UNKNOWN';
-      inDoubt ||= unknown;
-      if (endpoint < 0 || (retrySafety === 'once' && unknown)) throw withOutcome(error);
+      delivery.ended(error.outcome);
+      if (endpoint < 0 || (retrySafety === 'once' && error.outcome === 'UNKNOWN'))
+        throw delivery.withOutcome(error);
       if (renewal.shouldRepeat(error)) continue;
-      if (!isRetryable(error) && !full.mayFitElsewhere(error, endpoint)) throw withOutcome(error);
+      if (!isRetryable(error) && !full.mayFitElsewhere(error, endpoint)) throw delivery.withOutcome(error);
       cursor.failed(endpoint);
-      if (performance.now() >= until) throw withOutcome(error);
+      if (performance.now() >= until) throw delivery.withOutcome(error);
     }
   }
 }
@@ -93,9 +89,6 @@ export function callOnce<Q, R>(
   until: number,
   signal: AbortSignal | undefined,
 ): Promise<R> {
-  if (client.getChannel().getConnectivityState(false) === connectivityState.SHUTDOWN) {
-    return Promise.reject(new ConnectError('the connection was closed before the call', false));
-  }
   return new Promise((resolve, reject) => {
     const onAbort = (): void => call.cancel();
     const call = client.makeUnaryRequest(

@@ -72,8 +72,13 @@ interface Usage {
 
 const usages = new WeakMap<Client, Usage>();
 
-/** Returns the headers for a call on this connection. */
+/**
+ * Returns the headers for a call on this connection. Throws a temporary error if the connection was closed while the caller
+ * waited, for example between an upload and its submission. grpc-js would throw a plain Error.
+ */
 export function metadataFor(client: Client): Metadata {
+  if (client.getChannel().getConnectivityState(false) === connectivityState.SHUTDOWN)
+    throw new ConnectError('the connection was closed before the call', false);
   return usages.get(client)?.credentials.metadata() ?? new Metadata();
 }
 

@@ -165,7 +165,11 @@ export class Workflow {
         { ...this.#group, fingerprint: fingerprintOf(steps) },
         options,
       );
-      if (group.state === 'open') group = await this.#fill(group, steps, options);
+      if (group.state === 'open')
+        group = await this.#fill(group, steps, options).catch((error: unknown) => {
+          // The group and earlier jobs exist.
+          throw error instanceof GearmeshError ? error.inDoubt() : error;
+        });
       this.#requireComplete(group, steps);
       this.#started = group;
       return group;
@@ -173,7 +177,7 @@ export class Workflow {
       const error = thrown as GearmeshError;
       if (error?.reason !== 'ID_REUSED') throw error;
       const message = `the id ${JSON.stringify(this.id)} belongs to a group with other steps, payloads or options: start it as before, or use another id`;
-      throw new GearmeshError(error.code, error.reason, message, { cause: error });
+      throw new GearmeshError(error.code, error.reason, message, { outcome: error.outcome, cause: error });
     }
   }
 
@@ -275,8 +279,7 @@ export class Workflow {
         // The fingerprint matches, so a job with the same id differs only in what middleware has added.
         if (!(cause instanceof GearmeshError) || cause.reason === 'ID_REUSED') continue;
         const message = `step ${JSON.stringify(specs[from + i]!.metadata.step)}: ${cause.message}`;
-        // Earlier jobs exist, so the outcome is not NOT_APPLIED.
-        throw new GearmeshError(cause.code, cause.reason, message, { ...cause, outcome: 'UNKNOWN', cause });
+        throw new GearmeshError(cause.code, cause.reason, message, { ...cause, cause });
       }
     }
   }

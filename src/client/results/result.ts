@@ -95,7 +95,10 @@ export function explainJoin(error: GearmeshError, hasJoinedWindow: boolean): Gea
   const message =
     'the submission joined an earlier job with the same key, which is no longer stored; no new job was created. ' +
     'To get its result, set resultRetentionMs to at least the window';
-  return new GearmeshError(error.code, error.reason, message, { cause: error });
+  return new GearmeshError(error.code, error.reason, message, {
+    cause: error,
+    outcome: hasJoinedWindow ? 'NOT_APPLIED' : error.outcome,
+  });
 }
 
 /** Returns the error for the end of a job that did not succeed. */

@@ -18,16 +18,12 @@ export function sizeOf(batch: Batch): number {
   return bytes;
 }
 
-export function markInDoubt(batch: Batch): void {
-  for (const job of batch.jobs) job.inDoubt = true;
-}
-
 /** Rejects the jobs whose deadline has passed. Returns the next deadline, or Infinity. */
 export function expire(batch: Batch, now: number, cause?: GearmeshError): number {
   let next = Infinity;
   for (const job of batch.jobs) {
     if (job.settled) continue;
-    if (job.until <= now) job.abandon((outcome) => timedOut('the submission', outcome, cause));
+    if (job.until <= now) job.abandon(timedOut('the submission', 'NOT_APPLIED', cause));
     else if (job.until < next) next = job.until;
   }
   return next;
@@ -67,7 +63,6 @@ export class BatchQueue {
 
   /** Puts a sent batch back: behind those that were put back since the last `rewind`, and ahead of all others. */
   putBack(batch: Batch): void {
-    for (const job of batch.jobs) job.inFlight = false;
     this.#batches.splice(this.#returned++, 0, batch);
     this.#size += batch.jobs.length;
   }

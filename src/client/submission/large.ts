@@ -2,11 +2,12 @@ import type { Blob } from '../../../proto/gen/gearmesh/v1/common.js';
 import {
   JobServiceService,
   type JobSpec,
-  type SubmitJobsResponse,
+  type SubmitResult as WireResult,
 } from '../../../proto/gen/gearmesh/v1/job.js';
 import { GearmeshError } from '../common/errors.js';
 import type { SubmitResult } from '../common/types.js';
 import { callOnce } from '../connection/calls.js';
+import type { Delivery } from '../connection/delivery.js';
 import type { Cursor, Opened } from '../connection/endpoints.js';
 import { type LevelCheck, levelOf } from '../connection/feature-level.js';
 import { FullDisks } from '../connection/full-disks.js';
@@ -17,6 +18,7 @@ import { collect, type DownloadTarget, download } from '../payloads/download.js'
 import type { Source } from '../payloads/source.js';
 import { isUploadRetryable, upload, uploadError } from '../payloads/upload.js';
 import type { Turn } from './order.js';
+import type { PendingJob } from './pending-jobs.js';
 import type { JobIdGenerator } from './ulid.js';
 
 /** Default size limit for payloads and results in memory, bytes. */
@@ -51,16 +53,20 @@ export type UseBlob<R> = (opened: Opened, blob: Blob, until: number) => Promise<
  * Uploads a source and sends the call that uses the upload, both to the same node. After a temporary error, repeats both at
  * another node if the source can be read again.
  *
- * Rejects with GearmeshError, whose `outcome` refers to the call, not to the upload.
+ * Rejects with GearmeshError, whose `outcome` refers to the call, not to the upload. `use` reports its
+ * transmissions to `delivery`.
  */
 export async function uploadAndUse<R>(
   cursor: Cursor,
   source: Source,
   transfer: TransferOptions,
+  delivery: Delivery,
   use: UseBlob<R>,
 ): Promise<R> {
   try {
-    return await tryNodes(cursor, source, transfer, use);
+    return await tryNodes(cursor, source, transfer, delivery, use);
+  } catch (error) {
+    throw delivery.withOutcome(error);
   } finally {
     source.close();
   }
@@ -70,22 +76,19 @@ async function tryNodes<R>(
   cursor: Cursor,
   source: Source,
   { timeoutMs, allowsSilentSource, signal, turn }: TransferOptions,
+  delivery: Delivery,
   use: UseBlob<R>,
 ): Promise<R> {
   const full = new FullDisks(cursor.endpoints);
   const renewal = new Renewal(cursor);
   if (!source.repeatable) await cursor.pool.updateCredentials();
-  let inDoubt = false;
   let until = performance.now() + timeoutMs;
   const onProgress = (): void => {
     until = performance.now() + timeoutMs;
     turn?.order.progressed();
   };
   for (let tries = 0; ; tries++) {
-    const opened = await renewal.open(until, tries, signal).catch((error: GearmeshError) => {
-      throw inDoubt ? error.inDoubt() : error;
-    });
-    let isUploaded = false;
+    const opened = await renewal.open(until, tries, signal);
     try {
       const blob = await upload(opened.client, source, {
         idleMs: timeoutMs,
@@ -95,13 +98,12 @@ async function tryNodes<R>(
       });
       await turn?.untilClear({ timeoutMs, signal });
       until = performance.now() + timeoutMs;
-      isUploaded = true;
       const answer = await use(opened, blob, until);
       cursor.succeeded(opened.endpoint);
       return answer;
     } catch (thrown) {
       const error = thrown as GearmeshError;
-      inDoubt ||= isUploaded && error.outcome === 'UNKNOWN';
+      delivery.ended(error.outcome);
       if (source.repeatable && renewal.shouldRepeat(error)) continue;
       const canRetry =
         (isUploadRetryable(error, source) ||
@@ -110,9 +112,7 @@ async function tryNodes<R>(
         performance.now() < until &&
         !signal?.aborted;
       if (canRetry || isRetryable(error)) cursor.failed(opened.endpoint);
-      if (!canRetry) {
-        throw uploadError(inDoubt ? error.inDoubt() : error.certain(), source);
-      }
+      if (!canRetry) throw uploadError(error, source);
     }
   }
 }
@@ -161,42 +161,45 @@ export class LargePayloads {
     this.safeBytesMax = this.inlineBytesMax;
   }
 
-  /**
-   * Uploads a payload and submits its job. If the SDK chooses the id, it does so only after the upload, because an id could
-   * expire during a long upload.
-   */
-  submit(spec: JobSpec, ownId: boolean, source: Source, transfer: TransferOptions): Promise<SubmitResult> {
-    let job: JobSpec = { ...spec, payload: NO_BYTES };
-    let sends = 0;
-    const use = async (opened: Opened, payloadBlob: Blob, until: number): Promise<SubmitResult> => {
-      if (this.#level.isNeededFor(spec)) await this.#level.require(spec.function, transfer, levelOf(spec));
+  /** Uploads a payload and submits its job. An id of the SDK is renewed after the upload, during which it could expire. */
+  submit(job: PendingJob, source: Source): Promise<SubmitResult> {
+    const { spec, call, turn } = job;
+    return uploadAndUse(this.#cursor, source, { ...call, turn }, job, async (opened, payloadBlob, until) => {
+      if (this.#level.isNeededFor(spec)) await this.#level.require(spec.function, call, levelOf(spec));
+      job.renewId(this.#ids);
       for (;;) {
-        if (ownId && sends === 0) job = { ...job, id: this.#ids.next() };
-        sends++;
-        const jobs = [{ ...job, payloadBlob }];
-        const request = { namespace: this.#namespace, jobs, allOrNothing: false };
-        const { submitJobs } = JobServiceService;
-        const bytes = submitJobs.requestSerialize(request);
-        const answer = await callOnce(opened.client, submitJobs, bytes, until, transfer.signal);
-        const error = this.#refusal(answer);
-        if (error === null) return fromSubmitResult(answer.results[0]!);
-        const wrongClock = error.reason === 'ID_TOO_OLD' || error.reason === 'ID_IN_FUTURE';
-        // If the id was rejected because of its time, the job is submitted once more. The new id uses the server time from the
-        // answer. The upload can be used again, because a rejected submission does not consume it.
-        if (!wrongClock || !ownId || sends > 1) throw error;
-        job = { ...job, id: this.#ids.next() };
+        job.sent();
+        const result = await this.submitOnce(
+          opened,
+          { ...job.spec, payload: NO_BYTES, payloadBlob },
+          until,
+          call.signal,
+        );
+        if (result.error === undefined) return fromSubmitResult(result);
+        const error = errorOfStatus(result.error);
+        if (!job.needsNewId(error)) throw error;
+        // The upload can be used again, because a rejected submission does not consume it.
+        job.spec = { ...job.spec, id: this.#ids.next() };
       }
-    };
-    return uploadAndUse(this.#cursor, source, transfer, use).catch((error: GearmeshError) => {
-      throw error.withId('jobId', job.id);
     });
   }
 
-  /** Returns the error of the submitted job, or null if it was accepted. Also passes the server time to the id generator. */
-  #refusal({ serverTime, results }: SubmitJobsResponse): GearmeshError | null {
+  /** Sends a job with SubmitJobs. The time for new ids follows that of the answer, even if the job is rejected. */
+  async submitOnce(
+    { client }: Opened,
+    job: JobSpec,
+    until: number,
+    signal?: AbortSignal,
+  ): Promise<WireResult> {
+    const { submitJobs } = JobServiceService;
+    const bytes = submitJobs.requestSerialize({
+      namespace: this.#namespace,
+      jobs: [job],
+      allOrNothing: false,
+    });
+    const { serverTime, results } = await callOnce(client, submitJobs, bytes, until, signal);
     if (serverTime !== undefined) this.#ids.observe(timestampMs(serverTime));
-    const error = results[0]?.error;
-    return error === undefined ? null : errorOfStatus(error);
+    return results[0]!;
   }
 
   /** Uploads the payload of a followed job to the given node. */

@@ -1,6 +1,7 @@
 import type { JobEvent, JobSpec } from '../../../proto/gen/gearmesh/v1/job.js';
-import type { GearmeshError, Outcome } from '../common/errors.js';
+import type { GearmeshError } from '../common/errors.js';
 import type { SubmitResult } from '../common/types.js';
+import { Delivery } from '../connection/delivery.js';
 import type { Opened } from '../connection/endpoints.js';
 import type { Source } from '../payloads/source.js';
 import type { CallLimits, Turn, Wave } from './order.js';
@@ -16,7 +17,7 @@ const CONDITION_BYTES = 36;
 type End = string | GearmeshError;
 
 /** A submission that has not been answered. It may wait for its turn and in a lane, is sent once or more, and is settled once. */
-export abstract class PendingJob {
+export abstract class PendingJob extends Delivery {
   spec: JobSpec;
   /** Estimated size in a frame, bytes. */
   bytes: number;
@@ -25,12 +26,7 @@ export abstract class PendingJob {
   until: number;
   /** True if the SDK generated the id. The SDK may then replace the id, as long as the job was certainly not accepted. */
   readonly ownId: boolean;
-  /** Number of times the job was sent. */
-  sends = 0;
-  /** True while the job is in an unanswered frame. */
-  inFlight = false;
-  /** True if the cluster may have accepted the job, although no submission was confirmed. */
-  inDoubt = false;
+  #hasCorrectedId = false;
   /** True if the job is sent by a call of its own, which observes the signal and the time limit. */
   isApart = false;
   settled = false;
@@ -41,6 +37,7 @@ export abstract class PendingJob {
   #onSettled: ((end: End) => void) | null = null;
 
   constructor(spec: JobSpec, ownId: boolean, call: CallLimits, until: number) {
+    super();
     this.spec = spec;
     this.call = call;
     this.until = until;
@@ -63,11 +60,23 @@ export abstract class PendingJob {
     this.spec = { ...this.spec, payload };
   }
 
-  /** Replaces an unsent id of the SDK that the cluster might reject, because later jobs would overtake the job meanwhile. */
+  /** Replaces an unused id of the SDK that the cluster might reject, because later jobs would overtake the job meanwhile. */
   renewId(ids: JobIdGenerator): void {
-    if (!this.ownId || this.sends > 0) return;
+    if (!this.ownId || this.unrefused > 0) return;
     const id = ids.renewed(this.spec.id);
     if (id !== this.spec.id) this.spec = { ...this.spec, id };
+  }
+
+  /**
+   * Returns true, at most once, if the job needs a new id because the local clock is wrong. That is safe only for an id of the SDK
+   * that no other transmission can have used. The error then counts as a refusal. Call this before `ended`.
+   */
+  needsNewId({ reason }: GearmeshError): boolean {
+    if (reason !== 'ID_TOO_OLD' && reason !== 'ID_IN_FUTURE') return false;
+    if (!this.ownId || this.unrefused > 1 || this.#hasCorrectedId) return false;
+    this.ended('NOT_APPLIED');
+    this.#hasCorrectedId = true;
+    return true;
   }
 
   /** Calls `action` when the job is settled, which must not have happened yet. */
@@ -87,15 +96,14 @@ export abstract class PendingJob {
     if (this.settle(result.jobId)) this.resolved(result);
   }
 
-  fail(error: GearmeshError): void {
-    if (this.settle(error))
-      this.rejected((this.inDoubt ? error.inDoubt() : error).withId('jobId', this.spec.id));
+  fail(cause: unknown): void {
+    const error = this.withOutcome(cause).withId('jobId', this.spec.id);
+    if (this.settle(error)) this.rejected(error);
   }
 
-  /** Rejects a job whose caller has stopped waiting. `error` creates the error for the given outcome. */
-  abandon(error: (outcome: Outcome) => GearmeshError): void {
-    if (!this.settled && !this.isApart)
-      this.fail(error(this.inFlight || this.inDoubt ? 'UNKNOWN' : 'NOT_APPLIED'));
+  /** Rejects a job whose caller has stopped waiting. */
+  abandon(error: GearmeshError): void {
+    if (!this.settled && !this.isApart) this.fail(error);
   }
 
   /** Marks the job as settled, without a result for its caller. Returns false if it was settled before. */
@@ -125,11 +133,8 @@ export interface Follower {
   event(event: JobEvent): void;
   /** The stream delivers no further events. Without an error, its node can still be used. */
   detached(opened: Opened, error: GearmeshError | null): void;
-  /**
-   * Submits the job with RunJob, after the upload of `source` and after the job's turn, if there are any. Settles the job. Calls
-   * `onDone` when the lane may continue.
-   */
-  runApart(source: Source | null, onDone?: () => void): void;
+  /** Submits the job with RunJob, after the upload of `source` and after the job's turn, if there are any. Settles the job. */
+  runApart(source: Source | null): void;
 }
 
 /** A submission with its own promise. */

@@ -1,10 +1,9 @@
 import type { JobSpec } from '../../../proto/gen/gearmesh/v1/job.js';
 import type { PayloadStream } from '../common/payload.js';
-import type { Change, SubmitResult } from '../common/types.js';
+import type { Change } from '../common/types.js';
 import type { Cursor } from '../connection/endpoints.js';
 import type { LevelCheck } from '../connection/feature-level.js';
 import type { toRead } from '../connection/reads.js';
-import type { Source } from '../payloads/source.js';
 import type { JobResult } from '../results/result.js';
 import type { LargePayloads } from './large.js';
 import type { CallLimits } from './order.js';
@@ -20,8 +19,6 @@ export interface RunHost {
   readonly level: LevelCheck;
   /** Submits a job behind the earlier ones of the client. `stream` is its payload. */
   submit(job: ForegroundJob, stream: PayloadStream | null): void;
-  /** Submits a background job with a new id, without waiting for a turn. A `source` is uploaded as the payload. */
-  resubmit(spec: JobSpec, source: Source | null, call: CallLimits): Promise<SubmitResult>;
   cancel(jobId: string, reason: string): Promise<Change>;
   /** Called once, when the run has ended. */
   ended(run: object): void;

@@ -1,12 +1,12 @@
 import type { ClientReadableStream } from '@grpc/grpc-js';
-import { JobState as WireState } from '../../../proto/gen/gearmesh/v1/common.js';
+import { type Blob, JobState as WireState } from '../../../proto/gen/gearmesh/v1/common.js';
 import {
   type JobEvent,
   JobEventKind,
   JobServiceService,
-  type JobSpec,
+  JobSpec,
 } from '../../../proto/gen/gearmesh/v1/job.js';
-import { AbortedError, closedError, GearmeshError, type Outcome, timedOut } from '../common/errors.js';
+import { AbortedError, closedError, GearmeshError, timedOut } from '../common/errors.js';
 import { timerMs } from '../common/timers.js';
 import type { Change, SubmitResult } from '../common/types.js';
 import { serverStream } from '../connection/calls.js';
@@ -14,7 +14,13 @@ import type { Opened } from '../connection/endpoints.js';
 import { levelOf } from '../connection/feature-level.js';
 import { FullDisks } from '../connection/full-disks.js';
 import { Renewal } from '../connection/renewal.js';
-import { type CallStatus, endedEarlyError, errorOfCall, isRetryable } from '../connection/status.js';
+import {
+  type CallStatus,
+  endedEarlyError,
+  errorOfCall,
+  isRetryable,
+  outcomeOfSteps,
+} from '../connection/status.js';
 import { timestampMs } from '../jobs/convert.js';
 import { bytesSource, type Source } from '../payloads/source.js';
 import { isUploadRetryable, uploadError } from '../payloads/upload.js';
@@ -57,26 +63,17 @@ export class Run<Result = JobResult> implements AsyncIterable<RunEvent> {
   #stop: AbortController | null = null;
   /** Actions for the end of the run. */
   readonly #cleanups: (() => void)[] = [];
-  /** Submission, until it is settled. */
+  /** Submission, until it is settled. From then on, the run watches the job and does not submit it again. */
   #job: ForegroundJob | null = null;
-  /** Lets the lane continue that waits for the call of RunJob. */
-  #resumeLane: (() => void) | null = null;
   /** Result of a submission on a shared stream. */
   #disposition: SubmitResult['disposition'] | undefined;
   #resolve!: (result: JobResult) => void;
   #reject!: (error: unknown) => void;
-  /** Job as it was first submitted. */
-  #submitted: JobSpec | null = null;
+  /** Submission, also after it is settled. It determines the outcome of every error. */
+  #submitted: ForegroundJob | null = null;
   /** Settles when a job that waits for its schema or for middleware was submitted, or has failed. */
   #staged: Promise<unknown> | null = null;
   #jobId: string;
-  /** True once the job is known to exist. From then on, the run watches the job and does not submit it again. */
-  #accepted: boolean;
-  /** True if the cluster may have accepted the job, although no submission was confirmed. */
-  #inDoubt = false;
-  /** Number of times the submission was sent. */
-  #sends = 0;
-  #spec: JobSpec | null = null;
   /** Payload to upload before each attempt to submit. Null if the payload is part of the message. */
   #source: Source | null = null;
   #stream: ClientReadableStream<JobEvent> | null = null;
@@ -87,7 +84,6 @@ export class Run<Result = JobResult> implements AsyncIterable<RunEvent> {
     this.#host = host;
     this.#start = start;
     this.#jobId = start.jobId;
-    this.#accepted = start.spec === null;
     this.#buffer = new EventBuffer(
       () => (this.#stream ?? this.#backlog).pause(),
       () => {
@@ -99,11 +95,16 @@ export class Run<Result = JobResult> implements AsyncIterable<RunEvent> {
       this.#resolve = resolve;
       this.#reject = reject;
     });
-    this.result = (start.decode === undefined ? result : result.then(start.decode)) as Promise<Result>;
+    // The job has run even if its result cannot be fetched or decoded.
+    const decode = (end: JobResult): Promise<unknown> =>
+      start.decode!(end).catch((error: unknown) => {
+        throw error instanceof GearmeshError ? this.#withOutcome(error) : error;
+      });
+    this.result = (start.decode === undefined ? result : result.then(decode)) as Promise<Result>;
     this.result.catch(() => {}); // callers that only iterate may ignore the result
     const { signal } = start.call;
     if (signal !== undefined) {
-      const onAbort = (): void => this.#abandon((outcome) => new AbortedError(signal, outcome));
+      const onAbort = (): void => this.#fail(new AbortedError(signal, 'NOT_APPLIED'));
       if (signal.aborted) queueMicrotask(onAbort);
       signal.addEventListener('abort', onAbort, { once: true });
       this.#cleanups.push(() => signal.removeEventListener('abort', onAbort));
@@ -130,20 +131,11 @@ export class Run<Result = JobResult> implements AsyncIterable<RunEvent> {
 
   /** Stops following the job. The job itself continues, and `result` rejects with CLOSED. */
   close(): void {
-    this.#abandon(closedError);
+    this.#fail(closedError('NOT_APPLIED'));
   }
 
   [Symbol.asyncIterator](): AsyncIterator<RunEvent> {
     return this.#buffer.iterate();
-  }
-
-  /**
-   * Outcome of the submission if the run ends now. UNKNOWN if the cluster has accepted the job or may have accepted it.
-   * NOT_APPLIED if nothing was sent, or if the cluster rejected every submission.
-   */
-  #outcome(): 'NOT_APPLIED' | 'UNKNOWN' {
-    const mayBeAccepted = this.#accepted || this.#inDoubt || this.#stream !== null;
-    return this.#sends > 0 && mayBeAccepted ? 'UNKNOWN' : 'NOT_APPLIED';
   }
 
   /** Aborted when the run ends. */
@@ -168,7 +160,6 @@ export class Run<Result = JobResult> implements AsyncIterable<RunEvent> {
   }
 
   #submit(spec: JobSpec, onSettled?: (end: string | GearmeshError) => void): void {
-    this.#spec = this.#submitted = spec;
     const { stream, ownId, call } = this.#start;
     const follower: Follower = {
       attached: (unfollow) => this.#cleanups.push(unfollow),
@@ -177,52 +168,39 @@ export class Run<Result = JobResult> implements AsyncIterable<RunEvent> {
         this.#backlog.flush();
         void this.#follow(error === null ? null : { opened, error, hasEvents: true });
       },
-      runApart: (source, onDone) => void this.#runApart(source, onDone),
+      runApart: (source) => void this.#runApart(source).catch((error) => this.#fail(error)),
     };
     const accepted = (result: SubmitResult): void => {
       this.#disposition = result.disposition;
-      this.#sends = job.sends;
       this.#accept(result.jobId);
     };
     const rejected = (error: GearmeshError): void => {
-      this.#jobId = job.spec.id;
       // If no node could be reached in time, the cause is the more helpful error.
-      const cause =
-        error.reason === 'TIMED_OUT' && error.cause instanceof GearmeshError ? error.cause : error;
-      this.#fail(error.outcome === 'UNKNOWN' ? cause.inDoubt() : cause);
+      this.#fail(error.reason === 'TIMED_OUT' && error.cause instanceof GearmeshError ? error.cause : error);
     };
     const limits = { timeoutMs: call.timeoutMs, signal: stream === null ? undefined : this.#signal };
     const job: ForegroundJob = new ForegroundJob(follower, spec, ownId, limits, accepted, rejected);
-    this.#job = job;
+    this.#job = this.#submitted = job;
     if (onSettled !== undefined) job.whenSettled(onSettled);
     this.#host.submit(job, stream);
   }
 
   #accept(jobId: string): void {
-    this.#accepted = true;
     this.#jobId = jobId;
     this.#job?.turn?.order.progressed();
     this.#job?.settle(jobId);
-    this.#job = this.#spec = null;
+    this.#job = null;
   }
 
-  async #runApart(source: Source | null, onDone?: () => void): Promise<void> {
+  async #runApart(source: Source | null): Promise<void> {
     const { level, cursor } = this.#host;
     const job = this.#job!;
     job.isApart = true;
-    this.#inDoubt = job.inDoubt;
-    this.#sends = job.inDoubt ? job.sends : 0;
     this.#source = source;
-    this.#spec = source === null ? job.spec : { ...job.spec, payload: NO_BYTES };
-    if (onDone !== undefined) {
-      this.#resumeLane = onDone;
-      job.whenSettled(() => onDone());
-    }
     if (source?.repeatable === false) await cursor.pool.updateCredentials();
     if (level.isNeededFor(job.spec)) {
       const limits = { timeoutMs: job.call.timeoutMs, signal: this.#signal };
-      const checked = level.require(job.spec.function, limits, levelOf(job.spec));
-      await checked.catch((error: GearmeshError) => this.#fail(error));
+      await level.require(job.spec.function, limits, levelOf(job.spec));
     }
     await this.#follow(null, source === null ? job.until : undefined);
   }
@@ -252,14 +230,10 @@ export class Run<Result = JobResult> implements AsyncIterable<RunEvent> {
           tries = 0;
           renewal.accepted();
         }
-        const sent = !this.#accepted && this.#sends > 0;
-        if (sent && error.outcome === 'UNKNOWN') this.#inDoubt = true;
-        if (this.#isClockError(error)) {
-          await this.#submitWithNewId(timeoutMs);
-          continue;
-        }
+        this.#job?.ended(outcomeOfSteps(error));
         if (this.#switchToUpload(error)) continue;
-        if ((this.#accepted || this.#source?.repeatable !== false) && renewal.shouldRepeat(error)) continue;
+        if ((this.#job === null || this.#source?.repeatable !== false) && renewal.shouldRepeat(error))
+          continue;
         const canRetry = this.#isRetryable(error) || this.#mayFitElsewhere(full, error, opened.endpoint);
         if (!canRetry || performance.now() >= until) this.#fail(this.#finalError(error));
         else {
@@ -274,27 +248,35 @@ export class Run<Result = JobResult> implements AsyncIterable<RunEvent> {
 
   /** Uploads the payload if necessary, then submits or watches the job. Calls `extend` whenever the upload makes progress. */
   async #attempt(opened: Opened, until: number, extend: () => void): Promise<Interruption> {
-    const source = this.#source;
-    if (this.#accepted || source === null) return this.#readStream(opened, until);
-    const { turn } = this.#job!;
+    const { large, ids } = this.#host;
+    const job = this.#job;
     const transfer = { timeoutMs: this.#start.call.timeoutMs, signal: this.#signal };
+    let blob: Blob | undefined;
     try {
-      const payloadBlob = await this.#host.large.upload(opened, source, transfer, () => {
+      if (job !== null && this.#source !== null) {
+        blob = await large.upload(opened, this.#source, transfer, () => {
+          extend();
+          job.turn?.order.progressed();
+        });
+        await job.turn?.untilClear(transfer);
         extend();
-        turn?.order.progressed();
-      });
-      this.#spec = { ...this.#spec!, payloadBlob };
-      await turn?.untilClear(transfer);
-      extend();
+      }
+      const deadline = blob === undefined ? until : performance.now() + transfer.timeoutMs;
+      for (;;) {
+        const end = await this.#readStream(opened, deadline, blob);
+        if (!this.#job?.needsNewId(end.error)) return end;
+        // The errors of RunJob lack the time of the cluster. SubmitJobs returns it even for an invalid job.
+        await large.submitOnce(opened, JobSpec.create(), deadline, transfer.signal);
+        job!.spec = { ...job!.spec, id: ids.next() };
+      }
     } catch (error) {
-      return { error: (error as GearmeshError).certain(), hasEvents: false };
+      if (!(error instanceof GearmeshError)) throw error;
+      return { error, hasEvents: false };
     }
-    if (this.#settled) return { error: closedError('NOT_APPLIED'), hasEvents: false };
-    return this.#readStream(opened, performance.now() + transfer.timeoutMs);
   }
 
   #isRetryable(error: GearmeshError): boolean {
-    if (this.#accepted || this.#source === null) return isRetryable(error);
+    if (this.#job === null || this.#source === null) return isRetryable(error);
     return isUploadRetryable(error, this.#source);
   }
 
@@ -307,8 +289,7 @@ export class Run<Result = JobResult> implements AsyncIterable<RunEvent> {
   }
 
   #finalError(error: GearmeshError): GearmeshError {
-    if (this.#accepted || this.#source === null) return error;
-    return uploadError(this.#inDoubt ? error.inDoubt() : error, this.#source);
+    return this.#job === null || this.#source === null ? error : uploadError(error, this.#source);
   }
 
   /**
@@ -316,14 +297,15 @@ export class Run<Result = JobResult> implements AsyncIterable<RunEvent> {
    * submission.
    */
   #switchToUpload(error: GearmeshError): boolean {
-    if (this.#accepted || this.#source !== null || !this.#host.large.learnInlineLimit(error)) return false;
-    this.#source = bytesSource(this.#spec!.payload);
-    this.#spec = { ...this.#spec!, payload: NO_BYTES };
+    if (this.#job === null || this.#source !== null || !this.#host.large.learnInlineLimit(error))
+      return false;
+    this.#source = bytesSource(this.#job.spec.payload);
     return true;
   }
 
-  /** Reads one stream to its end. */
-  #readStream(opened: Opened, until: number): Promise<Interruption> {
+  /** Reads one stream to its end. `payloadBlob` replaces the payload. Throws if the stream cannot be opened. */
+  #readStream(opened: Opened, until: number, payloadBlob: Blob | undefined): Promise<Interruption> {
+    if (this.#settled) throw closedError('NOT_APPLIED');
     const { namespace, cursor, ids } = this.#host;
     const { read } = this.#start;
     const job = this.#job;
@@ -332,9 +314,10 @@ export class Run<Result = JobResult> implements AsyncIterable<RunEvent> {
       const request = { namespace, jobId: this.#jobId, ...read };
       stream = serverStream(opened.client, JobServiceService.watchJob, request);
     } else {
-      if (this.#sends++ === 0) job.renewId(ids);
-      const spec = { ...this.#spec!, id: job.spec.id };
+      job.renewId(ids);
+      const spec = payloadBlob === undefined ? job.spec : { ...job.spec, payload: NO_BYTES, payloadBlob };
       stream = serverStream(opened.client, JobServiceService.runJob, { namespace, job: spec });
+      job.sent();
     }
     this.#stream = stream;
     return new Promise((resolve) => {
@@ -397,18 +380,17 @@ export class Run<Result = JobResult> implements AsyncIterable<RunEvent> {
     this.#buffer.end(null);
   }
 
-  #abandon(error: (outcome: Outcome) => GearmeshError): void {
-    this.#job?.abandon(error);
-    if (!this.#settled) this.#fail(error(this.#outcome()));
+  /** Gives an error the outcome of the submission. An accepted job continues although its caller can no longer follow it. */
+  #withOutcome(error: GearmeshError): GearmeshError {
+    const job = this.#submitted;
+    if (job === null) return error;
+    const hasJoinedWindow = this.#disposition === 'coalesced' && job.spec.unique?.window !== undefined;
+    return explainJoin(job.withOutcome(error), hasJoinedWindow).withId('jobId', this.jobId);
   }
 
   #fail(error: GearmeshError): void {
     if (this.#settled) return;
-    // A submitted job continues although its caller can no longer follow it.
-    const known = this.#inDoubt || this.#outcome() === 'UNKNOWN' ? error.inDoubt() : error;
-    const spec = this.#submitted;
-    const hasJoinedWindow = this.#disposition === 'coalesced' && spec?.unique?.window !== undefined;
-    const final = spec === null ? known : explainJoin(known, hasJoinedWindow).withId('jobId', this.jobId);
+    const final = this.#withOutcome(error);
     this.#settle(final);
     this.#buffer.end(final);
   }
@@ -425,34 +407,6 @@ export class Run<Result = JobResult> implements AsyncIterable<RunEvent> {
     for (const cleanup of this.#cleanups) cleanup();
     this.#source?.close();
     this.#host.ended(this);
-  }
-
-  /** True if the first submission was rejected because of the time in an id that the SDK generated. */
-  #isClockError(error: GearmeshError): boolean {
-    return (
-      (error.reason === 'ID_TOO_OLD' || error.reason === 'ID_IN_FUTURE') &&
-      this.#start.ownId &&
-      this.#sends === 1
-    );
-  }
-
-  /**
-   * Submits the job with a new id, in the same way as `Client.submit`. That submission also corrects the time that the SDK uses
-   * for new ids. The run then watches the job.
-   */
-  async #submitWithNewId(timeoutMs: number): Promise<void> {
-    // A stream that can be read only once is not uploaded again. `#spec` refers to its first upload, which is still valid.
-    const source = this.#source?.repeatable ? this.#source : null;
-    // If the run ends before the answer arrives, the outcome is unknown. If the submission fails, its error carries the outcome.
-    this.#inDoubt = true;
-    try {
-      this.#resumeLane?.();
-      this.#accept(
-        (await this.#host.resubmit(this.#spec!, source, { timeoutMs, signal: this.#signal })).jobId,
-      );
-    } finally {
-      this.#inDoubt = false;
-    }
   }
 }
 

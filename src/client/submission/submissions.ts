@@ -84,14 +84,6 @@ export class Submissions {
       level,
       cancel,
       submit: (job, stream) => this.#submit(job, stream, this.#register(job)),
-      resubmit: (spec, source, call) =>
-        source !== null
-          ? large.submit(spec, true, source, call)
-          : new Promise((resolve, reject) => {
-              const job = new SingleJob({ ...spec, id: ids.next() }, true, call, resolve, reject);
-              observeSignal(job);
-              this.#enterLane(job);
-            }),
       ended: (run) => this.#runs.delete(run as Run<unknown>),
     };
   }
@@ -124,7 +116,7 @@ export class Submissions {
     if (allOrNothing) this.#submitAtomic(jobs);
     else for (const job of jobs) this.#submit(job, null, this.#register(job));
     const stop = (): void => {
-      for (const job of jobs) job.abandon((outcome) => new AbortedError(signal!, outcome));
+      for (const job of jobs) job.abandon(new AbortedError(signal!, 'NOT_APPLIED'));
     };
     signal?.addEventListener('abort', stop, { once: true });
     const results = await list.results;
@@ -208,7 +200,7 @@ export class Submissions {
       job.until = performance.now() + timeoutMs;
       this.#sendInTurn(job, job.turn!);
     } catch (error) {
-      job.fail(error as GearmeshError);
+      job.fail(error);
     }
   }
 
@@ -270,15 +262,13 @@ export class Submissions {
   }
 
   #sendApart(job: PendingJob, source: Source): void {
-    const { spec, ownId, call, turn, follower } = job;
     if (job.settled) source.close();
-    else if (follower !== null) follower.runApart(source);
+    else if (job.follower !== null) job.follower.runApart(source);
     else {
       job.isApart = true;
-      // An id that may have been accepted must not be replaced.
-      this.#large.submit(spec, ownId && !job.inDoubt, source, { ...call, turn }).then(
+      this.#large.submit(job, source).then(
         (result) => job.succeed(result),
-        (error: GearmeshError) => job.fail(error),
+        (error: unknown) => job.fail(error),
       );
     }
   }
@@ -319,12 +309,13 @@ export class Submissions {
 function observeSignal(job: PendingJob): void {
   const { signal } = job.call;
   if (signal === undefined) return;
-  const stop = (): void => job.abandon((outcome) => new AbortedError(signal, outcome));
+  const stop = (): void => job.abandon(new AbortedError(signal, 'NOT_APPLIED'));
   signal.addEventListener('abort', stop, { once: true });
   job.whenSettled(() => signal.removeEventListener('abort', stop));
   if (signal.aborted) stop();
 }
 
+/** Returns the error of a call that fails as a whole. Its outcome covers all jobs. */
 function firstRefusal(results: readonly (SubmitResult | GearmeshError)[]): GearmeshError | null {
   let refused: GearmeshError | null = null;
   for (const result of results) {
@@ -332,5 +323,6 @@ function firstRefusal(results: readonly (SubmitResult | GearmeshError)[]): Gearm
     // Prefers an error that names the cause. An error with the code ABORTED only reports an unknown outcome.
     if (refused === null || (refused.code === 'ABORTED' && result.code !== 'ABORTED')) refused = result;
   }
-  return refused;
+  const isUntouched = results.every((one) => one instanceof GearmeshError && one.outcome === 'NOT_APPLIED');
+  return refused === null || isUntouched ? refused : refused.inDoubt();
 }

@@ -4,9 +4,9 @@ import { timerMs } from '../common/timers.js';
 import type { Cursor, Opened } from '../connection/endpoints.js';
 import { FullDisks, isDiskFull } from '../connection/full-disks.js';
 import { Renewal } from '../connection/renewal.js';
-import { errorOfStatus, isAccessError, isRetryable } from '../connection/status.js';
+import { errorOfStatus, isRetryable } from '../connection/status.js';
 import { fromSubmitResult, timestampMs } from '../jobs/convert.js';
-import { type Batch, BatchQueue, expire, FRAME_BYTES_MAX, markInDoubt, sizeOf } from './batches.js';
+import { type Batch, BatchQueue, expire, FRAME_BYTES_MAX, sizeOf } from './batches.js';
 import { lineOf } from './order.js';
 import type { PendingJob } from './pending-jobs.js';
 import { SubmitChannel } from './submit-channel.js';
@@ -104,7 +104,7 @@ export class Submitter {
     try {
       await condition;
     } catch (error) {
-      for (const job of jobs) job.fail(error as GearmeshError);
+      for (const job of jobs) job.fail(error);
     }
     if (--this.#holds === 0) this.#schedule();
   }
@@ -171,7 +171,8 @@ export class Submitter {
     const isNext = (job: PendingJob): boolean =>
       job.follower !== null && lines.size < lines.add(lineOf(job.spec)).size;
     for (const job of this.#queue.take(isNext)?.jobs ?? []) {
-      void this.hold(new Promise((resolve) => job.follower!.runApart(null, resolve)), []);
+      void this.hold(new Promise((resolve) => job.whenSettled(() => resolve())), []);
+      job.follower!.runApart(null);
     }
   }
 
@@ -182,8 +183,7 @@ export class Submitter {
     const specs = jobs.map((job, i) => {
       // An id that has become too old would be corrected after a later job has arrived, and the older payload would win.
       if (job.spec.unique !== undefined) job.renewId(this.#host.ids);
-      job.sends++;
-      job.inFlight = true;
+      job.sent();
       if (job.follower !== null) {
         if (follow.length === 0) follow = new Array<number>(jobs.length).fill(0);
         follow[i] = this.#nextFollowNumber++;
@@ -201,13 +201,13 @@ export class Submitter {
   async #open(): Promise<void> {
     if (this.#opening) return;
     this.#opening = true;
-    let opened: Opened | null = null;
-    while (opened === null && !this.#closed && this.#queue.size > 0) {
+    while (this.#channel === null && !this.#closed && this.#queue.size > 0) {
       // Tries to connect until the latest deadline of any job. `#checkDeadlines` rejects the jobs with earlier deadlines.
       let until = 0;
       for (const job of this.#queue.unsettled()) until = Math.max(until, job.until);
       try {
-        opened = await this.#renewal.open(until, 0);
+        const opened = await this.#renewal.open(until, 0);
+        if (!this.#closed) this.#attach(opened);
       } catch (thrown) {
         const error = thrown as GearmeshError;
         const isLate = error.reason === 'TIMED_OUT' || isRetryable(error);
@@ -216,20 +216,14 @@ export class Submitter {
       }
     }
     this.#opening = false;
-    if (this.#closed || opened === null) return;
-    this.#attach(opened);
-    this.#flush();
+    if (this.#channel !== null) this.#flush();
   }
 
   #attach(opened: Opened): void {
     const channel: SubmitChannel = new SubmitChannel(opened, {
       result: (result) => this.#handleResult(channel, result),
       drain: this.#flush,
-      ended: (error) => {
-        // If access ends in the middle of a stream, unanswered frames may have been applied.
-        const isCutOff = error !== null && channel.canFollow !== undefined && isAccessError(error);
-        this.#leaveStream(isCutOff ? error.inDoubt() : error);
-      },
+      ended: (error) => this.#leaveStream(error),
     });
     this.#channel = channel;
     this.#endpoint = opened.endpoint;
@@ -247,12 +241,12 @@ export class Submitter {
     if (this.#queue.size > 0) this.#schedule();
     if (batch.jobs.length === 0) return;
     const error = result.error === undefined ? null : errorOfStatus(result.error);
+    if (error !== null) for (const job of batch.jobs) job.ended(error.outcome);
     if (error === null) {
       this.#fullDisks.reset();
       this.#host.answered(result.payloadBytesMax);
       this.#settle(channel, frame, result);
     } else if (this.#mayResend(error)) {
-      if (error.outcome === 'UNKNOWN') markInDoubt(batch);
       this.#leaveStream(error, batch);
     } else if (this.#mayFitElsewhere(error)) {
       this.#isRefusedForDisk = true;
@@ -300,12 +294,12 @@ export class Submitter {
               outcome: 'UNKNOWN',
             })
           : errorOfStatus(answer.error);
-      if (this.#mayResend(error)) {
-        job.inDoubt ||= error.outcome === 'UNKNOWN';
-        cause = error;
-        retries ??= [];
-        retries.push(job);
-      } else if (this.#correctId(job, error, atomic)) {
+      const needsNewId = !atomic && job.needsNewId(error);
+      job.ended(error.outcome);
+      if (needsNewId || this.#mayResend(error)) {
+        // The new id is based on the server time in the answer.
+        if (needsNewId) job.spec = { ...job.spec, id: this.#host.ids.next() };
+        else cause = error;
         retries ??= [];
         retries.push(job);
       } else if (atomic || job.settled || !this.#host.upload(job, error)) {
@@ -325,18 +319,6 @@ export class Submitter {
   }
 
   /**
-   * Replaces an id that was rejected because the local clock is wrong. The new id is based on the server time in the answer.
-   * Returns true if the id was replaced. A replacement is safe only for an id that the SDK generated and sent once, because such
-   * a job was certainly not accepted.
-   */
-  #correctId(job: PendingJob, error: GearmeshError, atomic: boolean): boolean {
-    if (error.reason !== 'ID_TOO_OLD' && error.reason !== 'ID_IN_FUTURE') return false;
-    if (atomic || !job.ownId || job.sends !== 1) return false;
-    job.spec = { ...job.spec, id: this.#host.ids.next() };
-    return true;
-  }
-
-  /**
    * Closes the stream and sends all unanswered batches to the next endpoint. After a permanent error, the affected batches fail
    * instead. `first` is a batch that was answered but must be sent again, before the others. After UNAUTHENTICATED, the
    * batches are sent to the same endpoint with the next credential.
@@ -351,20 +333,21 @@ export class Submitter {
     if (!renews) this.#cursor.failed(this.#endpoint);
     const final = error !== null && !renews && !isRetryable(error);
     if (final && first !== null) for (const job of first.jobs) job.fail(error);
-    // The outcome in the error describes the unanswered batches only if the node has refused the stream itself.
-    const isRefused = first === null && (final || renews);
-    // The server ends the stream if a message exceeds its size limit. Only the oversized batches fail then.
-    const tooLarge = final && error.code === 'RESOURCE_EXHAUSTED' && this.#oversized();
+    // The server ends the stream if a message exceeds its size limit. Only the largest batch fails then.
+    const oversized = final && error.code === 'RESOURCE_EXHAUSTED' ? this.#oversized() : null;
+    // Unanswered batches may have been applied, unless the node has refused the stream itself.
+    const isRefused = (final || renews) && channel.canFollow === undefined && oversized === null;
     if (first !== null) this.#queue.putBack(first);
     for (const { batch } of this.#inFlight.values()) {
-      if (final && (!tooLarge || sizeOf(batch) > FRAME_BYTES_MAX)) {
-        for (const job of batch.jobs) job.fail(isRefused ? error : error.inDoubt());
+      const isUnread = batch === oversized && error?.metadata.limit === 'message-bytes-max';
+      for (const job of batch.jobs)
+        job.ended(isUnread ? 'NOT_APPLIED' : isRefused ? error.outcome : 'UNKNOWN');
+      if (final && (oversized === null || batch === oversized)) {
+        for (const job of batch.jobs) job.fail(error);
         // The queued jobs have waited for the answer to this empty frame.
-        if (batch.jobs.length === 0) this.#failQueued(error.certain());
+        if (batch.jobs.length === 0) this.#failQueued(error);
         continue;
       }
-      // The batch may have been applied before the stream ended.
-      if (!isRefused || tooLarge || error?.outcome === 'UNKNOWN') markInDoubt(batch);
       if (batch.jobs.length > 0) this.#queue.putBack(batch);
     }
     this.#inFlight.clear();
@@ -374,9 +357,12 @@ export class Submitter {
     if (this.#queue.size > 0) void this.#open();
   }
 
-  #oversized(): boolean {
-    for (const { batch } of this.#inFlight.values()) if (sizeOf(batch) > FRAME_BYTES_MAX) return true;
-    return false;
+  /** Returns the largest unanswered batch, if it exceeds the usual size of a frame. */
+  #oversized(): Batch | null {
+    const [largest] = [...this.#inFlight.values()]
+      .map(({ batch }) => batch)
+      .sort((a, b) => sizeOf(b) - sizeOf(a));
+    return largest !== undefined && sizeOf(largest) > FRAME_BYTES_MAX ? largest : null;
   }
 
   #failQueued(error: GearmeshError): void {

@@ -211,6 +211,13 @@ test('the error for an older node keeps the unknown outcome of an earlier attemp
   });
 });
 
+test('a change of the members that a stopping node has ended continues, with an unknown outcome', async () => {
+  const removed = client.cluster.remove(['n3']);
+  (await a.removals.next()).fail(refusal(status.UNAVAILABLE, 'SHUTTING_DOWN'));
+  (await b.removals.next()).fail(refusal(status.NOT_FOUND, 'NOT_FOUND'));
+  await expect(removed).rejects.toMatchObject({ reason: 'NOT_FOUND', outcome: 'UNKNOWN' });
+});
+
 test('a call that is reset for excessive load has an unknown outcome, and is not repeated', async () => {
   let received = 0;
   const overloaded = createServer().on('stream', (stream) => {

@@ -172,6 +172,16 @@ describe('a workflow', () => {
     expect(node.submits.size).toBe(0);
   });
 
+  test('has an unknown outcome if its last step is refused', async () => {
+    node.unary.set('closeGroup', () => {
+      throw refusal(status.PERMISSION_DENIED, 'PERMISSION_DENIED');
+    });
+    const started = existing({ state: GroupState.OPEN }).start();
+    const stream = await node.submits.next();
+    stream.send(accepted(await stream.frames.next()));
+    await expect(started).rejects.toMatchObject({ reason: 'PERMISSION_DENIED', outcome: 'UNKNOWN' });
+  });
+
   test('derives its ids as earlier versions did, and never replaces them', async () => {
     const started = existing({ state: GroupState.OPEN }).start();
     const stream = await node.submits.next();

@@ -5,8 +5,8 @@
  */
 import { createHash, randomBytes } from 'node:crypto';
 import { Readable } from 'node:stream';
-import { status } from '@grpc/grpc-js';
-import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { Client as GrpcClient, status } from '@grpc/grpc-js';
+import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { JobState } from '../../../proto/gen/gearmesh/v1/common.js';
 import {
   JobEventKind as Kind,
@@ -396,11 +396,40 @@ describe('a run', () => {
       const secondUpload = a.uploads.next().then(async (upload) => {
         throw new Error(`uploaded again, with ${(await upload.take()).bytes.length} bytes`);
       });
-      const stream = await Promise.race([a.submits.next(), secondUpload]);
-      const { frameId, jobs } = await stream.frames.next();
-      stream.send(SubmitFrameResult.create({ frameId, results: [created(jobs[0]!.id)] }));
-      expect(jobs[0]!.payloadBlob).toMatchObject({ id: blob.id, size: LARGE_BYTES });
-      expect((await a.watches.next()).request.jobId).toBe(jobs[0]!.id);
+      const { request } = await Promise.race([a.runs.next(), secondUpload]);
+      expect(request.job!.payloadBlob).toMatchObject({ id: blob.id, size: LARGE_BYTES });
+    },
+  );
+
+  test('continues at the next node if its connection is closed between the upload and the submission', async ({
+    onTestFinished,
+  }) => {
+    const uploading = vi.spyOn(GrpcClient.prototype, 'makeClientStreamRequest');
+    onTestFinished(() => uploading.mockRestore());
+    const run = client.run('f', randomBytes(LARGE_BYTES));
+    const upload = await a.uploads.next();
+    await upload.whole;
+    (uploading.mock.contexts[0] as GrpcClient).close();
+    await upload.take();
+    await (await b.uploads.next()).take();
+    (await b.runs.next()).fail(refusal(status.FAILED_PRECONDITION, 'WRONG_STATE'));
+    expect(await failure(run.result)).toMatchObject({ reason: 'WRONG_STATE', outcome: 'NOT_APPLIED' });
+  });
+
+  test.for([
+    ['makeBidiStreamRequest', 0],
+    ['makeClientStreamRequest', LARGE_BYTES],
+  ] as const)(
+    'rejects, like a submission, if the gRPC library throws in %s',
+    async ([method, size], { onTestFinished }) => {
+      const cause = new Error('defect');
+      const broken = vi.spyOn(GrpcClient.prototype, method).mockImplementation(() => {
+        throw cause;
+      });
+      onTestFinished(() => broken.mockRestore());
+      const expected = { reason: 'INTERNAL', outcome: 'NOT_APPLIED', cause };
+      expect(await failure(client.run('f', randomBytes(size)).result)).toMatchObject(expected);
+      expect(await failure(client.submit('f', randomBytes(size)))).toMatchObject(expected);
     },
   );
 

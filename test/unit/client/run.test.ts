@@ -3,6 +3,7 @@ import { status } from '@grpc/grpc-js';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { JobState } from '../../../proto/gen/gearmesh/v1/common.js';
 import { Disposition, JobEventKind as Kind } from '../../../proto/gen/gearmesh/v1/job.js';
+import { ulidTimeMs } from '../../../src/base/ulid.js';
 import {
   Client,
   GearmeshError,
@@ -12,7 +13,7 @@ import {
   type Run,
   type RunEvent,
 } from '../../../src/client/index.js';
-import { accepted, noLeader, refusal, ScriptedNode } from './scripted-node.js';
+import { noLeader, refusal, ScriptedNode } from './scripted-node.js';
 
 let a: ScriptedNode;
 let b: ScriptedNode;
@@ -251,25 +252,24 @@ describe('a run whose stream fails', () => {
   });
 
   test('submits the job with a new id if the cluster rejects the timestamp in the first id', async () => {
+    const serverTime = { seconds: 4_000_000_000, nanos: 0 };
+    a.unary.set('submitJobs', () => ({ results: [], serverTime }));
     const run = client.run('f');
-    const first = await a.runs.next();
-    first.fail(refusal(status.FAILED_PRECONDITION, 'ID_IN_FUTURE'));
-    const stream = await a.submits.next();
-    const frame = await stream.frames.next();
-    expect(frame.jobs[0]!.id).not.toBe(first.request.job!.id);
-    stream.send(accepted(frame));
-    const watch = await a.watches.next();
-    expect(watch.request.jobId).toBe(frame.jobs[0]!.id);
-    watch.send({ ...ended, jobId: frame.jobs[0]!.id });
-    await run.result;
+    (await a.runs.next()).fail(refusal(status.FAILED_PRECONDITION, 'ID_TOO_OLD'));
+    const jobId = (await a.runs.next()).request.job!.id;
+    expect(ulidTimeMs(jobId) / 1e12).toBeCloseTo(4);
+    run.close();
+    await expect(run.result).rejects.toMatchObject({ outcome: 'UNKNOWN', metadata: { jobId } });
   });
 
-  test('has the outcome UNKNOWN if it is closed while it resubmits the job with a new id', async () => {
+  test.each([
+    ['SHUTTING_DOWN', 'UNKNOWN'],
+    ['NO_LEADER', 'NOT_APPLIED'],
+  ])('after %s of RunJob, a refusal has the outcome %s', async (reason, outcome) => {
     const run = client.run('f');
-    (await a.runs.next()).fail(refusal(status.FAILED_PRECONDITION, 'ID_IN_FUTURE'));
-    await (await a.submits.next()).frames.next();
-    run.close();
-    await expect(run.result).rejects.toMatchObject({ outcome: 'UNKNOWN' });
+    (await a.runs.next()).fail(refusal(status.UNAVAILABLE, reason));
+    (await b.runs.next()).fail(refusal(status.FAILED_PRECONDITION, 'WRONG_STATE'));
+    await expect(run.result).rejects.toMatchObject({ reason: 'WRONG_STATE', outcome });
   });
 });
 

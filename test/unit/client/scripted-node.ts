@@ -164,6 +164,7 @@ export class ScriptedNode {
   readonly submits = new Inbox<ScriptedStream<SubmitFrame, SubmitFrameResult>>();
   readonly runs = new Inbox<ScriptedResponse<RunJobRequest>>();
   readonly watches = new Inbox<ScriptedResponse<WatchJobRequest>>();
+  readonly removals = new Inbox<ScriptedResponse<unknown, object>>();
   readonly works = new Inbox<ScriptedStream<WorkFrame, ServeFrame>>();
   readonly uploads = new Inbox<Upload>();
   readonly downloads = new Inbox<ScriptedResponse<DownloadPayloadRequest, DownloadPayloadResponse>>();
@@ -221,6 +222,7 @@ export class ScriptedNode {
         )) as UntypedHandleCall,
       runJob: follow(this.runs, (event) => JobEvent.fromPartial(event)),
       watchJob: follow(this.watches, (event) => JobEvent.fromPartial(event)),
+      removeNodes: follow(this.removals, (progress) => progress),
       downloadPayload: follow(this.downloads, (piece) => DownloadPayloadResponse.fromPartial(piece)),
       uploadPayload: ((
         call: ServerReadableStream<UploadPayloadRequest, UploadPayloadResponse>,

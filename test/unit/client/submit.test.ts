@@ -399,3 +399,38 @@ describe('a wrong clock', () => {
     expect((await own).reason).toBe('ID_TOO_OLD');
   });
 });
+
+describe('the outcome of several jobs', () => {
+  test('is UNKNOWN for an aborted list whose first job was refused and whose second was sent', async () => {
+    const abort = new AbortController();
+    const done = rejection(
+      client.submitMany([{ function: 'f' }, { function: 'f' }], { signal: abort.signal }),
+    );
+    const stream = await a.submits.next();
+    const errors = [refusal(status.INVALID_ARGUMENT, 'INVALID_FIELD'), noLeader()];
+    stream.send(
+      accepted(await stream.frames.next(), { results: errors.map((error) => created('', { error })) }),
+    );
+    await (await b.submits.next()).frames.next();
+    abort.abort();
+    expect((await done).outcome).toBe('UNKNOWN');
+  });
+
+  test('is NOT_APPLIED only for the largest frame if a message exceeds the limit', async () => {
+    const submit = (bytes: number) =>
+      client.submitMany([{ function: 'f', payload: new Uint8Array(bytes) }], { allOrNothing: true });
+    const [large, tooLarge] = [submit(600_000), rejection(submit(700_000))];
+    const first = await a.submits.next();
+    await first.frames.next();
+    await first.frames.next();
+    first.fail(
+      refusal(status.RESOURCE_EXHAUSTED, 'PAYLOAD_TOO_LARGE', {
+        metadata: { limit: 'message-bytes-max', outcome: 'UNKNOWN' },
+      }),
+    );
+    expect((await tooLarge).outcome).toBe('NOT_APPLIED');
+    const second = await b.submits.next();
+    second.send(accepted(await second.frames.next()));
+    await large;
+  });
+});
