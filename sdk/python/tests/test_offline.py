@@ -18,7 +18,8 @@ from conftest import ROOT
 import gearmesh
 from gearmesh import Backoff, Context, Debounce, Progress, Unique
 from gearmesh._settings import is_loopback, resolve
-from gearmesh._status import error_of_call
+from gearmesh._status import connection_lost, error_of_call
+from gearmesh._transport import Tries
 from gearmesh._values import cut, ulids
 from gearmesh._worker.outbox import JobLog
 from gearmesh.testing import arun_handler, record, run_handler
@@ -225,3 +226,13 @@ def test_a_call_that_is_reset_for_excessive_load_is_in_doubt():
     assert failed.value.code() == grpc.StatusCode.RESOURCE_EXHAUSTED
     error = error_of_call(failed.value, endpoint)
     assert (error.reason, error.in_doubt) == ("CONNECTION_LOST", True)
+
+
+def test_a_close_between_two_tries_keeps_the_doubt():
+    transport = gearmesh.App(timeout=3600)._transport()
+    tries = Tries(transport, changes=True)
+    tries.failed(connection_lost("lost"))
+    transport.close()
+    with pytest.raises(gearmesh.GearmeshError, match="closed") as raised:
+        tries.channel("calls")
+    assert raised.value.in_doubt

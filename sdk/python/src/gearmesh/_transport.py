@@ -210,7 +210,11 @@ class Tries:
 
     def channel(self, lane: Lane) -> grpc.Channel:
         self._credentials = self._transport.credentials
-        return self._transport.channel(self._index, lane)
+        try:
+            return self._transport.channel(self._index, lane)
+        except GearmeshError as closed:
+            closed.in_doubt = self.in_doubt
+            raise
 
     def seconds(self) -> float:
         """Time limit of the next try."""
