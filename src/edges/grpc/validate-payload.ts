@@ -14,7 +14,7 @@ const DIGEST_BYTES = 32;
 export function payloadTooLarge(
   field: string,
   length: number,
-  settings: Settings,
+  settings: Pick<Settings, 'payloadBytesMax'>,
   blobField = '',
 ): GearmeshError | null {
   const most = settings.payloadBytesMax;

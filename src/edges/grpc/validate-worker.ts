@@ -154,7 +154,7 @@ export function checkProgress(checker: Checker, input: LeaseProgress): Progress 
 export function checkData(
   checker: Checker,
   input: Pick<LeaseData, 'leaseToken' | 'chunks'>,
-  settings: Settings,
+  settings: Pick<Settings, 'payloadBytesMax'>,
 ): void {
   checker.token('lease_token', input.leaseToken);
   if (input.chunks.length === 0) checker.add('chunks', 'is required');

@@ -37,6 +37,8 @@ class WorkStream {
   /** Interval between the heartbeats of the worker, milliseconds. The worker can set it in its hello. */
   #workerIntervalMs: number;
   #lastFrameMs = 0;
+  /** Limit for data chunks in the welcome, bytes. It stays valid, because the worker is not notified of a lower one. */
+  #chunkBytesMax = 0;
 
   constructor(deps: Deps, duplex: Duplex<WorkFrame, ServeFrame>) {
     this.#deps = deps;
@@ -127,6 +129,7 @@ class WorkStream {
     this.#state = 'open';
     const { api, limits } = this.#deps;
     const settings = api.settings();
+    this.#chunkBytesMax = settings.payloadBytesMax;
     this.#port.start(
       session,
       {
@@ -164,7 +167,7 @@ class WorkStream {
     }
     for (const [i, data] of frame.data.entries()) {
       checker.within('data', i);
-      checkData(checker, data, settings);
+      checkData(checker, data, { payloadBytesMax: Math.max(this.#chunkBytesMax, settings.payloadBytesMax) });
       checker.throwIfInvalid();
       session.data(data.leaseToken, data.first, data.chunks);
     }

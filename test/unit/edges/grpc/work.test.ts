@@ -58,6 +58,16 @@ describe('a Work stream', () => {
     });
   });
 
+  test('accepts data up to the limit in its welcome after the limit was lowered', async () => {
+    const { stream, answers, session } = await attach();
+    const { payloadBytesMax } = answers.all[0]!.welcome!.limits!;
+    fixture.node.settingsNow.payloadBytesMax = 1_024;
+    for (const size of [payloadBytesMax, payloadBytesMax + 1])
+      send(stream, { data: [{ leaseToken: 11, chunks: [Buffer.alloc(size)] }] });
+    expect(detailsOf(await answers.end).reason).toBe('PAYLOAD_TOO_LARGE');
+    expect(callsOf(session, 'data')).toHaveLength(1);
+  });
+
   test('carries a whole session from hello to goodbye', async () => {
     const { stream, answers, session, port } = await attach();
     expect(fixture.node.calls.at(-1)).toEqual([
