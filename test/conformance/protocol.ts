@@ -28,7 +28,7 @@ export type Command =
 
 export type Answer =
   | { is: 'done'; ref: number; id?: string; result?: string; output?: unknown }
-  | { is: 'error'; ref: number; reason: string; message: string };
+  | { is: 'error'; ref: number; reason: string; message: string; unknown: boolean; id?: string };
 
 export type Event =
   | Answer

@@ -45,6 +45,8 @@ export interface Call {
   readonly token: string;
   /** Number of bytes in the messages so far, in both directions. */
   bytes: number;
+  /** True: the responses and the status of the real node are dropped, and the call stays open. */
+  isStalled: boolean;
   fail(error?: Status): void;
   /** Ends the call with an empty response. */
   succeed(): void;
@@ -214,6 +216,7 @@ export class ScriptedNodes {
       method,
       token: tokenOf(near),
       bytes: 0,
+      isStalled: false,
       fail: (error) =>
         end(() => {
           this.#trial.note(`node ${node} fails ${method}`, error?.message);
@@ -244,15 +247,17 @@ export class ScriptedNodes {
       const response = definition.responseDeserialize(bytes);
       call.bytes += bytes.length;
       this.onResponse(call, response);
-      if (isEnded) return;
+      if (isEnded || call.isStalled) return;
       this.#trial.note(`node ${node} answers ${method}`, response);
       near.write(definition.responseSerialize(response));
     });
     far.on('error', () => {});
     far.on('status', ({ code, details, metadata }: StatusObject) => {
       // The status can overtake the last messages, which are still in the buffer of `far`.
-      setImmediate(() =>
-        end(() => (code === status.OK ? near.end() : near.emit('error', { code, details, metadata }))),
+      setImmediate(
+        () =>
+          call.isStalled ||
+          end(() => (code === status.OK ? near.end() : near.emit('error', { code, details, metadata }))),
       );
     });
   }

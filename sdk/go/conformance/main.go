@@ -63,13 +63,13 @@ func emit(e event) {
 }
 
 func emitError(ref int, err error) {
-	reason := ""
+	reason, unknown, id := "", false, ""
 	if failed, ok := errors.AsType[*gearmesh.JobError](err); ok {
 		reason = failed.Code
 	} else if rejected, ok := errors.AsType[*gearmesh.Error](err); ok {
-		reason = string(rejected.Reason)
+		reason, unknown, id = string(rejected.Reason), rejected.OutcomeUnknown, rejected.JobID
 	}
-	emit(event{"is": "error", "ref": ref, "reason": reason, "message": err.Error()})
+	emit(event{"is": "error", "ref": ref, "reason": reason, "message": err.Error(), "unknown": unknown, "id": id})
 }
 
 func main() {
@@ -121,6 +121,11 @@ func main() {
 
 func call(client *gearmesh.Client, c command) (field string, value any, err error) {
 	ctx, function := context.Background(), gearmesh.Function[[]byte, []byte](c.Function)
+	if timeout, invalid := time.ParseDuration(os.Getenv("ADAPTER_TIMEOUT_MS") + "ms"); invalid == nil {
+		var cancel func()
+		ctx, cancel = context.WithTimeout(ctx, timeout)
+		defer cancel()
+	}
 	switch c.Do {
 	case "run":
 		result, err := function.Run(ctx, client, c.Payload)

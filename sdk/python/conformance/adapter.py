@@ -21,7 +21,8 @@ from pathlib import Path
 
 import gearmesh
 
-app = gearmesh.App(timeout=90)
+TIMEOUT = int(os.environ.get("ADAPTER_TIMEOUT_MS", "0")) / 1000 or None
+app = gearmesh.App(timeout=TIMEOUT or 90)
 printing = threading.Lock()
 
 
@@ -171,10 +172,10 @@ class Adapter:
         self.worker = None
         self.functions = []
 
-    def call(self, function, method, value):
+    def call(self, function, method, value, **options):
         if self.mode == "asyncio":
-            return asyncio.run(getattr(function, f"a{method}")(value))
-        return getattr(function, method)(value)
+            return asyncio.run(getattr(function, f"a{method}")(value, **options))
+        return getattr(function, method)(value, **options)
 
     def submit(self, command):
         debounce = gearmesh.Debounce(command["debounce"], 1) if "debounce" in command else None
@@ -188,7 +189,8 @@ class Adapter:
         emit("done", ref=command["ref"], result=text_of(result))
 
     def typed(self, command):
-        emit("done", ref=command["ref"], output=vars(self.call(greet, "run", Visitor(**command["input"]))))
+        output = self.call(greet, "run", Visitor(**command["input"]), timeout=TIMEOUT)
+        emit("done", ref=command["ref"], output=vars(output))
 
     def work(self, command):
         self.functions = command["functions"]
@@ -233,7 +235,8 @@ def answer(action, command):
         reason = (
             error.failure.code if isinstance(error, gearmesh.JobFailed) else getattr(error, "reason", "OTHER")
         )
-        emit("error", ref=command.get("ref", 0), reason=reason, message=str(error))
+        unknown, id = getattr(error, "in_doubt", False), getattr(error, "metadata", {}).get("job_id")
+        emit("error", ref=command.get("ref", 0), reason=reason, message=str(error), unknown=unknown, id=id)
 
 
 if __name__ == "__main__":

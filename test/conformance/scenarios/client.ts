@@ -32,7 +32,7 @@ export function submissions(
 }
 
 /** Returns the results of submissions in a response. */
-function resultsOf({ method }: Call, response: unknown): SubmitResult[] {
+export function resultsOf({ method }: Call, response: unknown): SubmitResult[] {
   if (method === 'submitJob') return [response as SubmitResult];
   return method === 'submitJobs' || method === 'submitStream'
     ? (response as ResponseOf<'submitJobs'>).results
@@ -40,7 +40,7 @@ function resultsOf({ method }: Call, response: unknown): SubmitResult[] {
 }
 
 /** Returns the events of jobs in a response. */
-function eventsOf({ method }: Call, response: unknown): JobEvent[] {
+export function eventsOf({ method }: Call, response: unknown): JobEvent[] {
   if (method === 'runJob' || method === 'watchJob') return [response as JobEvent];
   if (method !== 'submitStream') return [];
   return (response as ResponseOf<'submitStream'>).events.flatMap(({ event }) => event ?? []);

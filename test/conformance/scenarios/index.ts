@@ -3,6 +3,7 @@ import { CLIENT } from './client.js';
 import { CONNECTING } from './connecting.js';
 import { FAULTS } from './faults.js';
 import { HANDLERS } from './handlers.js';
+import { OUTCOMES } from './outcomes.js';
 import { PAYLOADS } from './payloads.js';
 import { SESSION } from './session.js';
 
@@ -10,6 +11,7 @@ import { SESSION } from './session.js';
 export const SCENARIOS: Readonly<Record<string, Scenario>> = {
   ...FAULTS,
   ...SESSION,
+  ...OUTCOMES,
   ...CONNECTING,
   ...HANDLERS,
   ...CLIENT,

@@ -60,6 +60,9 @@ export const GO_BUGS: Record<string, Edit[]> = {
   'job-id': [edit('submitter.go', 'if job.spec.Id == "" {', 'if job.submission.ID == "" {')],
   clock: [edit('submitter.go', 's.ids.observe(result.ServerTime)', '')],
   reasons: [edit('errors.go', '|| e.Reason == errOutcomeUnknown', '')],
+  'lost-answer': [edit('client.go', 'job.inDoubt || job.err.OutcomeUnknown', 'job.err.OutcomeUnknown')],
+  'foreign-status': [edit('errors.go', 'OutcomeUnknown: true, code:', 'code:')],
+  'late-answer': [edit('submitter.go', 'job.inDoubt = job.inDoubt || job.inFlight', '')],
   follow: [
     edit(
       'follow.go',

@@ -15,6 +15,7 @@ const base64 = (content: Uint8Array): string => Buffer.from(content).toString('b
 
 /** The name of an event is a lease token. */
 const steps = new EventEmitter();
+const timeoutMs = Number(process.env.ADAPTER_TIMEOUT_MS) || undefined;
 let client: Client | undefined;
 let worker: Worker;
 let stopMs: number;
@@ -76,8 +77,9 @@ function offer(name: string): void {
 }
 
 async function answer(request: Request): Promise<object> {
-  client ??= new Client();
-  if (request.do === 'call') return { output: await client.run(greet, request.input).result };
+  client ??= new Client({ timeoutMs });
+  const signal = timeoutMs === undefined ? undefined : AbortSignal.timeout(timeoutMs);
+  if (request.do === 'call') return { output: await client.run(greet, request.input, { signal }).result };
   const payload = bytes(request.payload);
   if (request.do === 'run')
     return { result: base64(await (await client.run(request.function, payload).result).bytes()) };
@@ -109,7 +111,14 @@ for await (const line of createInterface(process.stdin)) {
   const command = JSON.parse(line) as Command;
   execute(command).catch((error: GearmeshError) => {
     const reason = error instanceof JobEndedError ? error.errorCode : error.reason;
-    print({ is: 'error', ref: 'ref' in command ? command.ref : 0, reason, message: error.message });
+    print({
+      is: 'error',
+      ref: 'ref' in command ? command.ref : 0,
+      reason,
+      message: error.message,
+      unknown: error.outcome === 'UNKNOWN',
+      id: error.metadata?.jobId,
+    });
   });
 }
 process.exit(0);

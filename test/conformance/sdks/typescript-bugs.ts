@@ -73,6 +73,9 @@ export const TYPESCRIPT_BUGS: Sdk['bugs'] = {
   ],
   clock: [inClient('submission/ulid', 'this.#skewMs = skew;')],
   reasons: [inClient('connection/status', "'OUTCOME_UNKNOWN',")],
+  'lost-answer': [inClient('submission/run', 'outcomeOfSteps(error)', 'error.outcome')],
+  'foreign-status': [inClient('connection/status', "isMissing ? 'NOT_APPLIED' : 'UNKNOWN'", "'NOT_APPLIED'")],
+  'late-answer': [inClient('submission/submitter', 'job.sent();')],
   follow: [inClient('submission/submit-channel', 'this.#detachAll(error ?? endedEarlyError());')],
   'feature-level': [
     inClient(
