@@ -43,7 +43,7 @@ const SMOKE = ['test/integration/{basics,leader-loss}.test.ts'];
 const TIMED = [
   // They bound a delay, or fail if a busy machine causes an election.
   'test/fault/{bad-frames,gearman,no-leader,pause,secure,stop}.test.ts',
-  // They run one loaded cluster for each release at once, which keeps all cores busy.
+  // Their load has a fixed rate, so its cost grows when other files slow them down.
   'test/compat/releases/{rollout,upgrade}.test.ts',
 ];
 

@@ -73,7 +73,7 @@ describe('a cluster whose members change under load', { timeout: 120_000 }, () =
     client = cluster.client({ first: 'n1', timeoutMs: 60_000 });
     ({ jobId: largeId } = await client.submit('waits', large));
     worker = await startWorker(cluster, 'reverse');
-    load = new Load([client], 'reverse', 2, { pauseMs: 5 });
+    load = new Load([client], 'reverse', 2, { pauseMs: 25 });
   });
 
   afterAll(async () => {

@@ -27,7 +27,7 @@ const END_MS = 120_000;
  * continue meanwhile, and nodes are killed between the restarts. Afterwards the checker verifies the history of all
  * clients and workers.
  */
-describe.concurrent.each(releases())('a cluster of release %s', (version) => {
+describe.each(releases())('a cluster of release %s', (version) => {
   let directory: string;
   let cluster: RealCluster;
   /**
@@ -86,9 +86,11 @@ describe.concurrent.each(releases())('a cluster of release %s', (version) => {
     step('wait for the first accepted jobs');
     await acceptsMoreJobs();
     const from = notes.now();
-    for (const program of [ENTRY, released, ENTRY]) {
+    for (const [round, program] of [ENTRY, released, ENTRY].entries()) {
       for (const [i, node] of cluster.nodes.entries()) {
         await restart(node, 'SIGTERM', program);
+        // The first round has killed nodes in the same mixtures of programs.
+        if (round === 2) continue;
         step('determine the leader');
         const victim = i % 2 === 0 ? await cluster.leader() : random.pick(cluster.nodes);
         await restart(victim, 'SIGKILL', victim.program);
