@@ -71,11 +71,11 @@ const OFFLINE = { kind: 'node-offline', severity: 'error', check: 'members' } as
 const CHANGE = { kind: 'change', severity: 'warning', check: 'members' } as const;
 
 export const NODE_RULES: readonly ((node: NodeFacts, from: Viewpoint) => Found)[] = [
-  ({ name, condition }, { answeredBy }) =>
+  ({ name, condition }, { answeredBy, leader }) =>
     condition === 'unreachable' && {
       ...OFFLINE,
       text: `unreachable from ${answeredBy}`,
-      action: `start the node; if its disk is lost, start it with an empty one and run "gearmesh cluster replace ${name}"`,
+      action: `start the node; if its disk is lost, ${leader === '' ? '' : 'start it with an empty one and '}${replaceAction(name, { answeredBy, leader })}`,
       headline: `${name} is offline.`,
     },
   ({ name, condition }, from) =>

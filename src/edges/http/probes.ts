@@ -107,7 +107,7 @@ export class Probes {
     if (obstacle !== null) return [false, obstacle];
     const problem = divertingProblem(this.#api, view);
     if (problem !== undefined) return [false, `${problem.text}; other nodes accept new jobs`];
-    if (!hasLeader) return [true, 'the node accepts work; a leader is being elected'];
+    if (!hasLeader) return [true, 'a leader is being elected; calls wait for it'];
     if (this.#api.diskSpace !== 'nowhere') return [true, 'the node accepts work'];
     return [
       true,
