@@ -9,8 +9,8 @@ import type {
   QueueSettings,
 } from '../../checker/journal/journal.js';
 import { describeSettings } from '../../checker/journal/settings.js';
-import { MANAGED_KEYS, PAUSED_KEY, workerPauseMs } from '../workload/keys.js';
 import { QUICK_FUNCTIONS } from '../workload/context.js';
+import { MANAGED_KEYS, PAUSED_KEY, workerPauseMs } from '../workload/keys.js';
 import { LIMITED_FUNCTIONS, NAMESPACE } from '../workload/specs.js';
 import type { Scribe } from './journal.js';
 

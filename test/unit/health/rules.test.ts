@@ -9,7 +9,7 @@ import type { ClusterInfo } from '../../../src/client/index.js';
 import { fromCluster } from '../../../src/client/jobs/convert.js';
 import { checkCluster } from '../../../src/doctor/cluster-checks.js';
 import { Probes } from '../../../src/edges/http/probes.js';
-import { NODE_RULES } from '../../../src/health/rules.js';
+import { NODE_RULES, problemsOfNode } from '../../../src/health/rules.js';
 import { verdict } from '../../../src/live/verdict.js';
 import type { NodeApi } from '../../../src/node/contract/interface.js';
 
@@ -82,6 +82,16 @@ test.each(['n1', ''])('a node with a nearly full disk is not ready (leader: "%s"
   const reason = 'the disk is nearly full: free some space; other nodes accept new jobs';
   expect((await reports({ diskLow: true }, { leader })).probe).toMatchObject({ ok: false, reason, leader });
 });
+
+test.each(['unreachable', 'empty'])(
+  'the advice for an %s node names "replace" only with a leader',
+  (condition) => {
+    const advice = (leader: string) =>
+      problemsOfNode({ name: 'n2', condition }, { answeredBy: 'n1', leader })[0]!.action;
+    expect(advice('n1')).toContain('gearmesh cluster replace n2');
+    expect(advice('')).not.toMatch(/replace|empty/);
+  },
+);
 
 test('one new entry of the table reaches every consumer', async () => {
   const text = 'a sync has been pending for 14 s';
