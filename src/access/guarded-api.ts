@@ -182,6 +182,14 @@ class GuardedApi {
     return this.#guard.node.phase;
   }
 
+  get sickness(): string {
+    return this.#guard.node.sickness;
+  }
+
+  get isFit(): boolean {
+    return this.#guard.node.isFit;
+  }
+
   get diskSpace(): NodeApi['diskSpace'] {
     return this.#guard.node.diskSpace;
   }

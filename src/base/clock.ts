@@ -12,6 +12,8 @@ export interface Clock {
   monotonicMs(): number;
   /** Returns whole milliseconds since 1970-01-01 UTC. May jump forwards or backwards. */
   wallMs(): number;
+  /** Returns the processor time that all threads of this process have used, in milliseconds. */
+  cpuMs(): number;
   /** Calls `fn` once after `delayMs` milliseconds. */
   setTimer(delayMs: number, fn: () => void): Timer;
   /** Calls `fn` after the I/O events of this turn of the event loop, to combine the work of the whole turn. */

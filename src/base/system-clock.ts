@@ -7,6 +7,10 @@ const DELAY_MS_MAX = 2 ** 31 - 1;
 export const systemClock: Clock = {
   monotonicMs: () => performance.now(),
   wallMs: () => Date.now(),
+  cpuMs() {
+    const { user, system } = process.cpuUsage();
+    return (user + system) / 1_000;
+  },
   setTimer(delayMs: number, fn: () => void): Timer {
     if (delayMs > DELAY_MS_MAX) return setLongTimer(delayMs, fn);
     const handle = setTimeout(fn, delayMs);

@@ -133,6 +133,12 @@ export const OPTIONS = {
     max: 10 * MINUTE,
     help: 'Time within which a node must apply a log entry after the entry was committed. The workers of a slower node get no jobs until the node has caught up.',
   }),
+  'node-sick-ms': ms(600, {
+    section: 'Cluster',
+    min: 0,
+    max: 10 * MINUTE,
+    help: 'Time for which the disk or a link of a node may hang while a majority of the other nodes is healthy. The node then hands over its leadership and sends its clients elsewhere. Repeated delays of more than a sixth of this time add up. The node uses at least 1.5 times election-timeout-ms. 0: the node keeps its clients and lets their calls wait.',
+  }),
   'redirect-ms': ms(3 * SECOND, {
     section: 'Cluster',
     min: 100,

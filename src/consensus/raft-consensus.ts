@@ -281,6 +281,12 @@ class RaftConsensus implements Consensus {
     raft.becomeFollower(raft.term, '');
   }
 
+  setElectable(isElectable: boolean): void {
+    const { raft } = this.#library;
+    this.#library.isElectable = isElectable;
+    if (!isElectable && roleOf(raft) === 'candidate') raft.becomeFollower(raft.term, '');
+  }
+
   reportUnreachable(id: RaftId): void {
     this.#library.raft.Step(new Message({ type: MessageType.MsgUnreachable, from: ridOf(id) }));
   }

@@ -79,6 +79,7 @@ export class RaftLibrary {
    */
   readonly #forced = new Set<string>();
   #flushing = false;
+  isElectable = true;
   /** Last commit index sent to each peer. */
   readonly #sentCommit = new Map<string, number>();
   /** True if a follower outside `promptFollowers` has not been sent the latest commit index. */
@@ -153,6 +154,11 @@ export class RaftLibrary {
     raft.resetRandomizedElectionTimeout();
     raft.hup = (type) => {
       if (this.isLeader || !raft.promotable()) return;
+      if (!this.isElectable) {
+        // The library has restarted the election timeout. Within that time, a node that knows a leader grants no vote.
+        raft.lead = '';
+        return;
+      }
       // `hup` starts an election, unless a committed membership change is not applied yet. The library's version reads all
       // unapplied entries to check that, and many of them may be only on disk. This version does not read the disk.
       if (this.#hasUnappliedChange()) {

@@ -247,6 +247,8 @@ export interface Consensus {
   campaign(): void;
   /** At the leader: gives up the leadership, for example after the leader was removed from the membership. */
   stepDown(): void;
+  /** With false, this node starts no election and gives up its current one. It still votes. */
+  setElectable(isElectable: boolean): void;
   reportUnreachable(id: RaftId): void;
   reportSnapshot(id: RaftId, ok: boolean): void;
   /** Reports a durable snapshot at `mark`. Entries before `keepFrom` may be discarded and are not read again. */

@@ -179,6 +179,8 @@ export class NodePeers {
       }
       case 'leader-lost':
         return requireServing().engine.answerLeaderLost(body);
+      case 'disk':
+        return running()?.engine.sickness.disks.measure() ?? null;
       case 'dashboard':
         return node.answerDashboard(body);
       case 'diagnosis':

@@ -21,9 +21,11 @@ import { SpillScheduler } from './engine/spill-scheduler.js';
 import { closeFiles, endWork } from './node-close.js';
 import { NodeDrain } from './node-drain.js';
 import { NodePeers } from './node-peers.js';
+import { followSickness, sickError } from './node-sick.js';
 import { supportedLevel } from './replication/feature-levels.js';
 import type { PeerRequests } from './replication/peer-requests.js';
 import { DamagedDiskError } from './replication/restore-snapshot.js';
+import { TimedDisk } from './sickness/timed-disk.js';
 
 /** Delay of the first election in a new cluster, milliseconds: time for the other members to finish the formation. */
 const FIRST_CAMPAIGN_MS = 100;
@@ -54,6 +56,7 @@ export class GearmeshNode extends NodeCalls {
   /** True from the start of an engine until its state can serve calls. */
   #isLoading = false;
   readonly #directory: DataDirectory;
+  readonly #timedDisk: TimedDisk;
   #markReady: () => void = () => {};
   #formation: ClusterFormation | null = null;
   protected running: Running | null = null;
@@ -65,9 +68,10 @@ export class GearmeshNode extends NodeCalls {
   protected isRemoved = false;
   #work: Promise<void> = Promise.resolve();
 
-  constructor(options: NodeOptions, directory: DataDirectory) {
+  constructor(options: NodeOptions & { readonly disk: TimedDisk }, directory: DataDirectory) {
     super(options);
     this.#directory = directory;
+    this.#timedDisk = options.disk;
     this.ready = new Promise((resolve) => {
       this.#markReady = resolve;
     });
@@ -189,12 +193,16 @@ export class GearmeshNode extends NodeCalls {
     const { clock, log, onFatal } = options;
     const spillScheduler = new SpillScheduler({ core: booted.core, clock, fatal: onFatal });
     booted.spill.onRead = () => spillScheduler.schedule();
+    const successor = (): string | null => this.bestSuccessor();
     const engine: Engine = new Engine({
       options,
       ...booted,
       requests: this.requests,
       clusterId: this.clusterId,
       joinRequests: this.#peers.joinRequests,
+      timedDisk: this.#timedDisk,
+      probePath: this.#directory.probePath,
+      sicknessChanged: () => followSickness({ options, running, successor }),
       membersChanged: () => this.#membersChanged(),
       ready: () => {
         if (engine.cluster.isLeaving) return;
@@ -235,7 +243,8 @@ export class GearmeshNode extends NodeCalls {
     });
     const polls = new LeasePolls({ core: booted.core, clock, proposals: engine.proposals });
     const queues = new QueueBoard({ clock, core: () => this.requireServing().booted.core });
-    this.running = { booted, engine, polls, queues };
+    const running: Running = { booted, engine, polls, queues };
+    this.running = running;
     engine.liveData.onWakeWorkers = (fn) => this.wakeListener(fn);
     if (booted.core.appliedIndex === 0) options.reached?.('forming');
     this.#isLoading = true;
@@ -246,12 +255,11 @@ export class GearmeshNode extends NodeCalls {
     if (isNewMember && engine.members.length > 1 && engine.members[0]?.name === this.name) {
       clock.setTimer(FIRST_CAMPAIGN_MS, () => engine.campaignIfLeaderless());
     }
-    const { running } = this;
     watchDisk({
       options,
       running,
       isDone: () => this.running !== running || this.#isStopped(),
-      successor: () => this.bestSuccessor(),
+      successor,
     });
   }
 
@@ -400,21 +408,27 @@ export class GearmeshNode extends NodeCalls {
     return this.#phase === 'stopped';
   }
 
-  /** Returns the running parts for new work. Throws while the node drains or does not serve. */
+  protected requireWell(): Running {
+    const running = this.requireServing();
+    if (running.engine.sickness.rejectsCalls) throw sickError(running);
+    return running;
+  }
+
   protected requireOpen(): Running {
     if (this.#phase === 'draining') throw new GearmeshError('SHUTTING_DOWN');
-    return this.requireServing();
+    return this.requireWell();
   }
 }
 
 /** Opens the data directory and starts a node on it. Rejects if the directory cannot be used. */
 export async function startNode(options: NodeOptions): Promise<GearmeshNode> {
-  const directory = await openDataDirectory(options.disk, options.directory, {
+  const disk = new TimedDisk(options.disk);
+  const directory = await openDataDirectory(disk, options.directory, {
     nodeName: options.name,
     clusterName: options.clusterName,
     random: options.random,
   });
-  const node = new GearmeshNode(options, directory);
+  const node = new GearmeshNode({ ...options, disk }, directory);
   await node.start();
   return node;
 }

@@ -6,6 +6,8 @@ interface Listener {
   /** The port opens as soon as the node reaches one of these stages. */
   readonly from: readonly Stage[];
   readonly listen: () => Promise<void>;
+  /** See `NodeOptions.diverts`. */
+  readonly divert: (diverts: boolean) => void | Promise<void>;
 }
 
 /**
@@ -14,6 +16,7 @@ interface Listener {
  */
 export class ClientPorts {
   readonly #failed: (error: Error) => void;
+  #all: Listener[] = [];
   #closed: Listener[] = [];
   #stages = new Set<Stage>();
   readonly #events = new EventEmitter();
@@ -26,6 +29,7 @@ export class ClientPorts {
 
   /** Calls `listener.listen` once, when the node has reached one of the stages in `listener.from`. */
   add(listener: Listener): void {
+    this.#all.push(listener);
     this.#closed.push(listener);
     this.#open();
   }
@@ -36,6 +40,11 @@ export class ClientPorts {
     this.#events.emit(stage);
   }
 
+  divert(diverts: boolean): void {
+    const all = this.#opening.then(() => Promise.all(this.#all.map(({ divert }) => divert(diverts))));
+    this.#opening = all.then(() => {}, this.#failed);
+  }
+
   /** Resolves once the node has reached the stage. */
   async when(stage: Stage): Promise<void> {
     if (!this.#stages.has(stage)) await once(this.#events, stage);
@@ -43,6 +52,7 @@ export class ClientPorts {
 
   /** Opens no further ports. Resolves when the ports that are being opened are open. */
   stop(): Promise<void> {
+    this.#all = [];
     this.#closed = [];
     return this.#opening;
   }

@@ -145,8 +145,9 @@ export async function startServer(config: ServerConfig, deps: ServerDependencies
     });
     // The gRPC port opens while the cluster forms, because operators read the status there. The Gearman port opens later, when
     // the node can serve jobs.
-    ports.add({ from: ['forming', 'serving'], listen: () => grpc.start() });
-    if (gearman !== null) ports.add({ from: ['serving'], listen: () => gearman.listen() });
+    ports.add({ from: ['forming', 'serving'], listen: () => grpc.start(), divert: grpc.divert });
+    if (gearman !== null)
+      ports.add({ from: ['serving'], listen: () => gearman.listen(), divert: (on) => gearman.divert(on) });
     void ports.when('leaving').then(() => gearman?.drain());
     let closing: Promise<void> | null = null;
     /** Closes the ports for jobs, with `between` after the last new call. */
@@ -240,6 +241,7 @@ function wireNode(
       heartbeatMs: values['heartbeat-ms'],
       nodeDownMs: values['node-down-ms'],
       stalledMs: values['node-stalled-ms'],
+      sickMs: values['node-sick-ms'],
       redirectMs: values['redirect-ms'],
       clockSkewMaxMs: values['clock-skew-max-ms'],
     },
@@ -257,6 +259,7 @@ function wireNode(
     log: deps.log,
     observer,
     reached: (stage) => ports.reached(stage),
+    diverts: (isSick) => ports.divert(isSick),
     onFatal: deps.onFatal,
   });
 }

@@ -35,6 +35,8 @@ export interface DataDirectory {
   readonly blobsPath: string;
   /** Folder for `openSpill`. Its content is deleted at each start. */
   readonly spillPath: string;
+  /** A file for testing the speed of the disk. It is deleted at each start. */
+  readonly probePath: string;
   readonly identity: Identity;
   /**
    * Records the cluster in the identity. This is possible once; later calls must name the same cluster. Clears
@@ -92,6 +94,10 @@ class OpenDirectory implements DataDirectory {
 
   get blobsPath(): string {
     return `${this.path}/blobs`;
+  }
+
+  get probePath(): string {
+    return `${this.path}/${NOTES}/probe${TEMPORARY}`;
   }
 
   get spillPath(): string {

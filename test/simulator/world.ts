@@ -166,6 +166,8 @@ export class World {
 export class SimClock implements Clock {
   readonly #world: World;
   wallOffsetMs: number;
+  /** Processor time. Simulated work takes none, so a test adds the pauses that stand for work. */
+  busyMs = 0;
   #alive = true;
   /** Callbacks that wait because of a pause; null if callbacks run at once. */
   #deferred: (() => void)[] | null = null;
@@ -233,6 +235,10 @@ export class SimClock implements Clock {
 
   monotonicMs(): number {
     return this.#world.now;
+  }
+
+  cpuMs(): number {
+    return this.busyMs;
   }
 
   wallMs(): number {

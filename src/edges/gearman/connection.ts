@@ -98,6 +98,10 @@ export class Connection
     return this.#submitter;
   }
 
+  get isWorker(): boolean {
+    return this.#worker !== null;
+  }
+
   get worker(): GearmanWorker {
     this.#worker ??= new GearmanWorker(this.deps, this);
     return this.#worker;

@@ -1,6 +1,6 @@
 import { createServer, type Server, type Socket } from 'node:net';
 import type { Gate } from '../../access/types.js';
-import type { Clock } from '../../base/clock.js';
+import { type Clock, nextTurn } from '../../base/clock.js';
 import type { Log } from '../../base/log.js';
 import type { FrontPort } from '../../front/types.js';
 import type { NodeApi } from '../../node/contract/interface.js';
@@ -42,6 +42,11 @@ export interface GearmanServer {
    * Stops accepting connections. The node drains the workers: each connection closes once its worker holds no job.
    */
   drain(): void;
+  /**
+   * While true, the port is closed, because Gearman's libraries turn to the next server when a connection is refused. Closes the
+   * connections of clients. Rejects if the port cannot be opened again.
+   */
+  divert(diverts: boolean): Promise<void>;
   /** Closes the remaining connections. */
   close(): Promise<void>;
 }
@@ -89,13 +94,18 @@ export function createGearmanServer(options: GearmanServerOptions): GearmanServe
   server.maxConnections = limits.connectionsMax;
   front.attach(server);
   options.limitConnections?.(server);
+  // Each `divert` adds a listener for `close`, which stays while a connection is open.
+  server.setMaxListeners(0);
   /** Resolves once the listener and all of its connections are closed. */
   let closed = Promise.resolve();
+  let isDiverting = false;
   const drain = (): void => {
     if (server.listening) closed = new Promise((resolve) => server.close(() => resolve()));
+    isDiverting = false;
     front.dropPending();
   };
   let port = options.port;
+  const logFailure = (error: Error): void => log.error('gearman.listener_failed', { err: error });
   return {
     get port() {
       return port;
@@ -108,7 +118,7 @@ export function createGearmanServer(options: GearmanServerOptions): GearmanServe
         server.once('error', reject);
         server.listen(port, options.host, () => {
           server.off('error', reject);
-          server.on('error', (error) => log.error('gearman.listener_failed', { err: error }));
+          server.off('error', logFailure).on('error', logFailure);
           const address = server.address();
           if (typeof address === 'object' && address !== null) port = address.port;
           log.info('gearman.listening', { address: `${options.host}:${port}` });
@@ -117,6 +127,18 @@ export function createGearmanServer(options: GearmanServerOptions): GearmanServe
       });
     },
     drain,
+    async divert(diverts) {
+      if (diverts && server.listening) {
+        drain();
+        isDiverting = true;
+        // Pending requests get their errors first.
+        await nextTurn(clock);
+        for (const connection of connections) if (!connection.isWorker) connection.close('the node is sick');
+      } else if (!diverts && isDiverting) {
+        isDiverting = false;
+        await this.listen();
+      }
+    },
     async close() {
       drain();
       for (const connection of connections) connection.close('the node is stopping');

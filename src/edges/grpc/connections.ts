@@ -19,6 +19,8 @@ interface Connection {
   readonly socket: Socket;
   /** True once the client has confirmed the SETTINGS. Until then, no other frame may be written to the socket. */
   isReady: boolean;
+  /** Set once the client was asked to use another connection. */
+  retired: Promise<void> | null;
   readonly flow: ConnectionFlow;
   /** True if a call began since the last check for idle connections. */
   hadCalls: boolean;
@@ -44,6 +46,7 @@ export class Connections {
   /** Socket that is being passed to grpc-js, which creates the HTTP/2 session within the same call. */
   #accepting: { readonly socket: Socket; readonly onReady: () => void } | null = null;
   #idleTimer: Timer;
+  #diverts = false;
   #onEmpty: (() => void) | null = null;
 
   constructor({ server, clock, limits, onSession }: ConnectionsParts) {
@@ -103,6 +106,12 @@ export class Connections {
     await new Promise<void>((resolve) => this.#clock.defer(resolve));
   }
 
+  /** While true, each connection is closed for new calls, a new one after its first call. Running calls continue. */
+  divert(diverts: boolean): void {
+    this.#diverts = diverts;
+    if (diverts) for (const connection of this.#all.values()) void retire(connection);
+  }
+
   /** Resolves when all running calls have ended and all connections are closed, or after `graceMs`. */
   async close(graceMs: number): Promise<void> {
     this.#idleTimer.cancel();
@@ -123,6 +132,7 @@ export class Connections {
       session,
       socket,
       isReady: false,
+      retired: null,
       flow: newFlow(session),
       hadCalls: true,
       workStreams: 0,
@@ -145,6 +155,7 @@ export class Connections {
 
   #callOpened(connection: Connection, stream: ServerHttp2Stream): void {
     connection.hadCalls = true;
+    if (this.#diverts) this.#clock.defer(() => void retire(connection));
     this.#windows.callBegan(connection.flow);
     stream.once('close', () => this.#windows.callEnded(connection.flow));
   }
@@ -165,8 +176,9 @@ export class Connections {
 }
 
 /** Closes a connection for new calls. Resolves when all calls that the client made before have arrived. */
-function retire({ session, socket, isReady }: Connection): Promise<void> {
-  return new Promise((resolve) => {
+function retire(connection: Connection): Promise<void> {
+  const { session, socket, isReady } = connection;
+  connection.retired ??= new Promise((resolve) => {
     const end = (): void => {
       session.close();
       resolve();
@@ -183,6 +195,7 @@ function retire({ session, socket, isReady }: Connection): Promise<void> {
     if (isReady) begin();
     else session.once('localSettings', begin);
   });
+  return connection.retired;
 }
 
 /** Returns the HTTP/2 server inside grpc-js. There is no public API for it. */

@@ -68,6 +68,8 @@ export interface GrpcServer {
   /** Address `host:port`. After `start`, with the actual port. */
   readonly address: string;
   start(): Promise<void>;
+  /** While true, asks clients to open a new connection, which a load balancer can send to another node. */
+  divert(diverts: boolean): void;
   /**
    * Closes the port and asks all clients to use other connections. Then ends the calls that only watch, and reports NOT_SERVING.
    * Resolves when no further calls can arrive, so that none has to be rejected. Other running calls continue. Work streams stay
@@ -139,6 +141,7 @@ export function createGrpcServer(options: GrpcServerOptions): GrpcServer {
       address = `${host}:${port}`;
       options.log.info('grpc.listening', { address });
     },
+    divert: (diverts) => connections.divert(diverts),
     async drain(reason) {
       options.log.info('grpc.closed', { reason });
       listener.close();

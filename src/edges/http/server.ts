@@ -127,6 +127,7 @@ class NodeHttpServer implements HttpServer {
       options.isOpen === true,
     );
     this.#plainApi = new PlainApi({
+      isSick: () => options.api.sickness !== '',
       access: this.#access,
       clock: options.clock,
       log: options.log,

@@ -147,7 +147,9 @@ export abstract class NodeCalls implements NodeApi {
 
   /** Returns the running parts for reads and for finishing work, even during a drain. Throws if the node does not serve. */
   protected abstract requireServing(): Running;
-  /** Returns the running parts for new work. Throws if the node does not serve or is draining. */
+  /** As `requireServing`, but also throws while the node is sick. */
+  protected abstract requireWell(): Running;
+  /** Returns the running parts for new work. Throws if the node does not serve, is sick or is draining. */
   protected abstract requireOpen(): Running;
 
   get name(): string {
@@ -294,7 +296,7 @@ export abstract class NodeCalls implements NodeApi {
   }
 
   async nextQueueReading(number: number, call: CallOptions): Promise<QueueReading> {
-    return this.requireServing().queues.after(number, call.signal);
+    return this.requireWell().queues.after(number, call.signal);
   }
 
   getQueue(namespace: string, fn: string, read: ReadOptions): Promise<QueueView> {
@@ -441,6 +443,16 @@ export abstract class NodeCalls implements NodeApi {
     return this.#operations.zones.preview(this.requireServing().booted.core, query);
   }
 
+  get sickness(): string {
+    return this.running?.engine.sickness.text ?? '';
+  }
+
+  get isFit(): boolean {
+    return (
+      this.phase === 'ready' && this.sickness === '' && this.running?.engine.cluster.reachesLeader === true
+    );
+  }
+
   get diskSpace(): DiskSpace {
     return this.running?.engine.diskSpace ?? 'here';
   }
@@ -461,7 +473,7 @@ export abstract class NodeCalls implements NodeApi {
   }
 
   readBlob(ref: BlobRef, offset: number, call: CallOptions): AsyncIterable<Uint8Array> {
-    return this.requireServing().engine.blobs.read(ref, offset, call);
+    return this.requireWell().engine.blobs.read(ref, offset, call);
   }
 
   /** See `LeaderCalls.bestSuccessor`. */

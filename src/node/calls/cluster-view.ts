@@ -21,6 +21,7 @@ export function clusterView(
   const condition = (one: Member, status: NodeStatus | undefined): MemberCondition => {
     const node = nodes.find(({ name }) => name === one.name);
     if (one.leaving) return 'draining';
+    if (status?.sickness && !status.draining) return 'stalled';
     if (status === undefined || node?.up !== true) return 'starting';
     // From this level on, a learner can stay one for long.
     const isBehind = core.level < MEMBERSHIP_LEVEL || status.applied + CAUGHT_UP_ENTRIES < core.appliedIndex;
@@ -46,6 +47,8 @@ export function clusterView(
         stateHash: engine.hashes.newest.hash,
         stateHashIndex: engine.hashes.newest.index,
         condition: condition(one, engine.status),
+        sickness: engine.sickness.text,
+        diskPendingMs: engine.sickness.status.diskPendingMs,
         supports: engine.duties.levels.supports,
       };
     }
@@ -74,6 +77,8 @@ export function clusterView(
       stateHash: known?.hash ?? '',
       stateHashIndex: known?.hashIndex ?? 0,
       condition: isEmpty ? 'empty' : reachable ? condition(one, current) : 'unreachable',
+      sickness: current?.sickness ?? '',
+      diskPendingMs: current?.diskPendingMs ?? 0,
       supports: current?.supports ?? 0,
     };
   };

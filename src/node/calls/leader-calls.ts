@@ -53,6 +53,9 @@ export class LeaderCalls {
       return leadershipFrom(answer);
     }
     const target = to === '' ? this.bestSuccessor() : to;
+    const sickness = engine.board.current(target ?? '')?.status.sickness;
+    if (sickness)
+      throw new GearmeshError('WRONG_STATE', { message: `${target} cannot become leader now: ${sickness}` });
     if (target !== options.name) {
       if (target === null || !engine.transferTo(target)) {
         throw new GearmeshError('NOT_FOUND', {
@@ -182,8 +185,8 @@ export class LeaderCalls {
   }
 
   /**
-   * The connected voter with the newest log. A voter that is draining is chosen only if all others are draining too.
-   * Voters with a nearly full disk or a wrong clock are skipped. Null if no voter is left.
+   * The connected voter with the newest log. A voter that drains, recovers or answers late is chosen only if all others do.
+   * Voters that are sick, or have a nearly full disk or a wrong clock, are skipped. Null if no voter is left.
    */
   bestSuccessor(): string | null {
     const running = this.#parts.running();
@@ -193,18 +196,20 @@ export class LeaderCalls {
     const { progress } = booted.consensus.status();
     const off = engine.board.clocks.judge()?.off ?? [];
     let best: string | null = null;
-    let bestDrains = true;
+    let isBestUnfit = true;
     let match = -1;
     for (const member of engine.members) {
       const one = progress.find((p) => p.id === member.raftId);
       if (member.name === name || one === undefined || one.learner || member.leaving) continue;
       if (!transport.isConnected(member.name)) continue;
       const known: KnownStatus | null = engine.board.of(member.name);
-      if (known?.status.diskLow === true || off.includes(member.name)) continue;
-      const drains = known?.status.draining === true;
-      if (drains !== bestDrains ? drains : one.match <= match) continue;
+      if (known?.status.diskLow || known?.status.rejectsCalls || off.includes(member.name)) continue;
+      const isUnfit =
+        Boolean(known?.status.draining || known?.status.sickKind) ||
+        !engine.sickness.vitals.link(member.name).isCalm;
+      if (isUnfit !== isBestUnfit ? isUnfit : one.match <= match) continue;
       best = member.name;
-      bestDrains = drains;
+      isBestUnfit = isUnfit;
       match = one.match;
     }
     return best;

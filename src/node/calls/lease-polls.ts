@@ -3,6 +3,7 @@ import { outcomesBytes } from '../../state/batch-outcome.js';
 import { leaseRequest, leaseStop, leaseWithin } from '../../state/commands/leases.js';
 import { GearmeshError } from '../../state/errors.js';
 import type { Core } from '../../state/interface.js';
+import { inDoubt } from '../contract/in-doubt.js';
 import type { Assignment, CallOptions, LeaseRequest } from '../contract/interface.js';
 import type { ProposalQueue } from '../proposals/proposal-queue.js';
 import { proposeCommand, proposeForAnswer } from '../proposals/propose.js';
@@ -31,13 +32,30 @@ export class LeasePolls {
   readonly #waiting = new Map<number, Set<Poll>>();
   /** Sessions of waiting calls that got a job in the entries being applied. */
   readonly #assigned = new Set<number>();
+  /** Rejects each running call. */
+  readonly #calls = new Set<(error: unknown) => void>();
   #closed = false;
 
   constructor(parts: LeasePollsParts) {
     this.#parts = parts;
   }
 
-  async lease(o: LeaseRequest, call: CallOptions): Promise<readonly Assignment[]> {
+  lease(o: LeaseRequest, call: CallOptions): Promise<readonly Assignment[]> {
+    return new Promise((resolve, reject) => {
+      this.#calls.add(reject);
+      this.#lease(o, call)
+        .then(resolve, reject)
+        .finally(() => this.#calls.delete(reject));
+    });
+  }
+
+  /** Ends all calls without waiting for the log. Their sessions may have jobs, which a repeated request gets at another node. */
+  interrupt(error: GearmeshError): void {
+    for (const reject of this.#calls) reject(inDoubt(error));
+    this.#endWaits();
+  }
+
+  async #lease(o: LeaseRequest, call: CallOptions): Promise<readonly Assignment[]> {
     const { core, clock, proposals } = this.#parts;
     // The command would move an existing session to this node.
     this.#requirePermitted(core.sessionOfRequest(o.namespace, o.requestId), o, call);
@@ -117,6 +135,10 @@ export class LeasePolls {
   /** The node stops: resolves all waiting calls. */
   close(): void {
     this.#closed = true;
+    this.#endWaits();
+  }
+
+  #endWaits(): void {
     for (const session of this.#waiting.keys()) this.#assigned.add(session);
     this.deliver();
   }

@@ -69,7 +69,7 @@ export class QueueBoard {
 
   close(): void {
     this.#timer?.cancel();
-    this.#fail(new GearmeshError('SHUTTING_DOWN'));
+    this.fail(new GearmeshError('SHUTTING_DOWN'));
   }
 
   #wait(index: number, after: number, signal: AbortSignal | undefined): Promise<QueueReading> {
@@ -120,7 +120,7 @@ export class QueueBoard {
       if (isOutdated) this.#schedule(0);
       else if (this.#parts.core().appliedIndex !== this.#index) this.#schedule(COLLECT_MS);
     } catch (error) {
-      this.#fail(error);
+      this.fail(error);
     }
   }
 
@@ -156,7 +156,7 @@ export class QueueBoard {
         }
       } catch (error) {
         this.#isReading = false;
-        this.#fail(error);
+        this.fail(error);
         return;
       }
       this.#isReading = false;
@@ -169,7 +169,7 @@ export class QueueBoard {
     readRows();
   }
 
-  #fail(error: unknown): void {
+  fail(error: unknown): void {
     const callers = [...this.#callers];
     this.#callers.clear();
     for (const caller of callers) caller.reject(error);

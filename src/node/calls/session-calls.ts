@@ -27,6 +27,7 @@ export function openSession(
   const command = sessionOpen({ ...o, secretDigest: secretDigest(secret), reserves: o.reserves ?? false });
   return proposeForAnswer(engine.proposals, command, {
     repeatable: false,
+    onAbandoned: (session: WorkerSession) => session.detach(),
     result: ({ value: id, epoch }) =>
       engine.sessions.add({
         id,
@@ -55,6 +56,7 @@ export function attachSession(
   });
   return proposeForAnswer(engine.proposals, command, {
     repeatable: false,
+    onAbandoned: (session: WorkerSession) => session.detach(),
     result: ({ epoch }) => {
       // The state machine releases the leases that the worker did not list in `heldTokens`. If there are many, it releases them
       // in steps, so the session may still hold some of them here.

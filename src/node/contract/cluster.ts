@@ -68,6 +68,10 @@ export interface ClusterMember {
   readonly stateHash: string;
   readonly stateHashIndex: number;
   readonly condition: MemberCondition;
+  /** See `NodeApi.sickness`. If set, the condition is `stalled`. */
+  readonly sickness: string;
+  /** Age of the oldest pending disk operation, also of a member that is not sick. */
+  readonly diskPendingMs: number;
   /** Highest feature level that the member supports; 0: unknown. */
   readonly supports: number;
 }

@@ -57,6 +57,10 @@ export interface NodeApi {
    * `nowhere`: every node rejects both.
    */
   readonly diskSpace: DiskSpace;
+  /** Why this node is much slower than a healthy majority, or was so a short time ago; '' if it is well. */
+  readonly sickness: string;
+  /** True if this node is ready and well, and reaches a leader now. */
+  readonly isFit: boolean;
   readonly access: AccessApi;
   readonly flow: FlowApi;
   readonly backup: BackupApi;

@@ -76,6 +76,12 @@ export class KnownCluster {
     return otherNames(this.members, this.ownName);
   }
 
+  get voterNames(): readonly string[] {
+    return this.members
+      .filter(({ raftId }) => this.membership.voters.includes(raftId))
+      .map(({ name }) => name);
+  }
+
   /** Names of the voters except this node; null if this node has no vote. */
   get otherVoters(): readonly string[] | null {
     return otherVoters(this.members, this.membership, this.#ownId);

@@ -37,6 +37,8 @@ export interface NodeTimings {
   readonly nodeDownMs: number;
   /** A node that takes longer than this to apply committed entries gets no more jobs. Milliseconds. */
   readonly stalledMs: number;
+  /** Time for which a disk or link may hang before the node is sick; 0: never. Milliseconds. */
+  readonly sickMs: number;
   /** Time without a leader after which workers are redirected to other nodes. Milliseconds. */
   readonly redirectMs: number;
   /**
@@ -51,6 +53,7 @@ export const DEFAULT_TIMINGS: NodeTimings = {
   heartbeatMs: 50,
   nodeDownMs: 2_000,
   stalledMs: 1_000,
+  sickMs: 600,
   redirectMs: 3_000,
   clockSkewMaxMs: 2_000,
 };
@@ -113,6 +116,8 @@ export interface NodeOptions {
   readonly observer: NodeObserver;
   /** Called when the node reaches a stage. */
   readonly reached?: (stage: Stage) => void;
+  /** Called with true when the node is sick and its clients should connect elsewhere, and with false afterwards. */
+  readonly diverts?: (isSick: boolean) => void;
   /** The node cannot continue, because of a failed sync or a broken invariant. The process must end. */
   readonly onFatal: (error: Error) => void;
 }

@@ -3,8 +3,25 @@ import type { Role } from '../../consensus/types.js';
 import { FIRST_LEVEL } from '../../state/levels.js';
 import { Clocks, type ClocksParts } from './clocks.js';
 
+/** The resource that has made a node sick. `log`: it applies entries late for another reason. */
+export type SicknessKind = 'disk' | 'cpu' | 'network' | 'log';
+
+/** The part of the status by which nodes compare their health. Releases up to 0.3.0 do not send it. */
+export interface HealthStatus {
+  /** A `SicknessKind` and its description while the node is sick or recovers; otherwise ''. */
+  readonly sickKind: string;
+  readonly sickness: string;
+  readonly rejectsCalls: boolean;
+  /** True if its disk, its process or its applying is late, whether or not other nodes are quicker. */
+  readonly lags: boolean;
+  /** The peers that answer it in time. */
+  readonly partners: readonly string[];
+  /** Age of its oldest pending disk operation. */
+  readonly diskPendingMs: number;
+}
+
 /** Status that every node sends to every other node a few times per second. */
-export interface NodeStatus {
+export interface NodeStatus extends HealthStatus {
   readonly role: Role;
   readonly term: number;
   readonly leader: string;
@@ -56,6 +73,12 @@ export function readStatus(body: unknown): NodeStatus | null {
     draining: s.draining === true,
     attached: s.attached !== false,
     snapshot,
+    sickKind: typeof s.sickKind === 'string' ? s.sickKind : '',
+    sickness: typeof s.sickness === 'string' ? s.sickness : '',
+    rejectsCalls: s.rejectsCalls === true,
+    lags: s.lags === true,
+    partners: Array.isArray(s.partners) ? s.partners : [],
+    diskPendingMs: integerOf(s.diskPendingMs),
     supports: Number.isSafeInteger(s.supports) ? (s.supports as number) : FIRST_LEVEL,
     raiseInMs: typeof s.raiseInMs === 'number' ? s.raiseInMs : null,
   };

@@ -1,6 +1,7 @@
 import type { NodeOptions } from '../contract/options.js';
 import type { JoinRequests } from '../members/join-requests.js';
 import type { PeerRequests } from '../replication/peer-requests.js';
+import type { TimedDisk } from '../sickness/timed-disk.js';
 import type { Booted } from './boot.js';
 
 /** The parts that an engine uses, and the callbacks into the node. */
@@ -9,6 +10,10 @@ export interface EngineParts extends Booted {
   readonly requests: PeerRequests;
   readonly clusterId: string;
   readonly joinRequests: JoinRequests;
+  readonly timedDisk: TimedDisk;
+  readonly probePath: string;
+  /** The stage of `Engine.sickness` has changed. */
+  readonly sicknessChanged: () => void;
   readonly membersChanged: () => void;
   /** This node applied its own NodeUp and has an incarnation: it can serve calls. */
   readonly ready: () => void;

@@ -17,6 +17,7 @@ import { LinearizableReads } from '../replication/linearizable-reads.js';
 import { PeerChecks } from '../replication/peer-checks.js';
 import { Replica } from '../replication/replica.js';
 import { StateHashes } from '../replication/state-hashes.js';
+import { Sickness } from '../sickness/sickness.js';
 import { Snapshots } from '../snapshots/snapshots.js';
 import { Applier } from './applier.js';
 import { NO_MEMBERS } from './boot.js';
@@ -58,6 +59,8 @@ export class Engine {
   readonly hashes: StateHashes;
   readonly blobs: Blobs;
   readonly archive: Archive;
+  readonly sickness: Sickness;
+  #hasServed = false;
   #stopped = false;
 
   constructor(parts: EngineParts) {
@@ -87,6 +90,15 @@ export class Engine {
     this.#checks = checks;
     const board = new StatusBoard({ ...common, limitMs: options.timings.clockSkewMaxMs });
     this.board = board;
+    this.sickness = new Sickness({
+      ...parts,
+      ...common,
+      timings: options.timings,
+      board,
+      isTrusted: (name) => checks.isTrusted(name),
+      announce: () => this.#statusLoop.send(),
+      stageChanged: parts.sicknessChanged,
+    });
     const archive = new Archive({
       ...parts,
       ...common,
@@ -151,6 +163,7 @@ export class Engine {
       board,
       checks,
       hashes: this.hashes,
+      sickness: this.sickness,
       sessions: this.sessions,
       leaderlessMs: () => this.leaderlessMs,
       transferTo: (name) => this.transferTo(name),
@@ -206,6 +219,8 @@ export class Engine {
   start(): void {
     const { timings } = this.#parts.options;
     this.#intervals.every(timings.heartbeatMs, () => {
+      this.#hasServed ||= this.proposals.incarnation !== 0;
+      this.sickness.tick(this.#hasServed);
       this.#parts.consensus.tick();
       this.#turn.schedule();
     });
@@ -223,6 +238,7 @@ export class Engine {
     if (this.#stopped) return;
     this.#stopped = true;
     this.#intervals.stop();
+    this.#parts.options.diverts?.(false);
     this.#sequencer.close();
     this.#failover.stop();
     this.proposals.close();
@@ -300,6 +316,7 @@ export class Engine {
 
   peerConnected(name: string): void {
     this.board.connected(name);
+    this.sickness.vitals.connected(name);
     this.#checks.connected(name);
     this.#statusLoop.sendTo(name);
     this.liveData.peerConnected(name);

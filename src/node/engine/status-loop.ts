@@ -19,6 +19,7 @@ import type { PeerChecks } from '../replication/peer-checks.js';
 import type { PeerRequests } from '../replication/peer-requests.js';
 import type { Disagreement, StateHashes } from '../replication/state-hashes.js';
 import type { Sessions } from '../serving/sessions.js';
+import type { Sickness } from '../sickness/sickness.js';
 import { SnapshotTurns } from '../snapshots/snapshot-turns.js';
 
 /** Interval between two runs of the periodic work. */
@@ -38,6 +39,7 @@ export interface StatusLoopParts {
   readonly checks: PeerChecks;
   readonly hashes: StateHashes;
   readonly sessions: Sessions;
+  readonly sickness: Sickness;
   readonly raftId: number;
   readonly cluster: KnownCluster;
   readonly leaderlessMs: () => number;
@@ -75,7 +77,7 @@ export class StatusLoop {
       limitMs: options.timings.clockSkewMaxMs,
       canLead: (name) => {
         const known = board.of(name)?.status;
-        return options.transport.isConnected(name) && known?.diskLow !== true && known?.draining !== true;
+        return options.transport.isConnected(name) && !known?.diskLow && !known?.draining && !known?.sickKind;
       },
       transferTo: parts.transferTo,
     });
@@ -104,6 +106,7 @@ export class StatusLoop {
     const { status } = this;
     for (const name of this.#parts.cluster.peerNames) {
       if (this.#parts.options.transport.isConnected(name)) this.sendTo(name, status);
+      else this.#parts.sickness.vitals.expectAnswer(name);
     }
   }
 
@@ -130,6 +133,7 @@ export class StatusLoop {
       hash,
       supports: supportedLevel(options.featureLevelMax),
       raiseInMs: status.role === 'leader' ? this.#parts.levels.inMs : null,
+      ...this.#parts.sickness.status,
     };
   }
 
@@ -142,8 +146,10 @@ export class StatusLoop {
     const { clock } = options;
     const isChecked = checks.hasStatus(name);
     const sentMs = clock.monotonicMs();
+    const answered = this.#parts.sickness.vitals.expectAnswer(name);
     this.#parts.requests.request(name, 'status', status, STATUS_INTERVAL_MS * 5).then(
       (answer) => {
+        answered();
         if (isChecked) checks.answered(name, readLogCheck(answer));
         const wall = readWall(answer);
         if (wall === null) return;

@@ -3,7 +3,7 @@ import type { Log } from '../../base/log.js';
 import type { Core } from '../../state/interface.js';
 import type { KnownCluster } from '../contract/known-cluster.js';
 import type { NodeTimings } from '../contract/options.js';
-import type { StatusBoard } from '../contract/status.js';
+import type { NodeStatus, StatusBoard } from '../contract/status.js';
 
 /** A node is marked as down once it has been stalled for this multiple of the stall limit, `stalledMs`. */
 const STALLED_DOWN_FACTOR = 10;
@@ -97,7 +97,7 @@ export class Supervisor {
         this.#parts.nodeDown(node.incarnation);
         continue;
       }
-      this.#checkStalled(node, watch, known?.status.applied ?? 0, commit, now);
+      this.#checkStalled(node, watch, known?.status, commit, now);
     }
     for (const incarnation of this.#watched.keys()) {
       if (!live.has(incarnation)) this.#watched.delete(incarnation);
@@ -123,20 +123,26 @@ export class Supervisor {
     return recent * 2 > others.length + 1;
   }
 
-  /** Marks a node as stalled if it does not apply the log in time, and as down if it does not catch up. */
+  /** Marks a node as stalled if it is sick or does not apply the log in time, and as down if it does not catch up. */
   #checkStalled(
     node: { name: string; incarnation: number; stalled: boolean },
     watch: Watch,
-    applied: number,
+    status: NodeStatus | undefined,
     commit: number,
     now: number,
   ): void {
     const { timings, log } = this.#parts;
+    const { applied = 0, rejectsCalls = false } = status ?? {};
+    if (rejectsCalls && !node.stalled) {
+      log.warn('member.stalled', { peer: node.name, applied, wanted: commit }, status?.sickness);
+      this.#parts.nodeStalled(node.incarnation, true);
+      return;
+    }
     if (applied >= watch.targetIndex) {
       watch.targetIndex = commit;
       watch.targetMs = now;
       watch.behindMs = 0;
-      if (node.stalled) {
+      if (node.stalled && !rejectsCalls) {
         log.info('member.caught_up', { peer: node.name });
         this.#parts.nodeStalled(node.incarnation, false);
       }

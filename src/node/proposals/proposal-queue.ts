@@ -45,6 +45,8 @@ export interface Proposal extends AnswerHandler {
   readonly isAlwaysAccepted?: boolean;
   /** True if no worker waits for the commands, so that they can share a batch with those of the next milliseconds. */
   readonly mayWait?: boolean;
+  /** True if the caller can turn to another node: see `interrupt`. Answers and `done` may then follow `failed`. */
+  readonly isInterruptible?: boolean;
 }
 
 /** A proposal in a batch, with the positions of its answers: from `first`, up to but not including `end`. */
@@ -107,6 +109,8 @@ export class ProposalQueue {
   #applyingCall = 0;
   /** Error for new proposals after `close`; null while the queue is open. */
   #closed: GearmeshError | null = null;
+  /** See `interrupt`. */
+  #rejection: (() => GearmeshError) | null = null;
   /** Proposals that wait for a retry although the first attempt may have been applied. */
   readonly #maybeApplied = new WeakSet<Proposal>();
   /** Proposals that may still be applied although their callers no longer wait. */
@@ -139,8 +143,9 @@ export class ProposalQueue {
    * proposal if its caller gives up. That function returns false if the proposal was or may be applied, or has already failed.
    */
   propose(proposal: Proposal): () => boolean {
-    if (this.#closed !== null) {
-      proposal.failed(this.#closed);
+    const rejection = this.#closed ?? (proposal.isInterruptible && this.#rejection?.());
+    if (rejection) {
+      proposal.failed(rejection);
       return () => false;
     }
     if (
@@ -191,7 +196,8 @@ export class ProposalQueue {
       this.#waiting.length > 0 &&
       this.#gathering === null &&
       this.#firstUnsent === this.#inFlight.length &&
-      this.#inFlight.length < WINDOW_BATCHES &&
+      // A sick node may apply nothing, but the last outcomes of its workers must still reach the leader.
+      (this.#inFlight.length < WINDOW_BATCHES || this.#rejection !== null) &&
       this.#parts.leaderInReach()
     ) {
       this.#encode();
@@ -259,6 +265,27 @@ export class ProposalQueue {
     }
     for (const proposal of requeued) this.#waitingBytes += proposal.bytes;
     this.#waiting = requeued.concat(this.#waiting);
+  }
+
+  /** Fails the interruptible proposals, and rejects new ones until it is called with null. Those that were sent may still be applied. */
+  interrupt(rejection: (() => GearmeshError) | null): void {
+    this.#rejection = rejection;
+    if (rejection === null) return;
+    const error = rejection();
+    const message = `the call may have been applied; ${error.message}`;
+    const unknown = new GearmeshError('OUTCOME_UNKNOWN', { message, outcome: 'UNKNOWN' });
+    this.#unpackUnsent();
+    const unsent = this.#waiting.filter((one) => one.isInterruptible);
+    this.#waiting = this.#waiting.filter((one) => !one.isInterruptible);
+    for (const { proposal } of this.#inFlight.flatMap((batch) => batch.calls)) {
+      if (!proposal.isInterruptible) continue;
+      this.#abandoned.add(proposal);
+      proposal.failed(unknown);
+    }
+    for (const proposal of unsent) {
+      this.#waitingBytes -= proposal.bytes;
+      proposal.failed(this.#maybeApplied.has(proposal) ? unknown : error);
+    }
   }
 
   /** Fails all proposals, because the node stops. Proposals that were already sent fail with OUTCOME_UNKNOWN. */

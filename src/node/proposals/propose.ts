@@ -27,7 +27,7 @@ export function propose(proposals: ProposalQueue, proposal: Proposal, signal: Ab
     return;
   }
   if (signal === undefined) {
-    proposals.propose(proposal);
+    proposals.propose({ ...proposal, isInterruptible: true });
     return;
   }
   let withdraw = (): boolean => false;
@@ -52,6 +52,7 @@ export function propose(proposals: ProposalQueue, proposal: Proposal, signal: Ab
   const settled = (): void => signal.removeEventListener('abort', onAbort);
   withdraw = proposals.propose({
     ...proposal,
+    isInterruptible: true,
     done: (revision) => {
       settled();
       proposal.done(revision);

@@ -35,6 +35,7 @@ export class LinearizableReads {
   #applying: Reader[] = [];
   #nextContext = 1;
   #retry: Timer | null = null;
+  #rejection: (() => GearmeshError) | null = null;
 
   constructor(parts: LinearizableReadsParts) {
     this.#parts = parts;
@@ -96,7 +97,14 @@ export class LinearizableReads {
 
   close(): void {
     this.#retry?.cancel();
-    const error = new GearmeshError('SHUTTING_DOWN');
+    this.interrupt(() => new GearmeshError('SHUTTING_DOWN'));
+  }
+
+  /** Fails all waiting readers, and rejects new ones until it is called with null. */
+  interrupt(rejection: (() => GearmeshError) | null): void {
+    this.#rejection = rejection;
+    if (rejection === null) return;
+    const error = rejection();
     const confirming = [...this.#confirming.values()].flat();
     for (const reader of [...confirming, ...this.#waiting, ...this.#applying]) reader.reject(error);
     this.#confirming.clear();
@@ -106,8 +114,8 @@ export class LinearizableReads {
 
   #wait(index: number, signal: AbortSignal | undefined): Promise<void> {
     return new Promise((resolve, reject) => {
-      if (signal?.aborted) {
-        reject(notConfirmed());
+      if (signal?.aborted || this.#rejection !== null) {
+        reject(this.#rejection?.() ?? notConfirmed());
         return;
       }
       // An aborted reader stays in its list until the list is processed next. Resolving the settled promise has no effect.

@@ -68,6 +68,12 @@ export function status(fields: Partial<NodeStatus> = {}): NodeStatus {
     hash: '',
     supports: 1,
     raiseInMs: null,
+    sickKind: '',
+    sickness: '',
+    rejectsCalls: false,
+    lags: false,
+    partners: [],
+    diskPendingMs: 0,
     ...fields,
   };
 }

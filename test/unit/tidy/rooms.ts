@@ -120,6 +120,11 @@ export const ROOMS: Readonly<Record<string, Room>> = {
     ],
     packages: [],
   },
+  'src/node/sickness': {
+    purpose: 'measures this node, and decides whether it is much slower than the others',
+    imports: ['base', 'type state', 'type storage', 'node/contract', 'type node/replication'],
+    packages: [],
+  },
   'src/node/engine': {
     purpose: 'combines the rooms above into one replica; the duties of a leader',
     imports: [
@@ -136,6 +141,7 @@ export const ROOMS: Readonly<Record<string, Room>> = {
       'node/proposals',
       'node/serving',
       'node/members',
+      'node/sickness',
     ],
     packages: ['node:*'],
   },

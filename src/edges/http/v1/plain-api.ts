@@ -21,6 +21,8 @@ export interface PlainMetrics {
 
 interface PlainApiParts {
   readonly access: Pick<RequestAccess, 'caller' | 'isExhausted'>;
+  /** True if clients should open a new connection, which a load balancer can send to another node. */
+  readonly isSick?: () => boolean;
   readonly clock: Clock;
   readonly log: Log;
   readonly metrics?: PlainMetrics;
@@ -74,7 +76,8 @@ export class PlainApi {
     const onPath = ROUTES.filter(({ pattern }) => pattern.test(path));
     const route = onPath.find((one) => methodsOf(one).includes(request.method!)) ?? onPath[0];
     const send = (reply: Reply): Promise<void> => {
-      if (this.#isClosed || access.isExhausted(request)) response.setHeader('Connection', 'close');
+      if (this.#isClosed || this.#parts.isSick?.() || access.isExhausted(request))
+        response.setHeader('Connection', 'close');
       return exchange.send(reply);
     };
     let status = NOT_DELIVERED;

@@ -248,6 +248,8 @@ const clusterView: ClusterView = {
       stateHash: 'ab',
       stateHashIndex: 8,
       condition: 'serving',
+      sickness: '',
+      diskPendingMs: 0,
       supports: 2,
     },
   ],
@@ -288,6 +290,8 @@ export class FakeNode implements NodeApi {
     topKeys: async () => [],
   };
   phase: NodeApi['phase'] = 'ready';
+  sickness = '';
+  isFit = true;
   diskSpace: NodeApi['diskSpace'] = 'here';
   readonly calls: unknown[][] = [];
   readonly submitted: JobSpec[][] = [];

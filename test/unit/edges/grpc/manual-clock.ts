@@ -8,6 +8,7 @@ export class ManualClock implements Clock {
   #now = 0;
   #timers = new Set<{ at: number; fn: () => void }>();
   monotonicMs = () => this.#now;
+  cpuMs = (): number => 0;
   wallMs = () => 1_700_000_000_000 + this.#now;
   defer = (fn: () => void) => {
     setImmediate(fn);
