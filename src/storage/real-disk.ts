@@ -1,15 +1,9 @@
-import { constants, fdatasync, readSync, writev, writevSync } from 'node:fs';
+import { constants, fdatasync, readSync, writev } from 'node:fs';
 import * as fs from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
 import type { Disk, DiskFile } from './disk.js';
 import { systemCode } from './errors.js';
 import { lockPath } from './real-lock.js';
-
-/**
- * Largest write that runs directly on the event loop, in bytes. Copying this amount to the page cache takes less time than
- * passing it to another thread. fdatasync waits for the disk, so it always runs on another thread.
- */
-const WRITE_ON_LOOP_BYTES = 128 * 1024;
 
 class RealFile implements DiskFile {
   readonly path: string;
@@ -20,18 +14,12 @@ class RealFile implements DiskFile {
     this.#handle = handle;
   }
 
+  /** Even a small write runs on another thread, because it can hang with the disk. */
   async write(parts: readonly Uint8Array[], position: number): Promise<void> {
     let left = parts;
     let at = position;
     let total = 0;
     for (const part of left) total += part.length;
-    if (total <= WRITE_ON_LOOP_BYTES) {
-      const written = writevSync(this.#handle.fd, left, at);
-      if (written === total) return;
-      total -= written;
-      at += written;
-      left = skipBytes(left, written);
-    }
     while (total > 0) {
       const written = await writeParts(this.#handle.fd, left, at);
       total -= written;
