@@ -7,7 +7,7 @@ import { INTERVAL_FACTOR_MAX } from '../../src/node/snapshots/snapshots.js';
 import type { PeerAddress } from '../../src/peer/types.js';
 import type { Settings } from '../../src/state/types.js';
 import { withDelayedSyncs } from './delayed-syncs.js';
-import { MemoryDisk } from './memory-disk.js';
+import { type DiskOperation, MemoryDisk } from './memory-disk.js';
 import { SimNetwork } from './network.js';
 import type { SeededRandom } from './random.js';
 import { SyncTime } from './sync-time.js';
@@ -34,6 +34,7 @@ const COMPARE_INTERVAL = 16;
 export interface SimClusterOptions {
   readonly nodes: number;
   readonly settings?: Partial<Settings>;
+  readonly timings?: Partial<typeof DEFAULT_TIMINGS>;
   /** Bug planted to test the checks: a sync of the log returns before the data is durable. */
   readonly plantedBug?: 'acknowledge-before-sync';
   readonly snapshotLogBytes?: number;
@@ -72,6 +73,10 @@ export class SimNode {
   /** The last fatal error of a process on this machine; null if there was none. */
   fatal: Error | null = null;
   readonly syncTime: SyncTime;
+  /** Each returns what a disk operation must wait for, or null. */
+  readonly stalls = new Set<(operation: DiskOperation) => Promise<void> | null>();
+  /** Number of `CONDITIONS` in effect. */
+  conditions = 0;
   readonly zoneData = new SimZoneData();
   /** Disk operations in progress. */
   pendingDiskOperations = 0;
@@ -153,6 +158,7 @@ export class SimNode {
     this.#clock = clock;
     this.disk.before = async (operation) => {
       const isSync = operation.kind === 'sync';
+      for (const stall of this.stalls) await stall(operation);
       await this.#wait(isSync ? this.syncTime.ms : OPERATION_MS, clock);
       if (isSync && operation.path.includes('/wal/')) this.logSyncs += 1;
     };
@@ -186,7 +192,7 @@ export class SimNode {
       },
       advertised: address,
       settings: this.settings ?? options.settings ?? {},
-      timings: DEFAULT_TIMINGS,
+      timings: { ...DEFAULT_TIMINGS, ...options.timings },
       segmentBytes: SEGMENT_BYTES,
       snapshotLogBytes: options.snapshotLogBytes ?? SNAPSHOT_LOG_BYTES,
       keepLogBytes: options.keepLogBytes ?? KEEP_LOG_BYTES,

@@ -12,6 +12,7 @@ const STATES: { readonly [event in LogEvent]?: State } = {
   'member.down': 'nodeDowns',
   'member.lagging': 'nodeDowns',
   'member.stalled': 'nodesStalled',
+  'node.sick': 'nodesSick',
   'clock.off': 'clockErrorsDetected',
   'clock.handover': 'clockHandovers',
   'disk.low': 'fullDiskRefusals',

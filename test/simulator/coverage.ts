@@ -14,6 +14,8 @@ export const STATES = [
   'reproposals',
   'nodeDowns',
   'nodesStalled',
+  'nodesSick',
+  'sickMinorities',
   'leasesLost',
   'sessionResumes',
   'jobsReservedAhead',

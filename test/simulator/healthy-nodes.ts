@@ -39,7 +39,7 @@ export class HealthyNodes {
 
   #isTroubled(node: SimNode): boolean {
     const { nodes, changing, network, leader } = this.#cluster;
-    if (changing.has(node) || !nodes.includes(node)) return true;
+    if (node.conditions > 0 || changing.has(node) || !nodes.includes(node)) return true;
     if (!node.up || node.paused || node.syncTime.ms[1] >= SLOW_SYNC_MS) return true;
     if (network.faults.lossPermille > 0 || network.faults.maxDelayMs > 1) return true;
     if (nodes.some(({ name }) => network.isCut(name, node.name) || network.isCut(node.name, name)))

@@ -25,6 +25,9 @@ const CONNECT_MS = 20;
 /** Time after which a connection breaks if it is blocked or one of its processes is paused. */
 const TIMEOUT_MS = 3_000;
 const CLOSE_NOTICE_MS = 0.5;
+/** Share of lost packets at a lossy node, and the first timeout after which TCP repeats a packet. */
+const PACKET_LOSS_PERMILLE = 200;
+const RETRANSMIT_MS = 200;
 
 /**
  * Network between simulated nodes. Frames pass through the production codec; they can be delayed, lost, or cut off by
@@ -36,6 +39,8 @@ export class SimNetwork {
   readonly #transports = new Map<string, SimTransport>();
   /** Blocked directions as `from>to`, each with the number of faults that block it. */
   readonly #cut = new Map<string, number>();
+  /** Nodes whose links lose packets. A frame then arrives late, and delays the later ones of its channel. */
+  readonly lossy = new Set<string>();
   #connections = 0;
   /** Called when the receiver of a frame throws an error. The error would end a real process. */
   onUncaught: (name: string, error: Error) => void = (_, error) => {
@@ -131,6 +136,13 @@ export class SimNetwork {
     return this.#connections;
   }
 
+  retransmissionsMs(from: string, to: string): number {
+    if (!this.lossy.has(from) && !this.lossy.has(to)) return 0;
+    let ms = 0;
+    while (ms < TIMEOUT_MS / 3 && this.world.random.chance(PACKET_LOSS_PERMILLE)) ms += ms + RETRANSMIT_MS;
+    return ms;
+  }
+
   delay(): number {
     return this.world.random.between(this.faults.minDelayMs, this.faults.maxDelayMs);
   }
@@ -210,7 +222,8 @@ export class SimTransport implements Transport {
       if (isRandomLoss) this.#network.randomlyLost += 1;
       return true;
     }
-    const arrivalMs = Math.max(link.lastArrivals[channel], world.now + this.#network.delay());
+    const delayMs = this.#network.delay() + this.#network.retransmissionsMs(this.name, to);
+    const arrivalMs = Math.max(link.lastArrivals[channel], world.now + delayMs);
     link.lastArrivals[channel] = arrivalMs;
     const { control, data, bulk } = link.lastArrivals;
     if (arrivalMs < Math.max(control, data, bulk)) this.#network.reordered += 1;

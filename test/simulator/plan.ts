@@ -80,7 +80,10 @@ const OLD_DISK = 'old-disk';
 /** Members are added, promoted, removed and moved. The plan draws it after `OLD_DISK`, for the same reason. */
 const RESIZE = 'resize';
 
-export const FAULT_KINDS = [...CLUSTER_FAULTS, OLD_DISK, RESIZE, ...ACCESS_FAULTS] as const;
+/** A node hangs or crawls: see `CONDITIONS`. The plan draws it after the loads. */
+const SICK = 'sick';
+
+export const FAULT_KINDS = [...CLUSTER_FAULTS, OLD_DISK, RESIZE, SICK, ...ACCESS_FAULTS] as const;
 export type FaultKind = (typeof FAULT_KINDS)[number];
 
 /** Additions to the basic load. They need feature level 4, the last four level 5. With any of them, most jobs have keys. */
@@ -147,6 +150,7 @@ export function planOf(seed: number): SimPlan {
   if (random.chance(share)) faults.push(OLD_DISK);
   if (random.chance(Math.min(share, 500))) faults.push(RESIZE);
   if (loads.length > 0 && random.chance(700)) loads.push('ahead');
+  if (random.chance(share)) faults.push(SICK);
   return {
     seed,
     nodes,

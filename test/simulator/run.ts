@@ -21,6 +21,7 @@ import { keepJournal } from './journal/journal.js';
 import { ACCESS_FAULTS, type SimPlan } from './plan.js';
 import type { RunReport, SimViolation } from './report.js';
 import { checkAtRest, whyNotAtRest } from './rest.js';
+import { checkSickMinority } from './sick-minority.js';
 import { Workload } from './workload/index.js';
 import { World } from './world.js';
 
@@ -139,6 +140,9 @@ export async function runPlan(plan: SimPlan, options: RunOptions = {}): Promise<
   await world.run(world.now + plan.chaosMs, () => false);
   await world.run(world.now + EXTENSION_MS, isEnough);
   faults.stop();
+  if (plan.faults.includes('sick')) {
+    for (const text of await checkSickMinority(faultContext)) invariants.report('sick-minority', text);
+  }
   const absence = new Absence(faultContext);
   if (plan.faults.includes('silent-node')) await absence.begin();
   if (!(await world.run(world.now + LIVENESS_MS, isEnough)))

@@ -31,6 +31,8 @@ describe('a node that responds but applies no entries', () => {
     await fixture.pass(100);
     expect(fixture.stateOf(leader, second)).toBe('queued');
     const busy = await fixture.startWorker(other, 10, { name: 'busy' });
+    await fixture.until(() => busy.leases.length === 1);
+    busy.session.ack([busy.leases[0]!.token]);
     await fixture.until(() => busy.leases.length === 2);
     expect(busy.leases.map((one) => one.job).sort()).toEqual([job, second].sort());
     // An attempt that no worker began does not count.

@@ -8,6 +8,7 @@ import { networkFaults } from './network.js';
 import { oldDiskFault } from './old-disk.js';
 import { oldEntriesFaults } from './old-entries.js';
 import { processFaults } from './process.js';
+import { sickFault } from './sick.js';
 import { upgradeFaults } from './upgrade.js';
 
 /**
@@ -46,6 +47,7 @@ export class FaultScheduler {
       ...oldEntriesFaults(context),
       ...upgradeFaults(context, plan.loads.length > 0),
       oldDiskFault(context),
+      sickFault(context),
     ];
     // Each run prefers different kinds of faults.
     this.#enabled = all

@@ -3,8 +3,11 @@ import { createCore, encodeEntry, encodeNodeUp, NO_EFFECTS } from '../../../src/
 import type { Core } from '../../../src/state/interface.js';
 import type { Effects, JobSpec, JobView } from '../../../src/state/types.js';
 import { createBodyStore } from '../../../src/storage/index.js';
+import { jobSpec } from '../../simulator/job-spec.js';
 import { EPOCH_WALL_MS, World } from '../../simulator/world.js';
 import { createTestBuilder, type TestBuilder } from '../state/test-builder.js';
+
+export { jobSpec };
 
 /** A state machine to which tests apply entries one by one. */
 export class Machine {
@@ -85,30 +88,6 @@ export async function pass(world: World, ms: number): Promise<void> {
 
 export function newWorld(): World {
   return new World(1);
-}
-
-/** The specification of a job of function `f`. */
-export function jobSpec(fields: Partial<JobSpec> = {}): JobSpec {
-  return {
-    id: '',
-    function: 'f',
-    payload: Buffer.from('payload'),
-    payloadBlob: null,
-    contentType: '',
-    metadata: [],
-    priority: 1,
-    runAtWall: 0,
-    delayMs: 0,
-    uniqueKey: '',
-    retry: null,
-    runTimeoutMs: 0,
-    startDeadlineWall: 0,
-    retentionMs: -1,
-    traceparent: '',
-    foreground: false,
-    seed: 1,
-    ...fields,
-  };
 }
 
 /** Returns the result of a promise, and fails after `ms` of virtual time. */

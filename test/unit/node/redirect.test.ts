@@ -6,7 +6,7 @@ const WORKERS = 300;
 const REDIRECT_MS = 3_000;
 
 /** Goal: an election must not move thousands of workers. */
-describe('workers of a node without a leader', () => {
+describe('workers of a node without a leader that does not count as sick', () => {
   let fixture: SimFixture;
   let isolated: SimNode;
   /** Virtual ms at which workers were redirected. */
@@ -14,7 +14,7 @@ describe('workers of a node without a leader', () => {
   let cutMs: number;
 
   beforeEach(async () => {
-    fixture = await SimFixture.started(21);
+    fixture = await SimFixture.started(21, { timings: { sickMs: 0 } });
     isolated = fixture.follower;
     redirectedMs = [];
     const opened = Array.from({ length: WORKERS }, () =>
