@@ -9,6 +9,7 @@ import {
   blobUnreachable,
   checkRef,
   diskFullError,
+  ENOUGH_COPIES,
   isBroken,
   isDamaged,
   isFull,
@@ -20,9 +21,11 @@ import {
   noMajority,
   uploadsError,
 } from './errors.js';
+import { Fetches } from './fetches.js';
 import { Intake } from './intake.js';
+import { Interruptions } from './interruptions.js';
 import { BlobKeeper } from './keeper.js';
-import { type BlobsParts, Notifier } from './parts.js';
+import { type BlobsParts, connectedPeers, Notifier } from './parts.js';
 import { readBlob } from './reading.js';
 import { Spread } from './spread.js';
 import { type BlobSink, type BlobSource, BlobTransfers } from './transfers.js';
@@ -32,6 +35,8 @@ import { Upload, type UploadHost } from './upload.js';
 const RECOUNT_MS = 30_000;
 /** Maximum number of deleted blobs of which other nodes still have to be notified. */
 const DELETIONS_MAX = 10_000;
+/** Maximum number of blobs in `Lingering`. It bounds the open files here, and the unwritten chunks at a peer whose disk hangs. */
+export const LINGERING_MAX = 32;
 
 /** Streams of a blob that a majority has already stored. They continue because their receivers have almost the whole blob. */
 interface Lingering {
@@ -66,6 +71,8 @@ export class Blobs {
   readonly claims: BlobClaims;
   readonly #parts: BlobsParts;
   readonly #transfers: BlobTransfers;
+  readonly #fetches: Fetches;
+  readonly #interruptions = new Interruptions();
   readonly #keeper: BlobKeeper;
   readonly #uploads = new Set<Upload>();
   readonly #lingering = new Set<Lingering>();
@@ -87,8 +94,18 @@ export class Blobs {
       accept: (_, put) => this.#accept(put),
       serve: (ref) => this.#serve(ref),
     });
+    this.#fetches = new Fetches({
+      clock: parts.clock,
+      transfers: this.#transfers,
+      peers: () => connectedPeers(parts),
+    });
     const isClaimed = (id: string): boolean => this.claims.isReferenced(id) || this.#isUploading(id);
-    this.#keeper = new BlobKeeper({ ...parts, transfers: this.#transfers, isClaimed });
+    this.#keeper = new BlobKeeper({
+      ...parts,
+      transfers: this.#transfers,
+      fetches: this.#fetches,
+      isClaimed,
+    });
   }
 
   get statistics(): BlobStatistics {
@@ -106,7 +123,11 @@ export class Blobs {
     };
   }
 
-  async create(size: number, call: CallOptions): Promise<BlobWriter> {
+  create(size: number, call: CallOptions): Promise<BlobWriter> {
+    return this.#interruptions.call(this.#create(size, call), (upload) => upload.abort());
+  }
+
+  async #create(size: number, call: CallOptions): Promise<BlobWriter> {
     const { core, store, random, uploadsMax, cluster, diskReserveBytes } = this.#parts;
     if (call.signal?.aborted) throw new GearmeshError('CANCELLED');
     const { settings } = core;
@@ -141,12 +162,11 @@ export class Blobs {
 
   read(ref: BlobRef, offset: number, call: CallOptions): AsyncIterable<Uint8Array> {
     checkRef(ref);
-    const { store, transport, cluster } = this.#parts;
-    return readBlob(
+    const chunks = readBlob(
       {
-        store,
-        transfers: this.#transfers,
-        peers: () => cluster.peerNames.filter((name) => transport.isConnected(name)),
+        store: this.#parts.store,
+        transfers: this.#fetches,
+        peers: () => connectedPeers(this.#parts),
         damaged: (reason) => this.#keeper.damaged(ref, reason),
         absent: (lacking) => this.#absent(ref, lacking),
       },
@@ -154,13 +174,18 @@ export class Blobs {
       offset,
       call.signal,
     );
+    return this.#interruptions.stream(chunks);
   }
 
   /**
    * Counts again which voters of the current membership have the blob, and sends the blob to those that lack it. Rejects if no
    * majority has stored it within 30 s.
    */
-  async recount(ref: BlobRef, signal: AbortSignal | undefined): Promise<void> {
+  recount(ref: BlobRef, signal: AbortSignal | undefined): Promise<void> {
+    return this.#interruptions.call(this.#recount(ref, signal));
+  }
+
+  async #recount(ref: BlobRef, signal: AbortSignal | undefined): Promise<void> {
     const { core, store, clock } = this.#parts;
     const opened = (await this.#openIntact(ref)) ?? (await this.#obtain(ref));
     const { wall } = core;
@@ -191,6 +216,12 @@ export class Blobs {
       this.#recounts.delete(recount);
       this.#linger(ref.id, spread, () => void opened.close().catch(() => {}));
     }
+  }
+
+  /** Fails the running uploads, downloads and recounts of this node's callers at once, even if they wait for the disk. */
+  interrupt(error: GearmeshError): void {
+    for (const upload of [...this.#uploads]) upload.fail(error);
+    this.#interruptions.interrupt(error);
   }
 
   /** Deletes a blob on all nodes. No job may refer to the blob, and no later call may use it. */
@@ -390,6 +421,8 @@ export class Blobs {
     const one: Lingering = { id, spread, close };
     if (!this.#stopped && spread.linger()) this.#lingering.add(one);
     else this.#endLingering(one);
+    const [oldest] = this.#lingering;
+    if (this.#lingering.size > LINGERING_MAX) this.#end(oldest!.id, ENOUGH_COPIES);
   }
 
   #endLingering(one: Lingering): void {
@@ -398,7 +431,7 @@ export class Blobs {
     one.close();
   }
 
-  /** Ends the remaining streams of a blob that is no longer needed. */
+  /** Ends the remaining streams of a blob. */
   #end(id: string, reason: string): void {
     for (const one of [...this.#lingering]) {
       if (one.id !== id) continue;

@@ -34,6 +34,9 @@ export function diskFullError(diskReserveBytes: number): GearmeshError {
 /** Sent by a node that lacks a requested blob. Nodes compare this text, so it must not change. */
 export const NOT_HERE = 'it is not here';
 
+/** Sent by a node that stops a stream although the blob is still needed. Nodes compare this text, so it must not change. */
+export const ENOUGH_COPIES = 'a majority has the blob';
+
 /** Error for a blob that all nodes lack. If no job refers to the blob, it is enough that half of the nodes lack it. */
 export function blobNotFound(): GearmeshError {
   return new GearmeshError('NOT_FOUND', { message: 'no node has this payload or result' });

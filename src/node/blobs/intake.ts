@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import type { BlobDraft } from '../../storage/index.js';
 import type { KnownCluster } from '../contract/known-cluster.js';
-import { isBroken } from './errors.js';
+import { ENOUGH_COPIES, isBroken } from './errors.js';
 import type { BlobEnd, BlobSink } from './transfers.js';
 
 export interface IntakeHost {
@@ -60,7 +60,8 @@ export class Intake implements BlobSink {
 
   stopped(reason: string): void {
     if (this.#isSealed) {
-      this.#host.stopped(this.#draft.id);
+      // A copy of a needed blob stays, because another node may have counted it already.
+      if (reason !== ENOUGH_COPIES) this.#host.stopped(this.#draft.id);
       return;
     }
     this.#draft

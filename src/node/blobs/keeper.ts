@@ -1,8 +1,9 @@
 import { COPY_COUNT_VALID_MS, sameBlob } from '../../state/index.js';
 import type { BlobRef } from '../../state/types.js';
 import { isBroken, NOT_HERE } from './errors.js';
+import { type Fetches, SILENCE_MS } from './fetches.js';
 import { Intake, type IntakeHost } from './intake.js';
-import type { BlobsParts } from './parts.js';
+import { type BlobsParts, connectedPeers } from './parts.js';
 import type { BlobTransfers } from './transfers.js';
 
 /**
@@ -43,6 +44,7 @@ interface TimeByClocks {
 
 export interface KeeperParts extends BlobsParts {
   readonly transfers: BlobTransfers;
+  readonly fetches: Fetches;
   /** True if a caller of this node may still refer to the blob. */
   readonly isClaimed: (id: string) => boolean;
 }
@@ -235,15 +237,20 @@ export class BlobKeeper {
     for (const missing of this.#missing.values()) {
       if (this.#stopped || this.#fetching.size >= FETCHES_MAX || checks-- === 0) return;
       const { id } = missing.ref;
-      // A peer is already sending this blob, so it will be complete soon.
-      if (missing.retryAtMs > now || this.#fetching.has(id) || transfers.receives(id)) continue;
-      this.#fetch(missing);
+      if (missing.retryAtMs > now || this.#fetching.has(id)) continue;
+      if (transfers.receives(id)) this.#stopSilentSender(id);
+      else this.#fetch(missing);
     }
+  }
+
+  /** Stops an upload of a complete blob whose sender has stalled, so that the blob can be fetched from another node. */
+  #stopSilentSender(id: string): void {
+    this.#parts.transfers.stopReceiving(id, 'the sender made no progress', 2 * SILENCE_MS);
   }
 
   #fetch(missing: Missing): void {
     const { ref } = missing;
-    const peers = this.#peers();
+    const peers = connectedPeers(this.#parts);
     const peer = peers[missing.attempts % Math.max(1, peers.length)];
     // Without a connected peer, no attempt is counted and no delay begins, so that the next peer to connect is asked at once.
     if (peer === undefined) return;
@@ -262,7 +269,7 @@ export class BlobKeeper {
    */
   async obtain(ref: BlobRef): Promise<ReadonlyMap<string, string> | null> {
     const reasons = new Map<string, string>();
-    for (const peer of this.#peers()) {
+    for (const peer of connectedPeers(this.#parts)) {
       await this.#waitForWriter(ref.id);
       if (this.#stopped || this.#isIntact(ref.id)) break;
       const reason = await this.#fetchFrom(peer, ref);
@@ -277,6 +284,7 @@ export class BlobKeeper {
     const { clock, store } = this.#parts;
     const until = clock.monotonicMs() + WRITER_WAIT_MS;
     while (!this.#stopped && (this.#fetching.has(id) || store.writes(id)) && clock.monotonicMs() < until) {
+      this.#stopSilentSender(id);
       await new Promise<void>((resolve) => {
         clock.setTimer(CHECK_MS, resolve);
       });
@@ -285,7 +293,7 @@ export class BlobKeeper {
 
   /** Fetches a blob. Resolves with null when the blob is here, otherwise with the reason of the failure. */
   async #fetchFrom(peer: string, ref: BlobRef): Promise<string | null> {
-    const { transfers, store, cluster, fatal } = this.#parts;
+    const { fetches, store, cluster, fatal } = this.#parts;
     if (cluster.isDiskLow) return 'the disk is nearly full';
     if (this.#isIntact(ref.id)) return null;
     if (this.#stopped || this.#fetching.has(ref.id) || store.writes(ref.id))
@@ -300,7 +308,7 @@ export class BlobKeeper {
       const draft = await store.begin(ref.id, this.#damaged.has(ref.id));
       const reason = await new Promise<string | null>((onEnd) => {
         const sink = new Intake(this.#intake, draft, ref, onEnd);
-        stop = stopReason === null ? transfers.get(peer, ref, 0, sink) : null;
+        stop = stopReason === null ? fetches.get(peer, ref, 0, sink) : null;
         if (stop === null) sink.stopped(stopReason ?? 'the peer is not connected or its queue is full');
       });
       if (reason === null) this.#fetched += 1;
@@ -322,9 +330,5 @@ export class BlobKeeper {
     // The warning is logged only once, after as many attempts as there are peers. The metrics count the further attempts.
     if (allAsked) this.#parts.log.warn('blob.missing', fields);
     else this.#parts.log.debug('blob.fetch_failed', fields);
-  }
-
-  #peers(): string[] {
-    return this.#parts.cluster.peerNames.filter((name) => this.#parts.transport.isConnected(name));
   }
 }

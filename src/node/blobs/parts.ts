@@ -38,6 +38,10 @@ export interface BlobsParts {
   readonly fatal: (error: Error) => void;
 }
 
+export function connectedPeers({ cluster, transport }: BlobsParts): string[] {
+  return cluster.peerNames.filter((name) => transport.isConnected(name));
+}
+
 /** Wakes all callers that wait for a change. */
 export class Notifier {
   #waiting: (() => void)[] = [];

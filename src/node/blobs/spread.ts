@@ -1,5 +1,6 @@
 import type { KnownCluster } from '../contract/known-cluster.js';
 import { nameOf } from '../contract/members.js';
+import { ENOUGH_COPIES } from './errors.js';
 import type { BlobsParts } from './parts.js';
 import { type BlobSource, type BlobTransfers, type Outgoing, WINDOW_CHUNKS } from './transfers.js';
 
@@ -85,7 +86,7 @@ export class Spread {
   linger(): boolean {
     this.#closed = true;
     for (const stream of [...this.#streams.values()]) {
-      if (this.#source.chunks - stream.written > 2 * WINDOW_CHUNKS) stop(stream, 'a majority has the blob');
+      if (this.#source.chunks - stream.written > 2 * WINDOW_CHUNKS) stop(stream, ENOUGH_COPIES);
     }
     return this.#streams.size > 0;
   }

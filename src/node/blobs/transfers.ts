@@ -194,7 +194,9 @@ class Incoming {
   readonly #parts: TransfersParts;
   readonly #transfer: number;
   readonly #sink: Promise<BlobSink | null>;
-  readonly #onEnd: () => void;
+  readonly #onEnd: (idle: Promise<void>) => void;
+  /** Chunks that the sink has not got yet. A stop frees them, even if the sink hangs. */
+  #chunks: Uint8Array[] = [];
   #next: number;
   #written: number;
   #confirmed: number;
@@ -204,11 +206,12 @@ class Incoming {
   #ended = false;
   #progressMs: number;
 
+  /** `onEnd` gets a promise that resolves when the current call of the sink has ended. */
   constructor(
     parts: TransfersParts,
     o: { peer: string; id: string; transfer: number; fetch: boolean; from: number },
     sink: Promise<BlobSink | null>,
-    onEnd: () => void,
+    onEnd: (idle: Promise<void>) => void,
   ) {
     this.#parts = parts;
     this.peer = o.peer;
@@ -241,8 +244,10 @@ class Incoming {
     }
     this.#next += 1;
     this.#progressMs = this.#parts.clock.monotonicMs();
+    this.#chunks.push(frame.bytes);
     this.#then(async () => {
-      await (await this.#sink)?.piece(frame.bytes);
+      const bytes = this.#chunks.shift()!;
+      await (await this.#sink)?.piece(bytes);
       this.#written += 1;
       this.#progressMs = this.#parts.clock.monotonicMs();
       const many = this.#written - this.#confirmed >= WINDOW_CHUNKS / 4;
@@ -268,16 +273,22 @@ class Incoming {
       const frame = { type: 'blob-stop', transfer: this.#transfer, fetch: this.fetch, reason } as const;
       this.#parts.transport.send(this.peer, 'control', frame);
     }
-    this.#onEnd();
+    this.#chunks = [];
+    this.#onEnd(this.#work);
     // The sink is stopped after its current write has finished.
     void this.#work.then(async () => (await this.#sink.catch(() => null))?.stopped(reason));
   }
 
+  /** Time for which the stream has been waiting for its sender, milliseconds; 0 while it waits for its sink. */
+  get silentMs(): number {
+    if (this.#ended || this.#written < this.#next) return 0;
+    return this.#parts.clock.monotonicMs() - this.#progressMs;
+  }
+
   /** Checks the time limit. Must be called regularly. */
   checkTimeout(): void {
-    const idleMs = this.#parts.clock.monotonicMs() - this.#progressMs;
-    const limitMs = this.fetch ? STREAM_STALL_MS : PUT_STALL_MS;
-    if (this.#written === this.#next && idleMs > limitMs) this.stop('the sender made no progress');
+    if (this.silentMs > (this.fetch ? STREAM_STALL_MS : PUT_STALL_MS))
+      this.stop('the sender made no progress');
   }
 
   #then(step: () => Promise<void>): void {
@@ -290,7 +301,7 @@ class Incoming {
     if (this.#isClosed) return;
     this.#isClosed = true;
     this.#confirm(true);
-    this.#onEnd();
+    this.#onEnd(this.#work);
   }
 
   #confirm(sealed: boolean): void {
@@ -314,6 +325,10 @@ export class BlobTransfers {
   readonly #parts: TransfersParts;
   readonly #outgoing = new Map<string, Outgoing>();
   readonly #incoming = new Map<string, Incoming>();
+  /** Requests whose file is being opened. The value is false once the peer has stopped the request. */
+  readonly #opening = new Map<string, boolean>();
+  /** Number of incoming streams, including stopped ones that still wait for the disk. */
+  #receiving = 0;
   #started = 0;
 
   constructor(parts: TransfersParts) {
@@ -350,10 +365,10 @@ export class BlobTransfers {
     return (reason) => incoming.stop(reason);
   }
 
-  /** Stops streams in which peers send this blob to this node. */
-  stopReceiving(id: string, reason: string): void {
+  /** Stops streams in which peers send this blob to this node, if they have been silent for at least `silentMs`. */
+  stopReceiving(id: string, reason: string, silentMs = 0): void {
     for (const incoming of [...this.#incoming.values()]) {
-      if (incoming.id === id && !incoming.fetch) incoming.stop(reason);
+      if (incoming.id === id && !incoming.fetch && incoming.silentMs >= silentMs) incoming.stop(reason);
     }
   }
 
@@ -361,7 +376,7 @@ export class BlobTransfers {
     switch (frame.type) {
       case 'blob-put': {
         const { id, transfer } = frame;
-        const full = this.#incoming.size >= STREAMS_MAX;
+        const full = this.#receiving >= STREAMS_MAX;
         const sink = full
           ? Promise.reject(new Error('too many blobs are being received'))
           : this.#parts.accept(from, frame);
@@ -382,6 +397,7 @@ export class BlobTransfers {
         return;
       case 'blob-stop': {
         const key = keyOf(from, frame);
+        if (this.#opening.has(key)) this.#opening.set(key, false);
         this.#outgoing.get(key)?.stop(frame.reason, false);
         this.#incoming.get(key)?.stop(frame.reason, false);
         return;
@@ -421,18 +437,22 @@ export class BlobTransfers {
       const reason = (error as Error).message;
       this.#parts.transport.send(peer, 'control', { type: 'blob-stop', transfer, fetch: true, reason });
     };
-    if (this.#outgoing.size >= STREAMS_MAX) {
+    if (this.#outgoing.size + this.#opening.size >= STREAMS_MAX) {
       refuse(new Error('too many blobs are being sent'));
       return;
     }
-    this.#parts.serve({ id, size, digest: Buffer.from(digest) }).then(({ source, close }) => {
-      if (from <= source.chunks)
+    const key = keyOf(peer, { transfer, fetch: true });
+    this.#opening.set(key, true);
+    const served = this.#parts.serve({ id, size, digest: Buffer.from(digest) }).then(({ source, close }) => {
+      if (this.#opening.get(key) === false) close();
+      else if (from <= source.chunks)
         this.#send({ peer, transfer, fetch: true, source, from }, { progressed: () => {}, ended: close });
       else {
         close();
         refuse(new Error(`chunk ${from} was requested, and the blob has ${source.chunks} chunks`));
       }
     }, refuse);
+    void served.finally(() => this.#opening.delete(key));
   }
 
   #send(
@@ -461,7 +481,9 @@ export class BlobTransfers {
     });
     // A stream with this key exists if the peer was restarted and reuses its transfer numbers.
     this.#incoming.get(key)?.stop('the sender started another stream with its number', false);
-    const incoming = new Incoming(this.#parts, o, sink, () => {
+    this.#receiving += 1;
+    const incoming = new Incoming(this.#parts, o, sink, (idle) => {
+      void idle.then(() => this.#receiving--);
       if (this.#incoming.get(key) === incoming) this.#incoming.delete(key);
     });
     this.#incoming.set(key, incoming);

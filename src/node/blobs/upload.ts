@@ -97,7 +97,7 @@ export class Upload implements BlobWriter {
     }
     if (this.#partial !== null) this.#append(this.#partial.subarray(0, this.#partialBytes));
     this.#partial = null;
-    await this.#work;
+    await this.#untilDone(this.#work);
     this.#throwIfFailed();
     // The proof that a majority stores the blob carries this time. Each node measures the age of its copy from the moment it
     // seals the copy. The time is read before that, so that no copy is older than the proof.
@@ -105,7 +105,7 @@ export class Upload implements BlobWriter {
     const end = { size: this.#received, digest: this.#hash.digest() };
     this.#end = end;
     this.#spread.resume();
-    await this.#draft.seal(end.digest).catch((error: unknown) => this.#failed(error));
+    await this.#untilDone(this.#draft.seal(end.digest));
     this.#throwIfFailed();
     this.#host.sealedHere(this.id);
     this.#spread.sealedHere = true;
@@ -120,6 +120,7 @@ export class Upload implements BlobWriter {
     // The upload may have been cancelled since the majority was reached.
     this.#throwIfFailed();
     this.#phase = 'done';
+    this.#recent.clear();
     const ref: BlobRef = { id: this.id, ...end };
     this.#host.ended(this);
     this.#host.counted(ref, { configuration, wall }, { spread: this.#spread, draft: this.#draft });
@@ -240,6 +241,19 @@ export class Upload implements BlobWriter {
     while (this.#error === null && !condition()) await this.#notifier.wait();
     this.#waits -= 1;
     this.#throwIfFailed();
+  }
+
+  /** Waits for work of this disk, or until the upload has failed. */
+  async #untilDone(work: Promise<void>): Promise<void> {
+    let isDone = false;
+    work.then(
+      () => {
+        isDone = true;
+        this.#notifier.notify();
+      },
+      (error: unknown) => this.#failed(error),
+    );
+    while (this.#error === null && !isDone) await this.#notifier.wait();
   }
 
   #throwIfFailed(): void {

@@ -11,6 +11,8 @@ import { pieceBytes, TRANSFER_STALL_MS, UNWRITTEN_BYTES_MAX } from './snapshot-s
 
 /** Progress is reported to the sender once this many bytes are written, or earlier if no piece waits to be written. */
 const REPORT_BYTES = UNWRITTEN_BYTES_MAX / 8;
+/** Number of abandoned transfers that may wait for the disk. Each keeps its unwritten pieces in memory. */
+const ABANDONED_MAX = 2;
 
 export interface ReceiverParts {
   readonly core: Pick<Core, 'appliedIndex'>;
@@ -53,6 +55,8 @@ export class SnapshotReceiver {
    * Resolves when no abandoned transfer writes any more. The next transfer waits for that, because the store allows one writer.
    */
   #abandoned: Promise<void> = Promise.resolve();
+  /** Number of the transfers for which `#abandoned` waits. */
+  #abandonedCount = 0;
   #stopped = false;
 
   constructor(parts: ReceiverParts) {
@@ -153,6 +157,10 @@ export class SnapshotReceiver {
       this.#report(from, frame.transfer, 0, 'the disk is full, or no file descriptor is free');
       return;
     }
+    if (this.#abandonedCount >= ABANDONED_MAX) {
+      this.#report(from, frame.transfer, 0, 'earlier snapshots still wait for the disk');
+      return;
+    }
     const before = Promise.all([this.#parts.storeFree(), this.#abandoned]);
     const writer = before.then(() => this.#parts.store.begin(mark));
     const incoming: Incoming = {
@@ -188,6 +196,8 @@ export class SnapshotReceiver {
     const lastWrite = incoming.work.catch(() => {}).then(() => incoming.writer);
     const before = this.#abandoned;
     this.#abandoned = before.then(() => lastWrite.then((writer) => writer.abort())).catch(() => {});
+    this.#abandonedCount += 1;
+    void this.#abandoned.then(() => this.#abandonedCount--);
   }
 
   #report(to: string, transfer: number, piece: number, refusal: string): void {

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { type BlobEnd, type BlobSink, BlobTransfers } from '../../../src/node/blobs/transfers.js';
 import type { PeerFrame } from '../../../src/peer/types.js';
-import { World } from '../../simulator/world.js';
+import { newWorld, pass } from './parts.js';
 
 const ID = 'ab'.repeat(16);
 const DIGEST = Buffer.alloc(32, 1);
@@ -29,7 +29,7 @@ class Sink implements BlobSink {
 
 /** One node, and a peer whose frames the test sends. */
 class Fixture {
-  readonly world = new World(1, () => {});
+  readonly world = newWorld();
   readonly sent: PeerFrame[] = [];
   readonly sink = new Sink();
   /** Sink for the next incoming blob; null: the node already has the blob. */
@@ -172,6 +172,21 @@ describe('a stream from a peer', () => {
     expect(fixture.sink.events.at(-1)).toBe('stopped: the sender made no progress');
   });
 
+  it('counts towards the maximum after its stop, until the disk has finished its write', async () => {
+    const fixture = new Fixture();
+    fixture.sink.hold = fixture.world.sleep(1_000);
+    for (let transfer = 1; transfer <= 257; transfer++) {
+      fixture.put(transfer);
+      fixture.piece(0, CHUNK, transfer);
+      await pass(fixture.world, 1);
+      fixture.receive({ type: 'blob-stop', transfer, fetch: false, reason: '' });
+    }
+    await pass(fixture.world, 1_000);
+    fixture.put(258);
+    await pass(fixture.world, 1);
+    expect(fixture.sent.filter(({ type }) => type === 'blob-stop')).toMatchObject([{ transfer: 257 }]);
+  });
+
   it('is rejected above the maximum number of streams', async () => {
     const fixture = new Fixture();
     for (let i = 1; i <= 256; i++) fixture.put(i);
@@ -202,6 +217,14 @@ describe('a stream that a peer requested', () => {
     expect(fixture.sink.events).toEqual(['closed']);
   });
 
+  it('sends nothing if it was stopped while its file was being opened', async () => {
+    const fixture = new Fixture();
+    fixture.receive({ type: 'blob-get', transfer: 1, id: ID, size: 1, digest: DIGEST, from: 0 });
+    fixture.receive({ type: 'blob-stop', transfer: 1, fetch: true, reason: '' });
+    await pass(fixture.world, 1);
+    expect([fixture.sent, fixture.sink.events]).toEqual([[], ['closed']]);
+  });
+
   it('is rejected if the first chunk does not exist or the blob is not here', async () => {
     const fixture = new Fixture();
     fixture.receive({ ...get, from: 4 });
@@ -224,7 +247,7 @@ describe('a stream that a peer requested', () => {
 
 describe('two nodes that send a blob to each other', () => {
   it('continue one stream when the other one is stopped', async () => {
-    const world = new World(1);
+    const world = newWorld();
     const node = (ownName: string): BlobTransfers =>
       new BlobTransfers({
         ownName,

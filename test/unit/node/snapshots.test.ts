@@ -130,6 +130,19 @@ describe('the transfer of a snapshot', () => {
     expect(sender.isDelayed('n2')).toBe(true);
   });
 
+  it('is refused while two abandoned transfers wait for a hung disk, and succeeds afterwards', async () => {
+    const hang = world.sleep(35_000);
+    disk.before = () => hang;
+    for (let i = 0; i < 4; i++) {
+      sender.start('n2', message, message.snapshot!);
+      await pass(world, 12_000);
+    }
+    expect(answers.filter(({ refusal }) => refusal.includes('wait for the disk'))).toMatchObject([
+      { transfer: 3 },
+    ]);
+    expect(reported).toEqual([false, false, false, true]);
+  });
+
   it('is refused by a receiver that gets more bytes than the limit', async () => {
     disk.before = () => world.sleep(1_000);
     const piece = (number: number): PeerFrame => ({
