@@ -28,6 +28,7 @@ export function followSickness(parts: SickLeaveParts): void {
   if (!rejectsCalls) return;
   const error = sickError(running);
   engine.jobWatchers.failAll(error);
+  engine.blobs.interrupt(error);
   polls.interrupt(error);
   queues.fail(error);
   const addresses = engine.cluster.peerNames

@@ -139,7 +139,7 @@ export class SimNetwork {
   retransmissionsMs(from: string, to: string): number {
     if (!this.lossy.has(from) && !this.lossy.has(to)) return 0;
     let ms = 0;
-    while (ms < TIMEOUT_MS / 3 && this.world.random.chance(PACKET_LOSS_PERMILLE)) ms += ms + RETRANSMIT_MS;
+    while (ms < TIMEOUT_MS / 3 && this.world.random.chance(PACKET_LOSS_PERMILLE)) ms = ms * 2 + RETRANSMIT_MS;
     return ms;
   }
 

@@ -168,7 +168,10 @@ export class Sickness {
       const known = board.current(name);
       if (known === null || clock.monotonicMs() - known.atMs > age * this.vitals.hangMs) continue;
       const { partners, leader } = known.status;
-      const group = well.filter((other) => other === name || partners.includes(other));
+      // A starved node finds its links quick, so both ends must agree.
+      const isPartner = (other: string): boolean =>
+        partners.includes(other) && board.current(other)?.status.partners.includes(name) !== false;
+      const group = well.filter((other) => other === name || isPartner(other));
       if (group.length * 2 > voters.length && !found?.leader)
         found = { leader: group.includes(leader) ? leader : '' };
     }

@@ -1,7 +1,7 @@
 import type { NodeStatus } from '../../../src/node/contract/status.js';
 import { createCore, encodeEntry, encodeNodeUp, NO_EFFECTS } from '../../../src/state/index.js';
 import type { Core } from '../../../src/state/interface.js';
-import type { Effects, JobSpec, JobView } from '../../../src/state/types.js';
+import type { Effects, JobView } from '../../../src/state/types.js';
 import { createBodyStore } from '../../../src/storage/index.js';
 import { jobSpec } from '../../simulator/job-spec.js';
 import { EPOCH_WALL_MS, World } from '../../simulator/world.js';
