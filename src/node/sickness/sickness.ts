@@ -115,7 +115,6 @@ export class Sickness {
       this.disks.probeOthers(this.#parts.cluster.peerNames);
       if (this.#majority(TO_BEGIN, (name) => this.disks.isQuicker(name)) !== null) return 'disk';
     }
-    const isQuick = (_: string, status?: NodeStatus): boolean => status?.lags !== true;
     if (cpu.isSlow && !this.#followsLoad() && this.#majority(TO_BEGIN, isQuick) !== null) return 'cpu';
     if (this.#isCutOff(TO_BEGIN, (name) => this.vitals.link(name).isSlow)) return 'network';
     return log.isSlow && this.#majority(TO_BEGIN, isQuick) !== null ? 'log' : null;
@@ -182,7 +181,7 @@ export class Sickness {
   #isCutOff(age: number, isBad: (name: string) => boolean): boolean {
     const { cluster } = this.#parts;
     const bad = cluster.peerNames.filter(isBad);
-    const majority = bad.length === 0 ? null : this.#majority(age, () => true);
+    const majority = bad.length === 0 ? null : this.#majority(age, age === TO_BEGIN ? isQuick : () => true);
     if (majority === null) return false;
     const voters = cluster.voterNames;
     return (
@@ -210,6 +209,10 @@ export class Sickness {
     if (kind === 'network' && bad.length > 0) return `the link to ${bad.join(' and ')} is cut or slow`;
     return 'applies the log later than the other nodes';
   }
+}
+
+function isQuick(_name: string, status?: NodeStatus): boolean {
+  return status?.lags !== true;
 }
 
 const PAST_CAUSES: Readonly<Record<SicknessKind, string>> = {

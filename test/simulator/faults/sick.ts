@@ -52,6 +52,8 @@ function cut(links: 'one' | 'all', ...directions: readonly ('out' | 'in')[]): Co
     );
     return () => {
       for (const end of ends) end();
+      // With TCP, frames are lost only together with their connection.
+      for (const { name } of peers) network.disconnect(node.name, name);
     };
   };
 }
