@@ -51,7 +51,7 @@ export class Spread {
         ended: (reason) => {
           this.#streams.delete(id);
           if (reason === null) this.#sealed.add(id);
-          else this.#retryAtMs.set(id, clock.monotonicMs() + RETRY_MS);
+          else if (transport.isConnected(name)) this.#retryAtMs.set(id, clock.monotonicMs() + RETRY_MS);
           this.#onChange();
         },
       });

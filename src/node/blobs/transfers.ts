@@ -349,7 +349,7 @@ export class BlobTransfers {
       type: 'blob-put',
       transfer,
       id: source.id,
-      size: source.announced,
+      size: end?.size ?? source.announced,
       digest: end?.digest ?? new Uint8Array(0),
     });
     return sent ? this.#send({ peer, transfer, fetch: false, source, from: 0 }, listener) : null;
