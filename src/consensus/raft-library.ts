@@ -246,6 +246,7 @@ export class RaftLibrary {
     const before = raft.msgs.length;
     raft.Step(message);
     if (isRejectedVote(message)) this.#takeCommit(message);
+    if (message.type === MessageType.MsgVote) this.#hurryIfAhead(message);
     const { type, context, entries } = message;
     if (type !== MessageType.MsgApp || context !== COMMIT_ONLY || entries.length > 0) return;
     raft.msgs = raft.msgs.filter(
@@ -261,6 +262,14 @@ export class RaftLibrary {
     const { raft } = this;
     if (this.isLeader || logTerm === 0 || !raft.raftLog.maybeCommit(commit, logTerm)) return;
     if (this.#hasUnappliedChange()) raft.becomeFollower(raft.term, raft.lead);
+  }
+
+  /** A candidate whose log is behind that of this node has deposed the leader, and may not win. This node then tries soon. */
+  #hurryIfAhead({ term, index, logTerm }: Message): void {
+    const { raft } = this;
+    if (term !== raft.term || raft.vote !== '' || raft.hasLeader() || raft.raftLog.isUpToDate(index, logTerm))
+      return;
+    raft.electionElapsed = Math.max(raft.electionElapsed, Math.floor(raft.randomizedElectionTimeout * 0.75));
   }
 
   /** At the leader: reports that its own log is durable up to `index`. This may commit entries and release reads. */

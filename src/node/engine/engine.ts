@@ -195,7 +195,8 @@ export class Engine {
     this.#failover = new Failover({
       ...common,
       requests,
-      probe: (name, ms) => transport.probe(name, ms),
+      probe: (name, ms) =>
+        board.current(name)?.status.rejectsCalls ? Promise.resolve(false) : transport.probe(name, ms),
       lastLog: () => ({ term: cluster.appliedTerm, index: consensus.status().lastIndex }),
       clockOff: () => board.clocks.judge()?.isOff ?? false,
       campaign: () => this.#campaign(),
@@ -307,7 +308,9 @@ export class Engine {
   }
 
   receiveStatus(from: string, body: unknown): LogCheck | null {
-    return this.#statusLoop.receive(from, body);
+    const check = this.#statusLoop.receive(from, body);
+    if (this.board.current(from)?.status.rejectsCalls) this.#failover.peerSick(from);
+    return check;
   }
 
   answerLeaderLost(body: unknown): Promise<unknown> {

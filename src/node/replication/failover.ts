@@ -25,13 +25,16 @@ const ROUNDS_MAX = 4;
 /** Minimum time between two fast failovers of this node: an unstable link must not depose one leader after the other. */
 const COOLDOWN_MS = 2_000;
 
+/** Time for a sick leader to hand over by itself. */
+const HAND_OVER_MS = 100;
+
 export interface FailoverParts {
   readonly cluster: Pick<KnownCluster, 'ownName' | 'otherVoters' | 'leaderName' | 'term'>;
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Log;
   readonly requests: PeerRequests;
-  /** Resolves to true if `name` responds in time. */
+  /** Resolves to true if `name` responds in time and is not sick. */
   readonly probe: (name: string, timeoutMs: number) => Promise<boolean>;
   /** Term of the last applied entry, and index of the last log entry. */
   readonly lastLog: () => { term: number; index: number };
@@ -84,6 +87,12 @@ export class Failover {
       .finally(() => {
         this.#running = false;
       });
+  }
+
+  /** `name` has reported that it is sick. If it is the leader, its bad links or its lack of CPU time can delay the hand-over. */
+  peerSick(name: string): void {
+    if (name === this.#parts.cluster.leaderName)
+      this.#parts.clock.setTimer(HAND_OVER_MS, () => this.peerLost(name));
   }
 
   /** Answers another node's question whether this node can reach the leader. `body`: name of the leader. */

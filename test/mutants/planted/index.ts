@@ -12,6 +12,7 @@ import { NODE } from './node.js';
 import { RELATED } from './relations.js';
 import { REPAIRS } from './repair.js';
 import { SCHEDULES } from './schedules.js';
+import { SICK } from './sick.js';
 import { STORAGE } from './storage.js';
 
 export const MUTANTS: readonly Mutant[] = [
@@ -29,4 +30,5 @@ export const MUTANTS: readonly Mutant[] = [
   ...BACKUPS,
   ...MEMBERS,
   ...AHEAD,
+  ...SICK,
 ];

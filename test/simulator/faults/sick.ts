@@ -26,7 +26,7 @@ function disk(matches: (operation: DiskOperation) => boolean, ms?: number): Cond
   };
 }
 
-export function repeated(condition: Condition, onMs: number, offMs: number): Condition {
+function repeated(condition: Condition, onMs: number, offMs: number): Condition {
   return (cluster, node) => {
     let end: (() => void) | null = condition(cluster, node);
     const toggle = (): void => {
@@ -65,7 +65,7 @@ const frozen: Condition = (_, node) => {
 const hungSyncs = disk(({ kind }) => kind === 'sync');
 
 /** Conditions in which a node is neither well nor dead. */
-export const CONDITIONS = {
+const CONDITIONS = {
   'hung syncs': hungSyncs,
   'hung writes': disk(({ kind }) => kind === 'write'),
   'hung reads': disk(({ kind }) => kind === 'read'),

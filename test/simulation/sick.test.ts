@@ -1,0 +1,195 @@
+import { describe, expect, it } from 'vitest';
+import type { SimNode } from '../simulator/cluster.js';
+import { CONDITION_NAMES, type ConditionName, sicken } from '../simulator/faults/sick.js';
+import { jobSpec } from '../simulator/job-spec.js';
+import { ProgressProbe } from '../simulator/progress-probe.js';
+import { checkProgress } from '../simulator/sick-minority.js';
+import { SimFixture } from '../unit/node/sim-fixture.js';
+
+/** A cluster with a client and a worker, which begin at the leader. */
+async function loaded(options: Parameters<typeof SimFixture.started>[1] = {}) {
+  const fixture = await SimFixture.started(7, options);
+  const { cluster, leader } = fixture;
+  const probe = new ProgressProbe(cluster, leader);
+  await fixture.pass(400);
+  fixture.lines.length = 0;
+  const logged = (event: string) => fixture.lines.filter((line) => line.includes(` ${event} `));
+  return { fixture, cluster, leader, probe, logged };
+}
+
+const rejects = (node: SimNode) => node.node!.engine!.sickness.rejectsCalls;
+const submit = ({ node }: SimNode, id = node!.newJobId()) =>
+  node!.submit('default', [jobSpec({ id })], { allOrNothing: false });
+
+describe.each(['leader', 'follower'] as const)(
+  'a healthy majority makes progress while the %s has',
+  (role) => {
+    // The probe alone reads nothing, and causes no snapshots or spilled jobs. Simulated runs do.
+    it.each(CONDITION_NAMES.filter((name) => !/reads|snapshots|spilled/.test(name)))('%s', async (name) => {
+      const fixture = await SimFixture.started(5);
+      expect(await checkProgress(fixture.cluster, { sick: new Map([[fixture[role], name]]) })).toEqual([]);
+      const others = fixture.lines
+        .filter((line) => line.includes(' node.sick '))
+        .map((line) => line.split(' ')[1]);
+      expect(new Set(others).size).toBeLessThanOrEqual(1);
+    });
+  },
+);
+
+describe('a sick node', () => {
+  it('reports true outcomes, names the cause, and returns by itself', async () => {
+    const fixture = await SimFixture.started(3);
+    const { cluster, leader: sick } = fixture;
+    const api = sick.node!;
+    const functions = [{ name: 'other', concurrency: 0, runTimeoutMs: 0 }];
+    const request = { namespace: 'default', worker: 'w', functions, requestId: '', maxJobs: 1, bytesMax: 0 };
+    const poll = api.leaseJobs({ ...request, durationMs: 1_000, waitMs: 60_000 }, {}).catch((error) => error);
+    await fixture.pass(100);
+    const end = sicken(cluster, sick, 'hung syncs');
+    const [sent, rejected] = [api.newJobId(), api.newJobId()];
+    await expect(fixture.settled(submit(sick, sent))).rejects.toMatchObject({ outcome: 'UNKNOWN' });
+    expect(await poll).toMatchObject({ outcome: 'UNKNOWN' });
+    await fixture.pass(13_500);
+    const cause = 'a sync has been pending for 14 s';
+    const error = { code: 'NO_LEADER', outcome: 'NOT_APPLIED', message: expect.stringContaining(cause) };
+    await expect(submit(sick, rejected)).rejects.toMatchObject(error);
+    await expect(api.cluster({ consistency: 'linearizable', minRevision: 0 })).rejects.toMatchObject(error);
+    for (const { node } of cluster.nodes) {
+      const { members } = await node!.cluster({ consistency: 'eventual', minRevision: 0 });
+      expect(members.filter((one) => one.sickness)).toMatchObject([
+        { name: sick.name, sickness: cause, condition: 'stalled' },
+      ]);
+    }
+    await expect(fixture.settled(fixture.leader.node!.transferLeadership(sick.name, {}))).rejects.toThrow(
+      cause,
+    );
+
+    end();
+    await fixture.until(() => !rejects(sick), 2_000);
+    await fixture.submit(sick);
+    expect(api.sickness).toBe('recovering from a slow disk');
+    await fixture.until(() => api.isFit, 6_000);
+    expect([sent, rejected].map((id) => fixture.core(sick).findJob('default', id) !== null)).toEqual([
+      true,
+      false,
+    ]);
+  });
+
+  it('stays unready between relapses, and costs one change of the leader', async () => {
+    const { fixture, cluster, leader, logged } = await loaded();
+    sicken(cluster, leader, 'syncs that hang every few seconds');
+    await fixture.pass(20_000);
+    expect(logged('node.well')).toEqual([]);
+    expect(logged('leader.changed')).toHaveLength(cluster.nodes.length);
+  });
+
+  it('stays sick while its disk is slow and the cluster is idle', async () => {
+    const { fixture, cluster, leader, probe } = await loaded();
+    sicken(cluster, leader, 'slow syncs');
+    await fixture.until(() => rejects(leader));
+    probe.stop();
+    await fixture.pass(20_000);
+    expect(leader.node!.sickness).toMatch(/^the disk is slow: a sync took (250|300) ms$/);
+  });
+
+  it('starts no election', async () => {
+    const { fixture, cluster, leader } = await loaded();
+    sicken(cluster, leader, 'slow syncs');
+    await fixture.pass(3_000);
+    const { consensus } = leader.node!.booted!;
+    consensus.campaign();
+    expect(consensus.status().role).toBe('follower');
+  });
+
+  it('serves again when the cluster needs it', async () => {
+    const { fixture, cluster, leader } = await loaded();
+    sicken(cluster, leader, 'slow syncs');
+    await fixture.pass(3_000);
+    expect(rejects(leader)).toBe(true);
+    fixture.leader.kill();
+    await fixture.until(() => leader.node!.isFit, 5_000);
+    await fixture.submit(leader);
+  });
+
+  it('that recovers does not keep the next sick leader in office', async () => {
+    const { fixture, cluster, leader } = await loaded();
+    const end = sicken(cluster, leader, 'hung syncs');
+    await fixture.pass(2_000);
+    end();
+    await fixture.until(() => !rejects(leader));
+    const next = fixture.leader;
+    sicken(cluster, next, 'hung syncs');
+    await fixture.until(() => rejects(next) && leader.node!.isFit, 2_000);
+    await fixture.submit(leader, {}, 1_000);
+  });
+});
+
+describe('no node is sick', () => {
+  const common: ConditionName[] = [
+    'hung syncs',
+    'slow syncs',
+    'syncs that hang every few seconds',
+    'a starved process',
+  ];
+  it.each(common.flatMap((name) => [[3, name] as const, [1, name] as const]))(
+    'if all %i have %s',
+    async (nodes, name) => {
+      const { fixture, cluster, logged } = await loaded({ nodes });
+      const ends = cluster.nodes.map((node) => sicken(cluster, node, name));
+      await fixture.pass(8_000);
+      for (const end of ends) end();
+      await fixture.pass(1_000);
+      expect([...logged('node.sick'), ...logged('leader.changed')]).toEqual([]);
+    },
+  );
+
+  it('if a common disk hangs, and only one node uses it', async () => {
+    const fixture = await SimFixture.started(7);
+    await fixture.submit(fixture.leader);
+    await fixture.pass(3_000);
+    for (const node of fixture.cluster.nodes) sicken(fixture.cluster, node, 'hung syncs');
+    void fixture.leader.node!.engine!.snapshots.take();
+    await fixture.pass(5_000);
+    expect(fixture.leader.node!.engine!.status.diskPendingMs).toBeGreaterThan(4_000);
+    expect(fixture.lines.filter((line) => line.includes('node.sick'))).toEqual([]);
+  });
+
+  it('if the leader is late because it is busy', async () => {
+    const { fixture, cluster, leader, logged } = await loaded();
+    sicken(cluster, leader, 'a starved process');
+    for (let i = 0; i < 200; i++) {
+      leader.clock!.busyMs += 40;
+      await fixture.pass(40);
+    }
+    expect([...logged('node.sick'), ...logged('leader.changed')]).toEqual([]);
+  });
+
+  it('if starvation has followed the load to it', async () => {
+    const { fixture, cluster, leader, logged } = await loaded();
+    const end = sicken(cluster, leader, 'a starved process');
+    await fixture.until(() => cluster.leader !== null && cluster.leader !== leader);
+    end();
+    sicken(cluster, fixture.leader, 'a starved process');
+    await fixture.pass(20_000);
+    expect(logged('node.sick')).toHaveLength(1);
+    expect(cluster.nodes.every(({ node }) => node!.isFit)).toBe(true);
+  });
+
+  it('with node-sick-ms 0', async () => {
+    const { fixture, cluster, leader, logged } = await loaded({ timings: { sickMs: 0 } });
+    sicken(cluster, leader, 'hung syncs');
+    await fixture.pass(5_000);
+    expect(logged('node.sick')).toEqual([]);
+  });
+});
+
+it('an upload of unknown size ends although its links broke after the last byte', async () => {
+  const fixture = await SimFixture.started(3);
+  const { cluster, follower } = fixture;
+  const writer = await fixture.settled(follower.node!.createBlob(-1, {}));
+  const end = sicken(cluster, follower, 'no links');
+  const stored = writer.write(Buffer.from('payload')).then(() => writer.finish());
+  await fixture.pass(100);
+  end();
+  expect(await fixture.settled(stored, 500)).toMatchObject({ size: 7 });
+});
