@@ -1,5 +1,6 @@
+import { inDoubt } from '../node/contract/in-doubt.js';
 import type { CallOptions } from '../node/contract/interface.js';
-import type { GearmeshError } from '../state/errors.js';
+import { GearmeshError } from '../state/errors.js';
 import { type Judge, USE_INTERVAL_MS } from './judge.js';
 import type { Rechecked } from './rechecks.js';
 import { type Check, errorOf, type Refusal } from './refusals.js';
@@ -112,15 +113,17 @@ export class Activities implements Rechecked {
     return { signal: controller.signal, release };
   }
 
-  /** Runs a waiting call. When `check` no longer passes, it aborts the call and rejects with the refusal. */
+  /** Runs a waiting call. When `check` no longer passes, it aborts the call and rejects with the refusal and the call's outcome. */
   async during<T>(check: Check, call: CallOptions, wait: (call: CallOptions) => Promise<T>): Promise<T> {
     const { signal, release } = this.signal(call, () => this.isWithdrawn(check()));
     try {
       return await wait({ ...call, signal });
     } catch (error) {
       const refusal = check();
-      if (this.isWithdrawn(refusal)) this.#judge.enforce(refusal);
-      throw error;
+      if (!this.isWithdrawn(refusal)) throw error;
+      this.#judge.record(refusal);
+      const isUnknown = error instanceof GearmeshError && error.outcome === 'UNKNOWN';
+      throw isUnknown ? inDoubt(errorOf(refusal)) : errorOf(refusal);
     } finally {
       release();
     }

@@ -1,3 +1,4 @@
+import { inDoubt } from '../node/contract/in-doubt.js';
 import type {
   Assignment,
   CallOptions,
@@ -23,7 +24,12 @@ export function leaseJobs(guard: Guard, o: LeaseRequest, call: CallOptions): Pro
   return guard.change(check, call, async () => {
     const jobs = await (o.waitMs === 0 ? lease(call) : activities.during(check, call, lease));
     const refusal = check();
-    if (refusal !== null && judge.rejects(refusal)) release(guard, o, jobs);
+    if (refusal !== null && judge.rejects(refusal) && jobs.length > 0) {
+      release(guard, o, jobs);
+      judge.record(refusal);
+      // The leases were granted, and their release can fail.
+      throw inDoubt(errorOf(refusal));
+    }
     judge.enforceAgain(refusal);
     // A repeated request id gets the leases of the first request, which may have named other functions.
     const rights = judge.effective;

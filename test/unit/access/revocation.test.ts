@@ -95,7 +95,7 @@ it('nothing that follows a revocation in the same log entry is delivered', async
   const watched = await f.job('idle');
   await f.open(api, port, 'mail');
   await f.settled(api.watchJob('default', watched, watcher, LATEST));
-  const poll = codeOf(api.leaseJobs(leaseRequest('pay', { waitMs: 60_000 }), {}));
+  const poll = api.leaseJobs(leaseRequest('pay', { waitMs: 60_000 }), {}).catch((error: unknown) => error);
   await f.pass(100);
   const node = f.leader.node!;
   const specs = [specOf(node, 'mail'), specOf(node, 'pay')];
@@ -114,7 +114,7 @@ it('nothing that follows a revocation in the same log entry is delivered', async
   expect([port.jobs, watcher.events, await poll]).toEqual([
     [],
     ['accepted', 'UNAUTHENTICATED'],
-    'UNAUTHENTICATED',
+    expect.objectContaining({ code: 'UNAUTHENTICATED', outcome: 'UNKNOWN' }),
   ]);
   expect(specs.map(({ id }) => f.stateOf(f.leader, id))).toEqual(['queued', 'queued']);
 });
