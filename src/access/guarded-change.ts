@@ -27,6 +27,11 @@ export function change<Name extends OperationName>(
   const subject = subjectOf(request);
   const runIf = (check: Check): Promise<ResultOf<Name>> =>
     guard.audited(check, call, (audited) => node.change(name, request, audited));
+  /** As `runIf`. The state checks the functions of the subject, which can change until the command is applied. */
+  const runWithin = (namespace: string, check: Check): Promise<ResultOf<Name>> =>
+    guard.audited(check, call, (audited) =>
+      node.change(name, { ...request, reach: reachOf(guard, permission, namespace) }, audited),
+    );
   switch (subject.kind) {
     case 'cluster':
       return runIf(() => judge.check(permission));
@@ -42,12 +47,7 @@ export function change<Name extends OperationName>(
         return judge.checkObject(permission, scope, notFound('job', subject.id));
       });
     case 'group':
-      return guard.audited(
-        () => checkNamespace(guard, permission, subject.namespace),
-        call,
-        (audited) =>
-          node.change(name, { ...request, reach: reachOf(guard, permission, subject.namespace) }, audited),
-      );
+      return runWithin(subject.namespace, () => checkNamespace(guard, permission, subject.namespace));
     case 'lease':
       return guard.change(
         () => judge.checkLease(subject.token),
@@ -58,7 +58,9 @@ export function change<Name extends OperationName>(
       return applySchedules(guard, request as RequestOf<'applySchedules'>, call) as Promise<never>;
     case 'schedule':
       return withSchedule(guard, permission, subject, call, (scope) =>
-        runIf(() => judge.checkObject(permission, scope, notFound('schedule', subject.id))),
+        runWithin(subject.namespace, () =>
+          judge.checkObject(permission, scope, notFound('schedule', subject.id)),
+        ),
       );
   }
 }

@@ -25,6 +25,7 @@ import * as scheduleApply from './commands/schedule-apply.js';
 import * as scheduleCreate from './commands/schedule-create.js';
 import * as scheduleDelete from './commands/schedule-delete.js';
 import * as scheduleSet from './commands/schedule-set.js';
+import * as scheduleWithin from './commands/schedule-within.js';
 import * as sessions from './commands/sessions.js';
 import { submit } from './commands/submit.js';
 import { submitAll } from './commands/submit-all.js';
@@ -59,6 +60,7 @@ const FILES = [
   scheduleCreate,
   scheduleDelete,
   scheduleSet,
+  scheduleWithin,
   sessions,
   updateJob,
   zone,

@@ -2,13 +2,13 @@ import { ByteReader, type ByteWriter, MalformedBytesError } from '../base/bytes.
 import { f64, list, u32 } from './format.js';
 import { record } from './record-format.js';
 import { type FrozenPage, type Pages, PlainPage, StatePage } from './snapshot/page.js';
-import { type Hash64, mixId, mixSeq } from './tables/hash.js';
+import { type Hash64, mixId, mixSeq, mixText } from './tables/hash.js';
 import { TombIndex } from './tables/tomb-index.js';
 import type { Settings } from './types.js';
 
 /**
  * 32-bit words of a tombstone: id (4), seq with state (2), token (2), revision (2), digest of the submission, digest of the
- * outcome.
+ * outcome. Token and revision have 53 bits each. The 11 bits above each hold one half of `namespaceDigest`, or 0.
  */
 const WORDS = 12;
 const ENTRIES_PER_PAGE = 4096;
@@ -16,11 +16,20 @@ const ENTRIES_PER_PAGE = 4096;
 const GENERATIONS = 8;
 const GENERATION_ENTRIES_MAX = 2 ** 22 - 1;
 const TWO_32 = 4294967296;
+/** Bits that a safe integer uses in its second word. */
+const HIGH_BITS = 21;
+const HIGH_MASK = 2 ** HIGH_BITS - 1;
+const SPARE_BITS = 32 - HIGH_BITS;
 /**
  * Stored in a tombstone instead of a job state if the id does not belong to a job. The id is then that of a coalesced submission,
  * a coalesced schedule or a deleted schedule. The seq in the tombstone identifies the job or schedule that was joined or deleted.
  */
 export const ALIAS = 7;
+
+/** Has 22 bits, and is never 0. */
+function namespaceDigest(namespace: string): number {
+  return mixText(namespace, 1) >>> (32 - 2 * SPARE_BITS) || 1;
+}
 
 /** Tombstones of one generation in the order of their creation. Entries are only appended. */
 class TombPage extends StatePage {
@@ -106,7 +115,7 @@ class Generation {
   }
 
   seq(entry: number): number {
-    return this.word(entry, 4) + (this.word(entry, 5) & 0x1fffff) * TWO_32;
+    return this.word(entry, 4) + (this.word(entry, 5) & HIGH_MASK) * TWO_32;
   }
 
   state(entry: number): number {
@@ -127,16 +136,22 @@ class Tombstone {
     return this.generation!.state(this.entry);
   }
   get token(): number {
-    return this.generation!.word(this.entry, 6) + this.generation!.word(this.entry, 7) * TWO_32;
+    return this.generation!.word(this.entry, 6) + (this.generation!.word(this.entry, 7) & HIGH_MASK) * TWO_32;
   }
   get revision(): number {
-    return this.generation!.word(this.entry, 8) + this.generation!.word(this.entry, 9) * TWO_32;
+    return this.generation!.word(this.entry, 8) + (this.generation!.word(this.entry, 9) & HIGH_MASK) * TWO_32;
   }
   get digest(): number {
     return this.generation!.word(this.entry, 10);
   }
   get outcome(): number {
     return this.generation!.word(this.entry, 11);
+  }
+  /** True also if the tombstone has no digest of a namespace. */
+  mayBelongTo(namespace: string): boolean {
+    const half = (word: number): number => this.generation!.word(this.entry, word) >>> HIGH_BITS;
+    const stored = half(7) | (half(9) << SPARE_BITS);
+    return stored === 0 || stored === namespaceDigest(namespace);
   }
   id(word: number): number {
     return this.generation!.word(this.entry, word);
@@ -239,6 +254,7 @@ export class Dedupe extends PlainPage {
     revision: number,
     digest: number,
     outcome: number,
+    namespace: string | null = null,
   ): void {
     this.#pages.touch(this);
     const generation = this.#current(wall, settings);
@@ -252,6 +268,7 @@ export class Dedupe extends PlainPage {
     }
     const at = page.grow();
     const { words } = page;
+    const scope = namespace === null ? 0 : namespaceDigest(namespace);
     words[at] = a;
     words[at + 1] = b;
     words[at + 2] = c;
@@ -259,9 +276,9 @@ export class Dedupe extends PlainPage {
     words[at + 4] = seq >>> 0;
     words[at + 5] = Math.floor(seq / TWO_32) | (state << 29);
     words[at + 6] = token >>> 0;
-    words[at + 7] = Math.floor(token / TWO_32);
+    words[at + 7] = Math.floor(token / TWO_32) | (scope << HIGH_BITS);
     words[at + 8] = revision >>> 0;
-    words[at + 9] = Math.floor(revision / TWO_32);
+    words[at + 9] = Math.floor(revision / TWO_32) | ((scope >>> SPARE_BITS) << HIGH_BITS);
     words[at + 10] = digest;
     words[at + 11] = outcome;
     const time = Dedupe.time(a, b);

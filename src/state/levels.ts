@@ -36,7 +36,11 @@
  *   - A job that is cancelled between two attempts has the error CANCELLED, not that of its last attempt.
  *   - Backups: the commands `noteBackup` and `resumeRestored`, two times in `meta`, and the flag `pausedByRestore` of functions.
  *   - The commands `reserveAhead`, `returnAhead` and `passReserved`, and `FLAG_AHEAD` of jobs.
- * - 6: open until the next release.
+ * - 6, open until the next release:
+ *   - A released attempt does not count in the total `started`: functions store `startsUndone`.
+ *   - A job that started for a Gearman worker, but did not reach it, returns to its place and costs no attempt.
+ *   - The tombstone of a job has a digest of its namespace, which conditions check.
+ *   - The command `scheduleWithin`.
  */
 export const FIRST_LEVEL = 1;
 
@@ -45,6 +49,12 @@ export const CORRECTED_LEVEL = 5;
 
 /** First feature level that records backups and restores. */
 export const BACKUP_LEVEL = 5;
+
+/** First feature level that undoes the start of a returned job. */
+export const UNDONE_START_LEVEL = 6;
+
+/** First feature level that checks the namespace of a deleted predecessor, and the function of a schedule that is changed. */
+export const SCOPE_LEVEL = 6;
 
 /** Highest feature level that this version supports. */
 export const SUPPORTED_LEVEL = 6;

@@ -1,6 +1,6 @@
 import { countTimes } from '../../base/cron-timing.js';
 import { variants } from '../codec.js';
-import { count } from '../format.js';
+import { count, type ReadOf } from '../format.js';
 import { record } from '../record-format.js';
 import { digestOf } from '../schedules/format.js';
 import { requestedIdAt } from '../schedules/ids.js';
@@ -19,6 +19,13 @@ import type { JobId } from '../tables/hash.js';
 import { declare } from './declare.js';
 import { ACTION, applyOnce, REQUEST, type Result } from './schedule-request.js';
 
+export const ACT = variants('schedule action', ACTION.pause, {
+  pause: REQUEST,
+  resume: REQUEST,
+  trigger: REQUEST,
+  backfill: record(REQUEST, { startWall: count, endWall: count }),
+});
+
 /**
  * Pauses, resumes, triggers or backfills a schedule. The bounds of a backfill are inclusive; `endWall` 0: now. Answer to a
  * trigger: `seq` is the job, `value` its nominal time, `epoch` the index of the disposition. Answer to a backfill: `value` is the
@@ -27,25 +34,22 @@ import { ACTION, applyOnce, REQUEST, type Result } from './schedule-request.js';
 export const scheduleAct = declare({
   number: 50,
   level: TIMING_LEVEL,
-  fields: variants('schedule action', ACTION.pause, {
-    pause: REQUEST,
-    resume: REQUEST,
-    trigger: REQUEST,
-    backfill: record(REQUEST, { startWall: count, endWall: count }),
-  }),
+  fields: ACT,
   answers: 1,
-  apply(state, request) {
-    const { kind, requestId } = request;
-    const { startWall, endWall } = kind === 'backfill' ? request : { startWall: 0, endWall: 0 };
-    applyOnce(state, request, [digestOf(null, [ACTION[kind], startWall, endWall])], (schedule) => {
-      if (kind === 'trigger') return trigger(state, schedule, requestId);
-      if (kind === 'backfill') return backfill(state, schedule, requestId, startWall, endWall);
-      touchSchedule(state, schedule);
-      setPaused(state, schedule, kind === 'pause');
-      return {};
-    });
-  },
+  apply: act,
 });
+
+export function act(state: State, request: ReadOf<typeof ACT>): void {
+  const { kind, requestId } = request;
+  const { startWall, endWall } = kind === 'backfill' ? request : { startWall: 0, endWall: 0 };
+  applyOnce(state, request, [digestOf(null, [ACTION[kind], startWall, endWall])], (schedule) => {
+    if (kind === 'trigger') return trigger(state, schedule, requestId);
+    if (kind === 'backfill') return backfill(state, schedule, requestId, startWall, endWall);
+    touchSchedule(state, schedule);
+    setPaused(state, schedule, kind === 'pause');
+    return {};
+  });
+}
 
 function trigger(state: State, schedule: Schedule, requestId: JobId): Result {
   if (wouldOverlap(state, schedule)) return { refusal: 'WRONG_STATE', value: PROBLEM.overlaps };

@@ -1,5 +1,5 @@
 import { Dedupe } from '../dedupe.js';
-import { text } from '../format.js';
+import { type ReadOf, text } from '../format.js';
 import { record } from '../record-format.js';
 import { clearTimer } from '../schedules/plan.js';
 import type { Schedule } from '../schedules/table.js';
@@ -9,23 +9,27 @@ import { declare } from './declare.js';
 import { answer, refuse } from './result.js';
 import { rememberId } from './schedule-create.js';
 
+export const DELETION = record({ namespace: text, id: ID });
+
 /** Deletes a schedule. The jobs that it created are not changed. A refusal is not audited. */
 export const scheduleDelete = declare({
   number: 24,
   level: 1,
-  fields: record({ namespace: text, id: ID }),
+  fields: DELETION,
   answers: 1,
-  apply(state, { namespace, id }) {
-    const schedule = state.schedules.byId(id);
-    if (schedule === null || schedule.content.namespace !== namespace) {
-      state.auditedCall = null;
-      refuse(state, 'NOT_FOUND');
-      return;
-    }
-    removeSchedule(state, schedule);
-    answer(state, { seq: schedule.seq, value: 1 });
-  },
+  apply: deleteById,
 });
+
+export function deleteById(state: State, { namespace, id }: ReadOf<typeof DELETION>): void {
+  const schedule = state.schedules.byId(id);
+  if (schedule === null || schedule.content.namespace !== namespace) {
+    state.auditedCall = null;
+    refuse(state, 'NOT_FOUND');
+    return;
+  }
+  removeSchedule(state, schedule);
+  answer(state, { seq: schedule.seq, value: 1 });
+}
 
 export function removeSchedule(state: State, schedule: Schedule): void {
   const { content, seq } = schedule;

@@ -18,12 +18,12 @@ import {
 } from '../schedules/types.js';
 import type { State } from '../state.js';
 import type { JobSpec, ScheduleSpec } from '../types.js';
-import { type Command, declare } from './declare.js';
+import { type Command, declare, type FieldsOf } from './declare.js';
 import { CREATION, createOnce, scheduleCreate, templateOf, timingProblem } from './schedule-create.js';
 import { ACTION, applyOnce, REQUEST, type Result } from './schedule-request.js';
 import { type SubmittedSpec, TEMPLATE } from './spec.js';
 
-const UPDATE = record(REQUEST, {
+export const UPDATE = record(REQUEST, {
   expectedVersion: count,
   timing: TIMING,
   job: optional(record({ name: text, spec: TEMPLATE }), null),
@@ -55,13 +55,17 @@ export function creationOf(namespace: string, spec: ScheduleSpec): Command {
   return scheduleSet({ kind: 'create', options: { timing, paused }, ...creation });
 }
 
-export function updateOf(request: ScheduleRequest, { job, ...change }: ScheduleChange<JobSpec>): Command {
+/** Returns the fields of `scheduleSet` for an update. */
+export function updateOf(
+  request: ScheduleRequest,
+  { job, ...change }: ScheduleChange<JobSpec>,
+): Extract<FieldsOf<typeof scheduleSet>, { kind: 'update' }> {
   const { namespace, requestId: id } = request;
   const template = job === null ? null : { name: job.function, spec: { namespace, spec: { ...job, id } } };
-  return scheduleSet({ kind: 'update', ...request, ...change, job: template });
+  return { kind: 'update', ...request, ...change, job: template };
 }
 
-function update(state: State, request: ReadOf<typeof UPDATE>): void {
+export function update(state: State, request: ReadOf<typeof UPDATE>): void {
   const { namespace, expectedVersion, job } = request;
   const digests = [digestOf(request.timing, [ACTION.update, job?.spec.digest ?? -1])];
   if (state.level >= CORRECTED_LEVEL) {

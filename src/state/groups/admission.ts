@@ -46,7 +46,8 @@ function findPredecessor(state: State, namespace: string, after: After, reach: R
   const job = findRecord(state, seq);
   if (job === null) {
     const tomb = state.dedupe.findSeq(seq);
-    return tomb && { condition: { ...after, id: ulidOf((word) => tomb.id(word)), seq }, within: undefined };
+    if (tomb === null || !tomb.mayBelongTo(namespace)) return null;
+    return { condition: { ...after, id: ulidOf((word) => tomb.id(word)), seq }, within: undefined };
   }
   if (job.fn.namespace !== namespace || !reaches(reach, job.fn.name)) return null;
   return { condition: { ...after, id: job.id, seq }, within: groupOf(state, job) };

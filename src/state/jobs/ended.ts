@@ -3,7 +3,7 @@ import { endInKey, releaseOwner } from '../flow/job-steps.js';
 import { TOTAL } from '../functions.js';
 import { endingOf, isUnmet, noteEnding, outcomeWord } from '../groups/conditions.js';
 import { endMember, mustKeep } from '../groups/members.js';
-import { CORRECTED_LEVEL } from '../levels.js';
+import { CORRECTED_LEVEL, SCOPE_LEVEL } from '../levels.js';
 import { repetitionDigestOfJob } from '../repetition.js';
 import type { State } from '../state.js';
 import { mixId, mixText } from '../tables/hash.js';
@@ -182,6 +182,7 @@ function replaceByTombstone(state: State, job: JobRecord): void {
     job.lastToken === 0 ? job.revision : job.lastRevision,
     repetitionDigestOfJob(state, job),
     outcomeWord(job),
+    state.level < SCOPE_LEVEL ? null : job.fn.namespace,
   );
   clearRunner(state, job);
   state.ids.remove(mixId(a, b, c, d), job.seq);

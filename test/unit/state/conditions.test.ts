@@ -89,6 +89,23 @@ it('a predecessor that is unknown, in another namespace or not readable is not f
   expect(answers.map(({ refusal }) => refusal)).toEqual([...Array(4).fill('NOT_FOUND'), null]);
 });
 
+it.each([
+  [5, null],
+  [6, 'NOT_FOUND'],
+])('a predecessor that was deleted at level %i gives another namespace the refusal %s', (level, refusal) => {
+  const before = atRepairLevel();
+  before.do((b) => b.level(level));
+  const after = [on(before, before.submit())];
+  cancelJob(before, 1);
+  const { revision } = before.core.job(1)!;
+  before.do((b) => b.delete('default', after[0]!.id));
+  before.do((b) => b.level(6));
+  const f = restored(before);
+  expect(f.core.endedJob(1)).toMatchObject({ state: 'cancelled', revision });
+  expect(f.trySubmit(related({ after }, { id: before.id() }), 'other').refusal).toBe(refusal);
+  expect(f.trySubmit(related({ after }, { id: before.id() })).refusal).toBeNull();
+});
+
 it('a blocked job has no position in its ordered key', () => {
   const f = atRepairLevel({}, { ordered: true });
   take(f, 9);

@@ -9,7 +9,7 @@ import * as queues from '../../../src/state/commands/queues.js';
 import { scheduleAct } from '../../../src/state/commands/schedule-act.js';
 import { scheduleApply } from '../../../src/state/commands/schedule-apply.js';
 import { scheduleDelete } from '../../../src/state/commands/schedule-delete.js';
-import { creationOf, updateOf } from '../../../src/state/commands/schedule-set.js';
+import { creationOf, scheduleSet, updateOf } from '../../../src/state/commands/schedule-set.js';
 import * as sessions from '../../../src/state/commands/sessions.js';
 import { setZone } from '../../../src/state/commands/zone.js';
 import type { BatchBuilder } from '../../../src/state/interface.js';
@@ -71,7 +71,7 @@ const SHORT_FORMS = {
   access: access.access,
   scheduleApply,
   scheduleCreate: creationOf,
-  scheduleUpdate: updateOf,
+  scheduleUpdate: (...update: Parameters<typeof updateOf>) => scheduleSet(updateOf(...update)),
   scheduleAct: (request: ScheduleRequest, action: ScheduleAction) => scheduleAct({ ...request, ...action }),
   scheduleDelete: (namespace: string, id: string) => scheduleDelete({ namespace, id }),
   zone: setZone,

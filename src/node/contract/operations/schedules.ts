@@ -1,14 +1,17 @@
 /** `schedule.proto` describes the effects and errors of these operations. */
 import { formatCalendar } from '../../../base/calendar.js';
 import { type Timing, timingText } from '../../../base/cron-timing.js';
+import type { Command, FieldsOf } from '../../../state/commands/declare.js';
 import { scheduleAct } from '../../../state/commands/schedule-act.js';
 import { scheduleDelete } from '../../../state/commands/schedule-delete.js';
-import { creationOf, updateOf } from '../../../state/commands/schedule-set.js';
+import { creationOf, scheduleSet, updateOf } from '../../../state/commands/schedule-set.js';
+import { scheduleWithin } from '../../../state/commands/schedule-within.js';
 import { jobId } from '../../../state/inspect/by-id.js';
 import type { Core } from '../../../state/interface.js';
+import { SCOPE_LEVEL } from '../../../state/levels.js';
 import { idText, requestedIdAt } from '../../../state/schedules/ids.js';
 import { DISPOSITIONS, type ScheduleRequest } from '../../../state/schedules/types.js';
-import type { ScheduleSpec } from '../../../state/types.js';
+import type { Reach, ScheduleSpec } from '../../../state/types.js';
 import type { Withdrawal } from '../access.js';
 import type { ScheduleResult, ScheduleUpdate, TriggerResult } from '../schedules.js';
 import type { AuditTarget, ById, Operation, Plan, Row } from './operation.js';
@@ -22,8 +25,13 @@ const UPDATE = 'schedule.update';
 /** Both bounds are inclusive; `endWall` 0: now. */
 type Period = { readonly startWall: number; readonly endWall: number };
 
+/** `reach`: the functions whose schedules the caller may change. Absent: all. */
+type Within<Request> = Request & { readonly reach?: Reach };
+
 /** The audit record and the errors of an operation on a schedule name its id. */
-function onSchedule<Request extends ById, Result>(row: Row<Request, Result>): Operation<Request, Result> {
+function onSchedule<Request extends ById, Result>(
+  row: Row<Request, Result>,
+): Operation<Within<Request>, Result> {
   return {
     ...row,
     subject: ({ namespace, id }) => ({ kind: 'schedule', namespace, id }),
@@ -72,8 +80,11 @@ export const SCHEDULE_OPERATIONS = {
     permission: 'submit',
     action: UPDATE,
     repeatable: 'same answer',
-    plan: ({ timing, job, expectedVersion, ...request }: ScheduleRequest & ScheduleUpdate) => ({
-      command: updateOf(request, { timing, job, expectedVersion }),
+    plan: ({ timing, job, expectedVersion, ...request }: ScheduleRequest & ScheduleUpdate, { core }) => ({
+      command: commandOf(core, request, {
+        kind: 'update',
+        request: updateOf(request, { timing, job, expectedVersion }),
+      }),
       target: { ...(timing === null ? {} : describe(timing)), job: job === null ? 'kept' : 'replaced' },
       feature: 'the update of a schedule',
       needsDiskSpace: job !== null,
@@ -84,20 +95,20 @@ export const SCHEDULE_OPERATIONS = {
     permission: 'runSchedules',
     action: 'schedule.pause',
     repeatable: 'same answer',
-    plan: (request: ScheduleRequest) => act({ kind: 'pause', ...request }),
+    plan: (request: ScheduleRequest, { core }) => act(core, { kind: 'pause', ...request }),
   }),
   resumeSchedule: onSchedule({
     permission: 'runSchedules',
     action: 'schedule.resume',
     repeatable: 'same answer',
-    plan: (request: ScheduleRequest) => act({ kind: 'resume', ...request }),
+    plan: (request: ScheduleRequest, { core }) => act(core, { kind: 'resume', ...request }),
   }),
   triggerSchedule: onSchedule({
     permission: 'runSchedules',
     action: 'schedule.trigger',
     repeatable: 'same answer',
     plan(request: ScheduleRequest, { core }): Plan<TriggerResult> {
-      const { command, feature } = act({ kind: 'trigger', ...request });
+      const { command, feature } = act(core, { kind: 'trigger', ...request });
       // Apply copies the payload, so it counts towards the limit of pending proposals as in a submission.
       const copied = core.findSchedule(request.namespace, request.id)?.payload.length ?? 0;
       return {
@@ -117,8 +128,8 @@ export const SCHEDULE_OPERATIONS = {
     permission: 'runSchedules',
     action: 'schedule.backfill',
     repeatable: 'same answer',
-    plan: (request: ScheduleRequest & Period) => ({
-      ...act({ kind: 'backfill', ...request }),
+    plan: (request: ScheduleRequest & Period, { core }) => ({
+      ...act(core, { kind: 'backfill', ...request }),
       target: {
         start: new Date(request.startWall).toISOString(),
         end: request.endWall === 0 ? 'now' : new Date(request.endWall).toISOString(),
@@ -130,12 +141,25 @@ export const SCHEDULE_OPERATIONS = {
     permission: 'cancel',
     action: 'schedule.delete',
     repeatable: false,
-    plan: (schedule: ById) => ({ command: scheduleDelete(schedule) }),
+    plan: (request: ById, { core }) => ({ command: commandOf(core, request, { kind: 'delete', request }) }),
   }),
 };
 
-function act(action: Parameters<typeof scheduleAct>[0]): Plan<unknown> {
-  return { command: scheduleAct(action), feature: `the call to ${action.kind} a schedule` };
+function act(core: Core, request: FieldsOf<typeof scheduleAct>): Plan<unknown> {
+  const command = commandOf(core, request, { kind: 'act', request });
+  return { command, feature: `the call to ${request.kind} a schedule` };
+}
+
+function commandOf(
+  core: Core,
+  { reach }: Within<ById>,
+  change: FieldsOf<typeof scheduleWithin>['change'],
+): Command {
+  if (reach && core.level >= SCOPE_LEVEL) return scheduleWithin({ reach, change });
+  if (change.kind === 'act') return scheduleAct(change.request);
+  return change.kind === 'update'
+    ? scheduleSet({ ...change.request, kind: 'update' })
+    : scheduleDelete(change.request);
 }
 
 function describe(timing: Timing): AuditTarget {
