@@ -54,7 +54,11 @@ const jobs: readonly ScrapedMetric[] = [
     'Submissions that joined a job with the same unique key.',
     'coalesced',
   ),
-  total('gearmesh_jobs_started_total', 'Attempts that started.', 'started'),
+  total(
+    'gearmesh_jobs_started_total',
+    'Attempts that started. From feature level 6, a released job that starts again counts once.',
+    'started',
+  ),
   total('gearmesh_jobs_succeeded_total', 'Jobs that succeeded.', 'succeeded'),
   total(
     'gearmesh_jobs_failed_total',

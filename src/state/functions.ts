@@ -48,6 +48,8 @@ export class FunctionState {
   readonly totals = new Float64Array(TOTALS);
   /** Replicated like `totals`, whose number of counters is fixed by the format. */
   failedEvicted = 0;
+  /** Counted starts whose jobs were returned. A total never decreases, so as many later starts are not counted. Replicated. */
+  startsUndone = 0;
   /** Replicated; null: none. */
   defaults: QueueDefaults | null = null;
   /** Derived: see `FailureGroups`. */
@@ -198,6 +200,7 @@ const FUNCTION = record(
     defaults: unless(null, QUEUE_DEFAULTS),
     failedEvicted: unless(0, f64),
     pausedByRestore: bit,
+    startsUndone: unless(0, f64),
   }),
   { jobsMax: JOBS_MAX, totals: repeated(f64, TOTALS) },
   storedIf('hasFlow', 'flow', FLOW),

@@ -1,6 +1,6 @@
 import { firstAtLeast } from '../base/search.js';
 import { loseLease, WORKER_LOST } from './jobs/attempts.js';
-import { holderOf } from './jobs/leases.js';
+import { holderOf, isUndelivered } from './jobs/leases.js';
 import { recordOf } from './jobs/record.js';
 import { stopPoll, updateAvailability } from './matching/availability.js';
 import type { Session } from './matching/class.js';
@@ -70,11 +70,27 @@ function isClaimed(tokens: readonly number[], token: number): boolean {
   return tokens[firstAtLeast(tokens, token, 1)] === token;
 }
 
-/** Closes a session at the request of a command. If this entry cannot release all its jobs, a sweep releases the rest. */
-export function close(state: State, session: Session, counted: boolean): void {
+/** Closes a session that is not resumable after its connection was lost. Only the jobs that its worker received cost an attempt. */
+export function closeDisconnected(state: State, session: Session): void {
+  beginClose(state, session);
+  for (let seq = session.reserves ? session.held.head : 0; seq !== 0; ) {
+    const next = state.jobs.next(session.held, seq);
+    if (isUndelivered(state, session, recordOf(state, seq))) loseLease(state, seq, 'detached', null, true);
+    seq = next;
+  }
+  releaseOrSweep(state, session, true);
+}
+
+/** Closes a session at the request of its worker. Its jobs cost no attempt. */
+export function close(state: State, session: Session): void {
   if (session.closing) return;
   clearGrace(state, session);
   beginClose(state, session);
+  releaseOrSweep(state, session, false);
+}
+
+/** If this entry cannot release all jobs of the closing session, a sweep releases the rest. */
+function releaseOrSweep(state: State, session: Session, counted: boolean): void {
   if (!session.removed && !releaseJobs(state, session, counted)) {
     addSweep(state, SWEEP.release, session.id, counted ? 1 : 0);
   }

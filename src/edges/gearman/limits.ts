@@ -97,8 +97,8 @@ export const UNNAMED_PREFIX = 'gearman-';
 export const WAKE_GRACE_MS = 4;
 
 /**
- * Replaces `reserveMs` for a job that began for a GRAB_JOB, but arrived after the NO_JOB of `grabTimeoutMs`. Such a job cannot be
- * passed to another worker, and its release moves it to the end of its queue.
+ * Replaces `reserveMs` for a job that began for a GRAB_JOB, but arrived after the NO_JOB of `grabTimeoutMs`. Applies below
+ * `UNDONE_START_LEVEL`, where the release of such a job moves it to the end of its queue.
  */
 export const BEGUN_RESERVE_MS = 1_000;
 

@@ -1,9 +1,10 @@
 import type { Clock, Timer } from '../../base/clock.js';
 import type { NodeApi } from '../../node/contract/interface.js';
+import { UNDONE_START_LEVEL } from '../../state/levels.js';
 import { BEGUN_RESERVE_MS, type GearmanLimits, WAKE_GRACE_MS } from './limits.js';
 
 interface ReservationParts {
-  readonly api: Pick<NodeApi, 'wakeWorkers'>;
+  readonly api: Pick<NodeApi, 'wakeWorkers' | 'featureLevel'>;
   readonly clock: Clock;
   readonly limits: GearmanLimits;
   readonly reservations: Reservations;
@@ -36,7 +37,8 @@ export class Reservation<Job extends ReservedJob = ReservedJob> {
     this.sinceMs = clock.monotonicMs();
     this.#all = reservations;
     if (!job.begun) reservations.add(this);
-    this.#timer = clock.setTimer(job.begun ? BEGUN_RESERVE_MS : limits.reserveMs, () => {
+    const losesPlace = job.begun && api.featureLevel() < UNDONE_START_LEVEL;
+    this.#timer = clock.setTimer(losesPlace ? BEGUN_RESERVE_MS : limits.reserveMs, () => {
       api.wakeWorkers(job.function);
       this.#timer = clock.setTimer(WAKE_GRACE_MS, () =>
         worker.releaseReserved('the worker did not send GRAB_JOB in time'),

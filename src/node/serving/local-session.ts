@@ -245,8 +245,10 @@ export class LocalSession implements WorkerSession {
     if (at >= 0) this.start(this.#sentAhead.splice(at, 1)[0]!);
     if (kind === 'release' && !this.#reserves) this.#starts.reportNow([token]);
     else this.#starts.remove(token);
-    // A reserved job returns to the head of its queue, so the jobs behind it must return too.
-    if (kind === 'release' && this.#reserves) this.#queue.returnAhead();
+    if (kind !== 'release' || !this.#reserves) return;
+    // A reserved or unacknowledged job returns to the head of its queue, so the jobs behind it must return too.
+    this.#acknowledgeUntil(Number.POSITIVE_INFINITY);
+    this.#queue.returnAhead();
   }
 
   /** A worker that runs many jobs at once gains nothing, because it is not idle while it waits for the log. */

@@ -11,7 +11,7 @@ import { bytes, readCount } from '../format.js';
 import { endCancelled, failAttempt, requeueReleased, returnUnstarted, snooze } from '../jobs/attempts.js';
 import { end } from '../jobs/ended.js';
 import { RESULT, SUCCEEDED } from '../jobs/fields.js';
-import { start, unassign } from '../jobs/leases.js';
+import { isUndelivered, start, unassign } from '../jobs/leases.js';
 import { findRecord, recordOf } from '../jobs/record.js';
 import { removeCheckpoint } from '../jobs/reports.js';
 import { matchLater } from '../matching/availability.js';
@@ -166,7 +166,7 @@ function applyOutcome(state: State, seq: number): void {
     endCancelled(state, job);
   } else if (reported.kind === OUTCOME.release) {
     if (reserved) returnUnstarted(state, job, isAhead);
-    else requeueReleased(state, job);
+    else requeueReleased(state, job, isUndelivered(state, session, job));
   } else if (reported.kind === OUTCOME.snooze) {
     snooze(state, job, reported.retryAfterMs);
   } else {

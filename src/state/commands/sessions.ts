@@ -5,7 +5,7 @@ import { matchLater, updateAvailability } from '../matching/availability.js';
 import type { Session } from '../matching/class.js';
 import { checkFunctions, clearGrace, joinClass, leaveClass } from '../matching/classes.js';
 import { bit, flags, record } from '../record-format.js';
-import { close, detach, releaseUnclaimed } from '../sessions-end.js';
+import { close, closeDisconnected, detach, releaseUnclaimed } from '../sessions-end.js';
 import { FUNCTION_SPECS } from '../shared-formats.js';
 import type { State } from '../state.js';
 import { addSweep, SWEEP } from '../sweep.js';
@@ -100,7 +100,7 @@ export const sessionDetach = declare({
       detach(state, session);
     } else if (!session.closing) {
       state.effects.sessionDetached(session.id, epoch, session.incarnation);
-      close(state, session, true);
+      closeDisconnected(state, session);
     }
   },
 });
@@ -113,7 +113,7 @@ export const sessionClose = declare({
   answers: 0,
   apply(state, { session: id, epoch }) {
     const session = state.sessions.get(id);
-    if (session !== null && session.epoch === epoch && !session.isPoll) close(state, session, false);
+    if (session !== null && session.epoch === epoch && !session.isPoll) close(state, session);
   },
 });
 

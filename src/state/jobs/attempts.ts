@@ -9,7 +9,7 @@ import type { JobError, JobEventKind, LeaseLostReason, RetryPolicy } from '../ty
 import { followerOf, SUPERSEDED, supersededBy } from '../unique/holders.js';
 import { end } from './ended.js';
 import { CANCELLED, EXPIRED, FAILED, QUEUED } from './fields.js';
-import { unassign } from './leases.js';
+import { unassign, uncountStart } from './leases.js';
 import { addToTotal, enterState, NOT_STARTED } from './lifecycle.js';
 import { queue, returnReserved, schedule } from './queueing.js';
 import { type JobRecord, recordOf } from './record.js';
@@ -41,15 +41,21 @@ export const TIMED_OUT = lostLease('TIMEOUT', 'the run timeout passed', 0);
 
 /**
  * Ends a lease without an outcome. If `lost` is null, the attempt does not count. A reserved job, which has no attempt yet, is
- * returned to its queue.
+ * returned to its queue. `keepsPlace`: see `requeueReleased`.
  */
-export function loseLease(state: State, seq: number, reason: LeaseLostReason, lost: LostLease | null): void {
+export function loseLease(
+  state: State,
+  seq: number,
+  reason: LeaseLostReason,
+  lost: LostLease | null,
+  keepsPlace = false,
+): void {
   const job = recordOf(state, seq);
   const { isReserved: reserved, isAhead } = job;
   const session = revokeLease(state, job, reason);
   if (reserved) returnUnstarted(state, job, isAhead);
   else if (job.isCancelRequested) endCancelled(state, job);
-  else if (lost === null) requeueReleased(state, job);
+  else if (lost === null) requeueReleased(state, job, keepsPlace);
   else failAttempt(state, job, lost.error, true, lost.retryAfterMs);
   removeIfDone(state, session);
 }
@@ -89,23 +95,36 @@ export function endCancelled(state: State, job: JobRecord): void {
 }
 
 /**
- * Puts a released job back at the end of the queue of its priority, without counting the attempt. The caller must have ended its
- * lease. Instead of being queued, the job ends if its clients no longer wait for it, or if it has no counted attempt and its
- * start deadline has passed. With a delay, the job is scheduled.
+ * Queues a released job again, and counts neither its attempt nor its start. The caller must have ended its lease. The job goes to the
+ * end of the queue of its priority, or to its previous place if it did not reach its worker (`isUndelivered`).
  */
-export function requeueReleased(state: State, job: JobRecord, delayMs = 0): void {
+export function requeueReleased(state: State, job: JobRecord, keepsPlace = false): void {
+  uncountStart(state, job.fn);
+  if (!undoAttempt(state, job)) return;
+  if (!keepsPlace) waitAgain(state, job, 0, 'queued');
+  else if (!supersede(state, job)) {
+    job.startedWall = 0;
+    enterState(state, job, QUEUED);
+    state.effects.job(job.seq, 'queued');
+    returnReserved(state, job);
+  }
+}
+
+/**
+ * Takes back the newest attempt. Ends the job and returns false if its clients no longer wait for it, or if it has no counted attempt
+ * and its start deadline has passed.
+ */
+function undoAttempt(state: State, job: JobRecord): boolean {
   job.attempt -= 1;
   if (job.isAbandoned) {
     endBetweenAttempts(state, job, 'CANCELLED', NO_WAITERS_LEFT);
-    return;
+    return false;
   }
-  if (job.isOverdue(state.wall)) {
-    // The job expires here and not by its timer. If it were queued, a free worker could take it before the timer fires.
-    job.ensureExtras().error ??= NOT_STARTED;
-    end(state, job, EXPIRED);
-    return;
-  }
-  waitAgain(state, job, delayMs, 'queued');
+  if (!job.isOverdue(state.wall)) return true;
+  // The job expires here and not by its timer. If it were queued, a free worker could take it before the timer fires.
+  job.ensureExtras().error ??= NOT_STARTED;
+  end(state, job, EXPIRED);
+  return false;
 }
 
 function endBetweenAttempts(state: State, job: JobRecord, code: string, message: string): void {
@@ -115,12 +134,12 @@ function endBetweenAttempts(state: State, job: JobRecord, code: string, message:
   end(state, job, CANCELLED);
 }
 
-/** As `requeueReleased`. The job has started, so its start deadline is met. */
+/** Schedules the job again without counting the attempt. The job has started, so its start deadline is met. */
 export function snooze(state: State, job: JobRecord, delayMs: number): void {
   const extras = job.ensureExtras();
   extras.snoozes = Math.min(extras.snoozes + 1, 2 ** 32 - 1);
   extras.startDeadlineWall = 0;
-  requeueReleased(state, job, delayMs);
+  if (undoAttempt(state, job)) waitAgain(state, job, delayMs, 'queued');
 }
 
 function waitAgain(state: State, job: JobRecord, delayMs: number, event: JobEventKind): void {

@@ -1,5 +1,6 @@
 import { releaseSlots, startSlots, takeSlots } from '../flow/job-steps.js';
-import { TOTAL } from '../functions.js';
+import { type FunctionState, TOTAL } from '../functions.js';
+import { UNDONE_START_LEVEL } from '../levels.js';
 import { matchLater, rotate } from '../matching/availability.js';
 import type { Session } from '../matching/class.js';
 import type { State } from '../state.js';
@@ -32,9 +33,35 @@ export function assign(state: State, session: Session, job: JobRecord): void {
   if (session.isPoll) job.leaseEndUs = state.elapsedUs + session.durationMs * 1000;
   if (session.isPoll || job.dueUs !== 0) setTimer(state, job);
   rotate(state, session);
-  addToTotal(state, job.fn, TOTAL.started);
+  countStart(state, job.fn);
   state.effects.assigned(session.id, session.epoch, job.seq, token);
   state.effects.job(job.seq, 'started');
+}
+
+function countStart(state: State, fn: FunctionState): void {
+  if (fn.startsUndone === 0) {
+    addToTotal(state, fn, TOTAL.started);
+    return;
+  }
+  state.pages.touch(fn.page);
+  fn.startsUndone--;
+}
+
+/** Takes back the count of a start: see `FunctionState.startsUndone`. */
+export function uncountStart(state: State, fn: FunctionState): void {
+  if (state.level < UNDONE_START_LEVEL) return;
+  state.pages.touch(fn.page);
+  fn.startsUndone++;
+}
+
+/**
+ * True if a job started for a session that reserves, and did not reach its worker. Valid only at a release or a detach, before which
+ * the node acknowledges all jobs that it has delivered.
+ */
+export function isUndelivered(state: State, session: Session, job: JobRecord): boolean {
+  return (
+    state.level >= UNDONE_START_LEVEL && session.reserves && job.state === RUNNING && !job.isAcknowledged
+  );
 }
 
 /** Creates the lease of the session on the job and returns its token. */
@@ -161,7 +188,7 @@ export function start(state: State, job: JobRecord): void {
   job.flags |= FLAG_ACKED;
   if (job.dueUs !== 0) setTimer(state, job);
   if (fn.flow !== null) startSlots(state, job);
-  addToTotal(state, fn, TOTAL.started);
+  countStart(state, fn);
   state.effects.job(job.seq, 'started');
 }
 

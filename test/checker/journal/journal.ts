@@ -44,9 +44,9 @@ export interface JobStep {
   /**
    * `queued`: the job joined its queue. `leased`: it was assigned or reserved. `started`: an attempt began. `released`: its lease
    * ended, for any reason. `failed`: it ended as failed. `ended`: it ended in another state, or its record was deleted.
-   * `withdrawn`: an update took it out of its queue.
+   * `withdrawn`: an update took it out of its queue. `returned`: its start was undone, and it has its previous place.
    */
-  readonly type: 'queued' | 'withdrawn' | 'leased' | 'started' | 'released' | 'failed' | 'ended';
+  readonly type: 'queued' | 'withdrawn' | 'leased' | 'started' | 'released' | 'returned' | 'failed' | 'ended';
   readonly job: string;
   readonly function: string;
   /** '': no key. */

@@ -104,7 +104,7 @@ export class Lane extends Gate {
     if (known === undefined) return;
     known.priority = priority;
     known.isHead ||= type === 'leased' && this.isOrdered;
-    if (type === 'queued') known.state = 'waiting';
+    if (type === 'queued' || type === 'returned') known.state = 'waiting';
     else if (type === 'withdrawn' && known.isHead) known.state = 'backoff';
     else if (type === 'leased') known.state = 'reserved';
     else if (type === 'started') known.state = 'running';

@@ -42,8 +42,8 @@ export const REPAIRS: readonly Mutant[] = [
     faults: [],
     edits: [
       {
-        text: 'requeueReleased(state, job, delayMs);',
-        replacement: 'job.attempt += 1; requeueReleased(state, job, delayMs);',
+        text: 'if (undoAttempt(state, job))',
+        replacement: 'job.attempt += 1; if (undoAttempt(state, job))',
       },
     ],
   },

@@ -20,6 +20,8 @@ interface KnownJob {
   isScheduled: boolean;
   /** 0 without a lease. */
   token: number;
+  /** True from a start for a Gearman worker without a reservation, until the job waits again or ends. */
+  mayBeUndelivered?: boolean;
   /** The pause of the outcome that is being applied, if a worker has reported it. */
   pause?: KeyPause | undefined;
 }
@@ -47,12 +49,13 @@ export class FlowScribe implements Scribe<FlowEvent> {
         this.#readUpdate(core);
         this.#changed(core, seq, kind);
       },
-      assigned: (_session, _epoch, seq, token) => {
+      assigned: (session, _epoch, seq, token) => {
         this.#readUpdate(core);
         const job = this.#jobs.get(seq)!;
         // A job that becomes due can be assigned without the event `queued`.
         if (job.isScheduled) this.#queue(job);
         job.token = token;
+        job.mayBeUndelivered = core.stateOf(seq) === 'running' && core.session(session)?.reserves === true;
         job.pause = undefined;
         this.#leases.set(token, job);
         this.#step('leased', job);
@@ -122,13 +125,17 @@ export class FlowScribe implements Scribe<FlowEvent> {
       case 'attempt-failed':
       case 'queued':
         if (core.stateOf(seq) === 'scheduled') job.isScheduled = true;
+        else if (job.mayBeUndelivered && core.assignedJob(seq)!.startedWall === 0)
+          this.#step('returned', job);
         else if (job.token === 0) this.#queue(job);
+        job.mayBeUndelivered &&= job.token !== 0;
         return;
       case 'started':
         this.#step('started', job);
         return;
       case 'ended':
       case 'deleted':
+        job.mayBeUndelivered = false;
         this.#release(job.token);
         this.#step(kind === 'ended' && core.stateOf(seq) === 'failed' ? 'failed' : 'ended', job);
     }

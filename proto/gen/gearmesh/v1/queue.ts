@@ -213,7 +213,7 @@ export interface QueueTotals {
   submitted: number;
   /** Submissions that returned an unfinished job with the same unique key. */
   coalesced: number;
-  /** Attempts that began. */
+  /** Attempts that began. From feature level 6, a released job that begins again counts once. */
   started: number;
   /** Jobs that succeeded. */
   succeeded: number;
