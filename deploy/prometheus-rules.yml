@@ -22,6 +22,7 @@ groups:
             gearmesh_phase{phase="ready"}
             * on (job, instance) gearmesh_raft_leader_known
             * on (job, instance) group_left (node) max by (job, instance, node) (gearmesh_info)
+            unless on (job, instance) gearmesh_node_sick == 1
           )
           or
           0 * group by (job, node) (label_replace(gearmesh_peer_connected, "node", "$1", "peer", "(.+)"))
@@ -64,7 +65,7 @@ groups:
         annotations:
           summary: Node {{ $labels.node }} of {{ $labels.job }} accepts no work.
           description: >-
-            {{ $labels.node }} is down, not ready, or without a leader. Until it is back, {{ $labels.job }} tolerates fewer
+            {{ $labels.node }} is down, sick, not ready, or without a leader. Until it is back, {{ $labels.job }} tolerates fewer
             further failures.
           runbook_url: docs/operating/troubleshooting.md#a-node-is-not-ready
 
@@ -83,6 +84,37 @@ groups:
             All nodes of {{ $labels.job }} are ready, but the next failure of a voter stops the cluster. It has only two
             voters, or a voter lags behind.
           runbook_url: docs/operating/troubleshooting.md#no-loss-is-tolerated
+
+      # The window joins the relapses of a node. One short stall fires no alert.
+      - alert: GearmeshNodeSick
+        expr: |
+          max by (job, instance, cause) (max_over_time(gearmesh_node_sick[1m]))
+          * on (job, instance) group_left (node) max by (job, instance, node) (gearmesh_info)
+          == 1
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: Node {{ $labels.node }} of {{ $labels.job }} is sick because of its {{ $labels.cause }}.
+          description: >-
+            {{ $labels.node }} is much slower than the other nodes, and has sent its clients to them. The command
+            "gearmesh doctor" shows the details.
+          runbook_url: docs/operating/troubleshooting.md#a-node-is-sick
+
+      # A node is not sick if it is alone, or if all disks hang.
+      - alert: GearmeshDiskHangs
+        expr: |
+          max by (job, instance) (gearmesh_disk_pending_seconds)
+          * on (job, instance) group_left (node) max by (job, instance, node) (gearmesh_info)
+          > 30
+        labels:
+          severity: critical
+        annotations:
+          summary: The disk of {{ $labels.node }} in {{ $labels.job }} hangs.
+          description: >-
+            A disk operation of {{ $labels.node }} has been pending for {{ $value | printf "%.0f" }} s. If this applies to at
+            least half of the disks, the cluster accepts no jobs.
+          runbook_url: docs/operating/troubleshooting.md#a-node-is-sick
 
       - alert: GearmeshDiskLow
         expr: max by (job, instance) (gearmesh_disk_low) == 1

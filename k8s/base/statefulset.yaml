@@ -120,12 +120,12 @@ spec:
             timeoutSeconds: 3
             failureThreshold: 300
             terminationGracePeriodSeconds: 45
-          # The pod gets no traffic while the node forms a cluster, catches up, stops, or has no leader for more than 10 s.
+          # The pod gets no traffic while the node forms a cluster, catches up, is sick, stops, or has no leader for more than 10 s.
           readinessProbe:
             httpGet:
               path: /readyz
               port: http
-            periodSeconds: 5
+            periodSeconds: 2
             timeoutSeconds: 3
             failureThreshold: 2
           # Restarts only a process that no longer works. The probe succeeds even without a leader, because a restart would not

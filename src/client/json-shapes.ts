@@ -394,6 +394,8 @@ export function clusterJson(cluster: ClusterInfo): object {
       disk_id: node.diskId,
       condition: node.condition,
       supported_feature_level: node.supportedFeatureLevel,
+      sickness: node.sickness || null,
+      disk_pending_ms: node.diskPendingMs,
     })),
   };
 }

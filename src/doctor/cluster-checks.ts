@@ -44,8 +44,15 @@ export function checkCluster(views: readonly ClusterInfo[], nowWall: number): Fi
   }
   // A difference of hashes may be known to only some of the nodes.
   const hashDisagreement = views.find((view) => view.hashDisagreement !== '')?.hashDisagreement ?? '';
+  // A node with a bad link may be unable to report its sickness to the leader.
+  const nodes = cluster.nodes.map((node) => {
+    const own = views
+      .find(({ answeredBy }) => answeredBy === node.name)
+      ?.nodes.find(({ name }) => name === node.name);
+    return own?.sickness ? own : node;
+  });
   const problems = [
-    ...problemsOf({ ...cluster, hashDisagreement })
+    ...problemsOf({ ...cluster, nodes, hashDisagreement })
       .filter(({ node }) => !cluster.joining.some(({ name }) => name === node))
       .map(({ check, node, severity, text, action }) => findingsOf(check, node)[severity](text, action)),
     ...checkCutOff(cluster, views),
@@ -53,7 +60,7 @@ export function checkCluster(views: readonly ClusterInfo[], nowWall: number): Fi
   ];
   const fine = [
     findingsOf('leader').ok(`${cluster.leader}, term ${cluster.term}`),
-    findingsOf('members').ok(`serving: ${namesOf(cluster.nodes)}`),
+    findingsOf('members').ok(`${cluster.leader === '' ? 'running' : 'serving'}: ${namesOf(cluster.nodes)}`),
     findingsOf('replicas').ok('no difference between state hashes'),
   ];
   return [

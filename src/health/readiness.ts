@@ -8,10 +8,15 @@ import { type HealthProblem, problemsOfNode } from './rules.js';
  * must reach them, because only finished jobs free space.
  */
 export function divertingProblem(
-  { name, diskSpace }: Pick<NodeApi, 'name' | 'diskSpace'>,
+  { name, diskSpace, sickness }: Pick<NodeApi, 'name' | 'diskSpace' | 'sickness'>,
   view: ClusterView | null,
 ): HealthProblem | undefined {
-  const own = { ...view?.members.find((one) => one.name === name), name, diskLow: diskSpace === 'elsewhere' };
+  const own = {
+    ...view?.members.find((one) => one.name === name),
+    name,
+    sickness,
+    diskLow: diskSpace === 'elsewhere',
+  };
   const problems = problemsOfNode(own, { answeredBy: name, leader: view?.leader ?? '' });
   return problems.find(({ diverts }) => diverts === 'all') ?? problems.find(({ diverts }) => diverts);
 }

@@ -1,7 +1,7 @@
 import { counted } from '../base/phrases.js';
+import { conditionText, type NodeFacts } from './rules.js';
 
-interface NodeInfo {
-  readonly name: string;
+interface NodeInfo extends NodeFacts {
   readonly role: string;
   readonly condition: string;
   readonly appliedIndex: number;
@@ -60,7 +60,8 @@ export function canLose(nodes: readonly NodeInfo[]): number {
 }
 
 function unavailableReason(node: NodeInfo, commit: number): string | null {
-  if (node.condition !== 'serving') return node.condition;
+  const condition = conditionText(node);
+  if (condition !== 'serving') return condition;
   const lag = commit - node.appliedIndex;
   return lag > LAG_MAX ? `${lag} log entries behind` : null;
 }

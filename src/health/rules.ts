@@ -1,5 +1,5 @@
 /** The rules by which `status`, `doctor`, the dashboard and the probes judge a cluster and its nodes. */
-import { counted } from '../base/phrases.js';
+import { counted, roughly } from '../base/phrases.js';
 
 /** A caller passes the facts that it has. An absent fact causes no problem. */
 export interface NodeFacts {
@@ -7,6 +7,10 @@ export interface NodeFacts {
   readonly role?: string;
   readonly condition?: string;
   readonly diskLow?: boolean;
+  /** The cause while the node is sick or recovers; otherwise ''. */
+  readonly sickness?: string;
+  /** Age of the oldest pending disk operation. */
+  readonly diskPendingMs?: number;
 }
 
 export interface ClusterFacts {
@@ -46,6 +50,10 @@ export const RECOVERY = 'docs/operating/recovery.md';
 export const FREE_SPACE =
   'enlarge the volume or free some space: docs/operating/troubleshooting.md#a-disk-is-full';
 
+const SICK_NODE = 'docs/operating/troubleshooting.md#a-node-is-sick';
+/** Age from which a pending disk operation is a problem even if no other node is quicker. */
+const DISK_HANGS_MS = 5_000;
+
 const CLUSTER_RULES: readonly ((cluster: ClusterFacts) => Found)[] = [
   ({ leader, answeredBy, nodes }) =>
     leader === '' && {
@@ -70,7 +78,7 @@ const CLUSTER_RULES: readonly ((cluster: ClusterFacts) => Found)[] = [
 const OFFLINE = { kind: 'node-offline', severity: 'error', check: 'members' } as const;
 const CHANGE = { kind: 'change', severity: 'warning', check: 'members' } as const;
 
-export const NODE_RULES: readonly ((node: NodeFacts, from: Viewpoint) => Found)[] = [
+const NODE_RULES: readonly ((node: NodeFacts, from: Viewpoint) => Found)[] = [
   ({ name, condition }, { answeredBy, leader }) =>
     condition === 'unreachable' && {
       ...OFFLINE,
@@ -95,8 +103,27 @@ export const NODE_RULES: readonly ((node: NodeFacts, from: Viewpoint) => Found)[
       headline: `${name} is low on disk space.`,
       diverts: 'new-jobs',
     },
-  ({ condition }) =>
-    condition === 'stalled' && {
+  ({ sickness = '' }) =>
+    sickness !== '' && {
+      kind: 'node-sick',
+      severity: 'error',
+      check: 'members',
+      text: sickness,
+      action: `stop no other node; this one returns by itself once the cause has ended: ${SICK_NODE}`,
+      diverts: 'all',
+    },
+  (node) =>
+    !node.sickness &&
+    hasHangingDisk(node) && {
+      kind: 'node-sick',
+      severity: 'error',
+      check: 'disk-sync',
+      text: `a disk operation has been pending for ${roughly(node.diskPendingMs!)}`,
+      action: `check the volume, and any storage that the nodes share: ${SICK_NODE}`,
+    },
+  ({ condition, sickness }) =>
+    condition === 'stalled' &&
+    !sickness && {
       kind: 'node-sick',
       severity: 'warning',
       check: 'members',
@@ -146,6 +173,19 @@ export function headlineOf({ node, text, headline }: HealthProblem): string {
 
 export function replaceAction(name: string, { leader }: Viewpoint): string {
   return leader === '' ? `follow ${RECOVERY}#no-majority-is-left` : `run "gearmesh cluster replace ${name}"`;
+}
+
+export function hasHangingDisk({ diskPendingMs = 0 }: NodeFacts): boolean {
+  return diskPendingMs >= DISK_HANGS_MS;
+}
+
+/** Returns the condition of a node for people. Unlike `NodeFacts.condition`, it is `serving` only if the node can serve. */
+export function conditionText(node: NodeFacts & { readonly condition: string }, hasLeader = true): string {
+  if (node.sickness) return 'sick';
+  if (node.condition === 'empty') return 'empty disk';
+  if (node.condition !== 'serving') return node.condition.replace('-', ' ');
+  if (hasHangingDisk(node)) return 'disk hangs';
+  return hasLeader ? 'serving' : 'no leader';
 }
 
 function runsWithData({ condition }: NodeFacts): boolean {

@@ -110,8 +110,8 @@ export const PROBLEM_KINDS = [
   'node-offline',
   'disk-low',
   'diverged',
-  'failing',
   'node-sick',
+  'failing',
   'no-workers',
   'blocked',
   'slow',
@@ -411,6 +411,8 @@ export interface NodeRow {
     | 'catching-up'
     | 'empty'
     | 'unreachable';
+  /** The condition for people, which also shows a sickness, a hanging disk or a missing leader. */
+  readonly conditionText: string;
   readonly version: string;
   readonly grpc: string;
   readonly http: string;

@@ -16,6 +16,7 @@ import { SECURITY_METRICS } from './security-metrics.js';
 import type { PeerReading } from './source.js';
 
 const PHASES = ['starting', 'forming', 'catching-up', 'ready', 'draining', 'stopped'];
+const SICKNESSES = ['disk', 'cpu', 'network', 'log'];
 const ROLES = ['leader', 'follower', 'candidate', 'learner'];
 
 const about: readonly ScrapedMetric[] = [
@@ -35,6 +36,12 @@ const about: readonly ScrapedMetric[] = [
     'Phase of the node: 1 for the present phase, 0 for the others.',
     'phase',
     ({ source }) => oneOf(PHASES, source.phase()),
+  ),
+  labelled(
+    'gearmesh_node_sick',
+    '1 while this node is much slower than a healthy majority, or recovers from that. The causes are disk, cpu, network and log.',
+    'cause',
+    ({ state }) => (state === null ? [] : oneOf(SICKNESSES, state.sickKind)),
   ),
   labelled('gearmesh_limit', 'Value of each limit, by the name of its setting.', 'limit', ({ source }) =>
     source.limits().map((one) => [one.name, one.value]),
@@ -285,6 +292,11 @@ const storage: readonly ScrapedMetric[] = [
     'gearmesh_disk_low',
     '1 while the free space on the disk of this node is below the reserve (--disk-reserve-bytes).',
     (s) => (s.storage.diskLow ? 1 : 0),
+  ),
+  ofState(
+    'gearmesh_disk_pending_seconds',
+    'Age of the oldest pending disk operation of this node; 0 if there is none.',
+    (s) => s.storage.diskPendingMs / 1_000,
   ),
 ];
 

@@ -87,7 +87,11 @@ export interface StateReading {
     readonly snapshot: { readonly bytes: number; readonly takenWall: number; readonly index: number } | null;
     /** True if the free space on the disk of this node is below the reserve. */
     readonly diskLow: boolean;
+    /** Age of the oldest pending disk operation; 0: none. */
+    readonly diskPendingMs: number;
   };
+  /** The resource that has made this node sick; '' if it is well. */
+  readonly sickKind: string;
   /** Blobs on this node. */
   readonly blobs: {
     readonly held: number;

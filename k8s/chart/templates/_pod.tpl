@@ -86,7 +86,7 @@ spec:
         terminationGracePeriodSeconds: 45
       readinessProbe:
         httpGet: { path: /readyz, port: http }
-        periodSeconds: 5
+        periodSeconds: 2
         timeoutSeconds: 3
         failureThreshold: 2
       livenessProbe:

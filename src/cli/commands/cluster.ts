@@ -1,6 +1,6 @@
-import type { Client, ClusterInfo, NodeCondition, RecoveryInfo } from '../../client/index.js';
+import type { Client, ClusterInfo, RecoveryInfo } from '../../client/index.js';
 import { clusterJson, recoveryJson } from '../../client/json-shapes.js';
-import { type HealthProblem, headlineOf, problemsOf } from '../../health/rules.js';
+import { conditionText, type HealthProblem, headlineOf, problemsOf } from '../../health/rules.js';
 import {
   addClusterFlags,
   type ClusterFlags,
@@ -12,6 +12,7 @@ import type { CliCommand } from '../command.js';
 import { command } from '../command.js';
 import type { CliContext } from '../context.js';
 import { print, printJson, table } from '../context.js';
+import { readStatus, UNCONFIRMED_NOTE } from '../read-status.js';
 import { timeText } from '../terminal.js';
 import { memberCommands } from './cluster-members.js';
 import { settingsCommand } from './settings.js';
@@ -39,7 +40,9 @@ must have the same hash.
 With --json: {"cluster","cluster_id","leader","term","hash_disagreement","feature_level","nodes":[{"id","role",
 "condition","applied_index","commit_index","state_hash","state_hash_index",…},…],…}. Without a leader, "leader" is null.
 The condition "empty" ("empty disk" without --json) means that a node lost its data. To add such a node to the cluster again, run
-"gearmesh cluster replace".`;
+"gearmesh cluster replace". A sick node has the condition "stalled" ("sick" without --json), and "sickness" is the cause.
+
+${UNCONFIRMED_NOTE}`;
 
 function statusCommand(context: CliContext): CliCommand {
   const status = command(
@@ -55,23 +58,12 @@ function statusCommand(context: CliContext): CliCommand {
     )
     .action((flags: ClusterFlags & { readonly eventual?: boolean }) =>
       withClient(context, flags, async (client) => {
-        const consistency = flags.eventual ? 'eventual' : 'linearizable';
-        const info = await client.cluster.get({ consistency, signal: context.signal });
+        const info = await readStatus(context, client, flags, (options) => client.cluster.get(options));
         if (flags.json) printJson(context, clusterJson(info));
         else print(context, clusterText(context, info));
       }),
     );
 }
-
-const CONDITIONS: { readonly [condition in NodeCondition]: string } = {
-  serving: 'serving',
-  stalled: 'stalled',
-  draining: 'draining',
-  starting: 'starting',
-  'catching-up': 'catching up',
-  empty: 'empty disk',
-  unreachable: 'unreachable',
-};
 
 /** Returns the feature level and the next one, e.g. "feature level 1; level 2 in 7 min". */
 function levelText(info: ClusterInfo): string {
@@ -89,7 +81,7 @@ export function clusterText(context: CliContext, info: ClusterInfo): string {
   const rows = info.nodes.map((n) => [
     n.name,
     n.role,
-    CONDITIONS[n.condition],
+    conditionText(n, info.leader !== ''),
     n.appliedIndex,
     n.commitIndex,
     n.stateHash === '' ? '' : `${n.stateHash.slice(0, 12)} at entry ${n.stateHashIndex}`,

@@ -7,6 +7,7 @@ import type { CliCommand } from '../command.js';
 import { command } from '../command.js';
 import type { CliContext } from '../context.js';
 import { print, printStyled } from '../context.js';
+import { readStatus, UNCONFIRMED_NOTE } from '../read-status.js';
 import { CLEAR, isTerminal } from '../terminal.js';
 import { duration } from '../values.js';
 import { clusterText } from './cluster.js';
@@ -25,10 +26,11 @@ export function statusCommand(context: CliContext): CliCommand {
     .option('--eventual', EVENTUAL_HELP)
     .option('--watch [DURATION]', 'Repeat at this interval until Ctrl-C. Default interval: 2s.', duration);
   return addClusterFlags(status, { namespace: false })
+    .note(UNCONFIRMED_NOTE)
     .example('gearmesh status', 'Show the status as tables')
     .example('gearmesh status --watch', 'Update the output every two seconds')
     .example('gearmesh status --json', 'Print JSON: the fields of "cluster status --json", and "queues"')
-    .example('gearmesh status --eventual', 'Show the status while the cluster has no leader')
+    .example('gearmesh status --eventual', 'Show what the contacted node knows, without asking the leader')
     .action((flags: StatusFlags) =>
       withClient(context, flags, async (client) => {
         const { signal } = context;
@@ -51,12 +53,9 @@ export function statusCommand(context: CliContext): CliCommand {
 }
 
 async function statusText(context: CliContext, client: Client, flags: StatusFlags): Promise<string> {
-  const { signal } = context;
-  const consistency = flags.eventual ? 'eventual' : 'linearizable';
-  const [cluster, queues] = await Promise.all([
-    client.cluster.get({ consistency, signal }),
-    client.queues.list({ allNamespaces: true, consistency, signal }),
-  ]);
+  const [cluster, queues] = await readStatus(context, client, flags, (options) =>
+    Promise.all([client.cluster.get(options), client.queues.list({ ...options, allNamespaces: true })]),
+  );
   if (flags.json) return JSON.stringify({ ...clusterJson(cluster), queues: queues.map(queueJson) });
   return `${clusterText(context, cluster)}\n\n${queues.length === 0 ? 'no queues yet' : queueTable(context, queues, true)}`;
 }

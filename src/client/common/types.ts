@@ -348,6 +348,10 @@ export interface NodeInfo {
   readonly condition: NodeCondition;
   /** Highest feature level that the node supports; 0 if unknown. */
   readonly supportedFeatureLevel: number;
+  /** Why the node is much slower than a healthy majority, e.g. "a sync has been pending for 14 s"; '' if it is well. */
+  readonly sickness: string;
+  /** Age of the node's oldest pending disk operation; 0 if there is none, or if it is unknown. */
+  readonly diskPendingMs: number;
 }
 
 export type NodeCondition =

@@ -431,7 +431,7 @@ const CONDITIONS: { readonly [condition in WireCondition]?: NodeCondition } = {
 };
 
 /** Release 0.1.0 does not send the condition. It is then derived from the other fields. */
-function conditionOf(node: WireNode): NodeCondition {
+function conditionOf(node: Omit<WireNode, 'diskPending'>): NodeCondition {
   const sent = CONDITIONS[node.condition];
   if (sent !== undefined) return sent;
   if (!node.reachable) return 'unreachable';
@@ -447,11 +447,12 @@ export function fromCluster({ featureLevelRaiseIn, ...cluster }: WireCluster): C
     nextFeatureLevel: Math.max(1, cluster.nextFeatureLevel),
     lastBackupAt: fromTimestamp(cluster.lastBackupAt),
     featureLevelRaiseInMs: fromDuration(featureLevelRaiseIn),
-    nodes: cluster.nodes.map((node) => ({
+    nodes: cluster.nodes.map(({ diskPending, ...node }) => ({
       ...node,
       role: ROLES[node.role] ?? 'unknown',
       reachableSince: fromTimestamp(node.reachableSince),
       condition: conditionOf(node),
+      diskPendingMs: fromDuration(diskPending) ?? 0,
     })),
   };
 }

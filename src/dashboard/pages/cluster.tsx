@@ -81,12 +81,10 @@ function restartOf({ restart }: NodeRow): VNode {
   );
 }
 
-function conditionOf({ condition }: NodeRow): VNode {
+function conditionOf({ condition, conditionText }: NodeRow): VNode {
   if (condition === 'unreachable') return <State tone="bad">Offline</State>;
   if (condition === 'empty') return <State tone="bad">Empty disk</State>;
-  return (
-    <State tone={condition === 'serving' ? 'good' : 'warn'}>{capitalized(condition.replace('-', ' '))}</State>
-  );
+  return <State tone={conditionText === 'serving' ? 'good' : 'warn'}>{capitalized(conditionText)}</State>;
 }
 
 export function ClusterPage({ problems, isLive }: { problems: readonly Problem[]; isLive: boolean }): VNode {

@@ -82,6 +82,8 @@ function toNode(member: ClusterMember, cluster: ClusterView): Node {
     stalled: node?.stalled ?? false,
     condition: CONDITIONS[member.condition],
     supportedFeatureLevel: member.supports,
+    sickness: member.sickness,
+    diskPending: toDuration(member.diskPendingMs),
   };
 }
 

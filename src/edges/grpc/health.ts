@@ -29,7 +29,7 @@ const SERVICES_WITH_LITTLE_DISK_USE: ReadonlySet<string> = new Set([
 ]);
 
 /**
- * Implements grpc.health.v1. A service is SERVING while the node is ready and has known a leader within the last
+ * Implements grpc.health.v1. A service is SERVING while the node is ready, is not sick, and has known a leader within the last
  * `leaderlessMs`. Exceptions:
  * - The services for the cluster and its diagnosis also work without a leader. They are SERVING until the node shuts down.
  * - While the disk is nearly full and a majority of the voters has space, services that accept new jobs are NOT_SERVING.

@@ -26,31 +26,41 @@ async function load(path: string): Promise<PageFile> {
   return { plain, compressed: await promisify(gzip)(plain), etag };
 }
 
+function nameOf(path: string): string {
+  return path.slice(1) || 'index.html';
+}
+
 /** Compares the list in If-None-Match with a weak entity tag (RFC 9110, 13.1.2). */
 function matches(list: string, etag: string): boolean {
   return list === '*' || list.includes(etag.slice('W/'.length));
 }
 
-/** Serves the files of the dashboard. Each is read at its first request. */
+/** Serves the files of the dashboard. They are read at the start, because a hanging disk can block all later reads. */
 export class PageFiles {
   readonly #directory: string;
   readonly #files = new Map<string, Promise<PageFile | null>>();
 
   constructor(directory: string) {
     this.#directory = directory;
+    for (const path of Object.keys(PAGE_FILES)) void this.#file(path);
+  }
+
+  /** Resolves with null if the file cannot be read. The next call then reads it again. */
+  async #file(path: string): Promise<PageFile | null> {
+    const loading = this.#files.get(path) ?? load(join(this.#directory, nameOf(path))).catch(() => null);
+    this.#files.set(path, loading);
+    const file = await loading;
+    if (file === null) this.#files.delete(path);
+    return file;
   }
 
   /** `path`: a key of `PAGE_FILES`. */
   async answer(path: string, request: IncomingMessage, policy: string): Promise<Answer> {
-    const name = path.slice(1) || 'index.html';
-    const loading = this.#files.get(name) ?? load(join(this.#directory, name)).catch(() => null);
-    this.#files.set(name, loading);
-    const file = await loading;
+    const file = await this.#file(path);
     if (file === null) {
-      this.#files.delete(name);
       return textAnswer(
         503,
-        `cannot read dashboard/${name}: the folder "dashboard" must be next to gearmesh.mjs\n`,
+        `cannot read dashboard/${nameOf(path)}: the folder "dashboard" must be next to gearmesh.mjs\n`,
       );
     }
     const isCompressed = /\bgzip\b(?!\s*;\s*q=0(\.0*)?\s*(,|$))/i.test(

@@ -1,5 +1,6 @@
 import { cut } from '../../base/phrases.js';
 import { canLose, checkRestart } from '../../health/restart-check.js';
+import { conditionText } from '../../health/rules.js';
 import { TOKEN_PREFIX } from '../../state/access/names.js';
 import type { Core } from '../../state/interface.js';
 import type { ClusterDetail } from '../view-types.js';
@@ -20,27 +21,27 @@ export function cluster({ source, core, board, audience }: ViewContext): Cluster
     leader,
     term,
     canLose: canLose(members),
-    nodes: members.map(
-      ({ name, role, condition, version, grpc, http, logBytes, reachable, appliedIndex }) => {
-        const { diskFreeBytes = -1, certificateExpiresAt = 0 } = board.reports.of(name) ?? {};
-        const canLead = leader !== '' && name !== leader && condition === 'serving';
-        return {
-          name,
-          role,
-          condition,
-          version,
-          grpc,
-          http,
-          lag: reachable ? Math.max(0, commit - appliedIndex) : null,
-          logBytes,
-          diskLow: source.isDiskLow(name),
-          diskFreeBytes: diskFreeBytes < 0 ? null : diskFreeBytes,
-          certificateExpiresAt,
-          restart: checkRestart(facts, name),
-          actions: canLead ? audience.offer('administer', null, 'transfer') : [],
-        };
-      },
-    ),
+    nodes: members.map((member) => {
+      const { name, role, condition, version, grpc, http, logBytes, reachable, appliedIndex } = member;
+      const { diskFreeBytes = -1, certificateExpiresAt = 0 } = board.reports.of(name) ?? {};
+      const canLead = leader !== '' && name !== leader && condition === 'serving';
+      return {
+        name,
+        role,
+        condition,
+        conditionText: conditionText(member, leader !== ''),
+        version,
+        grpc,
+        http,
+        lag: reachable ? Math.max(0, commit - appliedIndex) : null,
+        logBytes,
+        diskLow: source.isDiskLow(name),
+        diskFreeBytes: diskFreeBytes < 0 ? null : diskFreeBytes,
+        certificateExpiresAt,
+        restart: checkRestart(facts, name),
+        actions: canLead ? audience.offer('administer', null, 'transfer') : [],
+      };
+    }),
     featureLevel: { level: featureLevel.level, next: featureLevel.next, waitsFor: featureLevel.waitsFor },
     limits: board.limits,
     accessMode: audience.mode,

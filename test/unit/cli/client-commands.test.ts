@@ -146,7 +146,7 @@ describe('gearmesh cluster', () => {
   });
 });
 
-describe('gearmesh status --eventual', () => {
+describe('gearmesh status', () => {
   test('works without a leader', async () => {
     const noLeader = (read: { consistency: string }): void => {
       if (read.consistency !== 'eventual') throw new GearmeshError('NO_LEADER');
@@ -165,6 +165,22 @@ describe('gearmesh status --eventual', () => {
     const done = await gearmesh(['status', ...at(), '--eventual']);
     expect(done).toMatchObject({ code: 0, err: '' });
     expect(done.out).toContain('no leader');
+    expect(done.out).not.toContain('serving');
+    expect(await gearmesh(['status', ...at()])).toMatchObject({ code: 4, out: done.out });
+  });
+
+  test('shows the cause if its only endpoint is sick', async () => {
+    const { clusterNow } = fixture.node;
+    const members = clusterNow.members.map((member) => ({ ...member, sickness: 'the disk is slow' }));
+    fixture.node.cluster = async (read) => {
+      if (read.consistency !== 'eventual') throw new GearmeshError('NO_LEADER');
+      return { ...clusterNow, members };
+    };
+    expect(await gearmesh(['cluster', 'status', ...at()])).toMatchObject({
+      code: 4,
+      out: expect.stringContaining('n1: the disk is slow.'),
+      err: expect.stringContaining('n1 is sick, so this status may be out of date'),
+    });
   });
 });
 

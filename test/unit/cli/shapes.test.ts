@@ -44,6 +44,8 @@ test('the JSON of "cluster status" does not change', () => {
         stalled: false,
         condition: 'serving',
         supportedFeatureLevel: 2,
+        sickness: '',
+        diskPendingMs: 50,
       },
     ],
   });
@@ -79,6 +81,8 @@ test('the JSON of "cluster status" does not change', () => {
         disk_id: 'd1',
         condition: 'serving',
         supported_feature_level: 2,
+        sickness: null,
+        disk_pending_ms: 50,
       },
     ],
   });

@@ -239,6 +239,32 @@ const CASES: readonly Case[] = [
     fired: [{ labels: { job: 'gearmesh' } }],
   },
   {
+    what: 'one node is sick at every second scrape',
+    alert: 'GearmeshNodeSick',
+    clusters: clustersWith({
+      'gearmesh_node_sick{cause="disk"}': onNode('n2', (_, at) => (at >= BEGIN && at < END ? at % 2 : 0), 0),
+    }),
+    at: BEGIN + 3 * MINUTE,
+    fired: [{ labels: { job: 'gearmesh', instance: 'n2', node: 'n2', cause: 'disk' } }],
+    ended: END + 2 * MINUTE,
+  },
+  {
+    what: 'one node stays sick',
+    alert: 'GearmeshRedundancyLost',
+    clusters: clustersWith({ 'gearmesh_node_sick{cause="disk"}': onNode('n2', lasting(1, 0), 0) }),
+    at: BEGIN + 6 * MINUTE,
+    fired: [{ labels: { job: 'gearmesh', node: 'n2' } }],
+    ended: END + 1,
+  },
+  {
+    what: 'the disk of a node hangs that is not sick',
+    alert: 'GearmeshDiskHangs',
+    clusters: clustersWith({ 'gearmesh_disk_pending_seconds{}': onNode('n2', lasting(44.2, 0), 14) }),
+    at: BEGIN + 1,
+    fired: [{ labels: { job: 'gearmesh', instance: 'n2', node: 'n2' }, value: '44' }],
+    ended: END + 1,
+  },
+  {
     what: 'one node has little free disk space',
     alert: 'GearmeshDiskLow',
     clusters: clustersWith({ 'gearmesh_disk_low{}': onNode('n3', lasting(1, 0), 0) }),

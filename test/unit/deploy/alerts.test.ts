@@ -48,6 +48,9 @@ describe('the alert rules', () => {
         // Absent in releases 0.1.0 and 0.2.0.
         'gearmesh_voters',
         'gearmesh_losses_tolerated',
+        // Absent in releases up to 0.3.0.
+        'gearmesh_node_sick',
+        'gearmesh_disk_pending_seconds',
         // Absent without TLS.
         'gearmesh_tls_certificate_expiry_timestamp_seconds',
         // Absent without API tokens that expire.

@@ -1,5 +1,5 @@
 /** Goal: `status`, `doctor`, the dashboard and the readiness probe agree, because they use the same rules. */
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, test } from 'vitest';
 import { Cluster, Node } from '../../../proto/gen/gearmesh/v1/cluster.js';
 import { FindingStatus } from '../../../proto/gen/gearmesh/v1/diagnosis.js';
 import type { Clock } from '../../../src/base/clock.js';
@@ -9,7 +9,8 @@ import type { ClusterInfo } from '../../../src/client/index.js';
 import { fromCluster } from '../../../src/client/jobs/convert.js';
 import { checkCluster } from '../../../src/doctor/cluster-checks.js';
 import { Probes } from '../../../src/edges/http/probes.js';
-import { NODE_RULES, problemsOfNode } from '../../../src/health/rules.js';
+import { checkRestart } from '../../../src/health/restart-check.js';
+import { problemsOfNode } from '../../../src/health/rules.js';
 import { verdict } from '../../../src/live/verdict.js';
 import type { NodeApi } from '../../../src/node/contract/interface.js';
 
@@ -27,7 +28,9 @@ async function reports(n2: Facts, fields: Partial<ClusterInfo> = {}) {
     name: 'n2',
     phase: 'ready',
     diskSpace: n2.diskLow ? 'elsewhere' : 'here',
-    cluster: async () => ({ ...cluster, members: nodes }),
+    sickness: n2.sickness ?? '',
+    // The view can be older than the sickness.
+    cluster: async () => ({ ...cluster, members: nodes.map((node) => ({ ...node, sickness: '' })) }),
   } as unknown as NodeApi;
   return {
     status: clusterText({} as CliContext, cluster)
@@ -40,6 +43,8 @@ async function reports(n2: Facts, fields: Partial<ClusterInfo> = {}) {
       .filter(({ status, check }) => status !== FindingStatus.OK && check !== 'voters' && check !== 'backup')
       .map(({ status, check, node, text }) => `${FindingStatus[status]} ${check} ${node}: ${text}`),
     probe: await new Probes(api, STILL_CLOCK).ready(),
+    isLive: new Probes(api, STILL_CLOCK).live().ok,
+    restart: checkRestart(cluster, 'n3'),
   };
 }
 
@@ -51,6 +56,12 @@ test.each<[Facts, Partial<ClusterInfo>, string, string]>([
   [{ condition: 'unreachable' }, {}, 'error: n2 is offline.', 'ERROR members n2'],
   [{ condition: 'empty' }, {}, 'error: n2 has lost its data', 'ERROR members n2'],
   [{ condition: 'stalled' }, {}, 'warning: n2: applies the log too slowly', 'WARNING members n2'],
+  [
+    { diskPendingMs: 14_000 },
+    {},
+    'error: n2: a disk operation has been pending for 14 s',
+    'ERROR disk-sync n2',
+  ],
   [{ diskLow: true }, {}, 'error: n2 is low on disk space.', 'ERROR disk-space n2'],
   [{}, { leader: '' }, 'error: No leader.', 'ERROR leader :'],
 ])('the consumers agree on %o %o', async (n2, fields, line, finding) => {
@@ -93,16 +104,22 @@ test.each(['unreachable', 'empty'])(
   },
 );
 
-test('one new entry of the table reaches every consumer', async () => {
+test('every consumer names the cause of a sickness once', async () => {
   const text = 'a sync has been pending for 14 s';
-  const problem = { kind: 'node-sick', severity: 'error', check: 'disk-sync', diverts: 'all' } as const;
-  const rules = NODE_RULES as (typeof NODE_RULES)[number][];
-  rules.push((node) => 'syncPendingMs' in node && { ...problem, text, action: 'check the disk' });
-  onTestFinished(() => void rules.pop());
-  expect(await reports({ syncPendingMs: 14_000 } as Facts)).toMatchObject({
+  expect(await reports({ condition: 'stalled', sickness: text, diskPendingMs: 14_000 })).toMatchObject({
     status: [`error: n2: ${text}.`],
     dashboard: [`error: n2: ${text}.`],
-    doctor: [`ERROR disk-sync n2: ${text}`],
+    doctor: [`ERROR members n2: ${text}`],
     probe: { ok: false, reason: expect.stringContaining(text) },
+    isLive: true,
+    restart: { ok: false, reason: expect.stringContaining('n2 (sick)') },
   });
+});
+
+test('a node that is not sick stays ready with a hanging disk, but no other node may restart', async () => {
+  expect(await reports({ diskPendingMs: 14_000 })).toMatchObject({
+    probe: { ok: true },
+    restart: { ok: false },
+  });
+  expect(await reports({ diskPendingMs: 1_000 })).toMatchObject({ status: [], restart: { ok: true } });
 });

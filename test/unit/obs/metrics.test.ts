@@ -58,6 +58,8 @@ describe('a scrape', () => {
     expect(of(`gearmesh_jobs_submitted_total${resize}`)).toBe(10);
     expect(of(`gearmesh_jobs_coalesced_total${resize}`)).toBe(11);
     expect(of(`gearmesh_jobs_started_total${resize}`)).toBe(12);
+    expect(['disk', 'cpu'].map((cause) => of(`gearmesh_node_sick{cause="${cause}"}`))).toEqual([1, 0]);
+    expect(of('gearmesh_disk_pending_seconds')).toBe(14);
     expect(of(`gearmesh_jobs_succeeded_total${resize}`)).toBe(13);
     expect(of(`gearmesh_queue_unacknowledged_jobs${resize}`)).toBe(8);
     expect(of(`gearmesh_jobs_failed_evicted_total${resize}`)).toBe(20);

@@ -55,7 +55,7 @@ export enum NodeCondition {
   UNSPECIFIED = 0,
   /** SERVING - The node participates in the cluster and serves clients. */
   SERVING = 1,
-  /** STALLED - The node is reachable but is late in applying the log (see the setting `node-stalled-ms`). */
+  /** STALLED - The node is reachable but is sick (see `sickness`), or late in applying the log (see the setting `node-stalled-ms`). */
   STALLED = 2,
   /** DRAINING - The node is shutting down, or is being removed. */
   DRAINING = 3,
@@ -166,6 +166,10 @@ export interface Node {
   condition: NodeCondition;
   /** Highest feature level that the node supports. 0: unknown. */
   supportedFeatureLevel: number;
+  /** Why the node is much slower than a healthy majority, or was so a short time ago. A text for people. Empty if the node is well. */
+  sickness: string;
+  /** Age of the oldest pending disk operation, also if the node is not sick. Absent in releases up to 0.3.0. */
+  diskPending: Duration | undefined;
 }
 
 /** Request message for TransferLeadership. */
@@ -846,6 +850,8 @@ function createBaseNode(): Node {
     stalled: false,
     condition: 0,
     supportedFeatureLevel: 0,
+    sickness: "",
+    diskPending: undefined,
   };
 }
 
@@ -904,6 +910,12 @@ export const Node: MessageFns<Node> = {
     }
     if (message.supportedFeatureLevel !== 0) {
       writer.uint32(144).uint32(message.supportedFeatureLevel);
+    }
+    if (message.sickness !== "") {
+      writer.uint32(154).string(message.sickness);
+    }
+    if (message.diskPending !== undefined) {
+      Duration.encode(message.diskPending, writer.uint32(162).fork()).join();
     }
     return writer;
   },
@@ -1065,6 +1077,22 @@ export const Node: MessageFns<Node> = {
             message.supportedFeatureLevel = reader.uint32();
             continue;
           }
+          case 19: {
+            if (tag !== 154) {
+              break;
+            }
+
+            message.sickness = reader.string(true);
+            continue;
+          }
+          case 20: {
+            if (tag !== 162) {
+              break;
+            }
+
+            message.diskPending = Duration.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1102,6 +1130,10 @@ export const Node: MessageFns<Node> = {
     message.stalled = object.stalled ?? false;
     message.condition = object.condition ?? 0;
     message.supportedFeatureLevel = object.supportedFeatureLevel ?? 0;
+    message.sickness = object.sickness ?? "";
+    message.diskPending = (object.diskPending !== undefined && object.diskPending !== null)
+      ? Duration.fromPartial(object.diskPending)
+      : undefined;
     return message;
   },
 };
