@@ -88,6 +88,21 @@ describe('a session whose jobs are reserved', () => {
     expect(fixture.core(fixture.leader).job(back.job.seq)).toMatchObject({ attempt: 0 });
   });
 
+  it.each([true, false])(
+    'a job that started at once keeps its place unless it was delivered (%s)',
+    async (isDelivered) => {
+      await jobs(10);
+      const [first, second] = [await fixture.submit(node), await fixture.submit(node)];
+      void session.settle([], 11, true);
+      await fixture.until(() => got.length === 11);
+      const { token } = got[10]!;
+      if (isDelivered) session.ack([token]);
+      void session.settle([{ kind: 'release', token, jobId: first, reason: '' }], 12);
+      await fixture.until(() => got.length === 12);
+      expect(got[11]!.job.id).toBe(isDelivered ? second : first);
+    },
+  );
+
   it('rule: reserved jobs - a job that is not started in time returns to its queue, and no attempt is counted', async () => {
     await jobs(1);
     await fixture.pass(6_000);

@@ -73,6 +73,16 @@ test('if its disk is full and other nodes have space, a node is SERVING only for
   expect(new Set(Object.values(await statuses()))).toEqual(new Set(['SERVING']));
 });
 
+test('a sick node is at once SERVING only for the cluster and its diagnosis', async () => {
+  fixture.node.sickness = 'the disk is slow';
+  const serving = Object.entries(await statuses()).flatMap(([name, status]) =>
+    status === 'SERVING' ? name : [],
+  );
+  expect(serving.sort()).toEqual(['gearmesh.v1.ClusterService', 'gearmesh.v1.DiagnosisService']);
+  fixture.node.sickness = '';
+  expect(await check('')).toBe('SERVING');
+});
+
 test('a health watch reports the loss of the leader, a new leader, and the shutdown of the node', async () => {
   const updates = new Answers(fixture.health.watch({ service: 'gearmesh.v1.WorkerService' }));
   const seen = () => updates.all.map((update) => Serving[update.status]);
