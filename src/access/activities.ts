@@ -1,4 +1,3 @@
-import { inDoubt } from '../node/contract/in-doubt.js';
 import type { CallOptions } from '../node/contract/interface.js';
 import { GearmeshError } from '../state/errors.js';
 import { type Judge, USE_INTERVAL_MS } from './judge.js';
@@ -122,8 +121,7 @@ export class Activities implements Rechecked {
       const refusal = check();
       if (!this.isWithdrawn(refusal)) throw error;
       this.#judge.record(refusal);
-      const isUnknown = error instanceof GearmeshError && error.outcome === 'UNKNOWN';
-      throw isUnknown ? inDoubt(errorOf(refusal)) : errorOf(refusal);
+      throw errorOf(refusal, error instanceof GearmeshError ? error.outcome : undefined);
     } finally {
       release();
     }

@@ -1,4 +1,3 @@
-import { inDoubt } from '../node/contract/in-doubt.js';
 import type {
   Assignment,
   CallOptions,
@@ -28,7 +27,7 @@ export function leaseJobs(guard: Guard, o: LeaseRequest, call: CallOptions): Pro
       release(guard, o, jobs);
       judge.record(refusal);
       // The leases were granted, and their release can fail.
-      throw inDoubt(errorOf(refusal));
+      throw errorOf(refusal, 'UNKNOWN');
     }
     judge.enforceAgain(refusal);
     // A repeated request id gets the leases of the first request, which may have named other functions.

@@ -2,7 +2,7 @@ import { sendUnlessRefused } from '../base/partial-batch.js';
 import type { Scope } from '../node/contract/access.js';
 import { PERMISSIONS, type Permission } from '../node/contract/permissions.js';
 import { ANONYMOUS, type Role } from '../state/access/types.js';
-import { ERRORS, type ErrorCode, GearmeshError } from '../state/errors.js';
+import { type CallOutcome, ERRORS, type ErrorCode, GearmeshError } from '../state/errors.js';
 
 const RETRY_AFTER_MS = 500;
 
@@ -84,12 +84,13 @@ export function unconfirmed(refusal: Refusal): Refusal {
   };
 }
 
-export function errorOf(refusal: Refusal): GearmeshError {
-  if (refusal instanceof GearmeshError) return refusal;
+export function errorOf(refusal: Refusal, outcome?: CallOutcome): GearmeshError {
+  if (refusal instanceof GearmeshError && outcome === undefined) return refusal;
   const { code, message, metadata } = refusal.shownAs ?? refusal;
   return new GearmeshError(code, {
     message,
     metadata,
+    outcome,
     retryAfterMs: code === 'NO_LEADER' ? RETRY_AFTER_MS : undefined,
   });
 }

@@ -50,9 +50,6 @@ export const CORRECTED_LEVEL = 5;
 /** First feature level that records backups and restores. */
 export const BACKUP_LEVEL = 5;
 
-/** First feature level that undoes the start of a returned job. */
-export const UNDONE_START_LEVEL = 6;
-
 /** First feature level that checks the namespace of a deleted predecessor, and the function of a schedule that is changed. */
 export const SCOPE_LEVEL = 6;
 

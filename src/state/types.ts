@@ -441,3 +441,6 @@ export interface InputPage {
 
 /** First feature level that reserves jobs ahead, and passes reserved jobs to other sessions. */
 export const AHEAD_LEVEL = 5;
+
+/** First feature level that undoes the start of a returned job. */
+export const UNDONE_START_LEVEL = 6;

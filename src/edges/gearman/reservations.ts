@@ -1,6 +1,6 @@
 import type { Clock, Timer } from '../../base/clock.js';
 import type { NodeApi } from '../../node/contract/interface.js';
-import { UNDONE_START_LEVEL } from '../../state/levels.js';
+import { UNDONE_START_LEVEL } from '../../state/types.js';
 import { BEGUN_RESERVE_MS, type GearmanLimits, WAKE_GRACE_MS } from './limits.js';
 
 interface ReservationParts {

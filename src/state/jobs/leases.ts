@@ -1,10 +1,9 @@
 import { releaseSlots, startSlots, takeSlots } from '../flow/job-steps.js';
 import { type FunctionState, TOTAL } from '../functions.js';
-import { UNDONE_START_LEVEL } from '../levels.js';
 import { matchLater, rotate } from '../matching/availability.js';
 import type { Session } from '../matching/class.js';
 import type { State } from '../state.js';
-import type { PriorityRank } from '../types.js';
+import { type PriorityRank, UNDONE_START_LEVEL } from '../types.js';
 import { clearTimer, setTimer } from './due.js';
 import { FLAG_ACKED, FLAG_AHEAD, RUNNING } from './fields.js';
 import { addToTotal, enterState, rank, unrank } from './lifecycle.js';

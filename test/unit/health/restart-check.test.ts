@@ -28,7 +28,7 @@ describe('the check before a restart', () => {
 
   it.each([
     ['unreachable', { condition: 'unreachable', role: 'unknown' }],
-    ['empty', { condition: 'empty', role: 'unknown', appliedIndex: 0, commitIndex: 0 }],
+    ['empty disk', { condition: 'empty', role: 'unknown', appliedIndex: 0, commitIndex: 0 }],
     ['starting', { condition: 'starting' }],
     ['draining', { condition: 'draining' }],
     ['stalled', { condition: 'stalled' }],
