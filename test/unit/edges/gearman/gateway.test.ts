@@ -375,7 +375,7 @@ describe('SUBMIT_JOB_SCHED', () => {
     const handle = 'H:test:43';
     expect(await raw.send('GET_STATUS', handle).expect('STATUS_RES')).toBe(`${handle}\x001\x000\x000\x000`);
     expect(await raw.text(`cancel job ${handle}`)).toBe('OK\r\n');
-    expect(node.calls.at(-1)).toEqual(['deleteSchedule', { namespace: 'default', id: JOB_ID }]);
+    expect(node.calls.at(-1)).toEqual(['deleteSchedule', { reach: null, namespace: 'default', id: JOB_ID }]);
     node.scheduleViews = [];
     expect(await raw.text(`cancel job ${handle}`)).toBe('ERR UNKNOWN_JOB\r\n');
     expect(await raw.send('GET_STATUS', handle).expect('STATUS_RES')).toBe(`${handle}\x000\x000\x000\x000`);

@@ -290,7 +290,7 @@ test('ListSchedules continues after the previous page, and rejects the page toke
 test('DeleteSchedule passes the id to the node', async () => {
   const done = await unary(fixture.schedule, deleteSchedule, { namespace: 'ns', scheduleId: JOB_ID });
   expect(done.revision).toBe(toRevision(109));
-  expect(fixture.node.calls.at(-1)).toEqual(['deleteSchedule', { namespace: 'ns', id: JOB_ID }]);
+  expect(fixture.node.calls.at(-1)).toEqual(['deleteSchedule', { reach: null, namespace: 'ns', id: JOB_ID }]);
   const none = unary(fixture.schedule, deleteSchedule, { namespace: '', scheduleId: '' });
   expect((await errorOf(none)).fields).toEqual(['schedule_id']);
 });

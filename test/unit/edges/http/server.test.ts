@@ -50,7 +50,8 @@ async function start(limits: Partial<HttpLimits> = {}, manualClock?: ManualClock
     lastBackupWall: 0,
     featureLevel: { level: 1, next: 1, inMs: null, waitsFor: [] },
   });
-  const api: Pick<NodeApi, 'name' | 'phase' | 'diskSpace' | 'cluster'> = {
+  const api: Pick<NodeApi, 'name' | 'phase' | 'diskSpace' | 'sickness' | 'cluster'> = {
+    sickness: '',
     name: 'n1',
     get phase() {
       return fake.phase;
