@@ -161,6 +161,7 @@ export class Client {
     const timeoutMs = positive('timeoutMs', options.timeoutMs ?? TIMEOUT_MS);
     this.#pool = new EndpointPool({
       endpoints,
+      seeksFitNode: true,
       credentials: new Credentials(options, endpoints),
       channelOptions: { ...options.channelOptions },
       connectTimeoutMs: positive('connectTimeoutMs', options.connectTimeoutMs ?? CONNECT_TIMEOUT_MS),

@@ -83,7 +83,14 @@ export class LargeTransfers {
         // The completion could overtake the last lines on the stream. A rejected log must not prevent it.
         const lines = log()?.all();
         if (lines !== undefined)
-          await callOnce(client, appendLog, appendLog.requestSerialize(lines), until, signal).catch(() => {});
+          await callOnce(
+            client,
+            appendLog,
+            appendLog.requestSerialize(lines),
+            until,
+            signal,
+            source.repeatable,
+          ).catch(() => {});
         const request = CompleteJobRequest.create({
           namespace: this.#namespace,
           jobId,
@@ -93,7 +100,14 @@ export class LargeTransfers {
           dataCount,
         });
         delivery.sent();
-        await callOnce(client, completeJob, completeJob.requestSerialize(request), until, signal);
+        await callOnce(
+          client,
+          completeJob,
+          completeJob.requestSerialize(request),
+          until,
+          signal,
+          source.repeatable,
+        );
       },
     );
   }

@@ -53,6 +53,7 @@ export function poolOf(options: WorkerOptions): EndpointPool {
   const endpoints = endpointList(options.endpoints);
   return new EndpointPool({
     endpoints,
+    seeksFitNode: true,
     credentials: new Credentials(options, endpoints),
     channelOptions: { ...options.channelOptions },
     connectTimeoutMs: positive('connectTimeoutMs', options.connectTimeoutMs ?? CONNECT_TIMEOUT_MS),

@@ -10,7 +10,7 @@ import type { CallOptions } from '../common/types.js';
 import { Delivery } from './delivery.js';
 import type { Cursor } from './endpoints.js';
 import { FullDisks } from './full-disks.js';
-import { countLongCall, metadataFor } from './link.js';
+import { countLongCall, metadataFor, monitorOf } from './link.js';
 import { Renewal } from './renewal.js';
 import { errorOfCall, isRetryable } from './status.js';
 
@@ -61,7 +61,7 @@ export async function unary<Q, R>(
       const opened = await renewal.open(until, tries, signal);
       endpoint = opened.endpoint;
       if (retrySafety !== 'read') delivery.sent();
-      const answer = await callOnce(opened.client, method, bytes, until, signal);
+      const answer = await callOnce(opened.client, method, bytes, until, signal, retrySafety !== 'once');
       cursor.succeeded(endpoint);
       return answer;
     } catch (thrown) {
@@ -81,6 +81,7 @@ const identity = (bytes: Buffer): Buffer => bytes;
 
 /**
  * Sends a unary call to one node, without retries. `until` is the deadline by `performance.now()`. Rejects with GearmeshError.
+ * With `canMove`, the call ends as after a lost connection if its node is silent and another one is fit.
  */
 export function callOnce<Q, R>(
   client: GrpcClient,
@@ -88,8 +89,11 @@ export function callOnce<Q, R>(
   request: Buffer,
   until: number,
   signal: AbortSignal | undefined,
+  canMove = false,
 ): Promise<R> {
   return new Promise((resolve, reject) => {
+    const monitor = canMove ? monitorOf(client) : undefined;
+    monitor?.wake(request.length);
     const onAbort = (): void => call.cancel();
     const call = client.makeUnaryRequest(
       method.path,
@@ -106,18 +110,20 @@ export function callOnce<Q, R>(
         else reject(errorOfCall(error));
       },
     );
+    monitor?.add(call);
     signal?.addEventListener('abort', onAbort, { once: true });
   });
 }
 
 /**
  * Opens a call with a stream of answers, and counts it as a long-running call of its connection. Throws if the request cannot be
- * encoded.
+ * encoded. `canMove` is as for `callOnce`.
  */
 export function serverStream<Q, R>(
   client: GrpcClient,
   method: Method<Q, R>,
   request: Q,
+  canMove = false,
 ): ClientReadableStream<R> {
   const stream = client.makeServerStreamRequest(
     method.path,
@@ -127,14 +133,22 @@ export function serverStream<Q, R>(
     metadataFor(client),
   );
   countLongCall(client, stream);
+  if (canMove) monitorOf(client)?.add(stream);
   return stream;
 }
 
-export function duplex<Q, R>(client: GrpcClient, method: Method<Q, R>): ClientDuplexStream<Q, R> {
-  return client.makeBidiStreamRequest(
+/** Opens a stream that can move to another node (see `callOnce`) while `isWaiting` returns true. Default: always. */
+export function duplex<Q, R>(
+  client: GrpcClient,
+  method: Method<Q, R>,
+  isWaiting?: () => boolean,
+): ClientDuplexStream<Q, R> {
+  const stream = client.makeBidiStreamRequest(
     method.path,
     method.requestSerialize,
     method.responseDeserialize,
     metadataFor(client),
   );
+  monitorOf(client)?.add(stream, isWaiting);
+  return stream;
 }

@@ -3,7 +3,8 @@ import { AbortedError, closedError, type GearmeshError, timedOut } from '../comm
 import { backoffMs, delay, settledWithin } from './backoff.js';
 import { ConnectError, combineRefusals, isTlsError, isTlsMismatch } from './connect-error.js';
 import type { Credentials } from './credentials.js';
-import { hasOldCertificates, Link, type PoolOptions } from './link.js';
+import { hasOldCertificates, Link, type PoolOptions, type Probe } from './link.js';
+import { Search } from './search.js';
 
 /**
  * Links to all endpoints. A lane is a group of calls with its own connection to each endpoint, so that uploads, for
@@ -15,6 +16,8 @@ export class EndpointPool {
   readonly credentials: Credentials;
   readonly #options: PoolOptions;
   readonly #links = new Map<string, Link>();
+  readonly #searches = new Map<number, Search<Probe>>();
+  readonly #moveListeners: ((from: number, to: number) => void)[] = [];
   #closed = false;
 
   constructor(options: PoolOptions) {
@@ -32,10 +35,17 @@ export class EndpointPool {
     const key = `${lane}/${endpoint}`;
     let link = this.#links.get(key);
     if (link === undefined) {
-      link = new Link(this.addresses[endpoint]!, this.#options);
+      link = new Link(this.addresses[endpoint]!, this.#options, (patienceMs) =>
+        this.#replace(endpoint, lane, patienceMs),
+      );
       this.#links.set(key, link);
     }
     return link;
+  }
+
+  /** Calls `listener` whenever any lane leaves an endpoint for one with a fit node. */
+  onMove(listener: (from: number, to: number) => void): void {
+    this.#moveListeners.push(listener);
   }
 
   /** True if a new call could use another credential than the calls on `opened`. */
@@ -61,6 +71,18 @@ export class EndpointPool {
     this.#closed = true;
     for (const link of this.#links.values()) link.close();
     this.#links.clear();
+    for (const search of this.#searches.values()) search.close();
+  }
+
+  #replace(from: number, lane: number, patienceMs: number): boolean {
+    if (this.#closed || !this.#options.seeksFitNode) return false;
+    if (!this.#searches.has(lane))
+      this.#searches.set(lane, new Search(this.addresses.length, (at) => this.link(at, lane).probe()));
+    const found = this.#searches.get(lane)!.poll(from);
+    if (found === null) return false;
+    found.candidate.adopt(patienceMs);
+    for (const listener of this.#moveListeners) listener(from, found.endpoint);
+    return true;
   }
 }
 
@@ -103,6 +125,8 @@ export class Cursor {
   #at: number;
   /** Number of consecutive failures. It determines the backoff. */
   #failures = 0;
+  /** Time of the last failure that was counted, by `performance.now()`. */
+  #failedAt = 0;
   #lastError: GearmeshError | undefined;
 
   /** @param shift offset of the first endpoint, so that the lanes of a client start at different endpoints */
@@ -111,6 +135,10 @@ export class Cursor {
     this.#lane = lane;
     this.#leader = route.leader;
     this.#at = (route.first + shift) % pool.addresses.length;
+    pool.onMove((from, to) => {
+      this.#leader?.failed(from);
+      if (this.#at === from) this.prefer(to);
+    });
   }
 
   get pool(): EndpointPool {
@@ -156,7 +184,11 @@ export class Cursor {
   /** Moves to the next endpoint. Has no effect if another caller has already reported the failure. */
   failed(endpoint: number): void {
     this.#leader?.failed(endpoint);
-    if (endpoint !== this.#at) return;
+    // With one endpoint, the calls of one connection fail together. A new attempt cannot fail before its backoff has passed.
+    const isReported =
+      this.endpoints === 1 && performance.now() - this.#failedAt < backoffMs(this.#failures, 1) / 2;
+    if (endpoint !== this.#at || isReported) return;
+    this.#failedAt = performance.now();
     this.#at = (this.#at + 1) % this.#pool.addresses.length;
     this.#failures++;
   }

@@ -6,6 +6,7 @@ import { isLoopback } from './addresses.js';
 import { ConnectError, type ConnectFailure, connectFailureOf } from './connect-error.js';
 import type { Credentials } from './credentials.js';
 import { Handshakes } from './handshakes.js';
+import { Monitor, PATIENCE_MS, TICK_MS } from './monitor.js';
 import { TlsSettings } from './tls.js';
 
 export interface PoolOptions {
@@ -20,6 +21,8 @@ export interface PoolOptions {
   readonly refusedMs?: number | undefined;
   /** Maximum number of long-running calls per connection, see `Link.hasRoom`. Default 900. */
   readonly callsPerConnection?: number | undefined;
+  /** True if calls leave a silent node as soon as another node is fit. */
+  readonly seeksFitNode?: boolean;
 }
 
 /**
@@ -41,7 +44,7 @@ const CHANNEL_OPTIONS: ChannelOptions = {
   // The server limits the size of messages.
   'grpc.max_receive_message_length': -1,
   'grpc.max_send_message_length': -1,
-  // Detects a frozen or disconnected node within about 4 s while calls are open.
+  // Ends the calls at a frozen or disconnected node within about 4 s, even if no other node is fit.
   'grpc.keepalive_time_ms': 2_000,
   'grpc.keepalive_timeout_ms': 2_000,
   // The SDK must know which calls were sent twice, so the SDK itself retries calls.
@@ -64,6 +67,7 @@ interface Usage {
   readonly tls: TlsSettings | null;
   /** Null without TLS. */
   readonly handshakes: Handshakes | null;
+  readonly monitor: Monitor;
   /** Number of open long-running calls. */
   longCalls: number;
   /** True if the link no longer offers the connection. */
@@ -80,6 +84,24 @@ export function metadataFor(client: Client): Metadata {
   if (client.getChannel().getConnectivityState(false) === connectivityState.SHUTDOWN)
     throw new ConnectError('the connection was closed before the call', false);
   return usages.get(client)?.credentials.metadata() ?? new Metadata();
+}
+
+/** Undefined for a connection that belongs to no link. */
+export function monitorOf(client: Client): Monitor | undefined {
+  return usages.get(client)?.monitor;
+}
+
+/** A connection of a search. */
+export interface Probe {
+  readonly isFit: boolean;
+  close(): void;
+  /** Offers the connection for the next calls of its link, unless the link already has one to this node. */
+  adopt(patienceMs: number): void;
+}
+
+function closeClient(client: Client): void {
+  monitorOf(client)!.stop();
+  client.close();
 }
 
 /** True if the certificates have changed since the connection was opened. */
@@ -102,7 +124,7 @@ export function countLongCall(client: Client, call: EventEmitter): void {
 /** Waits for the end of the turn, because the call that uses an upload follows it on the same connection. Open calls continue. */
 function closeIfUnused(client: Client, usage: Usage): void {
   setImmediate(() => {
-    if (usage.longCalls === 0) client.close();
+    if (usage.longCalls === 0) closeClient(client);
   });
 }
 
@@ -113,6 +135,7 @@ function closeIfUnused(client: Client, usage: Usage): void {
 export class Link {
   readonly address: string;
   readonly #options: PoolOptions;
+  readonly #replace: (patienceMs: number) => boolean;
   readonly #longCallsMax: number;
   readonly #clients: Client[] = [];
   #dialing: Promise<Client> | null = null;
@@ -121,9 +144,13 @@ export class Link {
   #endWait: ((error: Error) => void) | null = null;
   /** Connection that is being opened. It is not in `#clients`. */
   #connecting: Client | null = null;
+  /** Time for which attempts to connect have had no answer, milliseconds. */
+  #silentMs = 0;
   #closed = false;
 
-  constructor(address: string, options: PoolOptions) {
+  /** @param replace advances the search for a fit node, and returns true once the lane has a connection to one */
+  constructor(address: string, options: PoolOptions, replace: (patienceMs: number) => boolean = () => false) {
+    this.#replace = replace;
     this.address = address;
     this.#options = options;
     this.#longCallsMax = options.callsPerConnection ?? LONG_CALLS_MAX;
@@ -164,18 +191,54 @@ export class Link {
 
   /** Stops offering the connections that were opened with other certificates. Each closes when its calls have ended. */
   retireOutdated(): void {
-    for (const client of this.#clients.filter(hasOldCertificates)) {
-      this.#clients.splice(this.#clients.indexOf(client), 1);
-      const usage = usages.get(client)!;
-      usage.isRetired = true;
-      closeIfUnused(client, usage);
-    }
+    for (const client of this.#clients.filter(hasOldCertificates)) this.#retire(client);
+  }
+
+  probe(): Probe {
+    const client = this.#make(this.#options.credentials);
+    const monitor = monitorOf(client)!;
+    client.waitForReady(Infinity, () => monitor.open());
+    return {
+      get isFit() {
+        return monitor.isFit;
+      },
+      close: () => closeClient(client),
+      adopt: (patienceMs) => {
+        // Behind a single address, the other connections may lead to the node that is being left.
+        const kept = (this.#options.endpoints.length > 1 && this.connected) || client;
+        if (kept === client) this.#clients.unshift(client);
+        else closeClient(client);
+        monitorOf(kept)!.patienceMs = patienceMs;
+        monitorOf(kept)!.wake();
+      },
+    };
   }
 
   close(): void {
     this.#closed = true;
     this.#connecting?.close();
-    for (const client of this.#clients.splice(0)) client.close();
+    for (const client of this.#clients.splice(0)) closeClient(client);
+  }
+
+  #retire(client: Client): void {
+    const at = this.#clients.indexOf(client);
+    if (at >= 0) this.#clients.splice(at, 1);
+    const usage = usages.get(client)!;
+    usage.isRetired = true;
+    closeIfUnused(client, usage);
+  }
+
+  #leaveIfReplaced(client: Client, monitor: Monitor): void {
+    if (!this.#replace(2 * monitor.patienceMs)) return;
+    this.#retire(client);
+    monitor.abandon(`${this.address} is silent or has no leader, and another node is fit`);
+  }
+
+  /** Lets the callers of `open` continue at a fit node while the attempt to connect has no answer. */
+  #checkConnecting(): void {
+    this.#silentMs += TICK_MS;
+    if (this.#silentMs >= PATIENCE_MS && this.#opening !== null && this.#replace(PATIENCE_MS))
+      this.#endWait?.(this.#errorOf({ kind: 'silent', why: 'no answer, and another node is fit' }));
   }
 
   async #dial(): Promise<Client> {
@@ -186,7 +249,10 @@ export class Link {
     }
     const unused = this.#clients.findIndex((one) => this.hasRoom(one));
     let client = unused < 0 ? this.#make(credentials) : this.#clients.splice(unused, 1)[0]!;
-    let failure = await this.#connect(client);
+    monitorOf(client)!.stop();
+    const checks = setInterval(() => this.#checkConnecting(), TICK_MS);
+    let failure = await this.#connect(client).finally(() => clearInterval(checks));
+    if (failure?.kind !== 'silent') this.#silentMs = 0;
     // A proxy drops connections too while its node is down, and a port may accept both TLS and plain text. TLS is therefore the
     // cause only if plain text fails before and after an answer in TLS.
     if (failure?.kind === 'dropped' && !credentials.isEncrypted && (await this.#offersTls())) {
@@ -228,7 +294,18 @@ export class Link {
       handshakes?.credentials ?? transport.credentials,
       transport.options,
     );
-    usages.set(client, { credentials, tls: credentials.tls, handshakes, longCalls: 0, isRetired: false });
+    const monitor: Monitor = new Monitor(client, {
+      metadata: () => credentials.metadata(),
+      overdue: () => this.#leaveIfReplaced(client, monitor),
+    });
+    usages.set(client, {
+      credentials,
+      tls: credentials.tls,
+      handshakes,
+      monitor,
+      longCalls: 0,
+      isRetired: false,
+    });
     return client;
   }
 

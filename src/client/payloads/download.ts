@@ -44,7 +44,12 @@ export async function* download(
     while (!opened.link.hasRoom(opened.client)) opened = await renewal.open(until, tries, o.signal);
     const { client, endpoint } = opened;
     const part = PARTS[target.part];
-    const stream = serverStream(client, PayloadServiceService.downloadPayload, { ...target, part, offset });
+    const stream = serverStream(
+      client,
+      PayloadServiceService.downloadPayload,
+      { ...target, part, offset },
+      true,
+    );
     try {
       for await (const message of messages(stream, o)) {
         if (message.sha256.length > 0) sha256 = Buffer.from(message.sha256);

@@ -7,7 +7,7 @@ import {
 } from '../../../proto/gen/gearmesh/v1/payloads.js';
 import { AbortedError, GearmeshError, timedOut } from '../common/errors.js';
 import { timerMs } from '../common/timers.js';
-import { countLongCall, metadataFor } from '../connection/link.js';
+import { countLongCall, metadataFor, monitorOf } from '../connection/link.js';
 import { errorOfCall, isRetryable } from '../connection/status.js';
 import { PayloadStreamError, type Source, type SourceReader } from './source.js';
 
@@ -69,7 +69,7 @@ export interface UploadOptions {
  */
 export async function upload(client: GrpcClient, source: Source, o: UploadOptions): Promise<Blob> {
   const reader = openReader(source);
-  const call = new UploadCall(client, source.size, o);
+  const call = new UploadCall(client, source, o);
   try {
     // Not awaited: the node, the time limit or the signal may end the call while the source is silent.
     void call.send(reader);
@@ -108,7 +108,7 @@ class UploadCall {
   /** Resumes `send` when the stream has room or the call has ended. */
   #wake: (() => void) | null = null;
 
-  constructor(client: GrpcClient, size: number, o: UploadOptions) {
+  constructor(client: GrpcClient, { size, repeatable }: Source, o: UploadOptions) {
     const { idleMs, allowsSilentSource = false, signal, keepAliveMs = KEEP_ALIVE_MS, onProgress } = o;
     const method = PayloadServiceService.uploadPayload;
     this.#size = size;
@@ -122,6 +122,8 @@ class UploadCall {
       };
     });
     this.answer.catch(() => {}); // the caller of `upload` receives the rejection
+    const monitor = repeatable ? monitorOf(client) : undefined;
+    monitor?.wake(Infinity);
     this.#stream = client.makeClientStreamRequest(
       method.path,
       method.requestSerialize,
@@ -133,6 +135,7 @@ class UploadCall {
         answered(value!);
       },
     );
+    monitor?.add(this.#stream);
     countLongCall(client, this.#stream);
     this.#stream.on('drain', () => this.#wake?.());
     this.#stream.on('error', () => {}); // the callback above receives the error

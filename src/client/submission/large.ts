@@ -174,6 +174,7 @@ export class LargePayloads {
           { ...job.spec, payload: NO_BYTES, payloadBlob },
           until,
           call.signal,
+          source.repeatable,
         );
         if (result.error === undefined) return fromSubmitResult(result);
         const error = errorOfStatus(result.error);
@@ -190,6 +191,7 @@ export class LargePayloads {
     job: JobSpec,
     until: number,
     signal?: AbortSignal,
+    canMove = false,
   ): Promise<WireResult> {
     const { submitJobs } = JobServiceService;
     const bytes = submitJobs.requestSerialize({
@@ -197,7 +199,7 @@ export class LargePayloads {
       jobs: [job],
       allOrNothing: false,
     });
-    const { serverTime, results } = await callOnce(client, submitJobs, bytes, until, signal);
+    const { serverTime, results } = await callOnce(client, submitJobs, bytes, until, signal, canMove);
     if (serverTime !== undefined) this.#ids.observe(timestampMs(serverTime));
     return results[0]!;
   }

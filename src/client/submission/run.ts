@@ -312,11 +312,16 @@ export class Run<Result = JobResult> implements AsyncIterable<RunEvent> {
     let stream: ClientReadableStream<JobEvent>;
     if (job === null) {
       const request = { namespace, jobId: this.#jobId, ...read };
-      stream = serverStream(opened.client, JobServiceService.watchJob, request);
+      stream = serverStream(opened.client, JobServiceService.watchJob, request, true);
     } else {
       job.renewId(ids);
       const spec = payloadBlob === undefined ? job.spec : { ...job.spec, payload: NO_BYTES, payloadBlob };
-      stream = serverStream(opened.client, JobServiceService.runJob, { namespace, job: spec });
+      stream = serverStream(
+        opened.client,
+        JobServiceService.runJob,
+        { namespace, job: spec },
+        this.#source?.repeatable ?? true,
+      );
       job.sent();
     }
     this.#stream = stream;

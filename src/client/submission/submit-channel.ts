@@ -9,11 +9,14 @@ import {
 import type { GearmeshError } from '../common/errors.js';
 import { duplex } from '../connection/calls.js';
 import type { Opened } from '../connection/endpoints.js';
+import { monitorOf } from '../connection/link.js';
 import { type CallStatus, endedEarlyError, errorOfCall, errorOfStatus } from '../connection/status.js';
 import type { Follower } from './pending-jobs.js';
 
 export interface ChannelListener {
   result(result: SubmitFrameResult): void;
+  /** True while a frame has no result. */
+  isWaiting(): boolean;
   /** The stream has room again. */
   drain(): void;
   /** Null: the node has ended the stream without an error. */
@@ -39,7 +42,11 @@ export class SubmitChannel {
   constructor(opened: Opened, listener: ChannelListener) {
     this.opened = opened;
     this.#listener = listener;
-    this.#stream = duplex(opened.client, JobServiceService.submitStream);
+    this.#stream = duplex(
+      opened.client,
+      JobServiceService.submitStream,
+      () => this.#followers.size > 0 || this.#listener?.isWaiting() === true,
+    );
     this.#stream.on('data', (result: SubmitFrameResult) => {
       for (const event of result.events) this.#deliver(event);
       if (result.events.length > 0) return;
@@ -60,6 +67,7 @@ export class SubmitChannel {
   }
 
   send(frame: SubmitFrame): void {
+    monitorOf(this.opened.client)?.wake(frame.jobs.reduce((bytes, job) => bytes + job.payload.length, 0));
     this.isBlocked = !this.#stream.write(frame);
   }
 

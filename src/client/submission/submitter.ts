@@ -222,6 +222,7 @@ export class Submitter {
   #attach(opened: Opened): void {
     const channel: SubmitChannel = new SubmitChannel(opened, {
       result: (result) => this.#handleResult(channel, result),
+      isWaiting: () => this.#inFlight.size > 0,
       drain: this.#flush,
       ended: (error) => this.#leaveStream(error),
     });

@@ -20,6 +20,7 @@ const WHOLE_SERVER = '';
 const SERVICES_WITHOUT_LEADER: ReadonlySet<string> = new Set([
   'gearmesh.v1.ClusterService',
   'gearmesh.v1.DiagnosisService',
+  'gearmesh.v1.FitnessService',
 ]);
 /** Services that need little disk space. A node serves them even if its disk is nearly full and other nodes have space. */
 const SERVICES_WITH_LITTLE_DISK_USE: ReadonlySet<string> = new Set([
@@ -31,7 +32,7 @@ const SERVICES_WITH_LITTLE_DISK_USE: ReadonlySet<string> = new Set([
 /**
  * Implements grpc.health.v1. A service is SERVING while the node is ready, is not sick, and has known a leader within the last
  * `leaderlessMs`. Exceptions:
- * - The services for the cluster and its diagnosis also work without a leader. They are SERVING until the node shuts down.
+ * - The services for the cluster, diagnosis and fitness also work without a leader. They are SERVING until the node shuts down.
  * - While the disk is nearly full and a majority of the voters has space, services that accept new jobs are NOT_SERVING.
  * - If no majority has space, those services are SERVING: clients can still read results, and errors name the reason.
  */

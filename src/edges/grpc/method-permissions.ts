@@ -3,6 +3,7 @@ import { AccessServiceService } from '../../../proto/gen/gearmesh/v1/access.js';
 import { BackupServiceService } from '../../../proto/gen/gearmesh/v1/backup.js';
 import { ClusterServiceService } from '../../../proto/gen/gearmesh/v1/cluster.js';
 import { DiagnosisServiceService } from '../../../proto/gen/gearmesh/v1/diagnosis.js';
+import { FitnessServiceService } from '../../../proto/gen/gearmesh/v1/fitness.js';
 import { GroupServiceService } from '../../../proto/gen/gearmesh/v1/group.js';
 import { JobServiceService } from '../../../proto/gen/gearmesh/v1/job.js';
 import { PayloadServiceService } from '../../../proto/gen/gearmesh/v1/payloads.js';
@@ -86,6 +87,7 @@ const OWN_ROWS: readonly Row[] = [
     getSettings: 'readCluster',
   }),
   ...rows(BackupServiceService, { readState: 'backUp', readLog: 'backUp', readBlob: 'backUp' }),
+  ...rows(FitnessServiceService, { watchFitness: 'open' }),
   ...rows(DiagnosisServiceService, { diagnose: 'readCluster' }),
   ...rows(AccessServiceService, {
     listTokens: 'manageAccess',

@@ -11,6 +11,7 @@ import { AccessServiceService } from '../../../proto/gen/gearmesh/v1/access.js';
 import { BackupServiceService } from '../../../proto/gen/gearmesh/v1/backup.js';
 import { ClusterServiceService } from '../../../proto/gen/gearmesh/v1/cluster.js';
 import { DiagnosisServiceService, type NodeReport } from '../../../proto/gen/gearmesh/v1/diagnosis.js';
+import { FitnessServiceService } from '../../../proto/gen/gearmesh/v1/fitness.js';
 import { GroupServiceService } from '../../../proto/gen/gearmesh/v1/group.js';
 import { JobServiceService } from '../../../proto/gen/gearmesh/v1/job.js';
 import { PayloadServiceService } from '../../../proto/gen/gearmesh/v1/payloads.js';
@@ -36,6 +37,7 @@ import { clusterHandlers } from './cluster.js';
 import { Connections } from './connections.js';
 import type { ApiMetrics, Deps } from './deps.js';
 import { DETAILS_TRAILER, libraryError, toCallStatus } from './errors.js';
+import { fitnessHandlers } from './fitness.js';
 import { groupHandlers } from './groups.js';
 import { Health } from './health.js';
 import { jobHandlers } from './jobs.js';
@@ -169,6 +171,7 @@ function addServices(host: ServiceHost, health: Health, diagnose: GrpcServerOpti
   addService(host, AccessServiceService, accessHandlers);
   addService(host, BackupServiceService, backupHandlers);
   addService(host, DiagnosisServiceService, { diagnose: async () => ({ reports: await diagnose() }) });
+  addService(host, FitnessServiceService, fitnessHandlers());
   // The standard services also work during the shutdown.
   const standard: ServiceHost = { ...host, deps: { ...host.deps, draining: new AbortController().signal } };
   addService(standard, HealthService, health.handlers);
@@ -191,6 +194,7 @@ const SERVICES = [
   AccessServiceService,
   BackupServiceService,
   DiagnosisServiceService,
+  FitnessServiceService,
   HealthService,
   ServerReflectionService,
   ServerReflectionServiceAlpha,

@@ -6,6 +6,7 @@ import {
   type ServiceError,
 } from '@grpc/grpc-js';
 import { ClusterServiceClient } from '../../../../proto/gen/gearmesh/v1/cluster.js';
+import { FitnessServiceClient } from '../../../../proto/gen/gearmesh/v1/fitness.js';
 import { JobServiceClient } from '../../../../proto/gen/gearmesh/v1/job.js';
 import { PayloadServiceClient } from '../../../../proto/gen/gearmesh/v1/payloads.js';
 import { QueueServiceClient } from '../../../../proto/gen/gearmesh/v1/queue.js';
@@ -52,6 +53,7 @@ export async function startGrpcFixture(options: Partial<GrpcServerOptions> = {})
     queue: make(QueueServiceClient),
     schedule: make(ScheduleServiceClient),
     cluster: make(ClusterServiceClient),
+    fitness: make(FitnessServiceClient),
     health: make(HealthClient),
     reflection: make(ServerReflectionClient),
   };

@@ -1,0 +1,146 @@
+import type { EventEmitter } from 'node:events';
+import {
+  type Client,
+  type ClientReadableStream,
+  connectivityState,
+  type Metadata,
+  status,
+} from '@grpc/grpc-js';
+import { FitnessServiceService, type WatchFitnessResponse } from '../../../proto/gen/gearmesh/v1/fitness.js';
+import { fromDuration } from '../jobs/convert.js';
+
+/** Interval of the checks, milliseconds. Time is counted in checks, so that a blocked event loop does not look like a silent node. */
+export const TICK_MS = 100;
+/** Time by which a connection or a report may be late before the search for another node begins, milliseconds. */
+export const PATIENCE_MS = 400;
+/** Time for which calls wait before reports are requested, and for which reports continue without calls, milliseconds. */
+const LINGER_MS = 200;
+/** Pause after the reports have ended with a temporary error, milliseconds. */
+const REOPEN_MS = 500;
+/** Size of a request that could delay the request for reports on a slow line, bytes. */
+const LARGE_BYTES = 32 << 10;
+/** Time after a move after which the new connection returns to the usual patience, milliseconds. */
+const SETTLED_MS = 5_000;
+
+type Call = EventEmitter & { readonly call?: { cancelWithStatus(code: status, details: string): void } };
+
+export interface MonitorHost {
+  metadata(): Metadata;
+  /** Called at each check while calls wait and the report of a fit node is overdue. */
+  overdue(): void;
+}
+
+const always = (): boolean => true;
+
+/** Reads the reports of WatchFitness on one connection while calls wait there. Quick calls and idle connections need none. */
+export class Monitor {
+  /** Doubles with each move in a row, because the cause of late reports can be the line of the client. */
+  #patience = { ms: PATIENCE_MS, until: 0 };
+  #isFit = false;
+  readonly #client: Client;
+  readonly #host: MonitorHost;
+  readonly #calls = new Map<Call, () => boolean>();
+  #reports: ClientReadableStream<WatchFitnessResponse> | null = null;
+  #timer: NodeJS.Timeout | null = null;
+  /** Time since the next report of a fit node was due, milliseconds. */
+  #lateMs = 0;
+  #idleMs = 0;
+  /** Time until reports are requested, milliseconds. Infinity: the node offers none. */
+  #opensInMs = LINGER_MS;
+
+  constructor(client: Client, host: MonitorHost) {
+    this.#client = client;
+    this.#host = host;
+  }
+
+  get isFit(): boolean {
+    return this.#isFit;
+  }
+
+  get patienceMs(): number {
+    return performance.now() < this.#patience.until ? this.#patience.ms : PATIENCE_MS;
+  }
+
+  set patienceMs(ms: number) {
+    this.#patience = { ms, until: performance.now() + ms + SETTLED_MS };
+  }
+
+  /** Adds a call that is safe to repeat at another node, until it ends. Call `wake` whenever `isWaiting` becomes true. */
+  add(call: Call, isWaiting = always): void {
+    this.#calls.set(call, isWaiting);
+    call.once('status', () => this.#calls.delete(call));
+    this.wake();
+  }
+
+  /** Starts the checks. `bytes` is the size of a request that is about to be sent. */
+  wake(bytes = 0): void {
+    if (this.#opensInMs === Infinity) return;
+    this.#idleMs = 0;
+    this.#timer ??= setInterval(() => this.#tick(), TICK_MS).unref();
+    if (bytes >= LARGE_BYTES) this.open();
+  }
+
+  /** Requests the reports now. */
+  open(): void {
+    // A call on a channel that is not ready would make it connect.
+    const isReady = this.#client.getChannel().getConnectivityState(false) === connectivityState.READY;
+    if (this.#reports !== null || !isReady) return;
+    const { path, requestSerialize, responseDeserialize } = FitnessServiceService.watchFitness;
+    const reports = this.#client.makeServerStreamRequest(
+      path,
+      requestSerialize,
+      responseDeserialize,
+      {},
+      this.#host.metadata(),
+    );
+    this.#reports = reports;
+    this.#lateMs = 0;
+    reports.on('data', ({ fit, interval }: WatchFitnessResponse) => {
+      if (this.#reports !== reports) return;
+      this.#isFit = fit;
+      if (fit) this.#lateMs = -(fromDuration(interval) ?? 0);
+    });
+    reports.on('error', () => {}); // the 'status' event always follows, with the same error
+    reports.on('status', ({ code }) => {
+      if (this.#reports !== reports) return;
+      this.#reports = null;
+      this.#isFit = false;
+      this.#opensInMs = code === status.UNIMPLEMENTED ? Infinity : REOPEN_MS;
+    });
+  }
+
+  /** Ends the calls as a lost connection does, so that their outcome is unknown. */
+  abandon(why: string): void {
+    this.stop();
+    for (const { call } of this.#calls.keys()) call?.cancelWithStatus(status.UNAVAILABLE, why);
+  }
+
+  /** Ends the reports and the checks until the next `wake`, and forgets the node. */
+  stop(): void {
+    this.#opensInMs = LINGER_MS;
+    this.#sleep();
+  }
+
+  #sleep(): void {
+    if (this.#timer !== null) clearInterval(this.#timer);
+    this.#reports?.cancel();
+    this.#timer = this.#reports = null;
+  }
+
+  #isWaiting(): boolean {
+    for (const isWaiting of this.#calls.values()) if (isWaiting()) return true;
+    return false;
+  }
+
+  #tick(): void {
+    this.#lateMs += TICK_MS;
+    if (!this.#isWaiting()) {
+      this.#opensInMs = Math.max(this.#opensInMs, LINGER_MS);
+      this.#idleMs += TICK_MS;
+      if (this.#idleMs > LINGER_MS) this.#sleep();
+    } else if (this.#reports === null) {
+      this.#opensInMs -= TICK_MS;
+      if (this.#opensInMs <= 0) this.open();
+    } else if (this.#lateMs >= this.patienceMs) this.#host.overdue();
+  }
+}
