@@ -234,5 +234,5 @@ def test_a_close_between_two_tries_keeps_the_doubt():
     tries.failed(connection_lost("lost"))
     transport.close()
     with pytest.raises(gearmesh.GearmeshError, match="closed") as raised:
-        tries.channel("calls")
+        tries.link("calls")
     assert raised.value.in_doubt

@@ -7,7 +7,7 @@ from typing import Any
 import grpc
 
 from gearmesh._errors import GearmeshError
-from gearmesh._status import connection_lost, error_of_call
+from gearmesh._status import connection_lost
 from gearmesh._transport import Transport, Tries
 from gearmesh.v1.common_pb2 import Blob
 from gearmesh.v1.payloads_pb2 import (
@@ -37,17 +37,19 @@ def upload(transport: Transport, data: bytes, tries: Tries) -> Blob:
             yield UploadPayloadRequest(size=size, data=data[at : at + _CHUNK_BYTES]).SerializeToString()
 
     while True:
-        invoke: Any = tries.channel("waits").stream_unary("/gearmesh.v1.PayloadService/UploadPayload")
-        call = invoke.future(requests(), timeout=_time_limit(len(data)), metadata=tries.metadata)
-        tries.stop.attach(call)
         try:
-            return UploadPayloadResponse.FromString(call.result()).blob
+            with transport.calling(tries.link("waits"), len(data)) as channel:
+                invoke: Any = channel.stream_unary("/gearmesh.v1.PayloadService/UploadPayload")
+                call = invoke.future(requests(), timeout=_time_limit(len(data)), metadata=tries.metadata)
+                tries.stop.attach(call)
+                try:
+                    return UploadPayloadResponse.FromString(call.result()).blob
+                finally:
+                    call.cancel()
         except grpc.FutureCancelledError:
             error = connection_lost("the upload was cancelled")
-        except grpc.RpcError as failed:
-            error = error_of_call(failed, tries.endpoint)
-        finally:
-            call.cancel()
+        except GearmeshError as failed:
+            error = failed
         tries.failed(error)
 
 

@@ -1,5 +1,7 @@
 """Channels to the nodes of a cluster, and calls that continue at another node."""
 
+import contextlib
+import functools
 import os
 import random
 import sys
@@ -14,9 +16,10 @@ from google.protobuf.message import Message
 from google.protobuf.timestamp_pb2 import Timestamp
 
 from gearmesh._errors import GearmeshError, TimedOut
+from gearmesh._monitor import TICK_SECONDS, Link, Search
 from gearmesh._settings import Credentials, Settings, is_loopback
-from gearmesh._status import error_of_call, is_local_to_node, is_temporary
-from gearmesh._threads import Stop
+from gearmesh._status import connection_lost, error_of_call, is_local_to_node, is_temporary
+from gearmesh._threads import Stop, spawn
 from gearmesh._values import to_seconds, ulids
 
 M = TypeVar("M", bound=Message)
@@ -85,10 +88,13 @@ class Transport:
         self.is_closed = False
         #: Time of the cluster minus the local time, seconds.
         self._skew = 0.0
-        self._lock = threading.Lock()
-        self._channels: dict[tuple[int, Lane], grpc.Channel] = {}
+        #: Reentrant, because the garbage collector can end an abandoned stream in any thread.
+        self._lock = threading.RLock()
+        self._links: dict[tuple[int, Lane], Link] = {}
+        self._searches: dict[Lane, Search] = {}
+        self._is_ticking = False
         #: Channels with earlier certificates. Their calls continue until the next renewal.
-        self._retired: list[grpc.Channel] = []
+        self._retired: list[Link] = []
 
     def now(self) -> float:
         """Estimated time of the cluster, seconds since 1970."""
@@ -108,22 +114,89 @@ class Transport:
             fresh = self.settings.credentials()
         except Exception as error:
             raise GearmeshError(f"cannot renew the credentials: {error}", "CREDENTIALS_FAILED") from error
-        outdated: list[grpc.Channel] = []
+        outdated: list[Link] = []
         with self._lock:
             if replace(fresh, token=None) != replace(self.credentials, token=None):
-                outdated, self._retired = self._retired, list(self._channels.values())
-                self._channels = {}
+                outdated, self._retired = self._retired, list(self._links.values())
+                self._links = {}
             self.credentials = fresh
-        for channel in outdated:
-            channel.close()
+        for link in outdated:
+            link.channel.close()
 
-    def channel(self, index: int, lane: Lane) -> grpc.Channel:
+    def link(self, index: int, lane: Lane) -> Link:
         with self._lock:
             if self.is_closed:
                 raise GearmeshError("the app was closed", "CLOSED")
-            if (index, lane) not in self._channels:
-                self._channels[index, lane] = self._open(self.settings.endpoints[index], lane)
-            return self._channels[index, lane]
+            if (index, lane) not in self._links:
+                self._links[index, lane] = self._connect(lane, index)
+            return self._links[index, lane]
+
+    @contextlib.contextmanager
+    def calling(self, link: Link, size: int = 0) -> Iterator[grpc.Channel]:
+        """Encloses one call that sends `size` bytes, and converts its errors to GearmeshError.
+
+        The call ends as after a lost connection if its node is silent and another one is fit.
+        """
+        endpoint = self.settings.endpoints[link.index]
+        try:
+            with self._lock:
+                link.begin_call(size)
+                if not self._is_ticking:
+                    self._is_ticking = True
+                    # No thread can start while the interpreter exits.
+                    with contextlib.suppress(RuntimeError):
+                        spawn("links", self._check_links)
+            yield link.channel
+        except (grpc.RpcError, ValueError) as failed:
+            # A closed channel raises ValueError.
+            if link.successor is not None:
+                raise connection_lost(
+                    f"{endpoint} is silent or has no leader, and another node is fit"
+                ) from None
+            if isinstance(failed, grpc.RpcError):
+                raise error_of_call(failed, endpoint) from None
+            raise
+        finally:
+            with self._lock:
+                link.end_call()
+
+    def _check_links(self) -> None:
+        is_needed = True
+        while is_needed:
+            time.sleep(TICK_SECONDS)
+            with self._lock:
+                if self.is_closed:
+                    return
+                unused: list[Link] = []
+                for (_, lane), link in list(self._links.items()):
+                    if link.tick():
+                        unused += self._replace(link, lane)
+                searches = self._searches.values()
+                unused += [link for search in searches for link in search.expired()]
+                is_searching = any(search.candidates for search in searches)
+                is_needed = is_searching or any(link.needs_ticks for link in self._links.values())
+                self._is_ticking = is_needed
+            for link in unused:
+                link.channel.close()
+
+    def _replace(self, link: Link, lane: Lane) -> list[Link]:
+        """Advances the search for a fit node. Returns the links to close."""
+        if lane not in self._searches:
+            self._searches[lane] = Search(
+                len(self.settings.endpoints), functools.partial(self._connect, lane)
+            )
+        found = self._searches[lane].poll(link.index)
+        if found is None:
+            return []
+        del self._links[link.index, lane]
+        kept = self._links.setdefault((found.index, lane), found)
+        kept.follow(link)
+        link.successor = self.current = found.index
+        return [link] if kept is found else [link, found]
+
+    def _connect(self, lane: Lane, index: int) -> Link:
+        channel = self._open(self.settings.endpoints[index], lane)
+        return Link(index, channel, lambda: metadata_of(self.credentials))
 
     def _open(self, endpoint: str, lane: Lane) -> grpc.Channel:
         _prepare_grpc()
@@ -144,34 +217,34 @@ class Transport:
         tries = tries or Tries(self, changes=not method.partition("/")[2].startswith(("Get", "List")))
         body = request.SerializeToString()
         while True:
-            invoke: Any = tries.channel("calls").unary_unary(f"/gearmesh.v1.{method}")
             try:
-                return response.FromString(invoke(body, timeout=tries.seconds(), metadata=tries.metadata))
-            except grpc.RpcError as failed:
-                error = error_of_call(failed, tries.endpoint)
-            tries.failed(error)
+                with self.calling(tries.link("calls"), len(body)) as channel:
+                    invoke: Any = channel.unary_unary(f"/gearmesh.v1.{method}")
+                    return response.FromString(invoke(body, timeout=tries.seconds(), metadata=tries.metadata))
+            except GearmeshError as error:
+                tries.failed(error)
 
     def stream(
         self, method: str, request: Message, response: type[M], tries: "Tries", timeout: float | None
     ) -> Iterator[M]:
         """Yields the responses of one call at one node. The caller decides how to continue after an error."""
-        invoke: Any = tries.channel("waits").unary_stream(f"/gearmesh.v1.{method}")
-        call = invoke(request.SerializeToString(), timeout=timeout, metadata=tries.metadata)
-        tries.stop.attach(call)
-        try:
-            for body in call:
-                yield response.FromString(body)
-        except grpc.RpcError as failed:
-            raise error_of_call(failed, tries.endpoint) from None
-        finally:
-            call.cancel()
+        with self.calling(tries.link("waits"), request.ByteSize()) as channel:
+            invoke: Any = channel.unary_stream(f"/gearmesh.v1.{method}")
+            call = invoke(request.SerializeToString(), timeout=timeout, metadata=tries.metadata)
+            tries.stop.attach(call)
+            try:
+                for body in call:
+                    yield response.FromString(body)
+            finally:
+                call.cancel()
 
     def close(self) -> None:
         with self._lock:
             self.is_closed = True
-            channels = [*self._channels.values(), *self._retired]
-        for channel in channels:
-            channel.close()
+            links = [*self._links.values(), *self._retired]
+            links += [link for search in self._searches.values() for link in search.candidates]
+        for link in links:
+            link.channel.close()
 
 
 def metadata_of(credentials: Credentials) -> tuple[tuple[str, str], ...]:
@@ -190,6 +263,8 @@ class Tries:
         self._changes = changes
         self._timeout = transport.settings.timeout if timeout is None else timeout
         self._index = transport.current
+        #: Link of the latest try.
+        self._link: Link | None = None
         self._credentials = transport.credentials
         self._try_seconds = _TRY_SECONDS
         self._refusals = 0
@@ -201,20 +276,20 @@ class Tries:
         self._failures = 0
 
     @property
-    def endpoint(self) -> str:
-        return self._transport.settings.endpoints[self._index]
-
-    @property
     def metadata(self) -> tuple[tuple[str, str], ...]:
         return metadata_of(self._credentials)
 
-    def channel(self, lane: Lane) -> grpc.Channel:
+    def link(self, lane: Lane) -> Link:
+        if self._link is None:
+            # An upload before the first try may have left a node.
+            self._index = self._transport.current
         self._credentials = self._transport.credentials
         try:
-            return self._transport.channel(self._index, lane)
+            self._link = self._transport.link(self._index, lane)
         except GearmeshError as closed:
             closed.in_doubt = self.in_doubt
             raise
+        return self._link
 
     def seconds(self) -> float:
         """Time limit of the next try."""
@@ -243,7 +318,8 @@ class Tries:
         if error.reason == "TIMED_OUT":
             self._try_seconds *= 2
         self._failures += 1
-        self._index = transport.current = (self._index + 1) % count
+        successor = self._link.successor if self._link else None
+        self._index = transport.current = (self._index + 1) % count if successor is None else successor
         pause = backoff(self._failures, count)
         if time.monotonic() + pause >= self._until:
             message = f"no node answered within {self._timeout:g} s: {error}"

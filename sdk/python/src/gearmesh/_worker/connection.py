@@ -12,10 +12,8 @@ from collections.abc import Iterator
 from concurrent.futures import Future
 from typing import Any
 
-import grpc
-
 from gearmesh._errors import GearmeshError
-from gearmesh._status import connection_lost, error_of_call, is_temporary
+from gearmesh._status import connection_lost, is_temporary
 from gearmesh._threads import Stop, spawn
 from gearmesh._transport import Transport, backoff, metadata_of
 from gearmesh._values import to_seconds
@@ -140,24 +138,26 @@ class Connection:
     def _attach(self, stream: _Stream) -> GearmeshError:
         """Reads one stream to its end, and returns the reason for the end."""
         session = self._session
-        invoke: Any = self._transport.channel(stream.index, "work").stream_stream(
-            "/gearmesh.v1.WorkerService/Work"
-        )
+        link = self._transport.link(stream.index, "work")
         with session.lock:
             if self.closed.is_set():
                 return connection_lost("the worker stops")
             hello = session.hello()
             self._stream = stream
-        call = invoke(self._frames(stream, hello), metadata=metadata_of(stream.credentials))
-        stream.stop.attach(call)
         error = connection_lost("the node ended the stream")
         try:
-            for body in call:
-                frame = ServeFrame.FromString(body)
-                with session.lock:
-                    self._receive(stream, frame)
-        except grpc.RpcError as failed:
-            error = error_of_call(failed, stream.endpoint)
+            with self._transport.calling(link) as channel:
+                invoke: Any = channel.stream_stream("/gearmesh.v1.WorkerService/Work")
+                call = invoke(self._frames(stream, hello), metadata=metadata_of(stream.credentials))
+                stream.stop.attach(call)
+                for body in call:
+                    frame = ServeFrame.FromString(body)
+                    with session.lock:
+                        self._receive(stream, frame)
+        except GearmeshError as failed:
+            error = failed
+            if link.successor is not None:
+                stream.successor = link.successor
         finally:
             stream.stop.set()
             with session.lock:
