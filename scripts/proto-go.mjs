@@ -12,7 +12,7 @@ const committed = join(sdk, 'internal/pb');
 /** Go rejects two registrations of a name. With its own package, the SDK can be linked with other stubs of the same protos. */
 const PACKAGE = 'gearmesh.sdk';
 const PROTOS = [
-  ...['common', 'group', 'job', 'payloads', 'queue', 'schedule', 'worker'].map(
+  ...['common', 'fitness', 'group', 'job', 'payloads', 'queue', 'schedule', 'worker'].map(
     (name) => `gearmesh/v1/${name}`,
   ),
   'google/rpc/status',
@@ -20,7 +20,7 @@ const PROTOS = [
 ];
 /** Messages and methods that the SDK uses. Other messages are left out, unless these need them. */
 const USED = [
-  ...['BadRequest', 'ErrorInfo', 'RetryInfo', 'PayloadService', 'QueueService.ListKeys'],
+  ...['BadRequest', 'ErrorInfo', 'RetryInfo', 'FitnessService', 'PayloadService', 'QueueService.ListKeys'],
   'ScheduleService.ApplySchedules',
   ...['Create', 'Close', 'Cancel', 'Get'].map((verb) => `GroupService.${verb}Group`),
   'GroupService.ListGroups',

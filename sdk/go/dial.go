@@ -25,7 +25,8 @@ var pingInterval = 2 * time.Second
 // conn is an HTTP/2 connection to a node.
 type conn struct {
 	*http.ClientConn
-	node *node
+	node    *node
+	monitor *monitor
 	// certificate is the client certificate that the connection has presented, in DER. Empty: none.
 	certificate string
 	openedAt    time.Time

@@ -17,8 +17,9 @@ type pool struct {
 	*settings
 	nodes []*node
 	// open ends when the client is closed.
-	open  context.Context
-	close context.CancelFunc
+	open   context.Context
+	close  context.CancelFunc
+	search search
 
 	mu      sync.Mutex
 	current *node
@@ -56,7 +57,7 @@ func newPool(s *settings) *pool {
 }
 
 // reserve returns a connection to the node with room for one call.
-func (p *pool) reserve(ctx context.Context, n *node) (*conn, *Error) {
+func (p *pool) reserve(ctx context.Context, n *node, token string) (*conn, *Error) {
 	for range 3 {
 		p.mu.Lock()
 		n.conns = slices.DeleteFunc(n.conns, func(c *conn) bool { return c.Err() != nil })
@@ -68,7 +69,7 @@ func (p *pool) reserve(ctx context.Context, n *node) (*conn, *Error) {
 		}
 		if n.dialing == nil {
 			n.dialing = &dialing{done: make(chan struct{})}
-			go p.add(n, n.dialing)
+			go p.add(n, token, n.dialing)
 		}
 		d := n.dialing
 		p.mu.Unlock()
@@ -84,8 +85,8 @@ func (p *pool) reserve(ctx context.Context, n *node) (*conn, *Error) {
 	return nil, connectionLost("%s accepts no calls", n.address).withOutcome(false)
 }
 
-func (p *pool) add(n *node, d *dialing) {
-	c, err := p.connect(n)
+func (p *pool) add(n *node, token string, d *dialing) {
+	c, err := p.connectOrReplace(n, token)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if err == nil {
@@ -96,18 +97,18 @@ func (p *pool) add(n *node, d *dialing) {
 }
 
 // connect opens a connection that ends with the pool at the latest.
-func (p *pool) connect(n *node) (*conn, *Error) {
+func (p *pool) connect(ctx context.Context, n *node) (*conn, *Error) {
 	p.mu.Lock()
 	n.turn++
 	// The limit is short for a fast failover, and grows if all nodes are slow.
 	turn, limit := n.turn, time.Duration(min(10, 1<<min(4, p.slowDials/len(p.nodes))))*time.Second
 	p.mu.Unlock()
-	c, err := p.dial(p.open, n, turn, limit)
+	c, err := p.dial(ctx, n, turn, limit)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	switch {
 	case err == nil:
-		p.slowDials = 0
+		p.slowDials, c.monitor = 0, newMonitor(p, c)
 		forget := context.AfterFunc(p.open, func() { c.Close() })
 		c.SetStateHook(func(*http.ClientConn) {
 			if c.Err() != nil {
@@ -167,7 +168,7 @@ func (p *pool) hasNextCredential(ctx context.Context, s *stream) bool {
 	if s.conn.certificate == "" {
 		return false
 	}
-	probe, err := p.connect(s.conn.node)
+	probe, err := p.connect(p.open, s.conn.node)
 	if err != nil {
 		return false
 	}
@@ -191,6 +192,8 @@ func (p *pool) hasNextCredential(ctx context.Context, s *stream) bool {
 // route leads one call from node to node. It is not safe for concurrent use.
 type route struct {
 	pool *pool
+	// waits reports whether the call waits for its node. Nil: always.
+	waits func() bool
 	// node and stream belong to the latest attempt. stream is nil if the attempt could not connect.
 	node   *node
 	stream *stream
@@ -222,9 +225,13 @@ func (r *route) open(ctx context.Context, method string, request proto.Message) 
 	p.mu.Lock()
 	r.node = p.current
 	p.mu.Unlock()
-	c, err := p.reserve(ctx, r.node)
+	c, err := p.reserve(ctx, r.node, token)
 	if err == nil {
+		c.monitor.wake(token, proto.Size(request))
 		r.stream, err = c.open(ctx, p.tls != nil, method, token, request)
+	}
+	if err == nil {
+		c.monitor.add(r.stream, r.waits)
 	}
 	return r.stream, err
 }

@@ -131,6 +131,7 @@ func (s *stream) stage(message proto.Message) {
 
 // flush writes the staged message to the socket. If it returns false, receive returns the reason.
 func (s *stream) flush() bool {
+	s.conn.monitor.wake(s.token, len(s.sending))
 	if _, err := s.requests.Write(s.sending); err != nil {
 		return false
 	}

@@ -153,7 +153,7 @@ func (s *submitter) send(ctx context.Context, jobs []*pending, atomic bool) {
 
 // run opens streams for as long as jobs wait.
 func (s *submitter) run() {
-	ctx, r := s.pool.open, &route{pool: s.pool}
+	ctx, r := s.pool.open, &route{pool: s.pool, waits: s.waits}
 	for {
 		stream, err := r.open(ctx, "JobService/SubmitStream", nil)
 		var retry, answered bool
@@ -179,6 +179,13 @@ func (s *submitter) run() {
 			return
 		}
 	}
+}
+
+// waits reports whether an answer or an event is expected.
+func (s *submitter) waits() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.inFlight)+len(s.followed) > 0
 }
 
 // requeue handles the end of a stream. Callers that follow their jobs continue with WatchJob.
