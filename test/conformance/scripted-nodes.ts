@@ -11,6 +11,7 @@ import {
 } from '@grpc/grpc-js';
 import { AccessServiceService } from '../../proto/gen/gearmesh/v1/access.js';
 import { ClusterServiceService } from '../../proto/gen/gearmesh/v1/cluster.js';
+import { FitnessServiceService } from '../../proto/gen/gearmesh/v1/fitness.js';
 import { GroupServiceService } from '../../proto/gen/gearmesh/v1/group.js';
 import { JobServiceService } from '../../proto/gen/gearmesh/v1/job.js';
 import { PayloadServiceService } from '../../proto/gen/gearmesh/v1/payloads.js';
@@ -57,6 +58,8 @@ export interface ScriptOptions {
   readonly count?: number;
   /** True: `Work` is passed to the real node too. */
   readonly passesWork?: boolean;
+  /** True: the nodes offer `WatchFitness`. By default they lack it, as release 0.3.0 does. */
+  readonly reportsFitness?: boolean;
   readonly heartbeatMs?: number;
   readonly graceMs?: number;
   /** Time of the nodes minus the time of this machine, milliseconds. */
@@ -71,6 +74,9 @@ const LIMITS = {
   blobBytesMax: 64 << 20,
 };
 
+/** Announced interval of the reports of fitness. They are sent more often, so that a busy machine does not make them late. */
+const REPORT_MS = 500;
+
 const unchanged = (bytes: Buffer): Buffer => bytes;
 
 /** Nodes whose `Work` streams a scenario plays. They pass all other calls to one real node, through the hooks of the scenario. */
@@ -79,6 +85,9 @@ export class ScriptedNodes {
   /** Streams that have sent their hello, in that order. */
   readonly streams: ScriptedStream[] = [];
   readonly calls: Call[] = [];
+  /** Content of the reports of each node. */
+  readonly fitness: ('fit' | 'unfit' | 'silent')[] = [];
+  readonly fitnessStreams: { readonly node: number; readonly call: RawCall }[] = [];
   /** Returns the error with which the stream ends. By default, the node sends a welcome. */
   onHello: (stream: ScriptedStream) => Status | undefined = () => undefined;
   /** Returns the error in the answer, or 'hold' for no answer. By default, the outcome is accepted. */
@@ -163,7 +172,25 @@ export class ScriptedNodes {
       };
       server.register(path, handle, unchanged, unchanged, 'bidi');
     }
+    this.fitness.push('fit');
+    if (this.#options.reportsFitness) {
+      const handle = (call: RawCall): void => this.#report(node, call);
+      server.register(FitnessServiceService.watchFitness.path, handle, unchanged, unchanged, 'bidi');
+    }
     await promisify(server.bindAsync.bind(server))(address, ServerCredentials.createInsecure());
+  }
+
+  #report(node: number, call: RawCall): void {
+    this.fitnessStreams.push({ node, call });
+    this.#trial.note(`node ${node} receives watchFitness`);
+    const send = (): void => {
+      const report = { fit: this.fitness[node] === 'fit', interval: toDuration(REPORT_MS) };
+      if (this.fitness[node] !== 'silent')
+        call.write(FitnessServiceService.watchFitness.responseSerialize(report));
+    };
+    const timer = setInterval(send, REPORT_MS / 5);
+    call.on('error', () => {}).on('cancelled', () => clearInterval(timer));
+    send();
   }
 
   #play(node: number, call: RawCall): void {

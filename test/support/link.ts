@@ -14,9 +14,14 @@ export interface Link {
   close(): void;
 }
 
-/** Starts a proxy for `target` (`host:port`). It accepts connections at once, but forwards them only after `opened` resolves. */
-export async function startLink(target: string, opened: Promise<void> = Promise.resolve()): Promise<Link> {
-  const [host, port] = target.split(':') as [string, string];
+/**
+ * Starts a proxy for `target`: `host:port`, or a function that returns it for each connection. The proxy accepts connections at
+ * once, but forwards them only after `opened` resolves.
+ */
+export async function startLink(
+  target: string | (() => string),
+  opened: Promise<void> = Promise.resolve(),
+): Promise<Link> {
   const sockets = new Set<Socket>();
   let sent = 0;
   let waiters: (() => void)[] = [];
@@ -35,6 +40,7 @@ export async function startLink(target: string, opened: Promise<void> = Promise.
   const server = createServer({ noDelay: true }, (near) => {
     near.on('error', () => {});
     void opened.then(() => {
+      const [host, port] = (typeof target === 'string' ? target : target()).split(':') as [string, string];
       const far = connect({ host, port: Number(port), noDelay: true });
       pass(near, far, (bytes) => {
         sent += bytes.length;

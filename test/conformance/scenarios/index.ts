@@ -2,6 +2,7 @@ import type { Scenario } from '../scene.js';
 import { CLIENT } from './client.js';
 import { CONNECTING } from './connecting.js';
 import { FAULTS } from './faults.js';
+import { FITNESS } from './fitness.js';
 import { HANDLERS } from './handlers.js';
 import { OUTCOMES } from './outcomes.js';
 import { PAYLOADS } from './payloads.js';
@@ -10,6 +11,7 @@ import { SESSION } from './session.js';
 /** The scenarios by the names of their rules. Those that wait longest begin first. */
 export const SCENARIOS: Readonly<Record<string, Scenario>> = {
   ...FAULTS,
+  ...FITNESS,
   ...SESSION,
   ...OUTCOMES,
   ...CONNECTING,

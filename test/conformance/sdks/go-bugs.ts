@@ -85,7 +85,12 @@ export const GO_BUGS: Record<string, Edit[]> = {
   refusal: [edit('pool.go', 'return r.pool.hasNextCredential(ctx, r.stream)', 'return true')],
   proxy: [edit('dial.go', 'given == "" || isLoopback(address)', 'given == ""')],
   'killed-nodes': [edit('pool.go', 'p.current = n.next', '')],
+  'unfit-node': [edit('monitor.go', 'm.fit = false', 'm.fit, m.late = false, -time.Hour')],
+  'no-fit-node': [edit('monitor.go', 'm.fit = false', 'm.fit = true')],
+  'one-address': [edit('search.go', 'balancedTries = 6', 'balancedTries = 0')],
+  'stalled-call': [edit('pool.go', 'c.monitor.add(r.stream, r.waits)', '')],
   'paused-node': [
+    edit('pool.go', 'c.monitor.add(r.stream, r.waits)', ''),
     edit('dial.go', 'var pingInterval = 2 * time.Second', 'var pingInterval = time.Hour'),
     edit('session.go', 'silenceMax = 3 * heartbeat', 'silenceMax = time.Hour'),
   ],

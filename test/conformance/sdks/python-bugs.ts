@@ -7,6 +7,7 @@ const edit =
 const codec = edit('_codec');
 const connection = edit('_worker/connection');
 const context = edit('_context');
+const monitor = edit('_monitor');
 const outcomes = edit('_worker/outcomes');
 const payloads = edit('_payloads');
 const session = edit('_worker/session');
@@ -64,7 +65,7 @@ export const PYTHON_BUGS: Record<string, readonly Edit[]> = {
   ],
 
   json: [codec('JSON = "application/json"', 'JSON = "text/plain"')],
-  upload: [payloads('except grpc.RpcError as failed:', 'except KeyError as failed:')],
+  upload: [payloads('except GearmeshError as failed:', 'except KeyError as failed:')],
   'lowered-limit': [session('(is_limit_lowered and outcome.result)', 'False')],
   download: [
     payloads(
@@ -80,5 +81,9 @@ export const PYTHON_BUGS: Record<string, readonly Edit[]> = {
   refusal: [connection('pause = _PAUSE_SECONDS * random.uniform(0.5, 1)', 'pause = 0')],
   proxy: [transport('int(uses_proxy)', '1')],
   'killed-nodes': [session('frame.hello.resume.held_tokens.extend([lease.token for lease in held])', 'pass')],
-  'paused-node': [transport('if lane != "work":', 'if False:')],
+  'unfit-node': [monitor('if report.fit:', 'if True:')],
+  'no-fit-node': [monitor('self.is_fit = report.fit', 'self.is_fit = True')],
+  'one-address': [monitor('_BALANCED_TRIES = 6', '_BALANCED_TRIES = 0')],
+  'stalled-call': [transport('if link.tick():', 'if lane == "work" and link.tick():')],
+  'paused-node': [transport('if link.tick():', 'if False:'), transport('if lane != "work":', 'if False:')],
 };

@@ -1,0 +1,66 @@
+/** Scenarios with nodes that answer pings and keep their calls open, so that only their reports of fitness show the fault. */
+import { expect } from 'vitest';
+import { startLink } from '../../support/link.js';
+import { base64 } from '../adapter-process.js';
+import type { Scenario } from '../scene.js';
+import { Working } from './working.js';
+
+/** Too large for a message. */
+const LARGE = 'x'.repeat(600_000);
+
+export const FITNESS: Record<string, Scenario> = {
+  async 'unfit-node'(scene) {
+    const working = await Working.start(scene, { count: 3, reportsFitness: true });
+    const { nodes, adapter } = working;
+    const token = await working.job();
+    const { node } = working.stream;
+    nodes.fitness[node] = 'unfit';
+    nodes.fitness[(node + 1) % 3] = 'silent';
+    await scene.rule(async () => {
+      expect(await working.next()).toMatchObject({ node: (node + 2) % 3, held: [token] });
+      expect(adapter.all('aborted')).toEqual([]);
+    });
+  },
+
+  async 'no-fit-node'(scene) {
+    const { nodes, stream } = await Working.start(scene, { reportsFitness: true });
+    nodes.fitness.fill('unfit');
+    await scene.rule(async () => {
+      const others = () => nodes.fitnessStreams.filter(({ node }) => node !== stream.node);
+      await stream.until('the second round of the search', () => others().length > 1);
+      expect(others()[0]!.call.cancelled, 'the first round has ended').toBe(true);
+      expect(nodes.streams).toHaveLength(1);
+    });
+  },
+
+  async 'one-address'(scene) {
+    const nodes = await scene.scripted({ reportsFitness: true });
+    let connections = 0;
+    const balancer = await startLink(() => nodes.endpoints[++connections > 3 ? 1 : 0]!);
+    scene.defer(() => balancer.close());
+    nodes.fitness[0] = 'silent';
+    (await scene.adapter({ GEARMESH_ENDPOINT: balancer.address })).work();
+    expect((await nodes.next()).node).toBe(0);
+    await scene.rule(async () => expect((await nodes.next()).node).toBe(1));
+  },
+
+  async 'stalled-call'(scene) {
+    const nodes = await scene.scripted({ reportsFitness: true });
+    await scene.serve('f', (job) => job.text());
+    const adapter = await scene.adapter(nodes.environment);
+    const steps = [/^uploadPayload/, /^(submit|runJob)/, /^downloadPayload/];
+    nodes.onResponse = (call) => {
+      if (call.isStalled || !steps[0]?.test(call.method)) return;
+      if (call.method === 'downloadPayload' && call.bytes < LARGE.length / 2) return;
+      steps.shift();
+      call.isStalled = true;
+      nodes.fitness.fill('fit')[call.node] = 'silent';
+    };
+    await scene.rule(async () => {
+      const answer = await adapter.run(LARGE);
+      expect(answer.is === 'done' && answer.result === base64(LARGE), 'the result has arrived').toBe(true);
+      expect(await scene.jobs()).toHaveLength(1);
+    });
+    expect(steps).toEqual([]);
+  },
+};
