@@ -2,6 +2,7 @@ import type { ServeFrame, WorkerHello, WorkFrame } from '../../../proto/gen/gear
 import type { Timer } from '../../base/clock.js';
 import type { SessionOutcome, WorkerSession } from '../../node/contract/interface.js';
 import { GearmeshError } from '../../state/errors.js';
+import { SETTING_BOUNDS } from '../../state/setting-bounds.js';
 import { type Duplex, shuttingDownError } from './call.js';
 import type { Deps } from './deps.js';
 import { toItemStatus } from './errors.js';
@@ -39,6 +40,8 @@ class WorkStream {
   #lastFrameMs = 0;
   /** Limit for data chunks in the welcome, bytes. It stays valid, because the worker is not notified of a lower one. */
   #chunkBytesMax = 0;
+  /** Leases from earlier streams. Their chunks may have been queued under any earlier limit. */
+  #resumedTokens: ReadonlySet<number> = new Set();
 
   constructor(deps: Deps, duplex: Duplex<WorkFrame, ServeFrame>) {
     this.#deps = deps;
@@ -130,6 +133,7 @@ class WorkStream {
     const { api, limits } = this.#deps;
     const settings = api.settings();
     this.#chunkBytesMax = settings.payloadBytesMax;
+    this.#resumedTokens = new Set(hello.resume?.heldTokens);
     this.#port.start(
       session,
       {
@@ -167,7 +171,10 @@ class WorkStream {
     }
     for (const [i, data] of frame.data.entries()) {
       checker.within('data', i);
-      checkData(checker, data, { payloadBytesMax: Math.max(this.#chunkBytesMax, settings.payloadBytesMax) });
+      const earlierMax = this.#resumedTokens.has(data.leaseToken)
+        ? SETTING_BOUNDS.payloadBytesMax.max
+        : this.#chunkBytesMax;
+      checkData(checker, data, { payloadBytesMax: Math.max(earlierMax, settings.payloadBytesMax) });
       checker.throwIfInvalid();
       session.data(data.leaseToken, data.first, data.chunks);
     }

@@ -68,6 +68,16 @@ describe('a Work stream', () => {
     expect(callsOf(session, 'data')).toHaveLength(1);
   });
 
+  test('accepts data above a lowered limit only for the leases of an earlier stream', async () => {
+    fixture.node.settingsNow.payloadBytesMax = 1_024;
+    const resume = { sessionId: 7, secret: Buffer.alloc(16), heldTokens: [11] };
+    const { stream, answers, session } = await attach({ hello: { resume } });
+    for (const leaseToken of [11, 12])
+      send(stream, { data: [{ leaseToken, chunks: [Buffer.alloc(200_000)] }] });
+    expect(detailsOf(await answers.end).reason).toBe('PAYLOAD_TOO_LARGE');
+    expect(callsOf(session, 'data')).toHaveLength(1);
+  });
+
   test('carries a whole session from hello to goodbye', async () => {
     const { stream, answers, session, port } = await attach();
     expect(fixture.node.calls.at(-1)).toEqual([
