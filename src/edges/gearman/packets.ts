@@ -49,6 +49,9 @@ export const PACKET_TYPE = {
 export type PacketName = keyof typeof PACKET_TYPE;
 export type PacketType = (typeof PACKET_TYPE)[PacketName];
 
+/** Option with which the agent asks whether a node is fit. OPTION_RES repeats it, or has `unfit`. */
+export const FIT_OPTION = 'fit';
+
 export const TYPE_MAX = 42;
 
 const NAMES: readonly string[] = Array.from(

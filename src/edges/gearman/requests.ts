@@ -7,7 +7,7 @@ import { errorPacket, type WireError, wireError } from './errors.js';
 import { exceptionError } from './failures.js';
 import type { GrabKind } from './held-job.js';
 import { CLIENT_ID_BYTES_MAX, NAMESPACE } from './limits.js';
-import { PACKET_TYPE, type PacketType, response } from './packets.js';
+import { FIT_OPTION, PACKET_TYPE, type PacketType, response } from './packets.js';
 import { functionName, uniqueIdOf } from './submissions.js';
 import { nameFromBytes, wireNumber, withoutNul } from './text.js';
 import type { GearmanWorker } from './worker.js';
@@ -19,6 +19,8 @@ export interface RequestContext {
   readonly worker: GearmanWorker;
   clientId: string;
   exceptions: boolean;
+  /** Sends a packet without waiting for earlier answers. */
+  send(out: Buffer): void;
   refuse(error: WireError): void;
   /** Handles no further request until `check` has passed, and calls `passed` first. A failed check ends the connection. */
   continueAfter(check: Promise<void>, passed: () => void): void;
@@ -96,6 +98,10 @@ function echo({ answers, whenApplied }: RequestContext, [data]: readonly Buffer[
 
 function option(from: RequestContext, [name]: readonly Buffer[]): void {
   const asked = withoutNul(name!);
+  if (text(asked) === FIT_OPTION) {
+    from.send(response(PACKET_TYPE.OPTION_RES, [from.deps.api.isFit ? FIT_OPTION : 'unfit']));
+    return;
+  }
   if (asked.toString('latin1').toLowerCase() !== 'exceptions') {
     from.refuse({ code: 'UNKNOWN_OPTION', text: 'unknown option; the only option is "exceptions"' });
     return;

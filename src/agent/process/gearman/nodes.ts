@@ -2,14 +2,17 @@ import { randomInt } from 'node:crypto';
 import { once } from 'node:events';
 import { connect, isIP, type Socket } from 'node:net';
 import { connect as connectTls } from 'node:tls';
+import { PATIENCE_MS, TICK_MS } from '../../../client/connection/monitor.js';
+import { Search } from '../../../client/connection/search.js';
 import { TlsSettings } from '../../../client/connection/tls.js';
 import { PACKET_TYPE, packet, REQUEST_MAGIC } from '../../../edges/gearman/packets.js';
 import { log, messageOf } from '../../launcher/log.js';
 import type { Address, GearmanSettings, Secrets } from '../../launcher/messages.js';
+import { Candidate } from './fitness.js';
 
 interface Node extends Address {
-  /** Connections of relays. */
-  readonly sockets: Set<Socket>;
+  /** Connections of relays, each with the number of bytes that it had read when the probes fell silent. */
+  readonly sockets: Map<Socket, number>;
   probe?: Socket;
   /** Number of probes since the last answer. They are counted, not timed, so that a stall of this process blames no node. */
   unanswered: number;
@@ -34,7 +37,7 @@ export class Nodes {
   #tls: { readonly until: number; readonly settings: Promise<TlsSettings> } | undefined;
 
   constructor({ nodes, hasTls }: GearmanSettings, secrets: () => Promise<Secrets>) {
-    this.#nodes = nodes.map((address) => ({ ...address, sockets: new Set(), unanswered: 0 }));
+    this.#nodes = nodes.map((address) => ({ ...address, sockets: new Map(), unanswered: 0 }));
     this.#secrets = hasTls ? secrets : undefined;
     this.#preferred = randomInt(nodes.length);
     setInterval(() => {
@@ -47,12 +50,8 @@ export class Nodes {
     const first = this.#preferred;
     const errors: string[] = [];
     for (const node of [...this.#nodes.slice(first), ...this.#nodes.slice(0, first)]) {
-      let socket: Socket | undefined;
       try {
-        socket = await this.#open(node);
-        socket.setTimeout(CONNECT_MS_MAX, () => socket!.destroy(new Error('no answer')));
-        await once(socket, this.#secrets === undefined ? 'connect' : 'secureConnect');
-        return this.#adopt(node, socket.setTimeout(0));
+        return await this.#connectOrReplace(node);
       } catch (error) {
         errors.push(`${nameOf(node)}: ${messageOf(error) || (error as NodeJS.ErrnoException).code}`);
         this.#leave(node);
@@ -60,6 +59,11 @@ export class Nodes {
     }
     this.report(`no node is reachable (${errors.sort().join('; ')})`);
     return undefined;
+  }
+
+  /** Returns a function that advances a search, and returns a connection to a fit node that can replace this one. */
+  replacementFor(socket: Socket): () => Socket | undefined {
+    return this.#search(this.#nodes.findIndex(({ sockets }) => sockets.has(socket)));
   }
 
   /** Logs a repeated error once a minute. */
@@ -70,8 +74,40 @@ export class Nodes {
     log(`warning: Gearman port: ${error}`);
   }
 
+  #search(from: number): () => Socket | undefined {
+    const search = new Search(this.#nodes.length, (at) => new Candidate(this.#open(this.#nodes[at]!)));
+    return () => {
+      const found = search.poll(from);
+      if (found === null) return undefined;
+      this.#preferred = found.endpoint;
+      return this.#adopt(this.#nodes[found.endpoint]!, found.candidate.release());
+    };
+  }
+
+  /** Connects to the node, or to a fit one while this node is silent. */
+  async #connectOrReplace(node: Node): Promise<Socket> {
+    const socket = await this.#open(node);
+    const search = this.#search(this.#nodes.indexOf(node));
+    let replacement: Socket | undefined;
+    let silentMs = 0;
+    const timer = setInterval(() => {
+      silentMs += TICK_MS;
+      if (silentMs >= PATIENCE_MS) replacement ??= search();
+      if (replacement !== undefined || silentMs >= CONNECT_MS_MAX) socket.destroy(new Error('no answer'));
+    }, TICK_MS);
+    try {
+      await once(socket, this.#secrets === undefined ? 'connect' : 'secureConnect');
+      return this.#adopt(node, socket);
+    } catch (error) {
+      if (replacement === undefined) throw error;
+      return replacement;
+    } finally {
+      clearInterval(timer);
+    }
+  }
+
   #adopt(node: Node, socket: Socket): Socket {
-    node.sockets.add(socket);
+    node.sockets.set(socket, socket.bytesRead);
     socket.on('error', (error) => this.report(`${nameOf(node)}: ${error.message}`));
     // This listener runs before Node.js ends the other direction.
     socket.prependOnceListener('end', () => {
@@ -102,10 +138,14 @@ export class Nodes {
     return connectTls({ ...options, host, port, servername }).setNoDelay();
   }
 
-  /** Without probes, a sleeping worker would wait forever for a node that hangs or has lost its network. */
+  /** Ends the connections that `FitnessCheck` has not moved, for example those of running jobs, once their node is silent. */
   async #probe(node: Node): Promise<void> {
+    if (node.unanswered === 1)
+      for (const socket of node.sockets.keys()) node.sockets.set(socket, socket.bytesRead);
     if (node.unanswered++ === UNANSWERED_MAX) {
-      for (const socket of node.sockets) socket.destroy(new Error('no answer'));
+      // Behind a balancer, other connections may lead to other nodes than the probe.
+      for (const [socket, bytesRead] of node.sockets)
+        if (socket.bytesRead === bytesRead) socket.destroy(new Error('no answer'));
     } else if (node.sockets.size > 0) {
       if (node.probe?.destroyed !== false) node.probe = await this.#openProbe(node);
       node.probe?.write(PROBE);

@@ -6,6 +6,7 @@ import {
   response,
   PACKET_TYPE as T,
 } from '../../../edges/gearman/packets.js';
+import { FitnessCheck } from './fitness.js';
 import type { Nodes } from './nodes.js';
 import { firstArgument, Outlet, type Piece, Splitter, TEXT } from './pieces.js';
 import { RelayedWorker } from './relayed-worker.js';
@@ -152,11 +153,20 @@ export class Relay {
   #use(socket: Socket): void {
     const node = new Outlet(socket);
     const splitter = new Splitter();
+    const search = this.#nodes.replacementFor(socket);
+    let replacement: Socket | undefined;
+    const fitness = new FitnessCheck(node, () => {
+      // A lease ends with its connection, and the node may still recover.
+      if (!this.worker.hasLease) replacement ??= search();
+      if (replacement !== undefined)
+        socket.destroy(new Error('silent or without a leader, and another node is fit'));
+    });
     this.#node = node;
     for (const bytes of this.#options.values()) node.insert(bytes);
     this.worker.connected(node);
     socket.on('data', (chunk: Buffer) => {
-      for (const piece of splitter.push(chunk)) this.#fromNode(piece);
+      for (const piece of splitter.push(chunk))
+        if (!piece.isFirst || !fitness.take(piece)) this.#fromNode(piece);
       this.worker.advance();
       this.#limitReading();
     });
@@ -165,6 +175,8 @@ export class Relay {
       this.#node = undefined;
       if (this.#expected > 0 || this.#isRefused || this.#local.isInsidePacket) this.#close();
       this.worker.disconnected();
+      if (this.#hasLocalEnded) replacement?.destroy();
+      else if (replacement?.writable) this.#use(replacement);
       this.#advance();
     });
   }

@@ -66,6 +66,10 @@ export class RelayedWorker {
     return this.#abilities.size > 0 && !this.#isDraining && !this.isEnded;
   }
 
+  get hasLease(): boolean {
+    return [...this.#jobs.values()].includes(true);
+  }
+
   /** True if the worker can be ended without an effect on any job. */
   get isDrained(): boolean {
     const open = this.#jobs.size + this.#grabs + this.#barriers;
