@@ -16,6 +16,8 @@ const (
 	tick = 100 * time.Millisecond
 	// lateMax is the time by which a connection or a report may be late before the search for another node begins.
 	lateMax = 400 * time.Millisecond
+	// unfitLate is the lateness that the report of an unfit node stands for. The rest of lateMax covers a usual election.
+	unfitLate = 200 * time.Millisecond
 	// linger is the time for which calls wait before reports are requested, and for which reports continue without calls.
 	linger = 200 * time.Millisecond
 	// reopenPause follows reports that have ended with a temporary error.
@@ -110,7 +112,7 @@ func (m *monitor) read(reports *stream) {
 		case report.Fit:
 			m.fit, m.late = true, -report.Interval.AsDuration()
 		default:
-			m.fit = false
+			m.fit, m.late = false, max(m.late, unfitLate)
 		}
 		m.mu.Unlock()
 	}

@@ -13,7 +13,9 @@ const (
 	stagger = 80 * time.Millisecond
 	// balancedTries is the number of connections per round to a single address. A balancer may pass several to the same node.
 	balancedTries = 6
-	roundTime     = 2 * time.Second
+	// laterTries is the same after a round without a move, which suggests that no node is fit.
+	laterTries = 2
+	roundTime  = 2 * time.Second
 	// The pause after a round without a move doubles from pauseMin to pauseMax. It is short again after calmTime without a round.
 	pauseMin = 500 * time.Millisecond
 	pauseMax = 30 * time.Second
@@ -69,7 +71,11 @@ func (p *pool) replace(from *node, token string, patience time.Duration) bool {
 		p.adopt(from, c.conn, token, patience)
 		return true
 	}
-	if count := len(s.candidates); count < cmp.Or(len(p.nodes)-1, balancedTries) && !now.Before(s.nextAt) {
+	tries := balancedTries
+	if s.pause > pauseMin {
+		tries = laterTries
+	}
+	if count := len(s.candidates); count < cmp.Or(len(p.nodes)-1, tries) && !now.Before(s.nextAt) {
 		s.candidates, s.nextAt = append(s.candidates, new(candidate)), now.Add(stagger)
 		go p.probe(s.round, p.nodes[(slices.Index(p.nodes, from)+1+count)%len(p.nodes)], token, s.candidates[count])
 	}

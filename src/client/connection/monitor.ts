@@ -13,6 +13,8 @@ import { fromDuration } from '../jobs/convert.js';
 export const TICK_MS = 100;
 /** Time by which a connection or a report may be late before the search for another node begins, milliseconds. */
 export const PATIENCE_MS = 400;
+/** Lateness that the report of an unfit node stands for, milliseconds. The rest of the patience covers a usual election. */
+export const UNFIT_MS = 200;
 /** Time for which calls wait before reports are requested, and for which reports continue without calls, milliseconds. */
 const LINGER_MS = 200;
 /** Pause after the reports have ended with a temporary error, milliseconds. */
@@ -98,7 +100,7 @@ export class Monitor {
     reports.on('data', ({ fit, interval }: WatchFitnessResponse) => {
       if (this.#reports !== reports) return;
       this.#isFit = fit;
-      if (fit) this.#lateMs = -(fromDuration(interval) ?? 0);
+      this.#lateMs = fit ? -(fromDuration(interval) ?? 0) : Math.max(this.#lateMs, UNFIT_MS);
     });
     reports.on('error', () => {}); // the 'status' event always follows, with the same error
     reports.on('status', ({ code }) => {

@@ -4,6 +4,8 @@ import { TICK_MS } from './monitor.js';
 const STAGGER_MS = 80;
 /** Connections per round to a single address. A balancer may pass several of them to the node that is to be left. */
 const BALANCED_TRIES = 6;
+/** The same after a round without a move, which suggests that no node is fit. */
+const LATER_TRIES = 2;
 /** Time after which a round closes its connections, milliseconds. */
 const ROUND_MS = 2_000;
 /** Pause after a round without a move, milliseconds. It doubles with each such round, and is shortened at random, by up to half. */
@@ -61,7 +63,8 @@ export class Search<C extends Candidate> {
 
   #extend(from: number, now: number): void {
     const { length } = this.#round;
-    if (length === (this.#endpoints - 1 || BALANCED_TRIES)) return;
+    const tries = this.#pauseMs > PAUSE_MS_MIN ? LATER_TRIES : BALANCED_TRIES;
+    if (length === (this.#endpoints - 1 || tries)) return;
     if (length === 0) {
       if (now > this.#nextAt + CALM_MS) this.#pauseMs = PAUSE_MS_MIN;
       this.#timer = setTimeout(() => this.#pause(), ROUND_MS).unref();

@@ -85,9 +85,9 @@ export const GO_BUGS: Record<string, Edit[]> = {
   refusal: [edit('pool.go', 'return r.pool.hasNextCredential(ctx, r.stream)', 'return true')],
   proxy: [edit('dial.go', 'given == "" || isLoopback(address)', 'given == ""')],
   'killed-nodes': [edit('pool.go', 'p.current = n.next', '')],
-  'unfit-node': [edit('monitor.go', 'm.fit = false', 'm.fit, m.late = false, -time.Hour')],
-  'no-fit-node': [edit('monitor.go', 'm.fit = false', 'm.fit = true')],
-  'one-address': [edit('search.go', 'balancedTries = 6', 'balancedTries = 0')],
+  'unfit-node': [edit('monitor.go', 'max(m.late, unfitLate)', '-time.Hour')],
+  'no-fit-node': [edit('monitor.go', 'm.late = false,', 'm.late = true,')],
+  'one-address': [edit('search.go', '-1, tries)', '-1, 0*tries)')],
   'stalled-call': [edit('pool.go', 'c.monitor.add(r.stream, r.waits)', '')],
   'paused-node': [
     edit('pool.go', 'c.monitor.add(r.stream, r.waits)', ''),

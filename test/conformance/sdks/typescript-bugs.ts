@@ -103,9 +103,9 @@ export const TYPESCRIPT_BUGS: Sdk['bugs'] = {
   refusal: [inWorker('connection', 'if (this.#refusals % endpoints === 0) await this.#pause();')],
   proxy: [inClient('connection/link', "(process.env.grpc_proxy ?? '') === '' ||")],
   'killed-nodes': [inWorker('worker', 'held.push(running.leaseToken);')],
-  'unfit-node': [inClient('connection/monitor', 'if (fit) this.#lateMs', 'this.#lateMs')],
+  'unfit-node': [inClient('connection/monitor', 'this.#lateMs = fit ?', 'this.#lateMs = true ?')],
   'no-fit-node': [inClient('connection/monitor', 'this.#isFit = fit', 'this.#isFit = true')],
-  'one-address': [inClient('connection/search', '|| BALANCED_TRIES')],
+  'one-address': [inClient('connection/search', '|| tries')],
   'stalled-call': [inClient('payloads/upload', 'monitor?.add(this.#stream);')],
   'paused-node': [
     inClient('connection/monitor', 'this.#host.overdue();', ';'),

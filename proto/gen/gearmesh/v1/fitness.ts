@@ -36,7 +36,7 @@ export interface WatchFitnessRequest {
 export interface WatchFitnessResponse {
   /** True if the node is ready, not sick, and in contact with a leader right now. */
   fit: boolean;
-  /** Longest time until the next report: 250 ms, or 0.5 ms for each such stream of the node if that is longer. */
+  /** Time until the next report: 250 ms, or 0.5 ms for each such stream of the node if that is longer. */
   interval: Duration | undefined;
 }
 
@@ -156,7 +156,7 @@ export const WatchFitnessResponse: MessageFns<WatchFitnessResponse> = {
 export type FitnessServiceService = typeof FitnessServiceService;
 export const FitnessServiceService = {
   /**
-   * Sends a report at once, and then at intervals. Call it on the connection whose other calls wait for the node.
+   * Sends a report at once, after each change, and at intervals. Call it on the connection whose other calls wait for the node.
    *
    * Errors: LIMIT_REACHED, SHUTTING_DOWN.
    */
@@ -174,7 +174,7 @@ export const FitnessServiceService = {
 
 export interface FitnessServiceServer extends UntypedServiceImplementation {
   /**
-   * Sends a report at once, and then at intervals. Call it on the connection whose other calls wait for the node.
+   * Sends a report at once, after each change, and at intervals. Call it on the connection whose other calls wait for the node.
    *
    * Errors: LIMIT_REACHED, SHUTTING_DOWN.
    */
@@ -183,7 +183,7 @@ export interface FitnessServiceServer extends UntypedServiceImplementation {
 
 export interface FitnessServiceClient extends Client {
   /**
-   * Sends a report at once, and then at intervals. Call it on the connection whose other calls wait for the node.
+   * Sends a report at once, after each change, and at intervals. Call it on the connection whose other calls wait for the node.
    *
    * Errors: LIMIT_REACHED, SHUTTING_DOWN.
    */

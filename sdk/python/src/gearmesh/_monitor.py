@@ -20,6 +20,8 @@ from gearmesh.v1.fitness_pb2 import WatchFitnessResponse
 TICK_SECONDS = 0.1
 #: Ticks by which a report may be late before the search for another node begins.
 _PATIENCE = 4
+#: Lateness that the report of an unfit node stands for. The rest of the patience covers a usual election.
+_UNFIT = 2
 #: Ticks for which calls wait before reports are requested, and for which reports wait for the first call.
 _LINGER = 2
 #: Ticks between a temporary error and the next request for reports.
@@ -31,6 +33,8 @@ _LARGE_BYTES = 32 << 10
 
 #: Channels per round to a single address. A balancer may pass several of them to the same node.
 _BALANCED_TRIES = 6
+#: The same after a round without a move, which suggests that no node is fit.
+_LATER_TRIES = 2
 _ROUND_SECONDS = 2.0
 #: Pause after a round without a move. It doubles with each such round.
 _PAUSE_SECONDS_MIN = 0.5
@@ -122,6 +126,8 @@ class Link:
                 self.is_fit = report.fit
                 if report.fit:
                     self._late = -to_seconds(report.interval) / TICK_SECONDS
+                else:
+                    self._late = max(self._late, _UNFIT)
         self.is_fit = False
 
 
@@ -166,7 +172,8 @@ class Search:
 
     def _extend(self, index: int) -> None:
         now, count = time.monotonic(), len(self.candidates)
-        if count == (self._endpoints - 1 or _BALANCED_TRIES) or (count == 0 and now < self._until):
+        tries = _LATER_TRIES if self._pause > _PAUSE_SECONDS_MIN else _BALANCED_TRIES
+        if count == (self._endpoints - 1 or tries) or (count == 0 and now < self._until):
             return
         if count == 0:
             if now > self._until + _CALM_SECONDS:

@@ -1,6 +1,6 @@
 /** Notices a frozen or isolated node by the option `fit`. Each connection asks for itself, because a balancer may be in between. */
 import type { Socket } from 'node:net';
-import { PATIENCE_MS, TICK_MS } from '../../../client/connection/monitor.js';
+import { PATIENCE_MS, TICK_MS, UNFIT_MS } from '../../../client/connection/monitor.js';
 import { FIT_OPTION, packet, REQUEST_MAGIC, PACKET_TYPE as T } from '../../../edges/gearman/packets.js';
 import { firstArgument, type Outlet, type Piece, Splitter } from './pieces.js';
 
@@ -36,7 +36,7 @@ export class FitnessCheck {
     if (!text.endsWith(FIT_OPTION) && text !== 'UNKNOWN_OPTION') return false;
     this.#state = piece.type === T.ERROR ? 'unsupported' : 'answered';
     this.#answeredBytes = this.#bytes;
-    if (isFitAnswer(piece)) this.#sinceFitMs = 0;
+    this.#sinceFitMs = isFitAnswer(piece) ? 0 : Math.max(this.#sinceFitMs, INTERVAL_MS + UNFIT_MS);
     return true;
   }
 

@@ -1,6 +1,7 @@
 import { randomInt } from 'node:crypto';
 import { once } from 'node:events';
 import { connect, isIP, type Socket } from 'node:net';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { connect as connectTls } from 'node:tls';
 import { PATIENCE_MS, TICK_MS } from '../../../client/connection/monitor.js';
 import { Search } from '../../../client/connection/search.js';
@@ -22,6 +23,11 @@ const CONNECT_MS_MAX = 5_000;
 const PROBE_MS = 1_000;
 const UNANSWERED_MAX = 10;
 const REPEAT_MS = 60_000;
+/** Time after a move for which a balancer may still pass new connections to the node that was left. */
+const SUSPECT_MS = 10_000;
+/** Longest time for which a new connection then waits for a fit node, and the interval of its checks. */
+const SEEK_MS_MAX = 700;
+const SEEK_MS = 10;
 const TLS_CACHE_MS = 10_000;
 /** The only request that needs no permission. */
 const PROBE = packet(REQUEST_MAGIC, PACKET_TYPE.OPTION_REQ, ['exceptions']);
@@ -33,6 +39,8 @@ export class Nodes {
   readonly #nodes: readonly Node[];
   readonly #secrets: (() => Promise<Secrets>) | undefined;
   #preferred: number;
+  /** Time of the last move, by `performance.now()`. */
+  #movedAt = -Infinity;
   #logged = { error: '', until: 0 };
   #tls: { readonly until: number; readonly settings: Promise<TlsSettings> } | undefined;
 
@@ -47,6 +55,14 @@ export class Nodes {
 
   /** Tries each node once. Returns undefined if none accepts the connection. */
   async connect(): Promise<Socket | undefined> {
+    if (this.#nodes.length === 1 && performance.now() < this.#movedAt + SUSPECT_MS) {
+      const search = this.#search(0);
+      for (let waitedMs = 0; waitedMs < SEEK_MS_MAX; waitedMs += SEEK_MS) {
+        const socket = search();
+        if (socket !== undefined) return socket;
+        await sleep(SEEK_MS);
+      }
+    }
     const first = this.#preferred;
     const errors: string[] = [];
     for (const node of [...this.#nodes.slice(first), ...this.#nodes.slice(0, first)]) {
@@ -63,7 +79,12 @@ export class Nodes {
 
   /** Returns a function that advances a search, and returns a connection to a fit node that can replace this one. */
   replacementFor(socket: Socket): () => Socket | undefined {
-    return this.#search(this.#nodes.findIndex(({ sockets }) => sockets.has(socket)));
+    const search = this.#search(this.#nodes.findIndex(({ sockets }) => sockets.has(socket)));
+    return () => {
+      const found = search();
+      if (found !== undefined) this.#movedAt = performance.now();
+      return found;
+    };
   }
 
   /** Logs a repeated error once a minute. */

@@ -24,11 +24,11 @@ test('reports follow the fitness of the node, become rarer with many streams, an
   };
   expect(await next(0)).toEqual([true, 250]);
   fixture.node.isFit = false;
-  expect(await next(250)).toEqual([false, 250]);
+  expect(await next(50)).toEqual([false, 250]);
   fixture.node.isFit = true;
   expect(await next(50)).toEqual([true, 250]);
   await Promise.all(Array.from({ length: 519 }, () => watch().count(1)));
-  expect(await next(250)).toEqual([true, 260]);
+  expect(await next(260)).toEqual([true, 260]);
   await fixture.server.drain('test');
   clock.advance(260);
   expect(detailsOf(await reports.end).reason).toBe('SHUTTING_DOWN');
