@@ -64,10 +64,9 @@ export class WorkPort implements SessionPort {
     return this.#isBlocked;
   }
 
-  /** Sends `welcome`, then all messages that are already waiting. `credit`: credit with which the session was opened. */
-  start(session: WorkerSession, welcome: Welcome, credit: number): void {
+  /** Sends `welcome`, then all messages that are already waiting. */
+  start(session: WorkerSession, welcome: Welcome): void {
     this.#session = session;
-    this.#sessionCredit = credit;
     const waiting = this.#frames.take();
     this.#frames.welcome(welcome);
     for (const token of session.lostTokens) {

@@ -78,7 +78,7 @@ class WorkStream {
 
   /** Opens or resumes the session. The stream is not read until the session is open. */
   #open(hello: WorkerHello, frame: WorkFrame): void {
-    const opening = this.#requestSession(hello, frame.credit);
+    const opening = this.#requestSession(hello);
     this.#state = 'opening';
     this.#duplex.pause();
     opening.then(
@@ -87,7 +87,7 @@ class WorkStream {
     );
   }
 
-  #requestSession(hello: WorkerHello, credit: number): Promise<WorkerSession> {
+  #requestSession(hello: WorkerHello): Promise<WorkerSession> {
     const checker = this.#checker;
     checker.within('hello');
     checker.optionalName('sdk_name', hello.sdkName);
@@ -116,8 +116,9 @@ class WorkStream {
     const name = checker.name('worker_name', hello.workerName);
     const functions = checkFunctions(checker, 'hello.functions', hello.functions, this.#deps.api.settings());
     checker.throwIfInvalid();
+    // The credit follows the welcome. A worker that leaves this node earlier cannot resume the session, whose jobs would wait.
     return this.#deps.api.openSession(
-      { namespace, name, functions, resumable: !hello.ephemeral, credit: this.#port.limitCredit(credit) },
+      { namespace, name, functions, resumable: !hello.ephemeral, credit: 0 },
       this.#port,
     );
   }
@@ -134,26 +135,22 @@ class WorkStream {
     const settings = api.settings();
     this.#chunkBytesMax = settings.payloadBytesMax;
     this.#resumedTokens = new Set(hello.resume?.heldTokens);
-    this.#port.start(
-      session,
-      {
-        sessionId: session.id,
-        secret: session.secret,
-        node: api.name,
-        cluster: api.clusterName,
-        heartbeatInterval: toDuration(limits.heartbeatMs),
-        sessionGrace: toDuration(session.graceMs),
-        limits: {
-          payloadBytesMax: settings.payloadBytesMax,
-          creditsMax: settings.creditsPerSessionMax,
-          functionsMax: settings.functionsPerSessionMax,
-          frameBytesMax: limits.messageBytesMax,
-          blobBytesMax: settings.blobBytesMax,
-        },
-        serverTime: toTimestamp(api.wallMs()),
+    this.#port.start(session, {
+      sessionId: session.id,
+      secret: session.secret,
+      node: api.name,
+      cluster: api.clusterName,
+      heartbeatInterval: toDuration(limits.heartbeatMs),
+      sessionGrace: toDuration(session.graceMs),
+      limits: {
+        payloadBytesMax: settings.payloadBytesMax,
+        creditsMax: settings.creditsPerSessionMax,
+        functionsMax: settings.functionsPerSessionMax,
+        frameBytesMax: limits.messageBytesMax,
+        blobBytesMax: settings.blobBytesMax,
       },
-      hello.resume === undefined ? this.#port.limitCredit(frame.credit) : 0,
-    );
+      serverTime: toTimestamp(api.wallMs()),
+    });
     if (!this.#port.blocked) this.#duplex.resume();
     this.#port.guard(() => this.#process(frame, session));
   }

@@ -39,6 +39,14 @@ test('the health status follows the phase of the node', async () => {
   expect(unknown.code).toBe(status.NOT_FOUND);
 });
 
+test('a sick node is NOT_SERVING until it is well, except for diagnosis', async () => {
+  fixture.node.sickness = 'a sync has been pending for 14 s';
+  for (const name of ['', 'gearmesh.v1.WorkerService']) expect(await check(name)).toBe('NOT_SERVING');
+  expect(await check('gearmesh.v1.DiagnosisService')).toBe('SERVING');
+  fixture.node.sickness = '';
+  expect(await check('')).toBe('SERVING');
+});
+
 const statuses = async () => {
   const { statuses } = await unary(fixture.health, HealthService.list, {});
   return Object.fromEntries(Object.entries(statuses).map(([name, one]) => [name, Serving[one.status]]));

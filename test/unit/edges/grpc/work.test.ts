@@ -86,7 +86,7 @@ describe('a Work stream', () => {
       'w',
       [{ name: 'f', concurrency: 2, runTimeoutMs: 0 }],
       true,
-      4,
+      0,
     ]);
     expect(answers.all[0]!.welcome).toMatchObject({
       sessionId: 7,
@@ -135,6 +135,7 @@ describe('a Work stream', () => {
     });
     await answers.count(4);
     expect(session.calls).toEqual([
+      ['credit', 4],
       ['ack', [11, 13]],
       ['progress', 11, 1, 2, 'm'],
       ['data', 13, 0, ['x']],
@@ -176,7 +177,7 @@ describe('a Work stream', () => {
     const { stream, session } = await attach();
     stream.cancel();
     await fixture.node.until(() => callsOf(session, 'detach').length > 0);
-    expect(session.calls).toEqual([['detach']]);
+    expect(session.calls).toEqual([['credit', 4], ['detach']]);
   });
 
   test('detaches the session after a half close without goodbye', async () => {
@@ -271,6 +272,7 @@ describe('credit', () => {
     send(stream, { acks: [1] });
     await fixture.node.until(() => callsOf(session, 'ack').length > 0);
     expect(callsOf(session, 'credit')).toEqual([
+      ['credit', 2],
       ['credit', 5],
       ['credit', 6],
     ]);
@@ -278,12 +280,12 @@ describe('credit', () => {
 
   test('is withheld while too many jobs wait to be sent', async () => {
     const { answers, session, port } = await attach({ hello: HELLO, credit: 25 });
-    expect(fixture.node.calls.at(-1)![5]).toBe(10);
     port.assigned(Array.from({ length: 10 }, (_, i) => assignment(i + 1)));
-    await fixture.node.until(() => callsOf(session, 'credit').length === 1);
-    port.assigned(Array.from({ length: 10 }, (_, i) => assignment(i + 11)));
     await fixture.node.until(() => callsOf(session, 'credit').length === 2);
+    port.assigned(Array.from({ length: 10 }, (_, i) => assignment(i + 11)));
+    await fixture.node.until(() => callsOf(session, 'credit').length === 3);
     expect(callsOf(session, 'credit')).toEqual([
+      ['credit', 10],
       ['credit', 20],
       ['credit', 25],
     ]);
