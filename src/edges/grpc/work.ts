@@ -2,6 +2,7 @@ import type { ServeFrame, WorkerHello, WorkFrame } from '../../../proto/gen/gear
 import type { Timer } from '../../base/clock.js';
 import type { SessionOutcome, WorkerSession } from '../../node/contract/interface.js';
 import { GearmeshError } from '../../state/errors.js';
+import { SETTING_BOUNDS } from '../../state/setting-bounds.js';
 import { type Duplex, shuttingDownError } from './call.js';
 import type { Deps } from './deps.js';
 import { toItemStatus } from './errors.js';
@@ -39,6 +40,8 @@ class WorkStream {
   #lastFrameMs = 0;
   /** Limit for data chunks in the welcome, bytes. It stays valid, because the worker is not notified of a lower one. */
   #chunkBytesMax = 0;
+  /** Leases from earlier streams. Their chunks may have been queued under any earlier limit. */
+  #resumedTokens: ReadonlySet<number> = new Set();
 
   constructor(deps: Deps, duplex: Duplex<WorkFrame, ServeFrame>) {
     this.#deps = deps;
@@ -75,7 +78,7 @@ class WorkStream {
 
   /** Opens or resumes the session. The stream is not read until the session is open. */
   #open(hello: WorkerHello, frame: WorkFrame): void {
-    const opening = this.#requestSession(hello, frame.credit);
+    const opening = this.#requestSession(hello);
     this.#state = 'opening';
     this.#duplex.pause();
     opening.then(
@@ -84,7 +87,7 @@ class WorkStream {
     );
   }
 
-  #requestSession(hello: WorkerHello, credit: number): Promise<WorkerSession> {
+  #requestSession(hello: WorkerHello): Promise<WorkerSession> {
     const checker = this.#checker;
     checker.within('hello');
     checker.optionalName('sdk_name', hello.sdkName);
@@ -113,8 +116,9 @@ class WorkStream {
     const name = checker.name('worker_name', hello.workerName);
     const functions = checkFunctions(checker, 'hello.functions', hello.functions, this.#deps.api.settings());
     checker.throwIfInvalid();
+    // The credit follows the welcome. A worker that leaves this node earlier cannot resume the session, whose jobs would wait.
     return this.#deps.api.openSession(
-      { namespace, name, functions, resumable: !hello.ephemeral, credit: this.#port.limitCredit(credit) },
+      { namespace, name, functions, resumable: !hello.ephemeral, credit: 0 },
       this.#port,
     );
   }
@@ -130,26 +134,23 @@ class WorkStream {
     const { api, limits } = this.#deps;
     const settings = api.settings();
     this.#chunkBytesMax = settings.payloadBytesMax;
-    this.#port.start(
-      session,
-      {
-        sessionId: session.id,
-        secret: session.secret,
-        node: api.name,
-        cluster: api.clusterName,
-        heartbeatInterval: toDuration(limits.heartbeatMs),
-        sessionGrace: toDuration(session.graceMs),
-        limits: {
-          payloadBytesMax: settings.payloadBytesMax,
-          creditsMax: settings.creditsPerSessionMax,
-          functionsMax: settings.functionsPerSessionMax,
-          frameBytesMax: limits.messageBytesMax,
-          blobBytesMax: settings.blobBytesMax,
-        },
-        serverTime: toTimestamp(api.wallMs()),
+    this.#resumedTokens = new Set(hello.resume?.heldTokens);
+    this.#port.start(session, {
+      sessionId: session.id,
+      secret: session.secret,
+      node: api.name,
+      cluster: api.clusterName,
+      heartbeatInterval: toDuration(limits.heartbeatMs),
+      sessionGrace: toDuration(session.graceMs),
+      limits: {
+        payloadBytesMax: settings.payloadBytesMax,
+        creditsMax: settings.creditsPerSessionMax,
+        functionsMax: settings.functionsPerSessionMax,
+        frameBytesMax: limits.messageBytesMax,
+        blobBytesMax: settings.blobBytesMax,
       },
-      hello.resume === undefined ? this.#port.limitCredit(frame.credit) : 0,
-    );
+      serverTime: toTimestamp(api.wallMs()),
+    });
     if (!this.#port.blocked) this.#duplex.resume();
     this.#port.guard(() => this.#process(frame, session));
   }
@@ -167,7 +168,10 @@ class WorkStream {
     }
     for (const [i, data] of frame.data.entries()) {
       checker.within('data', i);
-      checkData(checker, data, { payloadBytesMax: Math.max(this.#chunkBytesMax, settings.payloadBytesMax) });
+      const earlierMax = this.#resumedTokens.has(data.leaseToken)
+        ? SETTING_BOUNDS.payloadBytesMax.max
+        : this.#chunkBytesMax;
+      checkData(checker, data, { payloadBytesMax: Math.max(earlierMax, settings.payloadBytesMax) });
       checker.throwIfInvalid();
       session.data(data.leaseToken, data.first, data.chunks);
     }

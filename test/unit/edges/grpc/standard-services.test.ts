@@ -39,6 +39,14 @@ test('the health status follows the phase of the node', async () => {
   expect(unknown.code).toBe(status.NOT_FOUND);
 });
 
+test('a sick node is NOT_SERVING until it is well, except for diagnosis', async () => {
+  fixture.node.sickness = 'a sync has been pending for 14 s';
+  for (const name of ['', 'gearmesh.v1.WorkerService']) expect(await check(name)).toBe('NOT_SERVING');
+  expect(await check('gearmesh.v1.DiagnosisService')).toBe('SERVING');
+  fixture.node.sickness = '';
+  expect(await check('')).toBe('SERVING');
+});
+
 const statuses = async () => {
   const { statuses } = await unary(fixture.health, HealthService.list, {});
   return Object.fromEntries(Object.entries(statuses).map(([name, one]) => [name, Serving[one.status]]));
@@ -48,7 +56,7 @@ test('the health service lists the whole server and every service in proto/gearm
   const folder = join(ROOT, 'proto/gearmesh/v1');
   const texts = readdirSync(folder).map((file) => readFileSync(join(folder, file), 'utf8'));
   const services = texts.flatMap((text) => [...text.matchAll(/^service (\w+) /gm)].map(([, name]) => name));
-  expect(services).toHaveLength(10);
+  expect(services).toHaveLength(11);
   const names = ['', ...services.map((name) => `gearmesh.v1.${name}`)];
   expect(Object.keys(await statuses()).sort()).toEqual(names.sort());
   for (const name of names) expect(await check(name)).toBe('SERVING');
@@ -66,6 +74,7 @@ test('if its disk is full and other nodes have space, a node is SERVING only for
     'gearmesh.v1.BackupService': 'NOT_SERVING',
     'gearmesh.v1.ClusterService': 'SERVING',
     'gearmesh.v1.DiagnosisService': 'SERVING',
+    'gearmesh.v1.FitnessService': 'SERVING',
     'gearmesh.v1.QueueService': 'SERVING',
     'gearmesh.v1.WorkerService': 'SERVING',
   });
@@ -137,6 +146,7 @@ test('reflection lists the services and returns files with their dependencies', 
     'gearmesh.v1.BackupService',
     'gearmesh.v1.ClusterService',
     'gearmesh.v1.DiagnosisService',
+    'gearmesh.v1.FitnessService',
     'gearmesh.v1.GroupService',
     'gearmesh.v1.JobService',
     'gearmesh.v1.PayloadService',
