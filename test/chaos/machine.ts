@@ -2,20 +2,23 @@ import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { existsSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { constants, tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { whyNoStalls } from '../support/disk-stall.js';
 import type { NetworkMode } from './options.js';
 
 /** Environment variable that marks a process in its own namespaces. */
 const NAMESPACE_VARIABLE = 'GEARMESH_CHAOS_INSIDE';
 
 /**
- * Capabilities of this machine. `packets`, `volumes` and `clocks` are '' if the feature is available, and otherwise the reason
- * why it is not.
+ * Capabilities of this machine. `packets`, `volumes`, `stalls` and `clocks` are '' if the feature is available, and otherwise the
+ * reason why it is not.
  */
 export interface Machine {
   /** Network namespaces and packet filters. */
   readonly packets: string;
   /** A separate file system for each node. */
   readonly volumes: string;
+  /** Disks that are slow or hang. */
+  readonly stalls: string;
   /** Clocks that can be set per process. */
   readonly clocks: string;
   /** Path of libfaketime; '' if it is not installed. */
@@ -61,6 +64,7 @@ export function inspectMachine(): Machine {
   return {
     packets: packetsUnavailable(),
     volumes: volumesUnavailable(),
+    stalls: whyNoStalls(),
     clocks: faketime === '' ? 'libfaketime is not installed (Debian: faketime)' : '',
     faketime,
     gearman: spawnSync('gearman', ['-H'], { stdio: 'ignore' }).error === undefined,

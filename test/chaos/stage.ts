@@ -1,12 +1,11 @@
 import { execFileSync } from 'node:child_process';
 import { cpSync, lstatSync, mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { pathToFileURL } from 'node:url';
 import type { SeededRandom } from '../simulator/random.js';
+import { stallEnvironment } from '../support/disk-stall.js';
 import { RealCluster, type RealNode, until } from '../support/real-cluster.js';
-import { ROOT } from '../support/root.js';
 import type { Conditions, Network } from './links/conditions.js';
-import { packetNetwork, proxyNetwork } from './links/network.js';
+import { PRELOAD, packetNetwork, proxyNetwork } from './links/network.js';
 import { type Machine, mountVolume } from './machine.js';
 import { Security } from './security.js';
 import { SETTINGS } from './settings.js';
@@ -14,7 +13,6 @@ import { SETTINGS } from './settings.js';
 const VOLUME_BYTES = 2 * 2 ** 30;
 const READY_MS = 60_000;
 const CHECK_MS = 50;
-const PRELOAD = pathToFileURL(join(ROOT, 'test/chaos/preload.mjs')).href;
 
 /** A period from `from` until the next span begins. `majority`: true if a majority of the nodes was up and connected. */
 export interface Span {
@@ -36,6 +34,8 @@ export class Stage {
   readonly spans: Span[] = [];
   /** Nodes whose disk was damaged at any time. */
   readonly damaged = new Set<RealNode>();
+  /** Nodes whose disk is slow or hangs. A disk has one such fault at a time. */
+  readonly stalled = new Set<RealNode>();
   /** The two exclude each other, because a wrong clock must stay in the minority. */
   isResizing = false;
   hasWrongClock = false;
@@ -88,11 +88,12 @@ export class Stage {
       wrap: (name) => network.wrap(name),
       flags: [...SETTINGS.flags, ...(o.plain ? network.plainFlags : [])],
       nodeFlags: ['--import', PRELOAD],
-      environmentOf: (name, directory) => ({
-        CHAOS_SLOW_SYNC: join(directory, `${name}.slow`),
-        CHAOS_DIAL_FROM: network.dialFrom(name),
-        ...clockEnvironment(o.clocks ? o.machine.faketime : '', join(directory, `${name}.clock`)),
-      }),
+      environmentOf: (name, directory) => {
+        const disk = o.machine.stalls === '' ? stallEnvironment(join(directory, name)) : {};
+        const clock = clockEnvironment(o.clocks ? o.machine.faketime : '', join(directory, `${name}.clock`));
+        const libraries = [disk.LD_PRELOAD, clock.LD_PRELOAD].join(' ');
+        return { ...disk, ...clock, LD_PRELOAD: libraries, CHAOS_DIAL_FROM: network.dialFrom(name) };
+      },
     });
     const security = o.plain ? null : await Security.prepare(cluster);
     const stage = new Stage(cluster, network.network, o.machine, { ...o, security });
@@ -109,7 +110,6 @@ export class Stage {
     process.once('exit', this.#killAll);
     for (const node of this.cluster.nodes) {
       this.setClock(node, 0);
-      this.setSyncDelay(node, 0);
       mkdirSync(node.directory);
       if (this.#volumes) {
         mountVolume(this.#fileOf(node, 'image'), node.directory, VOLUME_BYTES);
@@ -149,10 +149,6 @@ export class Stage {
       if (named !== undefined) return named;
     }
     return null;
-  }
-
-  setSyncDelay(node: RealNode, ms: number): void {
-    writeFileSync(this.#fileOf(node, 'slow'), String(ms));
   }
 
   /** Sets the offset of the node's wall clock from the correct time, in seconds; positive: ahead. */

@@ -1,5 +1,5 @@
 import { execFile } from 'node:child_process';
-import { existsSync, readdirSync, readFileSync, rmSync, statfsSync } from 'node:fs';
+import { existsSync, readdirSync, rmSync, statfsSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import type { SeededRandom } from '../../simulator/random.js';
@@ -11,8 +11,6 @@ import { replace } from './members.js';
 
 const run = promisify(execFile);
 const FULL_MS = [2_000, 10_000] as const;
-const SLOW_MS = [2_000, 12_000] as const;
-const SYNC_DELAY_MS = [20, 400] as const;
 const DOWN_MS = [500, 4_000] as const;
 /** Time within which a node with a flipped bit must become ready or set its data aside. */
 const DETECTION_MS = 30_000;
@@ -47,29 +45,6 @@ const FULL_DISK: Fault = {
         await stage.ensureReady(node);
         stage.markUp(node);
         return free <= LEFT_BYTES;
-      },
-    };
-  },
-};
-
-/** Every sync of one node takes longer. */
-const SLOW_DISK: Fault = {
-  kind: 'slow-disk',
-  lane: 'beside',
-  unavailableReason: alwaysAvailable,
-  inject: async (stage, random) => {
-    const node = await someNode(stage, random);
-    const counter = join(stage.cluster.directory, `${node.name}.slow.count`);
-    const count = (): string => (existsSync(counter) ? readFileSync(counter, 'utf8') : '');
-    const before = count();
-    const ms = Math.round(random.between(...SYNC_DELAY_MS));
-    stage.setSyncDelay(node, ms);
-    return {
-      description: `${node.name}, ${ms} ms per sync`,
-      lastsMs: random.between(...SLOW_MS),
-      heal: async () => {
-        stage.setSyncDelay(node, 0);
-        return count() !== before;
       },
     };
   },
@@ -170,4 +145,4 @@ const WIPE: Fault = {
   },
 };
 
-export const DISK_FAULTS: readonly Fault[] = [FULL_DISK, SLOW_DISK, BIT_FLIP, WIPE];
+export const DISK_FAULTS: readonly Fault[] = [FULL_DISK, BIT_FLIP, WIPE];

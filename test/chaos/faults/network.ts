@@ -107,6 +107,10 @@ function randomDirections(
 
 export const NETWORK_FAULTS: readonly Fault[] = [
   networkFault('cut-one', 'nodes', CUT_MS, async (stage, random) => isolate(stage, random.pick(stage.names))),
+  networkFault('cut-link', 'nodes', CUT_MS, async (stage, random) => {
+    const [one, other] = shuffled(stage.names, random) as [string, string];
+    return { directions: bothDirections([one], [other]), condition: cut, description: `${one} | ${other}` };
+  }),
   networkFault('cut-one-way', 'nodes', CUT_MS, async (stage, random) => oneWay(stage, random)),
   networkFault('cut-halves', 'nodes', CUT_MS, async (stage, random) => splitCluster(stage, random)),
   networkFault('cut-leader', 'nodes', CUT_MS, leaderAlone),

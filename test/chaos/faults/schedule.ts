@@ -12,11 +12,13 @@ import type { FaultKind } from './kinds.js';
 import { RESIZE } from './members.js';
 import { NETWORK_FAULTS } from './network.js';
 import { RESTART, TRANSFER } from './orderly.js';
-import { PAUSE } from './pause.js';
+import { PAUSES } from './pause.js';
+import { STALLS } from './stalls.js';
 
 const FAULTS: readonly Fault[] = [
   ...KILLS,
-  PAUSE,
+  ...PAUSES,
+  ...STALLS,
   RESTART,
   TRANSFER,
   ...NETWORK_FAULTS,
@@ -123,7 +125,8 @@ export class FaultSchedule {
     await this.#stopSignal.sleep(injected.lastsMs);
     const effective = await injected.heal();
     if (effective) count.effective++;
-    if (fault.lane === 'nodes' || fault.kind === 'loss') this.#recordInterruption(since);
+    if (fault.lane === 'nodes' || fault.kind === 'loss' || fault.kind === 'slow-disk')
+      this.#recordInterruption(since);
     this.#stage.log(`${fault.kind}: healed${effective ? '' : ' (no effect observed)'}`);
   }
 }

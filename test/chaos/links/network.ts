@@ -1,10 +1,15 @@
+import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
 import type { SeededRandom } from '../../simulator/random.js';
 import { freePorts } from '../../support/ports.js';
 import type { NodeAddresses } from '../../support/real-cluster.js';
+import { ROOT } from '../../support/root.js';
 import { Conditions, type Network } from './conditions.js';
 import { addressIn, NODE_NET, namespaceOf, Packets, PROXY_NET, SOURCE_NET } from './packets.js';
 import { PeerProxies } from './proxy.js';
 
+/** Module that nodes must import first, so that they connect from the address of `NodeNetwork.dialFrom`. */
+export const PRELOAD = pathToFileURL(join(ROOT, 'test/chaos/preload.mjs')).href;
 /** Ports of a node in `packetNetwork`. All nodes use the same ports, because each node has its own address. */
 const PORTS = { grpc: 7_730, peer: 7_731, http: 7_732, gearman: 4_730 };
 /** Address prefix in `proxyNetwork`. Each node connects from its own loopback address, so that proxies can identify it. */

@@ -3,7 +3,14 @@ import { checkNamedFaults } from '../../chaos/faults/schedule.js';
 import type { Machine } from '../../chaos/machine.js';
 import { readOptions, UsageError } from '../../chaos/options.js';
 
-const CAPABLE: Machine = { packets: '', volumes: '', clocks: '', faketime: '/faketime.so', gearman: true };
+const CAPABLE: Machine = {
+  packets: '',
+  volumes: '',
+  stalls: '',
+  clocks: '',
+  faketime: '/faketime.so',
+  gearman: true,
+};
 const LIMITED: Machine = { ...CAPABLE, volumes: 'cannot mount', clocks: 'no libfaketime', faketime: '' };
 
 const read = (...args: string[]) => readOptions(args, () => 7);

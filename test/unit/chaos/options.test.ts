@@ -23,6 +23,7 @@ describe('the command line of the chaos runs', () => {
     expect(faultsOf(['partition', 'cut-one', 'pause'])).toEqual([
       'pause',
       'cut-one',
+      'cut-link',
       'cut-one-way',
       'cut-halves',
       'cut-leader',
