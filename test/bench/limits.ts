@@ -92,6 +92,7 @@ export const LIMITS: Readonly<Record<string, readonly Limit[]>> = {
     { figure: 'goRatio', unit: ' × TypeScript', least: 1 },
     { figure: 'memoryRatio', unit: ' × after a tenth of the jobs', most: 1.1 },
   ],
+  W27: ['acceptPause', 'startPause'].map((figure) => ({ figure, unit: ' ms', most: 2_000 })),
 };
 
 /** Returns whether the figures are within the limit, and the value of the limit. */

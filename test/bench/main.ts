@@ -28,6 +28,7 @@ import { pauses } from './workloads/pauses.js';
 import { payloads } from './workloads/payloads.js';
 import { sdkWorkers } from './workloads/sdks.js';
 import { secureCost } from './workloads/secure.js';
+import { sickNode } from './workloads/sick.js';
 import { startup } from './workloads/startup.js';
 import { viewed } from './workloads/viewed.js';
 import { watched } from './workloads/watched.js';
@@ -95,6 +96,7 @@ async function bench(options: Options): Promise<number> {
   const comparesFailover = peers.length > 0 && options.only.has('W6');
   const failed = any(IN_TURNS) || comparesFailover ? await turns(context, peers) : [];
   for (const [names, run] of ONCE) if (any(names)) await run(context);
+  if (options.only.has('W27')) failed.push(...(await sickNode(context, peers)));
 
   report.checkLimits();
   const lines = compared(report);
@@ -109,6 +111,7 @@ async function bench(options: Options): Promise<number> {
       workload,
       run,
       side,
+      label: row.label,
       calm: report.isCalm({ figures, workload, run, side, ...row }),
     }));
     process.stdout.write(`${JSON.stringify({ rows, ratios: lines })}\n`);

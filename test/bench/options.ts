@@ -1,12 +1,13 @@
 import { parseArgs } from 'node:util';
 import type { Places } from './places.js';
+import { CONDITIONS, ROLES, type Role } from './sick/conditions.js';
 
 /** Default number of waiting jobs. */
 const DEFAULT_SCALE = 1_000_000;
 
 export const HELP = `Measures a three-node cluster of real processes on this machine, with real fdatasync and 100-byte jobs. Other installed
 systems run the same workloads in turn.
-    npm run bench                       all workloads except W7d, W20, W22 and W26, in about forty minutes
+    npm run bench                       all workloads except W7d, W20, W22, W26 and W27, in about forty minutes
     npm run bench -- --only W1,W3       only these workloads
     npm run bench -- --peers none       other systems to measure: none, a list of names (rabbitmq,gearmand), or all (default)
     npm run bench -- --runs 5           number of runs of each repeated workload (3)
@@ -17,6 +18,7 @@ systems run the same workloads in turn.
     npm run bench -- --kills 50         number of leader failures in each of W6, W6t and W6s (20)
     npm run bench -- --scale 5000000    largest number of waiting jobs in W5, W7 and W8 (1000000). W5 uses a hundredth of it
                                         for functions and workers, at most 10,000. Below a million, W4 uses fewer payloads
+    npm run bench -- --sick loss,leader rows of W27: conditions, leader or follower (all); docs/internals/benchmark.md lists them
     npm run bench -- --profile DIR      write a CPU profile of each node
     npm run bench -- --json             print one line of JSON instead of text
     npm run bench -- --markdown         also print tables in Markdown
@@ -59,6 +61,7 @@ systems run the same workloads in turn.
   W24  backup and restore of --scale waiting jobs: time, peak memory, and p99 of other submissions relative to no backup
   W25  CPU of an idle node
   W26  workers of the SDKs with empty jobs: Python relative to Celery, Go relative to TypeScript; memory after ten times the jobs
+  W27  one sick node: longest pause of accepts and starts for each condition; a hung disk also for RabbitMQ, if installed
   syncs  calls of fdatasync and fsync per accepted job, counted by strace, if installed
   floor  cost of plain gRPC, ws and fdatasync with the message sizes of W1
   bare  time and CPU of a bare commit: three processes, plain TCP, one write and fdatasync each
@@ -110,13 +113,14 @@ const WORKLOADS = [
     'W24',
     'W25',
     'W26',
+    'W27',
     'syncs',
     'floor',
     'bare',
   ],
 ] as const;
 /** Workloads that run only if selected by name, because they take minutes. */
-const LONG: readonly string[] = ['W7d', 'W20', 'W22', 'W26'];
+const LONG: readonly string[] = ['W7d', 'W20', 'W22', 'W26', 'W27'];
 /** Names that stand for a group of workloads. */
 const FAMILIES: Readonly<Record<string, readonly string[]>> = {
   W5: ['W5j', 'W5f', 'W5w'],
@@ -140,6 +144,7 @@ export interface Options {
   readonly fill: number;
   readonly kills: number;
   readonly scale: number;
+  readonly sick: { readonly conditions: readonly string[]; readonly roles: readonly Role[] };
   readonly profile: string | undefined;
   readonly json: boolean;
   readonly markdown: boolean;
@@ -161,6 +166,7 @@ export function readOptions(args: readonly string[]): Options | null {
       fill: { type: 'string', default: '0' },
       json: { type: 'boolean', default: false },
       markdown: { type: 'boolean', default: false },
+      sick: { type: 'string' },
       profile: { type: 'string' },
       help: { type: 'boolean', short: 'h', default: false },
     },
@@ -176,6 +182,7 @@ export function readOptions(args: readonly string[]): Options | null {
     fill: atLeast('--fill', values.fill, 0),
     kills: atLeast('--kills', values.kills, 1),
     scale: atLeast('--scale', values.scale, 1_000),
+    sick: sickRows(values.sick?.split(',') ?? []),
     profile: values.profile,
     json: values.json,
     markdown: values.markdown,
@@ -189,6 +196,18 @@ function workloads(text: string): Set<string> {
   if (unknown !== undefined)
     throw new Error(`--only ${unknown}: unknown workload; use any of ${known.join(', ')}`);
   return new Set(names.flatMap((name) => [name, ...(FAMILIES[name] ?? [])]));
+}
+
+function sickRows(words: readonly string[]): Options['sick'] {
+  const known = [...Object.keys(CONDITIONS), ...ROLES];
+  const unknown = words.find((word) => !known.includes(word));
+  if (unknown !== undefined)
+    throw new Error(`--sick ${unknown}: unknown row; use any of ${known.join(', ')}`);
+  const namedOrAll = <T extends string>(all: readonly T[]): readonly T[] => {
+    const named = all.filter((name) => words.includes(name));
+    return named.length > 0 ? named : all;
+  };
+  return { conditions: namedOrAll(Object.keys(CONDITIONS)), roles: namedOrAll(ROLES) };
 }
 
 function atLeast(flag: string, text: string, least: number): number {

@@ -13,6 +13,8 @@ export interface Row {
   readonly run: number;
   /** Name of the other system; '' for Gearmesh. */
   readonly side: string;
+  /** See `RowOptions`. */
+  readonly label?: string;
   readonly figures: Figures;
   /** Speed of the machine around the run; null if not measured. */
   readonly speed: MachineSpeed | null;
@@ -21,6 +23,8 @@ export interface Row {
 export interface RowOptions {
   readonly run?: number;
   readonly side?: string;
+  /** Name of a row of a table. The text of such a row is printed without the name of the system before it. */
+  readonly label?: string;
   readonly speed?: MachineSpeed;
 }
 
@@ -41,9 +45,9 @@ export class Report {
   }
 
   add(workload: string, text: string, figures: Figures, options: RowOptions = {}): void {
-    const { run = 0, side = '', speed = null } = options;
-    this.rows.push({ workload, run, side, figures, speed });
-    const head = `${run > 0 ? `run ${run}: ` : ''}${side === '' ? '' : `${side}: `}`;
+    const { run = 0, side = '', label, speed = null } = options;
+    this.rows.push({ workload, run, side, label, figures, speed });
+    const head = `${run > 0 ? `run ${run}: ` : ''}${side === '' || label !== undefined ? '' : `${side}: `}`;
     const gauge =
       speed === null ? '' : `; spin ${speed.spinBefore.toFixed(0)} and ${speed.spinAfter.toFixed(0)} ms`;
     this.#print(`${workload.padEnd(NAME_WIDTH)}${head}${text}${gauge}`);

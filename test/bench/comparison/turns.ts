@@ -6,6 +6,7 @@ import { percentile, residentBytes, sorted, spin } from '../gauge.js';
 import { Gearmesh } from '../gearmesh.js';
 import type { Peer, RunningPeer } from '../peers/peer.js';
 import { TURN, takeTurn } from '../turn.js';
+import { watchUnrest } from '../unrest.js';
 import { fill } from '../workloads/fill.js';
 import { gearman, gearmanSummary, PARTS } from '../workloads/gearman.js';
 import { roundTrip } from '../workloads/round-trip.js';
@@ -35,6 +36,7 @@ export async function turns(context: Context, peers: readonly Peer[]): Promise<s
   const cluster = await startCluster({ nodeFlags: [...ENGINE_FLAGS, ...profile] });
   const system = new Gearmesh(cluster, options.places);
   try {
+    const unrest = watchUnrest(cluster);
     if (options.fill > 0) await fill(system, report, options.fill);
     // Warms up Gearmesh. The other systems warm up in `Peer.start`.
     await system.cyclesFor(options.seconds * WARM_LOADS);
@@ -59,6 +61,9 @@ export async function turns(context: Context, peers: readonly Peer[]): Promise<s
     const rss = cluster.nodes.map((node) => Math.round(residentBytes(node.pid) / MIB));
     const max = Math.max(...rss);
     report.add('mem', `resident memory of the nodes at the end: ${rss.join(', ')} MiB`, { max });
+    const { leaderChanges, sickLines } = unrest();
+    const counts = `${leaderChanges} changes of the leader and ${sickLines.length} events node.sick during all loads`;
+    report.add('raft', [counts, ...sickLines].join('\n'), { leaderChanges, sickEvents: sickLines.length });
     await cluster.agreedHash();
     report.add('hash', 'all replicas agree', { agree: 1 });
   } catch (error) {

@@ -2,6 +2,7 @@ import { execFile } from 'node:child_process';
 import { chmodSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
+import { stallEnvironment } from '../../support/disk-stall.js';
 import { program, programEnvironment } from './programs.js';
 import { Server } from './server.js';
 
@@ -13,6 +14,8 @@ export interface NodePlace {
   readonly port: number;
   /** Port for the connections between nodes. */
   readonly distributionPort: number;
+  /** True if `stallDisk` must work for the node. */
+  readonly canStall: boolean;
 }
 
 /**
@@ -22,6 +25,8 @@ export interface NodePlace {
 export class RabbitNode {
   readonly name: string;
   readonly port: number;
+  /** Data directory. */
+  readonly directory: string;
   readonly server: Server;
   readonly #environment: Readonly<Record<string, string>>;
 
@@ -32,6 +37,7 @@ export class RabbitNode {
     const home = join(folder, place.name);
     mkdirSync(home);
     const file = (name: string): string => join(home, name);
+    this.directory = file('data');
     const config = [
       `listeners.tcp.1 = 127.0.0.1:${place.port}`,
       'cluster_formation.peer_discovery_backend = classic_config',
@@ -52,7 +58,7 @@ export class RabbitNode {
       ERL_EPMD_PORT: String(epmdPort),
       RABBITMQ_NODENAME: `${place.name}@localhost`,
       RABBITMQ_DIST_PORT: String(place.distributionPort),
-      RABBITMQ_MNESIA_BASE: file('data'),
+      RABBITMQ_MNESIA_BASE: this.directory,
       RABBITMQ_LOG_BASE: file('logs'),
       RABBITMQ_CONFIG_FILE: file('rabbitmq.conf'),
       RABBITMQ_CONF_ENV_FILE: file('environment'),
@@ -64,7 +70,7 @@ export class RabbitNode {
     this.server = new Server({
       name: `RabbitMQ ${place.name}`,
       command: [program('rabbitmq-server')],
-      environment: this.#environment,
+      environment: { ...this.#environment, ...(place.canStall && stallEnvironment(this.directory)) },
       directory: home,
       log: file('log'),
     });

@@ -31,7 +31,7 @@ const TOTAL = `lists:sum([begin
 end || Name <- [${QUEUES.map((name) => `<<"${name}">>`).join(', ')}]])`;
 
 /** A cluster of three nodes, with quorum queues that have a replica on each node. */
-class RabbitCluster {
+export class RabbitCluster {
   readonly #epmd: Server;
   readonly #remove: () => void;
   readonly #nodes: RabbitNode[] = [];
@@ -42,7 +42,8 @@ class RabbitCluster {
     this.#remove = remove;
   }
 
-  static async start(): Promise<RabbitCluster> {
+  /** `canStall`: see `NodePlace`. */
+  static async start({ canStall = false } = {}): Promise<RabbitCluster> {
     const folder = dataFolder('rabbitmq');
     const ports = await freePorts(1 + 2 * NAMES.length);
     const epmdPort = ports[0]!;
@@ -57,6 +58,7 @@ class RabbitCluster {
       await epmd.untilListening(epmdPort);
       const places = NAMES.map((name, i) => ({
         name,
+        canStall,
         port: ports[1 + 2 * i]!,
         distributionPort: ports[2 + 2 * i]!,
       }));
