@@ -63,8 +63,10 @@ export class SnapshotTurns {
   /** True if the node `name` is taking a snapshot, or if its snapshot is due and its name sorts before this node's. */
   #precedes(name: string): boolean {
     const { board, cluster } = this.#parts;
-    if (board.reachableSince(name) === 0) return false;
-    const stage = board.of(name)?.status.snapshot;
+    const status = board.of(name)?.status;
+    // The snapshot of a sick node may never end.
+    if (board.reachableSince(name) === 0 || status?.rejectsCalls) return false;
+    const stage = status?.snapshot;
     return stage === 'taking' || (stage === 'due' && name < cluster.ownName);
   }
 

@@ -10,17 +10,22 @@ describe('nodes with a due snapshot', () => {
   let turns: SnapshotTurns[];
   let stages: SnapshotStage[];
   let unreachable: string[];
+  let sick: string;
 
   /** Every node sees at once whether the others are due for a snapshot or taking one. Nodes in `unreachable` have no connection. */
   beforeEach(() => {
     unreachable = [];
+    sick = '';
     stages = NAMES.map(() => 'none');
     turns = NAMES.map(
       (ownName, i) =>
         new SnapshotTurns({
           cluster: { ownName, peerNames: NAMES.filter((name) => name !== ownName) },
           board: {
-            of: (name) => ({ status: status({ snapshot: stages[NAMES.indexOf(name)]! }), atMs: 0 }),
+            of: (name) => ({
+              status: status({ snapshot: stages[NAMES.indexOf(name)]!, rejectsCalls: name === sick }),
+              atMs: 0,
+            }),
             reachableSince: (name) => (unreachable.includes(name) ? 0 : 1),
           },
           changed: () => {
@@ -63,6 +68,14 @@ describe('nodes with a due snapshot', () => {
     turns[0]!.begin();
     unreachable = ['n1'];
     expect(turns[1]!.mayTake(1.1)).toBe(true);
+  });
+
+  it('do not wait for a sick node, but for each other', () => {
+    turns[0]!.begin();
+    sick = 'n1';
+    expect(turns[1]!.mayTake(1.1)).toBe(true);
+    turns[1]!.begin();
+    expect(turns[2]!.mayTake(1.1)).toBe(false);
   });
 
   it('stop waiting if their state was replaced by a snapshot of another node', () => {
