@@ -32,7 +32,7 @@ interface Target {
 /** One way in which a node is sick. */
 export interface Condition {
   readonly inject: (target: Target) => ActiveFault;
-  /** `payloads`: each job has a payload file. `ballast`: a second queue grows meanwhile. Default: only small jobs. */
+  /** `payloads`: each job has a payload file. `ballast`: a second queue grows until the fault has an effect. Default: only small jobs. */
   readonly load?: 'payloads' | 'ballast';
   readonly flags?: readonly string[];
   readonly needsProxies?: boolean;

@@ -2,7 +2,7 @@ import { join } from 'node:path';
 import { Worker } from '../../../src/worker/index.js';
 import { PRELOAD, proxyNetwork } from '../../chaos/links/network.js';
 import { SeededRandom } from '../../simulator/random.js';
-import { stallEnvironment } from '../../support/disk-stall.js';
+import { stallEnvironment, stalledCalls } from '../../support/disk-stall.js';
 import { ENTRY } from '../../support/root.js';
 import { FUNCTION, payload } from '../bench-cluster.js';
 import { startCluster } from '../clusters.js';
@@ -12,6 +12,7 @@ import { measurePauses, PACE_MS, type Pauses } from './measure.js';
 
 /** Too large for the log. */
 const LARGE = Buffer.alloc(300_000, 'x');
+const LARGE_PACE_MS = 150;
 const BALLAST = Array(100).fill({ function: 'ballast', payload: Buffer.alloc(1_000, 'x') });
 
 /** Measures one condition. The cluster is new, because a node that was sick before stays away for longer. */
@@ -40,17 +41,20 @@ export async function gearmeshPauses(
   const worker = new Worker({ endpoints: cluster.endpointsFrom(node.name), order: 'listed', concurrency: 8 });
   worker.handle(FUNCTION, () => void starts.push(performance.now()));
   worker.on('error', () => {});
-  const addBallast = (): void => void client.submitMany(BALLAST).catch(() => {});
+  const addBallast = (): void => {
+    if (stalledCalls(node.directory) === 0) client.submitMany(BALLAST).catch(() => {});
+  };
   const ballast = condition.load === 'ballast' ? setInterval(addBallast, PACE_MS) : undefined;
   try {
     await worker.start();
     const unrest = watchUnrest(cluster);
-    const submit = () => client.submit(FUNCTION, condition.load === 'payloads' ? LARGE : payload);
+    const [bytes, paceMs] = condition.load === 'payloads' ? [LARGE, LARGE_PACE_MS] : [payload, PACE_MS];
+    const submit = () => client.submit(FUNCTION, bytes);
     const inject = () => {
       if (unrest().leaderChanges > 0) throw new Error('the leader changed before the fault');
       return condition.inject({ node, others, network: proxies?.network ?? null });
     };
-    return { ...(await measurePauses({ submit, starts, inject }, seconds)), ...unrest() };
+    return { ...(await measurePauses({ submit, starts, inject }, seconds, paceMs)), ...unrest() };
   } finally {
     clearInterval(ballast);
     await Promise.all([client.close(), worker.stop()]);

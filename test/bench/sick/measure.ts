@@ -4,14 +4,14 @@ import { longestGap } from '../gaps.js';
 import { median } from '../gauge.js';
 import type { ActiveFault } from './conditions.js';
 
-/** Time between two submissions. No pause can be shorter. */
+/** Default time between two submissions. No pause can be shorter. */
 export const PACE_MS = 50;
 /** Number of jobs that start before the fault. */
-const WARM_JOBS = 10;
+const WARM_JOBS = 8;
 /** Time limit for those jobs, and for the first effect of the fault. */
 const WAIT_MS = 15_000;
-/** Number of submissions at the end of the fault whose median is reported. */
-const LAST_JOBS = 30;
+/** The median is that of the submissions in this last part of the fault. */
+const LAST_MS = 1_500;
 
 /** A client and a worker of one system, and the fault of their node. */
 export interface Subject {
@@ -33,7 +33,11 @@ export interface Pauses {
 }
 
 /** Submits jobs at a fixed rate, until `seconds` after the first effect of the fault. Rejects if the fault has no effect. */
-export async function measurePauses({ submit, starts, inject }: Subject, seconds: number): Promise<Pauses> {
+export async function measurePauses(
+  { submit, starts, inject }: Subject,
+  seconds: number,
+  paceMs = PACE_MS,
+): Promise<Pauses> {
   const accepts: number[] = [];
   const waits: number[] = [];
   let errors = 0;
@@ -47,7 +51,7 @@ export async function measurePauses({ submit, starts, inject }: Subject, seconds
       },
       () => errors++,
     );
-  }, PACE_MS);
+  }, paceMs);
   let fault: ActiveFault | undefined;
   try {
     await until(WAIT_MS, () => Math.min(accepts.length, starts.length) >= WARM_JOBS);
@@ -60,7 +64,7 @@ export async function measurePauses({ submit, starts, inject }: Subject, seconds
     await sleep(seconds * 1_000);
     const pause = (at: readonly number[]): number =>
       longestGap({ at, waits: at.map(() => 0) }, from, performance.now());
-    const endMedian = median(waits.slice(-LAST_JOBS));
+    const endMedian = median(waits.slice(-LAST_MS / paceMs));
     return {
       acceptPause: pause(accepts),
       startPause: pause(starts),
