@@ -54,7 +54,7 @@ export async function checkProgress(
 }
 
 /** In half of the trials, all nodes fall sick, and only a majority is healed. */
-export function drawTrial({ nodes, leader, world: { random } }: SimCluster, voters: number): Trial {
+function drawTrial({ nodes, leader, world: { random } }: SimCluster, voters: number): Trial {
   const first = leader !== null && random.chance(600) ? leader : random.pick(nodes);
   const minority = new Set(voters >= 5 ? [first, random.pick(nodes)] : [first]);
   const draw = (all: readonly SimNode[]): Trial['sick'] =>
