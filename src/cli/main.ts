@@ -87,8 +87,7 @@ export async function main(entry: string): Promise<void> {
   const stop = new AbortController();
   setMaxListeners(0, stop.signal); // one listener per running call
   const onSignal = (signal: NodeJS.Signals): void => {
-    const exit: ExitName = signal === 'SIGINT' ? 'INTERRUPTED' : 'TERMINATED';
-    if (stop.signal.aborted) process.exit(EXIT_CODES[exit].code);
+    if (stop.signal.aborted) exitAtOnce(signal);
     stop.abort(signal);
   };
   process.on('SIGINT', onSignal);
@@ -111,4 +110,13 @@ export async function main(entry: string): Promise<void> {
   });
   // Output to a pipe is asynchronous on some systems: exit only after it is written.
   process.stdout.write('', () => process.stderr.write('', () => process.exit(code)));
+}
+
+/** `process.exit` waits for pending file operations. If they do not end within half a second, the signal itself ends the process. */
+function exitAtOnce(signal: NodeJS.Signals, checksLeft = 100): void {
+  const exit: ExitName = signal === 'SIGINT' ? 'INTERRUPTED' : 'TERMINATED';
+  if (!process.getActiveResourcesInfo().some((name) => name.startsWith('FSReq')))
+    process.exit(EXIT_CODES[exit].code);
+  else if (checksLeft > 0) setTimeout(exitAtOnce, 5, signal, checksLeft - 1);
+  else process.removeAllListeners(signal).kill(process.pid, signal);
 }

@@ -97,4 +97,17 @@ describe.skipIf(!REQUIRED && whyNoStalls() !== '')('a cluster with hung disks', 
       await cluster.agreedHash();
     },
   );
+
+  it('names the cause when a call times out, and ends the node with a second signal', async () => {
+    const sick = await cluster.leader();
+    const client = cluster.client({ only: sick.name });
+    onTestFinished(() => client.close());
+    stallDisk(sick.directory, { operation: 'sync' });
+    await post(sick);
+    await expect(client.submit('other', '', { timeoutMs: 2_000 })).rejects.toThrow(`${sick.name} is sick`);
+    sick.signal('SIGTERM');
+    await until(WAIT_MS, () => sick.log().includes('node.stopping'));
+    sick.signal('SIGTERM');
+    await sick.exited;
+  });
 });

@@ -17,6 +17,16 @@ async function loaded(options: Parameters<typeof SimFixture.started>[1] = {}) {
   return { fixture, cluster, leader, probe, logged };
 }
 
+const POLL = {
+  namespace: 'default',
+  worker: 'w',
+  functions: [{ name: 'f', concurrency: 0, runTimeoutMs: 0 }],
+  maxJobs: 1,
+  bytesMax: 0,
+  durationMs: 60_000,
+  waitMs: 60_000,
+};
+
 const rejects = (node: SimNode) => node.node!.engine!.sickness.rejectsCalls;
 const submit = ({ node }: SimNode, id = node!.newJobId()) =>
   node!.submit('default', [jobSpec({ id })], { allOrNothing: false });
@@ -41,14 +51,9 @@ describe('a sick node', () => {
     const fixture = await SimFixture.started(3);
     const { cluster, leader: sick } = fixture;
     const api = sick.node!;
-    const functions = [{ name: 'other', concurrency: 0, runTimeoutMs: 0 }];
-    const request = { namespace: 'default', worker: 'w', functions, requestId: '', maxJobs: 1, bytesMax: 0 };
-    const poll = api.leaseJobs({ ...request, durationMs: 1_000, waitMs: 60_000 }, {}).catch((error) => error);
-    await fixture.pass(100);
     const end = sicken(cluster, sick, 'hung syncs');
     const [sent, rejected] = [api.newJobId(), api.newJobId()];
     await expect(fixture.settled(submit(sick, sent))).rejects.toMatchObject({ outcome: 'UNKNOWN' });
-    expect(await poll).toMatchObject({ outcome: 'UNKNOWN' });
     await fixture.pass(13_500);
     const cause = 'a sync has been pending for 14 s';
     const error = { code: 'NO_LEADER', outcome: 'NOT_APPLIED', message: expect.stringContaining(cause) };
@@ -74,6 +79,29 @@ describe('a sick node', () => {
       false,
     ]);
   });
+
+  it.each([
+    ['before', ''],
+    ['after', ''],
+    ['after', 'own id'],
+  ])(
+    'costs no attempt of the job of a poll that began %s the stall, with the id "%s"',
+    async (when, requestId) => {
+      const fixture = await SimFixture.started(3);
+      const { cluster, leader, follower } = fixture;
+      const poll = ({ node }: SimNode) => node!.leaseJobs({ ...POLL, requestId }, {});
+      if (when === 'after') sicken(cluster, follower, 'hung syncs');
+      const lost = poll(follower).catch((error) => error);
+      await fixture.pass(50);
+      if (when === 'before') sicken(cluster, follower, 'hung syncs');
+      const id = await fixture.submit(leader);
+      const { token } = fixture.core(leader).findJob('default', id)!;
+      expect(await fixture.settled(lost, 1_000)).toMatchObject({ outcome: 'UNKNOWN' });
+      await fixture.pass(50);
+      const [lease] = await fixture.settled(poll(leader), 100);
+      expect(lease).toMatchObject({ attempt: 1, token: requestId === '' ? token + 1 : token, job: { id } });
+    },
+  );
 
   it('stays unready between relapses, and costs one change of the leader', async () => {
     const { fixture, cluster, leader, logged } = await loaded();

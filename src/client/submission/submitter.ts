@@ -74,6 +74,8 @@ export class Submitter {
   readonly #fullDisks: FullDisks;
   /** True if the current endpoint has rejected a batch because its disk is full. The lane moves once all frames are answered. */
   #isRefusedForDisk = false;
+  /** Error with which a node rejected the last answered frame. It explains a timeout. */
+  #rejection: GearmeshError | null = null;
 
   constructor(cursor: Cursor, host: SubmitterHost) {
     this.#cursor = cursor;
@@ -242,6 +244,7 @@ export class Submitter {
     if (this.#queue.size > 0) this.#schedule();
     if (batch.jobs.length === 0) return;
     const error = result.error === undefined ? null : errorOfStatus(result.error);
+    this.#rejection = error;
     if (error !== null) for (const job of batch.jobs) job.ended(error.outcome);
     if (error === null) {
       this.#fullDisks.reset();
@@ -385,7 +388,8 @@ export class Submitter {
 
   /** Rejects jobs whose deadline has passed, leaves an endpoint that does not answer, and restarts the timer. */
   #checkDeadlines(): void {
-    const cause = this.#cursor.lastError ?? this.#cursor.pool.credentials.lateError() ?? undefined;
+    const cause =
+      this.#cursor.lastError ?? this.#cursor.pool.credentials.lateError() ?? this.#rejection ?? undefined;
     const now = performance.now();
     let next = Infinity;
     let stalled = false;

@@ -481,7 +481,7 @@ export class GearmanWorker implements SessionPort, Grabber, Reserver {
 
   #closeIfIdle(): void {
     if (!this.#isDraining || this.#isEnded || this.#held.size > 0 || this.#storing.size > 0) return;
-    this.#port.close('the node is stopping');
+    this.#port.close('the node is stopping or sick');
   }
 }
 

@@ -325,7 +325,7 @@ export abstract class NodeCalls implements NodeApi {
     const { polls, booted } = this.requireOpen();
     // A caller without a request id gets a unique one, so that each of its requests gets new leases.
     const request = o.requestId === '' ? { ...o, requestId: this.newJobId() } : o;
-    const jobs = await polls.lease(request, call);
+    const jobs = await polls.lease(request, call, o.requestId !== '');
     this.#times.leased(booted.core, jobs);
     return jobs;
   }

@@ -1,6 +1,6 @@
 import type { Clock } from '../../base/clock.js';
 import { outcomesBytes } from '../../state/batch-outcome.js';
-import { leaseRequest, leaseStop, leaseWithin } from '../../state/commands/leases.js';
+import { leaseRequest, leaseStop, leaseWithdraw, leaseWithin } from '../../state/commands/leases.js';
 import { GearmeshError } from '../../state/errors.js';
 import type { Core } from '../../state/interface.js';
 import { inDoubt } from '../contract/in-doubt.js';
@@ -32,7 +32,7 @@ export class LeasePolls {
   readonly #waiting = new Map<number, Set<Poll>>();
   /** Sessions of waiting calls that got a job in the entries being applied. */
   readonly #assigned = new Set<number>();
-  /** Rejects each running call. */
+  /** Interrupts each running call. */
   readonly #calls = new Set<(error: unknown) => void>();
   #closed = false;
 
@@ -40,18 +40,31 @@ export class LeasePolls {
     this.#parts = parts;
   }
 
-  lease(o: LeaseRequest, call: CallOptions): Promise<readonly Assignment[]> {
+  /** `isRepeatable`: false if the caller does not know the request id. */
+  lease(o: LeaseRequest, call: CallOptions, isRepeatable: boolean): Promise<readonly Assignment[]> {
     return new Promise((resolve, reject) => {
-      this.#calls.add(reject);
+      const interrupt = (error: unknown): void => {
+        const { core, proposals } = this.#parts;
+        const command = leaseWithdraw(o);
+        if (!isRepeatable && core.level >= command.level)
+          void proposeCommand(proposals, command, {
+            repeatable: true,
+            hasCaller: false,
+            isAlwaysAccepted: true,
+          });
+        reject(error);
+      };
+      this.#calls.add(interrupt);
       this.#lease(o, call)
         .then(resolve, reject)
-        .finally(() => this.#calls.delete(reject));
+        .finally(() => this.#calls.delete(interrupt));
     });
   }
 
-  /** Ends all calls without waiting for the log. Their sessions may have jobs, which a repeated request gets at another node. */
+  /** Ends all calls without waiting for the log. Their jobs are released, unless a repeated request can get them at another node. */
   interrupt(error: GearmeshError): void {
-    for (const reject of this.#calls) reject(inDoubt(error));
+    for (const interrupt of this.#calls) interrupt(inDoubt(error));
+    this.#calls.clear();
     this.#endWaits();
   }
 

@@ -3,10 +3,12 @@ import { returnUnstarted, revokeLease } from '../jobs/attempts.js';
 import { setTimer } from '../jobs/due.js';
 import { acknowledge, assign, start } from '../jobs/leases.js';
 import { recordOf } from '../jobs/record.js';
+import { UNDONE_START_LEVEL } from '../levels.js';
 import { emptyAhead, fillAhead } from '../matching/ahead.js';
 import { matchLater, stopPoll, updateAvailability } from '../matching/availability.js';
 import { joinClass, removeIfDone } from '../matching/classes.js';
 import { record } from '../record-format.js';
+import { close } from '../sessions-end.js';
 import { FUNCTION_SPECS } from '../shared-formats.js';
 import type { State } from '../state.js';
 import { AHEAD_LEVEL } from '../types.js';
@@ -226,5 +228,19 @@ export const leaseStop = declare({
     if (session === null || !session.isPoll) return;
     stopPoll(state, session);
     removeIfDone(state, session);
+  },
+});
+
+/** Ends a long poll whose answer was not sent, and releases its jobs. A sick node may not know the session, so it names the request. */
+export const leaseWithdraw = declare({
+  number: 71,
+  level: UNDONE_START_LEVEL,
+  fields: record({ namespace: text, requestId: text }),
+  answers: 0,
+  apply(state, { namespace, requestId }) {
+    const session = state.sessions.byRequest(namespace, requestId);
+    if (session === null) return;
+    stopPoll(state, session);
+    close(state, session);
   },
 });

@@ -71,7 +71,8 @@ export class Poller {
       bytesMax: ANSWER_BYTES[this.#requests % ANSWER_BYTES.length]!,
       waitMs: random.pick([0, 300, 1_200]),
       durationMs: random.pick([600, 2_000, 5_000]),
-      requestId: `${this.#name}.${this.#requests}`,
+      // Without an id, each repetition is a new request.
+      requestId: this.#requests % 4 === 0 ? '' : `${this.#name}.${this.#requests}`,
     };
     const leased: { given: LeasedJob; durationMs: number }[] = [];
     const begin = context.world.now;

@@ -65,7 +65,7 @@ describe('a call that leases jobs without a stream', () => {
       durationMs: 1_000,
       requestId: 'r',
     };
-    polls.lease(request, signal === undefined ? {} : { signal }).then(
+    polls.lease(request, signal === undefined ? {} : { signal }, true).then(
       (jobs) => answers.push(`${name} ${jobs.map((one) => one.token).join()}`),
       (error: GearmeshError) => answers.push(`${name} ${error.code} ${error.outcome}`),
     );
