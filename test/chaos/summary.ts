@@ -118,7 +118,7 @@ export function formatSummary(summary: Summary, violations: readonly string[], u
   const seconds = (ms: number): string => `${(ms / 1_000).toFixed(1)} s`;
   const rows = Object.entries(summary.faults).map(
     ([kind, { injected, effective }]) =>
-      `  ${kind.padEnd(12)} ${String(injected).padStart(6)} ${String(effective).padStart(10)}`,
+      `  ${kind.padEnd(13)} ${String(injected).padStart(5)} ${String(effective).padStart(10)}`,
   );
   const skipped = Object.entries(summary.skipped).map(
     ([kind, why]) => `  ${kind.padEnd(12)} skipped: ${why}`,

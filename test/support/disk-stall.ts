@@ -13,8 +13,6 @@ import { ROOT } from './root.js';
 
 /** In the order of their bits in disk-stall.c. */
 export const DISK_OPERATIONS = ['sync', 'write', 'read'] as const;
-/** Folders of a node for the log, snapshots, spilled jobs and payload files. */
-export const DATA_FOLDERS = ['wal', 'snapshots', 'spill', 'blobs'] as const;
 /** Positions in the control file of disk-stall.c, in bytes. */
 const AT = { operations: 0, delayMs: 4, stalledCalls: 8, prefix: 12, end: 1_024 };
 const FOREVER_MS = 2 ** 32 - 1;
@@ -22,8 +20,8 @@ const FOREVER_MS = 2 ** 32 - 1;
 export interface Stall {
   /** Default: all operations. */
   readonly operation?: (typeof DISK_OPERATIONS)[number];
-  /** Default: the whole data directory. */
-  readonly folder?: (typeof DATA_FOLDERS)[number];
+  /** The log, snapshots, spilled jobs or payload files. Default: the whole data directory. */
+  readonly folder?: 'wal' | 'snapshots' | 'spill' | 'blobs';
   /** Delay of each call. Default: calls hang until the stall ends. */
   readonly ms?: number;
 }

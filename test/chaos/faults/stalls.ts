@@ -1,12 +1,5 @@
 import type { SeededRandom } from '../../simulator/random.js';
-import {
-  DATA_FOLDERS,
-  DISK_OPERATIONS,
-  healDisk,
-  type Stall,
-  stallDisk,
-  stalledCalls,
-} from '../../support/disk-stall.js';
+import { DISK_OPERATIONS, healDisk, type Stall, stallDisk, stalledCalls } from '../../support/disk-stall.js';
 import { alternate } from '../../support/starve.js';
 import { type Fault, someNode } from './fault.js';
 import type { FaultKind } from './kinds.js';
@@ -21,7 +14,7 @@ function someCalls(random: SeededRandom): Stall {
   if (random.chance(500)) return { operation: 'sync' };
   return random.chance(500)
     ? { operation: random.pick(DISK_OPERATIONS) }
-    : { folder: random.pick(DATA_FOLDERS) };
+    : { folder: random.pick(['wal', 'snapshots'] as const) };
 }
 
 /** Creates a fault that blocks threads of one node in their disk calls. In the lane `nodes`, the node counts as down. */
