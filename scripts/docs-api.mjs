@@ -159,7 +159,7 @@ function apiPage(files) {
   lines.push(
     'The protos of the package `gearmesh.v1` are in `proto/gearmesh/v1`. A node also serves `grpc.health.v1`, server reflection (v1',
     'and v1alpha) and channelz. `proto/service_config.json` is a service config for clients in any language: it retries calls that are',
-    'safe to repeat. [errors.md](errors.md) describes the errors. Except for the health checks, each method can also fail with',
+    'safe to repeat. [errors.md](errors.md) describes the errors. Except for health and fitness, each method can also fail with',
     'UNAUTHENTICATED or PERMISSION_DENIED. [permissions.md](permissions.md) lists the roles that may call it.',
     '',
   );

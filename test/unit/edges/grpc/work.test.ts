@@ -150,7 +150,7 @@ describe('a Work stream', () => {
     send(stream, { outcomes: [outcome(14)], goodbye: {} });
     expect(await answers.end).toBeNull();
     expect(answers.all[4]!.outcomeResults[0]!.leaseToken).toBe(14);
-    expect(session.calls.slice(4)).toEqual([['functions', ['g']], ['settle', ['complete 14'], 6], ['close']]);
+    expect(session.calls.slice(5)).toEqual([['functions', ['g']], ['settle', ['complete 14'], 6], ['close']]);
   });
 
   test('resumes a session by its secret, and reports its lost leases', async () => {

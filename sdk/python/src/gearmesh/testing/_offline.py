@@ -5,10 +5,10 @@ import os
 from collections.abc import Callable, Iterator
 from typing import Any
 
-import grpc
 from google.protobuf.message import Message
 
 from gearmesh._app import App
+from gearmesh._monitor import Link
 from gearmesh._settings import Settings
 from gearmesh._submit import Submitter
 from gearmesh._transport import Lane, M, Transport, Tries
@@ -21,7 +21,7 @@ class Offline(Transport):
         super().__init__(Settings(("offline",), "", None, None, 30))
         self._answers = answers
 
-    def channel(self, index: int, lane: Lane) -> grpc.Channel:
+    def link(self, index: int, lane: Lane) -> Link:
         raise RuntimeError("this call needs a cluster: use gearmesh.testing.local_node")
 
     def call(self, method: str, request: Message, response: type[M], tries: Tries | None = None) -> M:
