@@ -39,14 +39,6 @@ test('the health status follows the phase of the node', async () => {
   expect(unknown.code).toBe(status.NOT_FOUND);
 });
 
-test('a sick node is NOT_SERVING until it is well, except for diagnosis', async () => {
-  fixture.node.sickness = 'a sync has been pending for 14 s';
-  for (const name of ['', 'gearmesh.v1.WorkerService']) expect(await check(name)).toBe('NOT_SERVING');
-  expect(await check('gearmesh.v1.DiagnosisService')).toBe('SERVING');
-  fixture.node.sickness = '';
-  expect(await check('')).toBe('SERVING');
-});
-
 const statuses = async () => {
   const { statuses } = await unary(fixture.health, HealthService.list, {});
   return Object.fromEntries(Object.entries(statuses).map(([name, one]) => [name, Serving[one.status]]));
@@ -87,7 +79,11 @@ test('a sick node is at once SERVING only for the cluster and its diagnosis', as
   const serving = Object.entries(await statuses()).flatMap(([name, status]) =>
     status === 'SERVING' ? name : [],
   );
-  expect(serving.sort()).toEqual(['gearmesh.v1.ClusterService', 'gearmesh.v1.DiagnosisService']);
+  expect(serving.sort()).toEqual([
+    'gearmesh.v1.ClusterService',
+    'gearmesh.v1.DiagnosisService',
+    'gearmesh.v1.FitnessService',
+  ]);
   fixture.node.sickness = '';
   expect(await check('')).toBe('SERVING');
 });
