@@ -40,7 +40,7 @@
  *   - A released attempt does not count in the total `started`: functions store `startsUndone`.
  *   - A job that started for a Gearman worker, but did not reach it, returns to its place and costs no attempt.
  *   - The tombstone of a job has a digest of its namespace, which conditions check.
- *   - The commands `scheduleWithin` and `leaseWithdraw`.
+ *   - The commands `scheduleWithin`, `leaseWithdraw` and `sessionAttachFrom`.
  */
 export const FIRST_LEVEL = 1;
 

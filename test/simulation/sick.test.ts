@@ -5,6 +5,7 @@ import { jobSpec } from '../simulator/job-spec.js';
 import { ProgressProbe } from '../simulator/progress-probe.js';
 import { checkProgress } from '../simulator/sick-minority.js';
 import { SimFixture } from '../unit/node/sim-fixture.js';
+import { RuleFixture } from './rules/fixture.js';
 
 /** A cluster with a client and a worker, which begin at the leader. */
 async function loaded(options: Parameters<typeof SimFixture.started>[1] = {}) {
@@ -102,6 +103,21 @@ describe('a sick node', () => {
       expect(lease).toMatchObject({ attempt: 1, token: requestId === '' ? token + 1 : token, job: { id } });
     },
   );
+
+  it('does not take a session back with a request that its worker has given up', async () => {
+    const fixture = await RuleFixture.started(3);
+    const { leader, follower } = fixture;
+    const { session } = await fixture.startWorker(leader, 0);
+    await fixture.until(() => fixture.agree());
+    follower.pause();
+    const request = { session: session.id, secret: session.secret, heldTokens: [] };
+    const late = follower.attached((node) => node.attachSession(request, {} as never));
+    const moved = await fixture.startWorker(leader, 1, { attach: { session, heldTokens: [] } });
+    const id = await fixture.submit(leader);
+    follower.resume();
+    await expect(fixture.settled(late)).rejects.toMatchObject({ code: 'NO_LEADER' });
+    expect([fixture.stateOf(leader, id), moved.messages]).toEqual(['running', []]);
+  });
 
   it('stays unready between relapses, and costs one change of the leader', async () => {
     const { fixture, cluster, leader, logged } = await loaded();

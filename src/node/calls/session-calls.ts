@@ -1,10 +1,11 @@
 import { createHash } from 'node:crypto';
 import type { Random } from '../../base/random.js';
-import { sessionAttach, sessionOpen } from '../../state/commands/sessions.js';
+import { sessionAttach, sessionAttachFrom, sessionOpen } from '../../state/commands/sessions.js';
 import type { Core } from '../../state/interface.js';
 import type { AttachSession, OpenSession, SessionPort, WorkerSession } from '../contract/interface.js';
 import type { Engine } from '../engine/engine.js';
 import { proposeForAnswer } from '../proposals/propose.js';
+import { sessionContinues } from '../serving/local-session.js';
 
 const SECRET_BYTES = 16;
 
@@ -49,12 +50,15 @@ export function attachSession(
   o: AttachSession,
   port: SessionPort,
 ): Promise<WorkerSession> {
-  const command = sessionAttach({
+  const request = {
     session: o.session,
     secretDigest: secretDigest(o.secret),
     held: o.heldTokens,
-  });
-  return proposeForAnswer(engine.proposals, command, {
+  };
+  const fenced = sessionAttachFrom({ ...request, epoch: core.session(o.session)?.epoch ?? 1 });
+  return proposeForAnswer(engine.proposals, core.level >= fenced.level ? fenced : sessionAttach(request), {
+    explain: (error) =>
+      error.code === 'WRONG_STATE' ? sessionContinues('the session was resumed in the meantime') : error,
     repeatable: false,
     onAbandoned: (session: WorkerSession) => session.detach(),
     result: ({ epoch }) => {

@@ -1,4 +1,4 @@
-import { count, fixedBytes, list, text } from '../format.js';
+import { count, fixedBytes, list, type ReadOf, text } from '../format.js';
 import { acknowledge, holderOf, recountRunning, start } from '../jobs/leases.js';
 import { recordOf } from '../jobs/record.js';
 import { matchLater, updateAvailability } from '../matching/availability.js';
@@ -14,6 +14,8 @@ import { declare } from './declare.js';
 import { answer, refuse, refuseLimit } from './result.js';
 
 const SECRET_DIGEST = fixedBytes(16);
+
+const ATTACH = record({ session: count, secretDigest: SECRET_DIGEST, held: list(count) });
 
 /** A session in one of its epochs. */
 export const EPOCH = record({ session: count, epoch: count });
@@ -51,38 +53,57 @@ export const sessionOpen = declare({
 export const sessionAttach = declare({
   number: 8,
   level: 1,
-  fields: record({ session: count, secretDigest: SECRET_DIGEST, held: list(count) }),
+  fields: ATTACH,
   answers: 1,
-  apply(state, { session: id, secretDigest: secret, held: claimed }) {
-    const session = state.sessions.get(id);
-    if (session === null || session.closing || session.isPoll || !session.secretDigest.equals(secret)) {
-      refuse(state, 'SESSION_UNKNOWN');
-      return;
-    }
-    state.pages.touch(session.page);
-    if (session.incarnation !== 0) {
-      state.effects.sessionDetached(session.id, session.epoch, session.incarnation);
-    }
-    clearGrace(state, session);
-    session.epoch++;
-    session.granted = 0;
-    session.assigned = 0;
-    updateAvailability(state, session);
-    attachToOrigin(state, session);
-    const value = { value: session.id, epoch: session.epoch };
-    for (const token of claimed) {
-      const seq = state.tokens.get(token);
-      if (seq === 0 || holderOf(state, seq) !== session.id) continue;
-      const job = recordOf(state, seq);
-      if (job.isAhead) start(state, job);
-      else acknowledge(state, job);
-    }
-    claimed.sort((a, b) => a - b);
-    addSweep(state, SWEEP.unclaimed, session.id, session.epoch, 0, [state.lastToken, ...claimed]);
-    if (releaseUnclaimed(state, state.sweeps.at(-1)!)) state.sweeps.pop();
-    answer(state, value);
-  },
+  apply: (state, request) => attach(state, request, Number.POSITIVE_INFINITY),
 });
+
+/**
+ * As `sessionAttach`, but refused with WRONG_STATE if the session is beyond `epoch`, which the node knew when it got the request. A late
+ * command must not take the session from the node to which the worker has moved since.
+ */
+export const sessionAttachFrom = declare({
+  number: 72,
+  level: 6,
+  fields: record({ epoch: count }, ATTACH),
+  answers: 1,
+  apply: (state, request) => attach(state, request, request.epoch),
+});
+
+function attach(state: State, request: ReadOf<typeof ATTACH>, epochMax: number): void {
+  const { session: id, secretDigest: secret, held: claimed } = request;
+  const session = state.sessions.get(id);
+  if (session === null || session.closing || session.isPoll || !session.secretDigest.equals(secret)) {
+    refuse(state, 'SESSION_UNKNOWN');
+    return;
+  }
+  if (session.epoch > epochMax) {
+    refuse(state, 'WRONG_STATE');
+    return;
+  }
+  state.pages.touch(session.page);
+  if (session.incarnation !== 0) {
+    state.effects.sessionDetached(session.id, session.epoch, session.incarnation);
+  }
+  clearGrace(state, session);
+  session.epoch++;
+  session.granted = 0;
+  session.assigned = 0;
+  updateAvailability(state, session);
+  attachToOrigin(state, session);
+  const value = { value: session.id, epoch: session.epoch };
+  for (const token of claimed) {
+    const seq = state.tokens.get(token);
+    if (seq === 0 || holderOf(state, seq) !== session.id) continue;
+    const job = recordOf(state, seq);
+    if (job.isAhead) start(state, job);
+    else acknowledge(state, job);
+  }
+  claimed.sort((a, b) => a - b);
+  addSweep(state, SWEEP.unclaimed, session.id, session.epoch, 0, [state.lastToken, ...claimed]);
+  if (releaseUnclaimed(state, state.sweeps.at(-1)!)) state.sweeps.pop();
+  answer(state, value);
+}
 
 /**
  * Detaches a session whose connection was lost. A session that is not resumable is closed. Ignored for an old epoch: the worker
