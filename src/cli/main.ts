@@ -112,10 +112,10 @@ export async function main(entry: string): Promise<void> {
   process.stdout.write('', () => process.stderr.write('', () => process.exit(code)));
 }
 
-/** `process.exit` waits for pending file operations. If they do not end within half a second, the signal itself ends the process. */
+/** `process.exit` waits for pending file operations and busy threads. If they do not end within half a second, the signal itself ends the process. */
 function exitAtOnce(signal: NodeJS.Signals, checksLeft = 100): void {
   const exit: ExitName = signal === 'SIGINT' ? 'INTERRUPTED' : 'TERMINATED';
-  if (!process.getActiveResourcesInfo().some((name) => name.startsWith('FSReq')))
+  if (!process.getActiveResourcesInfo().some((name) => /^(FSReq|MessagePort)/.test(name)))
     process.exit(EXIT_CODES[exit].code);
   else if (checksLeft > 0) setTimeout(exitAtOnce, 5, signal, checksLeft - 1);
   else process.removeAllListeners(signal).kill(process.pid, signal);

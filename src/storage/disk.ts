@@ -25,6 +25,8 @@ export interface DiskFile {
   readSync(position: number, target: Uint8Array): number;
   /** Makes written data durable (fdatasync). After a rejection it is unknown which data is on disk. */
   sync(): Promise<void>;
+  /** A quicker way to `write` and then `sync`. Returns null and does nothing if it is not available now. */
+  writeAndSync?(parts: readonly Uint8Array[], position: number): Promise<void> | null;
   truncate(length: number): Promise<void>;
   size(): Promise<number>;
   close(): Promise<void>;

@@ -4,6 +4,9 @@ import { dirname, resolve } from 'node:path';
 import type { Disk, DiskFile } from './disk.js';
 import { systemCode } from './errors.js';
 import { lockPath } from './real-lock.js';
+import { SyncThread } from './sync-thread.js';
+
+const syncThread = new SyncThread();
 
 class RealFile implements DiskFile {
   readonly path: string;
@@ -56,6 +59,10 @@ class RealFile implements DiskFile {
     return new Promise((resolve, reject) => {
       fdatasync(fd, (error) => (error === null ? resolve() : reject(error)));
     });
+  }
+
+  writeAndSync(parts: readonly Uint8Array[], position: number): Promise<void> | null {
+    return syncThread.write(this.#handle.fd, parts, position);
   }
 
   truncate(length: number): Promise<void> {

@@ -281,8 +281,12 @@ class SegmentedWal implements Wal {
     const length = batchBytes(bodyBytes);
     const padding = length - BATCH_HEADER - bodyBytes;
     if (padding > 0) parts.push(PADDING.subarray(0, padding));
-    await active.file.write(parts, position);
-    await active.file.sync();
+    const atOnce = active.file.writeAndSync?.(parts, position);
+    if (atOnce) await atOnce;
+    else {
+      await active.file.write(parts, position);
+      await active.file.sync();
+    }
     active.end = position + length;
     this.#index.add(active, position, entries, from, to);
     this.#sealed = false;

@@ -1,6 +1,7 @@
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { START_AFTER_WRITES } from '../../src/storage/sync-thread.js';
 import { Worker } from '../../src/worker/index.js';
 import { healDisk, stallDisk, stallEnvironment, stalledCalls, whyNoStalls } from '../support/disk-stall.js';
 import { Gate } from '../support/gate.js';
@@ -102,6 +103,8 @@ describe.skipIf(!REQUIRED && whyNoStalls() !== '')('a cluster with hung disks', 
     const sick = await cluster.leader();
     const client = cluster.client({ only: sick.name });
     onTestFinished(() => client.close());
+    // From here on, the log is written by its own thread.
+    for (let i = 0; i < 3 * START_AFTER_WRITES; i++) await client.submit('other', '');
     stallDisk(sick.directory, { operation: 'sync' });
     await post(sick);
     await expect(client.submit('other', '', { timeoutMs: 2_000 })).rejects.toThrow(`${sick.name} is sick`);

@@ -67,6 +67,10 @@ export class TimedDisk implements Disk {
         unsynced = 0;
         return this.#timed(file.sync(), 'sync', bytes);
       },
+      writeAndSync: (parts, position) => {
+        const work = file.writeAndSync?.(parts, position);
+        return work ? this.#timed(work, 'sync') : null;
+      },
       read: (position, length) => this.#timed(file.read(position, length), 'read', length),
       readSync: (position, target) => file.readSync(position, target),
       truncate: (length) => file.truncate(length),
