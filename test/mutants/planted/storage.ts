@@ -7,8 +7,8 @@ export const STORAGE: readonly Mutant[] = [
     rule: 'a log write is acknowledged only after its sync has returned',
     edits: [
       {
-        text: 'await active.file.sync();\n    active.end',
-        replacement: 'active.file.sync().catch(() => {});\n    active.end',
+        text: 'await active.file.sync(); } active.end',
+        replacement: 'active.file.sync().catch(() => {}); } active.end',
       },
     ],
   },
@@ -17,8 +17,8 @@ export const STORAGE: readonly Mutant[] = [
     rule: 'a write whose sync failed is not acknowledged',
     edits: [
       {
-        text: 'await active.file.sync();\n    active.end',
-        replacement: 'await active.file.sync().catch(() => {});\n    active.end',
+        text: 'await active.file.sync(); } active.end',
+        replacement: 'await active.file.sync().catch(() => {}); } active.end',
       },
     ],
   },
