@@ -186,6 +186,10 @@ class GuardedApi {
     return this.#guard.node.sickness;
   }
 
+  get reportsFitness(): boolean {
+    return this.#guard.node.reportsFitness;
+  }
+
   get isFit(): boolean {
     return this.#guard.node.isFit;
   }

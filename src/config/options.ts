@@ -137,7 +137,7 @@ export const OPTIONS = {
     section: 'Cluster',
     min: 0,
     max: 10 * MINUTE,
-    help: 'Time for which the disk or a link of a node may hang while a majority of the other nodes is healthy. The node then hands over its leadership and sends its clients elsewhere. Repeated delays of more than a sixth of this time add up. The node uses at least 1.5 times election-timeout-ms. 0: the node keeps its clients and lets their calls wait.',
+    help: 'Time for which the disk or a link of a node may hang while a majority of the other nodes is healthy. The node then hands over its leadership and sends its clients elsewhere. Repeated delays of more than a sixth of this time add up. The node uses at least 1.5 times election-timeout-ms. From 2 s on, the SDKs do not leave a node because of a short silence. 0: the node keeps its clients and lets their calls wait.',
   }),
   'redirect-ms': ms(3 * SECOND, {
     section: 'Cluster',

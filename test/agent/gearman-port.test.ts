@@ -123,7 +123,7 @@ describe.skipIf(lacks('php'))('the local Gearman port (tested only as root, with
 
   it.each(['SIGKILL', 'SIGSTOP'] as const)('continues at another node after %s', async (signal) => {
     await eventually(async () => (await usedNodes()).length === 0);
-    const { host, open } = await start('web');
+    const { open } = await start('web');
     const [idle, waiting, busy, asleep] = [await open(), await open(), await open(), await open()];
     const background = (name: string): Promise<string> =>
       idle.send('SUBMIT_JOB_BG', name + signal, '', 'a').expect('JOB_CREATED');
@@ -137,7 +137,6 @@ describe.skipIf(lacks('php'))('the local Gearman port (tested only as root, with
     expect(others).toEqual([]);
     node!.signal(signal);
     await eventually(() => waiting.socket.readableEnded || waiting.socket.destroyed);
-    if (signal === 'SIGSTOP') await eventually(() => host.log.includes('another node is fit'));
     await node!.end('SIGKILL');
     await secure.cluster.ready();
     await admin.submit(`second${signal}`, 'b');

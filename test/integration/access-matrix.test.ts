@@ -49,7 +49,8 @@ const subjects = new Map<string, Subject>();
 let targets = 0;
 
 beforeAll(async () => {
-  secure = await SecureCluster.start({ nodes: 1 });
+  // A node with longer timeouts does not offer WatchFitness.
+  secure = await SecureCluster.start({ nodes: 1, flags: ['--election-timeout-ms', '1000'] });
   const add = (name: string, role: Subject['role'], token?: string, hasAllFunctions = false): GrpcCaller => {
     const caller = new GrpcCaller(secure.cluster.endpoints[0]!, secure.tls);
     caller.token = token;

@@ -227,6 +227,16 @@ describe('no node is sick', () => {
   });
 });
 
+it.each([
+  [{}, true],
+  [{ sickMs: 0 }, false],
+  [{ sickMs: 2_000 }, false],
+  [{ electionTimeoutMs: 1_500 }, false],
+])('with the timings %o, clients get reports of fitness: %s', async (timings, expected) => {
+  const { leader } = await SimFixture.started(3, { nodes: 1, timings });
+  expect(leader.node!.reportsFitness).toBe(expected);
+});
+
 it('an upload of unknown size ends although its links broke after the last byte', async () => {
   const fixture = await SimFixture.started(3);
   const { cluster, follower } = fixture;

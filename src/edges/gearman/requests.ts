@@ -98,7 +98,7 @@ function echo({ answers, whenApplied }: RequestContext, [data]: readonly Buffer[
 
 function option(from: RequestContext, [name]: readonly Buffer[]): void {
   const asked = withoutNul(name!);
-  if (text(asked) === FIT_OPTION) {
+  if (text(asked) === FIT_OPTION && from.deps.api.reportsFitness) {
     from.send(response(PACKET_TYPE.OPTION_RES, [from.deps.api.isFit ? FIT_OPTION : 'unfit']));
     return;
   }

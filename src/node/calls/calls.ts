@@ -71,7 +71,7 @@ import {
   type RequestOf,
   type ResultOf,
 } from '../contract/operations/table.js';
-import type { NodeOptions } from '../contract/options.js';
+import { hangMsOf, type NodeOptions } from '../contract/options.js';
 import { unsupported } from '../contract/outcome-parts.js';
 import type { Preview, PreviewQuery } from '../contract/schedules.js';
 import type { PeerRequests, RequestContext } from '../replication/peer-requests.js';
@@ -93,6 +93,8 @@ import { attachSession, openSession } from './session-calls.js';
 const LIST_BUDGET = 20_000;
 /** Maximum number of queues that one call may read. Reading them blocks the event loop for a few milliseconds. */
 const QUEUES_MAX = 1_000;
+/** Time after which the SDKs notice a silent node even without reports of its fitness. */
+const CLIENT_PATIENCE_MS = 2_000;
 
 function callParts({ booted, engine }: Running): CallParts {
   const { proposals, reads, waiters, blobs } = engine;
@@ -445,6 +447,11 @@ export abstract class NodeCalls implements NodeApi {
 
   get sickness(): string {
     return this.running?.engine.sickness.text ?? '';
+  }
+
+  get reportsFitness(): boolean {
+    const { timings } = this.options;
+    return timings.sickMs !== 0 && hangMsOf(timings) < CLIENT_PATIENCE_MS;
   }
 
   get isFit(): boolean {

@@ -61,6 +61,8 @@ export interface NodeApi {
   readonly sickness: string;
   /** True if this node is ready and well, and reaches a leader now. */
   readonly isFit: boolean;
+  /** False if the settings tolerate long pauses of a node. Clients then get no reports of `isFit`, so they stay during a short one. */
+  readonly reportsFitness: boolean;
   readonly access: AccessApi;
   readonly flow: FlowApi;
   readonly backup: BackupApi;

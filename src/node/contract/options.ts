@@ -48,6 +48,11 @@ export interface NodeTimings {
   readonly clockSkewMaxMs: number;
 }
 
+/** Time for which a disk or link may hang. It also grows with the timeouts of Raft, which operators raise for slow machines. */
+export function hangMsOf({ sickMs, electionTimeoutMs, heartbeatMs }: NodeTimings): number {
+  return Math.max(sickMs, electionTimeoutMs * 1.5, heartbeatMs * 6);
+}
+
 export const DEFAULT_TIMINGS: NodeTimings = {
   electionTimeoutMs: 400,
   heartbeatMs: 50,

@@ -1,6 +1,6 @@
 import type { Clock } from '../../base/clock.js';
 import type { Core } from '../../state/interface.js';
-import type { NodeTimings } from '../contract/options.js';
+import { hangMsOf, type NodeTimings } from '../contract/options.js';
 import { HANG_UNITS, Lag } from './lag.js';
 import type { PendingOperation, TimedDisk } from './timed-disk.js';
 
@@ -53,10 +53,9 @@ export class Vitals {
 
   constructor(parts: VitalsParts) {
     this.#parts = parts;
-    const { sickMs, electionTimeoutMs, heartbeatMs } = parts.timings;
-    this.hangMs = Math.max(sickMs, electionTimeoutMs * 1.5, heartbeatMs * HANG_UNITS);
+    this.hangMs = hangMsOf(parts.timings);
     this.#unitMs = this.hangMs / HANG_UNITS;
-    this.diskPeakMs = heartbeatMs;
+    this.diskPeakMs = parts.timings.heartbeatMs;
     this.disk = this.#newLag();
     this.cpu = this.#newLag();
     this.log = this.#newLag();

@@ -277,7 +277,7 @@ describe('an upload', () => {
   });
 
   it('delays the writer while the majority does not keep up', async () => {
-    const fixture = await BlobFixture.started(13);
+    const fixture = await BlobFixture.started(13, { timings: { sickMs: 0 } });
     const writer = await fixture.begin(fixture.leader);
     const { leader } = fixture;
     for (const other of fixture.others(leader)) {

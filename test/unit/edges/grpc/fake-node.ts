@@ -292,6 +292,7 @@ export class FakeNode implements NodeApi {
   phase: NodeApi['phase'] = 'ready';
   sickness = '';
   isFit = true;
+  reportsFitness = true;
   diskSpace: NodeApi['diskSpace'] = 'here';
   readonly calls: unknown[][] = [];
   readonly submitted: JobSpec[][] = [];
