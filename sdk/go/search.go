@@ -114,6 +114,10 @@ func (p *pool) adopt(from *node, c *conn, token string, patience time.Duration) 
 
 // connectOrReplace is connect, but fails early if the node is silent and another one is fit.
 func (p *pool) connectOrReplace(n *node, token string) (*conn, *Error) {
+	if p.tls != nil {
+		// A busy node queues TLS handshakes, and a search would add more of them.
+		return p.connect(p.open, n)
+	}
 	ctx, cancel := context.WithCancel(p.open)
 	defer cancel()
 	go func() {

@@ -236,6 +236,8 @@ export class Link {
 
   /** Lets the callers of `open` continue at a fit node while the attempt to connect has no answer. */
   #checkConnecting(): void {
+    // A busy node queues TLS handshakes, and a search would add more of them.
+    if (this.#options.credentials.isEncrypted) return;
     this.#silentMs += TICK_MS;
     if (this.#silentMs >= PATIENCE_MS && this.#opening !== null && this.#replace(PATIENCE_MS))
       this.#endWait?.(this.#errorOf({ kind: 'silent', why: 'no answer, and another node is fit' }));

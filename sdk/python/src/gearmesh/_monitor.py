@@ -52,6 +52,7 @@ class Link:
         #: Index of the endpoint with a fit node, once the channel was given up for it.
         self.successor: int | None = None
         self.is_fit = False
+        self.has_answered = False
         self._patience = _PATIENCE
         self._settles_at = 0.0
         self._metadata = metadata
@@ -123,7 +124,7 @@ class Link:
         with contextlib.suppress(grpc.RpcError, ValueError):
             for body in reports:
                 report = WatchFitnessResponse.FromString(body)
-                self.is_fit = report.fit
+                self.is_fit, self.has_answered = report.fit, True
                 if report.fit:
                     self._late = -to_seconds(report.interval) / TICK_SECONDS
                 else:

@@ -147,6 +147,7 @@ class Transport:
                     with contextlib.suppress(RuntimeError):
                         spawn("links", self._check_links)
             yield link.channel
+            link.has_answered = True
         except (grpc.RpcError, ValueError) as failed:
             # A closed channel raises ValueError.
             if link.successor is not None:
@@ -169,7 +170,8 @@ class Transport:
                     return
                 unused: list[Link] = []
                 for (_, lane), link in list(self._links.items()):
-                    if link.tick():
+                    # A busy node queues TLS handshakes, and a search would add more of them.
+                    if link.tick() and (link.has_answered or self.settings.tls is None):
                         unused += self._replace(link, lane)
                 searches = self._searches.values()
                 unused += [link for search in searches for link in search.expired()]

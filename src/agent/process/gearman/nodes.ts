@@ -113,7 +113,8 @@ export class Nodes {
     let silentMs = 0;
     const timer = setInterval(() => {
       silentMs += TICK_MS;
-      if (silentMs >= PATIENCE_MS) replacement ??= search();
+      // A busy node queues TLS handshakes, and a search would add more of them.
+      if (silentMs >= PATIENCE_MS && this.#secrets === undefined) replacement ??= search();
       if (replacement !== undefined || silentMs >= CONNECT_MS_MAX) socket.destroy(new Error('no answer'));
     }, TICK_MS);
     try {
