@@ -5,7 +5,7 @@ import { ProgressProbe } from './progress-probe.js';
 
 /** The promise of guarantees.md. */
 const PAUSE_MS_MAX = 2_000;
-/** Median duration of the last submissions. Healthy simulated nodes need less than half of it. */
+/** Limit for 8 of the last 11 submissions. At a starved node, every second one is quick. */
 const DURATION_MS_MAX = 25;
 const OBSERVED_MS = 7_000;
 /** Longest wait until all nodes are well after the other faults. */
@@ -48,8 +48,8 @@ export async function checkProgress(
     world.note(`longest pause of ${kind}: ${pauseMs} ms`);
     if (pauseMs > PAUSE_MS_MAX) found.push(`no ${kind} for ${pauseMs} ms`);
   }
-  const medianMs = probe.durationsMs.slice(-11).sort((a, b) => a - b)[5] ?? 0;
-  if (medianMs > DURATION_MS_MAX) found.push(`submissions still took ${Math.round(medianMs)} ms`);
+  const lastMs = probe.durationsMs.slice(-11).sort((a, b) => a - b)[7] ?? 0;
+  if (lastMs > DURATION_MS_MAX) found.push(`submissions still took ${Math.round(lastMs)} ms`);
   return found.map((text) => `${text} while ${what.join(' and ')}`);
 }
 
