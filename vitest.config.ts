@@ -116,6 +116,9 @@ const PROCESSES = {
 /** Settings of nodes in tests that are not about failover. A busy machine then causes no election, and idle nodes cost less. */
 const CALM = { env: { GEARMESH_ELECTION_TIMEOUT_MS: '1500', GEARMESH_HEARTBEAT_MS: '200' } };
 
+/** For clusters with the default timeouts that share the cores with other tests, and so starve each other. */
+const CROWDED = { env: { GEARMESH_NODE_SICK_MS: '0' } };
+
 /** Number of files with real processes that run at once. Each keeps about half a core busy. */
 const OVERLAPPING = availableParallelism() + 2;
 
@@ -129,12 +132,12 @@ export default defineConfig({
     projects: [
       project('unit', 1, [...below('unit'), ...RULES], IN_PROCESS),
       project('unit-isolated', 1, ISOLATED, { ...IN_PROCESS, isolate: true }),
-      project('smoke', 1, SMOKE, PROCESSES),
+      project('smoke', 1, SMOKE, { ...PROCESSES, ...CROWDED }),
       project('unit-slow', 3, SLOW_UNIT, { ...IN_PROCESS, testTimeout: 300_000, maxWorkers: OVERLAPPING }),
       project('random', 2, below('random'), COMPUTING),
       project('simulation', 2, below('simulation'), COMPUTING),
       project('torture', 2, below('torture'), COMPUTING),
-      project('fault', 3, below('fault'), { ...PROCESSES, maxWorkers: OVERLAPPING }),
+      project('fault', 3, below('fault'), { ...PROCESSES, ...CROWDED, maxWorkers: OVERLAPPING }),
       ...['integration', 'browser', 'examples', 'compat', 'agent'].map((name) =>
         project(name, 3, below(name), { ...PROCESSES, ...CALM, maxWorkers: OVERLAPPING }),
       ),

@@ -172,7 +172,8 @@ export class ScriptedNodes {
       };
       server.register(path, handle, unchanged, unchanged, 'bidi');
     }
-    this.fitness.push('fit');
+    // A slow start can begin a search. It must find no node before the scenario has chosen one.
+    this.fitness.push('unfit');
     if (this.#options.reportsFitness) {
       const handle = (call: RawCall): void => this.#report(node, call);
       server.register(FitnessServiceService.watchFitness.path, handle, unchanged, unchanged, 'bidi');

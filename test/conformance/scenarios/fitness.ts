@@ -14,7 +14,7 @@ export const FITNESS: Record<string, Scenario> = {
     const { nodes, adapter } = working;
     const token = await working.job();
     const { node } = working.stream;
-    nodes.fitness[node] = 'unfit';
+    nodes.fitness[(node + 2) % 3] = 'fit';
     nodes.fitness[(node + 1) % 3] = 'silent';
     await scene.rule(async () => {
       expect(await working.next()).toMatchObject({ node: (node + 2) % 3, held: [token] });
@@ -24,7 +24,6 @@ export const FITNESS: Record<string, Scenario> = {
 
   async 'no-fit-node'(scene) {
     const { nodes, stream } = await Working.start(scene, { reportsFitness: true });
-    nodes.fitness.fill('unfit');
     await scene.rule(async () => {
       const others = () => nodes.fitnessStreams.filter(({ node }) => node !== stream.node);
       await stream.until('the second round of the search', () => others().length > 1);
@@ -41,6 +40,7 @@ export const FITNESS: Record<string, Scenario> = {
     nodes.fitness[0] = 'silent';
     (await scene.adapter({ GEARMESH_ENDPOINT: balancer.address })).work();
     expect((await nodes.next()).node).toBe(0);
+    nodes.fitness[1] = 'fit';
     await scene.rule(async () => expect((await nodes.next()).node).toBe(1));
   },
 

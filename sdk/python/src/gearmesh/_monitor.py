@@ -124,7 +124,8 @@ class Link:
         with contextlib.suppress(grpc.RpcError, ValueError):
             for body in reports:
                 report = WatchFitnessResponse.FromString(body)
-                self.is_fit, self.has_answered = report.fit, True
+                self.has_answered = True
+                self.is_fit = report.fit
                 if report.fit:
                     self._late = -to_seconds(report.interval) / TICK_SECONDS
                 else:
