@@ -49,13 +49,16 @@ export function heartbeatMsOf({ blockedMsMax }: WorkerOptions): number {
   throw new RangeError(`blockedMsMax: ${value} is not between ${least} and ${most}`);
 }
 
+/** Bytes that a node may send per round trip. The default of HTTP/2 is less than four jobs of 16 KiB. */
+const WINDOW_BYTES = 512 << 10;
+
 export function poolOf(options: WorkerOptions): EndpointPool {
   const endpoints = endpointList(options.endpoints);
   return new EndpointPool({
     endpoints,
     seeksFitNode: true,
     credentials: new Credentials(options, endpoints),
-    channelOptions: { ...options.channelOptions },
+    channelOptions: { 'grpc-node.flow_control_window': WINDOW_BYTES, ...options.channelOptions },
     connectTimeoutMs: positive('connectTimeoutMs', options.connectTimeoutMs ?? CONNECT_TIMEOUT_MS),
   });
 }

@@ -1,6 +1,7 @@
 import type { Http2Server, Http2Session, ServerHttp2Session, ServerHttp2Stream } from 'node:http2';
 import type { Socket } from 'node:net';
 import { type ConnectionInjector, type Server, ServerCredentials } from '@grpc/grpc-js';
+import { JobServiceService } from '../../../proto/gen/gearmesh/v1/job.js';
 import { PayloadServiceService } from '../../../proto/gen/gearmesh/v1/payloads.js';
 import { WorkerServiceService } from '../../../proto/gen/gearmesh/v1/worker.js';
 import type { Clock, Timer } from '../../base/clock.js';
@@ -13,6 +14,11 @@ import { type ConnectionFlow, newFlow, UploadWindows } from './upload-windows.js
 
 const UPLOAD_PATH = PayloadServiceService.uploadPayload.path;
 const WORK_PATH = WorkerServiceService.work.path;
+const SUBMIT_PATH = JobServiceService.submitStream.path;
+/** Size of a full DATA frame of HTTP/2. A stream with smaller ones hardly fills its window. */
+const FULL_FRAME_BYTES = 16_384;
+/** Time for which a long-lived stream gets a large window, milliseconds. */
+const LOAN_MS = 2_000;
 
 interface Connection {
   readonly session: ServerHttp2Session;
@@ -70,15 +76,18 @@ export class Connections {
     this.#accepting = null;
   }
 
-  /** Gives an upload its large window, and a Work stream its exemption from the keepalive timeout. */
+  /** Gives streams with much data their large windows, and a Work stream its exemption from the keepalive timeout. */
   callAdmitted(stream: ServerHttp2Stream, path: string): void {
-    if (path !== UPLOAD_PATH && path !== WORK_PATH) return;
+    if (path !== UPLOAD_PATH && path !== WORK_PATH && path !== SUBMIT_PATH) return;
     // The call may have ended while it waited for its admission. A destroyed stream has no session.
     const connection = stream.session && this.#all.get(stream.session);
     if (connection === undefined || stream.writableEnded) return;
     if (path === WORK_PATH) {
       connection.workStreams++;
       stream.once('close', () => connection.workStreams--);
+    }
+    if (path !== UPLOAD_PATH) {
+      this.#lendWindow(stream, connection.flow);
       return;
     }
     // An upload ends with its status, even if the client keeps the stream open.
@@ -123,6 +132,22 @@ export class Connections {
         resolve();
       };
       if (this.#all.size === 0) this.#onEmpty();
+    });
+  }
+
+  /** Treats a stream as an upload for as long as it carries large payloads or results. */
+  #lendWindow(stream: ServerHttp2Stream, flow: ConnectionFlow): void {
+    let loan: Timer | null = null;
+    const end = (): void => {
+      if (loan === null) return;
+      loan.cancel();
+      loan = null;
+      this.#windows.uploadEnded(flow);
+    };
+    stream.once('close', end).on('data', ({ length }: Buffer) => {
+      if (length < FULL_FRAME_BYTES || loan !== null || !this.#windows.canLend(flow)) return;
+      loan = this.#clock.setTimer(LOAN_MS, end);
+      this.#windows.uploadBegan(flow);
     });
   }
 

@@ -64,6 +64,11 @@ export class UploadWindows {
     if (flow.largeWindows > flow.calls) this.#setLargeWindows(flow, flow.calls);
   }
 
+  /** True if half of the large windows would remain for real uploads. */
+  canLend(flow: ConnectionFlow): boolean {
+    return this.#largeWindows - flow.largeWindows + flow.calls <= this.#largeWindowsMax / 2;
+  }
+
   /** Marks a running call as an upload. */
   uploadBegan(flow: ConnectionFlow): void {
     flow.uploads++;
