@@ -36,6 +36,16 @@ export function growingPercent(live: number, slackBytes?: number): number {
   return slackBytes === undefined ? 0 : PERCENT_MIN;
 }
 
+/**
+ * Returns flags with which only buffers that survive the young generation count towards the next major collection. By default, any
+ * 64 MiB of new buffers start one, which takes a third of the CPU time for payloads of 16 KiB. The flags need the full slack, and
+ * other versions of V8 may lack them.
+ */
+export function bufferFlags(v8Version: string, slackBytes = SLACK_BYTES): string[] {
+  if (!v8Version.startsWith('14.6.') || slackBytes < SLACK_BYTES) return [];
+  return ['--external-memory-accounted-in-global-limit', '--external-memory-max-growing-factor=1.1'];
+}
+
 type GcEntry = PerformanceEntry & { readonly detail?: NodeGCPerformanceDetail };
 
 /**
@@ -44,6 +54,7 @@ type GcEntry = PerformanceEntry & { readonly detail?: NodeGCPerformanceDetail };
  * `PERCENT_MAX` and `PERCENT_MIN`.
  */
 export function paceCollector(slackBytes?: number): void {
+  for (const flag of bufferFlags(process.versions.v8, slackBytes)) setFlagsFromString(flag);
   let set = -1;
   const adapt = (): void => {
     const percent = growingPercent(getHeapStatistics().used_heap_size, slackBytes);
