@@ -1,5 +1,6 @@
 import type { Socket } from 'node:net';
 import type { WebSocket } from 'ws';
+import { lengthOf } from '../base/bytes.js';
 import type { Clock } from '../base/clock.js';
 import { decodeFrame, MalformedFrameError, type WireFrame } from './codec.js';
 import type { PeerLimits } from './limits.js';
@@ -25,7 +26,6 @@ export interface ChannelEnd {
 const CLOSE_GRACE_MS = 1_000;
 /** Maximum size of a close text: a control frame carries 125 bytes (RFC 6455 section 5.5), two of which are the code. */
 const CLOSE_TEXT_BYTES = 123;
-const SEND_OPTIONS = { binary: true, compress: false } as const;
 
 /** Sends and receives frames over one WebSocket connection. Emits no event after `close` or `kill`. */
 export class ChannelSocket {
@@ -37,6 +37,7 @@ export class ChannelSocket {
   readonly #ws: WebSocket;
   readonly #clock: Clock;
   readonly #limits: PeerLimits;
+  readonly #isClient: boolean;
   #isEnded = false;
   #corked = false;
 
@@ -46,6 +47,8 @@ export class ChannelSocket {
     this.#ws = ws;
     this.#clock = clock;
     this.#limits = limits;
+    // Only the WebSocket of a client has a URL.
+    this.#isClient = Boolean(ws.url);
     socket.setNoDelay(true);
     ws.on('message', (data, isBinary) => this.#onMessage(data as Buffer, isBinary));
     // After the connection is open, an error means that the peer violated the protocol. `ws` itself replies with a close
@@ -73,15 +76,17 @@ export class ChannelSocket {
     return this.#ws.bufferedAmount;
   }
 
-  /** Sends a frame. Frames are collected and written together after the current callback, or earlier by `flush`. */
-  send(bytes: Uint8Array): void {
+  /** Sends the parts of one frame. Frames are collected and written together after the current callback, or earlier by `flush`. */
+  send(...parts: Uint8Array[]): void {
     if (this.#isEnded || this.#ws.readyState !== this.#ws.OPEN) return;
     if (!this.#corked) {
       this.#corked = true;
       this.socket.cork();
       process.nextTick(this.flush);
     }
-    this.#ws.send(bytes, SEND_OPTIONS);
+    // `ws.send` takes only one buffer. Without compression, `ws` queues nothing that these writes could overtake.
+    this.socket.write(messageHead(lengthOf(parts), this.#isClient));
+    for (const part of parts) this.socket.write(part);
   }
 
   /** Writes the collected frames. */
@@ -140,6 +145,20 @@ export class ChannelSocket {
     this.#isEnded = true;
     this.onEnd(end);
   }
+}
+
+/**
+ * Returns the head of a binary WebSocket message (RFC 6455 section 5.2). A client must mask its messages, to protect proxies against
+ * scripts in browsers (section 10.3). None are involved here, so the mask is zero and leaves the bytes as they are.
+ */
+function messageHead(length: number, isMasked: boolean): Buffer {
+  const lengthBytes = length < 126 ? 0 : length <= 0xffff ? 2 : 8;
+  const head = Buffer.allocUnsafe(2 + lengthBytes + (isMasked ? 4 : 0)).fill(0);
+  head[0] = 0x82;
+  head[1] = (isMasked ? 0x80 : 0) | (lengthBytes === 0 ? length : lengthBytes === 2 ? 126 : 127);
+  if (lengthBytes === 2) head.writeUInt16BE(length, 2);
+  if (lengthBytes === 8) head.writeUInt32BE(length, 6);
+  return head;
 }
 
 /** Truncates a text to at most `bytes` bytes of UTF-8 without splitting a character. */

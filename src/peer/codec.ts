@@ -2,6 +2,7 @@ import { Packr } from 'msgpackr';
 import { messageFromWire, messageToWire } from '../consensus/index.js';
 import type { RaftMessage } from '../consensus/types.js';
 import { checkMsgpack } from './msgpack-check.js';
+import { packParts } from './pack-parts.js';
 import { CHANNELS, type Channel, type Hello, type PeerFrame, PROTOCOL } from './types.js';
 
 /**
@@ -68,6 +69,12 @@ const packr = new Packr({ useRecords: false });
  */
 export function encodeFrame(frame: WireFrame): Buffer {
   return packr.pack(toList(frame));
+}
+
+/** As `encodeFrame`, but without a copy of large entries, batches and chunks of blobs, which never change. */
+export function encodeParts(frame: WireFrame): Uint8Array[] {
+  const isShared = frame.type === 'raft' || frame.type === 'batch' || frame.type === 'blob-piece';
+  return isShared ? packParts(packr, toList(frame)) : [encodeFrame(frame)];
 }
 
 function toList(frame: WireFrame): unknown[] {

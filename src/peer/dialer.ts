@@ -75,9 +75,6 @@ export class Dial {
         maxPayload: limits.frameBytesMax[channel],
         skipUTF8Validation: true,
         autoPong: false,
-        // Masking protects proxies against scripts in browsers (RFC 6455 section 10.3), which are not involved here. A zero
-        // mask saves the work.
-        generateMask: (mask) => mask.fill(0),
       });
     } catch (error) {
       // The address is not valid.

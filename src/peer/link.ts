@@ -1,6 +1,7 @@
+import { lengthOf } from '../base/bytes.js';
 import type { Timer } from '../base/clock.js';
 import { type ChannelEnd, type ChannelSocket, CLOSE } from './channel-socket.js';
-import { encodeFrame, type WireFrame } from './codec.js';
+import { encodeParts, type WireFrame } from './codec.js';
 import type { PeerContext } from './context.js';
 import { CHANNELS, type Channel, type Hello, type LostReason, type PeerFrame } from './types.js';
 
@@ -79,19 +80,20 @@ export class Link {
     const socket = this.#sockets[channel];
     const queued = socket.queued;
     if (queued >= queueBytesMax[channel]) return false;
-    const bytes = encodeFrame(frame);
-    if (bytes.length > frameBytesMax[channel]) {
+    const parts = encodeParts(frame);
+    const bytes = lengthOf(parts);
+    if (bytes > frameBytesMax[channel]) {
       this.#context.log.error('peer.frame_too_long', {
         peer: this.name,
         channel,
         frame: frame.type,
-        bytes: bytes.length,
+        bytes,
         limit: frameBytesMax[channel],
       });
       return false;
     }
-    if (queued + bytes.length > queueBytesMax[channel]) return false;
-    this.#transmit(channel, bytes);
+    if (queued + bytes > queueBytesMax[channel]) return false;
+    this.#transmit(channel, parts);
     return true;
   }
 
@@ -111,7 +113,7 @@ export class Link {
         resolve(alive);
       };
       this.#pongs.set(id, settle);
-      this.#transmit('control', encodeFrame({ type: 'ping', id }));
+      this.#transmit('control', encodeParts({ type: 'ping', id }));
     });
   }
 
@@ -125,11 +127,11 @@ export class Link {
     this.#owner.down(this, reason, text);
   }
 
-  #transmit(channel: Channel, bytes: Uint8Array): void {
+  #transmit(channel: Channel, parts: readonly Uint8Array[]): void {
     const tally = this.#tallies[channel];
     tally.sentFrames++;
-    tally.sentBytes += bytes.length;
-    this.#sockets[channel].send(bytes);
+    tally.sentBytes += lengthOf(parts);
+    this.#sockets[channel].send(...parts);
   }
 
   #onFrame(channel: Channel, frame: WireFrame, length: number): void {
@@ -140,7 +142,7 @@ export class Link {
     if (channel === 'control') this.#lastReceivedMs = this.#context.clock.monotonicMs();
     switch (frame.type) {
       case 'ping':
-        this.#transmit('control', encodeFrame({ type: 'pong', id: frame.id }));
+        this.#transmit('control', encodeParts({ type: 'pong', id: frame.id }));
         return;
       case 'pong':
         this.#pongs.get(frame.id)?.(true);
@@ -183,7 +185,7 @@ export class Link {
       this.end(CLOSE.timeout, 'timeout', `no frame for ${Math.round(now - this.#lastReceivedMs)} ms`);
       return;
     }
-    this.#transmit('control', encodeFrame({ type: 'ping', id: 0 }));
+    this.#transmit('control', encodeParts({ type: 'ping', id: 0 }));
     this.#timer = this.#setTimer();
   }
 }
