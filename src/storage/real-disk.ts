@@ -1,6 +1,7 @@
 import { constants, fdatasync, readSync, writev } from 'node:fs';
 import * as fs from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
+import { lengthOf } from '../base/bytes.js';
 import type { Disk, DiskFile } from './disk.js';
 import { systemCode } from './errors.js';
 import { lockPath } from './real-lock.js';
@@ -21,8 +22,7 @@ class RealFile implements DiskFile {
   async write(parts: readonly Uint8Array[], position: number): Promise<void> {
     let left = parts;
     let at = position;
-    let total = 0;
-    for (const part of left) total += part.length;
+    let total = lengthOf(parts);
     while (total > 0) {
       const written = await writeParts(this.#handle.fd, left, at);
       total -= written;

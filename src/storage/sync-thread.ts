@@ -1,7 +1,8 @@
 import { Worker } from 'node:worker_threads';
+import { lengthOf } from '../base/bytes.js';
 
 /** Largest write. For a larger one, the copy costs more than the thread saves. */
-const BYTES_MAX = 256 * 1024;
+const BYTES_MAX = 2 * 1024 * 1024;
 /** The thread needs about 10 MB and 30 ms of CPU time to start, so a process that hardly writes does without it. */
 export const START_AFTER_WRITES = 64;
 
@@ -41,7 +42,7 @@ export class SyncThread {
   write(fd: number, parts: readonly Uint8Array[], position: number): Promise<void> | null {
     if (++this.#writes === START_AFTER_WRITES) this.#start();
     const { isRequested, request, bytes } = this.#shared;
-    if (this.#idle === null || parts.reduce((sum, part) => sum + part.length, 0) > BYTES_MAX) return null;
+    if (this.#idle === null || lengthOf(parts) > BYTES_MAX) return null;
     let length = 0;
     for (const part of parts) {
       bytes.set(part, length);

@@ -55,6 +55,8 @@ class SegmentedWal implements Wal {
   #damaged: boolean;
   #failed: StorageError | null = null;
   #syncing = false;
+  /** Number of operations that run or wait. */
+  #operations = 0;
   #lastOperation: Promise<void> = Promise.resolve();
   /** True if the newest write batch is empty and only proves that the write batches before it were synced. */
   #sealed = false;
@@ -190,22 +192,27 @@ class SegmentedWal implements Wal {
     if (this.#failed !== null) throw this.#failed;
   }
 
-  /** Runs `work` after all earlier operations. After the first failure the log accepts no more operations. */
+  /** Runs `work` after all earlier operations, or at once. After the first failure the log accepts no more operations. */
   #exclusive(work: () => Promise<void>): Promise<void> {
-    const done = this.#lastOperation.then(async () => {
-      this.#checkUsable();
+    const run = async (): Promise<void> => {
       try {
-        await work();
-      } catch (error) {
-        if (error instanceof InvariantError) throw error;
-        this.#hasFailedWrite = true;
-        this.#failed ??= diskError('writing the log', error);
-        throw this.#failed;
+        this.#checkUsable();
+        await work().catch(this.#fail);
+      } finally {
+        this.#operations--;
       }
-    });
+    };
+    const done = this.#operations++ === 0 ? run() : this.#lastOperation.then(run);
     this.#lastOperation = done.catch(() => {});
     return done;
   }
+
+  readonly #fail = (error: unknown): never => {
+    if (error instanceof InvariantError) throw error;
+    this.#hasFailedWrite = true;
+    this.#failed ??= diskError('writing the log', error);
+    throw this.#failed;
+  };
 
   async #retireSegments(segments: readonly Segment[]): Promise<void> {
     try {

@@ -109,6 +109,8 @@ export class Replica {
         this.#backlog = this.#backlog.slice(this.#backlogAt).concat(output.committed);
         this.#backlogAt = 0;
       }
+      // The disk works on the new entries while the earlier ones are applied.
+      this.#sync();
       if (!this.#applyDeferred) this.#applySlice();
     }
     if (output.reads.length > 0) parts.reads(output.reads);

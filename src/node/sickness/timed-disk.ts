@@ -1,3 +1,4 @@
+import { lengthOf } from '../../base/bytes.js';
 import type { Disk, DiskFile } from '../../storage/disk.js';
 
 /** An operation gets the time that its bytes need at this speed before its age counts: 10 MB/s. */
@@ -57,8 +58,7 @@ export class TimedDisk implements Disk {
     return {
       path: file.path,
       write: (parts, position) => {
-        let bytes = 0;
-        for (const part of parts) bytes += part.length;
+        const bytes = lengthOf(parts);
         unsynced += bytes;
         return this.#timed(file.write(parts, position), 'write', bytes);
       },
@@ -69,7 +69,7 @@ export class TimedDisk implements Disk {
       },
       writeAndSync: (parts, position) => {
         const work = file.writeAndSync?.(parts, position);
-        return work ? this.#timed(work, 'sync') : null;
+        return work ? this.#timed(work, 'sync', lengthOf(parts)) : null;
       },
       read: (position, length) => this.#timed(file.read(position, length), 'read', length),
       readSync: (position, target) => file.readSync(position, target),
