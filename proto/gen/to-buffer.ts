@@ -2,6 +2,8 @@
 import { BinaryWriter } from '@bufbuild/protobuf/wire';
 
 const KEEP_BYTES_MAX = 1 << 20;
+/** V8 keeps arrays up to this size in its heap. A view would first move them out, which costs more than a copy. */
+const HEAP_BYTES_MAX = 64;
 let shared = new BinaryWriter();
 
 /** Returns the bytes of the message in a new Buffer. */
@@ -14,5 +16,6 @@ export function toBuffer<T>(type: { encode(message: T, writer: BinaryWriter): Bi
     // Replace the encoder after an error, and when its buffer has grown large.
     if (bytes === undefined || bytes.length > KEEP_BYTES_MAX) shared = new BinaryWriter();
   }
+  if (bytes.length <= HEAP_BYTES_MAX) return Buffer.from(bytes);
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 }

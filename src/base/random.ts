@@ -10,6 +10,8 @@ export interface Random {
 /** 32-bit random numbers, generated in advance. Each submission needs one, and generating many at once is faster. */
 const buffered = new Uint32Array(1_024);
 let used = buffered.length;
+/** The random part of a job id has this size. Secrets are longer, and leave no copy in `buffered`. */
+const BUFFERED_BYTES_MAX = 10;
 
 function u32(): number {
   if (used === buffered.length) {
@@ -21,5 +23,10 @@ function u32(): number {
 
 export const systemRandom: Random = {
   below: (below: number) => (below === 2 ** 32 ? u32() : randomInt(below)),
-  bytes: (length: number) => randomBytes(length),
+  bytes(length: number) {
+    if (length > BUFFERED_BYTES_MAX) return randomBytes(length);
+    const bytes = new Uint8Array(length);
+    for (let at = 0; at < length; at++) bytes[at] = u32();
+    return bytes;
+  },
 };

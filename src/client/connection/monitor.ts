@@ -82,6 +82,11 @@ export class Monitor {
     if (bytes >= LARGE_BYTES) this.open();
   }
 
+  /** A call got an answer, so calls that follow each other without a gap do not count as one long wait. */
+  answered(): void {
+    this.#opensInMs = Math.max(this.#opensInMs, LINGER_MS);
+  }
+
   /** Requests the reports now. */
   open(): void {
     // A call on a channel that is not ready would make it connect.
@@ -137,7 +142,7 @@ export class Monitor {
   #tick(): void {
     this.#lateMs += TICK_MS;
     if (!this.#isWaiting()) {
-      this.#opensInMs = Math.max(this.#opensInMs, LINGER_MS);
+      this.answered();
       this.#idleMs += TICK_MS;
       if (this.#idleMs > LINGER_MS) this.#sleep();
     } else if (this.#reports === null) {

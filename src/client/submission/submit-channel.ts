@@ -10,6 +10,7 @@ import type { GearmeshError } from '../common/errors.js';
 import { duplex } from '../connection/calls.js';
 import type { Opened } from '../connection/endpoints.js';
 import { monitorOf } from '../connection/link.js';
+import type { Monitor } from '../connection/monitor.js';
 import { type CallStatus, endedEarlyError, errorOfCall, errorOfStatus } from '../connection/status.js';
 import type { Follower } from './pending-jobs.js';
 
@@ -31,6 +32,7 @@ export class SubmitChannel {
   /** True while the stream's buffer is full. */
   isBlocked = false;
   readonly #stream: ClientDuplexStream<SubmitFrame, SubmitFrameResult>;
+  readonly #monitor: Monitor | undefined;
   readonly #followers = new Map<number, Follower>();
   /** Null once the lane has left the stream. */
   #listener: ChannelListener | null;
@@ -42,6 +44,7 @@ export class SubmitChannel {
   constructor(opened: Opened, listener: ChannelListener) {
     this.opened = opened;
     this.#listener = listener;
+    this.#monitor = monitorOf(opened.client);
     this.#stream = duplex(
       opened.client,
       JobServiceService.submitStream,
@@ -51,6 +54,7 @@ export class SubmitChannel {
       for (const event of result.events) this.#deliver(event);
       if (result.events.length > 0) return;
       this.canFollow ??= result.payloadBytesMax > 0;
+      this.#monitor?.answered();
       this.#listener?.result(result);
     });
     this.#stream.on('drain', () => {
@@ -67,7 +71,7 @@ export class SubmitChannel {
   }
 
   send(frame: SubmitFrame): void {
-    monitorOf(this.opened.client)?.wake(frame.jobs.reduce((bytes, job) => bytes + job.payload.length, 0));
+    this.#monitor?.wake(frame.jobs.reduce((bytes, job) => bytes + job.payload.length, 0));
     this.isBlocked = !this.#stream.write(frame);
   }
 
