@@ -7,8 +7,8 @@ import { type CliContext, printNotice } from './context.js';
 /** Interval at which a waiting read checks for an obstacle. It is longer than an election or a change to another node. */
 const CHECK_MS = 1_500;
 
-export const UNCONFIRMED_NOTE = `If the contacted node is sick, has a hanging disk or knows no leader, the command shows what that node knows, and exits
-with 4. With --timeout, it waits for a leader.`;
+export const UNCONFIRMED_NOTE = `Without --timeout, the command does not wait for a node that is sick or has a hanging disk. It prints the view of that
+node, and exits with 4.`;
 
 interface ReadFlags {
   readonly eventual?: boolean;
@@ -25,13 +25,13 @@ export async function readStatus<T>(
 ): Promise<T> {
   const eventual = { consistency: 'eventual', signal: context.signal } as const;
   if (flags.eventual) return read(eventual);
+  if (flags.timeout !== undefined) return read({ ...eventual, consistency: 'linearizable' });
   const done = new AbortController();
   const signal = AbortSignal.any([context.signal, done.signal]);
   const confirmed = read({ consistency: 'linearizable', signal });
-  const obstacle = await Promise.race([
-    confirmed.then(() => null),
-    waitForObstacle(client, flags, signal),
-  ]).finally(() => done.abort());
+  const obstacle = await Promise.race([confirmed.then(() => null), waitForObstacle(client, signal)]).finally(
+    () => done.abort(),
+  );
   if (obstacle === null) return confirmed;
   const known = await read(eventual);
   printNotice(context, `${obstacle}, so this status may be out of date`);
@@ -40,24 +40,19 @@ export async function readStatus<T>(
 }
 
 /** Resolves with the reason why the answering node cannot confirm a read, or with null when `signal` aborts. */
-async function waitForObstacle(
-  client: Client,
-  flags: ReadFlags,
-  signal: AbortSignal,
-): Promise<string | null> {
+async function waitForObstacle(client: Client, signal: AbortSignal): Promise<string | null> {
   for (;;) {
     await delay(CHECK_MS, signal);
     if (signal.aborted) return null;
     // The waiting read reports errors.
     const cluster = await client.cluster.get({ consistency: 'eventual', signal }).catch(() => null);
-    const obstacle = cluster && obstacleOf(cluster, flags);
+    const obstacle = cluster && obstacleOf(cluster);
     if (obstacle !== null) return obstacle;
   }
 }
 
-function obstacleOf({ nodes, answeredBy, leader }: ClusterInfo, { timeout }: ReadFlags): string | null {
+function obstacleOf({ nodes, answeredBy }: ClusterInfo): string | null {
   const own = nodes.find(({ name }) => name === answeredBy);
   if (own?.sickness) return `${answeredBy} is sick`;
-  if (own !== undefined && hasHangingDisk(own)) return `the disk of ${answeredBy} hangs`;
-  return leader === '' && timeout === undefined ? `${answeredBy} knows no leader` : null;
+  return own !== undefined && hasHangingDisk(own) ? `the disk of ${answeredBy} hangs` : null;
 }

@@ -30,7 +30,7 @@ export function statusCommand(context: CliContext): CliCommand {
     .example('gearmesh status', 'Show the status as tables')
     .example('gearmesh status --watch', 'Update the output every two seconds')
     .example('gearmesh status --json', 'Print JSON: the fields of "cluster status --json", and "queues"')
-    .example('gearmesh status --eventual', 'Show what the contacted node knows, without asking the leader')
+    .example('gearmesh status --eventual', 'Show the status while the cluster has no leader')
     .action((flags: StatusFlags) =>
       withClient(context, flags, async (client) => {
         const { signal } = context;

@@ -166,7 +166,18 @@ describe('gearmesh status', () => {
     expect(done).toMatchObject({ code: 0, err: '' });
     expect(done.out).toContain('no leader');
     expect(done.out).not.toContain('serving');
-    expect(await gearmesh(['status', ...at()])).toMatchObject({ code: 4, out: done.out });
+  });
+
+  test.each([
+    ['a leader', { leader: '' }, '', []],
+    ['a sick node with --timeout', {}, 'the disk is slow', ['--timeout', '1m']],
+  ])('waits for %s', async (_, view, sickness, flags) => {
+    const { clusterNow } = fixture.node;
+    const members = clusterNow.members.map((member) => ({ ...member, sickness }));
+    const recovered = new Promise((resolve) => setTimeout(resolve, 1_800));
+    fixture.node.cluster = async ({ consistency }) =>
+      consistency === 'eventual' ? { ...clusterNow, ...view, members } : recovered.then(() => clusterNow);
+    expect(await gearmesh(['cluster', 'status', ...at(), ...flags])).toMatchObject({ code: 0 });
   });
 
   test('shows the cause if its only endpoint is sick', async () => {
