@@ -68,11 +68,9 @@ export class NodeDrain {
   }
 
   #redirectWorkers(): void {
-    const { name, engine, transport } = this.#parts;
-    const others = engine.members
-      .filter((member) => member.name !== name && transport.isConnected(member.name))
-      .map((member) => transport.hello(member.name)?.grpc ?? '')
-      .filter((address) => address !== '');
+    const { engine, transport } = this.#parts;
+    const connected = engine.cluster.peerNames.filter((name) => transport.isConnected(name));
+    const others = engine.cluster.grpcAddresses(connected);
     if (others.length > 0) engine.sessions.redirect(others, 'the node is stopping');
     engine.sessions.drain('the node is stopping');
   }

@@ -31,9 +31,10 @@ export function followSickness(parts: SickLeaveParts): void {
   engine.blobs.interrupt(error);
   polls.interrupt(error);
   queues.fail(error);
-  const addresses = engine.cluster.peerNames
-    .filter((name) => engine.board.current(name)?.status.rejectsCalls === false)
-    .flatMap((name) => options.transport.hello(name)?.grpc || []);
+  const well = engine.cluster.peerNames.filter(
+    (name) => engine.board.current(name)?.status.rejectsCalls === false,
+  );
+  const addresses = engine.cluster.grpcAddresses(well);
   if (addresses.length > 0) engine.sessions.redirect(addresses, `the node is sick: ${text}`);
   else engine.sessions.disconnectAll();
   handOver(parts);

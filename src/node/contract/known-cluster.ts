@@ -76,6 +76,11 @@ export class KnownCluster {
     return otherNames(this.members, this.ownName);
   }
 
+  /** Returns the gRPC addresses of those of these peers that have announced one. */
+  grpcAddresses(names: readonly string[]): string[] {
+    return names.flatMap((name) => this.#transport.hello(name)?.grpc || []);
+  }
+
   get voterNames(): readonly string[] {
     return this.members
       .filter(({ raftId }) => this.membership.voters.includes(raftId))

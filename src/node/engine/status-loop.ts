@@ -186,12 +186,10 @@ export class StatusLoop {
     const leaderlessMs = this.#parts.leaderlessMs();
     if (leaderlessMs === 0) sessions.resetRedirects();
     if (leaderlessMs < options.timings.redirectMs) return;
-    const better: string[] = [];
-    for (const [name, known] of board.all()) {
-      if (board.reachableSince(name) === 0 || known.status.leader === '') continue;
-      const grpc = options.transport.hello(name)?.grpc;
-      if (grpc !== undefined && grpc !== '') better.push(grpc);
-    }
+    const led = [...board.all()].filter(
+      ([name, { status }]) => board.reachableSince(name) !== 0 && status.leader !== '',
+    );
+    const better = this.#parts.cluster.grpcAddresses(led.map(([name]) => name));
     if (better.length === 0) return;
     sessions.redirectSome(better, 'this node has no leader', {
       count: Math.max(REDIRECT_MIN, Math.ceil(sessions.size / REDIRECT_ROUNDS)),

@@ -1,4 +1,5 @@
 import type { Log } from '../../base/log.js';
+import { roughly } from '../../base/phrases.js';
 import type { KnownCluster } from '../contract/known-cluster.js';
 import type { HealthStatus, NodeStatus, SicknessKind, StatusBoard } from '../contract/status.js';
 import { DiskComparison, type DiskComparisonParts } from './disk-comparison.js';
@@ -116,7 +117,7 @@ export class Sickness {
       if (this.#majority(TO_BEGIN, (name) => this.disks.isQuicker(name)) !== null) return 'disk';
     }
     if (cpu.isSlow && !this.#followsLoad() && this.#majority(TO_BEGIN, isQuick) !== null) return 'cpu';
-    if (this.#isCutOff(TO_BEGIN, (name) => this.vitals.link(name).isSlow)) return 'network';
+    if (this.#isCutOff(TO_BEGIN, (name) => this.vitals.link(name).isSlow, isQuick)) return 'network';
     return log.isSlow && this.#majority(TO_BEGIN, isQuick) !== null ? 'log' : null;
   }
 
@@ -178,10 +179,10 @@ export class Sickness {
   }
 
   /** True if a majority is connected, while this node has a bad link to its leader, or good links only to a minority. */
-  #isCutOff(age: number, isBad: (name: string) => boolean): boolean {
+  #isCutOff(age: number, isBad: (name: string) => boolean, isWell: typeof isQuick = () => true): boolean {
     const { cluster } = this.#parts;
     const bad = cluster.peerNames.filter(isBad);
-    const majority = bad.length === 0 ? null : this.#majority(age, age === TO_BEGIN ? isQuick : () => true);
+    const majority = bad.length === 0 ? null : this.#majority(age, isWell);
     if (majority === null) return false;
     const voters = cluster.voterNames;
     return (
@@ -201,10 +202,10 @@ export class Sickness {
   #describe(kind: SicknessKind): string {
     const { pending, overdue, pauseMs, hangMs } = this.vitals;
     if (pending !== null && pending.ageMs >= hangMs)
-      return `a ${pending.name} has been pending for ${timeText(pending.ageMs)}`;
-    if (kind === 'disk') return `the disk is slow: a ${overdue!.name} took ${timeText(overdue!.ageMs)}`;
+      return `a ${pending.name} has been pending for ${roughly(pending.ageMs)}`;
+    if (kind === 'disk') return `the disk is slow: a ${overdue!.name} took ${roughly(overdue!.ageMs)}`;
     if (kind === 'cpu')
-      return `the process pauses for ${timeText(pauseMs)} at a time: it lacks CPU time, or waits for reads`;
+      return `the process pauses for ${roughly(pauseMs)} at a time: it lacks CPU time, or waits for reads`;
     const bad = this.#parts.cluster.peerNames.filter((name) => !this.vitals.link(name).isCalm);
     if (kind === 'network' && bad.length > 0) return `the link to ${bad.join(' and ')} is cut or slow`;
     return 'applies the log later than the other nodes';
@@ -221,7 +222,3 @@ const PAST_CAUSES: Readonly<Record<SicknessKind, string>> = {
   network: 'a cut or slow link',
   log: 'applying the log late',
 };
-
-function timeText(ms: number): string {
-  return ms < 2_000 ? `${Math.round(ms / 10) * 10} ms` : `${Math.round(ms / 1_000)} s`;
-}
