@@ -447,6 +447,10 @@ class StateMachine implements Core {
     return this.#state.pages.stateHash();
   }
 
+  hashAhead(share: number): void {
+    this.#state.pages.hashAhead(share);
+  }
+
   pageHashes(): ReadonlyMap<string, string> {
     return this.#state.pages.pageHashes();
   }

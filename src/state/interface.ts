@@ -345,6 +345,8 @@ export interface Core {
    * hashed.
    */
   stateHash(): string;
+  /** Hashes this share of the changed pages now, so that the next `stateHash` takes less time. Does not affect its result. */
+  hashAhead(share: number): void;
   /** Hash of each page, to find where two replicas differ. */
   pageHashes(): ReadonlyMap<string, string>;
 

@@ -106,7 +106,10 @@ export class Engine {
       engine: this,
     });
     this.archive = archive;
-    this.hashes = new StateHashes(() => archive.hashState());
+    this.hashes = new StateHashes(
+      () => archive.hashState(),
+      (share) => core.hashAhead(share),
+    );
     this.blobs = new Blobs({
       ...common,
       store: parts.blobStore,

@@ -2,6 +2,8 @@ import type { NodeStatus } from '../contract/status.js';
 
 /** The state is hashed at each log index that is a multiple of this, and once whenever the log stops growing. */
 const HASH_INTERVAL = 16_384;
+/** The work for such a hash is spread over this many entries, because jobs in random order change thousands of pages. */
+const AHEAD_ENTRIES = 1_024;
 /** Number of this node's hashes that are kept for comparison. */
 const HASHES_KEPT = 8;
 
@@ -16,6 +18,7 @@ export interface Disagreement {
 /** Compares the state hash of this node with those of the other nodes at equal indexes. */
 export class StateHashes {
   readonly #hashState: () => string;
+  readonly #hashAhead: (share: number) => void;
   /** The newest hashes of this node. The key is the log index at which the state was hashed. */
   readonly #own = new Map<number, string>();
   /** The newest hash of each other node. The key is the name of the node. */
@@ -26,7 +29,8 @@ export class StateHashes {
   #disagreements = 0;
   #disagreement: Disagreement | null = null;
 
-  constructor(hashState: () => string) {
+  constructor(hashState: () => string, hashAhead: (share: number) => void) {
+    this.#hashAhead = hashAhead;
     this.#hashState = hashState;
   }
 
@@ -51,7 +55,9 @@ export class StateHashes {
 
   /** Called after each applied entry. */
   applied(index: number): void {
-    if (index % HASH_INTERVAL === 0) this.#record(index);
+    const left = HASH_INTERVAL - (index % HASH_INTERVAL);
+    if (left === HASH_INTERVAL) this.#record(index);
+    else if (left <= AHEAD_ENTRIES) this.#hashAhead(1 / left);
   }
 
   /** Called when no entry was applied since the last check. Idle nodes reach the same index, so their hashes can be compared. */

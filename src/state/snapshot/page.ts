@@ -3,6 +3,8 @@ import { invariant } from '../../base/invariant.js';
 import { Hash64, hex64, mixText } from '../tables/hash.js';
 
 const scratch = new ByteWriter(16 * 1024);
+/** Number of changed pages that `hashAhead` leaves to `stateHash`. They take a few milliseconds. */
+const HASHED_AT_ONCE = 64;
 
 /** A page as it was when a snapshot began. Each part is encoded when the cursor reaches it. */
 export interface FrozenPage {
@@ -155,6 +157,12 @@ export class Pages {
   stateHash(): string {
     this.#rehash();
     return hex64(this.#sumHigh, this.#sumLow);
+  }
+
+  /** See `Core.hashAhead`. */
+  hashAhead(share: number): void {
+    const count = Math.floor((this.#dirty.length - HASHED_AT_ONCE) * share);
+    if (count > 0) for (const page of this.#dirty.splice(0, count)) this.updateHash(page);
   }
 
   pageHashes(): ReadonlyMap<string, string> {

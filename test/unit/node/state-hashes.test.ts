@@ -4,7 +4,10 @@ import { status } from './parts.js';
 
 describe('state hashes', () => {
   it('rule: replicated inputs - hashes are compared at equal indexes only', () => {
-    const hashes = new StateHashes(() => 'aa');
+    const hashes = new StateHashes(
+      () => 'aa',
+      () => {},
+    );
     hashes.idle(10);
     expect(hashes.compare('n2', status({ hashIndex: 11, hash: 'bb' }))).toBeNull();
     expect(hashes.compared).toBe(0);
@@ -13,7 +16,10 @@ describe('state hashes', () => {
   });
 
   it('that differ are reported with the hashes of all nodes at that index', () => {
-    const hashes = new StateHashes(() => 'aa');
+    const hashes = new StateHashes(
+      () => 'aa',
+      () => {},
+    );
     hashes.idle(10);
     hashes.compare('n2', status({ hashIndex: 10, hash: 'aa' }));
     const found = hashes.compare('n3', status({ hashIndex: 10, hash: 'bb' }));
@@ -26,7 +32,10 @@ describe('state hashes', () => {
   });
 
   it('that agree later clear the disagreement, which is counted once', () => {
-    const hashes = new StateHashes(() => 'aa');
+    const hashes = new StateHashes(
+      () => 'aa',
+      () => {},
+    );
     hashes.idle(10);
     hashes.compare('n2', status({ hashIndex: 10, hash: 'bb' }));
     hashes.compare('n2', status({ hashIndex: 10, hash: 'bb' }));
@@ -38,7 +47,10 @@ describe('state hashes', () => {
 
   it('rule: replicated inputs - the state is hashed at fixed indexes', () => {
     let taken = 0;
-    const hashes = new StateHashes(() => String(++taken));
+    const hashes = new StateHashes(
+      () => String(++taken),
+      () => {},
+    );
     for (let index = 1; index <= 40_000; index++) hashes.applied(index);
     expect(taken).toBe(2);
     expect(hashes.newest.index).toBe(32_768);
