@@ -17,6 +17,7 @@ import { FailureGroups } from './jobs/failure-groups.js';
 import { U_FIELDS, U_ID } from './jobs/fields.js';
 import { RetainedJobs } from './jobs/retained.js';
 import { SpillPolicy } from './jobs/spill-policy.js';
+import { SpilledBodies } from './jobs/spilled-bodies.js';
 import { JobList, JobTable } from './jobs/table.js';
 import { BACKUP_LEVEL, FIRST_LEVEL, SUPPORTED_LEVEL } from './levels.js';
 import type { Session, SessionClass } from './matching/class.js';
@@ -96,6 +97,7 @@ export class State {
   // Tables with their own pages.
   readonly jobs: JobTable;
   /** Node-local: moves pages of `jobs` to disk. */
+  readonly payloads: SpilledBodies;
   readonly spillPolicy: SpillPolicy;
   readonly schedules: ScheduleTable;
   readonly functions = new FunctionTable(this.pages);
@@ -160,14 +162,15 @@ export class State {
   readonly opened: FunctionState[] = [];
 
   constructor(
-    readonly payloads: BodyStore,
+    payloads: BodyStore,
     public settings: Settings,
     readonly clusterName: string,
     spill: SpillOptions | null = null,
     level = FIRST_LEVEL,
   ) {
     this.level = level;
-    this.jobs = new JobTable(this.pages, payloads, spill?.store ?? null);
+    this.payloads = new SpilledBodies(payloads, spill?.store ?? null);
+    this.jobs = new JobTable(this.pages, this.payloads, spill?.store ?? null);
     this.spillPolicy = new SpillPolicy(this.jobs, spill?.memoryBytes ?? Number.POSITIVE_INFINITY);
     this.schedules = new ScheduleTable(this.pages, payloads);
     this.meta = new MetaPage(this);

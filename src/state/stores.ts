@@ -1,6 +1,6 @@
 /* Storage that a node provides to the state machine. */
 
-/** Stores bytes outside the JavaScript heap. Handles are node-local and never part of the replicated state; 0 is no handle. */
+/** Stores bytes outside the JavaScript heap. Handles are node-local and never part of the replicated state; `put` returns positive ones. */
 export interface BodyStore {
   put(bytes: Uint8Array): number;
   /** Returns a view that is valid until `release` of this handle. */
@@ -12,11 +12,11 @@ export interface BodyStore {
 }
 
 /**
- * Stores pages of jobs that do not fit into memory. Handles are node-local and never part of the replicated state; 0 is no
+ * Stores pages and bodies of jobs that do not fit into memory. Handles are node-local and never part of the replicated state; 0 is no
  * handle. The content does not survive the process.
  */
 export interface SpillStore {
-  /** False while the disk is full or too slow: `put` must not be called. */
+  /** False while the disk is full or too slow: no further page may be stored. */
   readonly accepts: boolean;
   /** Copies the bytes. */
   put(bytes: Uint8Array): number;

@@ -24,6 +24,9 @@ const WASTE_FILES = 4;
 const SPARE_MAX = 4;
 /** Maximum size of a read that uses the shared buffer, in bytes. */
 const READ_MAX = 1024 * 1024;
+/** A read that starts at most `GAP_MAX` bytes after the previous one is part of a series, and fetches `READ_AHEAD` bytes. */
+const GAP_MAX = 4 * 1024;
+const READ_AHEAD = 64 * 1024;
 const PREFIX = 'spill-';
 const CRC_BYTES = 4;
 
@@ -38,6 +41,8 @@ interface SpillFile {
   /** Bytes allocated in the file, and how many of them are still in use. */
   length: number;
   live: number;
+  /** Bytes whose write has ended. */
+  written: number;
 }
 
 /** Bytes that are not written to their file yet. Reads of this range are served from here. */
@@ -101,6 +106,9 @@ class SpillFiles implements OpenSpill {
   /** True after the directory was created. */
   #isCreated = false;
   #readBuffer = Buffer.alloc(0);
+  /** Handles of the first byte in `#readBuffer`, and of the byte after its content. */
+  #readFrom = 0;
+  #readTo = 0;
   /** Number of the file to be emptied; 0 if there is none. */
   #scattered = 0;
   #lastNumber = 0;
@@ -148,12 +156,7 @@ class SpillFiles implements OpenSpill {
     const file = this.#fileOf(handle);
     const offset = handle % FILE_FACTOR;
     const need = CRC_BYTES + length;
-    let bytes = this.#unwrittenBytes(file, offset, need);
-    if (bytes === null) {
-      if (this.#readBuffer.length < need && need <= READ_MAX) this.#readBuffer = Buffer.allocUnsafeSlow(need);
-      bytes = need > READ_MAX ? Buffer.allocUnsafeSlow(need) : this.#readBuffer.subarray(0, need);
-      this.#readFile(file, offset, bytes);
-    }
+    const bytes = this.#unwrittenBytes(file, offset, need) ?? this.#writtenBytes(file, handle, need);
     const content = bytes.subarray(CRC_BYTES);
     if (crc32(content) !== bytes.readUInt32LE(0)) {
       // Not reported as `DAMAGED`, because the durable data of this node is intact.
@@ -210,7 +213,7 @@ class SpillFiles implements OpenSpill {
     if (current !== null && current.length < this.#fileMax) return current;
     const number = ++this.#lastNumber;
     const path = `${this.#directory}/${PREFIX}${String(number).padStart(8, '0')}`;
-    const next: SpillFile = { number, path, file: null, length: 0, live: 0 };
+    const next: SpillFile = { number, path, file: null, length: 0, live: 0, written: 0 };
     this.#files.set(number, next);
     this.#current = next;
     if (current !== null && current.live === 0) this.#discard(current);
@@ -238,6 +241,26 @@ class SpillFiles implements OpenSpill {
       if (chunk.to === file && at >= 0 && at < chunk.used) return chunk.bytes.subarray(at, at + need);
     }
     return null;
+  }
+
+  #writtenBytes(file: SpillFile, handle: number, need: number): Buffer {
+    const offset = handle % FILE_FACTOR;
+    if (need > READ_MAX) {
+      const bytes = Buffer.allocUnsafeSlow(need);
+      this.#readFile(file, offset, bytes);
+      return bytes;
+    }
+    if (handle < this.#readFrom || handle + need > this.#readTo) {
+      const isSeries = handle > this.#readFrom && handle <= this.#readTo + GAP_MAX && need < READ_AHEAD / 8;
+      const length = isSeries ? Math.min(READ_AHEAD, file.written - offset) : need;
+      if (this.#readBuffer.length < length) this.#readBuffer = Buffer.allocUnsafeSlow(length);
+      // A failed read leaves no valid content.
+      this.#readTo = 0;
+      this.#readFile(file, offset, this.#readBuffer.subarray(0, length));
+      this.#readFrom = handle;
+      this.#readTo = handle + length;
+    }
+    return this.#readBuffer.subarray(handle - this.#readFrom, handle - this.#readFrom + need);
   }
 
   #readFile(file: SpillFile, offset: number, target: Buffer): void {
@@ -326,6 +349,7 @@ class SpillFiles implements OpenSpill {
       this.#isCreated = true;
       to.file ??= await this.#disk.open(to.path, { create: true });
       await to.file.write([bytes.subarray(0, used)], offset);
+      to.written = offset + used;
     } catch (error) {
       throw diskError(`writing ${to.path}`, error);
     }

@@ -552,7 +552,7 @@ export class History {
   finish(): void {
     while (this.cursor !== null) this.#snapshot({ kind: 0, a: 5, b: 0, c: 0 });
     this.compare();
-    // Reading all jobs loads them into memory.
+    // Reading all jobs loads their records into memory.
     const all = { function: '', states: [], uniqueKey: '', pageSize: 1_000, after: 0, budget: 10_000 };
     for (const namespace of ['default', 'other']) {
       expect(this.follower.listJobs({ ...all, namespace })).toEqual(
@@ -560,7 +560,11 @@ export class History {
       );
     }
     expect(this.follower.counts().spilledJobs).toBe(0);
-    expect(this.followerPayloads.count).toBe(this.fixture.payloads.count);
+    // Each body is either in memory or on disk, where each page may also have an image.
+    const pages = [...this.follower.pageHashes().keys()].filter((key) => key.startsWith('jobs/'));
+    const images = this.followerPayloads.count + this.followerSpill.count - this.fixture.payloads.count;
+    expect(images).toBeGreaterThanOrEqual(0);
+    expect(images).toBeLessThanOrEqual(pages.length);
     this.fixture.advance(60_000);
     this.fixture.advance(60_000);
     expect(this.fixture.core.nextDue().hasWork).toBe(false);

@@ -85,6 +85,8 @@ export class Scan implements JobScan {
   /** The page that this scan has loaded last. */
   #loaded: JobPage | null = null;
   #work = 0;
+  /** `SpilledBodies.bytesRead` when `#work` last included it. */
+  #bytesRead: number | null = null;
 
   constructor(state: State, search: JobSearch) {
     this.#state = state;
@@ -311,6 +313,9 @@ export class Scan implements JobScan {
   }
 
   #isStepOver(): boolean {
+    const { bytesRead } = this.#state.payloads;
+    this.#work += (bytesRead - (this.#bytesRead ?? bytesRead)) / PAYLOAD_BYTES_PER_UNIT;
+    this.#bytesRead = bytesRead;
     if (++this.#work < STEP) return false;
     this.#work = 0;
     return true;

@@ -1,4 +1,4 @@
-import { ByteWriter } from '../../base/bytes.js';
+import { ByteReader, ByteWriter, NO_BYTES } from '../../base/bytes.js';
 import { invariant } from '../../base/invariant.js';
 import { type FrozenPage, type PagePart, type PartName, type Skip, StatePage } from '../snapshot/page.js';
 import type { BodyStore } from '../stores.js';
@@ -21,6 +21,7 @@ import {
   U_REPLICATED,
 } from './fields.js';
 import type { History } from './history.js';
+import { packRows, unpackRows } from './packed-rows.js';
 import { type Numbers, RowPool } from './row-pool.js';
 
 /** Flags that follow the numbers of a job in the encoded page. */
@@ -106,6 +107,8 @@ export class JobPage extends StatePage implements BodySource {
   #used = 0;
   /** While the page is on disk: names of the snapshot parts that contain its large bodies. */
   #partNames: readonly PartName[] = NO_NAMES;
+  /** True if `#partNames` is out of date. */
+  #hasNewBodies = false;
   #hasWaitersOnDisk = false;
 
   constructor(
@@ -208,13 +211,13 @@ export class JobPage extends StatePage implements BodySource {
     else this.setMore(row, M_RESULT, handle);
   }
 
-  /** Releases the payloads and results of all jobs. Their handles are invalid afterwards. */
+  /** Releases the payloads and results that are in memory. Their handles are invalid afterwards. */
   releaseBodies(): void {
     for (const row of this.rows) {
       if (row < 0) continue;
-      for (const column of [0, 1]) {
+      for (let column = 0; column < 2; column++) {
         const handle = this.body(row, column);
-        if (handle !== 0) this.payloads.release(handle);
+        if (handle > 0) this.payloads.release(handle);
       }
     }
   }
@@ -240,16 +243,26 @@ export class JobPage extends StatePage implements BodySource {
     this.attachments.hash(into);
   }
 
+  /** The rows stay packed until the snapshot reaches them, because jobs in random order freeze all pages within seconds. */
   override freeze(): FrozenPage {
     const copy = new JobPage(this.number, this.payloads, 0);
     copy.version = this.version;
     copy.count = this.count;
-    copy.#setArrays(this.f.slice(), ownOrNull(this.more)?.slice() ?? NO_MORE);
-    copy.rows = this.rows.slice();
+    scratch.reset();
+    this.writeRows(scratch);
+    const rows = scratch.take();
     if (this.bodyVersions !== ALL_INLINE) copy.bodyVersions = (this.bodyVersions as Float64Array).slice();
-    copy.extras = this.extras?.map((extras) => extras && { ...extras }) ?? null;
+    if (this.extras !== null) {
+      const used = this.rows.filter((row) => row >= 0);
+      copy.extras = Array.from(used, (row) => this.extrasOf(row)).map((extras) => extras && { ...extras });
+    }
     copy.attachments.copyFrom(this.attachments);
-    return copy.freezeInPlace();
+    return {
+      get parts() {
+        copy.readRows(new ByteReader(rows));
+        return copy.freezeInPlace().parts;
+      },
+    };
   }
 
   override freezeInPlace(skip: Skip = () => false): FrozenPage {
@@ -288,6 +301,7 @@ export class JobPage extends StatePage implements BodySource {
       this.bodyVersions = new Float64Array(BODY_GROUPS);
     }
     (this.bodyVersions as Float64Array)[group] = version;
+    this.#hasNewBodies = true;
   }
 
   /** Removes the jobs from memory. Their image on disk must be up to date. */
@@ -298,10 +312,9 @@ export class JobPage extends StatePage implements BodySource {
       if (row >= 0) states |= 1 << (this.u[row * U_FIELDS + U_FLAGS]! & FLAG_STATE);
     }
     this.statesOnDisk = states;
-    this.#partNames =
-      this.bodyVersions === ALL_INLINE
-        ? NO_NAMES
-        : freezeBodies(this).map(({ key, version }) => ({ key, version }));
+    if (this.#hasNewBodies)
+      this.#partNames = freezeBodies(this).map(({ key, version }) => ({ key, version }));
+    this.#hasNewBodies = false;
     this.releaseBodies();
     this.retire();
     this.rows = NO_ROWS;
@@ -312,13 +325,24 @@ export class JobPage extends StatePage implements BodySource {
     this.spilledTo = loader;
   }
 
-  /** Prepares the page for loading its image from disk. Allocates empty rows, which the caller must fill from row 0 on. */
-  reload(): void {
+  /** Writes the numbers of all jobs, including the node-local ones. */
+  writeRows(writer: ByteWriter): void {
+    for (let place = 0; place < JOBS_PER_PAGE; place++) if (this.rows[place]! >= 0) writer.u8(place);
+    writer.bytes(packRows(this.f, F_FIELDS, this.rows));
+    const more = ownOrNull(this.more);
+    writer.bytes(more === null ? NO_BYTES : packRows(more, M_FIELDS, this.rows));
+  }
+
+  /** Reads the bytes of `writeRows` into a page without rows. The jobs get the rows from 0 on, in the order of their seqs. */
+  readRows(reader: ByteReader): void {
     this.#capacity = this.count > FIRST_ROWS ? JOBS_PER_PAGE : FIRST_ROWS;
     this.#used = this.count;
     this.#setArrays(spare.take(this.#capacity), NO_MORE);
     this.rows = new Int16Array(JOBS_PER_PAGE).fill(-1);
-    this.#partNames = NO_NAMES;
+    for (let row = 0; row < this.count; row++) this.rows[reader.u8()] = row;
+    unpackRows(reader.bytes(), this.f, F_FIELDS);
+    const more = reader.bytes();
+    if (more.length > 0) unpackRows(more, this.ownMore(), M_FIELDS);
     this.statesOnDisk = 0;
     this.#hasWaitersOnDisk = false;
     this.spilledTo = null;

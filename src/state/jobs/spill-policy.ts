@@ -23,6 +23,9 @@ const PAGE_BYTES = 64 * 1024;
  * queues: the newer ones, except the very newest. So a backlog that slightly exceeds the memory has few pages on disk, and the
  * jobs that run next are in memory. Each call examines a few pages and continues where the last one stopped. Without pressure on
  * memory or disk it does nothing.
+ *
+ * A page with delayed, running or ended jobs first gives up only its bodies. Such jobs are used in any order, and each use would
+ * load the page. Its records follow only if records alone fill the memory outside `NEWEST_SHARE`.
  */
 export class SpillPolicy {
   readonly #jobs: JobTable;
@@ -64,7 +67,10 @@ export class SpillPolicy {
    * @param all also move pages whose jobs changed recently
    */
   run(all = false): boolean {
+    const { payloads } = this.#jobs;
+    if (payloads.failure !== null) throw payloads.failure;
     if (!this.hasWork) return false;
+    const isTidying = payloads.tidy();
     let examinable = EXAMINED_MAX;
     let unloaded = 0;
     const { pageNumbers } = this.#jobs;
@@ -85,7 +91,7 @@ export class SpillPolicy {
     if (at < 0) this.#downFrom = -1;
     this.#examinedSinceUnload = unloaded > 0 ? 0 : this.#examinedSinceUnload + EXAMINED_MAX - examinable;
     // Gives up only after two rounds, because it takes two visits to see that the version of a page has not changed.
-    const hasMore = this.#examinedSinceUnload < 2 * pageNumbers.length && this.hasWork;
+    const hasMore = (isTidying || this.#examinedSinceUnload < 2 * pageNumbers.length) && this.hasWork;
     if (!hasMore) this.#endRound();
     return hasMore;
   }
@@ -108,16 +114,21 @@ export class SpillPolicy {
     const page = this.#jobs.peek(number);
     if (page === null) return false;
     this.#jobs.spill.tidy(page);
-    if (!mayUnload || !this.isOverLimit) return false;
-    const isQuiet = all || page.more === NO_MORE || page.seenVersion === page.version;
+    if (page.spilledTo !== null || !this.isOverLimit) return false;
+    if (page.more === NO_MORE) return mayUnload && this.#jobs.unload(page);
+    const isQuiet = all || page.seenVersion === page.version;
     page.seenVersion = page.version;
-    return isQuiet && this.#jobs.unload(page);
+    if (!isQuiet) return false;
+    const { spill, memoryUse } = this.#jobs;
+    if (spill.unloadBodies(page)) return true;
+    return mayUnload && memoryUse.bytes > this.#bytesMax * (1 - NEWEST_SHARE) && this.#jobs.unload(page);
   }
 
   #newestPages(): number {
-    const { memoryBytes, pageNumbers, spill } = this.#jobs;
-    const inMemory = pageNumbers.length - spill.pages;
-    const pageBytes = inMemory <= 0 ? PAGE_BYTES : memoryBytes / inMemory;
+    const { memoryUse, payloads, pageCount, spill } = this.#jobs;
+    const inMemory = pageCount - spill.pages;
+    const bodyBytes = payloads.bytes / Math.max(1, inMemory - spill.bodilessPages);
+    const pageBytes = inMemory <= 0 ? PAGE_BYTES : memoryUse.bytes / inMemory + bodyBytes;
     return 1 + Math.floor((this.#bytesMax * NEWEST_SHARE) / pageBytes);
   }
 }

@@ -2,25 +2,42 @@ import { ByteReader, ByteWriter } from '../../base/bytes.js';
 import type { Pages } from '../snapshot/page.js';
 import type { SpillStore } from '../stores.js';
 import { readImage, writeImage } from './image.js';
-import type { JobPage, PageLoader } from './page.js';
+import { type JobPage, NO_MORE, type PageLoader } from './page.js';
+import type { SpilledBodies } from './spilled-bodies.js';
 
 const WRITER_BYTES = 64 * 1024;
 /** A writer that has grown beyond this size is replaced. */
 const WRITER_BYTES_MAX = 1024 * 1024;
+/** Size from which a body is never part of an image. This limits the time for which the load of a page blocks the node. */
+const LARGE_BODY_BYTES = 4 * 1024;
 
 /**
  * Moves pages of jobs to disk and back. Replicas may differ in which pages are on disk, because this never changes the content of
  * a page. A page is loaded as a whole as soon as one of its jobs is used. Its image on disk stays valid until the page changes.
+ *
+ * The jobs of a page without second parts (see fields.ts) only wait in their queues and are needed together, so its image includes
+ * their bodies. Other jobs are needed one by one, at any time. Their bodies are written once, apart from the image.
  */
 export class Spill implements PageLoader {
   readonly #pages: Pages;
   readonly #store: SpillStore | null;
+  readonly #bodies: SpilledBodies;
+  readonly #releaseAfterSnapshot: (handle: number) => void;
+  /** Pages in memory whose bodies were moved to disk. */
+  readonly #bodiless = new Set<JobPage>();
   #writer = new ByteWriter(WRITER_BYTES);
   #jobs = 0;
   #unloadedPages = 0;
   #loads = 0;
 
-  constructor(pages: Pages, store: SpillStore | null) {
+  constructor(
+    pages: Pages,
+    store: SpillStore | null,
+    bodies: SpilledBodies,
+    releaseAfterSnapshot: (handle: number) => void,
+  ) {
+    this.#bodies = bodies;
+    this.#releaseAfterSnapshot = releaseAfterSnapshot;
     this.#pages = pages;
     this.#store = store;
   }
@@ -33,6 +50,11 @@ export class Spill implements PageLoader {
   /** Number of pages whose jobs are only on disk. */
   get pages(): number {
     return this.#unloadedPages;
+  }
+
+  /** Number of pages that have only their records in memory. */
+  get bodilessPages(): number {
+    return this.#bodiless.size;
   }
 
   /** Number of pages loaded from disk so far. */
@@ -51,10 +73,11 @@ export class Spill implements PageLoader {
   unload(page: JobPage): boolean {
     const store = this.#store;
     if (store === null || page.spilledTo !== null || page.isRemoved) return false;
-    // A running snapshot needs the content of these pages in memory.
-    if (page.frozen !== null || page === this.#pages.beingWritten) return false;
-    if (page.image === 0 || page.imageVersion !== page.version) {
+    // A running snapshot needs the bodies that the image would contain.
+    if (page === this.#pages.beingWritten || (page.frozen !== null && page.more === NO_MORE)) return false;
+    if (page.image === 0 || page.imageVersion !== page.version || page.frozen !== null) {
       if (!store.accepts) return false;
+      this.#moveBodies(page, page.more === NO_MORE ? LARGE_BODY_BYTES : 0);
       this.#pages.updateHash(page);
       this.releaseImage(page);
       const writer = this.#writer;
@@ -67,17 +90,43 @@ export class Spill implements PageLoader {
     }
     this.#jobs += page.count;
     this.#unloadedPages++;
+    this.#bodiless.delete(page);
     page.unload(this);
     return true;
   }
 
+  /** Moves the bodies of a page to disk, and leaves its records in memory. Returns false if it moved none. */
+  unloadBodies(page: JobPage): boolean {
+    if (!this.accepts || page.frozen !== null || page === this.#pages.beingWritten) return false;
+    this.#bodiless.add(page);
+    return this.#moveBodies(page, 0);
+  }
+
+  #moveBodies(page: JobPage, bytesMin: number): boolean {
+    const bodies = this.#bodies;
+    let hasMoved = false;
+    for (const row of page.rows) {
+      if (row < 0) continue;
+      for (let column = 0; column < 2; column++) {
+        const handle = page.body(row, column);
+        if (handle <= 0 || bodies.length(handle) < bytesMin) continue;
+        page.setBody(row, column, bodies.copyToDisk(handle));
+        if (page.frozen === null) bodies.release(handle);
+        else this.#releaseAfterSnapshot(handle);
+        hasMoved = true;
+      }
+    }
+    if (hasMoved) this.releaseImage(page);
+    return hasMoved;
+  }
+
   load(page: JobPage): void {
     const bytes = this.#store!.get(page.image, page.imageBytes);
-    page.reload();
     readImage(page, new ByteReader(bytes));
     this.#jobs -= page.count;
     this.#unloadedPages--;
     this.#loads++;
+    if (page.more !== NO_MORE) this.#bodiless.add(page);
   }
 
   /** Releases the image of a page. */
@@ -89,6 +138,7 @@ export class Spill implements PageLoader {
 
   /** Releases the image of a page that is removed. */
   removePage(page: JobPage): void {
+    this.#bodiless.delete(page);
     if (page.spilledTo !== null) {
       this.#jobs -= page.count;
       this.#unloadedPages--;

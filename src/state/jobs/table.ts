@@ -1,11 +1,12 @@
 import { invariant } from '../../base/invariant.js';
 import { firstAtLeast } from '../../base/search.js';
 import type { Pages } from '../snapshot/page.js';
-import type { BodyStore, SpillStore } from '../stores.js';
+import type { SpillStore } from '../stores.js';
 import { INLINE_BODY_BYTES } from './body-pages.js';
 import { F_FIELDS, JOBS_PER_PAGE, L_PREV, M_FIELDS, M_FN_PREV } from './fields.js';
 import { JobPage, type MemoryUse } from './page.js';
 import { Spill } from './spill.js';
+import type { SpilledBodies } from './spilled-bodies.js';
 
 /** Number of recently used pages that are found without a look-up in the map. */
 const CACHED_PAGES = 1024;
@@ -65,14 +66,18 @@ export class JobTable {
 
   constructor(
     readonly pages: Pages,
-    readonly payloads: BodyStore,
+    readonly payloads: SpilledBodies,
     store: SpillStore | null = null,
   ) {
-    this.spill = new Spill(pages, store);
+    this.spill = new Spill(pages, store, payloads, (handle) => this.#release(handle));
   }
 
   get size(): number {
     return this.#size;
+  }
+
+  get pageCount(): number {
+    return this.#pages.size;
   }
 
   /** Numbers of the pages, ascending. May contain removed pages. */
@@ -223,6 +228,7 @@ export class JobTable {
       this.spill.removePage(page);
       page.releaseBodies();
     }
+    this.payloads.releaseAllOnDisk();
   }
 
   push(list: JobList, { seq, page, row }: JobPlace): void {

@@ -60,6 +60,7 @@ export class MapSpill implements SpillStore {
   readonly #images = new Map<number, Uint8Array>();
   #last = 0;
   accepts = true;
+  #scattered = 0;
   puts = 0;
 
   get count(): number {
@@ -69,6 +70,7 @@ export class MapSpill implements SpillStore {
   put(bytes: Uint8Array): number {
     this.puts++;
     this.#images.set(++this.#last, Uint8Array.from(bytes));
+    if (this.isScattered(this.#last)) this.#scattered++;
     return this.#last;
   }
 
@@ -79,12 +81,13 @@ export class MapSpill implements SpillStore {
   }
 
   release(handle: number, length: number): void {
-    this.get(handle, length);
+    if (this.#images.get(handle)?.length !== length) throw new Error(`no image ${handle} of ${length} bytes`);
+    if (this.isScattered(handle)) this.#scattered--;
     this.#images.delete(handle);
   }
 
   get isWasteful(): boolean {
-    return [...this.#images.keys()].some((handle) => this.isScattered(handle));
+    return this.#scattered > 0;
   }
 
   /** True for every third image, so that the core moves some of them. */

@@ -1,7 +1,8 @@
 /** Tests of the files for data that does not fit into memory: stored data is found, and unused files are deleted. */
 
-import { describe, expect, it, onTestFinished } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { SILENT_LOG } from '../../../src/base/log.js';
+import type { DiskFile } from '../../../src/storage/disk.js';
 import { type OpenSpill, openSpill, realDisk } from '../../../src/storage/index.js';
 import { MemoryDisk } from '../../simulator/memory-disk.js';
 import { logTo } from '../../support/log.js';
@@ -35,6 +36,21 @@ async function settled(): Promise<void> {
 const filled = (length: number, value: number): Buffer => Buffer.alloc(length, value);
 
 describe('spilled bytes', () => {
+  it('are read in large pieces in their order, and singly out of order', async () => {
+    const disk = new MemoryDisk().mount();
+    const open = vi.spyOn(disk, 'open');
+    const spill = await openSpill(disk, DIRECTORY, { clock: new ManualClock(), log: SILENT_LOG });
+    onTestFinished(() => spill.close());
+    const handles = Array.from({ length: 1_200 }, (_, i) => spill.put(filled(1_000, i)));
+    await settled();
+    const read = vi.spyOn((await open.mock.results[0]!.value) as DiskFile, 'readSync');
+    const isRight = (i: number): boolean => filled(1_000, i).equals(spill.get(handles[i]!, 1_000));
+    expect([500, 20, 900].every(isRight)).toBe(true);
+    expect(read.mock.calls.map(([, target]) => target.length)).toEqual([1_004, 1_004, 1_004]);
+    expect(handles.every((_, i) => isRight(i))).toBe(true);
+    expect(read.mock.calls.length).toBeLessThan(25);
+  });
+
   it('of any size can be read until they are released, even before they are written to disk', async () => {
     await inTemporaryDirectory(async (path) => {
       const clock = new ManualClock();
