@@ -161,6 +161,10 @@ class StateMachine implements Core {
     return this.#state.access.copy();
   }
 
+  get lastFollowWall(): number {
+    return this.#state.lastFollowWall;
+  }
+
   get lastBackupWall(): number {
     return this.#state.lastBackupWall;
   }

@@ -366,6 +366,8 @@ export interface Core {
   exportAccess(): AccessCopy;
   /** Wall ms up to which the newest backup contains all changes; 0: no backup is recorded. */
   readonly lastBackupWall: number;
+  /** As `lastBackupWall`, but only for copies of the log. */
+  readonly lastFollowWall: number;
 
   beginSnapshot(): SnapshotCursor;
   /** Drops the current state and starts to restore a snapshot. */

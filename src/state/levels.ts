@@ -41,6 +41,8 @@
  *   - A job that started for a Gearman worker, but did not reach it, returns to its place and costs no attempt.
  *   - The tombstone of a job has a digest of its namespace, which conditions check.
  *   - The commands `scheduleWithin`, `leaseWithdraw` and `sessionAttachFrom`.
+ *   - The command `noteFollow`, and its time in `meta`. A restored or recovered cluster has no recorded backup.
+ *   - A restore adds the age of the backup to the elapsed time.
  */
 export const FIRST_LEVEL = 1;
 
@@ -49,6 +51,9 @@ export const CORRECTED_LEVEL = 5;
 
 /** First feature level that records backups and restores. */
 export const BACKUP_LEVEL = 5;
+
+/** First feature level that records how far the log is backed up. */
+export const FOLLOW_LEVEL = 6;
 
 /** First feature level that checks the namespace of a deleted predecessor, and the function of a schedule that is changed. */
 export const SCOPE_LEVEL = 6;

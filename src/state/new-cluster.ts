@@ -1,8 +1,9 @@
 import { advanceTo } from './apply.js';
 import { functionsFull } from './commands/submit.js';
+import { reviewGroup } from './groups/lifecycle.js';
 import type { Restore } from './interface.js';
 import { startWaiterGrace } from './jobs/waiters.js';
-import { SUPPORTED_LEVEL } from './levels.js';
+import { FOLLOW_LEVEL, SUPPORTED_LEVEL } from './levels.js';
 import { removeIfDone } from './matching/classes.js';
 import { beginClose, releaseJobs } from './sessions-end.js';
 import { numberBase, type State } from './state.js';
@@ -52,6 +53,8 @@ export function startNewCluster(state: State, members: Uint8Array, wall: number)
   if (state.lostData?.ids === true) state.dedupe.refuseBefore(state.wall + 1);
   if (state.lostData?.access === true) state.access.lockDown();
   state.lostData = null;
+  // The stores of the old cluster refuse the new one.
+  if (state.level >= FOLLOW_LEVEL) state.lastBackupWall = state.lastFollowWall = 0;
   state.configuration = state.index;
   state.members = Buffer.from(members);
 }
@@ -74,14 +77,30 @@ export function startRestoredCluster(state: State, { wall, members, access }: Re
       `the clock of this machine is wrong: the backup is from ${new Date(state.wall).toISOString()}`,
     );
   }
+  // The index is the later time in a restored state that has never run. Its age up to that restore is already counted.
+  const ageUs = index - Math.max(numberAt(state.wall), state.index);
   advanceTo(state, index);
   state.level = SUPPORTED_LEVEL;
-  state.lastBackupWall = state.wall;
+  letTimePass(state, ageUs);
   state.restoredWall = Number.POSITIVE_INFINITY;
   startNewCluster(state, members, wall);
   if (access === 'drop') state.access.dropTokens();
   else if (access !== 'keep') state.access.replaceBy(access);
   pauseAll(state);
+}
+
+/**
+ * Lets snoozes, backoff, pauses of keys and unique windows end at their original times. The time does not count as idle time of open
+ * groups, because their producers had no cluster to submit to.
+ */
+function letTimePass(state: State, us: number): void {
+  state.elapsedUs += us;
+  for (const group of state.groups.rows.after(0)) {
+    if (!group.isOpen) continue;
+    state.groups.rows.touch(group);
+    group.activeUs += us;
+    reviewGroup(state, group);
+  }
 }
 
 /** Pauses all functions, including those that only a schedule names. */

@@ -18,7 +18,7 @@ import { U_FIELDS, U_ID } from './jobs/fields.js';
 import { RetainedJobs } from './jobs/retained.js';
 import { SpillPolicy } from './jobs/spill-policy.js';
 import { JobList, JobTable } from './jobs/table.js';
-import { BACKUP_LEVEL, FIRST_LEVEL, SUPPORTED_LEVEL } from './levels.js';
+import { BACKUP_LEVEL, FIRST_LEVEL, FOLLOW_LEVEL, SUPPORTED_LEVEL } from './levels.js';
 import type { Session, SessionClass } from './matching/class.js';
 import { type NodeState, NodeTable } from './nodes.js';
 import { record } from './record-format.js';
@@ -84,6 +84,8 @@ export class State {
   jobsReplaced = 0;
   /** Wall ms up to which the newest backup contains all changes; 0: no backup is recorded. */
   lastBackupWall = 0;
+  /** As `lastBackupWall`, but only for copies of the log. */
+  lastFollowWall = 0;
   /** Wall ms of the first entry after the latest restore from a backup. Infinity until that entry; 0: never restored. */
   restoredWall = 0;
   members: Buffer = Buffer.alloc(0);
@@ -215,7 +217,7 @@ export function readLevel(reader: ByteReader): number {
 
 /**
  * The page `meta` has: format, level, name of the cluster, log index, `COUNTERS`, `SETTING_VALUES`, `UNFINISHED`, from
- * `GROUP_LEVEL` on `GROUP_COUNTERS`, and from `BACKUP_LEVEL` on `BACKUP_TIMES`.
+ * `GROUP_LEVEL` on `GROUP_COUNTERS`, from `BACKUP_LEVEL` on `BACKUP_TIMES`, and from `FOLLOW_LEVEL` on `lastFollowWall`.
  */
 const COUNTERS = record({
   partition: f64,
@@ -271,6 +273,7 @@ class MetaPage extends PlainPage {
     UNFINISHED.write(writer, state);
     if (state.level >= GROUP_LEVEL) GROUP_COUNTERS.write(writer, state);
     if (state.level >= BACKUP_LEVEL) BACKUP_TIMES.write(writer, state);
+    if (state.level >= FOLLOW_LEVEL) writer.f64(state.lastFollowWall);
   }
 
   restore(reader: ByteReader): void {
@@ -287,5 +290,6 @@ class MetaPage extends PlainPage {
     UNFINISHED.readInto(reader, state);
     if (state.level >= GROUP_LEVEL) GROUP_COUNTERS.readInto(reader, state);
     if (state.level >= BACKUP_LEVEL) BACKUP_TIMES.readInto(reader, state);
+    if (state.level >= FOLLOW_LEVEL) state.lastFollowWall = reader.f64();
   }
 }

@@ -1,5 +1,5 @@
 import { count } from '../format.js';
-import { BACKUP_LEVEL } from '../levels.js';
+import { BACKUP_LEVEL, FOLLOW_LEVEL } from '../levels.js';
 import { reopen } from '../matching/match.js';
 import { record } from '../record-format.js';
 import { declare } from './declare.js';
@@ -13,6 +13,19 @@ export const noteBackup = declare({
   answers: 1,
   apply(state, { wall }) {
     state.lastBackupWall = Math.max(state.lastBackupWall, Math.min(wall, state.wall));
+    answer(state, {});
+  },
+});
+
+/** As `noteBackup`, for a copy of the log. The time 0 reports that the store has lost the backup, and withdraws both records. */
+export const noteFollow = declare({
+  number: 73,
+  level: FOLLOW_LEVEL,
+  fields: record({ wall: count }),
+  answers: 1,
+  apply(state, { wall }) {
+    state.lastFollowWall = wall === 0 ? 0 : Math.max(state.lastFollowWall, Math.min(wall, state.wall));
+    state.lastBackupWall = wall === 0 ? 0 : Math.max(state.lastBackupWall, state.lastFollowWall);
     answer(state, {});
   },
 });

@@ -1,10 +1,11 @@
 /** Goal: the state of a backup becomes a cluster that repeats no number, and starts no job until an operator allows it. */
 import { describe, expect, it } from 'vitest';
 import type { Timing } from '../../../src/base/cron-timing.js';
-import { noteBackup, resumeRestored } from '../../../src/state/commands/backups.js';
+import { noteBackup, noteFollow, resumeRestored } from '../../../src/state/commands/backups.js';
 import { encodeEntry, entryWall, type Restore, SUPPORTED_LEVEL } from '../../../src/state/index.js';
 import { accessContent, changeAccess, grantOf, keyOf } from './access-fixture.js';
 import { CoreFixture, complete } from './fixture.js';
+import { createGroup, groupState } from './group-fixture.js';
 import { DAY, HOUR, MIDNIGHT, MINUTE, TimingFixture } from './timing-fixture.js';
 
 const members = Buffer.from('members');
@@ -21,6 +22,7 @@ function restored(
   const started = copy.replica();
   expect(started.core.stateHash()).toBe(copy.core.stateHash());
   started.wall = startWall;
+  started.elapsedUs = started.core.elapsedUs;
   started.startNode('n1', 9);
   return started;
 }
@@ -205,7 +207,7 @@ describe('access after a restore', () => {
   });
 });
 
-it('the time of the last backup only rises, never lies in the future, and after a restore is that of the data', () => {
+it('the time of the last backup only rises, never lies in the future, and is not inherited', () => {
   const fixture = atNewestLevel();
   const { wall } = fixture;
   const note = (ms: number): number => {
@@ -215,7 +217,49 @@ it('the time of the last backup only rises, never lies in the future, and after 
   expect(fixture.core.lastBackupWall).toBe(0);
   expect([-50, -90, -10, DAY].map(note)).toEqual([-50, -50, -10, 0]);
   fixture.advance(HOUR);
-  expect(restored(fixture, wall + DAY).core.lastBackupWall).toBe(wall + HOUR);
+  expect(restored(fixture, wall + DAY).core.lastBackupWall).toBe(0);
+  fixture.core.startNewCluster(fixture.core.appliedIndex + 1, members, fixture.wall);
+  expect(fixture.core.lastBackupWall).toBe(0);
+});
+
+it('a copy of the log has a time of its own, and can withdraw both times', () => {
+  const fixture = atNewestLevel();
+  const after = (note: typeof noteBackup, wall: number): number[] => {
+    fixture.do((b) => note({ wall }).encode(b));
+    const { core } = fixture.replica();
+    return [core.lastBackupWall, core.lastFollowWall];
+  };
+  expect(after(noteFollow, 5)).toEqual([5, 5]);
+  expect(after(noteBackup, 9)).toEqual([9, 5]);
+  expect(after(noteFollow, 4)).toEqual([9, 5]);
+  expect(restored(fixture, fixture.wall + 1).core.lastFollowWall).toBe(0);
+  expect(after(noteFollow, 0)).toEqual([0, 0]);
+});
+
+it.each([1, 2])('snoozed jobs are due at their original times after %i restores', (restores) => {
+  const live = atNewestLevel();
+  const session = live.open(2);
+  const seqs = [HOUR, DAY + HOUR].map((delayMs) => {
+    const seq = live.submit();
+    live.outcome(session, { kind: 'snooze', seq, token: live.token(seq), delayMs });
+    return seq;
+  });
+  if (restores === 2) live.core.startRestoredCluster({ wall: live.wall + DAY / 2, members, access: 'keep' });
+  const fixture = restored(live, live.wall + DAY);
+  fixture.advance(HOUR - 1);
+  expect(seqs.map((seq) => fixture.state(seq))).toEqual(['queued', 'scheduled']);
+  fixture.advance(1);
+  expect(fixture.state(seqs[1]!)).toBe('queued');
+});
+
+it('an open group keeps the rest of its idle timeout after a restore', () => {
+  const live = atNewestLevel();
+  createGroup(live, 'g', { idleTimeoutMs: HOUR });
+  const fixture = restored(live, live.wall + DAY);
+  fixture.advance(HOUR - 1);
+  expect(groupState(fixture, 'g')).toBe('open');
+  fixture.advance(1);
+  expect(groupState(fixture, 'g')).toBe('failed');
 });
 
 it('the time of an entry is read without applying it', () => {
