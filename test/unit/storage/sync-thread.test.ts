@@ -20,7 +20,7 @@ it('the sync thread takes one small write at a time, and reports errors of the w
 
   await expect(thread.write(fds[1], parts, 0)).rejects.toMatchObject({ code: 'EBADF', syscall: 'write' });
   await expect(thread.write(fds[2], parts, 0)).rejects.toMatchObject({ syscall: 'fdatasync' });
-  expect(thread.write(fds[0], [Buffer.alloc(1 << 20)], 0)).toBeNull();
+  expect(thread.write(fds[0], [Buffer.alloc(4 << 20)], 0)).toBeNull();
   const pending = thread.write(fds[0], parts, 3);
   expect(thread.write(fds[0], [Buffer.from('no')], 0)).toBeNull();
   await pending;
