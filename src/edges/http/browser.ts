@@ -12,6 +12,7 @@ export interface HttpNames {
   others(): readonly string[];
 }
 
+const PARSED_MAX = 64;
 const LOOPBACK = /^(localhost|\[::1\])(?=:|$)/;
 
 /** Other loopback addresses do not count, because a proxy beside the node may use them for traffic from other machines. */
@@ -33,6 +34,8 @@ export class BrowserChecks {
   readonly #names: HttpNames;
   readonly #front: FrontPort;
   readonly #isOpen: boolean;
+  /** Results of `#nameIn`, because each request would parse the same few addresses. */
+  readonly #parsed = new Map<string, string | undefined>();
 
   /** `isOpen`: the setting `http-open`. */
   constructor(names: HttpNames, front: FrontPort, isOpen: boolean) {
@@ -70,12 +73,12 @@ export class BrowserChecks {
   hostProblem(request: IncomingMessage): string | null {
     const { host } = request.headers;
     if (host === undefined || this.#protocol(request) === 'https:') return null;
-    const name = parseHost('http:', host)?.hostname;
+    const name = this.#nameIn(host);
     if (name === undefined) return 'the Host header is invalid: expected a name and an optional port';
     if (name === 'localhost' || name.startsWith('[') || isIP(name) !== 0) return null;
     const { hosts, own } = this.#names;
     if (
-      [...hosts, own, ...this.#names.others()].some((known) => parseHost('http:', known)?.hostname === name)
+      [...hosts, own, ...this.#names.others()].some((known) => this.#nameIn(known) === name)
     )
       return null;
     return `the name ${name} is not accepted without a credential: add ${name} to the setting dashboard-hosts, or use the IP address`;
@@ -106,6 +109,12 @@ export class BrowserChecks {
       "frame-ancestors 'none'",
       "require-trusted-types-for 'script'",
     ].join('; ');
+  }
+
+  #nameIn(host: string): string | undefined {
+    if (this.#parsed.size > PARSED_MAX) this.#parsed.clear();
+    if (!this.#parsed.has(host)) this.#parsed.set(host, parseHost('http:', host)?.hostname);
+    return this.#parsed.get(host);
   }
 
   #isMember(page: URL): boolean {

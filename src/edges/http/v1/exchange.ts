@@ -19,6 +19,7 @@ export class Exchange {
   submittedId: string | undefined;
   readonly #limits: PlainLimits;
   readonly #controller = new AbortController();
+  #receivedBytes = 0;
 
   constructor(request: IncomingMessage, response: ServerResponse, clock: Clock, limits: PlainLimits) {
     this.request = request;
@@ -88,8 +89,10 @@ export class Exchange {
       const chunk: Buffer | null = request.read();
       if (chunk !== null) {
         leftMs = Math.min(clientMs, leftMs + chunk.length);
+        this.#receivedBytes += chunk.length;
         yield chunk;
-      } else if (request.complete) {
+      } else if (this.#isComplete) {
+        request.resume();
         return;
       } else {
         const sinceMs = clock.monotonicMs();
@@ -102,7 +105,7 @@ export class Exchange {
 
   async send({ status, headers, body }: Reply): Promise<void> {
     const { request, response } = this;
-    const isUnread = this.bodySize !== 0 && !request.complete;
+    const isUnread = this.bodySize !== 0 && !this.#isComplete;
     if (isUnread) response.setHeader('Connection', 'close');
     writeHead(response, status, headers, Buffer.byteLength(body));
     if (!isUnread) {
@@ -127,6 +130,11 @@ export class Exchange {
       response.write(chunk);
     }
     response.end();
+  }
+
+  /** Node.js sets `complete` only after it has delivered the last chunk. */
+  get #isComplete(): boolean {
+    return this.request.complete || this.#receivedBytes === Number(this.request.headers['content-length']);
   }
 
   #failSlow(activity: string): never {

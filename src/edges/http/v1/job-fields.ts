@@ -2,6 +2,7 @@
 
 import { Priority, RetryPolicy } from '../../../../proto/gen/gearmesh/v1/common.js';
 import type { JobSpec as ProtoSpec } from '../../../../proto/gen/gearmesh/v1/job.js';
+import { NO_BYTES } from '../../../base/bytes.js';
 import { isoTime } from '../../../base/date-time.js';
 import type { Complete, Exhaustive } from '../../../base/fields.js';
 import type { Assignment } from '../../../node/contract/interface.js';
@@ -60,7 +61,7 @@ export function readSpec(call: Call, foreground: boolean): JobSpec {
   const wanted: Complete<ProtoSpec> = {
     id: options.read('id') ?? '',
     function: target,
-    payload: new Uint8Array(0),
+    payload: NO_BYTES,
     payloadBlob: undefined,
     after: [],
     groupId: '',

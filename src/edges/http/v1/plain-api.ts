@@ -73,8 +73,8 @@ export class PlainApi {
     exchanges.add(exchange);
     socket.setTimeout(0);
     const [path = '', ...query] = request.url!.split('?');
-    const onPath = ROUTES.filter(({ pattern }) => pattern.test(path));
-    const route = onPath.find((one) => methodsOf(one).includes(request.method!)) ?? onPath[0];
+    const isOnPath = ({ pattern }: Route): boolean => pattern.test(path);
+    const route = ROUTES.find((one) => isOnPath(one) && methodsOf(one).includes(request.method!)) ?? ROUTES.find(isOnPath);
     const send = (reply: Reply): Promise<void> => {
       if (this.#isClosed || this.#parts.isSick?.() || access.isExhausted(request))
         response.setHeader('Connection', 'close');
