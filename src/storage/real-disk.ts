@@ -5,6 +5,7 @@ import { lengthOf } from '../base/bytes.js';
 import type { Disk, DiskFile } from './disk.js';
 import { systemCode } from './errors.js';
 import { lockPath } from './real-lock.js';
+import { sharedSyncs } from './shared-syncs.js';
 import { SyncThread } from './sync-thread.js';
 
 const syncThread = new SyncThread();
@@ -164,7 +165,7 @@ export function realDisk(): Disk {
     makeDirectory: (path) => makeDirectory(resolve(path)),
     rename: (from, to) => fs.rename(from, to),
     remove: (path) => fs.unlink(path),
-    syncDirectory,
+    syncDirectory: sharedSyncs(syncDirectory),
     lock: lockPath,
     async freeBytes(path) {
       const { bavail, bsize } = await fs.statfs(path);
