@@ -98,8 +98,8 @@ export class State {
 
   // Tables with their own pages.
   readonly jobs: JobTable;
-  /** Node-local: moves pages of `jobs` to disk. */
   readonly payloads: SpilledBodies;
+  /** Node-local: moves pages of `jobs` to disk. */
   readonly spillPolicy: SpillPolicy;
   readonly schedules: ScheduleTable;
   readonly functions = new FunctionTable(this.pages);

@@ -17,7 +17,7 @@ const WORK_PATH = WorkerServiceService.work.path;
 const SUBMIT_PATH = JobServiceService.submitStream.path;
 /** Size of a full DATA frame of HTTP/2. A stream with smaller ones hardly fills its window. */
 const FULL_FRAME_BYTES = 16_384;
-/** Time for which a long-lived stream gets a large window, milliseconds. */
+/** Time without a full frame after which a long-lived stream returns its large window, milliseconds. */
 const LOAN_MS = 2_000;
 
 interface Connection {
@@ -138,16 +138,22 @@ export class Connections {
   /** Treats a stream as an upload for as long as it carries large payloads or results. */
   #lendWindow(stream: ServerHttp2Stream, flow: ConnectionFlow): void {
     let loan: Timer | null = null;
-    const end = (): void => {
-      if (loan === null) return;
-      loan.cancel();
-      loan = null;
-      this.#windows.uploadEnded(flow);
+    let isUsed = false;
+    const renew = (): void => {
+      loan = isUsed ? this.#clock.setTimer(LOAN_MS, renew) : null;
+      if (!isUsed) this.#windows.uploadEnded(flow);
+      isUsed = false;
     };
-    stream.once('close', end).on('data', ({ length }: Buffer) => {
-      if (length < FULL_FRAME_BYTES || loan !== null || !this.#windows.canLend(flow)) return;
-      loan = this.#clock.setTimer(LOAN_MS, end);
+    stream.on('data', ({ length }: Buffer) => {
+      if (length < FULL_FRAME_BYTES || (loan === null && !this.#windows.canLend(flow))) return;
+      isUsed = true;
+      if (loan !== null) return;
       this.#windows.uploadBegan(flow);
+      renew();
+    });
+    stream.once('close', () => {
+      loan?.cancel();
+      if (loan !== null) this.#windows.uploadEnded(flow);
     });
   }
 

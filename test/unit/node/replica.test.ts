@@ -29,6 +29,8 @@ describe('a replica', () => {
     const clock = world.clock(0);
     const outputs: Output[] = [];
     const done: string[] = [];
+    /** Number of steps that were done when each sync began. */
+    const syncsAt: number[] = [];
     let now = 0;
     const replica = new Replica({
       consensus: {
@@ -39,6 +41,7 @@ describe('a replica', () => {
       wal: {
         append: () => {},
         sync: async () => {
+          syncsAt.push(done.length);
           await world.sleep(5);
           done.push('synced');
         },
@@ -61,7 +64,7 @@ describe('a replica', () => {
       },
       fatal: (error) => done.push(`fatal ${error.message}`),
     });
-    return { world, outputs, done, replica };
+    return { world, outputs, done, syncsAt, replica };
   }
 
   const mark = { index: 50, term: 1, membership: {} } as SnapshotMark;
@@ -73,6 +76,13 @@ describe('a replica', () => {
     expect(done).toEqual(['sent']);
     await pass(world, 10);
     expect(done).toEqual(['sent', 'synced', 'persisted 1']);
+  });
+
+  it('starts the sync of new entries before it applies earlier ones', () => {
+    const { outputs, done, syncsAt, replica } = newReplica();
+    outputs.push({ ...noOutput, entries: entries(2, 2), committed: entries(1, 1), mustSync: true, write: 2 });
+    replica.pump();
+    expect([syncsAt, done]).toEqual([[0], ['applied 1']]);
   });
 
   it('applies no entry while a snapshot replaces the state', async () => {

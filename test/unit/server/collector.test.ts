@@ -1,5 +1,8 @@
+import { spawnSync } from 'node:child_process';
+import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
-import { growingPercent } from '../../../src/server/collector.js';
+import { bufferFlags, growingPercent } from '../../../src/server/collector.js';
+import { planMemory } from '../../../src/server/memory/memory-plan.js';
 
 const MIB = 1024 * 1024;
 
@@ -26,5 +29,19 @@ describe('the growth of the heap between two major collections', () => {
   it('has an upper limit for an almost empty heap', () => {
     expect(growingPercent(0)).toBe(1_000);
     expect(growingPercent(MIB)).toBe(1_000);
+  });
+});
+
+describe('the flags for buffers', () => {
+  it('exist in the Node.js of the image, and are not set for others that lack them', () => {
+    const flags = bufferFlags(process.versions.v8);
+    const isImage = readFileSync('.ci/node/package.json', 'utf8').includes(process.versions.node);
+    if (isImage) expect(flags).toHaveLength(2);
+    expect(spawnSync(process.execPath, [...flags, '-e', ''], { encoding: 'utf8' }).stderr).toBe('');
+  });
+
+  it('are not set with a small memory limit', () => {
+    expect(bufferFlags('14.6.1', planMemory(2048 * MIB).slackBytes)).toHaveLength(2);
+    expect(bufferFlags('14.6.1', planMemory(1024 * MIB).slackBytes)).toEqual([]);
   });
 });

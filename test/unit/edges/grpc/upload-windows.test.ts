@@ -1,11 +1,16 @@
 /** Goal: uploads have a large flow-control window, which makes them fast on slow links. The total of all windows is limited. */
+
+import { once } from 'node:events';
+import { connect } from 'node:http2';
 import { credentials } from '@grpc/grpc-js';
 import { afterEach, expect, test } from 'vitest';
+import { JobServiceService, SubmitFrame } from '../../../../proto/gen/gearmesh/v1/job.js';
 import { PayloadServiceClient } from '../../../../proto/gen/gearmesh/v1/payloads.js';
 import { HealthService } from '../../../../proto/gen/grpc/health/v1/health.js';
 import { DEFAULT_API_LIMITS } from '../../../../src/edges/grpc/limits.js';
 import { type Link, startLink } from '../../../support/link.js';
 import { type GrpcFixture, startGrpcFixture, unary } from './harness.js';
+import { ManualClock } from './manual-clock.js';
 
 /** Initial flow-control window of a call in HTTP/2, bytes. */
 const DEFAULT_WINDOW_BYTES = 65_535;
@@ -73,3 +78,34 @@ test('the total size of the large windows of all clients is limited', async () =
   for (let i = 0; i < 50; i++) await unary(fixture.health, HealthService.check, { service: '' });
   expect(sent()).toBeLessThan(limit + all.length * TOLERANCE_BYTES);
 }, 20_000);
+
+test('a SubmitStream has a large window while it carries large payloads, and leaves half of them to uploads', async () => {
+  const clock = new ManualClock();
+  const { uploadWindowBytes } = DEFAULT_API_LIMITS;
+  fixture = await startGrpcFixture({ clock, limits: { uploadWindowsBytesMax: 2 * uploadWindowBytes } });
+  const { path, requestSerialize } = JobServiceService.submitStream;
+  const open = () => {
+    const session = connect(`http://${fixture.server.address}`);
+    ends.push(() => session.destroy());
+    const stream = session.request({ ':method': 'POST', ':path': path, 'content-type': 'application/grpc' });
+    return async (bytes: number) => {
+      const jobs = [{ function: 'f', payload: Buffer.alloc(bytes) }];
+      const message = Buffer.concat([Buffer.alloc(5), requestSerialize(SubmitFrame.fromPartial({ jobs }))]);
+      message.writeUInt32BE(message.length - 5, 1);
+      stream.write(message);
+      await once(stream, 'data');
+      return session.remoteSettings.initialWindowSize;
+    };
+  };
+  const [first, second] = [open(), open()];
+  expect(await first(100)).toBe(DEFAULT_WINDOW_BYTES);
+  expect(await first(200_000)).toBe(uploadWindowBytes);
+  expect(await second(200_000)).toBe(DEFAULT_WINDOW_BYTES);
+  clock.advance(2_000);
+  expect(await first(100)).toBe(uploadWindowBytes);
+  clock.advance(2_000);
+  expect(await first(100)).toBe(DEFAULT_WINDOW_BYTES);
+  // The stream has sent more than the smaller window allows, and must still be able to continue.
+  await first(100);
+  expect(await second(200_000)).toBe(uploadWindowBytes);
+});
