@@ -82,7 +82,7 @@ export async function submitManyFor(clients: readonly Client[], seconds: number)
   return done;
 }
 
-function expectAccepted(results: readonly object[]): void {
+export function expectAccepted(results: readonly object[]): void {
   const rejected = results.find((one) => one instanceof GearmeshError);
   if (rejected !== undefined) throw rejected;
 }

@@ -93,6 +93,7 @@ export const LIMITS: Readonly<Record<string, readonly Limit[]>> = {
     { figure: 'memoryRatio', unit: ' × after a tenth of the jobs', most: 1.1 },
   ],
   W27: ['acceptPause', 'startPause'].map((figure) => ({ figure, unit: ' ms', most: 2_000 })),
+  W33: [{ figure: 'ratio', unit: ' × in order', most: 2 }],
 };
 
 /** Returns whether the figures are within the limit, and the value of the limit. */

@@ -1,4 +1,6 @@
 import { cpus } from 'node:os';
+import { dueFromDisk } from './applications/due.js';
+import { applications } from './applications/run.js';
 import { chosenPeers } from './comparison/chosen.js';
 import { markdown } from './comparison/markdown.js';
 import { compared, ratioLines } from './comparison/ratios.js';
@@ -61,6 +63,7 @@ const ONCE: readonly (readonly [readonly string[], (context: Context) => Promise
   [['W24'], backupAndRestore],
   [['W25'], idle],
   [['W26'], sdkWorkers],
+  [['W33'], dueFromDisk],
 ];
 /** Workloads that the function `turns` runs on one shared cluster. */
 const IN_TURNS: readonly string[] = [...TURN, 'W3f', ...PARTS.map((part) => `W10${part}`), 'syncs'];
@@ -95,6 +98,7 @@ async function bench(options: Options): Promise<number> {
   const peers = await chosenPeers(options.peers, report);
   const comparesFailover = peers.length > 0 && options.only.has('W6');
   const failed = any(IN_TURNS) || comparesFailover ? await turns(context, peers) : [];
+  failed.push(...(await applications(context, peers)));
   for (const [names, run] of ONCE) if (any(names)) await run(context);
   if (options.only.has('W27')) failed.push(...(await sickNode(context, peers)));
 

@@ -1,15 +1,19 @@
+import { existsSync } from 'node:fs';
+import { resolve } from 'node:path';
 import { parseArgs } from 'node:util';
+import { APPLICATIONS } from './applications/table.js';
 import type { Places } from './places.js';
 import { CONDITIONS, ROLES, type Role } from './sick/conditions.js';
 
 /** Default number of waiting jobs. */
 const DEFAULT_SCALE = 1_000_000;
 
-export const HELP = `Measures a three-node cluster of real processes on this machine, with real fdatasync and 100-byte jobs. Other installed
-systems run the same workloads in turn.
-    npm run bench                       all workloads except W7d, W20, W22, W26 and W27, in about forty minutes
+export const HELP = `Measures a three-node cluster of real processes on this machine, with real fdatasync. Jobs have 100 bytes unless a
+size is given. Other installed systems run the same workloads in turn.
+    npm run bench                       all workloads except W7d, W20, W22, W26 and W27, in about an hour
     npm run bench -- --only W1,W3       only these workloads
     npm run bench -- --peers none       other systems to measure: none, a list of names (rabbitmq,gearmand), or all (default)
+    npm run bench -- --against DIR      also run W28 to W33 on this built checkout, in turn
     npm run bench -- --runs 5           number of runs of each repeated workload (3)
     npm run bench -- --spread           spread clients and workers over the nodes instead of using the leader
     npm run bench -- --seconds 20       duration of each load (3)
@@ -29,6 +33,13 @@ systems run the same workloads in turn.
   W2   whole cycles: jobs are submitted, run by workers, and completed
   W3   time from submission to start, one job at a time
   W3h  like W3, with whole cycles at half the rate of W2 in the background
+  Repeated, the loads of applications (connections × pending calls), with counts per job; "apps" selects them all:
+  W28  64 × 1 of 1 KiB: W28a acknowledged submissions, W28c whole cycles
+  W29  8 × 8 of 16 KiB, for twice --seconds: W29a acknowledged submissions, W29c whole cycles
+  W30  like W28a, with 4 ms added to each sync
+  W31  64 × 1 without an SDK, only for Gearmesh: W31g SubmitJob, W31h HTTP
+  W32  whole cycles, 8 × 4: W32a of 250 KiB, W32b of 270 KiB
+  W33  other submissions while jobs on disk (15 % of --scale, 2 KiB) become due in order and in random order; only for Gearmesh
   Repeated, for Gearmesh (W10 also for gearmand):
   W3f  foreground round trip by gRPC, one job at a time
   W10  Gearman protocol, in turn with a gearmand that keeps its jobs in memory, if installed:
@@ -67,6 +78,8 @@ systems run the same workloads in turn.
   bare  time and CPU of a bare commit: three processes, plain TCP, one write and fdatasync each
 `;
 
+const APPS = [...APPLICATIONS.map(({ workload }) => workload), 'W33'];
+const APP_FAMILIES = ['W28', 'W29', 'W31', 'W32'];
 const WORKLOADS = [
   ...[
     'W1',
@@ -118,11 +131,14 @@ const WORKLOADS = [
     'floor',
     'bare',
   ],
+  ...['apps', ...APP_FAMILIES, ...APPS],
 ] as const;
 /** Workloads that run only if selected by name, because they take minutes. */
 const LONG: readonly string[] = ['W7d', 'W20', 'W22', 'W26', 'W27'];
 /** Names that stand for a group of workloads. */
 const FAMILIES: Readonly<Record<string, readonly string[]>> = {
+  apps: APPS,
+  ...Object.fromEntries(APP_FAMILIES.map((name) => [name, APPS.filter((one) => one.startsWith(name))])),
   W5: ['W5j', 'W5f', 'W5w'],
   W10: ['W10a', 'W10b', 'W10c', 'W10d', 'W10e', 'W10f', 'W10p'],
 };
@@ -137,6 +153,7 @@ export interface Options {
   readonly only: ReadonlySet<string>;
   /** Names of the other systems to measure; or all of them, or none. */
   readonly peers: readonly string[] | 'all' | 'none';
+  readonly against: string | undefined;
   readonly runs: number;
   readonly places: Places;
   readonly seconds: number;
@@ -166,6 +183,7 @@ export function readOptions(args: readonly string[]): Options | null {
       fill: { type: 'string', default: '0' },
       json: { type: 'boolean', default: false },
       markdown: { type: 'boolean', default: false },
+      against: { type: 'string' },
       sick: { type: 'string' },
       profile: { type: 'string' },
       help: { type: 'boolean', short: 'h', default: false },
@@ -175,6 +193,7 @@ export function readOptions(args: readonly string[]): Options | null {
   return {
     only: workloads(values.only),
     peers: values.peers === 'all' || values.peers === 'none' ? values.peers : values.peers.split(','),
+    against: values.against === undefined ? undefined : builtCheckout(values.against),
     runs: atLeast('--runs', values.runs, 1),
     places: values.spread ? 'spread' : 'leader',
     seconds: atLeast('--seconds', values.seconds, 1),
@@ -196,6 +215,11 @@ function workloads(text: string): Set<string> {
   if (unknown !== undefined)
     throw new Error(`--only ${unknown}: unknown workload; use any of ${known.join(', ')}`);
   return new Set(names.flatMap((name) => [name, ...(FAMILIES[name] ?? [])]));
+}
+
+function builtCheckout(folder: string): string {
+  if (existsSync(resolve(folder, 'dist/cmd/gearmesh.js'))) return resolve(folder);
+  throw new Error(`--against ${folder}: must be a checkout in which npm run build has run`);
 }
 
 function sickRows(words: readonly string[]): Options['sick'] {

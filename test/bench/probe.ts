@@ -2,7 +2,7 @@ import { readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { ENGINE_FLAGS } from '../../src/server/engine-flags.js';
-import { type RealCluster, type RealNode, until } from '../support/real-cluster.js';
+import { type RealCluster, type RealClusterOptions, type RealNode, until } from '../support/real-cluster.js';
 import type { Probed } from './children/probe-data.js';
 import { startCluster } from './clusters.js';
 
@@ -10,11 +10,18 @@ const ANSWER_MS = 30_000;
 const PROBE = fileURLToPath(new URL('./children/probe.js', import.meta.url));
 
 /** Starts a cluster whose nodes can be asked for their memory usage and garbage collection pauses. */
-export async function probedCluster(flags: readonly string[] = []): Promise<RealCluster> {
+export async function probedCluster(
+  flags: readonly string[] = [],
+  options: RealClusterOptions = {},
+): Promise<RealCluster> {
   return await startCluster({
+    ...options,
     flags,
-    nodeFlags: [...ENGINE_FLAGS, '--import', PROBE],
-    environmentOf: (name, directory) => ({ BENCH_PROBE: join(directory, `${name}.probe`) }),
+    nodeFlags: [...ENGINE_FLAGS, '--import', PROBE, ...(options.nodeFlags ?? [])],
+    environmentOf: (name, directory) => ({
+      ...options.environmentOf?.(name, directory),
+      BENCH_PROBE: join(directory, `${name}.probe`),
+    }),
   });
 }
 

@@ -88,19 +88,24 @@ async function starts(turn: Turn, workload: TurnWorkload, background: number): P
   );
 }
 
-async function load(
+async function load(...[turn, ...rest]: Parameters<typeof measureLoad>): Promise<void> {
+  await quiet(turn.running.pids);
+  await measureLoad(turn, ...rest);
+}
+
+/** Runs a load on idle servers, and reports it. */
+export async function measureLoad(
   turn: Turn,
-  workload: TurnWorkload,
+  workload: string,
   unit: string,
   work: (seconds: number) => Promise<Load>,
 ): Promise<void> {
   const { report, run, side, running, seconds } = turn;
-  await quiet(running.pids);
   const spinBefore = spin();
   const entries = await turn.entries?.();
   const cpu = cpuOf(running.pids);
   const done = await work(seconds);
-  const serversUs = (cpuOf(running.pids) - cpu) / done.jobs;
+  const serversUs = done.counts?.figures.serversUs ?? (cpuOf(running.pids) - cpu) / done.jobs;
   const speed: MachineSpeed = { spinBefore, spinAfter: spin() };
   const perSecond = done.jobs / done.seconds;
   const { clientUs, busiestClient } = done;
@@ -111,7 +116,7 @@ async function load(
   if (entries !== undefined) {
     text += `, ${(done.jobs / Math.max(1, (await turn.entries!()) - entries)).toFixed(0)} jobs per log entry`;
   }
-  const figures: Figures = { perSecond, serversUs, clientUs, busiestClient };
+  const figures: Figures = { ...done.counts?.figures, perSecond, serversUs, clientUs, busiestClient };
   if (done.waits === undefined) {
     report.add(workload, text, figures, { run, side, speed });
     return;
@@ -119,5 +124,6 @@ async function load(
   const waits = sorted(done.waits);
   const [p50, p99, max] = [percentile(waits, 50), percentile(waits, 99), waits.at(-1) ?? Number.NaN];
   text += `; wait p50 ${p50.toFixed(1)}, p99 ${p99.toFixed(1)}, max ${max.toFixed(0)} ms`;
+  if (done.counts !== undefined) text += `; ${done.counts.text}`;
   report.add(workload, text, { ...figures, p50, p99, max }, { run, side, speed });
 }

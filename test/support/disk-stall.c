@@ -1,4 +1,5 @@
-// Library for LD_PRELOAD that blocks the threads that sync, write or read certain files. disk-stall.ts builds and controls it.
+// Library for LD_PRELOAD that blocks the threads that sync, write or read certain files, and counts their work.
+// disk-stall.ts builds and controls it.
 #define _GNU_SOURCE
 #include <dlfcn.h>
 #include <fcntl.h>
@@ -18,6 +19,8 @@ static struct {
   _Atomic uint32_t delay_ms;
   _Atomic uint32_t stalled_calls;
   char prefix[1012];
+  // Indexed by operation / 2: the number of syncs, and the bytes that calls with a position have written and read.
+  _Atomic uint64_t counters[3];
 } *control;
 
 __attribute__((constructor)) static void map_control(void) {
@@ -42,22 +45,24 @@ static void hold(uint32_t operation, int fd) {
   for (uint64_t ms = 0; ms < control->delay_ms && (control->operations & operation); ms += STEP_MS) usleep(STEP_MS * 1000);
 }
 
-#define WRAP(operation, result, name, parameters, arguments) \
-  result name parameters {                                   \
-    static result(*_Atomic next) parameters;                 \
-    if (!next) next = dlsym(RTLD_NEXT, #name);               \
-    hold(operation, fd);                                     \
-    return next arguments;                                   \
+#define WRAP(operation, result, name, parameters, arguments, counted) \
+  result name parameters {                                            \
+    static result(*_Atomic next) parameters;                          \
+    if (!next) next = dlsym(RTLD_NEXT, #name);                        \
+    hold(operation, fd);                                              \
+    result done = next arguments;                                     \
+    if (control && counted > 0) control->counters[operation / 2] += counted; \
+    return done;                                                      \
   }
 
 // Wraps a function, and its two forms with a position.
 #define WRAP_FORMS(operation, name, data_type, count_type)                                                  \
-  WRAP(operation, ssize_t, name, (int fd, data_type data, count_type count), (fd, data, count))             \
-  WRAP(operation, ssize_t, p##name, (int fd, data_type data, count_type count, off_t at), (fd, data, count, at)) \
-  WRAP(operation, ssize_t, p##name##64, (int fd, data_type data, count_type count, off64_t at), (fd, data, count, at))
+  WRAP(operation, ssize_t, name, (int fd, data_type data, count_type count), (fd, data, count), 0)          \
+  WRAP(operation, ssize_t, p##name, (int fd, data_type data, count_type count, off_t at), (fd, data, count, at), done) \
+  WRAP(operation, ssize_t, p##name##64, (int fd, data_type data, count_type count, off64_t at), (fd, data, count, at), done)
 
-WRAP(SYNC, int, fsync, (int fd), (fd))
-WRAP(SYNC, int, fdatasync, (int fd), (fd))
+WRAP(SYNC, int, fsync, (int fd), (fd), 1)
+WRAP(SYNC, int, fdatasync, (int fd), (fd), 1)
 WRAP_FORMS(WRITE, write, const void *, size_t)
 WRAP_FORMS(WRITE, writev, const struct iovec *, int)
 WRAP_FORMS(READ, read, void *, size_t)

@@ -14,7 +14,7 @@ import { ROOT } from './root.js';
 /** In the order of their bits in disk-stall.c. */
 export const DISK_OPERATIONS = ['sync', 'write', 'read'] as const;
 /** Positions in the control file of disk-stall.c, in bytes. */
-const AT = { operations: 0, delayMs: 4, stalledCalls: 8, prefix: 12, end: 1_024 };
+const AT = { operations: 0, delayMs: 4, stalledCalls: 8, prefix: 12, counters: 1_024, end: 1_048 };
 const FOREVER_MS = 2 ** 32 - 1;
 
 export interface Stall {
@@ -59,6 +59,13 @@ export function healDisk(directory: string): void {
 /** Returns the number of calls that all stalls of this directory have blocked so far. */
 export function stalledCalls(directory: string): number {
   return readFileSync(controlOf(directory)).readUInt32LE(AT.stalledCalls);
+}
+
+/** Returns the work of the process so far. Only calls with a position count for the bytes, which excludes sockets. */
+export function diskCounters(directory: string): { syncs: number; bytesWritten: number; bytesRead: number } {
+  const control = readFileSync(controlOf(directory));
+  const counter = (i: number): number => Number(control.readBigUInt64LE(AT.counters + 8 * i));
+  return { syncs: counter(0), bytesWritten: counter(1), bytesRead: counter(2) };
 }
 
 function controlOf(directory: string): string {

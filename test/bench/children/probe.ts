@@ -3,7 +3,7 @@
 // itself therefore needs no code for these measurements.
 import { renameSync, writeFileSync } from 'node:fs';
 import { PerformanceObserver } from 'node:perf_hooks';
-import { setFlagsFromString } from 'node:v8';
+import { getHeapStatistics, setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import type { Probed } from './probe-data.js';
 
@@ -29,7 +29,8 @@ process.on('SIGURG', () => collect({ type: 'major', execution: 'sync', flavor: '
 
 process.on('SIGUSR2', () => {
   take(observer.takeRecords());
-  const probed: Probed = { memory: process.memoryUsage(), gcLongest, gcTotal, gcCount };
+  const allocatedBytes = (getHeapStatistics() as { total_allocated_bytes?: number }).total_allocated_bytes;
+  const probed: Probed = { memory: process.memoryUsage(), allocatedBytes, gcLongest, gcTotal, gcCount };
   // The rename is atomic, so the benchmark never reads a partly written file.
   writeFileSync(`${file}.new`, JSON.stringify(probed));
   renameSync(`${file}.new`, file);

@@ -1,3 +1,5 @@
+import { APPLICATIONS } from '../applications/table.js';
+
 /** Required ratio of Gearmesh's median to the median of another system. */
 export interface Goal {
   readonly workload: string;
@@ -12,6 +14,11 @@ export interface Goal {
 }
 
 const GOALS: readonly Goal[] = [
+  ...APPLICATIONS.flatMap(({ workload, least }) =>
+    least === undefined
+      ? []
+      : ['nats-always', 'rabbitmq'].map((side): Goal => ({ workload, figure: 'perSecond', side, least })),
+  ),
   { workload: 'W1', figure: 'perSecond', side: 'nats-always', least: 2 },
   { workload: 'W1', figure: 'perSecond', side: 'rabbitmq', least: 4.5 },
   { workload: 'W2', figure: 'perSecond', side: 'nats-always', least: 3 },

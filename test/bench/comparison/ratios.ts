@@ -1,9 +1,11 @@
+import { APPLICATIONS } from '../applications/table.js';
 import { median, sorted } from '../gauge.js';
 import { digits, type Report } from '../report.js';
 import { goalOf, reached, shownGoal } from './goals.js';
 
 /** For each workload, the figure by which the systems are compared. `tail` names the figure for its tail latency. */
 const COMPARED = [
+  ...APPLICATIONS.map(({ workload }) => ({ workload, figure: 'perSecond', unit: '/s', tail: 'p99' })),
   { workload: 'W1', figure: 'perSecond', unit: '/s', tail: 'p99' },
   { workload: 'W1b', figure: 'perSecond', unit: '/s', tail: 'p99' },
   { workload: 'W2', figure: 'perSecond', unit: '/s', tail: 'p99' },

@@ -1,6 +1,6 @@
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
-import { type Consumer, type Driver, type JobListener, PAYLOAD_BYTES, type Queue } from './driver.js';
+import type { Consumer, Driver, JobListener, Queue } from './driver.js';
 import { RawProducer } from './raw-producer.js';
 
 /** Time for which a worker may reserve a job, in seconds. */
@@ -33,7 +33,9 @@ async function open(
       if (end === -1) break;
       const line = bytes.toString('latin1', at, end);
       const body = end + LINE_END.length;
-      const next = line.startsWith('RESERVED ') ? body + PAYLOAD_BYTES + LINE_END.length : body;
+      const next = line.startsWith('RESERVED ')
+        ? body + Number(line.slice(line.lastIndexOf(' '))) + LINE_END.length
+        : body;
       if (next > bytes.length) break;
       onAnswer(line);
       at = next;

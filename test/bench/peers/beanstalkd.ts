@@ -2,19 +2,29 @@ import { mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { freePorts } from '../../support/ports.js';
 import { Loads } from './loads.js';
-import type { Peer, RunningPeer } from './peer.js';
+import type { Peer } from './peer.js';
 import { dataFolder, missing, program, versionOf } from './programs.js';
 import { ask, Server } from './server.js';
 
 /** Line of the reply to `stats` that follows all job counts. The rest of the reply is not needed. */
 const LAST_LINE = /^current-waiting: \d+$/m;
+/** The default of 64 KiB is too small for W32. */
+const PAYLOAD_BYTES_MAX = 1024 * 1024;
 
-async function start(onDisk: boolean): Promise<RunningPeer> {
+async function start(onDisk: boolean): Promise<Loads> {
   const [port] = (await freePorts(1)) as [number];
   const folder = dataFolder('beanstalkd');
   const binlog = join(folder.path, 'binlog');
   if (onDisk) mkdirSync(binlog);
-  const command = [program('beanstalkd'), '-l', '127.0.0.1', '-p', String(port)];
+  const command = [
+    program('beanstalkd'),
+    '-l',
+    '127.0.0.1',
+    '-p',
+    String(port),
+    '-z',
+    String(PAYLOAD_BYTES_MAX),
+  ];
   if (onDisk) command.push('-b', binlog, '-f0');
   const server = new Server({
     name: 'beanstalkd',

@@ -32,12 +32,10 @@ export const bullmqDriver: Driver = {
     });
     queue.on('error', fail);
     await queue.waitUntilReady();
-    const texts = new Map<Buffer, JobData>();
-    const dataOf = (payload: Buffer): JobData => {
-      const data = texts.get(payload) ?? { payload: payload.toString('latin1') };
-      texts.set(payload, data);
-      return data;
-    };
+    // The data of a job is JSON, so the payload becomes a random text of the same length.
+    const dataOf = (payload: Buffer): JobData => ({
+      payload: payload.toString('base64', 0, (payload.length * 3) / 4),
+    });
     return {
       submit: (payload, accepted) => {
         queue.add(JOB_NAME, dataOf(payload)).then(accepted).catch(endProcess);

@@ -1,7 +1,7 @@
 import { clientMissing } from './clients.js';
 import { QUEUES } from './driver.js';
 import { Loads } from './loads.js';
-import type { Peer, RunningPeer } from './peer.js';
+import type { Peer } from './peer.js';
 import { missing, versionOf } from './programs.js';
 import { startRedis } from './redis.js';
 
@@ -9,7 +9,7 @@ import { startRedis } from './redis.js';
 const LISTS = ['wait', 'active', 'paused'];
 const SETS = ['delayed', 'prioritized', 'failed', 'completed'];
 
-async function start(fsync: 'everysec' | 'always'): Promise<RunningPeer> {
+async function start(fsync: 'everysec' | 'always'): Promise<Loads> {
   const { server, port, redis, stop } = await startRedis(fsync);
   try {
     return await Loads.start({

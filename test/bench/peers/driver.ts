@@ -35,7 +35,7 @@ export interface Driver {
   consumer(address: string, queue: Queue, credits: number, listener: JobListener): Promise<Consumer>;
 }
 
-/** Size of the payload of every job, in bytes. */
+/** Size of the payload in bytes, unless a load has a shape of its own. */
 export const PAYLOAD_BYTES = 100;
 /**
  * Names of the two queues (functions, tubes or subjects): one for loads, and one for single jobs whose start time is measured.

@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { freePorts } from '../../support/ports.js';
 import { Loads } from './loads.js';
-import type { Peer, RunningPeer } from './peer.js';
+import type { Peer } from './peer.js';
 import { dataFolder, missing, program, versionOf } from './programs.js';
 import { ask, Server } from './server.js';
 
@@ -16,7 +16,7 @@ const BUCKETS = '--hashtable-buckets=1000003';
  */
 const BACKLOG = '--backlog=1024';
 
-async function start(): Promise<RunningPeer> {
+async function start(): Promise<Loads> {
   const [port] = (await freePorts(1)) as [number];
   const folder = dataFolder('gearmand');
   const file = (name: string): string => join(folder.path, name);

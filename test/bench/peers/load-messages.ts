@@ -1,7 +1,5 @@
 import type { Queue } from './driver.js';
-
-/** Name of the driver for the protocol of a system. */
-export type DriverName = 'gearman' | 'beanstalk' | 'bullmq' | 'nats' | 'amqp';
+import type { DriverName } from './shape.js';
 
 export interface SubmitConfig {
   readonly kind: 'submit';
@@ -12,6 +10,7 @@ export interface SubmitConfig {
   readonly connections: number;
   /** Number of pending calls on each connection. */
   readonly inFlight: number;
+  readonly payloadBytes: number;
   /** Number of jobs in each call. 1 uses the call for single jobs. */
   readonly batch: number;
   /** Duration of the load; null: until the command `stop`. */

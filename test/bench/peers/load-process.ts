@@ -20,9 +20,10 @@ export class LoadProcess {
   /** Error message that describes how the process ended; null while it runs. */
   #ended: string | null = null;
 
-  constructor() {
+  /** `checkout`: the folder from which the process takes the SDK of Gearmesh. */
+  constructor(checkout = '') {
     // The format `advanced` can transfer typed arrays.
-    const child = fork(SCRIPT, { serialization: 'advanced' });
+    const child = fork(SCRIPT, [checkout], { serialization: 'advanced' });
     this.#child = child;
     this.#cancelCleanUp = cleanUpAtExit(() => child.kill('SIGKILL'));
     child.on('message', (message: LoadReport) => {

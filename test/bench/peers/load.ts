@@ -3,8 +3,10 @@ import { beanstalkDriver } from './beanstalk-driver.js';
 import { bullmqDriver } from './bullmq-driver.js';
 import type { Driver } from './driver.js';
 import { gearmanDriver } from './gearman-driver.js';
-import type { DriverName, LoadCommand, LoadConfig, LoadReport, Task } from './load-messages.js';
+import { httpProducer, sdkDriver, stubProducer } from './gearmesh-drivers.js';
+import type { LoadCommand, LoadConfig, LoadReport, Task } from './load-messages.js';
 import { natsDriver } from './nats-driver.js';
+import type { DriverName } from './shape.js';
 import { SubmitTask } from './submit-task.js';
 import { WorkTask } from './work-task.js';
 
@@ -12,12 +14,16 @@ import { WorkTask } from './work-task.js';
 // itself. For each load, the parent sends `open` with a configuration. The process opens connections, replies `ready`, and starts
 // the load at `go`. The process is reused, so that all loads after the first run code that is already compiled.
 
+const sdk = sdkDriver(process.argv[2]!);
 const DRIVERS: Readonly<Record<DriverName, Driver>> = {
   amqp: amqpDriver,
   beanstalk: beanstalkDriver,
   bullmq: bullmqDriver,
   gearman: gearmanDriver,
   nats: natsDriver,
+  sdk,
+  stub: { ...sdk, producer: stubProducer },
+  http: { ...sdk, producer: httpProducer },
 };
 
 const send = (report: LoadReport): void => {

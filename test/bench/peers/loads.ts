@@ -1,12 +1,12 @@
 import { until } from '../../support/real-cluster.js';
+import { type Counters, kernelCounters, perJob } from '../counts.js';
 import { QUEUES } from './driver.js';
-import type { DriverName, LoadCommand, LoadResult, SubmitConfig, WorkConfig } from './load-messages.js';
+import type { LoadCommand, LoadResult, SubmitConfig, WorkConfig } from './load-messages.js';
 import { LoadProcess } from './load-process.js';
-import type { Load, RunningPeer, StartsOptions } from './peer.js';
+import type { Load, ShapedPeer, StartsOptions } from './peer.js';
+import { type DriverName, PIPELINED, type Shape } from './shape.js';
+import { slowSyncs } from './slow-syncs.js';
 
-/** Number of connections that submit, and number of pending calls on each. */
-const CONNECTIONS = 8;
-const IN_FLIGHT = 64;
 /** Number of jobs in a batch. */
 const BATCH = 100;
 /** Number of pending batches on each connection. */
@@ -14,8 +14,9 @@ const BATCHES = 4;
 /** Number of workers, and number of jobs that each holds at the same time. */
 const WORKERS = 8;
 const CREDITS = 64;
-/** Largest number of submitted jobs that are not completed yet. */
+/** Largest number of submitted jobs that are not completed yet, and the largest size of their payloads. */
 const BACKLOG = 4_096;
+const BACKLOG_BYTES = 64 * 1024 * 1024;
 /** Number of jobs at the beginning of `starts` that are not measured, because they warm up the new connections. */
 const WARM_STARTS = 50;
 const WARM_SECONDS = 1;
@@ -34,6 +35,9 @@ export interface PeerServers {
    * become the bottleneck.
    */
   readonly clients: { readonly submit: number; readonly work: number };
+  /** For Gearmesh: the checkout whose SDK the clients use. */
+  readonly checkout?: string;
+  counters?(): Promise<Counters>;
   pids(): readonly number[];
   /** `host:port` of each server that is used, the leader first. */
   addresses(): Promise<readonly string[]>;
@@ -45,15 +49,15 @@ export interface PeerServers {
 }
 
 /** The fields of `SubmitConfig` that differ between loads. `backlog` and `perSecond` are totals for all processes. */
-interface Submit {
+interface Submit extends Shape {
   readonly seconds: number | null;
-  readonly inFlight: number;
   readonly batch: number;
   readonly backlog?: number;
   readonly perSecond?: number;
 }
 
 interface Cycles {
+  readonly counts: Load['counts'];
   readonly submitted: readonly LoadResult[];
   readonly worked: readonly LoadResult[];
   readonly seconds: number;
@@ -62,7 +66,7 @@ interface Cycles {
 }
 
 /** Runs the same loads on every system. */
-export class Loads implements RunningPeer {
+export class Loads implements ShapedPeer {
   readonly version: string;
   readonly batches: string;
   readonly failover?: (times: number) => Promise<readonly number[]>;
@@ -76,8 +80,11 @@ export class Loads implements RunningPeer {
     this.version = servers.version;
     this.batches = servers.batches;
     if (servers.failover !== undefined) this.failover = (times) => servers.failover!(times);
-    this.#submitters = Array.from({ length: servers.clients.submit }, () => new LoadProcess());
-    this.#workers = Array.from({ length: servers.clients.work }, () => new LoadProcess());
+    this.#submitters = Array.from(
+      { length: servers.clients.submit },
+      () => new LoadProcess(servers.checkout),
+    );
+    this.#workers = Array.from({ length: servers.clients.work }, () => new LoadProcess(servers.checkout));
   }
 
   static async start(servers: PeerServers): Promise<Loads> {
@@ -95,21 +102,22 @@ export class Loads implements RunningPeer {
     return this.#servers.pids();
   }
 
-  submitFor(seconds: number): Promise<Load> {
-    return this.#submitted({ seconds, inFlight: IN_FLIGHT, batch: 1 });
+  submitFor(seconds: number, shape = PIPELINED): Promise<Load> {
+    return this.#submitted({ ...shape, seconds, batch: 1 });
   }
 
   submitManyFor(seconds: number): Promise<Load> {
-    return this.#submitted({ seconds, inFlight: BATCHES, batch: BATCH });
+    return this.#submitted({ ...PIPELINED, seconds, inFlight: BATCHES, batch: BATCH });
   }
 
-  async cyclesFor(seconds: number): Promise<Load> {
-    const done = await this.#cycles({ seconds, inFlight: IN_FLIGHT, batch: 1, backlog: BACKLOG }, null);
-    return loadOf(done.submitted, done.worked, done.seconds);
+  async cyclesFor(seconds: number, shape = PIPELINED): Promise<Load> {
+    const backlog = Math.min(BACKLOG, BACKLOG_BYTES / shape.payloadBytes);
+    const done = await this.#cycles({ ...shape, seconds, batch: 1, backlog }, null);
+    return { ...loadOf(done.submitted, done.worked, done.seconds), counts: done.counts };
   }
 
   async starts({ count, paceMs, background = 0 }: StartsOptions): Promise<readonly number[]> {
-    const paced = { seconds: null, inFlight: IN_FLIGHT, batch: 1, perSecond: background };
+    const paced = { ...PIPELINED, seconds: null, batch: 1, perSecond: background };
     return (await this.#cycles(background === 0 ? null : paced, { warm: WARM_STARTS, count, paceMs })).times;
   }
 
@@ -126,12 +134,22 @@ export class Loads implements RunningPeer {
   async #submitted(submit: Submit): Promise<Load> {
     const before = await this.#servers.left();
     await this.#openSubmitters(submit);
+    const count = await this.#beginCounting(submit);
     sendAll(this.#submitters, { type: 'go' });
     const results = await resultsOf(this.#submitters);
-    await closed(this.#submitters);
     const accepted = jobsOf(results);
+    const counts = await count(accepted);
+    await closed(this.#submitters);
     await this.#untilLeft(before + accepted, `${before} jobs before the load, ${accepted} accepted`);
-    return loadOf(results, [], Math.max(...results.map((one) => one.seconds)));
+    return { ...loadOf(results, [], Math.max(...results.map((one) => one.seconds))), counts };
+  }
+
+  /** Returns the function that ends the counting. The counters of the kernel do not include the queries for the others. */
+  async #beginCounting({ payloadBytes }: Shape): Promise<(jobs: number) => Promise<Load['counts']>> {
+    const own = async (): Promise<Counters> => ({ ...slowSyncs(), ...(await this.#servers.counters?.()) });
+    const before = { ...(await own()), ...kernelCounters(this.pids) };
+    return async (jobs) =>
+      perJob(before, { ...kernelCounters(this.pids), ...(await own()) }, jobs, payloadBytes);
   }
 
   /**
@@ -158,6 +176,7 @@ export class Loads implements RunningPeer {
         () => {},
       );
     }
+    const count = await this.#beginCounting(submit ?? PIPELINED);
     const began = performance.now();
     sendAll(all, { type: 'go' });
     const times = probe === null ? [] : [...(await this.#prober.next('probed')).times];
@@ -178,10 +197,11 @@ export class Loads implements RunningPeer {
     const results = await resultsOf(workers);
     await this.#untilLeft(0, counts());
     const seconds = (performance.now() - began) / 1_000;
+    const counted = await count(accepted);
     await closed(all);
     if (jobsOf(results) !== accepted)
       throw new Error(`${accepted} jobs were accepted, but ${jobsOf(results)} completed`);
-    return { submitted, worked: results, seconds, times };
+    return { submitted, worked: results, seconds, times, counts: counted };
   }
 
   /** Divides the connections among the processes that submit, and opens them. */
@@ -190,10 +210,11 @@ export class Loads implements RunningPeer {
     const processes = this.#submitters.length;
     const config: SubmitConfig = {
       kind: 'submit',
-      driver: this.#servers.driver,
+      driver: submit.driver ?? this.#servers.driver,
       queue: QUEUES[0],
       addresses,
-      connections: CONNECTIONS / processes,
+      connections: submit.connections / processes,
+      payloadBytes: submit.payloadBytes,
       inFlight: submit.inFlight,
       batch: submit.batch,
       seconds: submit.seconds,

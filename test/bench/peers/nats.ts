@@ -7,7 +7,7 @@ import { client, clientMissing, type JetStreamManager, type NatsConnection } fro
 import { PAYLOAD_BYTES, QUEUES } from './driver.js';
 import { Loads } from './loads.js';
 import { connect, STREAM } from './nats-driver.js';
-import type { Peer, RunningPeer } from './peer.js';
+import type { Peer } from './peer.js';
 import { dataFolder, missing, program, versionOf } from './programs.js';
 import { Server } from './server.js';
 
@@ -178,7 +178,7 @@ async function publish(connection: NatsConnection, payload: Buffer): Promise<voi
   }
 }
 
-async function start(sync: string | null, places: Places): Promise<RunningPeer> {
+async function start(sync: string | null, places: Places): Promise<Loads> {
   const cluster = await NatsCluster.start(sync);
   return Loads.start({
     version: versionOf('nats-server', '--version'),

@@ -1,4 +1,6 @@
+import type { Figures } from '../limits.js';
 import type { Places } from '../places.js';
+import type { Shape } from './shape.js';
 
 /** Another system that is compared with Gearmesh. */
 export interface Peer {
@@ -9,7 +11,13 @@ export interface Peer {
   /** Returns the reason why the system cannot be measured on this machine; null if it can. */
   missing(): Promise<string | null>;
   /** Starts the servers, and runs a load as warm-up. `places` has no effect on systems with a single server. */
-  start(places: Places): Promise<RunningPeer>;
+  start(places: Places): Promise<ShapedPeer>;
+}
+
+/** A system whose loads can have any shape. The default is `PIPELINED`. */
+export interface ShapedPeer extends RunningPeer {
+  submitFor(seconds: number, shape?: Shape): Promise<Load>;
+  cyclesFor(seconds: number, shape?: Shape): Promise<Load>;
 }
 
 export interface RunningPeer {
@@ -63,4 +71,6 @@ export interface Load {
   readonly busiestClient: number;
   /** Latency of each call, in milliseconds. Absent if it was not measured. */
   readonly waits?: readonly number[];
+  /** Work of the servers, without that for opening and closing the connections: see `perJob`. */
+  readonly counts?: { readonly figures: Figures; readonly text: string };
 }

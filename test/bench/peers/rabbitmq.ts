@@ -10,7 +10,7 @@ import {
 } from './clients.js';
 import { PAYLOAD_BYTES, QUEUES } from './driver.js';
 import { Loads } from './loads.js';
-import type { Peer, RunningPeer } from './peer.js';
+import type { Peer } from './peer.js';
 import { dataFolder, missing, program } from './programs.js';
 import { RabbitNode } from './rabbitmq-node.js';
 import { Server } from './server.js';
@@ -194,7 +194,7 @@ function publish(channel: AmqpConfirmChannel, payload: Buffer): Promise<void> {
   });
 }
 
-async function start(places: Places): Promise<RunningPeer> {
+async function start(places: Places): Promise<Loads> {
   const cluster = await RabbitCluster.start();
   return Loads.start({
     version: await cluster.version(),

@@ -1,12 +1,12 @@
 import type { Socket } from 'node:net';
-import type { Producer } from './driver.js';
+import { PAYLOAD_BYTES, type Producer } from './driver.js';
 
 /** Largest number of commands in one write. */
 const COMMANDS_PER_WRITE = 128;
 
 /**
- * Submits jobs over a protocol whose replies arrive in the order of the commands. To need little CPU time, it encodes each
- * payload once, and sends all jobs of one turn of the event loop together.
+ * Submits jobs over a protocol whose replies arrive in the order of the commands. To need little CPU time, it encodes a
+ * small payload once, and sends all its jobs of one turn of the event loop together.
  */
 export class RawProducer implements Producer {
   readonly #socket: Socket;
@@ -28,7 +28,8 @@ export class RawProducer implements Producer {
   }
 
   submit(payload: Buffer, accepted: () => void): void {
-    this.#put(payload);
+    if (payload.length > PAYLOAD_BYTES) this.#socket.write(this.#encode(payload));
+    else this.#put(payload);
     this.#waiting.push(accepted);
   }
 

@@ -6,6 +6,7 @@ import { isListening } from '../../support/listening.js';
 import { until } from '../../support/real-cluster.js';
 import { cleanUpAtExit } from './clean-up.js';
 import { programEnvironment } from './programs.js';
+import { syncPrefix } from './slow-syncs.js';
 
 const READY_MS = 60_000;
 const LOG_CHARS = 2_000;
@@ -61,7 +62,7 @@ export class Server {
     if (this.running) throw new Error(`${this.name} is already running`);
     const { command, environment, directory } = this.#options;
     const log = openSync(this.#options.log, 'a');
-    const [first, ...rest] = [...killedWithParent(), ...command];
+    const [first, ...rest] = [...killedWithParent(), ...syncPrefix(), ...command];
     const child = spawn(first!, rest, {
       cwd: directory,
       stdio: ['ignore', log, log],

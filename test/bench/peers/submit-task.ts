@@ -1,5 +1,6 @@
-import { type Driver, PAYLOAD_BYTES, type Producer } from './driver.js';
+import type { Driver, Producer } from './driver.js';
 import { type LoadReport, STUCK_MS, type SubmitConfig, type Task } from './load-messages.js';
+import { randomPayloads } from './shape.js';
 
 /** Interval at which jobs of a load with a constant rate are sent. */
 const TICK_MS = 1;
@@ -17,7 +18,7 @@ export class SubmitTask implements Task {
   readonly #config: SubmitConfig;
   readonly #driver: Driver;
   readonly #send: (report: LoadReport) => void;
-  readonly #payload = Buffer.alloc(PAYLOAD_BYTES, 'x');
+  readonly #payloads: readonly Buffer[];
   readonly #producers: Producer[] = [];
   /** Slots without a pending call. */
   readonly #idle: Slot[] = [];
@@ -35,6 +36,7 @@ export class SubmitTask implements Task {
     this.#config = config;
     this.#driver = driver;
     this.#send = send;
+    this.#payloads = randomPayloads(config.payloadBytes);
   }
 
   async open(): Promise<void> {
@@ -110,8 +112,9 @@ export class SubmitTask implements Task {
       if (slot === undefined) return;
       slot.began = performance.now();
       this.#sent += batch;
-      if (batch === 1) slot.producer.submit(this.#payload, slot.accepted);
-      else slot.producer.submitMany(this.#payload, batch, slot.accepted);
+      const payload = this.#payloads[this.#sent % this.#payloads.length]!;
+      if (batch === 1) slot.producer.submit(payload, slot.accepted);
+      else slot.producer.submitMany(payload, batch, slot.accepted);
     }
   }
 

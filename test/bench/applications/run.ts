@@ -1,0 +1,85 @@
+import { whyNoStalls } from '../../support/disk-stall.js';
+import type { Context } from '../context.js';
+import { quiet } from '../gauge.js';
+import type { Load, Peer, ShapedPeer } from '../peers/peer.js';
+import { withSlowSyncs } from '../peers/slow-syncs.js';
+import { measureLoad } from '../turn.js';
+import { checkouts, startCheckout } from './checkouts.js';
+import { APPLICATIONS, type Application } from './table.js';
+
+/** Time that W30 adds to each sync. */
+const SYNC_MS = 4;
+/** Duration of the warm-up before the first run of each load, as a share of `--seconds`. */
+const WARM_SHARE = 0.25;
+
+/** Runs W28 to W32 on all systems. Returns the names of those that failed. */
+export async function applications(context: Context, peers: readonly Peer[]): Promise<string[]> {
+  const chosen = APPLICATIONS.filter(({ workload }) => context.options.only.has(workload));
+  const slow = chosen.filter((one) => one.hasSlowSyncs);
+  const usual = chosen.filter((one) => !one.hasSlowSyncs);
+  const failed = usual.length === 0 ? [] : await inTurns(context, peers, usual);
+  if (slow.length === 0) return failed;
+  if (whyNoStalls() !== '') context.report.add('W30', `skipped: ${whyNoStalls()}`, {});
+  else failed.push(...(await withSlowSyncs(SYNC_MS, () => inTurns(context, peers, slow))));
+  return failed;
+}
+
+/** Each system starts once, and idles while the others take their turns at a load. */
+async function inTurns(
+  context: Context,
+  peers: readonly Peer[],
+  loads: readonly Application[],
+): Promise<string[]> {
+  const { options, report } = context;
+  const running = new Map<string, ShapedPeer>();
+  const failed = new Set<string>();
+  const attempt = (side: string, work: () => Promise<unknown>): Promise<unknown> =>
+    work().catch((error: unknown) => {
+      failed.add(side);
+      report.add('peers', `failed, left out from here on: ${String(error)}`, {}, { side });
+    });
+  const own = checkouts(options);
+  for (const one of own) {
+    await attempt(one.side, async () => {
+      const system = await startCheckout(one, options);
+      running.set(one.side, system);
+      // V8 needs longer to compile the nodes than the warm-up of one load takes.
+      await system.cyclesFor(options.seconds * 2, APPLICATIONS[0]!.shape);
+    });
+  }
+  for (const peer of loads.some(({ shape }) => shape.driver === undefined) ? peers : []) {
+    await attempt(peer.name, async () => running.set(peer.name, await peer.start(options.places)));
+  }
+  for (let run = 1; run <= options.runs; run++) {
+    for (const load of loads) {
+      for (const [side, system] of running) {
+        const hasDriver = load.shape.driver === undefined || own.some((one) => one.side === side);
+        if (hasDriver && !failed.has(side))
+          await attempt(side, () => measure(context, load, { side, system, run }));
+      }
+    }
+  }
+  for (const [side, system] of running) await attempt(side, () => system.stop());
+  return [...failed].map((side) => side || 'Gearmesh');
+}
+
+async function measure(
+  { options, report }: Context,
+  { workload, shape, hasWorkers, hasSlowSyncs, duration = 1 }: Application,
+  { side, system, run }: { side: string; system: ShapedPeer; run: number },
+): Promise<void> {
+  const work = (seconds: number): Promise<Load> =>
+    hasWorkers ? system.cyclesFor(seconds, shape) : system.submitFor(seconds, shape);
+  if (run === 1) await work(options.seconds * WARM_SHARE);
+  const { connections, inFlight, payloadBytes, driver } = shape;
+  const details = [
+    `${connections} × ${inFlight} of ${payloadBytes < 1024 ? `${payloadBytes} B` : `${payloadBytes / 1024} KiB`}`,
+    ...(driver === undefined ? [] : [driver]),
+    ...(hasSlowSyncs ? [`syncs + ${SYNC_MS} ms`] : []),
+  ];
+  const unit = `${hasWorkers ? 'whole cycles' : 'acknowledged submissions'}/s (${details.join(', ')})`;
+  const seconds = options.seconds * duration;
+  await measureLoad({ report, side, running: system, run, seconds }, workload, unit, work);
+  if (!hasWorkers) await system.purge();
+  await quiet(system.pids);
+}

@@ -1,0 +1,32 @@
+import { PIPELINED, type Shape } from '../peers/shape.js';
+
+const KiB = 1024;
+const SINGLE: Shape = { connections: 64, inFlight: 1, payloadBytes: KiB };
+const MEDIUM: Shape = { connections: 8, inFlight: 8, payloadBytes: 16 * KiB };
+const PLAIN: Shape = { ...SINGLE, payloadBytes: PIPELINED.payloadBytes };
+const large = (kib: number): Shape => ({ connections: 8, inFlight: 4, payloadBytes: kib * KiB });
+
+export interface Application {
+  readonly workload: string;
+  /** A shape with a driver of its own is only for Gearmesh. */
+  readonly shape: Shape;
+  readonly hasWorkers: boolean;
+  readonly hasSlowSyncs?: boolean;
+  /** Duration as a multiple of `--seconds`. Default: 1. */
+  readonly duration?: number;
+  /** Goal: the smallest ratio to the rate of each system with synced replicas. */
+  readonly least?: number;
+}
+
+/** The loads that applications make, in the order in which they run. */
+export const APPLICATIONS: readonly Application[] = [
+  { workload: 'W28c', shape: SINGLE, hasWorkers: true, least: 1.5 },
+  { workload: 'W28a', shape: SINGLE, hasWorkers: false, least: 1.5 },
+  { workload: 'W29c', shape: MEDIUM, hasWorkers: true, duration: 2, least: 1.25 },
+  { workload: 'W29a', shape: MEDIUM, hasWorkers: false, duration: 2, least: 1.25 },
+  { workload: 'W30', shape: SINGLE, hasWorkers: false, hasSlowSyncs: true, least: 1.5 },
+  { workload: 'W31g', shape: { ...PLAIN, driver: 'stub' }, hasWorkers: false },
+  { workload: 'W31h', shape: { ...PLAIN, driver: 'http' }, hasWorkers: false },
+  { workload: 'W32a', shape: large(250), hasWorkers: true, least: 1 },
+  { workload: 'W32b', shape: large(270), hasWorkers: true, least: 1 },
+];
