@@ -81,10 +81,10 @@ const QUIET_TIMEOUT_MS = 30_000;
 
 /**
  * Resolves when these processes are nearly idle, so that delayed work of one load (snapshots, removal of ended jobs) does
- * not count for the next one. Gives up after half a minute.
+ * not count for the next one. Gives up after `timeoutMs`.
  */
-export async function quiet(pids: readonly number[]): Promise<void> {
-  const until = performance.now() + QUIET_TIMEOUT_MS;
+export async function quiet(pids: readonly number[], timeoutMs = QUIET_TIMEOUT_MS): Promise<void> {
+  const until = performance.now() + timeoutMs;
   for (let windows = 0; windows < QUIET_WINDOWS && performance.now() < until; ) {
     const [cpu, began] = [cpuOf(pids), performance.now()];
     await new Promise((resolve) => setTimeout(resolve, QUIET_MS));

@@ -24,7 +24,7 @@ export async function applications(context: Context, peers: readonly Peer[]): Pr
   return failed;
 }
 
-/** Each system starts once, and idles while the others take their turns at a load. */
+/** Each system starts once, and idles while the others take their turns at a load. After its first failure, it starts again. */
 async function inTurns(
   context: Context,
   peers: readonly Peer[],
@@ -32,35 +32,38 @@ async function inTurns(
 ): Promise<string[]> {
   const { options, report } = context;
   const running = new Map<string, ShapedPeer>();
-  const failed = new Set<string>();
-  const attempt = (side: string, work: () => Promise<unknown>): Promise<unknown> =>
-    work().catch((error: unknown) => {
-      failed.add(side);
-      report.add('peers', `failed, left out from here on: ${String(error)}`, {}, { side });
+  const failures = new Map<string, number>();
+  const attempt = (side: string, what: string, work: () => Promise<void>): Promise<void> =>
+    work().catch(async (error: unknown) => {
+      failures.set(side, (failures.get(side) ?? 0) + 1);
+      report.add('peers', `${what} failed: ${String(error)}`, {}, { side });
+      await Promise.allSettled([running.get(side)?.stop()]);
+      running.delete(side);
     });
-  const own = checkouts(options);
-  for (const one of own) {
-    await attempt(one.side, async () => {
-      const system = await startCheckout(one, options);
-      running.set(one.side, system);
-      // V8 needs longer to compile the nodes than the warm-up of one load takes.
-      await system.cyclesFor(options.seconds * 2, APPLICATIONS[0]!.shape);
-    });
-  }
-  for (const peer of loads.some(({ shape }) => shape.driver === undefined) ? peers : []) {
-    await attempt(peer.name, async () => running.set(peer.name, await peer.start(options.places)));
-  }
+  const own = checkouts(options).map((one) => ({ name: one.side, start: () => startCheckout(one, options) }));
+  const start = async (peer: Pick<Peer, 'name' | 'start'>): Promise<ShapedPeer> => {
+    const system = await peer.start(options.places);
+    running.set(peer.name, system);
+    // V8 needs longer to compile the nodes than the warm-up of one load takes.
+    if (own.some((one) => one === peer)) await system.cyclesFor(options.seconds * 2, APPLICATIONS[0]!.shape);
+    return system;
+  };
   for (let run = 1; run <= options.runs; run++) {
     for (const load of loads) {
-      for (const [side, system] of running) {
-        const hasDriver = load.shape.driver === undefined || own.some((one) => one.side === side);
-        if (hasDriver && !failed.has(side))
-          await attempt(side, () => measure(context, load, { side, system, run }));
+      for (const peer of load.shape.driver === undefined ? [...own, ...peers] : own) {
+        const side = peer.name;
+        if ((failures.get(side) ?? 0) > 1) continue;
+        await attempt(side, load.workload, async () => {
+          await measure(context, load, { side, run, system: running.get(side) ?? (await start(peer)) });
+        });
       }
     }
   }
-  for (const [side, system] of running) await attempt(side, () => system.stop());
-  return [...failed].map((side) => side || 'Gearmesh');
+  for (const [side, system] of running) {
+    running.delete(side);
+    await attempt(side, 'the stop', () => system.stop());
+  }
+  return [...failures.keys()].map((side) => side || 'Gearmesh');
 }
 
 async function measure(
@@ -81,5 +84,5 @@ async function measure(
   const seconds = options.seconds * duration;
   await measureLoad({ report, side, running: system, run, seconds }, workload, unit, work);
   if (!hasWorkers) await system.purge();
-  await quiet(system.pids);
+  await quiet(system.pids, options.seconds * 1_000);
 }

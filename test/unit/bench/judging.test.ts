@@ -2,6 +2,7 @@ import { describe, expect, test } from 'vitest';
 import { markdown } from '../../bench/comparison/markdown.js';
 import { compared, ratioLines } from '../../bench/comparison/ratios.js';
 import { calls } from '../../bench/comparison/syncs.js';
+import { perJob } from '../../bench/counts.js';
 import { longestGap } from '../../bench/gaps.js';
 import { readOptions } from '../../bench/options.js';
 import { type MachineSpeed, Report } from '../../bench/report.js';
@@ -130,5 +131,16 @@ describe('options', () => {
     [['--unknown'], '--unknown'],
   ])('reject %j', (args, named) => {
     expect(() => readOptions(args)).toThrow(named);
+  });
+});
+
+test('counts relate to the jobs of one load, and unknown ones are left out', () => {
+  const before = { serversUs: 1_000, syncs: 10, entries: 5, fileBytesWritten: 500 };
+  const after = { serversUs: 21_000, syncs: 25, entries: 10, fileBytesWritten: 20_500 };
+  expect(perJob(before, after, 100, 100).figures).toEqual({
+    serversUs: 200,
+    syncs: 0.15,
+    jobsPerEntry: 20,
+    writtenPerByte: 2,
   });
 });
