@@ -168,6 +168,18 @@ describe('a sick node', () => {
   });
 });
 
+it('a starved leader hands over although a follower is recovering from starvation', async () => {
+  const { fixture, cluster, leader } = await loaded();
+  const follower = cluster.nodes.find((node) => node !== leader)!;
+  const end = sicken(cluster, follower, 'a starved process');
+  await fixture.until(() => rejects(follower));
+  end();
+  await fixture.until(() => !rejects(follower));
+  sicken(cluster, leader, 'a starved process');
+  await fixture.until(() => rejects(leader), 2_000);
+  expect(leader.node!.engine!.sickness.kind).toBe('cpu');
+});
+
 describe('no node is sick', () => {
   const common: ConditionName[] = [
     'hung syncs',

@@ -112,7 +112,9 @@ export class ProgressProbe {
           const outcomes = jobs.map(
             ({ job, token }) => ({ kind: 'complete', jobId: job.id, token, ...result }) as const,
           );
-          node.attached(() => known!.settle(outcomes, 0)).catch(leave);
+          // The cluster caps each grant at its limit of credits, so a worker must keep granting.
+          const credit = CREDIT + this.times.starts.length;
+          node.attached(() => known!.settle(outcomes, credit)).catch(leave);
         },
         leasesLost: () => {},
         cancelRequested: () => {},

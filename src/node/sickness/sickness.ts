@@ -52,6 +52,8 @@ export class Sickness {
   #recoveredAtMs = Number.NEGATIVE_INFINITY;
   #dispensableAtMs = 0;
   #isLoadUntilMs = 0;
+  /** True if this node leads, and already did so while no other node was starved. */
+  #hasOwnLoad = false;
   /** Summary of the last status, to notice changes. */
   #announced = '';
 
@@ -82,13 +84,14 @@ export class Sickness {
 
   /** Called every `heartbeatMs`. `hasServed`: false while the node starts, when it is behind for a good reason. */
   tick(hasServed: boolean): void {
-    const { board, isTrusted, timings } = this.#parts;
+    const { board, cluster, isTrusted, timings } = this.#parts;
     let peerIndex = 0;
     for (const [name, { status }] of board.all()) {
       if (hasServed && isTrusted(name)) peerIndex = Math.max(peerIndex, status.applied);
     }
     this.vitals.tick(peerIndex);
     if (!hasServed || timings.sickMs === 0) return;
+    this.#hasOwnLoad = cluster.standing.role === 'leader' && (this.#hasOwnLoad || !this.#hasStarvedPeer());
     if (this.kind !== null) this.#checkEnd(this.kind);
     if (!this.rejectsCalls) this.#checkBegin();
     const { lags, partners } = this.status;
@@ -192,11 +195,15 @@ export class Sickness {
 
   /** True if this node is starved since it took the load of another starved node. Moving the load on would not help. */
   #followsLoad(): boolean {
-    const { board, clock, cluster } = this.#parts;
-    const now = clock.monotonicMs();
-    const isSecond = cluster.peerNames.some((name) => board.current(name)?.status.sickKind === 'cpu');
+    const now = this.#parts.clock.monotonicMs();
+    const isSecond = !this.#hasOwnLoad && this.#hasStarvedPeer();
     if (isSecond || now < this.#isLoadUntilMs) this.#isLoadUntilMs = now + LOAD_MS;
     return now < this.#isLoadUntilMs;
+  }
+
+  #hasStarvedPeer(): boolean {
+    const { board, cluster } = this.#parts;
+    return cluster.peerNames.some((name) => board.current(name)?.status.sickKind === 'cpu');
   }
 
   #describe(kind: SicknessKind): string {
