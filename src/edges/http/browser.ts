@@ -77,10 +77,7 @@ export class BrowserChecks {
     if (name === undefined) return 'the Host header is invalid: expected a name and an optional port';
     if (name === 'localhost' || name.startsWith('[') || isIP(name) !== 0) return null;
     const { hosts, own } = this.#names;
-    if (
-      [...hosts, own, ...this.#names.others()].some((known) => this.#nameIn(known) === name)
-    )
-      return null;
+    if ([...hosts, own, ...this.#names.others()].some((known) => this.#nameIn(known) === name)) return null;
     return `the name ${name} is not accepted without a credential: add ${name} to the setting dashboard-hosts, or use the IP address`;
   }
 

@@ -74,7 +74,9 @@ export class PlainApi {
     socket.setTimeout(0);
     const [path = '', ...query] = request.url!.split('?');
     const isOnPath = ({ pattern }: Route): boolean => pattern.test(path);
-    const route = ROUTES.find((one) => isOnPath(one) && methodsOf(one).includes(request.method!)) ?? ROUTES.find(isOnPath);
+    const route =
+      ROUTES.find((one) => isOnPath(one) && methodsOf(one).includes(request.method!)) ??
+      ROUTES.find(isOnPath);
     const send = (reply: Reply): Promise<void> => {
       if (this.#isClosed || this.#parts.isSick?.() || access.isExhausted(request))
         response.setHeader('Connection', 'close');
