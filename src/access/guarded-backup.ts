@@ -6,7 +6,8 @@ export function guardedBackup(guard: Guard): BackupApi {
   const { backup } = guard.node;
   return {
     readState: (call) => whilePermitted(guard, call, (audited) => backup.readState(audited)),
-    readLog: (from, call) => whilePermitted(guard, call, (audited) => backup.readLog(from, audited)),
+    readLog: (from, call) =>
+      whilePermitted(guard, call, (audited) => backup.readLog(from, { ...call, ...audited })),
     readBlob: (ref, call) => whilePermitted(guard, call, (audited) => backup.readBlob(ref, audited)),
   };
 }

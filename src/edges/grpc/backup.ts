@@ -19,7 +19,7 @@ import { checkBlobRef } from './validate-payload.js';
 export const backupHandlers: Handlers<typeof BackupServiceService> = {
   readState: (deps, _request, out) =>
     send(deps, out, deps.api.backup.readState({ signal: out.signal }), (part) => toState(deps.api, part)),
-  readLog(deps, { clusterId, fromIndex }, out) {
+  readLog(deps, { clusterId, fromIndex, storedIndex }, out) {
     const { api } = deps;
     const checker = new Checker();
     if (clusterId === '') checker.add('cluster_id', 'is required');
@@ -31,7 +31,7 @@ export const backupHandlers: Handlers<typeof BackupServiceService> = {
         message: `this node belongs to another cluster: ${api.clusterId}`,
       });
     }
-    return send(deps, out, api.backup.readLog(fromIndex, { signal: out.signal }), toLog);
+    return send(deps, out, api.backup.readLog(fromIndex, { signal: out.signal, storedIndex }), toLog);
   },
   readBlob(deps, { blob }, out) {
     if (blob === undefined) throw invalid('blob', 'is required');
@@ -40,12 +40,17 @@ export const backupHandlers: Handlers<typeof BackupServiceService> = {
     checker.throwIfInvalid();
     return send(deps, out, deps.api.backup.readBlob(ref, { signal: out.signal }), (data) => ({ data }));
   },
-  async noteBackup({ api }, { completeAt }, { signal }) {
+  async noteBackup({ api }, { completeAt, continuous, lost }, { signal }) {
     const checker = new Checker();
-    if (completeAt === undefined) checker.add('complete_at', 'is required');
+    if (lost !== (completeAt === undefined))
+      checker.add('complete_at', lost ? 'must be absent if lost is set' : 'is required');
     const wall = checker.timestamp('complete_at', completeAt);
     checker.throwIfInvalid();
-    const { revision } = await api.change('noteBackup', { wall }, { signal });
+    const { revision } = await api.change(
+      'noteBackup',
+      { wall, ...((lost || (continuous && wall > 0)) && { isOfLog: true }) },
+      { signal },
+    );
     return { revision: toRevision(revision) };
   },
 };

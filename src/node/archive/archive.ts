@@ -6,7 +6,7 @@ import type { BlobRef } from '../../state/types.js';
 import { type SnapshotStore, StorageError, type Wal } from '../../storage/index.js';
 import type { SnapshotPage } from '../../storage/types.js';
 import type { Blobs } from '../blobs/blobs.js';
-import type { BackupApi, LogPart, StateHead, StatePart } from '../contract/backup.js';
+import type { BackupApi, LogCall, LogPart, StateHead, StatePart } from '../contract/backup.js';
 import type { CallOptions } from '../contract/call-options.js';
 import type { LinearizableReads } from '../replication/linearizable-reads.js';
 import { EntryNotes } from './entry-notes.js';
@@ -62,7 +62,8 @@ export class Archive implements BackupApi {
 
   async *readState({ signal }: CallOptions): AsyncIterable<StatePart> {
     const confirmedWall = await this.#confirm(signal);
-    const hold = this.holds.begin(this.#parts.core.appliedIndex + 1);
+    // The reader of the log compares the last entry of the snapshot.
+    const hold = this.holds.begin(this.#parts.core.appliedIndex);
     try {
       let summary: Summary | undefined;
       // Nothing may be awaited between this comparison and the first page: `pages` reads the snapshot that is the newest then.
@@ -83,7 +84,7 @@ export class Archive implements BackupApi {
     }
   }
 
-  async *readLog(from: number, { signal }: CallOptions): AsyncIterable<LogPart> {
+  async *readLog(from: number, { signal, storedIndex = 0 }: LogCall): AsyncIterable<LogPart> {
     const { core } = this.#parts;
     const hold = this.holds.begin(from);
     try {
@@ -95,7 +96,7 @@ export class Archive implements BackupApi {
           throw new GearmeshError('WRONG_STATE', { message });
         }
         while (hold.from <= last) {
-          const entries = this.#entries(hold.from, last);
+          const entries = this.#entries(hold.from, last, storedIndex);
           hold.from += entries.length;
           yield { entries, completeWall: 0 };
           await this.#pause(0, signal);
@@ -230,12 +231,15 @@ export class Archive implements BackupApi {
     if (pages.length > 0) yield { pages, blobs: [] };
   }
 
-  #entries(from: number, to: number): LogPart['entries'] {
+  #entries(from: number, last: number, storedIndex: number): LogPart['entries'] {
     const { wal, engine } = this.#parts;
-    if (engine.installing || from < Math.max(this.#notes.first, this.#firstOnDisk())) {
+    const isCompared = from <= storedIndex;
+    const first = isCompared ? this.#firstOnDisk() : Math.max(this.#notes.first, this.#firstOnDisk());
+    if (engine.installing || from < first) {
       const message = `this node no longer has log entry ${from}: read the state again`;
       throw new GearmeshError('NOT_FOUND', { message });
     }
+    const to = isCompared ? Math.min(last, storedIndex) : last;
     return wal.read(from, to, PART_BYTES).map((entry) => this.#notes.annotate(entry));
   }
 

@@ -34,10 +34,15 @@ export interface LogPart {
   readonly completeWall: number;
 }
 
+export interface LogCall extends CallOptions {
+  /** See `ReadLogRequest` in backup.proto. */
+  readonly storedIndex?: number;
+}
+
 /** The reads of a backup: see backup.proto. Each part is read from disk when the caller asks for it. */
 export interface BackupApi {
   readState(call: CallOptions): AsyncIterable<StatePart>;
   /** Never ends without an error. */
-  readLog(from: number, call: CallOptions): AsyncIterable<LogPart>;
+  readLog(from: number, call: LogCall): AsyncIterable<LogPart>;
   readBlob(ref: BlobRef, call: CallOptions): AsyncIterable<Uint8Array>;
 }

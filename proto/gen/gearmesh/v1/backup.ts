@@ -88,6 +88,11 @@ export interface ReadLogRequest {
   clusterId: string;
   /** Index of the first entry to send. Required. */
   fromIndex: number;
+  /**
+   * Index up to which the client has the entries, and reads them only to compare its history. They may lack `blobs`, so that
+   * the node can also send those from before its last start.
+   */
+  storedIndex: number;
 }
 
 /** Part of the log. */
@@ -131,8 +136,17 @@ export interface ReadBlobResponse {
 
 /** Request message for NoteBackup. */
 export interface NoteBackupRequest {
-  /** Newest `complete_at` whose data is stored in the backup. Required. An earlier time than the recorded one changes nothing. */
-  completeAt: Timestamp | undefined;
+  /**
+   * Newest `complete_at` whose data is stored in the backup. Required unless `lost` is set. An earlier time than the recorded
+   * one changes nothing.
+   */
+  completeAt:
+    | Timestamp
+    | undefined;
+  /** True if the backup is a running copy of the log, whose time is also recorded separately. Requires feature level 6. */
+  continuous: boolean;
+  /** True if the recorded backup can no longer be restored. Deletes both recorded times. Requires feature level 6. */
+  lost: boolean;
 }
 
 /** Response message for NoteBackup. */
@@ -507,7 +521,7 @@ export const StatePage: MessageFns<StatePage> = {
 };
 
 function createBaseReadLogRequest(): ReadLogRequest {
-  return { clusterId: "", fromIndex: 0 };
+  return { clusterId: "", fromIndex: 0, storedIndex: 0 };
 }
 
 export const ReadLogRequest: MessageFns<ReadLogRequest> = {
@@ -517,6 +531,9 @@ export const ReadLogRequest: MessageFns<ReadLogRequest> = {
     }
     if (message.fromIndex !== 0) {
       writer.uint32(16).uint64(message.fromIndex);
+    }
+    if (message.storedIndex !== 0) {
+      writer.uint32(24).uint64(message.storedIndex);
     }
     return writer;
   },
@@ -550,6 +567,14 @@ export const ReadLogRequest: MessageFns<ReadLogRequest> = {
             message.fromIndex = longToNumber(reader.uint64());
             continue;
           }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.storedIndex = longToNumber(reader.uint64());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -569,6 +594,7 @@ export const ReadLogRequest: MessageFns<ReadLogRequest> = {
     const message = createBaseReadLogRequest();
     message.clusterId = object.clusterId ?? "";
     message.fromIndex = object.fromIndex ?? 0;
+    message.storedIndex = object.storedIndex ?? 0;
     return message;
   },
 };
@@ -868,13 +894,19 @@ export const ReadBlobResponse: MessageFns<ReadBlobResponse> = {
 };
 
 function createBaseNoteBackupRequest(): NoteBackupRequest {
-  return { completeAt: undefined };
+  return { completeAt: undefined, continuous: false, lost: false };
 }
 
 export const NoteBackupRequest: MessageFns<NoteBackupRequest> = {
   encode(message: NoteBackupRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.completeAt !== undefined) {
       Timestamp.encode(message.completeAt, writer.uint32(10).fork()).join();
+    }
+    if (message.continuous !== false) {
+      writer.uint32(16).bool(message.continuous);
+    }
+    if (message.lost !== false) {
+      writer.uint32(24).bool(message.lost);
     }
     return writer;
   },
@@ -900,6 +932,22 @@ export const NoteBackupRequest: MessageFns<NoteBackupRequest> = {
             message.completeAt = Timestamp.decode(reader, reader.uint32());
             continue;
           }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.continuous = reader.bool();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.lost = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -920,6 +968,8 @@ export const NoteBackupRequest: MessageFns<NoteBackupRequest> = {
     message.completeAt = (object.completeAt !== undefined && object.completeAt !== null)
       ? Timestamp.fromPartial(object.completeAt)
       : undefined;
+    message.continuous = object.continuous ?? false;
+    message.lost = object.lost ?? false;
     return message;
   },
 };

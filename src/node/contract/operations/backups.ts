@@ -1,4 +1,4 @@
-import { noteBackup, resumeRestored } from '../../../state/commands/backups.js';
+import { noteBackup, noteFollow, resumeRestored } from '../../../state/commands/backups.js';
 import type { FieldsOf } from '../../../state/commands/declare.js';
 import { onCluster } from './operation.js';
 
@@ -8,8 +8,8 @@ export const BACKUP_OPERATIONS = {
     // A continuous backup calls this every minute, which would displace all other audit records.
     action: null,
     repeatable: 'same effect',
-    plan: (note: FieldsOf<typeof noteBackup>) => ({
-      command: noteBackup(note),
+    plan: (note: FieldsOf<typeof noteBackup> & { readonly isOfLog?: boolean }) => ({
+      command: note.isOfLog ? noteFollow(note) : noteBackup(note),
       feature: 'the record of a backup',
     }),
   }),
