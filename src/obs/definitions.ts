@@ -268,6 +268,11 @@ const storage: readonly ScrapedMetric[] = [
     'Time up to which the newest backup contains all changes. 0: no backup is recorded.',
     (s) => s.lastBackupWall / 1000,
   ),
+  ofState(
+    'gearmesh_last_log_backup_timestamp_seconds',
+    'Time up to which backup follow has stored the log and read it back. 0: no such time is recorded, as below feature level 6.',
+    (s) => s.lastFollowWall / 1000,
+  ),
   ofState('gearmesh_wal_bytes', 'Size of the log on disk.', (s) => s.storage.walBytes),
   ofState('gearmesh_wal_segments', 'Number of files of the log.', (s) => s.storage.walSegments),
   single(

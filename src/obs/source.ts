@@ -112,6 +112,8 @@ export interface StateReading {
   readonly featureLevel: { readonly cluster: number; readonly node: number };
   /** Wall ms up to which the newest backup contains all changes; 0: no backup is recorded. */
   readonly lastBackupWall: number;
+  /** As `lastBackupWall`, but only for copies of the log. */
+  readonly lastFollowWall: number;
 }
 
 export interface PeerReading {

@@ -82,6 +82,7 @@ function state(node: GearmeshNode, clock: Clock): StateReading | null {
     blobs: engine.blobs.statistics,
     featureLevel: { cluster: booted.core.level, node: engine.duties.levels.supports },
     lastBackupWall: booted.core.lastBackupWall,
+    lastFollowWall: booted.core.lastFollowWall,
     hash: {
       index: engine.hashes.newest.index,
       agrees: engine.hashes.disagreement === null,

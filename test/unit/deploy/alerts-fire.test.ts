@@ -59,6 +59,19 @@ function expected(name: string, { labels, value }: Fired): object {
   };
 }
 
+/** Series of a cluster with the times of its backups. `kind`: what is declared as configured. */
+function backedUp(job: string, { base = '0x30', log = '0x30', kind = '', level = 6 }): InputSeries[] {
+  return [
+    { series: `gearmesh_feature_level{job="${job}",of="cluster"}`, values: `${level}x30` },
+    { series: `gearmesh_feature_level{job="${job}",of="node"}`, values: '6x30' },
+    { series: `gearmesh_last_backup_timestamp_seconds{job="${job}"}`, values: base },
+    { series: `gearmesh_last_log_backup_timestamp_seconds{job="${job}"}`, values: log },
+    ...(kind
+      ? [{ series: `job_kind:gearmesh_backup_configured{job="${job}",kind="${kind}"}`, values: '1x30' }]
+      : []),
+  ];
+}
+
 interface Case {
   readonly what: string;
   readonly alert: string;
@@ -451,6 +464,39 @@ const CASES: readonly Case[] = [
     seconds: 3_600,
     at: 29,
     fired: [{ labels: { job: 'gearmesh' }, value: '1d 4h 0m 0s' }],
+    ended: 30,
+  },
+  {
+    what: 'configured backups never work, or not after a restore',
+    alert: 'GearmeshBackupMissing',
+    clusters: [],
+    more: [
+      ...backedUp('gearmesh', { kind: 'base', base: '0x29 104400' }),
+      ...backedUp('gearmesh/restored', { base: '1 0x28 104400' }),
+      ...backedUp('gearmesh/first-night', { kind: 'base', base: '0x24 86400x5' }),
+      ...backedUp('gearmesh/unrecorded', { kind: 'base', level: 4 }),
+      ...backedUp('gearmesh/none', {}),
+    ],
+    seconds: 3_600,
+    at: 29,
+    fired: [{ labels: { job: 'gearmesh' } }, { labels: { job: 'gearmesh/restored' } }],
+    ended: 30,
+  },
+  {
+    what: 'follow stops, never works or loses its store, while bases continue',
+    alert: 'GearmeshLogBackupStopped',
+    clusters: [],
+    more: [
+      ...backedUp('gearmesh', { base: '1+60x30', log: '1x29 1800' }),
+      ...backedUp('gearmesh/never', { base: '1+60x30', log: '0x29 1800', kind: 'log' }),
+      ...backedUp('gearmesh/lost', { base: '1+60x30', log: '1 0x28 1800' }),
+      ...backedUp('gearmesh/running', { log: '1+60x30', kind: 'log' }),
+      ...backedUp('gearmesh/only-bases', { kind: 'base' }),
+      ...backedUp('gearmesh/unrecorded', { kind: 'log', level: 5 }),
+    ],
+    seconds: 60,
+    at: 29,
+    fired: ['gearmesh', 'gearmesh/never', 'gearmesh/lost'].map((job) => ({ labels: { job } })),
     ended: 30,
   },
   {

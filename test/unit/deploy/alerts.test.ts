@@ -24,6 +24,8 @@ describe('the alert rules', () => {
     const recorded = new Map(
       recordings.map(({ record }) => [record, record.slice(0, record.indexOf(':')).split('_')]),
     );
+    // The chart or the operator records this series.
+    recorded.set('job_kind:gearmesh_backup_configured', ['job', 'kind']);
     const queries = [...alerts, ...recordings].map(({ expr }) => expr);
     expect(queries.length).toBeGreaterThan(10);
     expect(queries.flatMap((query) => queryFaults(query, recorded))).toEqual([]);
@@ -45,11 +47,13 @@ describe('the alert rules', () => {
         // Absent in release 0.1.0.
         'gearmesh_state_hash_disagreements_total',
         'gearmesh_access_mode',
+        'gearmesh_feature_level',
         // Absent in releases 0.1.0 and 0.2.0.
         'gearmesh_voters',
         'gearmesh_losses_tolerated',
         // Absent in releases up to 0.3.0.
         'gearmesh_node_sick',
+        'gearmesh_last_log_backup_timestamp_seconds',
         'gearmesh_disk_pending_seconds',
         // Absent without TLS.
         'gearmesh_tls_certificate_expiry_timestamp_seconds',

@@ -89,6 +89,7 @@ export function stateOf(): StateReading {
     blobs: { held: 3, bytes: 3_000_000, missing: 1, fetched: 4, failedFetches: 2, uploads: 5 },
     hash: { index: 64, agrees: true, disagreements: 2 },
     lastBackupWall: 0,
+    lastFollowWall: 0,
     voters: { count: 3, lossesTolerated: 1 },
     featureLevel: { cluster: 1, node: 2 },
   };
