@@ -1,8 +1,8 @@
 import { createHash } from 'node:crypto';
-import { BackupError } from './errors.js';
-import { BASES, HEADER, LOG } from './names.js';
+import { BackupError, Damage, orDamage, UnreadableFile } from './errors.js';
+import { BASES, HEADER, LOG, UNFINISHED } from './names.js';
 import { keyCheck, seal, unseal } from './seal.js';
-import type { Store } from './store.js';
+import type { Store, StoredFile } from './store.js';
 
 /** Version of the names, the envelope and the content of all files: see docs/internals/backup-format.md. */
 const FORMAT = 1;
@@ -35,10 +35,10 @@ export class Archive {
     const { store, key } = place;
     let bytes = await store.get(HEADER);
     if (bytes === null) {
-      if ((await store.list(BASES)).length + (await store.list(LOG)).length === 0) return null;
+      if ((await filesOf(store)).length === 0) return null;
       // Another process may have begun the first backup meanwhile.
       bytes = await store.get(HEADER);
-      if (bytes === null) throw new BackupError('DAMAGED', `${store.location}/${HEADER} is missing`);
+      if (bytes === null) throw headerDamage(store, 'is missing');
     }
     const header = readHeader(store, bytes);
     if (header.key_check === (key && keyCheck(key, header.cluster_id))) {
@@ -60,10 +60,17 @@ export class Archive {
     return archive;
   }
 
-  /** Opens the store for the backups of a cluster. The first cluster becomes its owner, and all others are refused. */
+  /**
+   * Opens the store for the backups of a cluster. The first cluster becomes its owner, and all others are refused. A lost header is
+   * replaced if the files belong to this cluster and key.
+   */
   static async claim(place: Place, cluster: ClusterName): Promise<Archive> {
-    const { store, key } = place;
-    const found = await Archive.find(place);
+    const { store } = place;
+    const archive = new Archive(place, cluster);
+    const found = await Archive.find(place).catch(async (error: unknown) => {
+      if (isOfHeader(error) && (await archive.#ownsFiles())) return null;
+      throw error;
+    });
     if (found?.cluster.id === cluster.id) return found;
     if (found !== null) {
       throw new BackupError(
@@ -73,6 +80,23 @@ export class Archive {
         'use a new folder or prefix: a restored or recovered cluster has a new id',
       );
     }
+    await archive.writeHeader();
+    return archive;
+  }
+
+  /** Reports a wrong key or address before the cluster is known. */
+  static async probe(place: Place): Promise<void> {
+    await Archive.find(place).catch((error: unknown) => isOfHeader(error) || Promise.reject(error));
+  }
+
+  async #ownsFiles(): Promise<boolean> {
+    const newest = (await filesOf(this.store)).sort((a, b) => b.modified - a.modified).slice(0, 8);
+    for (const { name } of newest) if (!((await orDamage(this.read(name))) instanceof Damage)) return true;
+    return false;
+  }
+
+  async writeHeader(): Promise<void> {
+    const [{ store, cluster }, key] = [this, this.#key];
     const fields = {
       format: FORMAT,
       cluster_id: cluster.id,
@@ -80,7 +104,6 @@ export class Archive {
       key_check: key && keyCheck(key, cluster.id),
     };
     await store.put(HEADER, Buffer.from(`${JSON.stringify({ ...fields, sha256: checksum(fields) })}\n`));
-    return new Archive(place, cluster);
   }
 
   /** Returns the size of the file in the store, in bytes. */
@@ -90,22 +113,42 @@ export class Archive {
     return sealed.length;
   }
 
-  /** Throws BackupError with `DAMAGED` if the file is missing or has changed. */
+  /** Throws Damage if the file is missing, has changed or cannot be read. */
   async read(name: string): Promise<Buffer> {
-    const sealed = await this.store.get(name);
+    const sealed = await this.store.get(name).catch((error: unknown) => {
+      throw error instanceof UnreadableFile ? new Damage(name, error.message, error.hint) : error;
+    });
     if (sealed === null) throw this.damaged(name, 'is missing');
     const content = await unseal(this.#key, `${this.cluster.id}/${name}`, sealed);
     if (content === null) throw this.damaged(name, 'is damaged, or belongs to another backup');
     return content;
   }
 
-  damaged(name: string, problem: string): BackupError {
-    return new BackupError('DAMAGED', `${this.store.location}/${name} ${problem}`);
+  damaged(name: string, problem: string): Damage {
+    return new Damage(name, `${this.store.location}/${name} ${problem}`);
   }
 }
 
 export function noBackup(store: Store): BackupError {
   return new BackupError('NOT_FOUND', `${store.location} contains no complete backup`);
+}
+
+async function filesOf(store: Store): Promise<StoredFile[]> {
+  return [...(await store.list(BASES)), ...(await store.list(LOG))].filter(
+    ({ name }) => !UNFINISHED.test(name),
+  );
+}
+
+/** True for an error of `find` that a new header can correct. */
+const isOfHeader = (error: unknown): boolean =>
+  error instanceof Damage || (error instanceof UnreadableFile && error.code !== 'DENIED');
+
+function headerDamage({ location }: Store, problem: string): Damage {
+  return new Damage(
+    HEADER,
+    `${location}/${HEADER} ${problem}`,
+    'copy it from another version of the store, or run "gearmesh backup create" with the same cluster and key',
+  );
 }
 
 interface Header {
@@ -136,5 +179,5 @@ function readHeader(store: Store, bytes: Buffer): Header {
     );
   }
   if (header !== null && header.sha256 === checksum(header)) return header;
-  throw new BackupError('DAMAGED', `${store.location}/${HEADER} is damaged`);
+  throw headerDamage(store, 'is damaged');
 }

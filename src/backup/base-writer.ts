@@ -4,7 +4,7 @@ import type { Archive } from './archive.js';
 import { writeBlob } from './blobs.js';
 import type { Manifest } from './catalog.js';
 import { BackupError } from './errors.js';
-import { baseBlobName, manifestName, newBaseName, partName } from './names.js';
+import { baseBlobName, HEADER, manifestName, newBaseName, partName } from './names.js';
 
 /** A file of pages is closed when it has reached this size before compression. */
 const PART_BYTES = 8 * 1024 * 1024;
@@ -63,6 +63,10 @@ export class BaseWriter {
         `files of ${archive.store.location}/${name} were deleted during the backup`,
       );
     }
+    // All backups need the header, so a lifecycle rule must not find it older than the newest base. A store may forbid overwriting.
+    await archive.writeHeader().catch(async (error: unknown) => {
+      if ((await archive.store.get(HEADER)) === null) throw error;
+    });
     const manifest: Manifest = { ...this.#head, parts: this.#parts, files, lostBlobs: this.#lostBlobs };
     const bytes =
       this.#bytes + (await archive.write(manifestName(name), Buffer.from(JSON.stringify(manifest))));

@@ -1,8 +1,10 @@
 import { createHash } from 'node:crypto';
+import type { LogEntry } from '../../proto/gen/gearmesh/v1/backup.js';
 import type { Blob } from '../../proto/gen/gearmesh/v1/common.js';
 import type { BlobRef } from '../state/types.js';
 import type { Archive } from './archive.js';
 import { BackupError } from './errors.js';
+import { logBlobName } from './names.js';
 
 /** Size of each piece of a blob except the last. It is a multiple of the size of a chunk on disk. */
 const PIECE_BYTES = 8 * 1024 * 1024;
@@ -48,4 +50,13 @@ export async function* readBlob(archive: Archive, name: string, ref: BlobRef): A
     yield piece;
   }
   if (!hash.digest().equals(ref.digest)) throw archive.damaged(name, 'has a wrong checksum');
+}
+
+export async function drain(content: AsyncIterable<unknown>): Promise<void> {
+  for await (const _ of content);
+}
+
+/** Reads the blobs that an entry adds. Throws Damage. */
+export async function checkLogBlobs(archive: Archive, { index, blobs }: LogEntry): Promise<void> {
+  for (const ref of blobs.map(refOf)) await drain(readBlob(archive, logBlobName(index, ref.id), ref));
 }

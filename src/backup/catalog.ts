@@ -1,9 +1,18 @@
-import { isoTime } from '../base/date-time.js';
 import type { Archive } from './archive.js';
-import { BackupError } from './errors.js';
+import { Damage, orDamage } from './errors.js';
 import { inOrder } from './in-order.js';
-import { BASES, baseOfFile, LOG, type LogRange, manifestName, rangeOfLog } from './names.js';
+import {
+  BASES,
+  baseOfFile,
+  LOG,
+  type LogRange,
+  logStart,
+  manifestName,
+  rangeOfLog,
+  timeOfBase,
+} from './names.js';
 import type { StoredFile } from './store.js';
+import { merged, type Window } from './windows.js';
 
 /** Description of a *base*, which is a copy of the whole state. It is stored as JSON, after all other files of the base. */
 export interface Manifest {
@@ -28,33 +37,39 @@ export interface Base extends Manifest {
   readonly name: string;
   /** Size in the store. */
   readonly bytes: number;
-  /** The log that continues this base; null if there is none. */
+  /** The log whose indexes continue this base; null if there is none. */
   readonly run: Run | null;
-  /** Last log entry, and latest wall ms, to which this base can be restored. */
+  /** Last log entry, and latest wall ms, of the base with that log. Only a `Chain` shows whether they can be restored. */
   readonly last: number;
   readonly until: number;
 }
 
+export type LogFile = StoredFile & LogRange;
+
 /** Log files without a gap, sorted by their first index. They can overlap. */
 export interface Run extends LogRange {
-  readonly files: readonly (StoredFile & LogRange)[];
+  readonly files: readonly LogFile[];
+}
+
+/** A damaged manifest or missing log, with the times that it may cost. */
+interface Loss extends Window {
+  readonly error: Damage;
 }
 
 export interface Catalog {
-  /** Complete bases, oldest first. */
+  /** The bases with a readable manifest, oldest first. */
   readonly bases: readonly Base[];
   /** Oldest first. */
   readonly runs: readonly Run[];
-  /** One error for each base whose manifest is damaged, or that lacks files. */
-  readonly damage: readonly BackupError[];
+  readonly losses: readonly Loss[];
   /** The files of each base, including those of incomplete bases. */
   readonly baseFiles: ReadonlyMap<string, readonly StoredFile[]>;
 }
 
-/** Lists a store and reads its manifests. Other processes may write or prune the store meanwhile. */
-export async function readCatalog(archive: Archive): Promise<Catalog> {
+/** Lists a store, with its log from the entry `logFrom` on, and reads its manifests. Other processes may write or prune meanwhile. */
+export async function readCatalog(archive: Archive, logFrom = 0): Promise<Catalog> {
   // A base is written before its log. With this order of the listings, each listed log file therefore has its base.
-  const runs = runsOf(await archive.store.list(LOG));
+  const runs = runsOf(await archive.store.list(LOG, logFrom === 0 ? '' : logStart(logFrom)));
   const baseFiles = new Map<string, StoredFile[]>();
   for (const file of await archive.store.list(BASES)) {
     const base = baseOfFile(file.name);
@@ -63,12 +78,16 @@ export async function readCatalog(archive: Archive): Promise<Catalog> {
     baseFiles.get(base)!.push(file);
   }
   const bases: Base[] = [];
-  const damage: BackupError[] = [];
-  for await (const found of inOrder(baseFiles, 8, ([name, files]) => readBase(archive, name, files, runs))) {
-    if (found instanceof BackupError) damage.push(found);
-    else if (found !== null) bases.push(found);
+  const losses: Loss[] = [];
+  for await (const found of inOrder(baseFiles.keys(), 8, (name) =>
+    readBase(archive, name, baseFiles, runs),
+  )) {
+    if (found === null) continue;
+    if ('error' in found) losses.push(found);
+    else bases.push(found);
   }
-  return { bases: bases.sort((a, b) => a.time - b.time || a.index - b.index), runs, damage, baseFiles };
+  bases.sort((a, b) => a.time - b.time || a.index - b.index);
+  return { bases, runs, losses: [...losses, ...gapsOf(archive, bases, runs)], baseFiles };
 }
 
 function runsOf(stored: readonly StoredFile[]): Run[] {
@@ -76,89 +95,57 @@ function runsOf(stored: readonly StoredFile[]): Run[] {
     const range = rangeOfLog(file.name);
     return range === null ? [] : [{ ...file, ...range }];
   });
-  const runs: { first: number; last: number; until: number; files: (StoredFile & LogRange)[] }[] = [];
+  const runs: { first: number; last: number; until: number; files: LogFile[] }[] = [];
   for (const file of files.sort((a, b) => a.first - b.first || a.last - b.last || a.until - b.until)) {
     const { first, last, until } = file;
     if (first > (runs.at(-1)?.last ?? -2) + 1) runs.push({ first, last, until, files: [] });
     const run = runs.at(-1)!;
-    run.last = Math.max(run.last, last);
-    run.until = Math.max(run.until, until);
+    if (last >= run.last) Object.assign(run, { last, until: Math.max(run.until, until) });
     run.files.push(file);
   }
   return runs;
 }
 
-/** Returns null for a base without a manifest, and the error for a damaged one. */
+/** Returns null for a base without a manifest. May renew the entry of the base in `baseFiles`. */
 async function readBase(
   archive: Archive,
   name: string,
-  listed: readonly StoredFile[],
+  baseFiles: Map<string, StoredFile[]>,
   runs: readonly Run[],
-): Promise<Base | BackupError | null> {
-  // The second listing tells damage from a base that was completed or deleted during the first one.
-  for (let files = listed; ; files = await archive.store.list(`${name}.`)) {
-    if (!files.some((file) => file.name === manifestName(name))) return null;
-    try {
-      const manifest = JSON.parse((await archive.read(manifestName(name))).toString()) as Manifest;
-      const missing = manifest.files + 1 - files.length;
-      if (missing > 0) throw archive.damaged(name, `lacks ${missing} of its ${manifest.files + 1} files`);
-      const { index, time, isOffline } = manifest;
-      const run = (!isOffline && runs.find(({ first, last }) => first <= index + 1 && index <= last)) || null;
-      const bytes = files.reduce((sum, file) => sum + file.bytes, 0);
-      return {
-        ...manifest,
-        name,
-        bytes,
-        run,
-        last: run?.last ?? index,
-        until: Math.max(time, run?.until ?? 0),
-      };
-    } catch (error) {
-      if (!(error instanceof BackupError && error.code === 'DAMAGED')) throw error;
-      if (files !== listed) return withoutBase(error, name);
-    }
-  }
-}
-
-/** Adds the way around a damaged base to its error. */
-export function withoutBase({ message }: BackupError, base: string): BackupError {
-  return new BackupError(
-    'DAMAGED',
-    message,
-    `to use the other backups, move the files ${base}.* out of the store`,
+): Promise<Base | Loss | null> {
+  const hasManifest = (): boolean => baseFiles.get(name)!.some((file) => file.name === manifestName(name));
+  if (!hasManifest()) return null;
+  const manifest = await orDamage(
+    archive.read(manifestName(name)).then((text) => JSON.parse(text.toString()) as Manifest),
   );
-}
-
-/** Returns the base from which the latest state can be restored with the least work. */
-export function latestOf(bases: readonly Base[]): Base | undefined {
-  return bases.toSorted((a, b) => a.until - b.until).at(-1);
-}
-
-/** Returns an error for each run of the log that begins after missing entries. A complete run begins at a base. */
-export function gapsOf(archive: Archive, { bases, runs }: Catalog): { run: Run; error: BackupError }[] {
-  const starts = new Set(bases.filter((base) => !base.isOffline).map((base) => base.index + 1));
-  // The start of the oldest run may have been pruned.
-  const oldest = starts.size === 0 ? 0 : Math.min(...starts);
-  return runs
-    .filter(({ first }) => first > oldest && !starts.has(first))
-    .map((run) => ({ run, error: archive.damaged(LOG, `lacks the entries before ${run.first}`) }));
-}
-
-/** A period in which a restore is possible to any time, in wall ms. */
-export interface Window {
-  readonly from: number;
-  readonly until: number;
-}
-
-export function windowsOf(bases: readonly Base[]): Window[] {
-  const windows: Window[] = [];
-  for (const { time, until } of bases) {
-    const before = time <= (windows.at(-1)?.until ?? -1) ? windows.pop() : undefined;
-    windows.push({ from: before?.from ?? time, until: Math.max(until, before?.until ?? 0) });
+  if (manifest instanceof Damage || baseFiles.get(name)!.length <= manifest.files) {
+    // The second listing tells damage from a base that was completed or deleted during the first one.
+    baseFiles.set(name, await archive.store.list(`${name}.`));
+    if (!hasManifest()) return null;
   }
-  return windows;
+  if (manifest instanceof Damage) return { from: timeOfBase(name), until: timeOfBase(name), error: manifest };
+  const { index, time, isOffline } = manifest;
+  const run = (!isOffline && runs.find(({ first, last }) => first <= index + 1 && index <= last)) || null;
+  const bytes = baseFiles.get(name)!.reduce((sum, file) => sum + file.bytes, 0);
+  return { ...manifest, name, bytes, run, last: run?.last ?? index, until: Math.max(time, run?.until ?? 0) };
 }
 
-export function windowText({ from, until }: Window): string {
-  return from === until ? `${isoTime(from)}` : `any time from ${isoTime(from)} to ${isoTime(until)}`;
+/** Returns a loss for each run of the log that begins after missing entries. A complete run begins at a base. */
+function gapsOf(archive: Archive, all: readonly Base[], runs: readonly Run[]): Loss[] {
+  const bases = all.filter((base) => !base.isOffline);
+  return runs.flatMap(({ first, until, files }) => {
+    const before = bases.findLast(({ index }) => index < first);
+    // The start of the oldest run may have been pruned.
+    if (before === undefined ? bases.length > 0 : before.index + 1 === first) return [];
+    const error = archive.damaged(LOG, `lacks a base or the entries before ${first}`);
+    const next = bases.find(({ index }) => index >= first);
+    return [
+      { from: (before ?? files[0]!).until, until: Math.min(until, (next?.time ?? until + 1) - 1), error },
+    ];
+  });
+}
+
+/** Returns the times of the bases and their log, according to the names of the files. */
+export function windowsOf(bases: readonly Base[]): Window[] {
+  return merged(bases.map(({ time, until }) => ({ from: time, until })));
 }

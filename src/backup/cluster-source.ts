@@ -90,8 +90,8 @@ export class ClusterSource {
     return this.#stream(BackupServiceService.readState, {}, SNAPSHOT_IDLE_MS);
   }
 
-  log(clusterId: string, fromIndex: number): AsyncGenerator<ReadLogResponse> {
-    return this.#stream(BackupServiceService.readLog, { clusterId, fromIndex }, IDLE_MS);
+  log(clusterId: string, fromIndex: number, storedIndex: number): AsyncGenerator<ReadLogResponse> {
+    return this.#stream(BackupServiceService.readLog, { clusterId, fromIndex, storedIndex }, IDLE_MS);
   }
 
   async *blob({ id, size, digest }: BlobRef): AsyncGenerator<Uint8Array> {
@@ -99,13 +99,20 @@ export class ClusterSource {
     for await (const { data } of this.#stream(BackupServiceService.readBlob, request, IDLE_MS)) yield data;
   }
 
-  /** Records the time of a stored backup in the cluster. Returns null, or the reason why the cluster has not recorded it. */
-  async note(wall: number): Promise<string | null> {
+  /**
+   * Records the time of a stored backup in the cluster; 0 withdraws the record. `continuous`: the backup is a copy of the log.
+   * Returns null, or the reason why the cluster has not recorded it.
+   */
+  async note(wall: number, continuous = false): Promise<string | null> {
     try {
-      await this.#call(BackupServiceService.noteBackup, { completeAt: toTimestamp('time', new Date(wall)) });
+      const lost = wall === 0;
+      const completeAt = lost ? undefined : toTimestamp('time', new Date(wall));
+      await this.#call(BackupServiceService.noteBackup, { completeAt, continuous, lost });
       return null;
     } catch (error) {
       if (!(error instanceof GearmeshError)) throw error;
+      // Feature level 5 has one time for bases and log.
+      if (continuous && wall !== 0 && error.reason === 'WRONG_STATE') return this.note(wall);
       return `the cluster has not recorded the backup for its metrics: ${error.message}`;
     }
   }

@@ -7,7 +7,7 @@ import { BaseWriter, type WrittenBase } from './base-writer.js';
 import { refOf } from './blobs.js';
 import { readCatalog } from './catalog.js';
 import { ClusterSource, isGone, type SourceOptions } from './cluster-source.js';
-import { BackupError } from './errors.js';
+import { checkHistory, otherHistory } from './history.js';
 
 /** Number of times that a base is begun before its error ends the command. */
 const ATTEMPTS = 5;
@@ -31,15 +31,17 @@ export async function createBackup(options: BackupOptions): Promise<WrittenBase>
 /** As `createBackup`. If the node fails, the base is begun again at another one. */
 export async function takeBase(source: ClusterSource, options: BackupOptions): Promise<WrittenBase> {
   const { log, signal } = options;
-  const found = await Archive.find(options);
-  const stored = found === null ? [] : (await readCatalog(found)).bases.filter((base) => !base.isOffline);
-  const storedIndex = stored.reduce((index, base) => Math.max(index, base.last), 0);
+  await Archive.probe(options);
   const missing = new Set<string>();
   for (let attempt = 1; ; attempt++) {
     const { node, cluster } = await source.connect();
     // A wrong store is reported before the node takes a snapshot.
     const archive = await Archive.claim(options, cluster);
     try {
+      const catalog = await readCatalog(archive);
+      await checkHistory(source, archive, catalog);
+      const stored = [...catalog.bases.filter((base) => !base.isOffline), ...catalog.runs];
+      const storedIndex = stored.reduce((index, { last }) => Math.max(index, last), 0);
       const base = await copyState(source, archive, storedIndex, missing);
       if (base.lostBlobs.length > 0) log(lostBlobsText(base.lostBlobs.length));
       const problem = await source.note(base.time);
@@ -95,14 +97,6 @@ function beginBase(archive: Archive, head: StateHead, storedIndex: number): Base
   if (clusterId !== archive.cluster.id || index < storedIndex) throw otherHistory(archive);
   const time = fromTimestamp(head.completeAt)!.getTime();
   return new BaseWriter(archive, { index, time, level, stateHash, jobs, isOffline: false });
-}
-
-export function otherHistory({ store }: Archive): BackupError {
-  return new BackupError(
-    'CONFLICT',
-    `${store.location} contains changes that the cluster does not have`,
-    'the disks of the cluster may be old copies: restore the backup, or use a new folder or prefix',
-  );
 }
 
 export function lostBlobsText(count: number): string {

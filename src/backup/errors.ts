@@ -6,7 +6,7 @@ import { StorageError } from '../storage/index.js';
  * - `INVALID`: a key, an address or a variable cannot be used.
  * - `NOT_FOUND`: the store has no backup, or none of the requested time.
  * - `CONFLICT`: the store belongs to another cluster, or a data directory is not in the required state.
- * - `DAMAGED`: a file of the store has changed or is missing.
+ * - `DAMAGED`: a file of the store has changed, is missing or cannot be read.
  * - `NEWER`: a newer version wrote the store.
  * - `DENIED`: the store has rejected the credentials.
  * - `STORE_FAILED`: a read or a write has failed, and may succeed later.
@@ -31,6 +31,29 @@ export class BackupError extends Error {
     this.code = code;
     this.hint = hint;
   }
+}
+
+/** An error of a store that may concern only the requested file. */
+export class UnreadableFile extends BackupError {}
+
+/** A part of a store that cannot be used. The other parts stay usable. */
+export class Damage extends BackupError {
+  /** Name of the file, base or folder in the store. */
+  readonly part: string;
+
+  constructor(part: string, message: string, hint = '') {
+    super('DAMAGED', message, hint);
+    this.part = part;
+  }
+}
+
+/** Returns Damage instead of rejecting with it. */
+export function orDamage<T>(call: Promise<T>): Promise<T | Damage> {
+  return call.catch((error: unknown) => (error instanceof Damage ? error : Promise.reject(error)));
+}
+
+export function isStoreFailure(error: unknown): error is BackupError {
+  return error instanceof BackupError && error.code === 'STORE_FAILED';
 }
 
 /** Describes an error of a backup, of stored data or of the file system. Returns null for all others, which are defects. */

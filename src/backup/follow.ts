@@ -4,39 +4,23 @@ import { isoTime } from '../base/date-time.js';
 import { GearmeshError } from '../client/common/errors.js';
 import { fromTimestamp } from '../client/jobs/convert.js';
 import { Archive } from './archive.js';
-import type { WrittenBase } from './base-writer.js';
 import { refOf, writeBlob } from './blobs.js';
-import { latestOf, readCatalog } from './catalog.js';
+import { readCatalog } from './catalog.js';
+import { positionOf } from './chain.js';
 import { ClusterSource, isGone } from './cluster-source.js';
-import { type BackupOptions, createBackup, otherHistory, takeBase } from './create.js';
-import { BackupError } from './errors.js';
+import { takeBase } from './create.js';
+import { BackupError, isStoreFailure } from './errors.js';
+import { checkHistory, endOfLog, firstBaseAfter, logAfter } from './history.js';
+import { baseText, type FollowOptions, Keeper } from './keeper.js';
 import { logBlobName, logName } from './names.js';
-import { timeOfEntry } from './replay.js';
+import { linkTo, type Position, stampAt, stampOfEntry } from './stamps.js';
 
 /** A log file is written early when its entries have reached this size. */
 const FILE_BYTES = 8 * 1024 * 1024;
 /** While no entries arrive, a file that only records the time is written after this number of intervals. */
 const IDLE_FLUSHES = 12;
-/** Interval of the notes for the metric of the cluster. */
-const NOTE_MS = 60_000;
 const RETRY_MS_MIN = 250;
 const RETRY_MS_MAX = 10_000;
-/** Wait after a periodic base has failed. */
-const BASE_RETRY_MS = 600_000;
-
-export interface FollowOptions extends BackupOptions {
-  readonly flushMs: number;
-  readonly baseMs: number;
-}
-
-/** The end of what the store contains. */
-interface Position {
-  readonly index: number;
-  /** Wall ms up to which a restore is possible. */
-  readonly until: number;
-  /** The entry at `index`; null if only a base contains it. */
-  readonly entry: LogEntry | null;
-}
 
 /**
  * Copies the log of a cluster to a store until the signal is aborted. Continues where the store ends, or else begins with a
@@ -45,16 +29,15 @@ interface Position {
 export class Follower {
   readonly #options: FollowOptions;
   readonly #source: ClusterSource;
-  /** Null if the log needs a new base. */
+  /** The end of the stored log; null while it must be found in the store. */
   #position: Position | null = null;
-  /** The newest base that this process has written. */
-  #base: WrittenBase | null = null;
-  /** Wall ms. */
-  #baseDue = 0;
-  #periodicBase: Promise<void> | null = null;
-  /** Ends a periodic base together with `run`. */
+  /** The position after which the nodes have no log; null if there was no gap. */
+  #gap: Position | null = null;
+  /** Runs from the first stored file on. */
+  #keeper: Keeper | null = null;
+  /** Ends the copy and the keeper together. Its reason is the error of the one that has failed first. */
   readonly #ended = new AbortController();
-  #notedMs = Number.NEGATIVE_INFINITY;
+  readonly #stop: AbortSignal;
   #retryMs = RETRY_MS_MIN;
   /** Number of attempts in a row that did not get the next entry or its blobs. */
   #misses = 0;
@@ -62,56 +45,59 @@ export class Follower {
   #blobError: unknown = null;
 
   constructor(options: FollowOptions) {
-    this.#options = options;
-    this.#source = new ClusterSource(options);
+    this.#stop = options.signal;
+    this.#options = { ...options, signal: AbortSignal.any([options.signal, this.#ended.signal]) };
+    this.#source = new ClusterSource(this.#options);
   }
 
-  /** Returns the wall ms up to which the store can be restored; 0 if the first base is incomplete. */
+  /** Returns the wall ms up to which the log was stored; 0 if the first base is incomplete. */
   async run(): Promise<number> {
-    const { signal } = this.#options;
     try {
-      await Archive.find(this.#options);
+      await Archive.probe(this.#options);
       const archive = await Archive.claim(this.#options, (await this.#source.connect()).cluster);
-      await this.#findPosition(archive);
-      while (!signal.aborted) await this.#attempt(archive);
+      while (!this.#options.signal.aborted) await this.#attempt(archive);
     } catch (error) {
-      if (!signal.aborted) throw error;
-    } finally {
-      this.#ended.abort();
-      await this.#periodicBase;
-      this.#source.close();
+      this.#ended.abort(error);
     }
-    return this.#position?.until ?? 0;
+    await this.#keeper?.idle();
+    this.#source.close();
+    if (!this.#stop.aborted) throw this.#ended.signal.reason;
+    return (this.#position ?? this.#gap)?.until ?? 0;
   }
 
-  async #findPosition(archive: Archive): Promise<void> {
-    const base = latestOf((await readCatalog(archive)).bases.filter(({ isOffline }) => !isOffline));
-    if (base === undefined) return;
-    const file = base.run?.files.find(({ first, last }) => last === base.last && first <= last);
-    try {
-      const entry = file && ReadLogResponse.decode(await archive.read(file.name)).entries.at(-1);
-      this.#position = { index: base.last, until: base.until, entry: entry ?? null };
-      this.#baseDue = base.time + this.#options.baseMs;
-    } catch (error) {
-      if (!(error instanceof BackupError && error.code === 'DAMAGED')) throw error;
-      this.#options.log(error.message);
-    }
+  /** Prefers the end of the log to a later base, so that the times between them can be restored. */
+  async #findPosition(archive: Archive): Promise<Position> {
+    const catalog = await readCatalog(archive);
+    const { bases } = catalog;
+    await checkHistory(this.#source, archive, catalog);
+    const found =
+      this.#gap !== null
+        ? await firstBaseAfter(archive, bases, this.#gap.index)
+        : ((await endOfLog(archive, catalog)) ??
+          (await firstBaseAfter(
+            archive,
+            [...bases.filter(({ run }) => run !== null), ...bases.toReversed()],
+            0,
+          )));
+    if (found !== null) return found;
+    const base = await takeBase(this.#source, this.#options);
+    this.#options.log(baseText(base));
+    return positionOf(archive, base);
   }
 
   /** Copies until an error occurs. Throws only errors that another attempt cannot avoid. */
   async #attempt(archive: Archive): Promise<void> {
     const { log, signal } = this.#options;
     try {
-      this.#position ??= this.#baseWritten(await takeBase(this.#source, this.#options));
       const { node, cluster } = await this.#source.connect();
       if (cluster.id !== archive.cluster.id) await Archive.claim(this.#options, cluster);
+      this.#position ??= await this.#findPosition(archive);
       await this.#copyLog(archive, node);
     } catch (error) {
       if (signal.aborted) {
         if (error instanceof BackupError) log(error.message);
         return;
       }
-      if (error instanceof GearmeshError && error.reason === 'WRONG_STATE') throw otherHistory(archive);
       if (!isStoreFailure(error) && !this.#source.canRetry(error)) throw error;
       log(`${(error as Error).message}; trying again`);
       if (isGone(error) || error === this.#blobError) await this.#missed();
@@ -124,11 +110,11 @@ export class Follower {
   async #missed(): Promise<void> {
     if (this.#position === null || ++this.#misses <= this.#options.connection.endpoints.length) return;
     this.#options.log(
-      `warning: the backup has a gap after ${isoTime(this.#position.until)}, and continues with a new base`,
+      `warning: the backup has a gap after ${isoTime(this.#position.until)}, and continues from a later base`,
     );
-    await this.#periodicBase;
-    this.#position =
-      this.#base !== null && this.#base.index > this.#position.index ? after(this.#base) : null;
+    [this.#gap, this.#position] = [this.#position, null];
+    await this.#keeper?.idle();
+    this.#retryMs = RETRY_MS_MIN;
     this.#misses = 0;
   }
 
@@ -150,44 +136,42 @@ export class Follower {
     let { until } = start;
     let flushedMs = performance.now();
     const flush = async (): Promise<void> => {
-      const { index, entry, until: before } = this.#position!;
+      const position = this.#position!;
+      const { index, stamp, until: before } = position;
       const stored = entries;
       [entries, bytes, flushedMs] = [[], 0, performance.now()];
       if (stored.length === 0 && until === before) return;
       const last = index + stored.length;
-      const content = ReadLogResponse.encode({ entries: stored, completeAt: undefined }).finish();
+      const content = ReadLogResponse.encode({
+        entries: [linkTo(position), ...stored],
+        completeAt: undefined,
+      }).finish();
       await archive.write(logName({ first: index + 1, last, until }), content);
-      this.#position = { index: last, until, entry: stored.at(-1) ?? entry };
+      this.#position = { index: last, until, stamp: stampAt(stored, last) ?? stamp };
       this.#retryMs = RETRY_MS_MIN;
       this.#misses = 0;
     };
     let isFirst = true;
     try {
-      // The last stored entry is read again. It differs if the cluster has continued from old copies of its disks.
-      for await (const message of this.#source.log(
-        archive.cluster.id,
-        start.index + (start.entry === null ? 1 : 0),
-      )) {
+      for await (const message of logAfter(this.#source, archive, start)) {
+        if (message.entries.length === 0 && message.completeAt === undefined) continue;
         for (const entry of message.entries) {
-          if (entry.index === start.index) {
-            if (!isSame(entry, start.entry!)) throw otherHistory(archive);
-            continue;
-          }
           // The blobs are stored first, so that each stored entry has its blobs.
           if (entry.blobs.length > 0) await this.#copyBlobs(archive, entry);
           entries.push(entry);
           bytes += entry.data.length;
           // The next entry can have the same time.
-          until = Math.max(until, (timeOfEntry(entry) ?? 0) - 1);
+          until = Math.max(until, (stampOfEntry(entry)?.wall ?? 0) - 1);
         }
         until = Math.max(until, fromTimestamp(message.completeAt)?.getTime() ?? 0);
         if (isFirst) log(`following the log of ${node} from entry ${start.index + 1}`);
         isFirst = false;
         const waitMs = entries.length > 0 ? flushMs : IDLE_FLUSHES * flushMs;
-        if (bytes < FILE_BYTES && performance.now() - flushedMs < waitMs) continue;
+        // The first file is written at once. It marks where the log begins, in case this process is killed.
+        const isDue = this.#keeper === null || performance.now() - flushedMs >= waitMs;
+        if (bytes < FILE_BYTES && !isDue) continue;
         await flush();
-        await this.#noteIfDue();
-        this.#beginBaseIfDue();
+        this.#keeper ??= this.#startKeeper(archive);
       }
     } catch (error) {
       // After a failed write, `until` describes entries that are not stored.
@@ -196,42 +180,9 @@ export class Follower {
     }
   }
 
-  async #noteIfDue(): Promise<void> {
-    if (performance.now() - this.#notedMs < NOTE_MS) return;
-    this.#notedMs = performance.now();
-    // The metric shows the age of the backup, and with it a note that has failed.
-    await this.#source.note(this.#position!.until);
+  #startKeeper(archive: Archive): Keeper {
+    const keeper = new Keeper(archive, this.#source, this.#options);
+    keeper.run(() => this.#position).catch((error: unknown) => this.#ended.abort(error));
+    return keeper;
   }
-
-  /** The log is copied further while the base is written. */
-  #beginBaseIfDue(): void {
-    if (this.#periodicBase !== null || Date.now() < this.#baseDue) return;
-    const { log, baseMs } = this.#options;
-    const { signal } = this.#ended;
-    this.#periodicBase = createBackup({ ...this.#options, signal })
-      .then((base) => void this.#baseWritten(base))
-      .catch((error: Error) => {
-        if (!signal.aborted) log(`a new base has failed, and is tried again later: ${error.message}`);
-        this.#baseDue = Date.now() + Math.min(baseMs, BASE_RETRY_MS);
-      })
-      .finally(() => {
-        this.#periodicBase = null;
-      });
-  }
-
-  #baseWritten(base: WrittenBase): Position {
-    this.#base = base;
-    this.#baseDue = Date.now() + this.#options.baseMs;
-    this.#options.log(`wrote a base as of ${isoTime(base.time)}; jobs: ${base.jobs}`);
-    return after(base);
-  }
-}
-
-const after = ({ index, time }: WrittenBase): Position => ({ index, until: time, entry: null });
-
-const isSame = (a: LogEntry, b: LogEntry): boolean =>
-  a.term === b.term && Buffer.compare(a.data, b.data) === 0;
-
-function isStoreFailure(error: unknown): boolean {
-  return error instanceof BackupError && error.code === 'STORE_FAILED';
 }

@@ -5,6 +5,8 @@ export const HEADER = 'gearmesh-backup.json';
 export const BASES = 'bases/';
 export const LOG = 'log/';
 export const LOG_BLOBS = 'log-blobs/';
+/** End of the name of a file that is being written to a folder. */
+export const UNFINISHED = /\.[\da-f]{8}\.tmp$/;
 
 const indexText = (index: number): string => String(index).padStart(16, '0');
 const timeText = (wall: number): string => new Date(wall).toISOString().replace(/[-:.]/g, '');
@@ -21,6 +23,7 @@ export function baseOfFile(name: string): string | null {
   return /^bases\/\d{8}T\d{9}Z-[\da-f]{8}(?=\.[\w.-]+$)/.exec(name)?.[0] ?? null;
 }
 
+export const timeOfBase = (base: string): number => timeOf(base.slice(BASES.length, base.indexOf('-')));
 export const manifestName = (base: string): string => `${base}.manifest`;
 export const partName = (base: string, part: number): string => `${base}.part-${part}`;
 
@@ -42,8 +45,11 @@ export interface LogRange {
   readonly until: number;
 }
 
+/** Sorts just before the log files that begin with this entry. */
+export const logStart = (first: number): string => `${LOG}${indexText(first)}`;
+
 export function logName({ first, last, until }: LogRange): string {
-  return `${LOG}${indexText(first)}-${indexText(last)}-${timeText(until)}`;
+  return `${logStart(first)}-${indexText(last)}-${timeText(until)}`;
 }
 
 export function rangeOfLog(name: string): LogRange | null {

@@ -9,6 +9,12 @@ const FOLDERS = ['blobs', 'notes', 'snapshots', 'wal'];
 const IGNORED = ['lock', 'lost+found'];
 
 const disk = realDisk();
+const remove = (path: string): Promise<void> => rm(path, { recursive: true, force: true });
+
+/** Deletes the data of a node from a folder. */
+export async function removeNode(folder: string): Promise<void> {
+  for (const name of ['identity', ...FOLDERS]) await remove(`${folder}/${name}`);
+}
 
 /** True if a node has used the directory, or a restore to it has ended. */
 export function hasData(dataDir: string): Promise<boolean> {
@@ -35,7 +41,6 @@ export async function checkEmpty(dataDir: string): Promise<void> {
 export async function createDirectory<T>(dataDir: string, write: (folder: string) => Promise<T>): Promise<T> {
   const existed = await disk.exists(dataDir);
   const folder = `${dataDir}/${RESTORING}`;
-  const remove = (path: string): Promise<void> => rm(path, { recursive: true, force: true });
   await disk.makeDirectory(dataDir);
   const lock = await disk.lock(`${dataDir}/lock`);
   try {
@@ -51,7 +56,7 @@ export async function createDirectory<T>(dataDir: string, write: (folder: string
       }
       return result;
     } catch (error) {
-      for (const name of ['identity', ...FOLDERS]) await remove(`${dataDir}/${name}`);
+      await removeNode(dataDir);
       throw error;
     } finally {
       await remove(folder);

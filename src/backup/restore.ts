@@ -8,11 +8,12 @@ import { encodeMembers } from '../node/contract/members.js';
 import type { Core, Restore } from '../state/interface.js';
 import { BLOB_CHUNK_BYTES, openBlobs, openDataDirectory, realDisk } from '../storage/index.js';
 import { type Archive, noBackup } from './archive.js';
-import { type Base, gapsOf, latestOf, readCatalog, windowsOf, windowText } from './catalog.js';
+import { readCatalog } from './catalog.js';
 import { lostBlobsText } from './create.js';
-import { BackupError } from './errors.js';
-import { Replay } from './replay.js';
-import { createDirectory } from './restore-directory.js';
+import { BackupError, Damage, orDamage } from './errors.js';
+import type { Replay } from './replay.js';
+import { createDirectory, removeNode } from './restore-directory.js';
+import { basesAt, endOf, withStateAt } from './state-at.js';
 
 export interface RestoreOptions {
   readonly dataDir: string;
@@ -41,51 +42,39 @@ export interface Restored {
 export async function restore(archive: Archive, options: RestoreOptions): Promise<Restored> {
   const { dataDir, tokens, jobsMemoryBytes, signal, log } = options;
   const catalog = await readCatalog(archive);
-  if (catalog.damage.length > 0) throw catalog.damage[0];
-  const latest = latestOf(catalog.bases);
-  if (latest === undefined) throw noBackup(archive.store);
-  const gap = gapsOf(archive, catalog).find(({ run }) => run.until > latest.until)?.error;
-  if (gap !== undefined && options.time === undefined) {
-    throw new BackupError(
-      'DAMAGED',
-      gap.message,
-      `to restore the state before the gap, add --to-time ${isoTime(latest.until)}`,
-    );
-  }
-  if (Date.now() <= latest.until) {
+  const end = endOf(catalog);
+  if (end === 0) throw noBackup(archive.store);
+  if (Date.now() <= end) {
     throw new BackupError(
       'CONFLICT',
-      `the clock of this machine is behind the backup, which reaches ${isoTime(latest.until)}`,
+      `the clock of this machine is behind the backup, which reaches ${isoTime(end)}`,
       'set the clock: the new lease tokens are derived from it',
     );
   }
-  const time = options.time ?? latest.until;
-  const base = options.time === undefined ? latest : baseAt(catalog.bases, time);
+  const time = options.time ?? end;
+  basesAt(catalog, time); // fails before any replay
 
   return createDirectory(dataDir, async (folder) => {
-    const replaying = { spillFolder: `${folder}/spill`, jobsMemoryBytes, signal };
+    const replaying = { spillFolder: `${folder}/spill`, jobsMemoryBytes, signal, log };
+    const endsWithLog = catalog.bases.some(({ run, until }) => run !== null && until === end);
     /** The reason why revocations may be unknown; null if the log shows them. */
-    let doubt = gap?.message ?? (latest.run === null ? 'the store ends with a base, without a log' : null);
+    let doubt = endsWithLog ? null : 'the store ends with a base, without a log';
     let later: Access | null = null;
-    if (base !== latest || time < latest.until) {
-      try {
-        later = await Replay.of(archive, latest, replaying, async (replay) => {
-          await replay.advance();
-          const { core } = replay;
-          const isInUse = hasAccessRules(core);
-          // Only a restore deletes the tokens of a state.
-          if (tokens === 'drop')
-            core.startRestoredCluster({ wall: Date.now(), members: core.members, access: tokens });
-          return { source: core.exportAccess(), isInUse, time: latest.until };
-        });
-      } catch (error) {
-        if (!(error instanceof BackupError && error.code === 'DAMAGED')) throw error;
-        doubt = error.message;
-        log(`warning: ${doubt}, so tokens and grants are restored as of ${isoTime(time)}`);
+    // After damage, the newest state that can be reached has the most revocations.
+    const ends = [...new Set(catalog.bases.map(({ until }) => until))].filter((at) => time < at && at < end);
+    for (const at of options.time === undefined ? [] : [undefined, ...ends.sort((a, b) => b - a)]) {
+      const found = await orDamage(
+        withStateAt(archive, catalog, at, replaying, async ({ core }) => accessOf(core, tokens, at ?? end)),
+      );
+      if (!(found instanceof Damage)) {
+        later = found;
+        break;
       }
+      doubt = found.message;
     }
-    return Replay.of(archive, base, replaying, async (replay) => {
-      await replay.advance({ time: options.time ?? Number.POSITIVE_INFINITY });
+    if ((later?.time ?? time) < end)
+      log(`warning: ${doubt}, so tokens and grants are restored as of ${isoTime(later?.time ?? time)}`);
+    return withStateAt(archive, catalog, options.time, replaying, async (replay) => {
       const access = later ?? { source: tokens ?? 'keep', isInUse: hasAccessRules(replay.core), time };
       if (doubt !== null && access.isInUse && tokens === undefined) {
         throw new BackupError(
@@ -95,23 +84,11 @@ export async function restore(archive: Archive, options: RestoreOptions): Promis
         );
       }
       const jobs = replay.core.counts().jobs;
+      await removeNode(folder); // of an attempt with a damaged base
       const clusterId = await writeNode(folder, archive.cluster.name, replay, access.source, options);
       return { clusterId, time, jobs, accessTime: access.time };
     });
   });
-}
-
-/** Returns the newest base from which the state at `time` can be reached. */
-function baseAt(bases: readonly Base[], time: number): Base {
-  const base = bases.findLast((one) => one.time <= time && time <= one.until);
-  if (base !== undefined) return base;
-  const windows = windowsOf(bases);
-  const nearest = [windows.findLast(({ until }) => until < time), windows.find(({ from }) => from > time)];
-  throw new BackupError(
-    'NOT_FOUND',
-    `the store has no state of ${new Date(time).toISOString()}`,
-    `the nearest values for --to-time: ${nearest.flatMap((window) => (window ? [windowText(window)] : [])).join(', and ')}`,
-  );
 }
 
 interface Access {
@@ -123,6 +100,14 @@ interface Access {
 }
 
 const hasAccessRules = ({ access }: Core): boolean => access.hasTokens || access.grants.size > 0;
+
+function accessOf(core: Core, tokens: RestoreOptions['tokens'], time: number): Access {
+  const isInUse = hasAccessRules(core);
+  // Only a restore deletes the tokens of a state.
+  if (tokens === 'drop')
+    core.startRestoredCluster({ wall: Date.now(), members: core.members, access: tokens });
+  return { source: core.exportAccess(), isInUse, time };
+}
 
 /** Writes the replayed state as a data directory. Returns the id of the new cluster. */
 async function writeNode(

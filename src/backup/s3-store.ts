@@ -3,33 +3,47 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { AwsV4Signer } from 'aws4fetch';
 import { BackupError } from './errors.js';
 import { inOrder } from './in-order.js';
-import type { Store, StoredFile } from './store.js';
+import {
+  errorOf,
+  type Failure,
+  failureOf,
+  isExpired,
+  isTemporary,
+  readListing,
+  redirectOf,
+} from './s3-answers.js';
+import {
+  type CredentialSource,
+  type Credentials,
+  credentialSource,
+  type Variables,
+} from './s3-credentials.js';
+import { limited, type Store, type StoredFile, type StoreLimits } from './store.js';
 
-/** Time limit of one request, which carries about 16 MiB at most. */
-const REQUEST_MS = 120_000;
+/** Longest wait for the next bytes of a response. */
+const STALL_MS = 10_000;
+/** The progress of an upload is not visible, so its time limit assumes this speed. */
+const UPLOAD_BYTES_PER_MS = 64;
+const CREDENTIALS_MS = 30_000;
+const RETRY_AFTER_MS_MAX = 20_000;
 /** Waits before the repetitions of a failed request. */
 const BACKOFFS_MS = [100, 400, 1_500, 4_000];
 const LOCATION = /^s3:\/\/([a-z0-9][a-z0-9._-]{1,61}[a-z0-9])((?:\/(?!\.\.?(?:\/|$))[\w.=-]+)*)\/?$/;
 
-/** Amazon answers these errors with the status 400, which does not show whether a repetition can help. */
-const STATUS_OF_CODE = new Map([
-  ['RequestTimeout', 408],
-  ['ExpiredToken', 403],
-  ['InvalidToken', 403],
-]);
-
 type Environment = Readonly<Record<string, string | undefined>>;
 
-/** The objects below a prefix of a bucket. Credentials come only from the environment. */
+/** The objects below a prefix of a bucket. */
 export class S3Store implements Store {
   readonly location: string;
   /** URL of the bucket, without a final slash. */
   readonly #bucket: string;
   /** Empty, or with a final slash. */
   readonly #prefix: string;
-  readonly #signing: { accessKeyId: string; secretAccessKey: string; sessionToken?: string; region: string };
+  readonly #region: string;
+  readonly #credentials: CredentialSource;
+  readonly #limits: StoreLimits;
 
-  constructor(location: string, environment: Environment) {
+  constructor(location: string, environment: Environment, limits: StoreLimits = {}) {
     const [, bucket, path] = LOCATION.exec(location) ?? [];
     if (bucket === undefined) {
       throw new BackupError(
@@ -37,27 +51,18 @@ export class S3Store implements Store {
         `invalid store ${location}: expected s3://BUCKET/PREFIX, with a prefix of letters, digits, "/", ".", "_", "=" and "-"`,
       );
     }
-    const variable = (name: string, form = /^[!-~]+$/): string | undefined => {
+    const variable: Variables = (name, form = /^[!-~]+$/) => {
       const value = environment[name]?.trim() || undefined;
       if (value === undefined || form.test(value)) return value;
       throw new BackupError('INVALID', `${name} contains invalid characters`);
     };
-    const accessKeyId = variable('AWS_ACCESS_KEY_ID');
-    const secretAccessKey = variable('AWS_SECRET_ACCESS_KEY', /./);
-    if (accessKeyId === undefined || secretAccessKey === undefined) {
-      throw new BackupError('INVALID', `${location} needs AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY`);
-    }
-    const region = variable('AWS_REGION', /^[\w-]+$/);
-    const sessionToken = variable('AWS_SESSION_TOKEN');
+    const region = variable('AWS_REGION', /^[\w-]+$/) ?? variable('AWS_DEFAULT_REGION', /^[\w-]+$/);
     this.location = `s3://${bucket}${path}`;
-    this.#bucket = bucketUrl(bucket, variable('AWS_ENDPOINT_URL'), region);
+    this.#region = region ?? 'us-east-1';
+    this.#credentials = credentialSource(location, variable, this.#region);
+    this.#bucket = bucketUrl(bucket, variable('AWS_ENDPOINT_URL_S3') ?? variable('AWS_ENDPOINT_URL'), region);
     this.#prefix = `${path}/`.slice(1);
-    this.#signing = {
-      accessKeyId,
-      secretAccessKey,
-      region: region ?? 'us-east-1',
-      ...(sessionToken !== undefined && { sessionToken }),
-    };
+    this.#limits = limits;
   }
 
   async put(name: string, content: Uint8Array): Promise<void> {
@@ -68,15 +73,17 @@ export class S3Store implements Store {
     return this.#request('GET', name, `/${this.#prefix}${name}`);
   }
 
-  async list(prefix: string): Promise<StoredFile[]> {
+  async list(prefix: string, after = ''): Promise<StoredFile[]> {
     const files: StoredFile[] = [];
     const first = `/?list-type=2&prefix=${encodeURIComponent(this.#prefix + prefix)}`;
-    for (let query = first; ; ) {
+    const tokens = new Set<string | null>();
+    for (let query = first + (after && `&start-after=${encodeURIComponent(this.#prefix + after)}`); ; ) {
       const page = readListing(String(await this.#request('GET', prefix, query)));
-      if (page === null)
+      if (page === null || tokens.has(page.next))
         throw new BackupError('STORE_FAILED', `${this.#bucket} returned an invalid list of objects`);
       for (const file of page.files) files.push({ ...file, name: file.name.slice(this.#prefix.length) });
       if (page.next === null) return files;
+      tokens.add(page.next);
       query = `${first}&continuation-token=${encodeURIComponent(page.next)}`;
     }
   }
@@ -89,46 +96,72 @@ export class S3Store implements Store {
 
   /** Returns the body of the response, or null for a missing object. Repeats the request after a temporary error. */
   async #request(method: string, name: string, path: string, body?: Uint8Array): Promise<Buffer | null> {
+    const { signal } = this.#limits;
+    const request = `${method} ${this.location}/${name} failed at ${new URL(this.#bucket).host}`;
+    let url = this.#bucket + path;
+    let forceRefresh = false;
+    for (let tries = 0; ; tries++) {
+      const credentials = await limited(`get credentials for ${this.location}`, CREDENTIALS_MS, signal, () =>
+        this.#credentials({ forceRefresh }),
+      );
+      const answer = await this.#send(credentials, method, url, body);
+      if (Buffer.isBuffer(answer)) return answer;
+      if (answer.code === 'NoSuchKey' && method !== 'PUT') return null;
+      const isRenewable = credentials.expiration !== undefined;
+      const redirect = redirectOf(answer, url);
+      url = redirect ?? url;
+      forceRefresh = isRenewable && isExpired(answer);
+      const error = errorOf(answer, request, isRenewable);
+      if (tries === BACKOFFS_MS.length || !(forceRefresh || redirect !== null || isTemporary(answer)))
+        throw error;
+      const askedMs = Math.min(1000 * (Number(answer.headers.get('retry-after')) || 0), RETRY_AFTER_MS_MAX);
+      await sleep(Math.max(BACKOFFS_MS[tries]!, askedMs), undefined, { signal }).catch(() =>
+        Promise.reject(error),
+      );
+    }
+  }
+
+  async #send(
+    credentials: Credentials,
+    method: string,
+    url: string,
+    body?: Uint8Array,
+  ): Promise<Buffer | Failure> {
+    const { signal, stallMs = STALL_MS } = this.#limits;
     // The server checks the content against this header. Buckets with Object Lock require it.
     const headers =
       body === undefined ? {} : { 'content-md5': createHash('md5').update(body).digest('base64') };
-    for (let tries = 0; ; tries++) {
-      const signed = await new AwsV4Signer({
-        ...this.#signing,
-        service: 's3',
-        method,
-        url: this.#bucket + path,
-        headers,
-      }).sign();
-      let status = 0;
-      let problem: string;
-      try {
+    const signed = await new AwsV4Signer({
+      ...credentials,
+      region: this.#region,
+      service: 's3',
+      method,
+      url,
+      headers,
+    }).sign();
+    const ended = new AbortController();
+    const limitMs = stallMs + (body?.length ?? 0) / UPLOAD_BYTES_PER_MS;
+    try {
+      return await limited('complete the request', limitMs, signal, async (progress) => {
         const response = await fetch(signed.url, {
           method,
           headers: signed.headers,
           body: body ?? null,
           redirect: 'manual',
-          signal: AbortSignal.timeout(REQUEST_MS),
+          signal: ended.signal,
         });
-        const content = Buffer.from(await response.arrayBuffer());
-        if (response.ok) return content;
-        const [code, message] = ['Code', 'Message'].map((tag) => textOf(content.toString(), tag) ?? '');
-        if (code === 'NoSuchKey' && method !== 'PUT') return null;
-        status = STATUS_OF_CODE.get(code!) ?? response.status;
-        problem = `${response.status} ${code} ${message}`.trim().slice(0, 300);
-      } catch (error) {
-        const { message, cause } = error as Error & { cause?: NodeJS.ErrnoException };
-        problem = cause?.message || cause?.code || message;
-      }
-      const isTemporary = status === 0 || status === 408 || status === 429 || status >= 500;
-      if (!isTemporary || tries === BACKOFFS_MS.length) {
-        throw new BackupError(
-          status === 401 || status === 403 ? 'DENIED' : 'STORE_FAILED',
-          `${method} ${this.location}/${name} failed at ${new URL(this.#bucket).host}: ${problem}`,
-          isTemporary ? '' : 'check the name of the bucket, its permissions, and the variables AWS_…',
-        );
-      }
-      await sleep(BACKOFFS_MS[tries]);
+        const chunks: Uint8Array[] = [];
+        for await (const chunk of response.body ?? []) {
+          chunks.push(chunk);
+          progress();
+        }
+        const content = Buffer.concat(chunks);
+        return failureOf(method, response, content) ?? content;
+      });
+    } catch (error) {
+      ended.abort();
+      const { message, cause } = error as Error & { cause?: NodeJS.ErrnoException };
+      return { status: 0, code: '', headers: new Headers(), text: cause?.message || cause?.code || message };
     }
   }
 }
@@ -146,34 +179,7 @@ export function bucketUrl(bucket: string, endpoint: string | undefined, region: 
       `s3://${bucket} needs AWS_REGION for Amazon S3, or AWS_ENDPOINT_URL for another service`,
     );
   }
-  const host = `s3.${region}.amazonaws.com`;
+  const host = `s3.${region}.amazonaws.com${region.startsWith('cn-') ? '.cn' : ''}`;
   // The wildcard of the certificate does not cover a name with dots.
   return bucket.includes('.') ? `https://${host}/${bucket}` : `https://${bucket}.${host}`;
-}
-
-/** Reads a response of ListObjectsV2. `next` is the token of the next page. Returns null if the response is incomplete. */
-export function readListing(xml: string): { files: StoredFile[]; next: string | null } | null {
-  if (!xml.includes('</ListBucketResult>')) return null;
-  const files = xml
-    .split('<Contents>')
-    .slice(1)
-    .map((entry) => ({
-      name: textOf(entry, 'Key') ?? '',
-      bytes: Number(textOf(entry, 'Size') ?? Number.NaN),
-      modified: Date.parse(textOf(entry, 'LastModified') ?? ''),
-    }));
-  if (files.some(({ name, bytes, modified }) => name === '' || Number.isNaN(bytes + modified))) return null;
-  if (textOf(xml, 'IsTruncated') !== 'true') return { files, next: null };
-  const next = textOf(xml, 'NextContinuationToken');
-  return next ? { files, next } : null;
-}
-
-const ENTITIES: Readonly<Record<string, string>> = { amp: '&', lt: '<', gt: '>', quot: '"', apos: "'" };
-
-/** Returns the text of the first element with this tag. */
-function textOf(xml: string, tag: string): string | null {
-  const text = new RegExp(`<${tag}>([^<]*)</${tag}>`).exec(xml)?.[1];
-  const decode = (_: string, name?: string, number?: string): string =>
-    name === undefined ? String.fromCharCode(Number(`0${number}`)) : ENTITIES[name]!;
-  return text?.replace(/&(?:(amp|lt|gt|quot|apos)|#(\d+|x[\da-fA-F]+));/g, decode) ?? null;
 }

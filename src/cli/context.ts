@@ -17,6 +17,8 @@ export interface CliContext extends ProcessContext {
   readonly replaceProcess?: (start: ProcessStart) => void;
   /** Exit code of the process if the command does not fail. */
   exitCode: number;
+  /** True if a call of the file system has not returned. `process.exit` would wait for it. */
+  hasStalledCall?: boolean;
 }
 
 /** Writes a line of the result to standard output, with control characters escaped. */

@@ -98,7 +98,7 @@ export async function main(entry: string): Promise<void> {
     if (error.code === 'EPIPE') process.exit(EXIT_CODES.OK.code);
     throw error;
   });
-  const code = await run(process.argv.slice(2), {
+  const context: CliContext = {
     stdin: process.stdin,
     stdout: process.stdout,
     stderr: process.stderr,
@@ -107,9 +107,11 @@ export async function main(entry: string): Promise<void> {
     signal: stop.signal,
     replaceProcess,
     exitCode: EXIT_CODES.OK.code,
-  });
+  };
+  const code = await run(process.argv.slice(2), context);
+  const exit = (): void => (context.hasStalledCall ? exitAtOnce('SIGTERM') : process.exit(code));
   // Output to a pipe is asynchronous on some systems: exit only after it is written.
-  process.stdout.write('', () => process.stderr.write('', () => process.exit(code)));
+  process.stdout.write('', () => process.stderr.write('', exit));
 }
 
 /** `process.exit` waits for pending file operations and busy threads. If they do not end within half a second, the signal itself ends the process. */

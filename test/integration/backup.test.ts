@@ -188,11 +188,13 @@ describe('an encrypted store with a base, a log and a wrong purge', () => {
       expect([verified.code, verified.err], name).toEqual([1, expect.stringContaining(`${name} is damaged`)]);
       // The purged jobs need their payload files only at the earlier time.
       const args = [...withKey(store), ...(name.includes('blob') ? toTime : [])];
+      // A later file makes one without entries needless.
+      if (name.startsWith('log/') && !withEntries(names).includes(name) && name !== names.at(-1)) continue;
       await expectRefused(args, 1, `${name} is damaged`);
       rmSync(join(store, name));
       // The loss of a file without entries, or of the last entries, only moves the end of the backup.
       if (name.startsWith('log/') && !withEntries(names).slice(0, -1).includes(name)) continue;
-      await expectRefused(args, name.endsWith('.manifest') ? 3 : 1, /is missing|lacks|no complete backup/);
+      await expectRefused(args, 1, /is missing|lacks/);
     }
   });
 
@@ -211,7 +213,7 @@ describe('an encrypted store with a base, a log and a wrong purge', () => {
     const archive = await Archive.open({ store, key: KEY });
     const [name] = withEntries(filesIn(store.location));
     const content = ReadLogResponse.decode(await archive.read(name!));
-    content.entries[0]!.stateHash = '00';
+    content.entries[1]!.stateHash = '00';
     await archive.write(name!, ReadLogResponse.encode(content).finish());
     await expectRefused(withKey(store.location), 1, 'leads to another state than the cluster had');
   });
@@ -346,7 +348,8 @@ it('leaves out a payload file that the cluster has lost, and keeps jobs on disk 
   expect(restored).toMatchObject({ code: 0, err: expect.stringContaining('that the cluster had lost: 1') });
 
   const archive = await Archive.open({ store: new FolderStore(at('deep')), key: null });
-  const [base] = (await readCatalog(archive)).bases;
+  const catalog = await readCatalog(archive);
+  const [base] = catalog.bases;
   const options = {
     spillFolder: at('spill'),
     jobsMemoryBytes: 1024 * 1024,
@@ -354,7 +357,7 @@ it('leaves out a payload file that the cluster has lost, and keeps jobs on disk 
   };
   expect(base!.parts).toBeGreaterThan(1);
   expect(
-    await Replay.of(archive, base!, options, async ({ core }) => core.counts().spilledJobs),
+    await Replay.of(archive, catalog, base!, options, async ({ core }) => core.counts().spilledJobs),
   ).toBeGreaterThan(5_000);
 });
 

@@ -1,6 +1,6 @@
-import { Archive, noBackup, type Place } from '../../backup/archive.js';
+import { Archive, type Place } from '../../backup/archive.js';
 import type { WrittenBase } from '../../backup/base-writer.js';
-import { type Base, gapsOf, readCatalog, windowsOf, windowText } from '../../backup/catalog.js';
+import { windowsOf } from '../../backup/catalog.js';
 import { type BackupOptions, createBackup } from '../../backup/create.js';
 import type { BackupError } from '../../backup/errors.js';
 import { Follower } from '../../backup/follow.js';
@@ -8,7 +8,8 @@ import { prune as pruneStore } from '../../backup/prune.js';
 import { restore as restoreStore } from '../../backup/restore.js';
 import { checkEmpty, hasData } from '../../backup/restore-directory.js';
 import { backUpStoppedNode } from '../../backup/stopped-node.js';
-import { verify as verifyStore } from '../../backup/verify.js';
+import { type Survey, survey } from '../../backup/survey.js';
+import { type Window, windowText } from '../../backup/windows.js';
 import { isoTime } from '../../base/date-time.js';
 import { EXIT_CODES } from '../../base/exit-codes.js';
 import { OPTIONS } from '../../config/index.js';
@@ -16,7 +17,7 @@ import { type ClusterFlags, REFUSED_MS } from '../cluster-client.js';
 import { connectionOf } from '../connection.js';
 import { type CliContext, print, printJson, printNotice, table } from '../context.js';
 import { counted } from '../plural.js';
-import type { CreateFlags, FollowFlags, PruneFlags, RestoreFlags, StoreFlags } from './flags.js';
+import type { CreateFlags, FollowFlags, PruneFlags, RestoreFlags, SurveyFlags } from './flags.js';
 import { jobsMemoryBytes, withPlace, withSpill } from './place.js';
 
 const TIMEOUT_MS = 30_000;
@@ -33,13 +34,30 @@ function baseJson({ name, time, jobs, level, bytes, lostBlobs }: WrittenBase) {
   return { name, time: isoTime(time), jobs, feature_level: level, bytes, lost_blobs: lostBlobs.length };
 }
 
-const windowsJson = (bases: readonly Base[]) =>
-  windowsOf(bases).map(({ from, until }) => ({ from: isoTime(from), until: isoTime(until) }));
+const windowsJson = (windows: readonly Window[]) =>
+  windows.map(({ from, until }) => ({ from: isoTime(from), until: isoTime(until) }));
 
 function reportDamage(context: CliContext, damage: readonly BackupError[]): void {
   for (const { message, hint } of damage)
     printNotice(context, `gearmesh: ${message}${hint && `\n  ${hint}`}`);
   if (damage.length > 0) context.exitCode = EXIT_CODES.FAILED.code;
+}
+
+function printLost(context: CliContext, lost: readonly Window[]): void {
+  for (const window of lost) print(context, `cannot restore ${windowText(window)}`);
+}
+
+function surveyOf(
+  context: CliContext,
+  archive: Archive,
+  { since }: SurveyFlags,
+  replaysAll: boolean,
+): Promise<Survey> {
+  return survey(archive, {
+    since: since?.getTime() ?? 0,
+    replaysAll,
+    withSpill: (use) => withSpill(context, use),
+  });
 }
 
 function backupOptions(context: CliContext, flags: ClusterFlags, place: Place): BackupOptions {
@@ -77,42 +95,40 @@ export function follow(context: CliContext, flags: FollowFlags): Promise<void> {
   });
 }
 
-export function list(context: CliContext, location: string, flags: StoreFlags): Promise<void> {
+export function list(context: CliContext, location: string, flags: SurveyFlags): Promise<void> {
   return withPlace(context, location, flags, async (place) => {
     const archive = await Archive.open(place);
-    const catalog = await readCatalog(archive);
-    const { bases } = catalog;
-    const damage = [...catalog.damage, ...gapsOf(archive, catalog).map((gap) => gap.error)];
-    if (bases.length + damage.length === 0) throw noBackup(place.store);
+    const { bases, windows, lost, damage } = await surveyOf(context, archive, flags, false);
     const { id, name } = archive.cluster;
     if (flags.json) {
       printJson(context, {
         cluster: name,
         cluster_id: id,
         bases: bases.map(baseJson),
-        windows: windowsJson(bases),
+        windows: windowsJson(windows),
+        lost: windowsJson(lost),
         damage: damage.map((error) => error.message),
       });
     } else {
       const rows = bases.map((base) => [isoTime(base.time)!, base.jobs, sizeText(base.bytes)]);
       print(context, `cluster ${name} (${id})\n\n${table(['base', 'jobs', 'size'], rows)}\n`);
-      for (const window of windowsOf(bases)) print(context, `can restore ${windowText(window)}`);
+      for (const window of windows) print(context, `can restore ${windowText(window)}`);
+      printLost(context, lost);
     }
     reportDamage(context, damage);
   });
 }
 
-export function verify(context: CliContext, location: string, flags: StoreFlags): Promise<void> {
+export function verify(context: CliContext, location: string, flags: SurveyFlags): Promise<void> {
   return withPlace(context, location, flags, async (place) => {
     const archive = await Archive.open(place);
-    const { bases, entries, blobs, damage } = await withSpill(context, (spill) =>
-      verifyStore(archive, spill),
-    );
+    const { bases, entries, blobs, lost, damage } = await surveyOf(context, archive, flags, true);
     if (flags.json) {
       printJson(context, {
         bases: bases.length,
         log_entries: entries,
         blobs,
+        lost: windowsJson(lost),
         damage: damage.map((error) => error.message),
       });
     } else if (damage.length === 0) {
@@ -121,7 +137,7 @@ export function verify(context: CliContext, location: string, flags: StoreFlags)
         context,
         `verified ${counted(bases.length, 'base')}, ${log} and ${counted(blobs, 'payload file')}`,
       );
-    }
+    } else printLost(context, lost);
     reportDamage(context, damage);
   });
 }
@@ -129,13 +145,20 @@ export function verify(context: CliContext, location: string, flags: StoreFlags)
 export function prune(context: CliContext, location: string, flags: PruneFlags): Promise<void> {
   const { dryRun = false } = flags;
   return withPlace(context, location, flags, async (place) => {
-    const { bases, files, bytes, kept } = await pruneStore(
+    const { bases, files, bytes, kept, damage } = await pruneStore(
       await Archive.open(place),
       Date.now() - flags.keep,
       dryRun,
     );
+    reportDamage(context, damage);
     if (flags.json)
-      return printJson(context, { bases, files, bytes, dry_run: dryRun, windows: windowsJson(kept) });
+      return printJson(context, {
+        bases,
+        files,
+        bytes,
+        dry_run: dryRun,
+        windows: windowsJson(windowsOf(kept)),
+      });
     print(
       context,
       `${dryRun ? 'would delete' : 'deleted'} ${counted(bases, 'base')} (${counted(files, 'file')}, ${sizeText(bytes)}); ` +

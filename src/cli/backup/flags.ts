@@ -17,6 +17,10 @@ export interface FollowFlags extends StoreFlags, ClusterFlags {
   readonly baseEvery?: number;
 }
 
+export interface SurveyFlags extends StoreFlags {
+  readonly since?: Date;
+}
+
 export interface PruneFlags extends StoreFlags {
   readonly keep: number;
   readonly dryRun?: boolean;

@@ -1,6 +1,8 @@
+import { setMaxListeners } from 'node:events';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { Place } from '../../backup/archive.js';
 import { BackupError, type BackupErrorCode, knownError } from '../../backup/errors.js';
 import { FolderStore } from '../../backup/folder-store.js';
@@ -28,6 +30,9 @@ const EXITS: Readonly<Record<BackupErrorCode, ExitName>> = {
   STORE_FAILED: 'FAILED',
 };
 
+/** Time after a signal in which the store can complete its last writes. */
+const GRACE_MS = 2_000;
+
 /** Runs `use` with a store and its key. Converts errors of backups, disks and clusters to CliError. */
 export async function withPlace(
   context: CliContext,
@@ -35,18 +40,35 @@ export async function withPlace(
   { keyFile }: StoreFlags,
   use: (place: Place) => Promise<void>,
 ): Promise<void> {
+  const closed = new AbortController();
+  setMaxListeners(0, closed.signal); // one listener per running call
+  const limits = { signal: closed.signal };
+  const folder = new FolderStore(location, limits);
+  // Stalled calls of the file system can occupy all threads, so that `use` never ends.
+  const stalled = new Promise<never>((_, reject) => {
+    const stop = (): void => {
+      setTimeout(() => closed.abort(), GRACE_MS).unref();
+      setTimeout(() => folder.running > 0 && reject(context.signal.reason), 2 * GRACE_MS).unref();
+    };
+    context.signal.addEventListener('abort', stop, limits);
+  });
   try {
     const key = keyFile === undefined ? null : parseKey(keyFile, readTextFile('--key-file', keyFile));
     const isS3 = /^s3:/i.test(location);
     if (!isS3 && /^\w+:\/\//.test(location)) {
       throw new BackupError('INVALID', 'invalid store: expected a folder or s3://BUCKET/PREFIX');
     }
-    await use({ store: isS3 ? new S3Store(location, context.environment) : new FolderStore(location), key });
+    const store = isS3 ? new S3Store(location, context.environment, limits) : folder;
+    await Promise.race([use({ store, key }), stalled]);
   } catch (error) {
     if (context.signal.aborted) throw new CliError('INTERRUPTED', 'stopped');
     if (error instanceof GearmeshError) throw cliError(error);
     const known = knownError(error);
     throw known === null ? error : new CliError(EXITS[known.code], known.message, known.hint);
+  } finally {
+    closed.abort();
+    for (let ms = 0; folder.running > 0 && ms < GRACE_MS / 2; ms += 10) await sleep(10);
+    context.hasStalledCall = folder.running > 0;
   }
 }
 

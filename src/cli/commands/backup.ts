@@ -1,6 +1,6 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { OPTIONS } from '../../config/index.js';
-import type { CreateFlags, FollowFlags, PruneFlags, RestoreFlags, StoreFlags } from '../backup/flags.js';
+import type { CreateFlags, FollowFlags, PruneFlags, RestoreFlags, SurveyFlags } from '../backup/flags.js';
 import { addClusterFlags } from '../cluster-client.js';
 import { type CliCommand, command } from '../command.js';
 import type { CliContext } from '../context.js';
@@ -10,10 +10,10 @@ import { durationWithUnit, positiveDuration } from '../values.js';
 const STORE = 'A folder, or s3://BUCKET/PREFIX.';
 const TIMEOUT = 'Longest time to wait for a node at the start. Default: 30s.';
 
-const BACKUP_NOTES = `A store is a folder or s3://BUCKET/PREFIX, and holds the backups of one cluster. S3 is configured by AWS_ACCESS_KEY_ID,
-AWS_SECRET_ACCESS_KEY, AWS_SESSION_TOKEN, AWS_REGION and AWS_ENDPOINT_URL. See docs/operating/backups.md.`;
+const BACKUP_NOTES = `A store is a folder or s3://BUCKET/PREFIX, and holds the backups of one cluster. S3 is configured by AWS_REGION,
+AWS_ENDPOINT_URL, and the variables of AWS for keys, a web identity or container credentials. See docs/operating/backups.md.`;
 
-const FOLLOW_NOTES = `The command continues where the store ends, or else begins with a base. If a node or the store fails, it logs the error and tries
+const FOLLOW_NOTES = `The command continues where the log ends, or else begins with a base. If a node or the store fails, it logs the error and tries
 again; name all nodes with --endpoint. SIGTERM and Ctrl-C end it with exit code 0, after it has stored what it has read.`;
 
 const RESTORE_NOTES = `The result is a new cluster of one node, whose queues are paused until "gearmesh queues resume --restored". Tokens, grants and the
@@ -63,6 +63,14 @@ function readingCommand(name: string, summary: string): CliCommand {
   return withKey(command(name, summary).argument('<store>', STORE)).option('--json', 'Print JSON.');
 }
 
+function surveyCommand(name: string, summary: string): CliCommand {
+  return readingCommand(name, summary).option(
+    '--since <TIME>',
+    'Read only what a restore to this time or later needs, e.g. 2d for the last two days. Default: everything.',
+    pastTime,
+  );
+}
+
 function createCommand(context: CliContext): CliCommand {
   const create = writingCommand(
     'create',
@@ -96,13 +104,14 @@ function followCommand(context: CliContext): CliCommand {
 }
 
 function listCommand(context: CliContext): CliCommand {
-  return readingCommand('list', 'Show the bases of a store, and the times that can be restored.')
+  return surveyCommand('list', 'Read the files of a store, and show the times that can be restored.')
+    .note('Exit code 1: a file is damaged, missing or unreadable. The listed times can still be restored.')
     .example('gearmesh backup list backups', 'Show what a folder can restore')
-    .action(async (store: string, flags: StoreFlags) => (await actions()).list(context, store, flags));
+    .action(async (store: string, flags: SurveyFlags) => (await actions()).list(context, store, flags));
 }
 
 function verifyCommand(context: CliContext): CliCommand {
-  return readingCommand(
+  return surveyCommand(
     'verify',
     'Load all bases, replay the log, and compare the results with the states that the cluster had.',
   )
@@ -110,11 +119,11 @@ function verifyCommand(context: CliContext): CliCommand {
       'Exit code 1: a file is damaged or missing. Jobs that do not fit into memory are kept in TMPDIR meanwhile.',
     )
     .example('gearmesh backup verify backups', 'Check that every backup can be restored')
-    .action(async (store: string, flags: StoreFlags) => (await actions()).verify(context, store, flags));
+    .action(async (store: string, flags: SurveyFlags) => (await actions()).verify(context, store, flags));
 }
 
 function pruneCommand(context: CliContext): CliCommand {
-  return readingCommand('prune', 'Delete old backups. The newest base always stays.')
+  return readingCommand('prune', 'Delete old backups. The newest intact base always stays.')
     .option(
       '--keep <DURATION>',
       'How far back a restore must remain possible, e.g. 30d. Required.',

@@ -1,7 +1,7 @@
 import { beforeEach, expect, it } from 'vitest';
 import { Archive } from '../../../src/backup/archive.js';
 import { BaseWriter } from '../../../src/backup/base-writer.js';
-import { gapsOf, readCatalog, windowsOf } from '../../../src/backup/catalog.js';
+import { readCatalog, windowsOf } from '../../../src/backup/catalog.js';
 import { logBlobName, logName } from '../../../src/backup/names.js';
 import { prune } from '../../../src/backup/prune.js';
 import type { Store } from '../../../src/backup/store.js';
@@ -49,7 +49,7 @@ const blobName = (index: number): string => `${logBlobName(index, 'a'.repeat(32)
 
 async function windows(): Promise<number[][]> {
   const catalog = await readCatalog(archive);
-  expect([...catalog.damage, ...gapsOf(archive, catalog)]).toEqual([]);
+  expect(catalog.losses).toEqual([]);
   return windowsOf(catalog.bases).map(({ from, until }) => [from, until]);
 }
 
@@ -109,9 +109,24 @@ it('deletes an abandoned base, which can then not be completed', async () => {
   expect(await windows()).toEqual([[10, 10]]);
 });
 
-it('deletes nothing if the newest base is incomplete', async () => {
-  await base(10);
-  store.files.delete(`${(await base(20)).name}.part-1`);
+it.each(['part-1', 'manifest'])(
+  'keeps the last intact base if a newer %s is damaged, until both are replaced',
+  async (suffix) => {
+    await base(5);
+    await base(10);
+    await store.put(`${(await base(20)).name}.${suffix}`, Buffer.of());
+    expect(await prune(archive, 1_000, false)).toMatchObject({
+      bases: 1,
+      kept: [{ index: 10 }],
+      damage: { length: 1 },
+    });
+    await base(30);
+    expect(await prune(archive, 1_000, false)).toMatchObject({ bases: 2, damage: [] });
+  },
+);
+
+it('deletes nothing if no base is intact', async () => {
+  for (const index of [10, 20]) store.files.delete(`${(await base(index)).name}.part-1`);
   store.removals = 0;
   await expect(prune(archive, 1_000, false)).rejects.toThrow('lacks 1 of its 2 files');
 });
@@ -132,7 +147,7 @@ it('joins the overlapping log files of two processes, and ends a window at a gap
     [30, 33],
   ]);
   await log(36, 37);
-  expect(gapsOf(archive, await readCatalog(archive)).map(({ error }) => error.message)).toEqual([
-    'memory/log/ lacks the entries before 36',
+  expect((await readCatalog(archive)).losses.map(({ error }) => error.message)).toEqual([
+    'memory/log/ lacks a base or the entries before 36',
   ]);
 });

@@ -3,7 +3,10 @@ import { createServer, type IncomingMessage, type ServerResponse } from 'node:ht
 import type { AddressInfo } from 'node:net';
 import fc from 'fast-check';
 import { expect, it, onTestFinished } from 'vitest';
-import { bucketUrl, readListing, S3Store } from '../../../src/backup/s3-store.js';
+import { Archive } from '../../../src/backup/archive.js';
+import { readListing, redirectOf } from '../../../src/backup/s3-answers.js';
+import { bucketUrl, S3Store } from '../../../src/backup/s3-store.js';
+import type { StoreLimits } from '../../../src/backup/store.js';
 import { seeds } from '../../support/lane.js';
 
 const KEYS = { AWS_ACCESS_KEY_ID: 'id', AWS_SECRET_ACCESS_KEY: 'secret' };
@@ -30,7 +33,12 @@ const ok =
     response.end(body);
 
 /** Returns a store whose server on loopback gives these answers in turn. */
-async function storeWith(...answers: Answer[]): Promise<{ store: S3Store; requests: IncomingMessage[] }> {
+const storeWith = (...answers: Answer[]) => limitedStore({}, ...answers);
+
+async function limitedStore(
+  limits: StoreLimits,
+  ...answers: Answer[]
+): Promise<{ store: S3Store; requests: IncomingMessage[] }> {
   const requests: IncomingMessage[] = [];
   const server = createServer((request, response) => {
     requests.push(request.resume().on('end', () => answers.shift()!(response)));
@@ -39,7 +47,11 @@ async function storeWith(...answers: Answer[]): Promise<{ store: S3Store; reques
   onTestFinished(() => server.close().closeAllConnections());
   const AWS_ENDPOINT_URL = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
   return {
-    store: new S3Store('s3://bucket/a/b/', { ...KEYS, AWS_SESSION_TOKEN: 'session', AWS_ENDPOINT_URL }),
+    store: new S3Store(
+      's3://bucket/a/b/',
+      { ...KEYS, AWS_SESSION_TOKEN: 'session', AWS_ENDPOINT_URL },
+      limits,
+    ),
     requests,
   };
 }
@@ -66,6 +78,52 @@ it('tells a missing object from a missing bucket, a refusal and a redirect', asy
   await expect(store.get('a')).rejects.toMatchObject({ code: 'DENIED' });
   await expect(store.get('a')).rejects.toThrow(/: 307$/);
   expect(requests).toHaveLength(4);
+});
+
+it.each([
+  [409, 'OperationAborted'],
+  [400, 'BadDigest'],
+  [200, 'InternalError'],
+  [307, 'TemporaryRedirect'],
+])('repeats a write after %i %s', async (status, code) => {
+  const { store, requests } = await storeWith(
+    (response) => error(status, code)(response.setHeader('location', '/moved')),
+    ok(),
+  );
+  await store.put('a', Buffer.of(1));
+  expect(requests[1]!.url).toBe(status === 307 ? '/moved' : '/bucket/a/b/a');
+});
+
+it('accepts no redirect to another host, or away from TLS', () => {
+  const to = (location: string) =>
+    redirectOf(
+      { status: 307, code: 'TemporaryRedirect', text: '', headers: new Headers({ location }) },
+      'https://a.test/x',
+    );
+  expect(['https://b.test/', 'http://a.test/', '/y'].map(to)).toEqual([null, null, 'https://a.test/y']);
+});
+
+it.each([
+  [403, 'InvalidObjectState', 'DAMAGED', 'archived'],
+  [403, 'AccessDenied', 'DAMAGED', 'permissions'],
+  [400, 'KMS.DisabledException', 'DAMAGED', 'permissions'],
+  [400, 'ExpiredToken', 'DENIED', 'AWS_'],
+  [403, 'RequestTimeTooSkewed', 'STORE_FAILED', 'clock'],
+  [301, 'PermanentRedirect', 'STORE_FAILED', 'AWS_REGION'],
+])('reports %i %s for a file of a backup as %s', async (status, answer, code, hint) => {
+  const empty = ok(listing([], null));
+  const { store } = await storeWith(error(404, 'NoSuchKey'), empty, empty, ok(), error(status, answer));
+  const archive = await Archive.claim({ store, key: null }, { id: 'id', name: 'test' });
+  await expect(archive.read('log/1')).rejects.toMatchObject({ code, hint: expect.stringContaining(hint) });
+});
+
+it('repeats a request whose response stalls, and gives up a stalled request when it is stopped', async () => {
+  const stalls: Answer = (response) => response.write('half');
+  const { store } = await limitedStore({ stallMs: 1_000 }, stalls, ...Array(4).fill(ok('whole')));
+  expect(String(await store.get('a'))).toBe('whole');
+  const stop = new AbortController();
+  const stopped = await limitedStore({ signal: stop.signal, stallMs: 2 ** 30 }, () => stop.abort());
+  await expect(stopped.store.put('a', Buffer.of())).rejects.toThrow('the command was stopped');
 });
 
 it('lists all pages, and does not take a page of a web server for an empty list', async () => {
@@ -101,6 +159,7 @@ it.each([
   ['s3://', KEYS, 'expected s3://BUCKET/PREFIX'],
   ['s3://bucket/../other', KEYS, 'expected s3://BUCKET/PREFIX'],
   ['s3://bucket', {}, 'needs AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY'],
+  ['s3://bucket', { AWS_WEB_IDENTITY_TOKEN_FILE: 'token' }, 'also needs AWS_ROLE_ARN'],
   ['s3://bucket', KEYS, 'needs AWS_REGION'],
   ['s3://bucket', { ...KEYS, AWS_REGION: 'a/b' }, 'AWS_REGION contains invalid characters'],
   ['s3://bucket', { ...KEYS, AWS_ENDPOINT_URL: 'localhost:9000' }, 'AWS_ENDPOINT_URL: expected a URL'],

@@ -430,7 +430,12 @@ export const ROOMS: Readonly<Record<string, Room>> = {
       'node/cluster/recovered-disk',
       'node/cluster/salvage',
     ],
-    packages: ['node:*', 'aws4fetch'],
+    packages: [
+      'node:*',
+      'aws4fetch',
+      '@aws-sdk/credential-provider-http',
+      '@aws-sdk/credential-provider-web-identity',
+    ],
   },
   'src/cli': {
     purpose:

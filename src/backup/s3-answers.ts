@@ -1,0 +1,93 @@
+/** Reads the responses of S3. The error codes are those of "Error responses" in Amazon's API reference. */
+import { BackupError, UnreadableFile } from './errors.js';
+import type { StoredFile } from './store.js';
+
+/** A request that has failed. `status` is 0 if there was no response. */
+export interface Failure {
+  readonly status: number;
+  readonly code: string;
+  readonly text: string;
+  readonly headers: Headers;
+}
+
+/** Errors that a repetition can avoid, although their status does not show it. */
+const TEMPORARY =
+  /^(RequestTimeout|IncompleteBody|BadDigest|OperationAborted|ConditionalRequestConflict|InternalError|SlowDown|KMS\.Throttling.*)$/;
+/** Errors of GetObject that can concern a single object. */
+const OF_OBJECT = /^(InvalidObjectState|AccessDenied|InternalError|KMS\..*)$/;
+
+/** Returns null for a success. Only a GET has content, so an error document in another response is one even with the status 200. */
+export function failureOf(
+  method: string,
+  { ok, status, headers }: Response,
+  content: Buffer,
+): Failure | null {
+  if (ok && (method === 'GET' || !content.includes('<Error'))) return null;
+  const [code = '', message] = ['Code', 'Message'].map((tag) => textOf(content.toString(), tag) ?? '');
+  return { status, code, headers, text: `${status} ${code} ${message}`.trim().slice(0, 300) };
+}
+
+export const isTemporary = ({ status, code }: Failure): boolean =>
+  [0, 408, 429].includes(status) || (status >= 500 && status !== 501) || TEMPORARY.test(code);
+
+export const isExpired = ({ code }: Failure): boolean =>
+  ['ExpiredToken', 'TokenRefreshRequired', 'InvalidToken'].includes(code);
+
+/** Returns the address of a temporary redirect. Credentials and backups go only to the same host, or from Amazon to Amazon. */
+export function redirectOf({ code, headers }: Failure, url: string): string | null {
+  const location = headers.get('location');
+  if (code !== 'TemporaryRedirect' || location === null || !URL.canParse(location, url)) return null;
+  const [from, to] = [new URL(url), new URL(location, url)];
+  const isAmazon = [from, to].every(({ hostname }) =>
+    /(^|\.)s3[\w.-]*\.amazonaws\.com(\.cn)?$/.test(hostname),
+  );
+  return to.protocol === from.protocol && (isAmazon || to.hostname === from.hostname) ? to.href : null;
+}
+
+/** Returns the error of a request that is given up. `isRenewable`: expired credentials may be replaced later. */
+export function errorOf(failure: Failure, request: string, isRenewable: boolean): BackupError {
+  const { status, code, text } = failure;
+  const isDenied = isExpired(failure)
+    ? !isRenewable
+    : [401, 403].includes(status) && !['InvalidObjectState', 'RequestTimeTooSkewed'].includes(code);
+  const Kind = OF_OBJECT.test(code) ? UnreadableFile : BackupError;
+  return new Kind(isDenied ? 'DENIED' : 'STORE_FAILED', `${request}: ${text}`, hintOf(failure));
+}
+
+function hintOf(failure: Failure): string {
+  const { status, code, headers } = failure;
+  const region = headers.get('x-amz-bucket-region');
+  if (code === 'InvalidObjectState') return 'the object is archived: make it readable with RestoreObject';
+  if (code === 'RequestTimeTooSkewed') return 'set the clock of this machine';
+  if (status === 301 || code === 'AuthorizationHeaderMalformed')
+    return `set AWS_REGION to ${region ?? 'the region of the bucket'}`;
+  return isTemporary(failure) ? '' : 'check the name of the bucket, its permissions, and the variables AWS_…';
+}
+
+/** Reads a response of ListObjectsV2. `next` is the token of the next page. Returns null if the response is incomplete. */
+export function readListing(xml: string): { files: StoredFile[]; next: string | null } | null {
+  if (!xml.includes('</ListBucketResult>')) return null;
+  const files = xml
+    .split('<Contents>')
+    .slice(1)
+    .map((entry) => ({
+      name: textOf(entry, 'Key') ?? '',
+      bytes: Number(textOf(entry, 'Size') ?? Number.NaN),
+      modified: Date.parse(textOf(entry, 'LastModified') ?? ''),
+      storageClass: textOf(entry, 'StorageClass') ?? undefined,
+    }));
+  if (files.some(({ name, bytes, modified }) => name === '' || Number.isNaN(bytes + modified))) return null;
+  if (textOf(xml, 'IsTruncated') !== 'true') return { files, next: null };
+  const next = textOf(xml, 'NextContinuationToken');
+  return next ? { files, next } : null;
+}
+
+const ENTITIES: Readonly<Record<string, string>> = { amp: '&', lt: '<', gt: '>', quot: '"', apos: "'" };
+
+/** Returns the text of the first element with this tag. */
+function textOf(xml: string, tag: string): string | null {
+  const text = new RegExp(`<${tag}>([^<]*)</${tag}>`).exec(xml)?.[1];
+  const decode = (_: string, name?: string, number?: string): string =>
+    name === undefined ? String.fromCharCode(Number(`0${number}`)) : ENTITIES[name]!;
+  return text?.replace(/&(?:(amp|lt|gt|quot|apos)|#(\d+|x[\da-fA-F]+));/g, decode) ?? null;
+}
