@@ -50,7 +50,7 @@ export class Follower {
     this.#source = new ClusterSource(this.#options);
   }
 
-  /** Returns the wall ms up to which the log was stored; 0 if the first base is incomplete. */
+  /** Returns the wall ms up to which the log was stored; 0 if it has no intact base. */
   async run(): Promise<number> {
     try {
       await Archive.probe(this.#options);
@@ -62,6 +62,10 @@ export class Follower {
     await this.#keeper?.idle();
     this.#source.close();
     if (!this.#stop.aborted) throw this.#ended.signal.reason;
+    if (await this.#keeper?.isLost()) {
+      this.#options.log('warning: the store has lost files that the end of the log needs');
+      return 0;
+    }
     return (this.#position ?? this.#gap)?.until ?? 0;
   }
 

@@ -5,6 +5,7 @@ import type { WrittenBase } from './base-writer.js';
 import type { ClusterSource } from './cluster-source.js';
 import { type BackupOptions, createBackup } from './create.js';
 import { BackupError, Damage, isStoreFailure, orDamage } from './errors.js';
+import { HEADER } from './names.js';
 import { ReadBack } from './read-back.js';
 import type { Position } from './stamps.js';
 
@@ -12,7 +13,7 @@ import type { Position } from './stamps.js';
 const CHECK_FLUSHES = 12;
 const CHECK_MS_MIN = 1_000;
 const CHECK_MS_MAX = 60_000;
-/** After a failed base, the next one waits for this number of checks. */
+/** After a base that has failed or cannot be read back, the next one waits for this number of checks. */
 const RETRY_CHECKS = 10;
 
 export interface FollowOptions extends BackupOptions {
@@ -34,10 +35,14 @@ export class Keeper {
   readonly #readBack: ReadBack;
   readonly #checkMs: number;
   #base: Promise<void> | null = null;
+  /** Name of the base that the last attempt has written. */
+  #written: string | null = null;
   /** Monotonic ms before which no base is begun. */
   #pausedUntilMs = 0;
   /** Wall ms that the cluster has recorded; 0: the record is withdrawn. */
   #noted: number | null = null;
+  /** The last check has failed, and no base was written since. */
+  #isLost = false;
 
   constructor(archive: Archive, source: ClusterSource, options: FollowOptions) {
     this.#archive = archive;
@@ -50,22 +55,35 @@ export class Keeper {
 
   /** Rejects when the signal is aborted or the store refuses the cluster. `end` returns what the store must reach; null: nothing. */
   async run(end: () => Position | null): Promise<never> {
-    const { log, signal } = this.#options;
-    for (;;) {
+    const { log, signal, flushMs } = this.#options;
+    const pollMs = Math.max(CHECK_MS_MIN, Math.min(flushMs, this.#checkMs));
+    for (let dueMs = 0; ; ) {
       try {
         const position = end();
-        if (position !== null) await this.#check(position);
+        if (position !== null && (performance.now() >= dueMs || (await this.#isEmptied()))) {
+          dueMs = performance.now() + this.#checkMs;
+          await this.#check(position);
+        }
       } catch (error) {
         if (signal.aborted || !isStoreFailure(error)) throw error;
         log(`${error.message}; trying again`);
       }
-      await sleep(this.#checkMs, undefined, { signal });
+      await sleep(pollMs, undefined, { signal });
     }
   }
 
   /** Resolves when no base is being written. */
   async idle(): Promise<void> {
     await this.#base;
+  }
+
+  /** True if the end of the log is known to be useless. */
+  async isLost(): Promise<boolean> {
+    return this.#isLost || this.#isEmptied().catch(() => false);
+  }
+
+  async #isEmptied(): Promise<boolean> {
+    return (await this.#archive.store.get(HEADER)) === null;
   }
 
   async #check(end: Position): Promise<void> {
@@ -78,8 +96,10 @@ export class Keeper {
     });
     const base = await orDamage(this.#readBack.check(end));
     const isLost = base instanceof Damage;
-    if (isLost) log(`warning: ${base.message}, so the backup needs a new base`);
+    if (isLost && !this.#isLost) log(`warning: ${base.message}, so the backup needs a new base`);
+    this.#isLost = isLost;
     await this.#note(isLost ? 0 : end.until);
+    if (!isLost && base.name === this.#written) this.#pausedUntilMs = 0;
     if (wasIdle && (isLost || Date.now() >= base.time + baseMs)) this.#beginBase();
   }
 
@@ -91,16 +111,17 @@ export class Keeper {
   #beginBase(): void {
     const { log, signal } = this.#options;
     if (signal.aborted || performance.now() < this.#pausedUntilMs) return;
+    this.#written = null;
     this.#base = createBackup(this.#options)
       .then((base) => {
-        this.#noted = null;
+        [this.#written, this.#noted, this.#isLost] = [base.name, null, false];
         log(baseText(base));
       })
       .catch((error: Error) => {
         if (!signal.aborted) log(`a new base has failed, and is tried again later: ${error.message}`);
-        this.#pausedUntilMs = performance.now() + RETRY_CHECKS * this.#checkMs;
       })
       .finally(() => {
+        this.#pausedUntilMs = performance.now() + RETRY_CHECKS * this.#checkMs;
         this.#base = null;
       });
   }

@@ -72,8 +72,6 @@ export async function restore(archive: Archive, options: RestoreOptions): Promis
       }
       doubt = found.message;
     }
-    if ((later?.time ?? time) < end)
-      log(`warning: ${doubt}, so tokens and grants are restored as of ${isoTime(later?.time ?? time)}`);
     return withStateAt(archive, catalog, options.time, replaying, async (replay) => {
       const access = later ?? { source: tokens ?? 'keep', isInUse: hasAccessRules(replay.core), time };
       if (doubt !== null && access.isInUse && tokens === undefined) {
@@ -86,6 +84,8 @@ export async function restore(archive: Archive, options: RestoreOptions): Promis
       const jobs = replay.core.counts().jobs;
       await removeNode(folder); // of an attempt with a damaged base
       const clusterId = await writeNode(folder, archive.cluster.name, replay, access.source, options);
+      if (access.time < end)
+        log(`warning: ${doubt}, so tokens and grants are restored as of ${isoTime(access.time)}`);
       return { clusterId, time, jobs, accessTime: access.time };
     });
   });

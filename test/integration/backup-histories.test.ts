@@ -16,16 +16,13 @@ import { ReadLogResponse } from '../../proto/gen/gearmesh/v1/backup.js';
 import { Archive } from '../../src/backup/archive.js';
 import { readCatalog } from '../../src/backup/catalog.js';
 import { readEntries } from '../../src/backup/chain.js';
-import { ClusterSource } from '../../src/backup/cluster-source.js';
-import { takeBase } from '../../src/backup/create.js';
 import { FolderStore } from '../../src/backup/folder-store.js';
 import { logName } from '../../src/backup/names.js';
 import { prune } from '../../src/backup/prune.js';
 import { without } from '../../src/backup/windows.js';
 import { BackupDrill } from '../support/backup-drill.js';
-import { backup, filesIn } from '../support/backups.js';
+import { backup, backupJson, filesIn } from '../support/backups.js';
 import { byLane, seeds } from '../support/lane.js';
-import { WAIT_MS } from '../support/real-cluster.js';
 
 const open = (path: string) => Archive.open({ store: new FolderStore(path), key: null });
 
@@ -96,29 +93,28 @@ it.each(seeds(1, 8))(
 it('rule: one history - no log continues a base of another history, with or without links', async () => {
   const drill = await BackupDrill.start();
   const [other, mixed] = [`${drill.store}-other`, drill.store];
-  // The cluster does not record this base, so no entry with a stamp lies between the base and the outage.
-  const options = {
-    connection: { endpoints: drill.endpoints },
-    timeoutMs: WAIT_MS,
-    signal: new AbortController().signal,
-  };
-  const silent = Object.assign(new ClusterSource(options), { note: async () => null });
-  await drill.submit();
-  await takeBase(silent, { ...options, store: new FolderStore(other), key: null, log: () => {} });
-  silent.close();
-  await drill.copyDisk();
+  // The first base of `other` ends exactly at an outage. Only the copy of a stopped node ensures that.
+  const { name } = await backupJson<{ name: string }>([
+    'create',
+    '--to',
+    other,
+    '--data-dir',
+    await drill.copyDisk(),
+  ]);
+  const source = await open(other);
+  const manifest = JSON.parse(String(await source.read(`${name}.manifest`)));
+  await source.write(`${name}.manifest`, Buffer.from(JSON.stringify({ ...manifest, isOffline: false })));
   await drill.submit();
   await drill.create();
   await drill.rollBack();
   for (let i = 0; i < 8; i++) await drill.submit();
   expect([await drill.create(), await drill.follow()]).toEqual([7, 7]);
 
-  // This base is from before the copy. The node has restarted from its snapshot, and the log continues it without a gap.
+  // This base is from before the copy. Both histories continue it.
   drill.store = other;
   await drill.follow(() => drill.create());
   expect(await drill.list()).toMatchObject({ code: 0, bases: 2, windows: { length: 1 } });
 
-  const source = await open(other);
   const { runs, bases } = await readCatalog(source);
   const { files, last, until } = runs[0]!;
   const entries: ReadLogResponse['entries'] = [];

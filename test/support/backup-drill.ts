@@ -47,10 +47,6 @@ export class BackupDrill {
     return new BackupDrill(await RealCluster.start({ nodes: 1 }));
   }
 
-  get endpoints(): readonly string[] {
-    return this.#cluster.endpoints;
-  }
-
   /** Returns a wall ms between this change and the next. */
   submit(isLarge = false): Promise<number> {
     const payload = Buffer.alloc(isLarge ? 600 * 1024 : 1);
@@ -68,9 +64,11 @@ export class BackupDrill {
     return number % 5 === 0 ? this.purge() : this.submit(number % 5 === 1);
   }
 
-  async copyDisk(): Promise<void> {
+  /** Returns the directory of the copy. */
+  async copyDisk(): Promise<string> {
     await this.#restart('', '.copy');
     this.#copied = [...this.#changes];
+    return `${this.#cluster.node('n1').directory}.copy`;
   }
 
   async rollBack(): Promise<void> {

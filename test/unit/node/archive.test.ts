@@ -46,8 +46,8 @@ class Reader {
     return { head, core, blobs };
   }
 
-  follow(from: number): AsyncIterator<LogPart> {
-    return this.node.node!.backup.readLog(from, {})[Symbol.asyncIterator]();
+  follow(from: number, storedIndex = 0): AsyncIterator<LogPart> {
+    return this.node.node!.backup.readLog(from, { storedIndex })[Symbol.asyncIterator]();
   }
 
   /** Returns the entries up to the next time at which the log is complete. */
@@ -148,6 +148,9 @@ describe('a backup', () => {
     await fixture.until(() => fixture.cluster.allReady(), 30_000);
     await expect(reader.catchUp(reader.follow(from))).rejects.toMatchObject({ code: 'NOT_FOUND' });
     expect((await reader.catchUp(reader.follow(head.index + 1)))[0]!.index).toBe(head.index + 1);
+    // Entries that the reader only compares need no blobs.
+    expect((await reader.catchUp(reader.follow(from, head.index)))[0]!.index).toBe(from);
+    await expect(reader.catchUp(reader.follow(from, from))).rejects.toMatchObject({ code: 'NOT_FOUND' });
     await expect(reader.catchUp(reader.follow(head.index + 999))).rejects.toMatchObject({
       code: 'WRONG_STATE',
     });
