@@ -28,7 +28,7 @@ export async function positionOf(
 }
 
 /** Reads all files of a base. Throws Damage for the first one that cannot be used. */
-export async function checkFiles(archive: Archive, catalog: Catalog, base: Base): Promise<void> {
+async function checkFiles(archive: Archive, catalog: Catalog, base: Base): Promise<void> {
   const files = catalog.baseFiles.get(base.name)!;
   const missing = base.files + 1 - files.length;
   if (missing > 0) throw archive.damaged(base.name, `lacks ${missing} of its ${base.files + 1} files`);

@@ -326,6 +326,40 @@ spec:
               Age of the newest backup: {{ $value | humanizeDuration }}. A loss of all disks would lose the changes of this time.
             runbook_url: docs/operating/troubleshooting.md#the-last-backup-is-old
 
+        # A backup that never worked leaves no trace in the nodes. The Helm chart or a rule of your own therefore records
+        # job_kind:gearmesh_backup_configured: see docs/operating/backups.md#alerts. A restore and a lost store reset the time to 0.
+        - alert: GearmeshBackupMissing
+          expr: |
+            max by (job) (gearmesh_last_backup_timestamp_seconds) == 0
+            and on (job) gearmesh_feature_level{of="cluster"} >= 5
+            and on (job) (job_kind:gearmesh_backup_configured or max_over_time(gearmesh_last_backup_timestamp_seconds[7d]) > 0)
+          for: 26h
+          labels:
+            severity: warning
+          annotations:
+            summary: Cluster {{ $labels.job }} should have backups, but none is recorded.
+            description: >-
+              The backups have never worked, or not since a restore or the loss of their store. A loss of all disks would lose all jobs.
+            runbook_url: docs/operating/troubleshooting.md#the-last-backup-is-old
+
+        # "backup follow" records its time each minute. Unless it is declared as configured, the alert ends after 7 days.
+        - alert: GearmeshLogBackupStopped
+          expr: |
+            time() - max by (job) (gearmesh_last_log_backup_timestamp_seconds) > 600
+            and on (job) gearmesh_feature_level{of="cluster"} >= 6
+            and on (job) (
+              job_kind:gearmesh_backup_configured{kind="log"}
+              or time() - (max_over_time(gearmesh_last_log_backup_timestamp_seconds[7d]) > 0) < 7 * 86400
+            )
+          for: 10m
+          labels:
+            severity: warning
+          annotations:
+            summary: The log of cluster {{ $labels.job }} is not being backed up.
+            description: >-
+              "gearmesh backup follow" has stopped or fails. A loss of all disks would lose the changes since the last base.
+            runbook_url: docs/operating/troubleshooting.md#the-last-backup-is-old
+
         # Every cluster has these metrics. Without one of them, an alert above could never fire.
         - alert: GearmeshMetricsMissing
           expr: |
