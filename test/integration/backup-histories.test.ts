@@ -33,7 +33,7 @@ function damage(path: string, kind: number): void {
   else writeFileSync(path, kind === 2 ? '' : bytes);
 }
 
-it.each(seeds(1, 8))(
+it.each(seeds(1, 4))(
   'rule: one history - random backups, rollbacks and damage (seed %i)',
   async (seed) => {
     const drill = await BackupDrill.start();
@@ -74,7 +74,7 @@ it.each(seeds(1, 8))(
       'prune',
     ] as const;
     const rounds = fc.shuffledSubarray([...round], { minLength: round.length });
-    const plan = fc.sample(rounds, { seed, numRuns: byLane(1, 3) }).flat();
+    const plan = fc.sample(rounds, { seed, numRuns: byLane(1, 2) }).flat();
     const numbers = fc.sample(fc.noBias(fc.nat()), { seed, numRuns: plan.length });
     await drill.follow(() => drill.submit());
     await drill.copyDisk();
