@@ -150,7 +150,9 @@ describe('a backup', () => {
     expect((await reader.catchUp(reader.follow(head.index + 1)))[0]!.index).toBe(head.index + 1);
     // Entries that the reader only compares need no blobs.
     expect((await reader.catchUp(reader.follow(from, head.index)))[0]!.index).toBe(from);
-    await expect(reader.catchUp(reader.follow(from - 1, from - 1))).rejects.toMatchObject({ code: 'NOT_FOUND' });
+    await expect(reader.catchUp(reader.follow(from - 1, from - 1))).rejects.toMatchObject({
+      code: 'NOT_FOUND',
+    });
     await expect(reader.catchUp(reader.follow(head.index + 999))).rejects.toMatchObject({
       code: 'WRONG_STATE',
     });
