@@ -1,12 +1,13 @@
 /** Compares the history in a store with that of a running cluster. */
 import type { ReadLogResponse } from '../../proto/gen/gearmesh/v1/backup.js';
 import { GearmeshError } from '../client/common/errors.js';
+import type { Salvaged } from '../node/cluster/salvage.js';
 import type { Archive } from './archive.js';
 import type { Base, Catalog } from './catalog.js';
 import { positionOf, readEntries } from './chain.js';
 import { type ClusterSource, isGone } from './cluster-source.js';
 import { BackupError, Damage, orDamage } from './errors.js';
-import { matches, type Position, type Stamp, stampAt } from './stamps.js';
+import { matches, type Position, type Stamp, stampAt, stampOfEntry } from './stamps.js';
 
 /** Number of files in which the end of a damaged log is searched. */
 const END_FILES_MAX = 100;
@@ -35,18 +36,39 @@ export async function firstBaseAfter(
   return null;
 }
 
+async function endOfStore(archive: Archive, catalog: Catalog): Promise<Position | null> {
+  const log = await endOfLog(archive, catalog);
+  return (await firstBaseAfter(archive, catalog.bases.toReversed(), log?.index ?? 0)) ?? log;
+}
+
 /**
  * Throws BackupError if the store ends with changes that the cluster does not have. If the node has deleted that part of its log,
  * the histories cannot be compared. No log can join them then either.
  */
 export async function checkHistory(source: ClusterSource, archive: Archive, catalog: Catalog): Promise<void> {
-  const log = await endOfLog(archive, catalog);
-  const end = (await firstBaseAfter(archive, catalog.bases.toReversed(), log?.index ?? 0)) ?? log;
+  const end = await endOfStore(archive, catalog);
   if (end === null) return;
   try {
     for await (const _ of logAfter(source, archive, end)) return;
   } catch (error) {
     if (!isGone(error)) throw error;
+  }
+}
+
+/** As `checkHistory`, for a stopped node. One that is merely behind is accepted, because its base does not become the newest. */
+export async function checkStoppedHistory(
+  { core, entryAt }: Salvaged,
+  archive: Archive,
+  catalog: Catalog,
+): Promise<void> {
+  const end = await endOfStore(archive, catalog);
+  if (end === null || core.wall <= end.stamp.wall) return;
+  if (core.appliedIndex <= end.index) throw otherHistory(archive);
+  for (let entry = entryAt(end.index); entry !== undefined; entry = entryAt(entry.index - 1)) {
+    const stamp = stampOfEntry({ membership: entry.kind === 'membership', data: entry.data });
+    if (stamp === null) continue;
+    if (matches(end.stamp, stamp)) return;
+    throw otherHistory(archive);
   }
 }
 
@@ -74,7 +96,11 @@ export async function* logAfter(
       }
     }
   } catch (error) {
-    throw error instanceof GearmeshError && error.reason === 'WRONG_STATE' ? otherHistory(archive) : error;
+    const isShorter = error instanceof GearmeshError && error.reason === 'WRONG_STATE';
+    if (!isShorter && !(error instanceof BackupError && error.code === 'CONFLICT')) throw error;
+    // The recorded backup no longer protects this cluster.
+    await source.note(0);
+    throw isShorter ? otherHistory(archive) : error;
   }
 }
 

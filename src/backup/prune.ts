@@ -65,6 +65,8 @@ export async function prune(archive: Archive, since: number, isDryRun: boolean):
   const indexes = [
     ...kept.filter((base) => !base.isOffline).map((base) => base.index),
     ...keptUnknown.map(({ time }) => (log.findLast(({ until }) => until < time)?.first ?? 0) - 1),
+    // The base of this log may be missing only for a while.
+    ...(bases.some(({ time }) => time <= since) || !log.some(({ until }) => until > since) ? [] : [-1]),
   ];
   const keptIndex = indexes.length === 0 ? -1 : Math.min(...indexes);
 

@@ -23,7 +23,7 @@ export interface Position {
 const OUTAGE_MS_MIN = 100;
 
 /** Null for an entry without clocks: a change of the membership, or the first entry of a leader. */
-export function stampOfEntry({ membership, data }: LogEntry): Stamp | null {
+export function stampOfEntry({ membership, data }: Pick<LogEntry, 'membership' | 'data'>): Stamp | null {
   const wall = membership ? null : entryWall(data);
   return wall === null ? null : { elapsedUs: new ByteReader(data, 1).f64(), wall };
 }

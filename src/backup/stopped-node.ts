@@ -5,8 +5,10 @@ import { readIdentity } from '../storage/identity.js';
 import { type BlobStore, openBlobs, readOnlyDisk, realDisk, StorageError } from '../storage/index.js';
 import { Archive, type Place } from './archive.js';
 import { BaseWriter, type WrittenBase } from './base-writer.js';
+import { readCatalog } from './catalog.js';
 import { lostBlobsText } from './create.js';
 import { BackupError } from './errors.js';
+import { checkStoppedHistory } from './history.js';
 import type { ReplayOptions } from './replay.js';
 
 export interface StoppedNodeOptions extends Place, ReplayOptions {
@@ -43,6 +45,7 @@ export async function backUpStoppedNode(options: StoppedNodeOptions): Promise<Wr
         'read another node, or use "gearmesh cluster recover"',
       );
     }
+    await checkStoppedHistory(salvaged, archive, await readCatalog(archive));
     const base = await writeBase(
       archive,
       salvaged,

@@ -28,6 +28,8 @@ export interface Salvage {
 
 /** Entries that follow the snapshot without a gap, up to the first damage. */
 export interface SalvagedLog {
+  /** Index of the first readable entry. It can be before the snapshot. */
+  readonly first: number;
   /** Index and term of the last entry; those of the snapshot if there is no entry. */
   readonly last: Mark;
   /** Highest index that any write batch of the log contains. Equal to `last.index` if the log is undamaged. */
@@ -56,6 +58,7 @@ export async function openSalvage(
   return {
     store,
     log: {
+      first: found.continues ? outline.first : last.index + 1,
       last: { index: last.index, term: last.term },
       newest: Math.max(last.index, newest),
       term: Math.max(snapshotMark.term, last.term, found.log.hardState?.term ?? 0),

@@ -146,6 +146,22 @@ it('rule: one history - no log continues a base of another history, with or with
   expect(await restoreWith(other, false)).toMatchObject(refusal);
 });
 
+it('refuses the directory of a rolled-back node, withdraws its record, and fails a store that is too old', async () => {
+  const drill = await BackupDrill.start();
+  const fromCopy = async () =>
+    (await backup(['create', '--to', drill.store, '--data-dir', await drill.copyDisk()])).code;
+  await drill.follow(() => expect.poll(() => drill.recorded()).toBeGreaterThan(0));
+  await drill.submit();
+  expect(await fromCopy()).toBe(0);
+  await drill.follow(() => drill.submit());
+  await drill.rollBack();
+  for (let i = 0; i < 25; i++) await drill.submit();
+  expect(await drill.recorded()).toBeGreaterThan(0);
+  expect([await drill.create(), await drill.recorded(), await fromCopy()]).toEqual([7, 0, 7]);
+  const verify = async (since: string) => (await backup(['verify', drill.store, '--since', since])).code;
+  expect([await verify('1h'), await verify(new Date().toISOString())]).toEqual([0, 1]);
+});
+
 it('copies the log before a later base, restores around damage, and repairs an emptied store', async () => {
   const drill = await BackupDrill.start();
   const { store } = drill;

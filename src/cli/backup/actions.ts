@@ -4,6 +4,7 @@ import { windowsOf } from '../../backup/catalog.js';
 import { type BackupOptions, createBackup } from '../../backup/create.js';
 import type { BackupError } from '../../backup/errors.js';
 import { Follower } from '../../backup/follow.js';
+import { BASES } from '../../backup/names.js';
 import { prune as pruneStore } from '../../backup/prune.js';
 import { restore as restoreStore } from '../../backup/restore.js';
 import { checkEmpty, hasData } from '../../backup/restore-directory.js';
@@ -43,7 +44,8 @@ function reportDamage(context: CliContext, damage: readonly BackupError[]): void
   if (damage.length > 0) context.exitCode = EXIT_CODES.FAILED.code;
 }
 
-function printLost(context: CliContext, lost: readonly Window[]): void {
+function printTimes(context: CliContext, windows: readonly Window[], lost: readonly Window[]): void {
+  for (const window of windows) print(context, `can restore ${windowText(window)}`);
   for (const window of lost) print(context, `cannot restore ${windowText(window)}`);
 }
 
@@ -112,8 +114,7 @@ export function list(context: CliContext, location: string, flags: SurveyFlags):
     } else {
       const rows = bases.map((base) => [isoTime(base.time)!, base.jobs, sizeText(base.bytes)]);
       print(context, `cluster ${name} (${id})\n\n${table(['base', 'jobs', 'size'], rows)}\n`);
-      for (const window of windows) print(context, `can restore ${windowText(window)}`);
-      printLost(context, lost);
+      printTimes(context, windows, lost);
     }
     reportDamage(context, damage);
   });
@@ -122,12 +123,16 @@ export function list(context: CliContext, location: string, flags: SurveyFlags):
 export function verify(context: CliContext, location: string, flags: SurveyFlags): Promise<void> {
   return withPlace(context, location, flags, async (place) => {
     const archive = await Archive.open(place);
-    const { bases, entries, blobs, lost, damage } = await surveyOf(context, archive, flags, true);
+    const { bases, entries, blobs, windows, lost, damage } = await surveyOf(context, archive, flags, true);
+    const end = windows.at(-1)?.until ?? Number.POSITIVE_INFINITY;
+    if (end < (flags.since?.getTime() ?? 0))
+      damage.push(archive.damaged(BASES, `and the log end at ${isoTime(end)}, before --since`));
     if (flags.json) {
       printJson(context, {
         bases: bases.length,
         log_entries: entries,
         blobs,
+        windows: windowsJson(windows),
         lost: windowsJson(lost),
         damage: damage.map((error) => error.message),
       });
@@ -137,7 +142,8 @@ export function verify(context: CliContext, location: string, flags: SurveyFlags
         context,
         `verified ${counted(bases.length, 'base')}, ${log} and ${counted(blobs, 'payload file')}`,
       );
-    } else printLost(context, lost);
+    }
+    if (!flags.json) printTimes(context, windows, lost);
     reportDamage(context, damage);
   });
 }

@@ -116,7 +116,7 @@ function verifyCommand(context: CliContext): CliCommand {
     'Load all bases, replay the log, and compare the results with the states that the cluster had.',
   )
     .note(
-      'Exit code 1: a file is damaged or missing. Jobs that do not fit into memory are kept in TMPDIR meanwhile.',
+      'Exit code 1: a file is damaged or missing, or the store ends before --since. Jobs that do not fit into memory are kept in TMPDIR meanwhile.',
     )
     .example('gearmesh backup verify backups', 'Check that every backup can be restored')
     .action(async (store: string, flags: SurveyFlags) => (await actions()).verify(context, store, flags));

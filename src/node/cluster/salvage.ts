@@ -1,3 +1,4 @@
+import type { LogEntry } from '../../consensus/types.js';
 import { ForeignStateError, NewerStateError, UnknownCommandError } from '../../state/codec.js';
 import type { Core } from '../../state/interface.js';
 import { openBlobs, openSalvage, readOnlyDisk, StorageError } from '../../storage/index.js';
@@ -20,6 +21,8 @@ export interface Salvaged {
   readonly nextIndex: number;
   /** Higher than every term in the data. */
   readonly nextTerm: number;
+  /** Returns undefined if the log does not have this entry. */
+  entryAt(index: number): LogEntry | undefined;
   /** Closes the files and deletes the spilled jobs. */
   close(): Promise<void>;
 }
@@ -77,6 +80,7 @@ export async function salvage(options: OfflineOptions, folders: DataFolders): Pr
       members: decodeMembers(core.members) ?? [],
       nextIndex: log.newest + 1,
       nextTerm: log.term + 1,
+      entryAt: (index) => (index >= log.first && index <= log.last.index ? log.read(index, 1)[0] : undefined),
       close,
     };
   } catch (error) {

@@ -125,6 +125,14 @@ it.each(['part-1', 'manifest'])(
   },
 );
 
+it('keeps log within the kept time whose base has lost its manifest', async () => {
+  store.files.delete(`${(await base(10)).name}.manifest`);
+  await base(25);
+  for (const first of [11, 21]) await log(first, first + 9);
+  expect(await prune(archive, 15, false)).toMatchObject({ files: 0 });
+  expect(await prune(archive, 26, false)).toMatchObject({ files: 1 });
+});
+
 it('deletes nothing if no base is intact', async () => {
   for (const index of [10, 20]) store.files.delete(`${(await base(index)).name}.part-1`);
   store.removals = 0;
