@@ -18,6 +18,14 @@ export function guardedFlow(guard: Guard): FlowApi {
       return found;
     });
   return {
+    // A function without a grant is refused instead of hidden, because an unknown function has the demand 0.
+    demand: async (namespace, functions, read) => {
+      for (const fn of functions) await guard.admit('readQueues', read, { namespace, fn });
+      const demand = await flow.demand(namespace, functions, read);
+      for (const fn of functions)
+        guard.judge.enforceAgain(guard.judge.check('readQueues', { namespace, fn }));
+      return demand;
+    },
     getKey: (namespace, fn, key, read) =>
       readKeys(namespace, fn, read, () => flow.getKey(namespace, fn, key, read)),
     listKeys: (query, read) =>

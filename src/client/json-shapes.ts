@@ -273,6 +273,7 @@ export function queueJson(queue: QueueInfo): object {
     oldest_waiting_since: iso(queue.oldestWaitingSince),
     workers: queue.workers,
     credits: queue.credits,
+    demand: queue.demand ?? null,
     jobs_max: queue.jobsMax,
     flow: flowJson(queue.flow),
     held: queue.held,

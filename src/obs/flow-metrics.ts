@@ -1,4 +1,4 @@
-/** Metrics of limits and keys. No label contains a key, because the number of keys is too large. */
+/** Metrics of demand, limits and keys. No label contains a key, because the number of keys is too large. */
 import { type FlowView, HELD_REASONS } from '../state/types.js';
 import type { Sample } from './instruments.js';
 import { metric, plain, type ScrapedMetric } from './scraped-metric.js';
@@ -24,6 +24,15 @@ function perFlow(
 }
 
 export const FLOW_METRICS: readonly ScrapedMetric[] = [
+  metric(
+    'gearmesh_queue_demand_slots',
+    'Worker slots that the function can use: running jobs, and queued jobs that limits and pauses allow to start now. Absent while the node is not ready or knows no leader.',
+    ['namespace', 'function'],
+    ({ functions, source, state }) =>
+      source.phase() === 'ready' && state?.raft.leader
+        ? functions.map(({ labels, demand }) => ({ labels, value: demand }))
+        : [],
+  ),
   perFlow(
     'gearmesh_queue_held_jobs',
     `Queued jobs that a limit holds back, by reason: ${HELD_REASONS.join(', ')}. More workers would not start them.`,

@@ -1,3 +1,4 @@
+import { demandOf } from './flow/demand.js';
 import { flowView } from './flow/views.js';
 import type { FunctionState } from './functions.js';
 import type { QueueName, QueuePage, QueueQuery } from './interface.js';
@@ -93,6 +94,7 @@ function count(state: State, fn: FunctionState, into: Float64Array, at: number):
   into[at + COLUMN.oldestWaitingWall] = oldest;
   into[at + COLUMN.workers] = workers;
   into[at + COLUMN.credits] = credits;
+  into[at + COLUMN.demand] = demandOf(fn, state.elapsedUs);
   into[at + COLUMN.paused] = fn.paused ? 1 : 0;
   into[at + COLUMN.failedEvicted] = fn.failedEvicted;
   into[at + COLUMN.unacknowledged] = fn.unacknowledged;

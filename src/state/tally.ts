@@ -14,8 +14,9 @@ export const COLUMN = {
   totals: 16,
   failedEvicted: 26,
   unacknowledged: 27,
+  demand: 28,
 } as const;
-export const COLUMNS = 28;
+export const COLUMNS = 29;
 
 /** The fields of a queue that are no counters, and that few queues have. */
 export type QueueDetails = Pick<QueueView, 'flow' | 'defaults' | 'pausedByRestore'>;
@@ -72,6 +73,7 @@ export function viewAt(c: Float64Array, at: number, namespace: string, fn: strin
     oldestWaitingWall: c[at + COLUMN.oldestWaitingWall]!,
     workers: c[at + COLUMN.workers]!,
     credits: c[at + COLUMN.credits]!,
+    demand: c[at + COLUMN.demand]!,
     paused: c[at + COLUMN.paused] !== 0,
     jobsMax: [c[jobsMax]!, c[jobsMax + 1]!, c[jobsMax + 2]!],
     totals: {

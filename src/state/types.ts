@@ -281,6 +281,8 @@ export interface QueueView {
   /** Number of attached sessions that support the function, and the sum of their free credits. */
   readonly workers: number;
   readonly credits: number;
+  /** Number of running jobs, and of queued jobs that limits and pauses allow to start now. */
+  readonly demand: number;
   readonly paused: boolean;
   /** True if a restore from a backup has paused the queue; otherwise absent. */
   readonly pausedByRestore?: boolean | undefined;

@@ -792,6 +792,7 @@ describe('access', () => {
     'GET jobs',
     'GET failures',
     'GET defaults',
+    'GET demand',
     'GET groups',
     'GET groups/GROUP',
   ];

@@ -36,6 +36,7 @@ function columnsOf(view: QueueView): number[] {
     leasesLost,
     totals.failedEvicted,
     view.unacknowledged,
+    view.demand,
   ];
   if (columns.length !== COLUMNS) throw new Error(`${columns.length} columns instead of ${COLUMNS}`);
   return columns;

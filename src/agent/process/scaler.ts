@@ -75,12 +75,14 @@ export class Scaler {
     }
   }
 
-  /** More copies cannot help jobs that a pause or a limit holds back. */
+  /** Returns the part of the demand that does not run. More copies cannot help jobs that a pause or a limit holds back. */
   async #read(name: string, namespace = this.#options.namespace): Promise<number> {
     const client = this.#clients.get(namespace) ?? new Client({ ...this.#options, namespace });
     this.#clients.set(namespace, client);
     const options = { consistency: 'eventual', timeoutMs: READ_MS_MAX } as const;
-    const { waiting, held, paused } = await client.queues.get(name, options);
+    const { demand, running, waiting, held, paused } = await client.queues.get(name, options);
+    if (demand !== undefined) return demand - running;
+    // Nodes up to release 0.3.0 report no demand.
     return paused ? 0 : Math.max(0, waiting.high + waiting.normal + waiting.low - held);
   }
 }

@@ -287,6 +287,8 @@ export interface QueueInfo {
   readonly flow: FlowInfo;
   /** Number of queued jobs that these limits hold back. */
   readonly held: number;
+  /** Number of running jobs, and of queued jobs that could start now. Undefined if the node runs release 0.3.0 or older. */
+  readonly demand?: number | undefined;
   /** Number of keys in use. */
   readonly keys: number;
   /** As set with `queues.setDefaults`. */

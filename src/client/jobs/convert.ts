@@ -396,6 +396,7 @@ export function fromQueue(queue: WireQueue): QueueInfo {
     oldestWaitingSince: fromTimestamp(queue.oldestWaitingSince),
     workers: queue.workers,
     credits: queue.credits,
+    demand: queue.demand,
     paused: queue.paused,
     pausedByRestore: queue.pausedByRestore,
     jobsMax: { high: queue.jobsMaxHigh, normal: queue.jobsMaxNormal, low: queue.jobsMaxLow },

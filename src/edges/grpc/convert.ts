@@ -320,6 +320,7 @@ export function toQueue(queue: QueueView): Queue {
     oldestWaitingSince: toTimestampIfSet(queue.oldestWaitingWall),
     workers: queue.workers,
     credits: queue.credits,
+    demand: queue.demand,
     paused: queue.paused,
     pausedByRestore: queue.pausedByRestore === true,
     totals: { ...queue.totals },

@@ -32,6 +32,13 @@ export class FlowCalls implements FlowApi {
     this.#parts = parts;
   }
 
+  async demand(namespace: string, functions: readonly string[], read: ReadOptions): Promise<number> {
+    const running = this.#parts.requireServing();
+    await waitForState(running.engine.reads, read);
+    const { core } = running.booted;
+    return functions.reduce((sum, fn) => sum + (core.queue(namespace, fn)?.demand ?? 0), 0);
+  }
+
   async getKey(namespace: string, fn: string, key: string, read: ReadOptions): Promise<KeyView> {
     return (await this.#coreWith(namespace, fn, read)).key(namespace, fn, key);
   }

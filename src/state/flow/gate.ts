@@ -72,6 +72,16 @@ export class Gate {
     return startsMax !== 0 && this.rateUsed >= startsMax;
   }
 
+  /** Number of further leases that the limit admits; Infinity without a limit. An open gate may still store expired starts. */
+  room({ runningMax, startsMax, perMs }: FlowLimit, nowUs: number): number {
+    const { starts } = this;
+    let used = this.reserved;
+    for (let at = 0; starts !== null && at < starts.length; at += 2) {
+      if (starts[at]! + perMs * 1000 > nowUs) used += starts[at + 1]!;
+    }
+    return Math.max(0, Math.min((runningMax || Infinity) - this.leases, (startsMax || Infinity) - used));
+  }
+
   countStart({ startsMax, perMs }: FlowLimit, nowUs: number): void {
     if (startsMax === 0) return;
     const { starts } = this;

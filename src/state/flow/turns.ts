@@ -16,6 +16,14 @@ export class Turns {
     return this.#heads[0]!;
   }
 
+  /** The keys in the order of their turns. */
+  *keys(): Generator<Key> {
+    for (const head of this.#heads) {
+      yield head;
+      for (let key = head.next; key !== head; key = key.next) yield key;
+    }
+  }
+
   add(key: Key): void {
     const share = key.leases / key.weight;
     key.share = share;

@@ -140,6 +140,7 @@ async function repairOfJob(api: Responses): Promise<void> {
   const fn = 'http-repair';
   await api.call('POST /v1/defaults/FUNCTION', fn, 'attempts=1&backoff=1s');
   await api.call('GET /v1/defaults/FUNCTION', fn);
+  await api.call('GET /v1/demand', '', `function=${fn}`);
   await api.call('POST /v1/submit/FUNCTION', fn, 'backoff-jitter=0', 'text');
   const [id, first] = await api.lease(fn);
   const post = (action: string, query = '', body?: string): Promise<Headers> =>

@@ -108,6 +108,12 @@ export interface Queue {
   unacknowledged: number;
   /** True if the queue is paused because the cluster was restored from a backup: see ResumeRestored. */
   pausedByRestore: boolean;
+  /**
+   * Number of worker slots that the function can use: RUNNING jobs, and QUEUED jobs that limits and pauses allow to start now,
+   * also if no worker is connected. If more than 1,000 keys can start a job, each further key counts as one job. Absent if the
+   * node runs release 0.3.0 or older.
+   */
+  demand?: number | undefined;
 }
 
 /** Defaults of a function. For an absent field, the setting of the cluster applies. */
@@ -534,6 +540,7 @@ function createBaseQueue(): Queue {
     defaults: undefined,
     unacknowledged: 0,
     pausedByRestore: false,
+    demand: undefined,
   };
 }
 
@@ -613,6 +620,9 @@ export const Queue: MessageFns<Queue> = {
     }
     if (message.pausedByRestore !== false) {
       writer.uint32(200).bool(message.pausedByRestore);
+    }
+    if (message.demand !== undefined) {
+      writer.uint32(208).uint64(message.demand);
     }
     return writer;
   },
@@ -830,6 +840,14 @@ export const Queue: MessageFns<Queue> = {
             message.pausedByRestore = reader.bool();
             continue;
           }
+          case 26: {
+            if (tag !== 208) {
+              break;
+            }
+
+            message.demand = longToNumber(reader.uint64());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -878,6 +896,7 @@ export const Queue: MessageFns<Queue> = {
       : undefined;
     message.unacknowledged = object.unacknowledged ?? 0;
     message.pausedByRestore = object.pausedByRestore ?? false;
+    message.demand = object.demand ?? undefined;
     return message;
   },
 };

@@ -3,6 +3,7 @@ import type { Permission } from '../../../node/contract/permissions.js';
 import { BULK_OPTIONS, bulk } from './bulk.js';
 import type { Handler } from './call.js';
 import { DEFAULTS_OPTIONS, getDefaults, setDefaults } from './defaults.js';
+import { getDemand } from './demand.js';
 import { FILTER_OPTIONS } from './filter.js';
 import { createGroup, deleteGroup, endGroup, GROUP_OPTIONS, getGroup, listGroups } from './groups.js';
 import { getInput, listInputs } from './inputs.js';
@@ -81,6 +82,7 @@ export const ROUTES: readonly Route[] = [
   postEmpty('/v1/groups/GROUP/cancel', 'cancel', endGroup('cancel'), []),
   postEmpty('/v1/groups/GROUP/delete', 'operate', deleteGroup, []),
   get('/v1/groups/GROUP', 'readJobs', getGroup, ['wait']),
+  get('/v1/demand', 'readQueues', getDemand, ['function']),
   get('/v1/defaults/FUNCTION', 'readQueues', getDefaults, []),
   postEmpty('/v1/defaults/FUNCTION', 'operate', setDefaults, DEFAULTS_OPTIONS),
   post('/v1/schedules/apply', 'submit', applySet, APPLY_OPTIONS),

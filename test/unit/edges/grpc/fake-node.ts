@@ -131,6 +131,7 @@ export function queueView(fn: string, overrides: Partial<QueueView> = {}): Queue
     cancelled: 8,
     expired: 9,
     unacknowledged: 0,
+    demand: 0,
     oldestWaitingWall: 1_700_000_000_000,
     workers: 10,
     credits: 11,
@@ -287,6 +288,7 @@ export class FakeNode implements NodeApi {
   readonly flow: NodeApi['flow'] = {
     getKey: () => Promise.reject(new Error('the fake node has no keys')),
     listKeys: async () => ({ keys: [], next: 0 }),
+    demand: async () => 0,
     topKeys: async () => [],
   };
   phase: NodeApi['phase'] = 'ready';
