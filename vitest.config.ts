@@ -54,7 +54,7 @@ const INSTALL = ['test/integration/install/*.test.ts'];
 const LONG = [
   'test/compat/gearman-large.test.ts',
   'test/fault/{backup-follow,checkpoints,deep-queue,groups,outbox}.test.ts',
-  'test/kubernetes/{backup,from-release}.test.ts',
+  'test/kubernetes/{backup,from-chart,from-release}.test.ts',
 ];
 
 const below = (...folders: string[]): string[] => folders.map((folder) => `test/${folder}/**/*.test.ts`);

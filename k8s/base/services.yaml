@@ -14,6 +14,11 @@ spec:
       targetPort: grpc
       # HTTP/2 over TLS. Without this field, a service mesh infers plain text from the name of the port.
       appProtocol: https
+    # The HTTP API, from which autoscalers read the demand, and the dashboard.
+    - name: http
+      port: 7732
+      targetPort: http
+      appProtocol: https
 ---
 # For the nodes themselves: gives each pod a name, such as gearmesh-0.gearmesh-peers.
 apiVersion: v1

@@ -101,6 +101,9 @@ spec:
               value: "true"
             - name: GEARMESH_SCALE_WITH
               value: gearmesh
+            # For commands in "kubectl exec": the root is read-only, and an emptyDir would block "kubectl drain".
+            - name: TMPDIR
+              value: /data
           ports:
             - name: grpc
               containerPort: 7730

@@ -31,6 +31,8 @@ tls:
   source: secret
   # Secret with the keys tls.crt, tls.key and ca.crt.
   secretName: gearmesh-tls
+  # An issuer of cert-manager instead of that CA, e.g. { kind: ClusterIssuer, name: jobs }. It must write ca.crt into the Secret.
+  issuerRef: {}
   # Also accept plain text and unauthorised calls, during the move to TLS.
   acceptPlainText: false
   # Further names in the certificate of cert-manager.
@@ -47,6 +49,16 @@ serviceAccountTokens:
 networkPolicy:
   enabled: true
   # Further sources that may reach the gRPC port, as in "from" of a NetworkPolicy. The pods of this namespace always may.
+  clients: []
+
+# The port 4730 for Gearman clients and workers, in the services and the network policy.
+gearman:
+  enabled: false
+  # With TLS: clients without a certificate get the grants of "gearman:NAME", at first none. Empty: they are rejected.
+  principal: clients
+  # With TLS: also accept plain text at this port, e.g. for PHP.
+  plainText: false
+  # Further sources that may reach the port, as in networkPolicy.clients.
   clients: []
 
 # A PodMonitor and alerts for the Prometheus operator.
@@ -72,14 +84,19 @@ backup:
   follow: false
   # A daily CronJob deletes backups that are older than this, e.g. 30d. Empty: none are deleted.
   keep: ""
+  # Times of a CronJob that runs "gearmesh backup verify", e.g. "0 6 * * 0". Empty: no CronJob.
+  verifySchedule: ""
+  podAnnotations: {}
   # The following values also apply to a restore.
-  # Secret with the variables for S3, such as AWS_ACCESS_KEY_ID.
+  # Secret with the variables for S3, such as AWS_ACCESS_KEY_ID. Not needed if the service account has a role of AWS.
   envSecretName: ""
+  # Further variables, such as AWS_REGION, as in a container.
+  extraEnv: []
   # Secret with the key that encrypts the backups, in the key "key".
   keySecretName: ""
   # Volume claim that is mounted at /backups.
   claimName: ""
-  # Resources of the pods that write backups.
+  # Resources of the pods that write, verify and prune backups.
   resources:
     requests:
       cpu: 100m
@@ -100,15 +117,45 @@ requireReadyPods: true
 minReadySeconds: 10
 # Seconds before a stop, in which services stop sending new connections to the pod.
 preStopSeconds: 5
+# Longest time for a stop. A node that the majority needs delays its stop, so a shorter time can cause an outage in an update.
+terminationGracePeriodSeconds: 604800
 
 # Further flags of "gearmesh server", e.g. --jobs-failed-retention-ms=14d: docs/reference/configuration.md.
 extraArgs: []
 # Further environment variables of the nodes, as in a container.
 extraEnv: []
+extraEnvFrom: []
+# Further volumes of the nodes and of the pods for backups, and their mounts in each container.
+extraVolumes: []
+extraVolumeMounts: []
+
+# Fields that replace those of the chart, in all pods and in all containers. The chart meets the Pod Security Standard "restricted",
+# with a read-only root and 10001 as user, group and fsGroup.
+podSecurityContext: {}
+securityContext: {}
+# Leaves user, group and fsGroup to the platform.
+openShift: false
+
+# For all objects except the volume claims. Pods get the labels too.
+commonLabels: {}
+commonAnnotations: {}
+# For all pods.
+podLabels: {}
+# For the pods of the nodes.
+podAnnotations: {}
+# The Service "gearmesh".
+service:
+  annotations: {}
+# The ServiceAccount "gearmesh", which the nodes and the pods for backups use.
+serviceAccount:
+  annotations: {}
 
 # Places each node on its own machine. If two of three nodes shared a machine, its loss would stop the cluster.
 separateMachines: true
-podAnnotations: {}
+# Further rules for the nodes. nodeAffinity also applies to the pods for backups.
+affinity: {}
+# Empty: the nodes prefer different zones.
+topologySpreadConstraints: []
 nodeSelector: {}
 tolerations: []
 priorityClassName: ""

@@ -23,6 +23,7 @@ describe.skipIf(NO_KUBERNETES)('the backups of the chart', () => {
     const backup = {
       to: '/backups/first',
       schedule: '0 0 30 2 *',
+      verifySchedule: '0 0 30 2 *',
       keep: '30d',
       claimName: 'backups',
       keySecretName: 'backup-key',
@@ -35,11 +36,13 @@ describe.skipIf(NO_KUBERNETES)('the backups of the chart', () => {
     await cluster.expectIntact();
   });
 
-  it('are continued by the Deployment, and pruned', async () => {
+  it('are continued by the Deployment, pruned and verified', async () => {
     await cluster.run(`${UPGRADE} --set backup.follow=true`);
     await cluster.run(`
       kubectl -n $ns create job prune --from=cronjob/gearmesh-backup-prune &&
-      kubectl -n $ns wait --for=condition=Complete job/prune --timeout 5m`);
+      kubectl -n $ns wait --for=condition=Complete job/prune --timeout 5m &&
+      kubectl -n $ns create job verify --from=cronjob/gearmesh-backup-verify &&
+      kubectl -n $ns wait --for=condition=Complete job/verify --timeout 5m`);
     await cluster.expectIntact();
     saved = [...cluster.load.acknowledged];
     const savedAt = new Date().toISOString();

@@ -10,6 +10,8 @@ import { ROOT } from '../support/root.js';
 import { faults, type Tree } from '../unit/deploy/manifests.js';
 
 const NAMESPACE = 'some-namespace';
+/** Fields that the API server adds or drops. The chart renders them as they are stored. */
+const API_DEFAULTS = ['apiVersion=v1', 'kind=PersistentVolumeClaim', 'volumeMode=Filesystem', 'value='];
 const textOf = (path: string): string => readFileSync(join(ROOT, path), 'utf8');
 
 function helm(values: object, chart = 'k8s/chart') {
@@ -33,6 +35,7 @@ function objectsOf({ status, stdout, stderr }: ReturnType<typeof helm>): Tree[] 
 function comparable(objects: readonly Tree[]): Record<string, unknown> {
   const isOwn = (key: string, value: unknown): boolean =>
     (key === 'namespace' && value === NAMESPACE) ||
+    (typeof value === 'string' && API_DEFAULTS.includes(`${key}=${value}`)) ||
     (key === 'annotations' && 'checksum/pod' in (value as object));
   const entries = objects.map((one) => [`${one.kind}/${one.metadata!.name}`, one]);
   return JSON.parse(
@@ -123,6 +126,104 @@ describe.skipIf(NO_HELM)('the chart', () => {
     });
   });
 
+  it('adapts its objects to the platform', () => {
+    const term = { topologyKey: 'rack' };
+    const nodeAffinity = { preferredDuringSchedulingIgnoredDuringExecution: [] };
+    const region = { name: 'AWS_REGION', value: 'eu-west-1' };
+    const options = { name: 'NODE_OPTIONS', value: '--trace-warnings' };
+    const mount = { name: 'own', mountPath: '/own' };
+    const issuerRef = { kind: 'ClusterIssuer', name: 'jobs' };
+    const rendered = helm({
+      openShift: true,
+      podSecurityContext: { supplementalGroups: [1_000_700_000] },
+      securityContext: { readOnlyRootFilesystem: false },
+      commonLabels: { team: 'shop' },
+      commonAnnotations: { owner: 'shop' },
+      podLabels: { tier: 'jobs' },
+      serviceAccount: { annotations: { role: 'backups' } },
+      affinity: { nodeAffinity, podAntiAffinity: { requiredDuringSchedulingIgnoredDuringExecution: [term] } },
+      terminationGracePeriodSeconds: 2_000_000,
+      extraEnv: [options],
+      extraVolumes: [{ name: 'own', emptyDir: {} }],
+      extraVolumeMounts: [mount],
+      tls: { source: 'cert-manager', issuerRef },
+      gearman: { enabled: true, clients: [{ namespaceSelector: {} }] },
+      backup: { to: 's3://new', follow: true, verifySchedule: '@weekly', extraEnv: [region] },
+      restore: { from: 's3://old' },
+      monitoring,
+    });
+    const objects = objectsOf(rendered);
+    for (const { metadata } of objects)
+      expect(metadata).toMatchObject({ labels: { team: 'shop' }, annotations: { owner: 'shop' } });
+    expect(rendered.stdout).not.toMatch(/10001|gearmesh-ca|envFrom|NODE_OPTIONS.*NODE_OPTIONS/s);
+    const having = (...items: unknown[]) => expect.arrayContaining(items);
+    const container = (variable: object) => ({
+      env: having(variable),
+      volumeMounts: having(mount),
+      securityContext: { readOnlyRootFilesystem: false, allowPrivilegeEscalation: false },
+    });
+    const pods = (spec: object) => {
+      const securityContext = { runAsNonRoot: true, supplementalGroups: [1_000_700_000] };
+      const shared = { serviceAccountName: 'gearmesh', securityContext, affinity: { nodeAffinity } };
+      return {
+        spec: {
+          template: { metadata: { labels: { team: 'shop', tier: 'jobs' } }, spec: { ...shared, ...spec } },
+        },
+      };
+    };
+    const terms = [term, { topologyKey: 'kubernetes.io/hostname' }];
+    const gearman = { from: [{}, { namespaceSelector: {} }], ports: [{ port: 'gearman' }] };
+    expect(comparable(objects)).toMatchObject({
+      'StatefulSet/gearmesh': pods({
+        terminationGracePeriodSeconds: 2_000_000,
+        affinity: {
+          nodeAffinity,
+          podAntiAffinity: { requiredDuringSchedulingIgnoredDuringExecution: terms },
+        },
+        initContainers: [container(region)],
+        containers: [container(options)],
+      }),
+      'CronJob/gearmesh-backup-verify': {
+        spec: {
+          jobTemplate: pods({
+            containers: [{ ...container(region), args: ['backup', 'verify', 's3://new'] }],
+          }),
+        },
+      },
+      'PrometheusRule/gearmesh-backup': {
+        spec: { groups: [{ rules: [{ labels: { job: `gearmesh/${NAMESPACE}`, kind: 'log' } }] }] },
+      },
+      'ServiceAccount/gearmesh': { metadata: { annotations: { role: 'backups' } } },
+      'Certificate/gearmesh': { spec: { issuerRef } },
+      'Service/gearmesh': { spec: { ports: [{}, { port: 7732 }, { port: 4730 }] } },
+      'NetworkPolicy/gearmesh': { spec: { ingress: [{}, {}, {}, gearman] } },
+    });
+  });
+
+  it('is the same as a dependency of another chart, and with the defaults of release 0.3.0', () => {
+    const parent = join(folder, 'parent');
+    const chart = join(parent, 'charts/gearmesh');
+    cpSync(join(ROOT, 'k8s/chart'), chart, { recursive: true });
+    cpSync(join(ROOT, 'test/compat/releases/0.3.0/chart/values.yaml'), join(chart, 'values.yaml'));
+    const dependencies = [
+      { name: 'gearmesh', version: '>0.0.0-0', alias: 'jobs', condition: 'jobs.enabled' },
+    ];
+    writeFileSync(
+      join(parent, 'Chart.yaml'),
+      JSON.stringify({ apiVersion: 'v2', name: 'shop', version: '1.0.0', dependencies }),
+    );
+    const values = {
+      image: { repository: 'gearmesh' },
+      replicas: 1,
+      tls: { source: 'cert-manager' },
+      backup: { to: 's3://new', follow: true, keep: '1d' },
+      restore: { from: 's3://old' },
+      monitoring,
+    };
+    const nested = helm({ global: { region: 'eu' }, jobs: { ...values, enabled: true } }, parent);
+    expect(objectsOf(nested)).toEqual(objectsOf(helm(values)));
+  });
+
   const linked = { monitoring, grafanaDashboard: { enabled: true } };
 
   it('has the alerts and the dashboard in its archive', () => {
@@ -167,6 +268,20 @@ describe.skipIf(NO_HELM)('the chart', () => {
     ['backup.claimName', { restore: { from: '/backups' } }],
     ['restore.from', { restore: { toTime: '2030-06-01T14:01:00Z' } }],
     ['serviceAccountTokens', { tls: { source: 'none' }, serviceAccountTokens: { enabled: true } }],
+    ['backup.to', { backup: { verifySchedule: '@weekly' } }],
+    ['backup.to', { backup: { to: 's3://b', follow: true }, restore: { from: 's3://b/' } }],
+    ['tls.issuerRef', { tls: { issuerRef: { name: 'jobs' } } }],
+    ['gearman.enabled', { gearman: { plainText: true } }],
+    ['gearman.principal', { gearman: { enabled: true, plainText: true, principal: '' } }],
+    ['terminationGracePeriodSeconds', { terminationGracePeriodSeconds: 60, preStopSeconds: 30 }],
+    ['podLabels', { podLabels: { 'app.kubernetes.io/name': 'shop' } }],
+    ['runAsNonRoot', { securityContext: { runAsUser: 0 } }],
+    ['resources.limits.memory', { resources: { limits: { memory: '0.5Gi' } } }],
+    ['resources.limits.memory', { resources: { limits: { memory: 300e6 }, requests: null } }],
+    ['extraArgs', { extraArgs: ['--data-dir=/database'] }],
+    ['extraArgs', { extraArgs: ['--listen-grpc=0.0.0.0:1'] }],
+    ['extraVolumes', { extraVolumes: [{ name: 'data' }] }],
+    ['extraVolumeMounts', { extraVolumeMounts: [{ name: 'own', mountPath: '/own' }] }],
   ])('names %s when it rejects %j', (field, values) => {
     const { status, stderr } = helm(values);
     expect(status).toBe(1);

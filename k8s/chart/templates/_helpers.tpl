@@ -1,8 +1,59 @@
-{{/* The name and the label of an object. The argument is the name. */}}
+{{/*
+"helm upgrade --reuse-values" uses the defaults of the installed release. All templates therefore work without the values that
+release 0.3.0 lacks, and the schema does not require them.
+*/}}
+
+{{/* The metadata of an object. The arguments are the root, the name, and optionally a map with "labels" and "annotations". */}}
 {{- define "gearmesh.metadata" -}}
-name: {{ . }}
-labels:
-  app.kubernetes.io/name: gearmesh
+{{- $values := (first .).Values -}}
+{{- $own := index (append . dict) 2 | default dict -}}
+name: {{ index . 1 }}
+labels: {{ merge dict ($own.labels | default dict) (dict "app.kubernetes.io/name" "gearmesh") ($values.commonLabels | default dict) | toJson }}
+{{- with merge dict ($own.annotations | default dict) ($values.commonAnnotations | default dict) }}
+annotations: {{ toJson . }}
+{{- end }}
+{{- end }}
+
+{{/* The labels of a pod. The arguments are the root, and the labels that selectors need. */}}
+{{- define "gearmesh.podLabels" -}}
+{{- $values := (first .).Values -}}
+labels: {{ merge (last .) ($values.podLabels | default dict) ($values.commonLabels | default dict) | toJson }}
+{{- end }}
+
+{{/* The first map with the fields of the second, as JSON. Unlike "merge", it also takes false and 0. */}}
+{{- define "gearmesh.overridden" -}}
+{{- $result := first . -}}
+{{- range $key, $value := last . }}
+  {{- $_ := set $result $key $value }}
+  {{- if kindIs "invalid" $value }}{{ $_ = unset $result $key }}{{ end }}
+{{- end }}
+{{- toJson $result }}
+{{- end }}
+
+{{/*
+The field "env". The arguments are the variables of the chart as YAML, and a list of further ones. These replace variables of the
+same name, because a server-side apply rejects duplicates.
+*/}}
+{{- define "gearmesh.env" -}}
+{{- $names := list -}}
+{{- $variables := dict -}}
+{{- range concat (first . | default "[]" | fromYamlArray) (last . | default list) }}
+  {{- $names = append $names .name }}
+  {{- $_ := set $variables .name . }}
+{{- end }}
+{{- with $names -}}
+env:
+  {{- range uniq . }}
+  - {{ get $variables . | toJson }}
+  {{- end }}
+{{- end }}
+{{- end }}
+
+{{/* The elements of a list, to continue another list. */}}
+{{- define "gearmesh.items" -}}
+{{- range . }}
+- {{ toJson . }}
+{{- end }}
 {{- end }}
 
 {{/* Not empty if the nodes have certificates. */}}
@@ -24,17 +75,13 @@ Without support for links, Git writes the target of a link as its content.
 
 {{/* The fields that all pods share. */}}
 {{- define "gearmesh.pod" -}}
-serviceAccountName: gearmesh
+{{- $context := dict "runAsNonRoot" true "fsGroupChangePolicy" "OnRootMismatch" "seccompProfile" (dict "type" "RuntimeDefault") -}}
+{{- if not .Values.openShift }}
+  {{- $context = merge $context (dict "runAsUser" 10001 "runAsGroup" 10001 "fsGroup" 10001) }}
+{{- end -}}
 automountServiceAccountToken: false
 enableServiceLinks: false
-securityContext:
-  runAsNonRoot: true
-  runAsUser: 10001
-  runAsGroup: 10001
-  fsGroup: 10001
-  fsGroupChangePolicy: OnRootMismatch
-  seccompProfile:
-    type: RuntimeDefault
+securityContext: {{ include "gearmesh.overridden" (list $context .Values.podSecurityContext) }}
 {{- with .Values.image.pullSecrets }}
 imagePullSecrets:
   {{- range . }}
@@ -53,11 +100,8 @@ imagePullSecrets:
 {{- $repository := required "image.repository: expected the name of an image built from deploy/Dockerfile" .Values.image.repository -}}
 image: {{ printf "%s:%s" $repository (.Values.image.tag | default .Chart.AppVersion) | quote }}
 imagePullPolicy: {{ .Values.image.pullPolicy }}
-securityContext:
-  allowPrivilegeEscalation: false
-  readOnlyRootFilesystem: true
-  capabilities:
-    drop: [ALL]
+{{- $context := dict "allowPrivilegeEscalation" false "readOnlyRootFilesystem" true "capabilities" (dict "drop" (list "ALL")) }}
+securityContext: {{ include "gearmesh.overridden" (list $context .Values.securityContext) }}
 {{- end }}
 
 {{/* The volume of a Secret. The arguments are the name of the volume, the name of the Secret, and its keys. 288 is the mode 0440. */}}

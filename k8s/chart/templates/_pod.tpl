@@ -2,31 +2,29 @@
 {{- define "gearmesh.nodePod" -}}
 {{- $tls := include "gearmesh.tls" . -}}
 {{- $accounts := .Values.serviceAccountTokens -}}
+{{- $gearman := .Values.gearman | default dict -}}
 metadata:
-  labels:
-    app.kubernetes.io/name: gearmesh
+  {{- include "gearmesh.podLabels" (list . (dict "app.kubernetes.io/name" "gearmesh")) | nindent 2 }}
   {{- with .Values.podAnnotations }}
   annotations: {{ toJson . }}
   {{- end }}
 spec:
   {{- include "gearmesh.pod" . | nindent 2 }}
-  terminationGracePeriodSeconds: 604800
+  serviceAccountName: gearmesh
+  terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds | default 604800 | int }}
+  {{- $nodes := dict "matchLabels" (dict "app.kubernetes.io/name" "gearmesh") }}
+  {{- $affinity := .Values.affinity | default dict | deepCopy }}
   {{- if .Values.separateMachines }}
-  affinity:
-    podAntiAffinity:
-      requiredDuringSchedulingIgnoredDuringExecution:
-        - topologyKey: kubernetes.io/hostname
-          labelSelector:
-            matchLabels:
-              app.kubernetes.io/name: gearmesh
+    {{- $anti := $affinity.podAntiAffinity | default dict }}
+    {{- $field := "requiredDuringSchedulingIgnoredDuringExecution" }}
+    {{- $terms := append (get $anti $field | default list) (dict "topologyKey" "kubernetes.io/hostname" "labelSelector" $nodes) }}
+    {{- $_ := set $affinity "podAntiAffinity" (set $anti $field $terms) }}
   {{- end }}
-  topologySpreadConstraints:
-    - maxSkew: 1
-      topologyKey: topology.kubernetes.io/zone
-      whenUnsatisfiable: ScheduleAnyway
-      labelSelector:
-        matchLabels:
-          app.kubernetes.io/name: gearmesh
+  {{- with $affinity }}
+  affinity: {{ toJson . }}
+  {{- end }}
+  {{- $zones := dict "maxSkew" 1 "topologyKey" "topology.kubernetes.io/zone" "whenUnsatisfiable" "ScheduleAnyway" "labelSelector" $nodes }}
+  topologySpreadConstraints: {{ .Values.topologySpreadConstraints | default (list $zones) | toJson }}
   {{- if .Values.restore.from }}
   initContainers:
     {{- include "gearmesh.restore" . | nindent 4 }}
@@ -45,38 +43,32 @@ spec:
         - --listen-grpc=0.0.0.0:7730
         - --listen-peer=0.0.0.0:7731
         - --listen-http=0.0.0.0:7732
+        {{- if $gearman.enabled }}
+        - --listen-gearman=0.0.0.0:4730
+        {{- with and $tls (dig "principal" "clients" $gearman) }}
+        - --gearman-principal={{ . }}
+        {{- end }}
+        {{- if and $tls $gearman.plainText }}
+        - --gearman-plain
+        {{- end }}
+        {{- end }}
         {{- if or (not $tls) .Values.tls.acceptPlainText }}
         - --insecure
         {{- end }}
         {{- range .Values.extraArgs }}
         - {{ quote . }}
         {{- end }}
-      env:
-        - { name: POD_NAMESPACE, valueFrom: { fieldRef: { fieldPath: metadata.namespace } } }
-        - { name: NODE_OPTIONS, value: "" }
-        {{- if $tls }}
-        - { name: GEARMESH_TLS_CERT, value: /run/gearmesh/tls/tls.crt }
-        - { name: GEARMESH_TLS_KEY, value: /run/gearmesh/tls/tls.key }
-        - { name: GEARMESH_TLS_PEER_CA, value: /run/gearmesh/tls/ca.crt }
-        - { name: GEARMESH_ADMIN_TOKEN_FILE, value: /run/gearmesh/admin/token }
-        {{- include "gearmesh.adminEnv" . | nindent 8 }}
-        {{- end }}
-        - { name: GEARMESH_JOIN, value: "true" }
-        - { name: GEARMESH_SCALE_WITH, value: gearmesh }
-        {{- if $accounts.enabled }}
-        - { name: GEARMESH_OIDC_ISSUER, value: {{ quote $accounts.issuer }} }
-        - { name: GEARMESH_OIDC_AUDIENCE, value: gearmesh.$(POD_NAMESPACE) }
-        - { name: GEARMESH_OIDC_JWKS, value: "https://kubernetes.default.svc/openid/v1/jwks" }
-        - { name: GEARMESH_OIDC_CA, value: /run/gearmesh/kubernetes/ca.crt }
-        - { name: GEARMESH_OIDC_TOKEN_FILE, value: /run/gearmesh/kubernetes/token }
-        {{- end }}
-        {{- range .Values.extraEnv }}
-        - {{ toJson . }}
-        {{- end }}
+      {{- include "gearmesh.env" (list (include "gearmesh.nodeEnv" .) .Values.extraEnv) | nindent 6 }}
+      {{- with .Values.extraEnvFrom }}
+      envFrom: {{ toJson . }}
+      {{- end }}
       ports:
         - { name: grpc, containerPort: 7730 }
         - { name: peer, containerPort: 7731 }
         - { name: http, containerPort: 7732 }
+        {{- if $gearman.enabled }}
+        - { name: gearman, containerPort: 4730 }
+        {{- end }}
       lifecycle: { preStop: { exec: { command: [sleep, {{ quote .Values.preStopSeconds }}] } } }
       startupProbe:
         httpGet: { path: /startupz, port: http }
@@ -105,6 +97,7 @@ spec:
         {{- if $accounts.enabled }}
         - { name: gearmesh-kubernetes, mountPath: /run/gearmesh/kubernetes, readOnly: true }
         {{- end }}
+        {{- include "gearmesh.items" .Values.extraVolumeMounts | nindent 8 }}
   volumes:
     {{- if $tls }}
     {{- include "gearmesh.secretVolume" (list "gearmesh-tls" .Values.tls.secretName "tls.crt" "tls.key" "ca.crt") | nindent 4 }}
@@ -128,6 +121,30 @@ spec:
     {{- if .Values.restore.from }}
     {{- include "gearmesh.storeVolumes" . | nindent 4 }}
     {{- end }}
+    {{- include "gearmesh.items" .Values.extraVolumes | nindent 4 }}
+{{- end }}
+
+{{- define "gearmesh.nodeEnv" -}}
+{{- $accounts := .Values.serviceAccountTokens -}}
+- { name: POD_NAMESPACE, valueFrom: { fieldRef: { fieldPath: metadata.namespace } } }
+- { name: NODE_OPTIONS }
+{{- if include "gearmesh.tls" . }}
+- { name: GEARMESH_TLS_CERT, value: /run/gearmesh/tls/tls.crt }
+- { name: GEARMESH_TLS_KEY, value: /run/gearmesh/tls/tls.key }
+- { name: GEARMESH_TLS_PEER_CA, value: /run/gearmesh/tls/ca.crt }
+- { name: GEARMESH_ADMIN_TOKEN_FILE, value: /run/gearmesh/admin/token }
+{{- include "gearmesh.adminEnv" . | nindent 0 }}
+{{- end }}
+- { name: GEARMESH_JOIN, value: "true" }
+- { name: GEARMESH_SCALE_WITH, value: gearmesh }
+- { name: TMPDIR, value: /data }
+{{- if $accounts.enabled }}
+- { name: GEARMESH_OIDC_ISSUER, value: {{ quote $accounts.issuer }} }
+- { name: GEARMESH_OIDC_AUDIENCE, value: gearmesh.$(POD_NAMESPACE) }
+- { name: GEARMESH_OIDC_JWKS, value: "https://kubernetes.default.svc/openid/v1/jwks" }
+- { name: GEARMESH_OIDC_CA, value: /run/gearmesh/kubernetes/ca.crt }
+- { name: GEARMESH_OIDC_TOKEN_FILE, value: /run/gearmesh/kubernetes/token }
+{{- end }}
 {{- end }}
 
 {{/*
@@ -163,10 +180,8 @@ cluster if it lost its disk later.
     {{- with .Values.restore.tokens }}
     - --{{ . }}-tokens
     {{- end }}
-  {{- if $tls }}
-  env:
-    {{- include "gearmesh.adminEnv" . | nindent 4 }}
-  {{- end }}
+  {{- $variables := print "- { name: TMPDIR, value: /data }\n" (and $tls (include "gearmesh.adminEnv" .)) }}
+  {{- include "gearmesh.env" (list $variables .Values.backup.extraEnv) | nindent 2 }}
   {{- with .Values.backup.envSecretName }}
   envFrom: [{ secretRef: { name: {{ quote . }} } }]
   {{- end }}
@@ -177,4 +192,5 @@ cluster if it lost its disk later.
     {{- include "gearmesh.adminMounts" . | nindent 4 }}
     {{- end }}
     {{- include "gearmesh.storeMounts" . | nindent 4 }}
+    {{- include "gearmesh.items" .Values.extraVolumeMounts | nindent 4 }}
 {{- end }}

@@ -1,17 +1,13 @@
 apiVersion: v1
 kind: ServiceAccount
 metadata:
-  name: gearmesh
-  labels:
-    app.kubernetes.io/name: gearmesh
+  {{- include "gearmesh.metadata" (list . "gearmesh" .Values.serviceAccount) | nindent 2 }}
 automountServiceAccountToken: false
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
-  name: gearmesh
-  labels:
-    app.kubernetes.io/name: gearmesh
+  {{- include "gearmesh.metadata" (list . "gearmesh") | nindent 2 }}
 rules:
   - apiGroups: [apps]
     resources: [statefulsets/scale]
@@ -21,9 +17,7 @@ rules:
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
-  name: gearmesh
-  labels:
-    app.kubernetes.io/name: gearmesh
+  {{- include "gearmesh.metadata" (list . "gearmesh") | nindent 2 }}
 roleRef: { apiGroup: rbac.authorization.k8s.io, kind: Role, name: gearmesh }
 subjects:
   - { kind: ServiceAccount, name: gearmesh }

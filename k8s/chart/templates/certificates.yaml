@@ -1,24 +1,21 @@
 {{- if eq .Values.tls.source "cert-manager" -}}
+{{- if not .Values.tls.issuerRef -}}
 apiVersion: cert-manager.io/v1
 kind: Issuer
 metadata:
-  name: gearmesh-self-signed
-  labels:
-    app.kubernetes.io/name: gearmesh
+  {{- include "gearmesh.metadata" (list . "gearmesh-self-signed") | nindent 2 }}
 spec:
   selfSigned: {}
 ---
 apiVersion: cert-manager.io/v1
 kind: Certificate
 metadata:
-  name: gearmesh-ca
-  labels:
-    app.kubernetes.io/name: gearmesh
+  {{- include "gearmesh.metadata" (list . "gearmesh-ca") | nindent 2 }}
 spec:
   isCA: true
   commonName: Gearmesh CA
   secretName: gearmesh-ca
-  duration: 87600h
+  duration: 87600h0m0s
   privateKey:
     algorithm: ECDSA
     size: 256
@@ -28,24 +25,21 @@ spec:
 apiVersion: cert-manager.io/v1
 kind: Issuer
 metadata:
-  name: gearmesh-ca
-  labels:
-    app.kubernetes.io/name: gearmesh
+  {{- include "gearmesh.metadata" (list . "gearmesh-ca") | nindent 2 }}
 spec:
   ca:
     secretName: gearmesh-ca
+{{- end }}
 ---
 apiVersion: cert-manager.io/v1
 kind: Certificate
 metadata:
-  name: gearmesh
-  labels:
-    app.kubernetes.io/name: gearmesh
+  {{- include "gearmesh.metadata" (list . "gearmesh") | nindent 2 }}
 spec:
   commonName: gearmesh
   secretName: {{ quote .Values.tls.secretName }}
-  duration: 2160h
-  renewBefore: 720h
+  duration: 2160h0m0s
+  renewBefore: 720h0m0s
   usages: [digital signature, server auth, client auth]
   dnsNames:
     - "*.gearmesh-peers.{{ .Release.Namespace }}.svc"
@@ -62,5 +56,5 @@ spec:
     algorithm: ECDSA
     size: 256
     rotationPolicy: Always
-  issuerRef: { kind: Issuer, name: gearmesh-ca }
+  issuerRef: {{ .Values.tls.issuerRef | default (dict "kind" "Issuer" "name" "gearmesh-ca") | toJson }}
 {{- end }}

@@ -1,8 +1,8 @@
-{{- /* Renders no object. Refuses values that contradict each other, and changes that the running cluster cannot follow. */ -}}
+{{- /* Renders no object. Refuses values that contradict each other. */ -}}
 
 {{- $backup := .Values.backup }}
-{{- if and (or $backup.schedule $backup.follow $backup.keep) (not $backup.to) }}
-  {{- fail "backup.to: expected a store, because backup.schedule, backup.follow or backup.keep is set" }}
+{{- if and (or $backup.schedule $backup.follow $backup.keep $backup.verifySchedule) (not $backup.to) }}
+  {{- fail "backup.to: expected a store, because backup.schedule, backup.follow, backup.keep or backup.verifySchedule is set" }}
 {{- end }}
 {{- if and $backup.to (not (or $backup.schedule $backup.follow)) }}
   {{- fail "backup.to is set, but nothing writes backups: set backup.schedule or backup.follow" }}
@@ -16,61 +16,76 @@
 {{- if and .Values.serviceAccountTokens.enabled (not (include "gearmesh.tls" .)) }}
   {{- fail "serviceAccountTokens.enabled needs TLS: set tls.source to secret or cert-manager" }}
 {{- end }}
+{{- if and $backup.to (eq (trimSuffix "/" $backup.to) (trimSuffix "/" .Values.restore.from)) }}
+  {{- fail "backup.to: expected another store than restore.from, because a restored cluster has a new id" }}
+{{- end }}
+{{- if and .Values.tls.issuerRef (ne .Values.tls.source "cert-manager") }}
+  {{- fail "tls.issuerRef has no effect: set tls.source to cert-manager" }}
+{{- end }}
 
-{{- /* "helm template" finds no StatefulSet. The nodes then still keep their majority, by delaying their stops. */}}
-{{- with $set := lookup "apps/v1" "StatefulSet" .Release.Namespace "gearmesh" }}
-  {{- $before := int $set.spec.replicas }}
-  {{- $after := int $.Values.replicas }}
-  {{- $kubectl := printf "kubectl -n %s" $.Release.Namespace }}
-  {{- $admin := printf "%s exec gearmesh-0 -- node /opt/gearmesh/gearmesh.mjs" $kubectl }}
+{{- $gearman := .Values.gearman | default dict }}
+{{- if and (or $gearman.plainText $gearman.clients) (not $gearman.enabled) }}
+  {{- fail "gearman.enabled: expected true, because gearman.plainText or gearman.clients is set" }}
+{{- end }}
+{{- if and $gearman.plainText (include "gearmesh.tls" .) (not (dig "principal" "clients" $gearman)) }}
+  {{- fail "gearman.principal: expected a name, because clients in plain text have no certificate" }}
+{{- end }}
 
-  {{- /* The state of each pod: "ready", "not ready" if its node runs, or the reason why it does not run. */}}
-  {{- $states := list }}
-  {{- range $i := until $before }}
-    {{- $pod := lookup "v1" "Pod" $.Release.Namespace (printf "gearmesh-%d" $i) }}
-    {{- $state := dig "status" "phase" "missing" $pod }}
-    {{- range dig "status" "containerStatuses" list $pod }}
-      {{- if eq .name "gearmesh" }}
-        {{- $state = dig "state" "waiting" "reason" (ternary "not ready" "starting" (default false .started)) . }}
-      {{- end }}
-    {{- end }}
-    {{- range dig "status" "conditions" list $pod }}
-      {{- if and (eq .type "Ready") (eq .status "True") }}
-        {{- $state = "ready" }}
-      {{- end }}
-    {{- end }}
-    {{- $states = append $states $state }}
+{{- $stopSeconds := add .Values.preStopSeconds 35 }}
+{{- if lt (int (.Values.terminationGracePeriodSeconds | default $stopSeconds)) $stopSeconds }}
+  {{- fail (printf "terminationGracePeriodSeconds: expected at least %d, which is preStopSeconds and 35 s for the stop" $stopSeconds) }}
+{{- end }}
+
+{{- range $field, $labels := pick .Values "commonLabels" "podLabels" }}
+  {{- if hasKey $labels "app.kubernetes.io/name" }}
+    {{- fail (printf "%s: remove app.kubernetes.io/name, by which the chart selects its pods" $field) }}
   {{- end }}
+{{- end }}
 
-  {{- if and (ne $after $before) (gt $before 0) (not (contains "GEARMESH_SCALE_WITH" (toJson $set.spec.template))) }}
-    {{- fail (printf "replicas = %d: the running nodes cannot change their members. Upgrade with replicas = %d first, and then run: %s cluster upgrade" $after $before $admin) }}
+{{- $user := dict "runAsNonRoot" true }}
+{{- range list .Values.podSecurityContext .Values.securityContext }}
+  {{- $user = include "gearmesh.overridden" (list $user .) | fromJson }}
+{{- end }}
+{{- if and $user.runAsNonRoot (eq (toString $user.runAsUser) "0") }}
+  {{- fail "podSecurityContext.runAsNonRoot: expected false, because runAsUser is 0" }}
+{{- end }}
+
+{{- $bytes := dict }}
+{{- $units := dict "" 1 "k" 1e3 "M" 1e6 "G" 1e9 "Ki" 1024 "Mi" 1048576 "Gi" 1073741824 }}
+{{- range $kind, $amounts := .Values.resources }}
+  {{- $text := toString $amounts.memory }}
+  {{- $unit := regexFind "[a-zA-Z]*$" $text }}
+  {{- $_ := set $bytes $kind (mulf (trimSuffix $unit $text) (get $units $unit) | int64) }}
+{{- end }}
+{{- if and $bytes.limits (lt $bytes.limits (max (mul 384 $units.Mi) $bytes.requests)) }}
+  {{- fail "resources.limits.memory: expected at least 384Mi, and at least resources.requests.memory" }}
+{{- end }}
+
+{{- $ports := dict "--listen-grpc" ":7730" "--listen-peer" ":7731" "--listen-http" ":7732" }}
+{{- if $gearman.enabled }}{{ $_ := set $ports "--listen-gearman" ":4730" }}{{ end }}
+{{- range .Values.extraArgs }}
+  {{- $flag := first (splitList "=" .) }}
+  {{- if has $flag (list "--id" "--peers") }}
+    {{- fail (printf "extraArgs: remove %s, because the names of the pods determine it" $flag) }}
+  {{- else if and (eq $flag "--data-dir") (not (regexMatch "=/data(/|$)" .)) }}
+    {{- fail "extraArgs: expected a folder below /data for --data-dir, because only that volume belongs to the node" }}
+  {{- else if not (hasSuffix (get $ports $flag) .) }}
+    {{- fail (printf "extraArgs: expected the port of the Service (%s) for %s" (get $ports $flag) $flag) }}
   {{- end }}
+{{- end }}
 
-  {{- /* A removed node runs and is not ready, while the remaining nodes are ready. */}}
-  {{- if and (lt $after 3) (lt $after $before) }}
-    {{- $leaving := list }}
-    {{- $isRemoved := true }}
-    {{- range $i, $state := $states }}
-      {{- if ge $i $after }}{{ $leaving = append $leaving (printf "gearmesh-%d" $i) }}{{ end }}
-      {{- if ne $state (ternary "not ready" "ready" (ge $i $after)) }}{{ $isRemoved = false }}{{ end }}
-    {{- end }}
-    {{- if not $isRemoved }}
-      {{- fail (printf "replicas = %d: fewer than 3 nodes tolerate no failure, so the others are not removed automatically. Remove them, and repeat the upgrade when their pods run and are not ready: %s cluster remove %s" $after $admin (join " " $leaving)) }}
-    {{- end }}
+{{- /* The API server accepts a StatefulSet with wrong volumes, and rejects only its pods. */}}
+{{- $volumes := list }}
+{{- range .Values.extraVolumes }}
+  {{- if or (has .name $volumes) (regexMatch "^(data|tmp|backups|backup-key|gearmesh-(tls|admin|account|kubernetes))$" .name) }}
+    {{- fail (printf "extraVolumes: the name %s is in use, choose another" .name) }}
   {{- end }}
-
-  {{- /* Kubernetes replaces the pods from the last to the first, so only those below the last ready pod stay down. */}}
-  {{- $isChanged := ne (dig "metadata" "annotations" "checksum/pod" "" $set) (sha256sum (include "gearmesh.nodePod" $)) }}
-  {{- $isUnfinished := lt (int (dig "status" "updatedReplicas" 0 $set)) $before }}
-  {{- $count := int (min $before $after) }}
-  {{- if and $.Values.requireReadyPods (or $isChanged $isUnfinished) (ge $count 3) }}
-    {{- $down := list }}
-    {{- range $i, $state := slice $states 0 $count }}
-      {{- if ne $state "ready" }}
-        {{- $down = append $down (printf "gearmesh-%d (%s)" $i $state) }}
-      {{- else if le (sub $count (add1 (len $down))) (div $count 2) }}
-        {{- fail (printf "the restart of a pod would leave no majority without %s. Repair that first; \"%s describe pod\" shows the cause. If this upgrade is the repair, set requireReadyPods=false: docs/operating/kubernetes.md#if-a-pod-is-down" (join ", " $down) $kubectl) }}
-      {{- end }}
-    {{- end }}
+  {{- $volumes = append $volumes .name }}
+{{- end }}
+{{- range .Values.extraVolumeMounts }}
+  {{- if not (has .name $volumes) }}
+    {{- fail (printf "extraVolumeMounts: expected a volume %s in extraVolumes" .name) }}
+  {{- else if regexMatch "^/(data|tmp|backups|run/gearmesh/(tls|admin|backup|kubernetes))(/|$)" .mountPath }}
+    {{- fail (printf "extraVolumeMounts: the chart uses the path %s, choose another" .mountPath) }}
   {{- end }}
 {{- end }}

@@ -2,12 +2,7 @@
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: gearmesh-dashboard
-  labels:
-    app.kubernetes.io/name: gearmesh
-    {{- with .Values.grafanaDashboard.labels }}
-    {{- toYaml . | nindent 4 }}
-    {{- end }}
+  {{- include "gearmesh.metadata" (list . "gearmesh-dashboard" .Values.grafanaDashboard) | nindent 2 }}
 data:
   gearmesh.json: {{ include "gearmesh.file" (list . "files/dashboard.json") | toJson }}
 {{- end }}

@@ -2,12 +2,7 @@
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:
-  name: gearmesh
-  labels:
-    app.kubernetes.io/name: gearmesh
-    {{- with .Values.monitoring.labels }}
-    {{- toYaml . | nindent 4 }}
-    {{- end }}
+  {{- include "gearmesh.metadata" (list . "gearmesh" .Values.monitoring) | nindent 2 }}
 spec:
   selector:
     matchLabels:
@@ -36,12 +31,22 @@ spec:
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
-  name: gearmesh
-  labels:
-    app.kubernetes.io/name: gearmesh
-    {{- with .Values.monitoring.labels }}
-    {{- toYaml . | nindent 4 }}
-    {{- end }}
+  {{- include "gearmesh.metadata" (list . "gearmesh" .Values.monitoring) | nindent 2 }}
 spec:
   {{- include "gearmesh.file" (list . "files/prometheus-rules.yml") | nindent 2 }}
+{{- if .Values.backup.to }}
+---
+apiVersion: monitoring.coreos.com/v1
+kind: PrometheusRule
+metadata:
+  {{- include "gearmesh.metadata" (list . "gearmesh-backup" .Values.monitoring) | nindent 2 }}
+spec:
+  groups:
+    - name: gearmesh-backup
+      rules:
+        # Lets the alerts report backups that have never worked.
+        - record: job_kind:gearmesh_backup_configured
+          expr: vector(1)
+          labels: { job: gearmesh/{{ .Release.Namespace }}, kind: {{ ternary "log" "base" .Values.backup.follow }} }
+{{- end }}
 {{- end }}

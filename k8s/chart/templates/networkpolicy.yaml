@@ -2,9 +2,7 @@
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
-  name: gearmesh
-  labels:
-    app.kubernetes.io/name: gearmesh
+  {{- include "gearmesh.metadata" (list . "gearmesh") | nindent 2 }}
 spec:
   podSelector:
     matchLabels:
@@ -31,4 +29,12 @@ spec:
       ports:
         - protocol: TCP
           port: http
+    {{- if (.Values.gearman).enabled }}
+    - from:
+        - podSelector: {}
+        {{- include "gearmesh.items" .Values.gearman.clients | nindent 8 }}
+      ports:
+        - protocol: TCP
+          port: gearman
+    {{- end }}
 {{- end }}

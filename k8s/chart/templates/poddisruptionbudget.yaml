@@ -1,9 +1,7 @@
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
-  name: gearmesh
-  labels:
-    app.kubernetes.io/name: gearmesh
+  {{- include "gearmesh.metadata" (list . "gearmesh") | nindent 2 }}
 spec:
   maxUnavailable: 1
   selector:

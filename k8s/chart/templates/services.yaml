@@ -3,9 +3,7 @@
 apiVersion: v1
 kind: Service
 metadata:
-  name: gearmesh
-  labels:
-    app.kubernetes.io/name: gearmesh
+  {{- include "gearmesh.metadata" (list . "gearmesh" .Values.service) | nindent 2 }}
 spec:
   selector:
     app.kubernetes.io/name: gearmesh
@@ -14,13 +12,18 @@ spec:
       port: 7730
       targetPort: grpc
       appProtocol: {{ $protocol }}
+    - name: http
+      port: 7732
+      targetPort: http
+      appProtocol: {{ replace "kubernetes.io/h2c" "http" $protocol }}
+    {{- if (.Values.gearman).enabled }}
+    - { name: gearman, port: 4730, targetPort: gearman, appProtocol: tcp }
+    {{- end }}
 ---
 apiVersion: v1
 kind: Service
 metadata:
-  name: gearmesh-peers
-  labels:
-    app.kubernetes.io/name: gearmesh
+  {{- include "gearmesh.metadata" (list . "gearmesh-peers") | nindent 2 }}
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -34,3 +37,6 @@ spec:
       port: 7730
       targetPort: grpc
       appProtocol: {{ $protocol }}
+    {{- if (.Values.gearman).enabled }}
+    - { name: gearman, port: 4730, targetPort: gearman, appProtocol: tcp }
+    {{- end }}

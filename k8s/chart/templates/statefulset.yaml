@@ -2,10 +2,8 @@
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
-  {{- include "gearmesh.metadata" "gearmesh" | nindent 2 }}
-  annotations:
-    # Shows the next upgrade whether it changes the pods.
-    checksum/pod: {{ sha256sum $pod | quote }}
+  {{- /* The checksum shows the next upgrade whether it changes the pods. */}}
+  {{- include "gearmesh.metadata" (list . "gearmesh" (dict "annotations" (dict "checksum/pod" (sha256sum $pod)))) | nindent 2 }}
 spec:
   replicas: {{ .Values.replicas }}
   serviceName: gearmesh-peers
@@ -20,10 +18,16 @@ spec:
       app.kubernetes.io/name: gearmesh
   template:
     {{- $pod | nindent 4 }}
+  {{- /* Immutable, so it gets no common labels. Without the fields that the API server adds, Argo CD reports a difference. */}}
   volumeClaimTemplates:
-    - metadata:
-        {{- include "gearmesh.metadata" "data" | nindent 8 }}
+    - apiVersion: v1
+      kind: PersistentVolumeClaim
+      metadata:
+        name: data
+        labels:
+          app.kubernetes.io/name: gearmesh
       spec:
+        volumeMode: Filesystem
         accessModes: [ReadWriteOnce]
         {{- with .Values.storage.className }}
         storageClassName: {{ quote . }}

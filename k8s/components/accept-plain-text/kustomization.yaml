@@ -10,6 +10,7 @@ patches:
   - target: { kind: Service, name: gearmesh }
     patch: |
       - { op: replace, path: /spec/ports/0/appProtocol, value: tcp }
+      - { op: replace, path: /spec/ports/1/appProtocol, value: tcp }
   - target: { kind: Service, name: gearmesh-peers }
     patch: |
       - { op: replace, path: /spec/ports/1/appProtocol, value: tcp }

@@ -16,6 +16,8 @@ spec:
           labels:
             app.kubernetes.io/name: gearmesh-backup
             app.kubernetes.io/component: create
+          annotations:
+            cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: tmp
         spec:
           serviceAccountName: gearmesh
           automountServiceAccountToken: false
@@ -47,6 +49,7 @@ spec:
               volumeMounts:
                 - { name: gearmesh-tls, mountPath: /run/gearmesh/tls, readOnly: true }
                 - { name: gearmesh-admin, mountPath: /run/gearmesh/admin, readOnly: true }
+                - { name: tmp, mountPath: /tmp }
           volumes:
             - name: gearmesh-tls
               secret:
@@ -58,3 +61,4 @@ spec:
                 secretName: gearmesh-admin
                 defaultMode: 288
                 items: [{ key: token, path: token }]
+            - { name: tmp, emptyDir: {} }

@@ -19,7 +19,7 @@ spec:
   commonName: Gearmesh CA
   secretName: gearmesh-ca
   # Ten years.
-  duration: 87600h
+  duration: 87600h0m0s
   privateKey:
     algorithm: ECDSA
     size: 256

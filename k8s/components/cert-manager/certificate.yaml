@@ -8,8 +8,8 @@ spec:
   commonName: gearmesh
   secretName: gearmesh-tls
   # Valid for 90 days, renewed after 60. The nodes load the new files without a restart.
-  duration: 2160h
-  renewBefore: 720h
+  duration: 2160h0m0s
+  renewBefore: 720h0m0s
   # A node is a client when it connects to another node.
   usages: [digital signature, server auth, client auth]
   # The overlay replaces NAMESPACE by position. Add further names at the end.

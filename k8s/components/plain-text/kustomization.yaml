@@ -9,6 +9,7 @@ patches:
   - target: { kind: Service, name: gearmesh }
     patch: |
       - { op: replace, path: /spec/ports/0/appProtocol, value: kubernetes.io/h2c }
+      - { op: replace, path: /spec/ports/1/appProtocol, value: http }
   - target: { kind: Service, name: gearmesh-peers }
     patch: |
       - { op: replace, path: /spec/ports/1/appProtocol, value: kubernetes.io/h2c }

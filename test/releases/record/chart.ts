@@ -1,6 +1,7 @@
 import { cpSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { CASES, type ChartCase, factsOf, pathsOf } from '../../support/releases/chart-facts.js';
+import { CASES, type ChartCase, factsOf, pathsOf, SOURCES } from '../../support/releases/chart-facts.js';
+import { packTree } from '../../support/releases/packed-tree.js';
 
 const image = { repository: 'images.example/gearmesh', tag: 'v7' };
 
@@ -46,9 +47,10 @@ const VALUES = [
   },
 ];
 
-/** Records the default values of the chart in the folder `chart`, and the effect of each value. */
+/** Records the chart in the folder `chart`, its default values, and the effect of each value. */
 export function recordChart(chart: string, folder: string): void {
   cpSync(join(chart, 'values.yaml'), join(folder, 'values.yaml'));
+  writeFileSync(join(folder, SOURCES), packTree(chart));
   const cases = VALUES.map((values): ChartCase => {
     const facts = factsOf(chart, values);
     return {

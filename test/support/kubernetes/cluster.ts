@@ -15,7 +15,9 @@ import { Kubelet, type RunningPod } from './kubelet.js';
 
 const NAMESPACE = 'gearmesh';
 export const REPOSITORY = 'images.example.com/gearmesh';
-const MANUAL = readFileSync(join(ROOT, 'docs/operating/kubernetes.md'), 'utf8');
+const MANUAL = ['kubernetes', 'autoscaling']
+  .map((page) => readFileSync(join(ROOT, `docs/operating/${page}.md`), 'utf8'))
+  .join('\n');
 
 /** The kubelet has no API, so `kubectl exec` and `kubectl logs` use the files of the sandbox. */
 const FUNCTIONS = `
@@ -28,6 +30,7 @@ kubectl() {
   esac
 }
 ns=${NAMESPACE}
+app=${NAMESPACE}
 ${/^\$ (admin\(\).*)$/m.exec(MANUAL)![1]}
 `;
 
@@ -75,7 +78,7 @@ class KubernetesCluster {
   readonly #shells = new Set<ShellLine>();
   readonly #clients: Client[] = [];
 
-  /** The tags `v1` to `v4` have the current program, `0.2.0` has that release, and the program of `broken` exits at once. */
+  /** The tags `v1` to `v4` have the current program, a version has that release, and the program of `broken` exits at once. */
   async start(): Promise<void> {
     const { folder } = this;
     mkdirSync(folder, { mode: 0o700 });
@@ -87,6 +90,7 @@ class KubernetesCluster {
     const programs = {
       ...Object.fromEntries(['v1', 'v2', 'v3', 'v4'].map((tag) => [tag, bundle])),
       '0.2.0': dirname(unpackProgram('0.2.0', join(folder, '0.2.0'))),
+      '0.3.0': dirname(unpackProgram('0.3.0', join(folder, '0.3.0'))),
       broken: join(folder, 'broken'),
     };
     const images = new Map(Object.entries(programs).map(([tag, path]) => [`${REPOSITORY}:${tag}`, path]));

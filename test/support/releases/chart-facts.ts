@@ -3,6 +3,8 @@ import { parseAllDocuments } from 'yaml';
 
 /** File with the `ChartCase`s of a release as JSON. */
 export const CASES = 'cases.json';
+/** File with the packed chart of a release, without its symbolic links. */
+export const SOURCES = 'sources';
 
 /** Values of the chart, with their effects in the release. */
 export interface ChartCase {
