@@ -108,3 +108,7 @@ describe('the version', () => {
 test('npm publish refuses the package', () => {
   expect(manifest.private).toBe(true);
 });
+
+test.each(['go', 'python'])('sdk/%s has the licence, because it is distributed alone', (sdk) => {
+  expect(text(`sdk/${sdk}/LICENSE`)).toBe(text('LICENSE'));
+});
