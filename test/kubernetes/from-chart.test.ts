@@ -77,7 +77,7 @@ describe.skipIf(NO_KUBERNETES)('a cluster with the chart of release 0.3.0', () =
     await cluster.follow('token create shop');
     await cluster.follow('checksum-keda');
     await cluster.run('kubectl -n $app apply -f k8s/workers/deployment.yaml');
-    expect((await cluster.client().run('checksum', 'a').result).text()).toMatch(/^ca978112/);
+    expect(await (await cluster.client().run('checksum', 'a').result).text()).toMatch(/^ca978112/);
   });
 
   it('fails the hook for one node, until the others were removed', async () => {
