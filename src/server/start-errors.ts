@@ -3,6 +3,10 @@ import { dirname, resolve } from 'node:path';
 import { shellWord } from '../base/command-line.js';
 import { flagOf, type ServerConfig, showAddress } from '../config/index.js';
 
+/** Folders whose owner must stay, because other programs use them. */
+const SHARED_FOLDER =
+  /^\/(etc|home|media|mnt|opt|root|run|srv|tmp|usr(\/(lib|local|share))?|var(\/(cache|lib|local|log|opt|run|spool|tmp))?)?$/;
+
 /** Error of a system call, with the fields that Node.js adds. */
 type SystemError = Error & { readonly code: string; readonly port?: number; readonly path?: string };
 
@@ -73,11 +77,10 @@ async function directoryRemedy(
   const start = `this process runs as user ${ids} and has no permission to`;
   const isAbove = directory.startsWith(place === '/' ? place : `${place}/`);
   if (isAbove && !(await canEnter(place))) {
-    return (
-      `${start} enter ${place}, which belongs to ${owner}: choose another directory with --data-dir, ` +
-      `or run "chmod o+x ${shellWord(place)}" as root`
-    );
+    return `${start} enter ${place}, which belongs to ${owner}: choose another directory with --data-dir`;
   }
+  if (SHARED_FOLDER.test(directory))
+    return `${start} use ${place}, which the system shares: choose a directory of its own with --data-dir`;
   const quotedDirectory = shellWord(directory);
   return (
     `${start} use ${place}, which belongs to ${owner}: ` +
