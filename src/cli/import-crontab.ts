@@ -69,14 +69,20 @@ export async function importCrontab(
     sets.set(set, cronEntries(lines, options, findings));
   }
   /** A crontab without a valid line leaves its set unchanged. */
-  const setsOf = (entries: readonly CronEntry[]): string[] => [
+  const setsOf = (entries: readonly { name: string }[]): string[] => [
     ...new Set(entries.map(({ name }) => dirname(name))),
   ];
+  const folders = paths.map(originOf);
+  const orphans = file.orphans.filter(
+    ({ name, origin }) =>
+      name.startsWith('cron/') && !sets.has(dirname(name)) && folders.includes(dirname(origin!)),
+  );
   const start = flags.paused
     ? 'To start the schedules, import again without --paused. Then remove'
     : 'Remove';
   await runImport(context, flags, {
     file,
+    orphans,
     findings,
     entries: [...sets.values()].flat(),
     removedFor: (entries) =>
@@ -93,7 +99,7 @@ export async function importCrontab(
       withClient(context, flags, async (client) => {
         const apply = async (dryRun: boolean): Promise<string[]> => {
           const changed: string[] = [];
-          for (const set of setsOf(entries)) {
+          for (const set of setsOf([...entries, ...(flags.prune ? orphans : [])])) {
             const schedules = entries.flatMap(
               ({ name, schedule }) => (dirname(name) === set && schedule) || [],
             );
@@ -110,7 +116,7 @@ export async function importCrontab(
         write();
         return apply(false);
       }),
-    nextStep: `Run "gearmesh agent reload", or start the agent.\n${start} the imported lines from cron, or they run twice.`,
+    nextStep: `Unlike in cron, each exit code other than 0 is recorded as a failed job. It is not retried.\nRun "gearmesh agent update", or start the agent.\n${start} the imported lines from cron, or they run twice.`,
   });
   if (!file.exists && !flags.dryRun && [flags.tlsCa, context.environment.GEARMESH_TLS_CA].some(Boolean))
     printNotice(context, `add tls-ca and a credential with the role worker to ${file.path}`);

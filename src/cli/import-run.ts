@@ -20,12 +20,15 @@ import { readTextFile } from './text-file.js';
 export interface HostImportFlags {
   readonly config?: string;
   readonly dryRun?: boolean;
+  readonly prune?: boolean;
 }
 
 export interface HostImport<E extends Entry> {
   readonly file: AgentFile;
   readonly entries: readonly E[];
   readonly findings: Findings;
+  /** Entries of deleted files. They stay without `--prune`, because deleting a file is also the last step of a move. */
+  readonly orphans: readonly Present[];
   /** Returns the entries of earlier imports that these entries make obsolete. */
   removedFor(entries: readonly E[]): readonly Present[];
   /** Returns the text after the name of an entry in the report. */
@@ -64,7 +67,14 @@ export async function runImport<E extends Entry>(
   flags: HostImportFlags,
   job: HostImport<E>,
 ): Promise<void> {
-  const { file, findings, removedFor } = job;
+  const { file, findings, orphans } = job;
+  const pruned = flags.prune ? orphans : [];
+  const removedFor = (entries: readonly E[]): Present[] => [
+    ...new Set([
+      ...job.removedFor(entries),
+      ...pruned.filter(({ name }) => !entries.some((one) => one.name === name)),
+    ]),
+  ];
   const isCheckable = !flags.dryRun || IS_ROOT || job.entries.every(({ values }) => values.as === ownUser());
   const entries = !isCheckable
     ? job.entries
@@ -72,7 +82,9 @@ export async function runImport<E extends Entry>(
         throw usageError(error);
       });
   for (const line of findings.lines) printNotice(context, line);
-  if (entries.length === 0)
+  for (const { name, origin } of flags.prune ? [] : orphans)
+    printNotice(context, `${name} stays, although ${origin} no longer exists: --prune removes it`);
+  if (entries.length + pruned.length === 0)
     throw new CliError('FAILED', 'found nothing that can be imported; nothing was changed');
   const { text, changes } = file.merge(entries, removedFor(entries));
   const write = (): void => {

@@ -1,6 +1,7 @@
 import { hostname } from 'node:os';
 import { originOf } from '../agent/importers/agent-file.js';
 import { importSupervisord } from '../agent/importers/supervisord.js';
+import { differencesOf } from '../agent/importers/supervisord-program.js';
 import { Findings } from '../agent/importers/types.js';
 import type { CliContext } from './context.js';
 import { FILE_MIB_MAX, type HostImportFlags, openAgentFile, ownUser, runImport } from './import-run.js';
@@ -18,10 +19,15 @@ export async function importPrograms(
   const host = { name: hostname(), user: ownUser(), environment: context.environment, read };
   const { entries, files, names } = importSupervisord(paths, host, findings);
   const origins = files.map(originOf);
-  const own = file.present.filter(({ origin }) => origin !== undefined && origins.includes(origin));
+  const orphans = file.orphans.filter(({ name }) => !name.startsWith('cron/'));
+  const own = file.present.filter(
+    (one) => origins.includes(one.origin ?? '') || (flags.prune && orphans.includes(one)),
+  );
+  for (const entry of entries) findings.note(entry.place, differencesOf(entry));
   await runImport(context, flags, {
     file,
     findings,
+    orphans,
     entries: entries.filter(({ name, place }) => {
       const other = file.present.find((present) => present.name === name && !own.includes(present));
       if (other !== undefined)
@@ -35,6 +41,6 @@ export async function importPrograms(
     removedFor: () => own.filter(({ name }) => !names.includes(name)),
     describe: ({ values }) => `${counted(Number(values.copies ?? 1), 'copy', 'copies')} as ${values.as}`,
     nextStep:
-      'When "gearmesh agent check" passes, stop these programs in supervisord.\nThen run "gearmesh agent reload", or start the agent.',
+      'When "gearmesh agent check" passes, stop these programs in supervisord.\nThen run "gearmesh agent update", or start the agent.',
   });
 }

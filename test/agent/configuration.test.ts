@@ -260,7 +260,7 @@ describe.skipIf(lacks())('the file (tested only as root)', () => {
   it('is rejected if others can change it, or can change what root runs', async () => {
     expect(await problems('', host.write('open.yaml', VALID, 0o664))).toContain('chmod go-w');
     expect(await problems('', host.write('shared/a.yaml', VALID))).toContain(
-      `other users can write to ${host.shared}:`,
+      `other users can write to ${host.shared}: use a path that only root can change`,
     );
     expect(await problems('', host.shared)).toContain('expected a regular file');
     const script = host.write('script', '', 0o755);

@@ -1,5 +1,5 @@
 /** Goal: imported lines and programs run, an import harms nothing else in the agent's file, and its guides work as printed. */
-import { chmodSync, existsSync, mkdirSync, readFileSync, statSync } from 'node:fs';
+import { chmodSync, chownSync, existsSync, mkdirSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { dirname, join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
@@ -11,7 +11,7 @@ import { ENTRY, ROOT } from '../support/root.js';
 import { ShellLine } from '../support/shell.js';
 import { codeBlocks, commandExamples, outputPattern } from '../support/shell-examples.js';
 import { Fixture } from './fixture.js';
-import { eventually, type Host, lacks } from './host.js';
+import { eventually, type Host, isAlive, lacks, sh } from './host.js';
 
 describe.skipIf(lacks('php'))('imports (tested only as root, with PHP)', () => {
   const at = new Fixture();
@@ -124,6 +124,66 @@ describe.skipIf(lacks('php'))('imports (tested only as root, with PHP)', () => {
       last,
       1,
     ]);
+  });
+
+  it('names the entries of deleted files, and removes them with --prune', async () => {
+    const host = named('pruned');
+    mkdirSync(join(host.folder, 'cron.d'));
+    const main = host.write('main', '[include]\nfiles=*.conf');
+    for (const [path, words] of [
+      [host.write('cron.d/gone', '@yearly bin true'), ['crontab', join(host.folder, 'cron.d')]],
+      [host.write('a.conf', '[program:gone]\ncommand=/bin/true'), ['supervisord', main]],
+    ] as const) {
+      await run(host, words);
+      rmSync(path);
+      expect((await run(host, words)).stderr).toContain(`stays, although ${path} no longer exists`);
+      expect((await run(host, [...words, '--prune'])).stdout).toMatch(/^removed .*gone/);
+    }
+    expect(readFileSync(host.file, 'utf8')).not.toContain('gone');
+    expect(await schedulesOf('cron/pruned/gone')).toEqual([]);
+  });
+
+  it('refuses only the bad entries, and updates only the changed ones', async () => {
+    const host = at.host();
+    const script = host.write('script', '#!/bin/sh\n', 0o755);
+    const functions = {
+      same: sh('echo a >/dev/stdout', { emulate: 'cron' }),
+      unsafe: { run: [script], as: 'root' },
+    };
+    const daemon = sh('exec sleep 300', { 'ready-after': 0 });
+    const programs = { daemon, lost: { ...daemon, as: 'nemo' } };
+    await host.configure(functions, { programs: { ...programs, edited: daemon, old: daemon } }).start();
+    expect((await host.cli('status')).stdout).toMatch(/lost is refused: .*"nemo" does not exist/);
+    const [pids, edited] = [await host.copies('daemon', 1), await host.copies('edited', 1)];
+    chownSync(script, 1, 1);
+    host.configure(
+      { ...functions, fresh: sh('echo b') },
+      { programs: { ...programs, edited: { ...daemon, umask: '027' } } },
+    );
+    expect(await host.reload()).toContain('use a path that only root can change');
+    expect((await host.cli('update')).stdout).toMatch(
+      /^added fresh\nchanged edited\nremoved old\nrefused unsafe: .*\nrefused lost: .*\nupdated\n$/,
+    );
+    expect(await host.copies('daemon', 1)).toEqual(pids);
+    expect(await host.copies('edited', 1)).not.toEqual(edited);
+    expect([await at.text('same'), await at.text('fresh'), await host.function('unsafe')]).toEqual([
+      'a\n',
+      'b\n',
+      undefined,
+    ]);
+    expect(await host.control('restart', 'daemon')).toBe('');
+    chownSync(script, 0, 0);
+    expect((await host.cli('reload')).stdout).toContain('added unsafe\nreplaced the copies of daemon\n');
+    expect(await host.status()).toMatchObject({ restarts: 0, refused: [{ name: 'lost' }] });
+  });
+
+  it('ends the background processes of a cron line at its timeout', async () => {
+    const host = at.host();
+    await host
+      .configure({ late: sh('setsid sleep 300 & echo $! >pid', { emulate: 'cron', timeout: '2s' }) })
+      .start();
+    await expect(at.text('late')).rejects.toThrow('timeout');
+    expect(isAlive((await host.lines('pid'))[0]!)).toBe(false);
   });
 
   it('writes no file if the cluster cannot have sets of schedules', async () => {

@@ -192,6 +192,7 @@ const COMMANDS: Readonly<Record<string, Expected>> = {
   'gearmesh agent check --config agent.yaml': {},
   'gearmesh agent status': {},
   'gearmesh agent reload': {},
+  'gearmesh agent update': {},
   'gearmesh agent start mailer': {},
   'gearmesh agent stop mailer': {},
   'gearmesh agent restart mailer': {},

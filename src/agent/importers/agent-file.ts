@@ -2,6 +2,7 @@
 import {
   chmodSync,
   chownSync,
+  existsSync,
   mkdirSync,
   mkdtempSync,
   realpathSync,
@@ -75,6 +76,13 @@ export class AgentFile {
     return this.#status !== undefined;
   }
 
+  /** The entries whose imported file no longer exists. */
+  get orphans(): Present[] {
+    return this.present.filter(
+      ({ origin }) => origin !== undefined && origin !== STANDARD_INPUT && !existsSync(origin),
+    );
+  }
+
   /** Returns the values of a setting at the top of the file; none if it is absent. */
   setting(key: string): string[] {
     const value = this.#original.get(key);
@@ -103,7 +111,7 @@ export class AgentFile {
 
   /**
    * Makes the checks of `gearmesh agent check` with the entries in place, and returns the entries that pass. `removedFor` returns
-   * what an import of these entries removes. Throws AgentFileError for a problem in another part of the file.
+   * what an import of these entries removes. Throws AgentFileError for a problem of the whole file.
    */
   async check<E extends Entry>(
     entries: readonly E[],
@@ -117,21 +125,19 @@ export class AgentFile {
     const { configuration, problems } = await loadConfiguration(draft, controllersOf()).finally(() =>
       rmSync(folder, { recursive: true }),
     );
-    if (configuration !== undefined) {
-      for (const entry of entries) {
-        for (const { place, text } of about(entry, configuration.warnings)) findings.note(place, text);
-        for (const { place, text } of about(entry, configuration.obstacles))
-          findings.note(place, `${entry.name} cannot start yet: ${text}`);
-      }
-      return entries;
-    }
     const rest = entries.filter((entry) => {
       const [problem] = about(entry, problems);
       if (problem !== undefined) findings.reject(problem.place, problem.text);
       return problem === undefined;
     });
     if (rest.length < entries.length) return this.check(rest, removedFor, findings);
-    throw new AgentFileError(problems[0]!.replaceAll(draft, this.path));
+    if (configuration === undefined) throw new AgentFileError(problems[0]!.replaceAll(draft, this.path));
+    for (const entry of entries) {
+      for (const { place, text } of about(entry, configuration.warnings)) findings.note(place, text);
+      for (const { place, text } of about(entry, configuration.obstacles))
+        findings.note(place, `${entry.name} cannot start yet: ${text}`);
+    }
+    return entries;
   }
 
   /** Replaces the file in one step. `isPrivate`: only the owner may read it. Returns true if others have lost that right. */

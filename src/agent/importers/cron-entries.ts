@@ -38,11 +38,11 @@ const PLAIN_WORDS =
 const DIFFERENCES: readonly (readonly [pattern: RegExp, text: string])[] = [
   [
     /(?<![&>|<\\])&(?![&>]|\s*$)(\s|\))|\b(setsid|screen|tmux|start-stop-daemon)\s/,
-    'processes that the command leaves in the background are killed when it exits: add "wait", or run a program in the foreground',
+    'the run lasts until its background processes have ended, and a stop of the agent ends them',
   ],
   [
-    /\/dev\/(std(out|err)|fd\/[12])\b/,
-    'standard output and error cannot be opened by a path: write >&1 or >&2',
+    /\bflock +(-\w+ +)*(-[a-z]*n|--nonblock|--nb)|\b(p?grep|pidof|mountpoint) [^|;]*$/,
+    'cron ignores the exit code of a held lock or of a search without a match, but here it fails the job: add "|| true" to avoid that',
   ],
   [
     /^(\[|test |command -v )[^|;]*&&(?!.*\|\|)/,
@@ -72,6 +72,7 @@ export function cronEntries(
       environment: { SHELL: '/bin/sh', TMPDIR: '/tmp', ...host.variables, ...variables },
       'environment-file': host.file,
       'new-privileges': true,
+      emulate: 'cron',
     };
     const converted = findings.attempt(place, (): CronEntry => {
       const run = runOf(line);
@@ -101,7 +102,7 @@ export function cronEntries(
         );
       if (options.overlap === 'skip' && /^\*(\/1)? /.test(times))
         note(
-          'unlike cron, a minute gets no job while the previous one still runs: "--overlap allow" changes that',
+          'unlike cron, a minute gets no job while the previous one still runs, even in the background: "--overlap allow" changes that',
         );
       return {
         ...entry,

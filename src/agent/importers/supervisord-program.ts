@@ -100,6 +100,7 @@ export function programOf(name: string, group: string, reader: SectionReader, in
       ?.replace(/^0[o0]?(?=\d{3})/, '')
       .padStart(3, '0'),
     'new-privileges': true,
+    emulate: 'supervisord',
     copies: copies || undefined,
     'first-copy': firstCopy,
     autostart: isAutomatic ? undefined : false,
@@ -115,6 +116,19 @@ export function programOf(name: string, group: string, reader: SectionReader, in
     Object.entries(SOURCES).map(([key, source]) => [key, reader.placeOf(source)]),
   );
   return { section: 'programs', name, values, place: reader.section.place, places };
+}
+
+/** Names the differences that no line of the section causes. */
+export function differencesOf({ name, values }: Entry): string {
+  const differences = [
+    'inherits no variables',
+    'loses its background processes when it exits',
+    ...(values.restart === 'never' ? [] : ['never becomes FATAL']),
+    ...([values.log, values['error-log']].some((log) => log !== undefined && log !== NO_LOG)
+      ? ['empties its log file if it writes with ">/dev/stderr" instead of ">&2"']
+      : []),
+  ];
+  return `unlike in supervisord, ${name} ${differences.join(', ')}`;
 }
 
 function withCopies(text: string): string {
@@ -151,6 +165,10 @@ function lifeOf(reader: SectionReader): Values {
     reader.note('killasgroup', 'killasgroup=false is left out: SIGKILL always ends all processes of a copy');
   return {
     restart: restart ?? 'on-failure',
+    'start-retries':
+      restart === 'always' || startSeconds === 0
+        ? undefined
+        : (reader.optional('startretries', wholeOf) ?? 3),
     'normal-exits': reader.optional('exitcodes', (text) => (text === '' ? [] : text.split(',').map(wholeOf))),
     'ready-after': startSeconds === 1 ? undefined : `${startSeconds}s`,
     'stop-signal': reader.optional('stopsignal', (text) => {

@@ -12,7 +12,7 @@ import {
 import { AGENT_FILE, type AgentFile } from './file-format.js';
 import { gearmanPlan, gearmanSettings } from './gearman-port.js';
 import { messageOf } from './log.js';
-import type { AgentSettings, Plans, Secrets } from './messages.js';
+import type { AgentSettings, Plans, Refused, Secrets } from './messages.js';
 import { defineProgram, type ProgramDefinition } from './programs.js';
 import { requireTools } from './requirements.js';
 import { readSecrets } from './secrets.js';
@@ -20,7 +20,7 @@ import { YamlFile } from './shapes.js';
 import { outputOf, tool } from './tools.js';
 import { readProtected } from './trusted-files.js';
 
-/** A file that has passed all checks. */
+/** The settings of a file, and its entries that have passed all checks. */
 export interface Configuration extends Omit<Reading, 'file'> {
   readonly settings: AgentSettings;
   readonly definitions: ReadonlyMap<string, FunctionDefinition>;
@@ -30,7 +30,7 @@ export interface Configuration extends Omit<Reading, 'file'> {
 }
 
 export interface Loaded {
-  /** Absent if there are problems. */
+  /** Absent if a problem concerns the whole file, or if nothing is left to run. */
   readonly configuration?: Configuration;
   readonly problems: readonly string[];
 }
@@ -77,7 +77,9 @@ export async function loadConfiguration(
       warnings: [],
       obstacles: [],
     };
-    return { configuration: await configure(reading, running), problems: file.problems };
+    const refused: Refused[] = [];
+    const configuration = await configure(reading, running, refused);
+    return { configuration, problems: [...file.problems, ...refused.flatMap(({ problems }) => problems)] };
   } catch (error) {
     const isMissing = (error as NodeJS.ErrnoException).code === 'ENOENT';
     return {
@@ -88,9 +90,11 @@ export async function loadConfiguration(
   }
 }
 
+/** Adds the entries with problems to `refused`. */
 async function configure(
   reading: Reading,
   running: AgentSettings | undefined,
+  refused: Refused[],
 ): Promise<Configuration | undefined> {
   const { file, ...kept } = reading;
   const { content, owner } = reading;
@@ -103,14 +107,21 @@ async function configure(
     content.gearman === undefined
   )
     file.report(['functions'], 'expected at least one function or program');
-  for (const [name, entry] of Object.entries(content.functions ?? {})) {
-    const definition = await define(reading, name, entry);
-    if (definition !== undefined) definitions.set(name, definition);
-  }
-  for (const [name, entry] of Object.entries(content.programs ?? {})) {
-    const definition = await defineProgram(reading, name, entry, user);
-    if (definition !== undefined) programs.set(name, definition);
-  }
+  const add = async <T>(
+    to: Map<string, T>,
+    name: string,
+    check: () => Promise<T | undefined>,
+  ): Promise<void> => {
+    const before = file.problems.length;
+    const definition = await check();
+    const problems = file.problems.splice(before);
+    if (definition === undefined || problems.length > 0) refused.push({ name, problems });
+    else to.set(name, definition);
+  };
+  for (const [name, entry] of Object.entries(content.functions ?? {}))
+    await add(definitions, name, () => define(reading, name, entry));
+  for (const [name, entry] of Object.entries(content.programs ?? {}))
+    await add(programs, name, () => defineProgram(reading, name, entry, user));
   for (const [name, { uid }] of [...definitions, ...programs]) {
     if (owner.uid !== 0 || uid !== user?.uid) continue;
     const text =
@@ -120,6 +131,7 @@ async function configure(
   const plans = {
     functions: Array.from(definitions.values(), ({ plan }) => plan),
     programs: Array.from(programs.values(), ({ plan }) => plan),
+    refused,
     gearman: await gearmanPlan(
       reading,
       Array.from(programs.values(), ({ uid }) => uid),
@@ -135,6 +147,7 @@ async function configure(
     if (running === undefined || isDeepStrictEqual(running[setting], settings[setting])) continue;
     file.report([KEYS[setting]], 'a reload cannot change this setting: restart the agent');
   }
+  if (definitions.size + programs.size === 0 && plans.gearman === undefined) return undefined;
   return file.problems.length > 0 ? undefined : { ...kept, settings, definitions, programs, plans, secrets };
 }
 

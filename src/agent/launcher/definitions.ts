@@ -139,6 +139,7 @@ function checkFunction(entry: FunctionEntry, report: (text: string, ...keys: str
   const { run, parameters = {}, keep } = entry;
   if (!keep && typeof entry['at-once'] === 'object')
     report('a range needs "keep": a command starts only for a job, so write the largest number', 'at-once');
+  if (keep && entry.emulate) report('cannot be used with "keep": remove one of them', 'emulate');
   const shellCode = shellCodePositions(run);
   for (const [index, word] of run.entries()) {
     for (const name of placeholdersIn(word)) {

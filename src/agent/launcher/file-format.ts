@@ -105,7 +105,7 @@ const stopSignal = scalar(`one of ${STOP_SIGNALS.join(', ')}`, (value) => {
   const name = value.toUpperCase().replace(/^SIG/, '');
   return STOP_SIGNALS.includes(name) ? (`SIG${name}` as NodeJS.Signals) : undefined;
 });
-/** The descriptors of a program are sockets, which no path opens. */
+/** When the log is opened, these paths do not yet lead to the output of the program. */
 const logPath = scalar('an absolute path', (value) => {
   if (/^\/(dev\/(std|fd\/)|proc\/)/.test(value))
     throw new Error('remove the key to use the log of the agent');
@@ -184,6 +184,7 @@ const FUNCTION = section(
     ],
     timeout: [duration(1), 'Longest duration of an attempt on this host.'],
     exits: [mapOf(exitCode, exitRule), 'Effects of exit codes.'],
+    emulate: [matching('cron', /^cron$/), 'Treats standard streams and background processes as cron does.'],
     'content-type': [name, 'Media type of results. Default application/octet-stream.'],
     keep: [shortOrLong(flag, KEEP), 'The program stays and reads one job after another from standard input.'],
     ...STOPPING,
@@ -208,6 +209,11 @@ const PROGRAM = section(
     ...SCALING,
     autostart: [flag, 'Starts the program with the agent. Default true.'],
     restart: [oneOf('always', 'on-failure', 'never'), 'When an ended copy starts again. Default always.'],
+    'start-retries': [
+      whole(0, 1_000_000_000),
+      'Further starts of a copy that ends before it is ready, whatever restart says. Default 0.',
+    ],
+    emulate: [oneOf('cron', 'supervisord'), 'Gives the program the standard streams that it has there.'],
     'normal-exits': [listOf(whole(0, 255), '[0, 2]', 0), 'Exit codes that are no failure. Default [0].'],
     'ready-after': [
       duration(0),
@@ -282,7 +288,7 @@ export const AGENT_FILE = section(
 export type AgentFile = ValueOf<typeof AGENT_FILE>;
 export type FunctionEntry = ValueOf<typeof FUNCTION>;
 export type ProgramEntry = ValueOf<typeof PROGRAM>;
-export type CommandEntry = Pick<FunctionEntry, keyof typeof COMMAND | 'parameters'>;
+export type CommandEntry = Pick<FunctionEntry, keyof typeof COMMAND | 'parameters' | 'emulate'>;
 export type Limits = ValueOf<typeof LIMITS>;
 
 export function rangeOf(copies: ValueOf<typeof count> = 1, downAfterMs = SCALE_DOWN_AFTER_MS): Range {

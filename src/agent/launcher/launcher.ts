@@ -5,6 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { EXIT_CODES } from '../../base/exit-codes.js';
 import { IS_ROOT } from './accounts.js';
 import type { CgroupTree } from './cgroups.js';
+import { keeping, newProblems, unchangedNames } from './changes.js';
 import { type Configuration, loadConfiguration } from './configuration.js';
 import { log, messageOf } from './log.js';
 import type {
@@ -174,7 +175,12 @@ export class Launcher {
       case 'secrets':
         return send(agent, { type: 'answer', request: message.request, value: await this.#readSecrets() });
       case 'load':
-        return send(agent, { type: 'answer', request: message.request, value: await this.#load(agent) });
+      case 'update':
+        return send(agent, {
+          type: 'answer',
+          request: message.request,
+          value: await this.#load(agent, message.type === 'update'),
+        });
       case 'holder':
         return send(agent, {
           type: 'answer',
@@ -198,7 +204,8 @@ export class Launcher {
   async #start(agent: ChildProcess, request: StartRequest): Promise<void> {
     const { run: id, name, copy } = request;
     const configuration = [this.#current, this.#candidate].find(
-      (one) => one?.generation === request.generation,
+      (one) =>
+        (one?.programs.get(name) ?? one?.definitions.get(name))?.plan.generation === request.generation,
     );
     const program = configuration?.programs.get(name);
     const definition = program ? copyDefinition(program, copy!) : configuration?.definitions.get(name);
@@ -235,17 +242,17 @@ export class Launcher {
     return copies.find(([, run]) => run.copyPid === pid)?.[0] ?? 0;
   }
 
-  async #load(agent: ChildProcess): Promise<LoadResult> {
+  async #load(agent: ChildProcess, isUpdate: boolean): Promise<LoadResult> {
     const { controllers, settings } = this.#current;
     const { configuration, problems } = await loadConfiguration(this.#options.file, controllers, settings);
     if (configuration === undefined) return { problems };
-    // A function that works must not be replaced by one that cannot start.
-    const known = this.#current.obstacles.map(withoutLine);
-    const added = configuration.obstacles.filter((obstacle) => !known.includes(withoutLine(obstacle)));
+    const added = newProblems(this.#current, configuration, isUpdate);
     if (added.length > 0) return { problems: added };
-    if (this.#agent === agent) this.#candidate = configuration;
-    logWarnings(configuration);
-    return { plans: configuration.plans, problems };
+    const unchanged = unchangedNames(this.#current, configuration);
+    const candidate = isUpdate ? keeping(unchanged, this.#current, configuration) : configuration;
+    if (this.#agent === agent) this.#candidate = candidate;
+    logWarnings(candidate);
+    return { plans: candidate.plans, unchanged, problems: [] };
   }
 
   /** Returns the last valid credentials if a renewal has written only a part of the files. */
@@ -263,11 +270,8 @@ function send(agent: ChildProcess | undefined, message: ToAgent, socket?: Socket
   if (agent?.connected) agent.send(message, socket, () => {});
 }
 
-function withoutLine(problem: string): string {
-  return problem.replace(/:\d+: /, ': ');
-}
-
-function logWarnings({ warnings, obstacles }: Configuration): void {
+function logWarnings({ warnings, obstacles, plans }: Configuration): void {
+  for (const { name, problems } of plans.refused) log(`warning: ${name} is refused: ${problems.join('; ')}`);
   for (const text of [...warnings, ...obstacles]) log(`warning: ${text}`);
 }
 

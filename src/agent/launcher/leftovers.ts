@@ -65,6 +65,25 @@ export function killLeftovers(traces: Traces, names = new Map<number, string>())
   });
 }
 
+/** Returns the processes of the runs. */
+export async function findLeftovers(traces: Traces): Promise<number[]> {
+  for (let round = 0; ; round++) {
+    const { pids, isUnsure } = search(traces);
+    if (pids.size > 0 || !isUnsure || round === UNSURE_ROUNDS_MAX) return [...pids];
+    await sleep(2 ** round);
+  }
+}
+
+/** Returns undefined for a process that has ended. */
+export function sessionOf(pid: number): number | undefined {
+  const fields = statFields(pid);
+  return fields === undefined || hasEnded(fields) ? undefined : Number(fields[STAT.session]);
+}
+
+function hasEnded(fields: readonly string[]): boolean {
+  return /[ZX]/.test(fields[STAT.state]!) && Number(fields[STAT.threads]) <= 1;
+}
+
 function search(traces: Traces): Search {
   const pids = new Set<number>();
   const parents = new Map<number, number>();
@@ -73,7 +92,7 @@ function search(traces: Traces): Search {
     const owner = ifPossible(() => statSync(`/proc/${pid}`, { throwIfNoEntry: false }));
     const fields = owner && statFields(pid);
     if (owner === undefined || fields === undefined || pid === process.pid) continue;
-    if (/[ZX]/.test(fields[STAT.state]!) && Number(fields[STAT.threads]) <= 1) continue;
+    if (hasEnded(fields)) continue;
     const session = Number(fields[STAT.session]);
     if (traces.isForeign?.(session)) continue;
     parents.set(pid, Number(fields[STAT.parent]));

@@ -38,8 +38,10 @@ export async function runLauncher(entry: string, flags: LauncherFlags): Promise<
   const file = resolve(flags.config ?? DEFAULT_FILE);
   const cgroups = flags.delegatedCgroup ? delegatedCgroup() : null;
   const { configuration, problems } = await loadConfiguration(file, cgroups?.controllers ?? []);
-  for (const problem of problems) log(`gearmesh: ${problem}`);
-  if (configuration === undefined) return EXIT_CODES.USAGE.code;
+  if (configuration === undefined) {
+    for (const problem of problems) log(`gearmesh: ${problem}`);
+    return EXIT_CODES.USAGE.code;
+  }
   const directory = new RuntimeDirectory(resolve(flags.runtimeDir ?? defaultRuntimeDirectory(process.env)));
   try {
     if (!directory.lock()) {

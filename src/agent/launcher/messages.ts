@@ -35,7 +35,7 @@ export interface KeepPlan {
 /** The part of a function's configuration that the agent process needs. */
 export interface FunctionPlan {
   readonly name: string;
-  /** Number of the reading of the file. During a reload, the launcher knows two generations. */
+  /** Number of the reading of the file. During a reload, the launcher knows two generations of an entry. */
   readonly generation: number;
   readonly user: string;
   /** Largest number of concurrent jobs: the maximum of `range`. */
@@ -57,6 +57,7 @@ export interface ProgramPlan
   readonly backlog?: readonly string[];
   readonly autostart: boolean;
   readonly restart: 'always' | 'on-failure' | 'never';
+  readonly startRetries: number;
   readonly normalExits: readonly number[];
   /** Absent unless the file sets it. */
   readonly readyAfterMs?: number;
@@ -73,10 +74,17 @@ export interface GearmanPlan {
   readonly stopAfterMs: number;
 }
 
+/** A function or program that has failed its checks, and does not run. */
+export interface Refused {
+  readonly name: string;
+  readonly problems: readonly string[];
+}
+
 /** The part of the file that a reload can change. */
 export interface Plans {
   readonly functions: readonly FunctionPlan[];
   readonly programs: readonly ProgramPlan[];
+  readonly refused: readonly Refused[];
   readonly gearman?: GearmanPlan;
 }
 
@@ -145,6 +153,8 @@ export type PipeName = 'input' | 'output' | 'log' | 'control';
 export interface LoadResult {
   /** Absent if there are problems. */
   readonly plans?: Plans;
+  /** Names of the entries that are the same as before. */
+  readonly unchanged?: readonly string[];
   readonly problems: readonly string[];
 }
 
@@ -180,7 +190,8 @@ export type ToLauncher =
   /** `loaded`: the process waits for its setup. `ready`: it has dropped its privileges and opened its sockets. */
   | { readonly type: 'loaded' | 'ready' }
   | { readonly type: 'end'; readonly run: number; readonly graceMs: number }
-  | { readonly type: 'load' | 'secrets'; readonly request: number }
+  /** `update`: like `load`, but unchanged entries keep their plans. */
+  | { readonly type: 'load' | 'update' | 'secrets'; readonly request: number }
   /** Asks which copy has a socket. The answer is the number of its run, or 0. */
   | { readonly type: 'holder'; readonly request: number; readonly inode: number }
   | { readonly type: 'wanted'; readonly program: string; readonly isWanted: boolean }

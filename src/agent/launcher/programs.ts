@@ -112,6 +112,7 @@ function planOf(
     backlog: entry.backlog,
     autostart: entry.autostart ?? true,
     restart: entry.restart ?? 'always',
+    startRetries: entry['start-retries'] ?? 0,
     normalExits: entry['normal-exits'] ?? [0],
     readyAfterMs: entry['ready-after'],
     overlap: entry.overlap ?? true,

@@ -5,10 +5,19 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { type Account, accountOf } from './accounts.js';
 import { type CgroupTree, RunCgroup } from './cgroups.js';
 import { type JobFacts, jobVariables } from './job-facts.js';
-import { addNames, killLeftovers, MARKER_VARIABLE, untilGone } from './leftovers.js';
+import {
+  addNames,
+  findLeftovers,
+  killLeftovers,
+  MARKER_VARIABLE,
+  sessionOf,
+  type Traces,
+  untilGone,
+} from './leftovers.js';
 import { messageOf } from './log.js';
 import type { AgentSettings, PipeName, RunEnd } from './messages.js';
 import { ParameterError, withParameters } from './parameters.js';
+import { withPipes } from './pipes.js';
 import type { RuntimeDirectory } from './runtime-directory.js';
 import {
   type Definition,
@@ -37,6 +46,7 @@ const SHORT_RUN_MS = 1_000;
 /** The next agent process waits for the end of all runs. */
 const ABANDONED_MS_MAX = 5_000;
 const GROUP_CHECK_MS = 25;
+const BACKGROUND_CHECK_MS = 200;
 const REPORT_CHARS_MAX = 4_096;
 const NAMED_LEFTOVERS_MAX = 10;
 /** Exit codes of `sh` for a program that it could not execute. */
@@ -128,22 +138,35 @@ export class Run {
     const [program, ...args] = startLine(definition, account, command);
     const began = performance.now();
     // This must be the main thread: the kernel sends the signal of --pdeathsig when the forking thread ends.
-    const child = spawn(program!, args, {
-      cwd: '/',
-      env: { PATH: SYSTEM_PATH, [MARKER_VARIABLE]: this.#marker },
-      detached: true,
-      stdio: ['pipe', 'pipe', 'pipe', 'pipe', 'pipe'],
-    });
+    const start = (output: number | 'pipe', log: number | 'pipe'): ChildProcess =>
+      spawn(program!, args, {
+        cwd: '/',
+        env: { PATH: SYSTEM_PATH, [MARKER_VARIABLE]: this.#marker },
+        detached: true,
+        stdio: ['pipe', output, 'pipe', 'pipe', log],
+      });
+    const { emulate } = definition.entry;
+    const [child, ...pipes] =
+      emulate === undefined
+        ? [start('pipe', 'pipe')]
+        : withPipes(`${directory.path}/${this.#marker}`, account, start);
     const { pid } = child;
     if (pid === undefined) throw (await once(child, 'error'))[0];
     this.#group = pid;
     leaders.add(pid);
-    const starting = this.#start(child, environment);
+    const starting = this.#start(child, pipes, environment);
     void starting.then((failure) => failure === null && this.#options.started?.(pid));
     const [code, signal] = (await once(child, 'exit')) as [number | null, string | null];
     leaders.delete(pid);
+    let traces: Traces = {
+      markers: [this.#marker],
+      uids: [account.uid],
+      sessions: [pid],
+      isForeign: (session) => leaders.has(session),
+    };
+    if (emulate === 'cron') traces = await this.#awaitOthers(traces);
     const isByItself = this.#killAt === Infinity;
-    const others = await this.#endOthers(pid, account.uid, began);
+    const others = await this.#endOthers(pid, traces, began);
     const failure = await starting;
     if (failure !== null)
       throw new Error(`as ${account.name}: ${failure || `the start failed (${signal ?? code})`}`);
@@ -162,9 +185,15 @@ export class Run {
    * The start script waits for its environment. The launcher sends it only after it has set the cgroup and closed the pipes, so
    * root never receives output of a command. Resolves with null if the command was started, otherwise with the error output.
    */
-  async #start(child: ChildProcess, environment: string): Promise<string | null> {
+  async #start(child: ChildProcess, pipes: readonly Socket[], environment: string): Promise<string | null> {
     const { definition, directory, handOver } = this.#options;
-    const sockets = child.stdio as unknown as [Socket, Socket, Socket, Socket, Socket];
+    const sockets = child.stdio.map((socket, descriptor) => socket ?? pipes[descriptor === 1 ? 0 : 1]) as [
+      Socket,
+      Socket,
+      Socket,
+      Socket,
+      Socket,
+    ];
     const [input, output, script, control, log] = sockets;
     // A socket fails if the process ends early, which its exit reports.
     for (const socket of sockets) socket.on('error', () => {});
@@ -185,8 +214,30 @@ export class Run {
     return report.includes(STARTING) ? null : report.replace(WAITING, '').trim();
   }
 
+  /** Waits until the background processes have ended, or the run is stopped. Returns the traces that are still valid. */
+  async #awaitOthers(first: Traces): Promise<Traces> {
+    let traces = first;
+    while (this.#killAt === Infinity) {
+      const pids = this.#cgroup?.pids ?? (await findLeftovers(traces));
+      if (pids.length === 0) break;
+      const sessions = pids.map(sessionOf);
+      // The kernel may reuse the number of an empty session or group.
+      if (!sessions.includes(undefined))
+        traces = { ...traces, sessions: traces.sessions.filter((one) => sessions.includes(one)) };
+      // A search reads all processes of the host, so it is repeated only after a change.
+      do {
+        if (!this.#signal(0)) this.#group = undefined;
+        await sleep(BACKGROUND_CHECK_MS);
+      } while (
+        this.#killAt === Infinity &&
+        pids.every((pid, at) => sessions[at] !== undefined && sessionOf(pid) === sessions[at])
+      );
+    }
+    return traces;
+  }
+
   /** Returns the names of the killed processes, by id. */
-  async #endOthers(pid: number, uid: number, began: number): Promise<Map<number, string>> {
+  async #endOthers(pid: number, traces: Traces, began: number): Promise<Map<number, string>> {
     // After the stop signal, a shell exits at once. Its children get the signal too, and keep the rest of their time.
     const { program } = this.#options.definition;
     if (this.#killAt !== Infinity && program?.stopsGroup === false) this.#signal(program.stopSignal);
@@ -201,13 +252,7 @@ export class Run {
       cgroup !== null
         ? untilGone(() => cgroup.kill())
         : killLeftovers(
-            {
-              markers: [this.#marker],
-              uids: [uid],
-              sessions: [pid],
-              after: performance.now() - began < SHORT_RUN_MS ? pid : undefined,
-              isForeign: (session) => leaders.has(session),
-            },
+            { ...traces, after: performance.now() - began < SHORT_RUN_MS ? pid : undefined },
             names,
           );
     if (hasOthers) this.#signal('SIGKILL');

@@ -17,7 +17,6 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { join } from 'node:path';
-import { shellWord } from '../../base/command-line.js';
 import { asUser, type Identity, IS_ROOT, OWN_UID } from './accounts.js';
 import { killLeftovers } from './leftovers.js';
 import { log, messageOf } from './log.js';
@@ -66,7 +65,7 @@ export class RuntimeDirectory {
     mkdirSync(this.path, { recursive: true, mode: 0o711 });
     const { mode } = requireProtected(this.path, OWN_UID);
     if (IS_ROOT && (mode & 0o001) === 0)
-      throw new Error(`commands cannot enter ${this.path}: run "chmod 711 ${shellWord(this.path)}"`);
+      throw new Error(`commands cannot enter ${this.path}: name a new folder with --runtime-dir`);
     // The lock belongs to the open file, so it outlasts the program flock.
     const descriptor = openSync(join(this.path, 'lock'), constants.O_RDONLY | constants.O_CREAT, 0o600);
     const { status, error } = spawnSync(tool('flock'), ['-w', LOCK_WAIT_SECONDS, '0'], {

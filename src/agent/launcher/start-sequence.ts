@@ -130,7 +130,9 @@ function scriptLine(definition: Definition, account: Account, script: string): s
   const drop = asUser({ ...account, groups: [...account.groups, ...groups] }, entry['new-privileges']);
   const before = isByRoot ? [...limit, ...drop] : [...drop, ...limit];
   const args = [entry.umask ?? '022', entry.directory ?? '', scriptFileOf(entry.run)];
-  const streams = program === undefined ? ['', '', ''] : [program.log, program.errorLog, '/dev/null'];
+  // Under supervisord, standard input stays open. Some programs exit at its end.
+  const hasInput = entry.emulate === undefined ? program === undefined : entry.emulate === 'supervisord';
+  const streams = [program?.log ?? '', program?.errorLog ?? '', hasInput ? '' : '/dev/null'];
   return [...before, '/bin/sh', '-c', script, 'gearmesh-agent', ...args, ...streams];
 }
 

@@ -27,12 +27,12 @@ export function requireProtected(path: string, owner: number): Stats {
   const rest = path.split('/').filter(Boolean);
   let at = '/';
   let links = 0;
+  // Other programs may depend on the owner and the mode of a folder, so no message proposes to change them.
+  const elsewhere = `use a path that only root${owner === 0 ? '' : ` and the user ${owner}`} can change`;
   for (;;) {
     const status = lstatSync(at);
     if (status.uid !== 0 && status.uid !== owner) {
-      throw new Error(
-        `${at} belongs to the user ${status.uid}, who could replace it: change its owner with chown`,
-      );
+      throw new Error(`${at} belongs to the user ${status.uid}, who could replace it: ${elsewhere}`);
     }
     if (status.isSymbolicLink()) {
       if (++links > LINKS_MAX) throw new Error(`${path} has too many symbolic links`);
@@ -44,7 +44,8 @@ export function requireProtected(path: string, owner: number): Stats {
     // In a sticky folder such as /tmp, only the owner of an entry can replace it.
     const isSticky = rest.length > 0 && (status.mode & STICKY) !== 0;
     if ((status.mode & WRITABLE_BY_OTHERS) !== 0 && !isSticky && !isOnReadOnlyMount(at)) {
-      throw new Error(`other users can write to ${at}: run "chmod go-w ${shellWord(at)}"`);
+      const advice = status.isFile() ? `run "chmod go-w ${shellWord(at)}"` : elsewhere;
+      throw new Error(`other users can write to ${at}: ${advice}`);
     }
     if (rest.length === 0) return status;
     at = join(at, rest.shift()!);

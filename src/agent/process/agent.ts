@@ -2,8 +2,9 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { timerMs } from '../../client/common/timers.js';
 import { type Handler, type JobReport, ReleaseJob, type SessionReport, Worker } from '../../worker/index.js';
 import { log } from '../launcher/log.js';
-import type { FunctionPlan, ProgramPlan, Setup } from '../launcher/messages.js';
+import type { FunctionPlan, Plans, ProgramPlan, Refused, Setup } from '../launcher/messages.js';
 import { Attempt } from './attempt.js';
+import type { ControlAnswer } from './control-socket.js';
 import { GearmanPort } from './gearman/port.js';
 import { HostedFunction } from './hosted-function.js';
 import type { LauncherLink } from './launcher-link.js';
@@ -21,6 +22,8 @@ const LAST_OUTCOMES_MS = 5_000;
 const URGENT_KILL_MS = 5_000;
 const STOPS = 'the agent stops';
 
+type Reloaded = Omit<ControlAnswer, 'status'>;
+
 /** Runs the functions of the host in one session, and its programs. */
 export class Agent {
   readonly metrics: AgentMetrics | undefined;
@@ -37,6 +40,7 @@ export class Agent {
   /** Copies that a reload has started and that are not in use yet. */
   readonly #newPools = new Map<string, Pool>();
   #plans: readonly FunctionPlan[];
+  #refused: readonly Refused[];
   #reloading: Promise<unknown> = Promise.resolve();
   #reloadProblems: readonly string[] = [];
   #node = '';
@@ -49,6 +53,7 @@ export class Agent {
     this.#link = link;
     this.#setup = setup;
     this.#plans = plans.functions;
+    this.#refused = plans.refused;
     this.metrics = settings.metrics && new AgentMetrics(() => this.status());
     this.programs = new Programs(link, plans.programs, (name) => void this.reload(name));
     this.gearman =
@@ -130,20 +135,28 @@ export class Agent {
     ]);
   }
 
-  /** Reads the file again, or only replaces the copies of `name`. Resolves with the problems. */
-  reload(name?: string): Promise<readonly string[]> {
+  /** Reads the file again, or only replaces the copies of `name`. `isUpdate`: unchanged entries keep their copies. */
+  reload(name?: string, isUpdate = false): Promise<Reloaded> {
     const reloading = this.#reloading.then(async () => {
       const named = this.#plans.filter((plan) => plan.name === name);
       const programs = this.programs.all.flatMap(({ plan }) => (plan.name === name ? plan : []));
       if (name !== undefined && named.length + programs.length === 0)
-        return [`this agent has no function or program "${name}"`];
-      const problems = name === undefined ? await this.#reloadFile() : await this.#replace(named, programs);
+        return {
+          problems: this.#refused.find((one) => one.name === name)?.problems ?? [
+            `this agent has no function or program "${name}"`,
+          ],
+        };
+      const { problems, effects }: Reloaded =
+        name === undefined
+          ? await this.#reloadFile(isUpdate)
+          : { problems: await this.#replace(named, programs) };
+      for (const effect of effects ?? []) log(effect);
       for (const problem of problems) log(`warning: reload failed: ${problem}`);
       if (problems.length === 0) log(`reloaded ${name ?? 'the file'}`);
       const others =
         name === undefined ? [] : this.#reloadProblems.filter((one) => !one.startsWith(`${name}: `));
       this.#reloadProblems = [...others, ...problems];
-      return problems;
+      return { problems, effects };
     });
     this.#reloading = reloading;
     return reloading;
@@ -168,17 +181,21 @@ export class Agent {
       reload_problems: this.#reloadProblems,
       functions: functions.filter(({ state, running }) => state !== 'draining' || running > 0),
       programs: this.programs.status(),
+      refused: this.#refused,
       gearman: this.gearman?.status() ?? null,
     };
   }
 
-  async #reloadFile(): Promise<readonly string[]> {
-    const { plans, problems } = await this.#link.load();
-    if (plans === undefined) return problems;
+  async #reloadFile(isUpdate: boolean): Promise<Reloaded> {
+    const { plans, problems, unchanged = [] } = await this.#link.load(isUpdate);
+    if (plans === undefined) return { problems, effects: [] };
     const { functions, programs, gearman } = plans;
     // The user of a new program must be able to connect before the reload is decided.
     this.gearman?.plans.push(gearman!);
-    const failures = await this.#replace(functions, programs, () => {
+    let effects: string[] = [];
+    const commit = (): void => {
+      effects = this.#effectsOf(plans, unchanged, isUpdate);
+      this.#refused = plans.refused;
       this.gearman?.plans.shift();
       this.#link.send({ type: 'commit' });
       this.#plans = functions;
@@ -186,26 +203,61 @@ export class Agent {
         if (!functions.some((plan) => plan.name === name)) hosted.close();
       // Running jobs of removed functions must not use up the credit of the others.
       this.#worker.setConcurrency(capacityOf(functions) + this.#worker.active);
+    };
+    const isDue = ({ name }: { name: string }): boolean => !isUpdate || !unchanged.includes(name);
+    const failures = await this.#replace(functions.filter(isDue), programs.filter(isDue), {
+      programs,
+      commit,
     });
     this.gearman?.plans.splice(1);
-    return failures;
+    const unfinished = programs
+      .filter(({ name }) => failures.some((one) => one.startsWith(`${name}: `)))
+      .map(({ name }) => `replaced the copies of ${name}`);
+    return { problems: failures, effects: effects.filter((one) => !unfinished.includes(one)) };
+  }
+
+  /** Describes what the commit of a file is about to do. */
+  #effectsOf(
+    { functions, programs, refused }: Plans,
+    unchanged: readonly string[],
+    isUpdate: boolean,
+  ): string[] {
+    const before = [...this.#plans, ...this.programs.all.map(({ plan }) => plan)].map(({ name }) => name);
+    const after = [...functions, ...programs, ...refused].map(({ name }) => name);
+    const effectOf = (name: string, isReplaced: boolean, remark = ''): string[] => {
+      if (!before.includes(name)) return [`added ${name}`];
+      if (!unchanged.includes(name)) return [`changed ${name}${isReplaced ? '' : remark}`];
+      return isReplaced && !isUpdate ? [`replaced the copies of ${name}`] : [];
+    };
+    return [
+      ...functions.flatMap(({ name, keep }) => effectOf(name, keep !== undefined)),
+      ...programs.flatMap((plan) =>
+        effectOf(
+          plan.name,
+          this.programs.all.some((one) => one.plan.name === plan.name && one.isReplacedBy(plan)),
+          ', from its next start on',
+        ),
+      ),
+      ...before.filter((name) => !after.includes(name)).map((name) => `removed ${name}`),
+      ...refused.map(({ name, problems }) => `refused ${name}: ${problems.join('; ')}`),
+    ];
   }
 
   /**
-   * Starts new copies. Only when all are ready does it retire the old ones. Returns the problems. `commitFile` is given for a
+   * Starts new copies. Only when all are ready does it retire the old ones. Returns the problems. `file` is given for a
    * reload of the whole file.
    */
   async #replace(
     plans: readonly FunctionPlan[],
     programs: readonly ProgramPlan[],
-    commitFile?: () => void,
+    file?: { readonly programs: readonly ProgramPlan[]; commit(): void },
   ): Promise<string[]> {
     if (this.#isStopping) return [STOPS];
     const pools = this.#newPools;
     for (const plan of plans)
       if (plan.keep)
         pools.set(plan.name, new Pool(this.#link, plan, this.#functions.get(plan.name)?.pool?.size));
-    const reload = this.programs.prepare(programs, commitFile !== undefined);
+    const reload = this.programs.prepare(programs, file?.programs);
     const [ends] = await Promise.all([
       Promise.all(Array.from(pools.values(), (pool) => pool.started)),
       reload.settled,
@@ -221,7 +273,7 @@ export class Agent {
       reload.abort();
       return problems;
     }
-    commitFile?.();
+    file?.commit();
     for (const plan of plans) this.#hosted(plan).use(plan, pools.get(plan.name));
     pools.clear();
     if (!this.#hasSession && plans.length > 0) {

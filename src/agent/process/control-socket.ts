@@ -5,7 +5,7 @@ import { json } from 'node:stream/consumers';
 import type { AgentStatus } from './status.js';
 
 export interface ControlRequest {
-  readonly command: 'status' | 'reload' | 'start' | 'stop' | 'restart';
+  readonly command: 'status' | 'reload' | 'update' | 'start' | 'stop' | 'restart';
   /** For `reload`: the one function or program whose copies are replaced. */
   readonly name?: string;
   /** For `start`, `stop` and `restart`. */
@@ -16,6 +16,8 @@ export interface ControlAnswer {
   readonly status: AgentStatus;
   /** Why the request has failed. */
   readonly problems: readonly string[];
+  /** After a reading of the file: one line for each entry on which it has taken effect. */
+  readonly effects?: readonly string[];
 }
 
 const REQUEST_CHARS_MAX = 65_536;

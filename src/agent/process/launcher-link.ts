@@ -56,8 +56,8 @@ export class LauncherLink extends EventEmitter<LinkEvents> {
     return this.#runs.get((await this.#request({ type: 'holder', inode })) as number);
   }
 
-  load(): Promise<LoadResult> {
-    return this.#request({ type: 'load' }) as Promise<LoadResult>;
+  load(isUpdate: boolean): Promise<LoadResult> {
+    return this.#request({ type: isUpdate ? 'update' : 'load' }) as Promise<LoadResult>;
   }
 
   secrets(): Promise<Secrets> {
@@ -77,7 +77,9 @@ export class LauncherLink extends EventEmitter<LinkEvents> {
     return launched;
   }
 
-  #request(message: { type: 'load' | 'secrets' } | { type: 'holder'; inode: number }): Promise<unknown> {
+  #request(
+    message: { type: 'load' | 'update' | 'secrets' } | { type: 'holder'; inode: number },
+  ): Promise<unknown> {
     const request = ++this.#lastId;
     this.send({ ...message, request });
     return new Promise((resolve) => this.#requests.set(request, resolve));

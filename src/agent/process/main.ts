@@ -25,8 +25,9 @@ export async function runAgentProcess(): Promise<void> {
   try {
     await serveControl(setup.controlSocket, async ({ command, name, programs = [] }) => {
       let problems: readonly string[] = [];
-      if (command === 'reload') problems = await agent!.reload(name);
-      else if (command === 'start' || command === 'stop' || command === 'restart')
+      if (command === 'reload' || command === 'update')
+        return { ...(await agent!.reload(name, command === 'update')), status: agent!.status() };
+      if (command === 'start' || command === 'stop' || command === 'restart')
         problems = await agent!.programs.control(command, programs);
       else if (command !== 'status') problems = ['the running agent is older than this command: restart it'];
       return { problems, status: agent!.status() };

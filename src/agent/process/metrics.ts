@@ -29,6 +29,10 @@ const FROM_STATUS: Readonly<Record<string, readonly [help: string, read: Read]>>
     '1 if the latest reload failed.',
     (status) => [[{}, Number(status.reload_problems.length > 0)]],
   ],
+  refused_entries: [
+    'Functions and programs that have failed their checks and do not run.',
+    (status) => [[{}, status.refused.length]],
+  ],
   restarts_total: ['Restarts of the agent process.', (status) => [[{}, status.restarts]]],
   function_ready: [
     '1 if the state of the function is ready.',

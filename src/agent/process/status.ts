@@ -1,3 +1,5 @@
+import type { Refused } from '../launcher/messages.js';
+
 /** The output of `gearmesh agent status --json`. Counters begin at the start of the agent process. */
 export interface AgentStatus {
   readonly name: string;
@@ -15,6 +17,7 @@ export interface AgentStatus {
   readonly reload_problems: readonly string[];
   readonly functions: readonly FunctionStatus[];
   readonly programs: readonly ProgramStatus[];
+  readonly refused: readonly Refused[];
   /** Null without a local Gearman port. */
   readonly gearman: GearmanStatus | null;
 }

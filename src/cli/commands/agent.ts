@@ -80,12 +80,13 @@ export function agentCommand(context: CliContext): CliCommand {
       )
       .option(...RUNTIME_DIR)
       .example('gearmesh agent reload', 'Apply a changed file or a new release of the programs')
-      .action(async (name: string | undefined) => {
-        const { problems } = await ask(context, flags(), { command: 'reload', name });
-        for (const problem of problems) printNotice(context, `gearmesh: ${problem}`);
-        if (problems.length > 0) throw new CliError('FAILED', 'the reload failed');
-        print(context, 'reloaded');
-      }),
+      .action((name: string | undefined) => reload(context, flags(), { command: 'reload', name })),
+  );
+  agent.addCommand(
+    command('update', 'Read the file again and apply its changes. Unchanged programs keep running.')
+      .option(...RUNTIME_DIR)
+      .example('gearmesh agent update', 'Apply a changed file')
+      .action(() => reload(context, flags(), { command: 'update' })),
   );
   for (const [verb, done, description] of PROGRAM_COMMANDS) {
     agent.addCommand(
@@ -117,12 +118,27 @@ export function agentCommand(context: CliContext): CliCommand {
   return agent;
 }
 
+async function reload(context: CliContext, flags: LauncherFlags, request: ControlRequest): Promise<void> {
+  const { problems, effects } = await ask(context, flags, request);
+  const isUpdate = request.command === 'update';
+  if (isUpdate && effects === undefined)
+    throw new CliError('FAILED', 'the running agent is older than this command', 'restart the agent');
+  for (const effect of effects ?? []) print(context, printable(effect));
+  for (const problem of problems) printNotice(context, `gearmesh: ${problem}`);
+  if (problems.length > 0)
+    throw new CliError(
+      'FAILED',
+      `the ${request.command} failed${effects?.length ? ' in part: the listed changes are in effect' : ''}`,
+    );
+  print(context, isUpdate ? 'updated' : 'reloaded');
+}
+
 async function check(context: CliContext, file: string): Promise<void> {
   const { controllersOf } = await import('../../agent/launcher/cgroups.js');
   const { loadConfiguration } = await import('../../agent/launcher/configuration.js');
   const { configuration, problems } = await loadConfiguration(file, controllersOf());
   for (const warning of configuration?.warnings ?? []) printNotice(context, `warning: ${warning}`);
-  const errors = configuration?.obstacles ?? problems;
+  const errors = [...problems, ...(configuration?.obstacles ?? [])];
   for (const error of errors) printNotice(context, `gearmesh: ${error}`);
   if (configuration === undefined || errors.length > 0) {
     context.exitCode = EXIT_CODES.USAGE.code;
@@ -177,7 +193,7 @@ async function ask(
 
 function printStatus(context: CliContext, status: AgentStatus): void {
   // An agent that was started before an upgrade reports no programs.
-  const { name, state, node, error, functions, programs = [], gearman } = status;
+  const { name, state, node, error, functions, programs = [], refused = [], gearman } = status;
   print(context, printable(`agent ${name}: ${state}${node && `, node ${node}`}${error && `: ${error}`}`));
   const rows = functions.map((one) => [
     one.name,
@@ -211,6 +227,7 @@ function printStatus(context: CliContext, status: AgentStatus): void {
     ...[...functions, ...programs]
       .filter((one) => one.problem !== '')
       .map((one) => `${one.name} is ${one.state}: ${one.problem}`),
+    ...refused.map((one) => `${one.name} is refused: ${one.problems.join('\n')}`),
     ...status.reload_problems.map((problem) => `the last reload failed: ${problem}`),
   ];
   for (const problem of problems) print(context, problem.split('\n').map(printable).join('\n    '));

@@ -55,6 +55,7 @@ export function crontabCommand(context: CliContext): CliCommand {
         .default('skip'),
     )
     .option(...CONFIG)
+    .option('--prune', 'Remove the entries and schedules of files that were deleted from the named folders.')
     .option(...DRY_RUN);
   return addClusterFlags(crontab, { json: false })
     .note(CRONTAB_NOTES)
@@ -79,6 +80,7 @@ export function supervisordCommand(context: CliContext): CliCommand {
       'Main file of supervisord, whose [include] is followed, or files with single programs.',
     )
     .option(...CONFIG)
+    .option('--prune', 'Remove all programs whose imported file no longer exists.')
     .option(...DRY_RUN)
     .note(SUPERVISORD_NOTES)
     .example(

@@ -32,6 +32,7 @@ test('the list of commands is complete', () => {
     'agent check',
     'agent status',
     'agent reload',
+    'agent update',
     'agent start',
     'agent stop',
     'agent restart',

@@ -96,7 +96,7 @@ describe('a line', () => {
     ['@reboot a', 'at each start of the agent'],
     ['@daily date +%F', 'standard input'],
     ['@daily a & b', 'background'],
-    ['@daily a 2>/dev/stderr', 'cannot be opened by a path'],
+    ['@daily flock -n /tmp/a a', 'cron ignores the exit code'],
     ['@daily test -x a && a', 'counts as failed'],
   ])('%s gets a note', (line, text) => {
     expect(read(`\n${line}`)).toMatchObject({

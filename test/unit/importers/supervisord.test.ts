@@ -17,6 +17,7 @@ it('a program has the defaults of supervisord', () => {
   expect(read(PROGRAM).notes).toEqual([]);
   expect(read(PROGRAM).values).toEqual({
     ...{ run: ['/bin/p'], as: 'ann', directory: '/', environment: { TMPDIR: '/tmp' } },
+    ...{ emulate: 'supervisord', 'start-retries': 3 },
     ...{ 'new-privileges': true, restart: 'on-failure', 'kill-after': '10s', overlap: false },
   });
 });
@@ -41,7 +42,7 @@ it.each([
 
 it.each([
   ['priority=1', 'priority is left out'],
-  ['startretries=1', 'never gives up'],
+  ['startretries=1\nautorestart=true', 'never gives up'],
   ['killasgroup=false', 'all processes'],
   ['stdout_syslog=true', 'is left out'],
   ['stopwaitsec=1', 'is unknown.*stopwaitsecs'],

@@ -17,6 +17,8 @@ interface Slot {
   /** Latest failure; '' once a copy has become ready after it. */
   problem: string;
   wasReady: boolean;
+  /** Number of consecutive copies that have ended before they were ready. */
+  earlyEnds: number;
   /** True if `restart` forbids another start. */
   isDone: boolean;
 }
@@ -76,13 +78,16 @@ export class Program implements Scalable {
     await Promise.all(Array.from(this.copies, (copy) => copy.ended));
   }
 
+  /** True if a reload with this plan replaces the copies. */
+  isReplacedBy(plan: ProgramPlan): boolean {
+    return plan.restart !== 'never' && [...this.#slots.values()].some((slot) => !slot.isDone);
+  }
+
   /** Starts new copies next to the old ones, if that is allowed and there is something to protect. `isNew`: the file adds the program. */
   prepare(plan: ProgramPlan, isNew: boolean): Replacement {
-    const isRunning = (): boolean =>
-      plan.restart !== 'never' && [...this.#slots.values()].some((slot) => !slot.isDone);
     const starts = isNew && plan.autostart;
     const overlaps = plan.overlap && this.plan.overlap;
-    const isTried = isRunning()
+    const isTried = this.isReplacedBy(plan)
       ? overlaps && [...this.#slots.values()].some((slot) => slot.problem === '')
       : starts && overlaps && plan.restart !== 'never';
     const numbers = isTried ? this.#numbersFor(plan, this.size) : [];
@@ -101,7 +106,7 @@ export class Program implements Scalable {
         this.#recycleAt = 0;
         // A command may have stopped the program in the meantime, which has also retired the new copies.
         const usable = fresh.filter((copy) => !copy.isRetired);
-        if (usable.length > 0 || isRunning()) return this.#takeOver(usable, overlaps);
+        if (usable.length > 0 || this.isReplacedBy(plan)) return this.#takeOver(usable, overlaps);
         return starts ? this.start() : null;
       },
     };
@@ -199,6 +204,7 @@ export class Program implements Scalable {
       delayMs: RESTART_MS_MIN,
       problem: '',
       wasReady: false,
+      earlyEnds: 0,
       isDone: false,
     };
     this.#slots.set(number, slot);
@@ -275,11 +281,14 @@ export class Program implements Scalable {
   }
 
   #ended(slot: Slot, { failure, hasWorked, ageMs }: Ending): void {
-    const { name, restart } = this.plan;
+    const { name, restart, startRetries } = this.plan;
     const wasReady = slot.copy!.isReady;
     slot.copy = undefined;
     slot.problem = failure ?? '';
-    slot.isDone = restart === 'never' || (restart === 'on-failure' && failure === null);
+    slot.earlyEnds = wasReady ? 0 : slot.earlyEnds + 1;
+    const isRetried = !wasReady && slot.earlyEnds <= startRetries;
+    slot.isDone = !isRetried && (restart === 'never' || (restart === 'on-failure' && failure === null));
+    if (slot.isDone) slot.earlyEnds = 0;
     if (failure === null || hasWorked) slot.delayMs = RESTART_MS_MIN;
     // A program that ends at once, for example because its queue is empty, must not keep a core busy.
     const delayMs = hasWorked ? 0 : failure === null ? Math.max(0, RESTART_MS_MIN - ageMs) : slot.delayMs;

@@ -69,8 +69,8 @@ export class Programs {
     return problems.flat();
   }
 
-  /** `isWholeFile`: the commit stops the programs without a plan. */
-  prepare(plans: readonly ProgramPlan[], isWholeFile: boolean): Reload {
+  /** `ofFile`: all programs of a file that was read. The commit stops the others. */
+  prepare(plans: readonly ProgramPlan[], ofFile?: readonly ProgramPlan[]): Reload {
     const parts = plans.map((plan) => {
       const known = this.#current.get(plan.name);
       // The copies of a removed program may still hold its port.
@@ -88,7 +88,7 @@ export class Programs {
         for (const { replacement } of parts) replacement.abort();
       },
       commit: async () => {
-        if (isWholeFile) this.#keepOnly(plans);
+        if (ofFile !== undefined) this.#keepOnly(ofFile);
         const results = parts.map(async ({ name, program, replacement }) => {
           this.#current.set(name, program);
           this.#others.delete(program);
