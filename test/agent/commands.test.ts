@@ -466,7 +466,7 @@ describe.skipIf(lacks())('commands (tested only as root)', () => {
     expect(text.stdout).toMatch(/connected, node n1\n.*\ncat +bin +ready +0 +4/s);
     const status = JSON.parse(json.stdout);
     expect(Object.keys(status).join(' ')).toBe(
-      'name state node error launcher_pid agent_pid restarts reload_problems functions programs gearman',
+      'name state node error launcher_pid agent_pid restarts reload_problems functions programs refused gearman',
     );
     expect(Object.keys(status.functions[0]).join(' ')).toBe(
       'name user state problem at_once running processes succeeded failed released lost pauses restarts',

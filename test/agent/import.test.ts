@@ -6,6 +6,7 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 import { parse } from 'yaml';
 import type { ScheduleInfo } from '../../src/client/index.js';
 import { CliProcess, type CliResult } from '../support/cli.js';
+import { freePorts } from '../support/ports.js';
 import { RealCluster } from '../support/real-cluster.js';
 import { ENTRY, ROOT } from '../support/root.js';
 import { ShellLine } from '../support/shell.js';
@@ -152,13 +153,22 @@ describe.skipIf(lacks('php'))('imports (tested only as root, with PHP)', () => {
     };
     const daemon = sh('exec sleep 300', { 'ready-after': 0 });
     const programs = { daemon, lost: { ...daemon, as: 'nemo' } };
-    await host.configure(functions, { programs: { ...programs, edited: daemon, old: daemon } }).start();
+    const metrics = `127.0.0.1:${(await freePorts(1))[0]}`;
+    await host
+      .configure(functions, {
+        'listen-metrics': metrics,
+        programs: { ...programs, edited: daemon, old: daemon },
+      })
+      .start();
+    expect(await (await fetch(`http://${metrics}/metrics`)).text()).toMatch(
+      /^gearmesh_agent_refused_entries 1$/m,
+    );
     expect((await host.cli('status')).stdout).toMatch(/lost is refused: .*"nemo" does not exist/);
     const [pids, edited] = [await host.copies('daemon', 1), await host.copies('edited', 1)];
     chownSync(script, 1, 1);
     host.configure(
       { ...functions, fresh: sh('echo b') },
-      { programs: { ...programs, edited: { ...daemon, umask: '027' } } },
+      { 'listen-metrics': metrics, programs: { ...programs, edited: { ...daemon, umask: '027' } } },
     );
     expect(await host.reload()).toContain('use a path that only root can change');
     expect((await host.cli('update')).stdout).toMatch(

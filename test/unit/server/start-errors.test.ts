@@ -54,3 +54,9 @@ test('other errors have no remedy', async () => {
   expect(await remedyOf(new Error('other'), config())).toBeNull();
   expect(await remedyOf(refused('EIO', data), config())).toBeNull();
 });
+
+test('the remedy for a folder of the system proposes no change of it', async () => {
+  const remedy = await remedyOf(refused('EACCES', '/var/lib/lock'), config({ 'data-dir': '/var/lib' }), user);
+  expect(remedy).toContain('choose a directory of its own with --data-dir');
+  expect(remedy).not.toMatch(/chown|chmod/);
+});
