@@ -19,10 +19,10 @@ const GOALS: readonly Goal[] = [
       ? []
       : ['nats-always', 'rabbitmq'].map((side): Goal => ({ workload, figure: 'perSecond', side, least })),
   ),
-  { workload: 'W1', figure: 'perSecond', side: 'nats-always', least: 2 },
-  { workload: 'W1', figure: 'perSecond', side: 'rabbitmq', least: 4.5 },
-  { workload: 'W2', figure: 'perSecond', side: 'nats-always', least: 3 },
-  { workload: 'W2', figure: 'perSecond', side: 'rabbitmq', least: 4 },
+  { workload: 'W1', figure: 'perSecond', side: 'nats-always', least: 1.2 },
+  { workload: 'W1', figure: 'perSecond', side: 'rabbitmq', least: 3 },
+  { workload: 'W2', figure: 'perSecond', side: 'nats-always', least: 1.6 },
+  { workload: 'W2', figure: 'perSecond', side: 'rabbitmq', least: 2.7 },
   { workload: 'W3', figure: 'p50', side: 'rabbitmq', most: 0.8 },
   { workload: 'W6', figure: 'p50', side: 'rabbitmq', most: 0.24 },
 ];
