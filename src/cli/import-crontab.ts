@@ -47,6 +47,7 @@ export async function importCrontab(
   const sources = paths.flatMap(filesOf).flatMap((path) => sourceOf(path, flags, findings) ?? []);
   const prefix = flags.anyHost ? 'cron' : `cron/${file.setting('name')[0] ?? hostname()}`;
   const sets = new Map<string, CronEntry[]>();
+  const emptied: string[] = [];
   for (const source of sources) {
     const set = `${prefix}/${source.name}`;
     requireOwnSet(set, source, sets.has(set), file, flags);
@@ -56,6 +57,7 @@ export async function importCrontab(
       source.file === STANDARD_INPUT ? '-' : source.file,
       FILE_MIB_MAX,
     );
+    const { rejected } = findings;
     const lines = readCrontab(source.file, text, source.user, findings);
     const options = {
       set,
@@ -64,7 +66,10 @@ export async function importCrontab(
       isPaused: flags.paused === true,
       nowWall: Date.now(),
     };
-    if (lines.length === 0)
+    // Empty standard input may come from a command that has failed.
+    if (lines.length === 0 && findings.rejected === rejected && source.file !== STANDARD_INPUT)
+      emptied.push(set);
+    else if (lines.length === 0)
       printNotice(context, `${source.file} has no commands; an earlier import of it stays`);
     sets.set(set, cronEntries(lines, options, findings));
   }
@@ -77,9 +82,10 @@ export async function importCrontab(
     ({ name, origin }) =>
       name.startsWith('cron/') && !sets.has(dirname(name)) && folders.includes(dirname(origin!)),
   );
-  const start = flags.paused
-    ? 'To start the schedules, import again without --paused. Then remove'
-    : 'Remove';
+  orphans.push(
+    ...file.present.filter(({ name, origin }) => origin !== undefined && emptied.includes(dirname(name))),
+  );
+  const start = flags.paused ? 'To start the schedules, import again without --paused. Then move' : 'Move';
   await runImport(context, flags, {
     file,
     orphans,
@@ -116,7 +122,7 @@ export async function importCrontab(
         write();
         return apply(false);
       }),
-    nextStep: `Unlike in cron, each exit code other than 0 is recorded as a failed job. It is not retried.\nRun "gearmesh agent update", or start the agent.\n${start} the imported lines from cron, or they run twice.`,
+    nextStep: `Unlike in cron, each exit code other than 0 is recorded as a failed job. It is not retried.\nRun "gearmesh agent update", or start the agent.\n${start} the crontab out of the folders of cron, or its lines run twice. Keep it whole: another import removes the lines that it lacks.`,
   });
   if (!file.exists && !flags.dryRun && [flags.tlsCa, context.environment.GEARMESH_TLS_CA].some(Boolean))
     printNotice(context, `add tls-ca and a credential with the role worker to ${file.path}`);

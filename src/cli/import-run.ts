@@ -27,7 +27,7 @@ export interface HostImport<E extends Entry> {
   readonly file: AgentFile;
   readonly entries: readonly E[];
   readonly findings: Findings;
-  /** Entries of deleted files. They stay without `--prune`, because deleting a file is also the last step of a move. */
+  /** Entries of deleted or emptied files. They stay without `--prune`, because deleting a file is also the last step of a move. */
   readonly orphans: readonly Present[];
   /** Returns the entries of earlier imports that these entries make obsolete. */
   removedFor(entries: readonly E[]): readonly Present[];
@@ -83,7 +83,10 @@ export async function runImport<E extends Entry>(
       });
   for (const line of findings.lines) printNotice(context, line);
   for (const { name, origin } of flags.prune ? [] : orphans)
-    printNotice(context, `${name} stays, although ${origin} no longer exists: --prune removes it`);
+    printNotice(
+      context,
+      `${name} stays, although ${origin} ${existsSync(origin!) ? 'has no commands' : 'no longer exists'}: --prune removes it`,
+    );
   if (entries.length + pruned.length === 0)
     throw new CliError('FAILED', 'found nothing that can be imported; nothing was changed');
   const { text, changes } = file.merge(entries, removedFor(entries));
@@ -108,8 +111,9 @@ export async function runImport<E extends Entry>(
   if (flags.dryRun) print(context, entriesText(entries));
   else if (job.apply === undefined) write();
   else changed = await job.apply(entries, write);
-  for (const [at, { name, kind }] of changes.entries()) {
+  for (const [at, { name, kind, keys = [] }] of changes.entries()) {
     const shown = kind === 'unchanged' && changed.includes(name) ? 'changed' : kind;
+    if (keys.length > 0) printNotice(context, `${name} has other values than before for ${keys.join(', ')}`);
     print(
       context,
       `${shown.padEnd(9)}  ${name}${at < entries.length ? `  ${job.describe(entries[at]!)}` : ''}`,

@@ -125,6 +125,8 @@ describe.skipIf(lacks('php'))('imports (tested only as root, with PHP)', () => {
       last,
       1,
     ]);
+    expect((await run(host, [...words, '--prune'])).stdout).toMatch(/^removed .*first/);
+    expect(await schedulesOf('cron/again/tab')).toEqual([]);
   });
 
   it('names the entries of deleted files, and removes them with --prune', async () => {
@@ -194,6 +196,15 @@ describe.skipIf(lacks('php'))('imports (tested only as root, with PHP)', () => {
       .start();
     await expect(at.text('late')).rejects.toThrow('timeout');
     expect(isAlive((await host.lines('pid'))[0]!)).toBe(false);
+  });
+
+  it('fails a cron line that a stop interrupts, instead of repeating it', async () => {
+    const host = at.host();
+    await host.configure({ once: sh('sleep 300 & echo $! >pid', { emulate: 'cron' }) }).start();
+    const { jobId } = await at.client.submit('once', '');
+    await host.lines('pid');
+    await host.remove();
+    expect(await at.client.get(jobId)).toMatchObject({ state: 'failed', error: { code: 'INTERRUPTED' } });
   });
 
   it('writes no file if the cluster cannot have sets of schedules', async () => {

@@ -25,6 +25,8 @@ import type { Entry, Findings, Value, Values } from './types.js';
 export interface Change {
   readonly name: string;
   readonly kind: 'created' | 'changed' | 'unchanged' | 'removed';
+  /** The keys of an earlier entry that were added, changed or removed. */
+  readonly keys?: readonly string[];
 }
 
 /** An entry that the file already has. */
@@ -101,9 +103,13 @@ export class AgentFile {
     for (const { section, name } of removed) document.deleteIn([section, name]);
     const changes = entries.map((entry): Change => {
       const before = document.getIn([entry.section, entry.name]);
-      const after = put(document, entry);
-      const isSame = isMap(before) && isDeepStrictEqual(before.toJSON(), after.toJSON());
-      return { name: entry.name, kind: before === undefined ? 'created' : isSame ? 'unchanged' : 'changed' };
+      const after: Values = put(document, entry).toJSON();
+      if (before === undefined) return { name: entry.name, kind: 'created' };
+      const old: Values = isMap(before) ? before.toJSON() : {};
+      const keys = Object.keys({ ...old, ...after }).filter(
+        (key) => !isDeepStrictEqual(old[key], after[key]),
+      );
+      return { name: entry.name, kind: keys.length === 0 ? 'unchanged' : 'changed', keys };
     });
     for (const { name } of removed) changes.push({ name, kind: 'removed' });
     return { text: document.toString(WRITING), changes };

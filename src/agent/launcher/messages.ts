@@ -142,6 +142,8 @@ export type RunEnd =
       readonly isOutOfMemory: boolean;
       /** Names and ids of the processes that were killed because the command had exited by itself. */
       readonly leftovers?: string;
+      /** True for an entry that emulates cron, which never repeats an interrupted run. */
+      readonly runsOnce?: boolean;
     }
   /** The host is at fault. */
   | { readonly kind: 'not-started'; readonly reason: string }

@@ -178,6 +178,7 @@ export class Run {
       signal,
       isOutOfMemory: code !== 0 && this.#cgroup?.wasOutOfMemory === true,
       leftovers: isByItself && others.size > 0 ? describeProcesses(others) : undefined,
+      runsOnce: emulate === 'cron',
     };
   }
 

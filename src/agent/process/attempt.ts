@@ -148,6 +148,10 @@ export class Attempt {
     const { plan } = this.#active!;
     this.#active = undefined;
     clearTimeout(this.#timer);
+    if (this.interruption instanceof ReleaseJob && end?.kind === 'exited' && end.runsOnce) {
+      const message = 'the agent has stopped before the command and its background processes ended';
+      return errorOf({ code: 'INTERRUPTED', message, isFinal: true });
+    }
     if (this.interruption !== undefined) return this.interruption;
     const reported = this.#reported && { ...this.#reported, message: this.#reported.message || errorTail };
     if (end === null) return reported && errorOf(reported);

@@ -55,7 +55,10 @@ export function crontabCommand(context: CliContext): CliCommand {
         .default('skip'),
     )
     .option(...CONFIG)
-    .option('--prune', 'Remove the entries and schedules of files that were deleted from the named folders.')
+    .option(
+      '--prune',
+      'Remove the entries and schedules of files that have no commands, or were deleted from the named folders.',
+    )
     .option(...DRY_RUN);
   return addClusterFlags(crontab, { json: false })
     .note(CRONTAB_NOTES)

@@ -37,7 +37,7 @@ describe.each(releasesWith('imports'))("the agent's file that release %s has imp
   it.each([
     ['crontab', ['--system', '--any-host', '--zone', 'UTC'], 4],
     ['supervisord', [], 2],
-  ])('keeps its entries in another import of the same %s', async (kind, flags, entries) => {
+  ])('gets only the keys of the emulation in another import of the same %s', async (kind, flags, entries) => {
     const directory = mkdtempSync(join(tmpdir(), 'gearmesh-imports-'));
     onTestFinished(() => rmSync(directory, { recursive: true }));
     const [source, file] = [join(directory, kind), join(directory, 'agent.yaml')];
@@ -57,7 +57,8 @@ describe.each(releasesWith('imports'))("the agent's file that release %s has imp
     ]);
     expect(code, err).toBe(0);
     expect((out + err).match(/^(created|changed|removed|unchanged)\b/gm)).toEqual(
-      Array(entries).fill('unchanged'),
+      Array(entries).fill('changed'),
     );
+    expect(err.match(/before for emulate(, start-retries)?$/gm)).toHaveLength(entries);
   });
 });
