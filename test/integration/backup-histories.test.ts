@@ -157,7 +157,10 @@ it('refuses the directory of a rolled-back node, withdraws its record, and fails
   await drill.rollBack();
   for (let i = 0; i < 25; i++) await drill.submit();
   expect(await drill.recorded()).toBeGreaterThan(0);
-  expect([await drill.create(), await drill.recorded(), await fromCopy()]).toEqual([7, 0, 7]);
+  expect(await drill.create()).toBe(7);
+  // The node caches its metrics.
+  await expect.poll(() => drill.recorded()).toBe(0);
+  expect(await fromCopy()).toBe(7);
   const verify = async (since: string) => (await backup(['verify', drill.store, '--since', since])).code;
   expect([await verify('1h'), await verify(new Date().toISOString())]).toEqual([0, 1]);
 });
