@@ -1,23 +1,24 @@
 import { readLimitedText } from '../config/read-file.js';
+import { type Parameters, parseUrl } from '../outbox/url.js';
 import { CliError } from './cli-error.js';
 import type { CliContext } from './context.js';
 import { fileProblem } from './text-file.js';
 
-/** Returns the URL of the outbox's database. Throws CliError, which shows neither the URL nor a path that could be one. */
-export function outboxUrl({ environment }: CliContext, urlFile: string | undefined): string {
+/** Reads the URL of the outbox's database. Throws CliError, which shows neither the URL nor a path that could be one. */
+export function outboxUrl({ environment }: CliContext, urlFile: string | undefined): Parameters {
   const { GEARMESH_OUTBOX_URL: url, GEARMESH_OUTBOX_URL_FILE: file } = environment;
-  if (urlFile !== undefined) return fromFile('--url-file', urlFile);
+  if (urlFile !== undefined) return fromFile('--url-file', urlFile, environment);
   if (url && file)
     throw new CliError('USAGE', 'set only one of GEARMESH_OUTBOX_URL and GEARMESH_OUTBOX_URL_FILE');
-  if (file) return fromFile('GEARMESH_OUTBOX_URL_FILE', file);
-  if (url) return checked('GEARMESH_OUTBOX_URL', url.trim());
+  if (file) return fromFile('GEARMESH_OUTBOX_URL_FILE', file, environment);
+  if (url) return parsed('GEARMESH_OUTBOX_URL', url, environment);
   throw new CliError(
     'USAGE',
     'the URL of the database is missing: set GEARMESH_OUTBOX_URL, or use --url-file',
   );
 }
 
-function fromFile(source: string, path: string): string {
+function fromFile(source: string, path: string, environment: Parameters): Parameters {
   let text: string;
   try {
     text = readLimitedText(path, 1);
@@ -27,17 +28,13 @@ function fromFile(source: string, path: string): string {
       : `cannot read "${path}": ${fileProblem(error)}`;
     throw new CliError('USAGE', `${source}: ${problem}`);
   }
-  return checked(source, text.trim());
+  return parsed(source, text, environment);
 }
 
-/** A password with an unescaped "/", "?" or "#" would be taken for a host or a database, which error messages name. */
-const SHAPE = /^postgres(ql)?:\/\/[^/?#\s]*([/?][^@#\s]*)?$/;
-
-function checked(source: string, url: string): string {
-  // A URL for a Unix socket has a user but no host.
-  if (SHAPE.test(url) && URL.canParse(url.replace('@/', '@socket/'))) return url;
-  throw new CliError(
-    'USAGE',
-    `${source}: expected postgres://USER:PASSWORD@HOST:PORT/DATABASE, with special characters percent-encoded`,
-  );
+function parsed(source: string, url: string, environment: Parameters): Parameters {
+  try {
+    return parseUrl(url.trim(), environment);
+  } catch (error) {
+    throw new CliError('USAGE', `${source}: ${(error as Error).message}`);
+  }
 }

@@ -2,6 +2,7 @@ import { randomUUID } from 'node:crypto';
 import type { Client, JobInput } from '../client/client.js';
 import { GearmeshError } from '../client/common/errors.js';
 import { isRetryable } from '../client/connection/status.js';
+import { CLOSE_GROUP } from '../client/submission/outbox.js';
 import { jobIdOf, parseOptions, type Row, toJob } from './row.js';
 import type { Refusal, Table } from './table.js';
 
@@ -27,8 +28,8 @@ export interface Delivered {
 }
 
 interface Host {
-  readonly client: Pick<Client, 'submitMany'>;
-  readonly table: Pick<Table, 'renew'>;
+  readonly client: Pick<Client, 'submitMany' | 'groups'>;
+  readonly table: Pick<Table, 'renew' | 'firstMembers'>;
 }
 
 interface Item {
@@ -41,13 +42,50 @@ interface Item {
 export async function deliver(host: Host, rows: readonly Row[]): Promise<Delivered> {
   const delivered: Delivered = { accepted: [], refusals: [], failure: null };
   const byFunction = new Map<string, Row[]>();
+  const closings: Row[] = [];
   for (const row of rows) {
-    const others = byFunction.get(row.function);
+    const others = row.options === CLOSE_GROUP ? closings : byFunction.get(row.function);
     if (others === undefined) byFunction.set(row.function, [row]);
     else others.push(row);
   }
   await Promise.all([...byFunction.values()].map((own) => new FunctionDelivery(host, delivered).run(own)));
+  if (closings.length > 0 && delivered.failure === null)
+    await closeGroups(host, closings, delivered).catch((error: Error) => {
+      delivered.failure = error;
+    });
   return delivered;
+}
+
+/** Closes the group of each row, unless the table still has an earlier row of a member. */
+async function closeGroups(
+  { client, table }: Host,
+  rows: readonly Row[],
+  delivered: Delivered,
+): Promise<void> {
+  const { accepted, refusals } = delivered;
+  const members = await table.firstMembers(
+    rows.map((row) => row.function),
+    rows.at(-1)!,
+    accepted,
+  );
+  const close = async (row: Row): Promise<unknown> => {
+    const member = members.get(row.function);
+    if (member !== undefined)
+      return refusals.push({
+        row,
+        error: `the group stays open until row ${member} is accepted`,
+        retryMs: RETRY_MS,
+      });
+    try {
+      await client.groups.close(row.function, { ignoreRejected: true });
+      return accepted.push(row);
+    } catch (error) {
+      if (!(error instanceof GearmeshError) || isOutage(error)) throw error;
+      return refusals.push({ row, error: textOf(error), retryMs: isFinal(error) ? null : RETRY_MS });
+    }
+  };
+  for (const result of await Promise.allSettled(rows.map(close)))
+    if (result.status === 'rejected') throw result.reason;
 }
 
 /**

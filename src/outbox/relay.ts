@@ -3,20 +3,27 @@ import { GearmeshError } from '../client/common/errors.js';
 import { delay } from '../client/connection/backoff.js';
 import { Database } from './database.js';
 import { type Delivered, deliver } from './delivery.js';
+import { Lock } from './lock.js';
 import type { Row } from './row.js';
+import { CHANNEL } from './schema.js';
 import { BATCH_ROWS, Table } from './table.js';
+import type { Parameters } from './url.js';
 
 /** Time between two tries to become the active relay, milliseconds. */
 const STANDBY_MS = 500;
 /** Wait after a failure, milliseconds. It is longer than `STANDBY_MS`, so that another relay gets the table first. */
 const RECONNECT_MS = 1_000;
+/** Longest time between two reads behind a pooler, which passes on no notifications, milliseconds. */
+const POOLED_POLL_MS = 100;
+/** Time after which row-level security is checked again, milliseconds. */
+const RECHECK_MS = 10_000;
 /** Number of rejected rows of a batch that are logged one by one. */
 const LOGGED_MAX = 10;
 
 export interface RelayOptions {
-  readonly client: Pick<Client, 'submitMany'>;
+  readonly client: Pick<Client, 'submitMany' | 'groups'>;
   /** Returns the URL of the database. It is called for each connection, so that a password can change. */
-  readonly url: () => string;
+  readonly url: () => Parameters;
   readonly table: string;
   /** Longest time between two reads of the table, milliseconds. */
   readonly pollMs: number;
@@ -67,20 +74,43 @@ export class Relay {
   }
 
   async #session(): Promise<void> {
-    const { signal, url, pollMs } = this.#options;
-    const database = await Database.open(url(), signal, () => this.#wake.abort());
+    const { signal, url, table: name } = this.#options;
+    const first = await Database.open(url(), signal);
+    let lock: Lock | undefined;
+    let database: Database | undefined;
     try {
-      const table = await Table.open(database, this.#options.table);
+      const table = await Table.open(first, name);
       await table.requireWritable();
-      while (!(await table.tryLock())) {
-        this.#report(`standby: another relay has the table ${this.#options.table}`);
+      lock = new Lock(first, table.lockKey);
+      while (!(await lock.tryTake((error) => database?.fail(error)))) {
+        this.#report(`standby: another relay has the table ${name}`);
         await delay(STANDBY_MS, signal);
         if (signal.aborted) return;
       }
+      database = await first.twin(signal).catch((error: Error) => {
+        throw new Error(`the active relay needs a second connection to the database: ${error.message}`);
+      });
       this.isActive = true;
+      await this.#move(database);
+    } finally {
+      this.isActive = false;
+      await Promise.all([(lock ?? first).close(), database?.close()]);
+    }
+  }
+
+  async #move(database: Database): Promise<void> {
+    const { signal, pollMs } = this.#options;
+    const table = await Table.open(database, this.#options.table);
+    database.onEvent = () => this.#wake.abort();
+    if (database.ownsSession) await database.send(`SET idle_session_timeout = 0; LISTEN ${CHANNEL}`);
+    const recheck = setInterval(
+      () => table.requireAllRows().catch((error) => database.fail(error)),
+      RECHECK_MS,
+    );
+    try {
       while (!signal.aborted) {
         const readAt = await this.#drain(table);
-        let until = performance.now() + pollMs;
+        let until = performance.now() + (database.ownsSession ? pollMs : Math.min(pollMs, POOLED_POLL_MS));
         for (const [fn, hold] of this.#held) {
           if (hold.until > readAt) until = Math.min(until, hold.until);
           else this.#held.delete(fn);
@@ -88,8 +118,7 @@ export class Relay {
         if (!signal.aborted) await delay(until - performance.now(), this.#wake.signal);
       }
     } finally {
-      this.isActive = false;
-      await database.close();
+      clearInterval(recheck);
     }
   }
 

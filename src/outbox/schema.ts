@@ -1,9 +1,10 @@
+import { ROW_BYTES_MAX } from '../client/submission/row-limits.js';
+
 /** Version of the table's layout. The comment of the table holds it. */
 export const LAYOUT = 1;
 export const LAYOUT_COMMENT = /^gearmesh outbox, layout (\d+)/;
 /** Channel on which the trigger announces new rows. All tables of a database share it. */
 export const CHANNEL = 'gearmesh_outbox';
-const ROW_BYTES_MAX = 16 << 20;
 
 /** SQL for the size of a row's large columns, bytes. They are stored uncompressed, so this does not read them. */
 export const ROW_BYTES = ['payload', 'payload_bytes', 'options']

@@ -1,12 +1,12 @@
 import { type Database, DatabaseError } from './database.js';
+import { LOCK_CLASS } from './lock.js';
 import type { Row } from './row.js';
-import { CHANNEL, LAYOUT, LAYOUT_COMMENT, ROW_BYTES } from './schema.js';
+import { requireAllRows } from './row-security.js';
+import { LAYOUT, LAYOUT_COMMENT, ROW_BYTES } from './schema.js';
 
 export const BATCH_ROWS = 2_000;
 /** A batch ends with the row that exceeds this size. */
 const BATCH_BYTES = 8 << 20;
-/** First key of the advisory lock of the active relay: "gear" in ASCII. The second key is a hash of the table's name. */
-const LOCK_CLASS = 0x67656172;
 const ERROR_CHARS_MAX = 1_000;
 const ERRORS_SHOWN_MAX = 20;
 const SECONDS = "date_part('epoch', coalesce(renewed_at, created_at))";
@@ -46,12 +46,12 @@ interface RowError {
 export class Table {
   readonly #database: Database;
   readonly #name: string;
-  readonly #lockKey: number;
+  readonly lockKey: number;
 
   private constructor(database: Database, name: string, lockKey: number) {
     this.#database = database;
     this.#name = name;
-    this.#lockKey = lockKey;
+    this.lockKey = lockKey;
   }
 
   /** Rejects with DatabaseError if the table is missing or has another layout. `name` must have passed `tableName`. */
@@ -72,18 +72,30 @@ export class Table {
     return new Table(database, name, found[1]);
   }
 
+  requireAllRows(): Promise<void> {
+    return requireAllRows(this.#database, this.#name, ['SELECT', 'UPDATE', 'DELETE']);
+  }
+
   /** Rejects if the session cannot change rows, for example on a replica. */
   async requireWritable(): Promise<void> {
+    await this.requireAllRows();
     await this.#database.query(`UPDATE ${this.#name} SET error = error WHERE false`);
     await this.#database.query(`DELETE FROM ${this.#name} WHERE false`);
   }
 
-  /** Returns true if this session is now the active relay, and listens for new rows. */
-  async tryLock(): Promise<boolean> {
-    const sql = `SELECT pg_try_advisory_lock(${LOCK_CLASS}, $1)`;
-    const isLocked = (await this.#database.query<[boolean]>(sql, [this.#lockKey]))[0]![0];
-    if (isLocked) await this.#database.query(`LISTEN ${CHANNEL}`);
-    return isLocked;
+  /** Returns the id of the first row of each of these groups, if it is before the row `before`. */
+  async firstMembers(
+    groups: readonly string[],
+    before: Row,
+    skipped: readonly Row[],
+  ): Promise<Map<string, string>> {
+    return new Map(
+      await this.#database.query<[string, string]>(
+        `SELECT options->>'groupId', min(id) FROM ${this.#name}
+         WHERE id < $2 AND options->>'groupId' = ANY ($1::text[]) AND nonce <> ALL ($3::uuid[]) GROUP BY 1`,
+        [groups, before.id, column(skipped, 'nonce')],
+      ),
+    );
   }
 
   /**
@@ -171,15 +183,16 @@ export class Table {
   }
 
   async status(): Promise<TableStatus> {
-    await this.#database.query('RESET enable_seqscan');
+    await requireAllRows(this.#database, this.#name, ['SELECT']);
     const [counts] = await this.#database.query<[number, number, number, boolean]>(
-      `SELECT count(*)::float8, count(*) FILTER (WHERE error IS NOT NULL AND retry_at IS NULL)::float8,
+      `SET LOCAL enable_seqscan = on;
+       SELECT count(*)::float8, count(*) FILTER (WHERE error IS NOT NULL AND retry_at IS NULL)::float8,
          greatest(0, date_part('epoch', clock_timestamp()) -
            date_part('epoch', min(created_at) FILTER (WHERE error IS NULL OR retry_at IS NOT NULL))),
          EXISTS (SELECT FROM pg_locks l JOIN pg_database d ON d.oid = l.database AND datname = current_database()
            WHERE locktype = 'advisory' AND granted AND classid = ${LOCK_CLASS} AND objid = $1 AND objsubid = 2)
        FROM ${this.#name}`,
-      [this.#lockKey],
+      [this.lockKey],
     );
     const errors = await this.#database.query<[string, string, string, boolean, string]>(
       `SELECT id, function, coalesce(key, ''), retry_at IS NULL, error FROM ${this.#name}
@@ -197,7 +210,7 @@ export class Table {
   }
 }
 
-/** Returns an array literal of PostgreSQL. These values need no quotes, which the driver would add one by one. */
+/** Returns an array literal of PostgreSQL. These values need no quotes. */
 function column(rows: readonly Row[], name: 'id' | 'nonce' | 'seconds'): string {
   return `{${rows.map((row) => row[name]).join(',')}}`;
 }

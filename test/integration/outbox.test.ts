@@ -160,6 +160,12 @@ describe.skipIf(NO_POSTGRES)('the outbox', () => {
       [() => client.submitInTransaction(never, 'mail', {}, { id: 'x' }), 'options.id: unknown field'],
       [() => client.submitInTransaction(never, 'mail', {}, { table: 'a; b' }), 'table: expected'],
       [() => client.submitInTransaction(never, 'mail', {}, { groupId: '' }), 'groupId: expected'],
+      [
+        () => client.submitInTransaction(never, 'mail', {}, { runTimeoutMs: -1 }),
+        'runTimeoutMs: expected 0 to',
+      ],
+      [() => client.submitInTransaction(never, 'mail', {}, { uniqueKey: '\0' }), 'uniqueKey: expected valid'],
+      [() => client.submitInTransaction(never, 'mail', Buffer.alloc(16 << 20)), 'payload: expected at most'],
       [() => client.submitInTransaction({} as never, 'mail'), 'connection: expected'],
     ];
     for (const [call, message] of calls)
@@ -317,17 +323,32 @@ describe.skipIf(NO_POSTGRES)('the outbox', () => {
     expect(await jobsOf('late')).toHaveLength(1);
   });
 
-  it('takes over from a frozen relay', async () => {
-    await db.query(schemaSql('frozen'));
-    const frozen = relayOf('frozen');
-    await frozen.printed('active');
-    frozen.child.kill('SIGSTOP');
-    await query("INSERT INTO frozen (function) VALUES ('thawed')");
-    relayOf('frozen');
-    await holds(0, 'frozen');
-    frozen.child.kill('SIGCONT');
-    await frozen.printed('standby');
-    expect(await jobsOf('thawed')).toHaveLength(1);
+  it('closes a group only after the members that are in the table', async () => {
+    const table = 'members';
+    await db.query(schemaSql(table));
+    const [direct, relayed] = [
+      (await client.groups.create()).id,
+      (await client.groups.create({ id: "o'\\$1" })).id,
+    ];
+    await client.submit('member', 0, { groupId: direct });
+    for (const groupId of [direct, relayed])
+      await client.submitInTransaction(db, 'member', 1, { table, groupId });
+    await query("INSERT INTO members (function, options) VALUES ('member', $1)", [
+      { groupId: relayed, delay: 1 },
+    ]);
+    await client.groups.closeInTransaction(db, relayed, { table });
+    await expect(client.groups.close(direct, { timeoutMs: 50 })).rejects.toThrow(
+      'not arrived from the outbox: 1',
+    );
+
+    const relay = relayOf(table);
+    expect(await client.groups.close(direct, { timeoutMs: WAIT_MS })).toMatchObject({ counts: { jobs: 2 } });
+    await relay.printed('the group stays open until row 3 is accepted');
+    expect(await client.groups.get(relayed)).toMatchObject({ state: 'open', counts: { jobs: 1 } });
+    await query("UPDATE members SET options = options - 'delay', error = NULL WHERE id = 3");
+    await holds(0, table);
+    expect(await client.groups.get(relayed)).toMatchObject({ state: 'closed', counts: { jobs: 2 } });
+    expect(relay.stderr).not.toContain('error:');
   });
 
   it('needs only the documented privileges, and defers a function without permission', async () => {

@@ -22,9 +22,13 @@ const BIN = [
   ...(process.env.PATH ?? '').split(delimiter),
   ...(existsSync(DEBIAN) ? readdirSync(DEBIAN).map((version) => join(DEBIAN, version, 'bin')) : []).reverse(),
 ].find((folder) => existsSync(join(folder, 'initdb')) && existsSync(join(folder, 'postgres')));
+const PGBOUNCER = [...(process.env.PATH ?? '').split(delimiter), '/usr/sbin']
+  .map((folder) => join(folder, 'pgbouncer'))
+  .find(existsSync);
 
 /** True if tests that need PostgreSQL are skipped. */
 export const NO_POSTGRES = BIN === undefined && !REQUIRED;
+export const NO_PGBOUNCER = NO_POSTGRES || (PGBOUNCER === undefined && !REQUIRED);
 export const POSTGRES_PASSWORD = 'password-of-the-test';
 const START_MS = 60_000;
 
@@ -36,9 +40,11 @@ export class Postgres {
   readonly #port: number;
   readonly #flags: string[] = [];
   #child: ChildProcess | null = null;
+  readonly #poolers: ChildProcess[] = [];
 
   private constructor(port: number) {
     this.#port = port;
+    if (this.#user !== null) chownSync(this.#folder, this.#user.uid, this.#user.gid);
   }
 
   /** With `tls`, the server also offers TLS with this certificate and key in PEM. */
@@ -46,7 +52,6 @@ export class Postgres {
     if (BIN === undefined) throw new Error('PostgreSQL is not installed');
     const server = new Postgres((await freePorts(1))[0]!);
     const folder = server.#folder;
-    if (server.#user !== null) chownSync(folder, server.#user.uid, server.#user.gid);
     const password = server.#write('password', POSTGRES_PASSWORD);
     const flags = [
       '-U',
@@ -78,17 +83,42 @@ export class Postgres {
   }
 
   /** Opens a session. Its queries reject once the server has ended. */
-  async connect(): Promise<pg.Client> {
-    const client = new pg.Client(this.url).on('error', () => {});
+  async connect(url = this.url): Promise<pg.Client> {
+    const client = new pg.Client(url).on('error', () => {});
     await client.connect();
     return client;
   }
 
   /** Returns the SQL that creates all tables with their rows, without the comments and settings of `pg_dump`. */
   async dump(): Promise<string> {
-    const program = join(realpathSync(join(BIN!, 'postgres')), '../pg_dump');
-    const { stdout } = await promisify(execFile)(program, ['--no-owner', '--inserts', this.url]);
+    const { stdout } = await promisify(execFile)(tool('pg_dump'), ['--no-owner', '--inserts', this.url]);
     return stdout.replace(/^(--.*|\\.*|SET .*|SELECT pg_catalog\.set_config.*|)\n/gm, '');
+  }
+
+  /** Starts a standby of this server, without TLS. */
+  async replica(): Promise<Postgres> {
+    const server = new Postgres((await freePorts(1))[0]!);
+    const flags = ['-D', 'data', '--write-recovery-conf', '--no-sync', '--checkpoint=fast', '-d', this.url];
+    const env = { ...process.env, HOME: server.#folder };
+    await promisify(execFile)(tool('pg_basebackup'), flags, { cwd: server.#folder, env, ...server.#user });
+    await server.launch();
+    return server;
+  }
+
+  /** Starts PgBouncer in transaction mode with `size` sessions, and without TLS and authentication. Returns its URL. */
+  async pooler(size: number): Promise<string> {
+    const [port] = await freePorts(1);
+    const lines = [
+      '[databases]',
+      `postgres = host=127.0.0.1 port=${this.#port} user=app password=${POSTGRES_PASSWORD} pool_size=${size}`,
+      '[pgbouncer]',
+      `listen_addr=127.0.0.1\nlisten_port=${port}\nunix_socket_dir=\nauth_type=any\npool_mode=transaction\n`,
+    ];
+    const file = this.#write(`${port}.ini`, lines.join('\n'));
+    this.#poolers.push(spawn(PGBOUNCER ?? 'pgbouncer', [file], { stdio: 'ignore', ...this.#user }));
+    const url = `postgres://app@127.0.0.1:${port}/postgres`;
+    await until(START_MS, async () => (await this.connect(url)).end().then(() => true));
+    return url;
   }
 
   /** Starts the server, also after `crash`. Resolves when it accepts sessions. */
@@ -117,6 +147,7 @@ export class Postgres {
   }
 
   async remove(): Promise<void> {
+    for (const pooler of this.#poolers) pooler.kill('SIGKILL');
     await this.crash();
     rmSync(this.#folder, { recursive: true, force: true });
   }
@@ -127,6 +158,10 @@ export class Postgres {
     if (this.#user !== null) chownSync(path, this.#user.uid, this.#user.gid);
     return path;
   }
+}
+
+function tool(name: string): string {
+  return join(realpathSync(join(BIN!, 'postgres')), '..', name);
 }
 
 function idOfNobody(flag: string): number {

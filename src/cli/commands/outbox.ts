@@ -2,6 +2,7 @@ import { InvalidArgumentError } from 'commander';
 import { printable } from '../../base/printable.js';
 import { OUTBOX_TABLE, tableName } from '../../client/submission/outbox.js';
 import { schemaSql } from '../../outbox/schema.js';
+import type { Parameters } from '../../outbox/url.js';
 import { CliError } from '../cli-error.js';
 import { addClusterFlags, type ClusterFlags, namespaceOf } from '../cluster-client.js';
 import { type CliCommand, command } from '../command.js';
@@ -67,7 +68,7 @@ function relayCommand(context: CliContext): CliCommand {
   const relay = databaseCommand('relay', 'Move the rows of the outbox into the cluster, until Ctrl-C.')
     .option(
       '--poll <DURATION>',
-      'Longest time between two reads of the table. A commit also wakes the relay. Default: 1s.',
+      'Longest time between two reads of the table. A commit also wakes the relay; behind a pooler, it reads every 100ms. Default: 1s.',
       positiveDuration,
     )
     .option(
@@ -87,7 +88,7 @@ function relayCommand(context: CliContext): CliCommand {
 async function runRelay(context: CliContext, flags: RelayFlags): Promise<void> {
   const { signal } = context;
   const { table: name = OUTBOX_TABLE, poll: pollMs = POLL_MS, timeout: timeoutMs = TIMEOUT_MS } = flags;
-  const url = (): string => outboxUrl(context, flags.urlFile);
+  const url = (): Parameters => outboxUrl(context, flags.urlFile);
   url();
   if (timeoutMs === 0) throw new CliError('USAGE', '--timeout: expected a positive duration');
   const { Client } = await import('../../client/index.js');

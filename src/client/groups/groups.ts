@@ -9,6 +9,7 @@ import { pages, toRead } from '../connection/reads.js';
 import { converted, toCount } from '../jobs/convert.js';
 import { flag, milliseconds, requiredText } from '../jobs/job-rules.js';
 import type { Members } from '../submission/members.js';
+import { insertClosing, type SqlConnection } from '../submission/outbox.js';
 import type { JobIdGenerator } from '../submission/ulid.js';
 import { fromGroup, type NewGroup, toGroupState, toNewGroup } from './group-convert.js';
 import type {
@@ -97,24 +98,65 @@ export class Groups {
    *
    * The call first waits for the pending submissions of this client to the group; `timeoutMs` begins after that. If one of its
    * submissions since `create` was rejected, the group stays open, and the call rejects with the reason of that submission.
+   * It also stays open if the members that this client has inserted into an outbox do not arrive within `timeoutMs`.
    */
   async close(groupId: string, options: CloseGroupOptions = {}): Promise<GroupInfo> {
     const { calls, members } = this.#host;
     const request = this.#request(groupId, options, { ...CALL_OPTIONS, ignoreRejected: true });
-    const ignoresRejected = converted(() => flag('ignoreRejected', options.ignoreRejected));
-    const { signal } = options;
-    await settledWithin(members.settled(groupId), Infinity, signal);
-    if (signal?.aborted) throw new AbortedError(signal, 'NOT_APPLIED');
-    const cause = members.rejection(groupId);
-    if (cause !== undefined && !ignoresRejected) {
-      const message =
-        `the group was not closed, because the submission of a member failed: ${cause.message}. ` +
-        'Submit the member again and close the group with ignoreRejected, or cancel the group';
-      throw new GearmeshError(cause.code, cause.reason, message, { cause });
-    }
+    if (await this.#settle(groupId, options)) await this.#waitForRows(groupId, options);
     const group = await unaryOfLevel5(calls, GroupServiceService.closeGroup, request, options, 'repeatable');
     members.forget(groupId);
     return fromGroup(group);
+  }
+
+  /**
+   * Closes a group through the outbox: if the transaction commits, and after the cluster has accepted the members whose rows were
+   * inserted before. `connection` and `table` are those of `client.submitInTransaction`. Does not contact the cluster.
+   */
+  async closeInTransaction(
+    connection: SqlConnection,
+    groupId: string,
+    options: { readonly table?: string; readonly ignoreRejected?: boolean } = {},
+  ): Promise<void> {
+    this.#request(groupId, options, { table: true, ignoreRejected: true });
+    await this.#settle(groupId, options);
+    await insertClosing(connection, groupId, options.table);
+    this.#host.members.forget(groupId);
+  }
+
+  /** Waits for the pending submissions to a group, and rejects if one has failed. Returns false with `ignoreRejected`. */
+  async #settle(groupId: string, { signal, ignoreRejected }: CloseGroupOptions): Promise<boolean> {
+    const { members } = this.#host;
+    const isStrict = !converted(() => flag('ignoreRejected', ignoreRejected));
+    await settledWithin(members.settled(groupId), Infinity, signal);
+    if (signal?.aborted) throw new AbortedError(signal, 'NOT_APPLIED');
+    const cause = members.submitted(groupId)?.rejection;
+    if (cause === undefined || !isStrict) return isStrict;
+    const message =
+      `the group was not closed, because the submission of a member failed: ${cause.message}. ` +
+      'Submit the member again and close the group with ignoreRejected, or cancel the group';
+    throw new GearmeshError(cause.code, cause.reason, message, { cause });
+  }
+
+  /** Waits until a group has at least as many members as this client has submitted, if some of them went into an outbox. */
+  async #waitForRows(
+    groupId: string,
+    { signal, timeoutMs = this.#host.calls.timeoutMs }: CallOptions,
+  ): Promise<void> {
+    const { created = 0, rows = 0 } = this.#host.members.submitted(groupId) ?? {};
+    const until = performance.now() + timeoutMs;
+    for (let pauseMs = POLL_MS_MIN; rows > 0; pauseMs = Math.min(POLL_MS_MAX, pauseMs * 1.5)) {
+      const { state, counts } = await this.get(groupId, { signal });
+      const missing = created + rows - counts.jobs - counts.coalesced;
+      if (missing <= 0 || state !== 'open') return;
+      if (performance.now() >= until) {
+        const message =
+          `the group was not closed, because members have not arrived from the outbox: ${missing}. ` +
+          'Use groups.closeInTransaction, or ignoreRejected if their transaction was rolled back';
+        throw new GearmeshError('FAILED_PRECONDITION', 'WRONG_STATE', message);
+      }
+      await delay(Math.min(pauseMs, until - performance.now()), signal);
+    }
   }
 
   /** Closes a group and its nested groups, and cancels their members. Rejects with WRONG_STATE if it has succeeded or failed. */

@@ -18,6 +18,7 @@ import type { JobResult } from '../results/result.js';
 import type { Members } from './members.js';
 import { type Answer, type SubmitMiddleware, throughChain } from './middleware.js';
 import {
+  checkConnection,
   insertRow,
   OUTBOX_OPTIONS,
   OUTBOX_TABLE,
@@ -163,8 +164,7 @@ export class Intake {
   ): Promise<void> {
     let draft!: RowDraft;
     const spec = converted(() => {
-      if (typeof connection?.query !== 'function')
-        throw new TypeError('connection: expected an object with the method query(text, values)');
+      checkConnection(connection);
       rejectUnknown('options', given, OUTBOX_OPTIONS);
       if (streamOf(fn, payload) !== null) throw new TypeError('payload: a stream needs submit or run');
       const { table: name = OUTBOX_TABLE, ...own } = given;
@@ -178,9 +178,10 @@ export class Intake {
         return specOf('', job.function, job.payload, job.options);
       });
     });
-    await this.#stageOne(outlineOf(fn, {}), spec, null, {}, async (ready) => {
+    await this.#stageOne(outlineOf(fn, { groupId: given.groupId }), spec, null, {}, async (ready) => {
       await insertRow(connection, ready, draft);
-      this.#host.outlet.inserted?.(ready);
+      if (this.#host.outlet.inserted) this.#host.outlet.inserted(ready);
+      else if (ready.groupId !== '') this.#host.members.count(ready.groupId, 'rows');
       return { jobId: '' };
     });
   }

@@ -1,19 +1,28 @@
 import { GearmeshError } from '../common/errors.js';
 import type { PendingJob } from './pending-jobs.js';
 
-/** Number of groups whose rejection is remembered. A client that only adds members never closes their groups. */
-const REJECTIONS_MAX = 10_000;
+/** Number of groups whose submissions are remembered. A client that only adds members never closes their groups. */
+const GROUPS_MAX = 10_000;
 
 interface Pending {
   count: number;
   readonly waiting: (() => void)[];
 }
 
+/** What this client has submitted to a group since it created or closed the group. */
+interface Submitted {
+  /** The first rejection. */
+  rejection?: GearmeshError;
+  /** Number of jobs that the cluster has created. */
+  created: number;
+  /** Number of rows that were inserted into an outbox, whether or not their transactions have committed. */
+  rows: number;
+}
+
 /** Follows the submissions of one client to groups, so that no group is closed before it has all its members. */
 export class Members {
   readonly #pending = new Map<string, Pending>();
-  /** First rejection of each group. */
-  readonly #rejections = new Map<string, GearmeshError>();
+  readonly #submitted = new Map<string, Submitted>();
 
   /** Counts an unsettled submission that has a group. */
   add(job: PendingJob): void {
@@ -21,6 +30,7 @@ export class Members {
     const release = this.hold(groupId);
     job.whenSettled((end) => {
       if (end instanceof GearmeshError) this.reject(groupId, end);
+      else if (end === job.spec.id) this.count(groupId, 'created');
       release();
     });
   }
@@ -38,10 +48,11 @@ export class Members {
 
   /** Records a rejection. Has no effect without a group. */
   reject(groupId: string | undefined, error: GearmeshError): void {
-    const rejections = this.#rejections;
-    if (!groupId || rejections.has(groupId)) return;
-    if (rejections.size >= REJECTIONS_MAX) rejections.delete(rejections.keys().next().value!);
-    rejections.set(groupId, error);
+    if (groupId) this.#of(groupId).rejection ??= error;
+  }
+
+  count(groupId: string, kind: 'created' | 'rows'): void {
+    this.#of(groupId)[kind]++;
   }
 
   /** Resolves when no submission to the group is pending. */
@@ -52,11 +63,20 @@ export class Members {
       : new Promise((resolve) => pending.waiting.push(resolve));
   }
 
-  rejection(groupId: string): GearmeshError | undefined {
-    return this.#rejections.get(groupId);
+  submitted(groupId: string): Readonly<Submitted> | undefined {
+    return this.#submitted.get(groupId);
   }
 
   forget(groupId: string): void {
-    this.#rejections.delete(groupId);
+    this.#submitted.delete(groupId);
+  }
+
+  #of(groupId: string): Submitted {
+    const all = this.#submitted;
+    if (!all.has(groupId)) {
+      if (all.size >= GROUPS_MAX) all.delete(all.keys().next().value!);
+      all.set(groupId, { created: 0, rows: 0 });
+    }
+    return all.get(groupId)!;
   }
 }

@@ -3,8 +3,12 @@ import type { JobSpec } from '../../../proto/gen/gearmesh/v1/job.js';
 import { JOB_OPTIONS, type Known } from '../common/known-options.js';
 import { decodeText, JSON_TYPE } from '../common/payload.js';
 import type { JobOptions } from '../common/types.js';
+import { converted } from '../jobs/convert.js';
+import { checkLimits, checkName, ROW_BYTES_MAX } from './row-limits.js';
 
 export const OUTBOX_TABLE = 'gearmesh_outbox';
+/** The options, as `jsonb` prints them, of a row that is no job. It closes the group whose id is in the column `function`. */
+export const CLOSE_GROUP = '{"closeGroup": true}';
 
 /** Connection to PostgreSQL, such as a client of `pg`. All values are strings or null. */
 export interface SqlConnection {
@@ -37,7 +41,7 @@ export interface RowDraft {
   readonly options: JobOptions & { readonly longRetry?: true };
 }
 
-/** Inserts the row of a job. `spec` has passed the middleware. Rejects with the error of the connection. */
+/** Inserts the row of a job. `spec` has passed the middleware. Rejects with INVALID_FIELD, or the error of the connection. */
 export async function insertRow(connection: SqlConnection, spec: JobSpec, draft: RowDraft): Promise<void> {
   const { table, isJson } = draft;
   const { payload, contentType, metadata, traceparent } = spec;
@@ -49,16 +53,46 @@ export async function insertRow(connection: SqlConnection, spec: JobSpec, draft:
     metadata: Object.keys(metadata).length === 0 ? undefined : metadata,
     traceparent: traceparent || undefined,
   });
+  converted(() => {
+    checkLimits(spec);
+    if (payload.length + Buffer.byteLength(options) > ROW_BYTES_MAX)
+      throw new RangeError(
+        `payload: expected at most ${ROW_BYTES_MAX} bytes in a row of the outbox; use submit`,
+      );
+  });
+  await insert(connection, table, [
+    spec.function,
+    spec.key ?? null,
+    hasJson ? decodeText(payload) : null,
+    hasJson || payload.length === 0 ? null : Buffer.from(payload).toString('base64'),
+    options === '{}' ? null : options,
+  ]);
+}
+
+/** Inserts the row that closes a group. */
+export async function insertClosing(
+  connection: SqlConnection,
+  groupId: string,
+  table = OUTBOX_TABLE,
+): Promise<void> {
+  converted(() => {
+    checkConnection(connection);
+    checkName('groupId', groupId);
+    tableName(table);
+  });
+  await insert(connection, table, [groupId, null, null, null, CLOSE_GROUP]);
+}
+
+export function checkConnection(connection: SqlConnection): void {
+  if (typeof connection?.query !== 'function')
+    throw new TypeError('connection: expected an object with the method query(text, values)');
+}
+
+function insert(connection: SqlConnection, table: string, values: (string | null)[]): PromiseLike<unknown> {
   // The values are declared as text, because some drivers would encode a parameter of the type json once more.
-  await connection.query(
+  return connection.query(
     `INSERT INTO ${table} (function, key, payload, payload_bytes, options) ` +
       "VALUES ($1::text, $2::text, $3::text::json, decode($4::text, 'base64'), $5::text::jsonb)",
-    [
-      spec.function,
-      spec.key ?? null,
-      hasJson ? decodeText(payload) : null,
-      hasJson || payload.length === 0 ? null : Buffer.from(payload).toString('base64'),
-      options === '{}' ? null : options,
-    ],
+    values,
   );
 }

@@ -1,0 +1,60 @@
+import fc from 'fast-check';
+import { expect, it } from 'vitest';
+import { parseUrl, serversOf } from '../../../src/outbox/url.js';
+
+it('returns the parts from which a URL was built', () => {
+  const text = fc.string({ unit: 'grapheme', minLength: 1 });
+  const server = fc.record({
+    host: fc.oneof(fc.domain(), fc.ipV4(), fc.ipV6(), fc.constant('/run/postgresql')),
+    port: fc.integer({ min: 1, max: 65_535 }),
+  });
+  const encode = encodeURIComponent;
+  fc.assert(
+    fc.property(text, text, text, fc.array(server, { minLength: 1 }), (user, password, dbname, servers) => {
+      const hosts = servers.map(
+        ({ host, port }) => `${host.includes(':') ? `[${host}]` : encode(host)}:${port}`,
+      );
+      const parsed = parseUrl(
+        `postgres://${encode(user)}:${encode(password)}@${hosts}/${encode(dbname)}`,
+        {},
+      );
+      expect(parsed).toMatchObject({ user, password, dbname });
+      expect(serversOf(parsed)).toMatchObject(servers);
+    }),
+    { seed: 1 },
+  );
+});
+
+it.each([
+  ['u@h/d?pgbouncer=true&schema=public', {}, { sslmode: 'prefer' }],
+  ['u@x:p@w:5%@h', {}, { user: 'u@x', password: 'p@w:5%', host: 'h' }],
+  [
+    '/?host=a,b&password=a+b&options=-c+x=1',
+    { PGPORT: '7' },
+    { host: 'a,b', port: '7', password: 'a+b', options: '-c x=1' },
+  ],
+  ['h?ssl=true', {}, { sslmode: 'verify-full' }],
+  ['h?sslrootcert=ca', { PGSSLMODE: 'disable' }, { sslmode: 'verify-full' }],
+  ['h?sslmode=no-verify', {}, { sslmode: 'verify-full' }],
+  ['h', { PGSSLMODE: 'require' }, { sslmode: 'verify-full' }],
+  ['h?requiressl=1', { PGCHANNELBINDING: 'require' }, { sslmode: 'require', channel_binding: 'require' }],
+])('reads postgres://%s with %j', (rest, environment, expected) => {
+  expect(parseUrl(`postgres://${rest}`, environment)).toMatchObject(expected);
+});
+
+it.each([
+  'sslmode=verify_full',
+  'sslMode=require',
+  'sslmode',
+  'sslaccept=strict',
+  'gssencmode=require',
+  'requirepeer=postgres',
+  'sslcrldir=lists',
+  'sslcertmode=require',
+  'service=shop',
+  'require_auth=md5,!none',
+  'sslrootcert=system&sslmode=require',
+  'port=1,2',
+])('rejects %s', (query) => {
+  expect(() => parseUrl(`postgres://h/d?${query}`, {})).toThrow(query.split('=')[0]);
+});
