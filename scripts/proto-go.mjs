@@ -22,11 +22,19 @@ const PROTOS = [
 const USED = [
   ...['BadRequest', 'ErrorInfo', 'RetryInfo', 'FitnessService', 'PayloadService', 'QueueService.ListKeys'],
   'ScheduleService.ApplySchedules',
+  'Attempts',
   ...['Create', 'Close', 'Cancel', 'Get'].map((verb) => `GroupService.${verb}Group`),
   'GroupService.ListGroups',
-  ...['SubmitStream', 'WatchJob', 'GetJob', 'CancelJob', 'ListJobs', 'UpdateJob'].map(
-    (name) => `JobService.${name}`,
-  ),
+  ...[
+    'SubmitStream',
+    'WatchJob',
+    'GetJob',
+    'CancelJob',
+    'ListJobs',
+    'UpdateJob',
+    'RetryJob',
+    'DeleteJob',
+  ].map((name) => `JobService.${name}`),
   ...['Work', 'SaveCheckpoint', 'ListInputs'].map((name) => `WorkerService.${name}`),
 ];
 

@@ -19,10 +19,8 @@ func (w *Worker) accept(m *pb.Assignment) {
 	a := newAssignment(w, m)
 	h := w.handlers[m.Function]
 	switch {
-	case w.phase != phaseRunning:
-		w.report(a, a.release("the worker stops"))
-	case h == nil:
-		w.report(a, a.release("the worker has no handler for this function"))
+	case w.phase != phaseRunning, h == nil:
+		w.report(a, a.release())
 	default:
 		a.live, a.handler = true, h.run
 		a.ctx, a.cancel = context.WithCancelCause(w.values)
@@ -92,8 +90,8 @@ func (w *Worker) execute(a *Assignment) {
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		if a.live {
-			if errors.Is(context.Cause(a.ctx), ErrStopping) {
-				message = a.release("the worker stops")
+			if message.Kind != pb.OutcomeKind_OUTCOME_KIND_COMPLETE && errors.Is(context.Cause(a.ctx), ErrStopping) {
+				message = a.release()
 			}
 			w.end(a, context.Canceled)
 			w.report(a, message)

@@ -27,10 +27,11 @@ const (
 )
 
 // ErrRelease is returned by a handler to put its job back into the queue without counting the attempt. The job may be assigned
-// again at once, also to this worker.
+// again at once, also to this worker. A job with [AtMostOnce] fails instead.
 var ErrRelease = errors.New("gearmesh: the handler has released the job")
 
-// ErrStopping is the cause with which the context of a handler ends after [WorkerConfig.StopTimeout]. The job returns to its queue.
+// ErrStopping is the cause with which the context of a handler ends after [WorkerConfig.StopTimeout]. The job returns to its queue,
+// unless the handler succeeds within 5 s.
 var ErrStopping = errors.New("gearmesh: the worker stops")
 
 // CancelledError is the cause with which the context of a handler ends if its job is cancelled.
@@ -71,18 +72,15 @@ func (f *Failure) Error() string {
 
 func (f *Failure) Unwrap() error { return f.Err }
 
-// Permanent marks an error that a retry would not resolve. It returns nil for nil.
+// Permanent marks an error that a retry would not resolve. The job also fails if err is nil.
 func Permanent(err error) error {
-	if err == nil {
-		return nil
-	}
 	return &Failure{Err: err, Permanent: true, stack: callers()}
 }
 
-// RetryAfter sets the delay before the next attempt after an error. It returns nil for nil.
+// RetryAfter sets the delay before the next attempt after an error. The attempt also fails if err is nil.
 func RetryAfter(delay time.Duration, err error) error {
 	if err == nil {
-		return nil
+		err = &Failure{Code: "RETRY_AFTER", Err: fmt.Errorf("retry after %v", delay)}
 	}
 	return &Failure{Err: err, RetryAfter: max(delay, time.Millisecond), stack: callers()}
 }
@@ -139,7 +137,8 @@ func callers() string {
 
 // outcomeOf converts the error of a handler. ended is the cause with which its context has ended, or nil.
 func outcomeOf(err, ended error, hasKey bool) *pb.JobOutcome {
-	if errors.Is(err, ErrRelease) {
+	failure, stack := describe(err)
+	if errors.Is(err, ErrRelease) && !failure.Permanent {
 		return &pb.JobOutcome{Kind: pb.OutcomeKind_OUTCOME_KIND_RELEASE, Reason: fitText(err.Error(), messageTextMax)}
 	}
 	outcome := &pb.JobOutcome{Kind: pb.OutcomeKind_OUTCOME_KIND_FAIL}
@@ -149,12 +148,11 @@ func outcomeOf(err, ended error, hasKey bool) *pb.JobOutcome {
 			outcome.PauseKey = outcome.RetryAfter
 		}
 	}
-	if snooze, ok := errors.AsType[*SnoozeError](err); ok {
+	if snooze, ok := errors.AsType[*SnoozeError](err); ok && !failure.Permanent {
 		outcome.Kind = pb.OutcomeKind_OUTCOME_KIND_SNOOZE
 		postpone(snooze.Delay, snooze.PauseKey)
 		return outcome
 	}
-	failure, stack := describe(err)
 	if _, ok := ended.(*CancelledError); ok {
 		failure.Code, failure.Permanent = "CANCELLED", true
 	} else if ended == context.DeadlineExceeded {
@@ -184,7 +182,7 @@ func outcomeOf(err, ended error, hasKey bool) *pb.JobOutcome {
 func describe(err error) (merged Failure, stack string) {
 	var types []string
 	var typeName string
-	for queue := []error{err}; len(queue) > 0 && len(types) < 100; queue = queue[1:] {
+	for queue := []error{err}; len(queue) > 0 && len(types) < 10_000; queue = queue[1:] {
 		link := queue[0]
 		if link == nil {
 			continue

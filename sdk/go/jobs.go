@@ -66,6 +66,7 @@ type JobInfo struct {
 	// Attempt is the number of the current or latest attempt, or 0 before the first.
 	Attempt     int
 	MaxAttempts int
+	AtMostOnce  bool
 	Snoozes     int
 	Progress    Progress
 	// Log is the end of the log of the current or latest attempt.
@@ -93,6 +94,7 @@ func (c *Client) Job(ctx context.Context, id string) (*JobInfo, error) {
 		Metadata:    job.Metadata,
 		Attempt:     int(job.Attempt),
 		MaxAttempts: int(job.Retry.GetMaxAttempts()),
+		AtMostOnce:  job.GetAtMostOnce(),
 		Snoozes:     int(job.Snoozes),
 		Progress:    progressOf(job.Progress),
 		Log:         job.Log,

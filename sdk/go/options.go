@@ -72,6 +72,8 @@ type RetryPolicy struct {
 	Multiplier float64
 	// Jitter is the random variation of a backoff, as a fraction up to 1. A negative value disables the variation.
 	Jitter float64
+	// AtMostOnce is described at [AtMostOnce].
+	AtMostOnce bool
 }
 
 // Retry sets the fields of the retry policy that are not zero.
@@ -83,6 +85,7 @@ func Retry(policy RetryPolicy) Option {
 			MaxBackoff:     cmp.Or(policy.MaxBackoff, s.Retry.MaxBackoff),
 			Multiplier:     cmp.Or(policy.Multiplier, s.Retry.Multiplier),
 			Jitter:         cmp.Or(policy.Jitter, s.Retry.Jitter),
+			AtMostOnce:     policy.AtMostOnce || s.Retry.AtMostOnce,
 		}
 	}
 }
@@ -95,6 +98,10 @@ func Attempts(attempts int) Option {
 		}
 	}
 }
+
+// AtMostOnce prevents a second start. The job has one attempt, and fails if that is interrupted, for example by a deploy. It needs
+// feature level 6.
+func AtMostOnce() Option { return Retry(RetryPolicy{AtMostOnce: true}) }
 
 // Metadata adds a pair for the worker and for operators.
 func Metadata(name, value string) Option {

@@ -21,7 +21,13 @@ type outcome struct {
 	uploading bool
 }
 
-func (a *Assignment) release(reason string) *pb.JobOutcome {
+// release returns the outcome for a job that this worker does not finish. It needs the mutex.
+func (a *Assignment) release() *pb.JobOutcome {
+	reason := "the worker stops"
+	if !a.started {
+		// With this reason, the cluster also queues a job again that must never start twice.
+		reason = "NOT_STARTED"
+	}
 	return &pb.JobOutcome{Kind: pb.OutcomeKind_OUTCOME_KIND_RELEASE, Reason: reason}
 }
 

@@ -184,6 +184,15 @@ func (c *converter) retry(policy RetryPolicy, background bool) *pb.RetryPolicy {
 // policy fills the gaps of a background job's policy with values that retry for about a day. They are marked as fallbacks, so the
 // defaults of the function replace them.
 func (c *converter) policy(p RetryPolicy, background bool) *pb.RetryPolicy {
+	if p.Attempts == int(pb.Attempts_ATTEMPTS_AT_MOST_ONCE) {
+		c.fail(fmt.Errorf("Retry.Attempts: %d is out of range", p.Attempts))
+	}
+	if p.AtMostOnce {
+		if p.Attempts != 0 && p.Attempts != 1 {
+			c.fail(fmt.Errorf("option AtMostOnce: the job has 1 attempt, not %d", p.Attempts))
+		}
+		p.Attempts = int(pb.Attempts_ATTEMPTS_AT_MOST_ONCE)
+	}
 	var fallbacks uint32
 	if background && p.Attempts == 0 {
 		p.Attempts, fallbacks = 36, fallbacks|fallbackAttempts

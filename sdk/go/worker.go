@@ -285,7 +285,7 @@ func (w *Worker) releaseAll(evenStarted bool) {
 	for _, a := range w.running {
 		if a.live && (evenStarted || !a.started) {
 			w.end(a, ErrStopping)
-			w.report(a, a.release("the worker stops"))
+			w.report(a, a.release())
 		}
 	}
 }

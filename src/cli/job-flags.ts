@@ -1,11 +1,12 @@
 import type { Complete } from '../base/fields.js';
-import type { JobOptions, JobRules, Priority } from '../client/index.js';
+import type { JobOptions, JobRules, Priority, RetryPolicy } from '../client/index.js';
 import type { CliCommand } from './command.js';
 import { addRetryFlags, type RetryFlags, retryOfFlags } from './retry-flags.js';
 import { duration, ifAnyGiven, metadataEntry, oneOf } from './values.js';
 
 /** Flags that describe a job, of a submission or of a schedule. */
 export interface JobFlags extends RetryFlags {
+  readonly atMostOnce?: boolean;
   readonly file?: string;
   readonly key?: string;
   readonly priority?: Priority;
@@ -25,6 +26,10 @@ export function addJobFlags(command: CliCommand): CliCommand {
     )
     .option('-p, --priority <PRIORITY>', 'Priority: high, normal or low.', oneOf('high', 'normal', 'low'));
   return addRetryFlags(command)
+    .option(
+      '--at-most-once',
+      'Never start the job twice: it has one attempt, and fails if that is interrupted.',
+    )
     .option('--run-timeout <DURATION>', 'Longest duration of an attempt.', duration)
     .option('--keep <DURATION>', 'How long the job and its result are kept after the job ends.', duration)
     .option('--content-type <TYPE>', 'Media type of the payload.')
@@ -40,10 +45,16 @@ type NoFlag = 'traceparent';
 type OwnFlag = 'id' | 'uniqueKey' | 'runAt' | 'delayMs' | 'startDeadline' | keyof JobRules;
 
 export function optionsOfJobFlags(flags: JobFlags): Complete<JobOptions, NoFlag | OwnFlag> {
+  const retry: RetryPolicy = {
+    ...retryOfFlags(flags),
+    // In the update of a schedule, each of the two flags replaces the other.
+    ...(flags.atMostOnce && { atMostOnce: true, maxAttempts: flags.attempts ?? 1 }),
+    ...(!flags.atMostOnce && flags.attempts! > 1 && { atMostOnce: false }),
+  };
   return {
     key: flags.key,
     priority: flags.priority,
-    retry: ifAnyGiven(retryOfFlags(flags)),
+    retry: ifAnyGiven(retry),
     runTimeoutMs: flags.runTimeout,
     resultRetentionMs: flags.keep,
     contentType: flags.contentType,

@@ -39,7 +39,9 @@ export function addRetryFlags(
     );
 }
 
-export function retryOfFlags<Value>(flags: RetryFlags<Value>): Record<keyof RetryPolicy, Value | undefined> {
+export function retryOfFlags<Value>(
+  flags: RetryFlags<Value>,
+): Record<Exclude<keyof RetryPolicy, 'atMostOnce'>, Value | undefined> {
   return {
     maxAttempts: flags.attempts,
     initialBackoffMs: flags.backoff,

@@ -39,7 +39,7 @@ export function roughDuration(ms: number): string {
 /** For example "5 attempts within about 15s; backoff 1s to 5m, multiplier 2, jitter 0.2". */
 export function retryText(policy: RetryPolicy): string {
   const { maxAttempts = 1, initialBackoffMs = 0, maxBackoffMs = 0, multiplier = 1, jitter = 0 } = policy;
-  if (maxAttempts === 1) return 'none';
+  if (maxAttempts === 1) return policy.atMostOnce ? 'none; starts at most once' : 'none';
   const isEndless = maxAttempts > ATTEMPTS_MAX;
   const attempts = isEndless ? 'any number of attempts' : counted(maxAttempts, 'attempt');
   if (maxBackoffMs === 0) return `${attempts} without backoff`;

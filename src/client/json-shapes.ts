@@ -119,6 +119,7 @@ export function jobJson(job: JobInfo, full: boolean): object {
     place: placeJson(job.place),
     attempt: job.attempt,
     max_attempts: job.retry.maxAttempts ?? null,
+    at_most_once: job.retry.atMostOnce === true,
     retry: {
       initial_backoff_ms: job.retry.initialBackoffMs ?? null,
       max_backoff_ms: job.retry.maxBackoffMs ?? null,
@@ -334,6 +335,7 @@ export function scheduleJson(schedule: ScheduleInfo, full: boolean): object {
     key: schedule.key,
     unique_key: schedule.uniqueKey,
     max_attempts: schedule.retry?.maxAttempts ?? null,
+    at_most_once: schedule.retry?.atMostOnce === true,
     created_at: iso(schedule.createdAt),
     next_at: iso(schedule.nextAt),
     last_at: iso(schedule.lastAt),

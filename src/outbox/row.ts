@@ -72,7 +72,7 @@ export function parseOptions(text: string): RowOptions {
       value === null ? undefined : checked(`options.${name}`, value, KINDS[name as keyof RowOptions]);
   }
   for (const [name, value] of Object.entries((options.retry ?? {}) as RetryPolicy))
-    checked(`options.retry.${name}`, value, 'number');
+    checked(`options.retry.${name}`, value, name === 'atMostOnce' ? 'any' : 'number');
   for (const [name, value] of Object.entries(options.metadata ?? {}))
     checked(`options.metadata.${name}`, value, 'string');
   // `submitMany` would reject all its jobs for one that it cannot convert.

@@ -45,6 +45,7 @@ const FIELDS: Readonly<Record<string, string>> = {
   unique: 'job.unique_key',
   priority: 'job.priority',
   attempts: 'job.retry.max_attempts',
+  'at-most-once': 'job.retry.max_attempts',
   backoff: 'job.retry.initial_backoff',
   'backoff-max': 'job.retry.max_backoff',
   'backoff-multiplier': 'job.retry.multiplier',
@@ -173,11 +174,14 @@ function readSchedule(value: unknown, path: Path, report: Report): Complete<Decl
   };
   const retry = {
     maxAttempts: section.number('attempts', 'whole number', 1),
+    atMostOnce: section.choice('at-most-once', 'true', 'false') === 'true' || undefined,
     initialBackoffMs: section.duration('backoff', 1),
     maxBackoffMs: section.duration('backoff-max', 1),
     multiplier: section.number('backoff-multiplier', 'number', 1),
     jitter: section.number('backoff-jitter', 'number', 0),
   };
+  if (retry.atMostOnce && retry.maxAttempts! > 1)
+    section.problem('attempts', 'must be 1 or absent with at-most-once');
   const { payload } = section.values;
   if (payload === null) section.problem('payload', 'has no value');
   checkPayload(section, payload, 0);

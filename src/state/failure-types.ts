@@ -8,8 +8,14 @@ export const STACK_BYTES_MAX = 16 * 1024;
 export const LOG_BYTES_MAX = 64 * 1024;
 export const CHECKPOINT_BYTES_MAX = 64 * 1024;
 
+/** `RetryPolicy.maxAttempts` of a job that has one attempt and never starts twice. Nodes reject it below `AT_MOST_ONCE_LEVEL`. */
+export const AT_MOST_ONCE = 1_000_001;
+export const AT_MOST_ONCE_LEVEL = 6;
+/** Reason of a release which declares that no work on the job has begun. */
+export const UNSTARTED_REASON = 'NOT_STARTED';
+
 export interface RetryPolicy {
-  /** Number of attempts, the first included. 0: the default. */
+  /** Number of attempts, the first included, or `AT_MOST_ONCE`. 0: the default. */
   readonly maxAttempts: number;
   readonly initialBackoffMs: number;
   readonly maxBackoffMs: number;
@@ -57,7 +63,7 @@ export type DefaultName = (typeof DEFAULT_NAMES)[number];
 export type QueueDefaults = { readonly [Name in DefaultName]?: number | undefined };
 
 export interface JobError {
-  /** Chosen by the worker, or one of TIMEOUT, LEASE_LOST, WORKER_LOST, EXPIRED, CANCELLED. */
+  /** Chosen by the worker, or one of TIMEOUT, LEASE_LOST, WORKER_LOST, INTERRUPTED, EXPIRED, CANCELLED. */
   readonly code: string;
   readonly message: string;
   readonly details: Uint8Array;

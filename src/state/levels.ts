@@ -39,6 +39,7 @@
  * - 6, open until the next release:
  *   - A released attempt does not count in the total `started`: functions store `startsUndone`.
  *   - A job that started for a Gearman worker, but did not reach it, returns to its place and costs no attempt.
+ *   - Jobs with `AT_MOST_ONCE` attempts, which are never reserved, and fail where other jobs are released.
  *   - The tombstone of a job has a digest of its namespace, which conditions check.
  *   - The commands `scheduleWithin`, `leaseWithdraw` and `sessionAttachFrom`.
  *   - The command `noteFollow`, and its time in `meta`. A restored or recovered cluster has no recorded backup.

@@ -2,6 +2,7 @@ import { firstAtLeast } from '../base/search.js';
 import { loseLease, WORKER_LOST } from './jobs/attempts.js';
 import { holderOf, isUndelivered } from './jobs/leases.js';
 import { recordOf } from './jobs/record.js';
+import { isAtMostOnce } from './jobs/retry-policy.js';
 import { stopPoll, updateAvailability } from './matching/availability.js';
 import type { Session } from './matching/class.js';
 import { clearGrace, removeIfDone } from './matching/classes.js';
@@ -57,6 +58,8 @@ export function releaseUnclaimed(state: State, sweep: Sweep): boolean {
     const next = state.jobs.next(session.held, seq);
     if (isClaimed(sweep.tokens, token)) {
       sweep.cursor = token;
+    } else if (isAtMostOnce(job) && isUndelivered(state, session, job)) {
+      loseLease(state, seq, 'released', null, true);
     } else {
       loseLease(state, seq, 'released', job.isAcknowledged ? WORKER_LOST : null);
     }

@@ -201,6 +201,8 @@ export interface JobView extends AssignedJob {
   /** Number of clients that wait for the end of the job. Counts only clients that submitted it with `waits`. */
   readonly waiters: number;
   readonly retry: RetryPolicy;
+  /** True if the job never starts twice. */
+  readonly atMostOnce?: boolean | undefined;
   readonly startDeadlineWall: number;
   readonly retentionMs: number;
   /** The newest unsuccessful attempts, at most `Settings.attemptsKept`, then the running or successful attempt. */

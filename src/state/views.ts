@@ -11,7 +11,7 @@ import { attemptsIn } from './jobs/history.js';
 import { runTimeoutOf } from './jobs/leases.js';
 import { findRecord, type JobRecord, recordOf } from './jobs/record.js';
 import { checkpointOf } from './jobs/reports.js';
-import { maxAttemptsOf, retryOf } from './jobs/retry-policy.js';
+import { isAtMostOnce, maxAttemptsOf, retryOf } from './jobs/retry-policy.js';
 import { waiterCount } from './jobs/waiters.js';
 import type { Session } from './matching/class.js';
 import type { State } from './state.js';
@@ -73,6 +73,7 @@ export function jobView(state: State, seq: number): Complete<JobView> | null {
     foreground: (job.flags & FLAG_FOREGROUND) !== 0,
     waiters: waiterCount(extras),
     retry: retryOf(state, job),
+    atMostOnce: isAtMostOnce(job) || undefined,
     startDeadlineWall: extras?.startDeadlineWall ?? 0,
     retentionMs: job.ownRetentionMs,
     attempts: hasAttempt ? [...history, lastAttempt(state, job, log)] : history,

@@ -5,7 +5,7 @@ import type { JobSpec } from '../../proto/gen/gearmesh/v1/job.js';
 import { Assignment, type JobOutcome, Input as WireInput } from '../../proto/gen/gearmesh/v1/worker.js';
 import { decodePayload, encodePayload, type PayloadInput } from '../client/common/payload.js';
 import type { JobOptions, JobProgress } from '../client/common/types.js';
-import { toTimestamp } from '../client/jobs/convert.js';
+import { fromRetry, toTimestamp } from '../client/jobs/convert.js';
 import { functionName, type JobDefinition } from '../client/jobs/definition.js';
 import type { ResultHost } from '../client/results/result.js';
 import { encodeCheckpoint } from '../worker/checkpoints.js';
@@ -91,7 +91,8 @@ export async function attempt(
   const outcome = thrown?.type ?? 'succeeded';
   const mayRetry =
     outcome === 'failed' ? sent.retryable && ctx.attempt < ctx.maxAttempts : outcome !== 'succeeded';
-  const willRetry = mayRetry && ctx.aborted === null;
+  const isInterrupted = outcome === 'released' && fromRetry(spec.retry).atMostOnce;
+  const willRetry = mayRetry && !isInterrupted && ctx.aborted === null;
   return {
     sent,
     report: { outcome, error: thrown?.error, willRetry, retryAfterMs: thrown?.retryAfterMs, ...ctx.recorded },
@@ -106,7 +107,7 @@ function assignmentOf(spec: JobSpec, namespace: string, options: RunHandlerOptio
     namespace,
     leaseToken: 1,
     attempt: options.attempt ?? 1,
-    maxAttempts: options.maxAttempts ?? (spec.retry?.maxAttempts || MAX_ATTEMPTS),
+    maxAttempts: options.maxAttempts ?? (fromRetry(spec.retry).maxAttempts || MAX_ATTEMPTS),
     snoozes: options.snoozes ?? 0,
     createdAt: toTimestamp('createdAt', new Date()),
     nominalAt: toTimestamp('nominalAt', options.nominalAt),

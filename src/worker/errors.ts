@@ -1,4 +1,5 @@
 import { warnOfUnknown } from '../client/common/known-options.js';
+import { isError, property } from './values.js';
 
 /** Thrown by a handler if a retry would fail too. The job fails without further attempts. */
 export class NonRetryableError extends Error {
@@ -72,7 +73,7 @@ export function checkedDelay(delayMs: number, name = 'delayMs'): number {
 
 /**
  * Thrown by a handler to return the job to its queue without counting the attempt. The job may be assigned again at once, also to
- * this worker.
+ * this worker. A job with `atMostOnce` fails instead.
  */
 export class ReleaseJob extends Error {
   override name = 'ReleaseJob';
@@ -84,7 +85,7 @@ export class ReleaseJob extends Error {
  * - `cancelled`: the job was cancelled. An outcome still counts if the handler finishes within the cancel grace period.
  * - `timeout`: the run timeout of the job has passed.
  * - `lease-lost`: the job no longer belongs to this worker. Its outcome is ignored.
- * - `stopping`: the worker stops, and the job returns to its queue.
+ * - `stopping`: the worker stops. The job returns to its queue if the handler throws, and succeeds if it returns within 5 s.
  */
 export class JobAbortedError extends Error {
   override name = 'JobAbortedError';
@@ -96,8 +97,55 @@ export class JobAbortedError extends Error {
   }
 }
 
+/** Reason of a release which declares that no work on the job has begun. */
+export const NOT_STARTED = 'NOT_STARTED';
+
+/** Marks the release of a job whose work has not begun. */
+export function unstarted<Release extends ReleaseJob>(release: Release): Release {
+  return Object.assign(release, { code: NOT_STARTED });
+}
+
+/** The errors that decide an outcome. Of several in one AggregateError, the first in this list applies. */
+const DECISIVE = { NonRetryableError, RetryAfter, Snooze, ReleaseJob };
+type Kind = keyof typeof DECISIVE;
+const KINDS = Object.keys(DECISIVE) as Kind[];
+
+/** Unlike the classes, this key is the same in each copy of the package. */
+const KIND = Symbol.for('gearmesh.outcome');
+for (const kind of KINDS) Object.defineProperty(DECISIVE[kind].prototype, KIND, { value: kind });
+
+/** Copies of releases up to 0.3.0 have no mark, so their errors are recognised by their names. */
+function kindOf(value: unknown): Kind | undefined {
+  if (!isError(value)) return undefined;
+  const name = property(value, KIND) ?? property(value, 'name');
+  return KINDS.find((kind) => kind === name);
+}
+
+/** Limits the search in errors that wrap one another. */
+const WRAPPED_MAX = 10_000;
+
+/** Returns the outermost error that decides the outcome: the value, a `cause`, or a part of an AggregateError or SuppressedError. */
+export function decisiveError(thrown: unknown): { kind: Kind; error: Error } | undefined {
+  const seen = new Set<unknown>();
+  for (let level = [thrown]; level.length > 0 && seen.size < WRAPPED_MAX; ) {
+    const errors = level.filter(isError).filter((error) => !seen.has(error) && seen.add(error));
+    for (const kind of KINDS) {
+      const error = errors.find((one) => kindOf(one) === kind);
+      if (error !== undefined) return { kind, error };
+    }
+    try {
+      level = errors.flatMap((error) =>
+        ['cause', 'errors', 'error', 'suppressed'].flatMap((name) => property(error, name)),
+      );
+    } catch {
+      // A list of errors cannot be read.
+      break;
+    }
+  }
+  return undefined;
+}
+
 /** Throws a value that a handler has returned by mistake. As a result, it would let the job succeed. */
 export function throwIfOutcome(value: unknown): void {
-  if (!(value instanceof Error)) return;
-  if ([NonRetryableError, RetryAfter, Snooze, ReleaseJob].some((type) => value instanceof type)) throw value;
+  if (isError(value) && decisiveError(value) !== undefined) throw value;
 }

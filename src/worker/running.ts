@@ -16,7 +16,7 @@ import { toDuration } from '../client/jobs/convert.js';
 import type { JobDefinition } from '../client/jobs/definition.js';
 import { bytesSource, toBytesOrSource } from '../client/payloads/source.js';
 import { Checkpoints } from './checkpoints.js';
-import { checkedDelay, JobAbortedError, RetryAfter, throwIfOutcome } from './errors.js';
+import { checkedDelay, JobAbortedError, NOT_STARTED, RetryAfter, throwIfOutcome } from './errors.js';
 import { checkStep, Inputs } from './inputs.js';
 import { Job, type JobContext, type LaterOptions } from './job.js';
 import { JobLog } from './job-log.js';
@@ -63,6 +63,8 @@ export class Running implements JobContext {
   live = true;
   /** True after the start of the job was reported. Its payload may still be loading. */
   begun = false;
+  /** True once the handler was called. */
+  isCalled = false;
   /** Reason with which the signal was aborted. Null: not aborted. */
   aborted: JobAbortedError | null = null;
   /** Null until the handler logs. */
@@ -280,7 +282,7 @@ export class Running implements JobContext {
 
   /** Returns the outcome of a handler that threw an error. */
   outcomeOf({ type, code, message, stack, details, retryable, retryAfterMs, pausesKey }: Thrown): JobOutcome {
-    if (type === 'released') return this.release(message);
+    if (type === 'released') return this.release(code === NOT_STARTED ? code : message);
     const retryAfter = toDuration(retryAfterMs);
     const pauseKey = pausesKey && this.job.key !== '' ? retryAfter : undefined;
     if (type === 'snoozed') return { ...this.#outcome(OutcomeKind.SNOOZE), retryAfter, pauseKey };

@@ -2,9 +2,9 @@ import { isUint8Array } from 'node:util/types';
 import { GearmeshError } from '../client/common/errors.js';
 import { bytesOf, type PayloadStream } from '../client/common/payload.js';
 import { PayloadStreamError } from '../client/payloads/source.js';
-import { NonRetryableError, ReleaseJob, RetryAfter, Snooze } from './errors.js';
+import { decisiveError } from './errors.js';
 import { stackOf } from './stack.js';
-import { describe, isA, property, text } from './values.js';
+import { describe, isA, isError, property, text } from './values.js';
 
 /** Longest retry delay that the cluster accepts, milliseconds. */
 const RETRY_DELAY_MS_MAX = 365 * 86_400_000;
@@ -47,32 +47,33 @@ export function readThrown(given: unknown): Thrown {
   // If the handler returns a stream, the errors of this stream arrive as the cause of a PayloadStreamError.
   const thrown = isA(given, PayloadStreamError) ? given.cause : given;
   const source = asError(thrown);
-  const details = property(source, 'details');
+  const { kind, error: decisive = source } = decisiveError(thrown) ?? {};
+  const details = property(decisive, 'details');
   const tooLarge = isA(thrown, GearmeshError) && property(thrown, 'reason') === 'PAYLOAD_TOO_LARGE';
   const code = tooLarge
     ? 'PAYLOAD_TOO_LARGE'
-    : text(property(source, 'code')) || text(property(source, 'name'));
-  const message = text(property(source, 'message'));
-  const delays = isA(thrown, RetryAfter) || isA(thrown, Snooze);
-  const delay = delays ? property(thrown, 'delayMs') : undefined;
-  const type = isA(thrown, ReleaseJob) ? 'released' : isA(thrown, Snooze) ? 'snoozed' : 'failed';
+    : text(property(decisive, 'code')) || text(property(decisive, 'name'));
+  const message = text(property(source, 'message')) || text(property(decisive, 'message'));
+  const delays = kind === 'RetryAfter' || kind === 'Snooze';
+  const delay = delays ? property(decisive, 'delayMs') : undefined;
+  const type = kind === 'ReleaseJob' ? 'released' : kind === 'Snooze' ? 'snoozed' : 'failed';
   return {
     error: thrown === given ? source : asError(given),
     code,
     message,
     stack: type === 'failed' ? stackOf(thrown, code, message) : '',
     details: isUint8Array(details) ? copyOf(details) : undefined,
-    retryable: !(tooLarge || isA(thrown, NonRetryableError) || isA(thrown, UnsendableError)),
+    retryable: !(tooLarge || kind === 'NonRetryableError' || isA(thrown, UnsendableError)),
     retryAfterMs:
       typeof delay === 'number' && delay >= 0 ? Math.min(Math.ceil(delay), RETRY_DELAY_MS_MAX) : undefined,
     type,
-    pausesKey: delays && property(thrown, 'pauseKey') === true,
+    pausesKey: delays && property(decisive, 'pauseKey') === true,
   };
 }
 
 /** Returns the value if it is an error with a readable message, otherwise a new error that describes it. Never throws. */
 export function asError(thrown: unknown): Error {
-  if (!isA(thrown, Error)) return new Error(describe(thrown), { cause: thrown });
+  if (!isError(thrown)) return new Error(describe(thrown), { cause: thrown });
   const message = property(thrown, 'message');
   if (typeof message === 'string') return thrown;
   const error = new Error(message === undefined ? '' : describe(message), { cause: thrown });

@@ -1,5 +1,5 @@
 /** Reads values of a handler. No function throws, even if a getter, proxy trap or conversion of the value does. */
-import { inspect } from 'node:util';
+import { inspect, types } from 'node:util';
 
 export function isA<T>(value: unknown, type: abstract new (...args: never[]) => T): value is T {
   try {
@@ -9,7 +9,12 @@ export function isA<T>(value: unknown, type: abstract new (...args: never[]) => 
   }
 }
 
-export function property(of: object, name: string): unknown {
+/** Also true for an error of another realm, such as the errors of Node.js in a test of Jest. */
+export function isError(value: unknown): value is Error {
+  return typeof value === 'object' && (isA(value, Error) || types.isNativeError(value));
+}
+
+export function property(of: object, name: PropertyKey): unknown {
   try {
     return Reflect.get(of, name);
   } catch {

@@ -20,7 +20,7 @@ import type { JobDefinition } from '../client/jobs/definition.js';
 import { INLINE_BYTES, PAYLOAD_BYTES_MAX } from '../client/submission/large.js';
 import { Connection } from './connection.js';
 import { Credit } from './credit.js';
-import { JobAbortedError } from './errors.js';
+import { JobAbortedError, NOT_STARTED } from './errors.js';
 import { Functions } from './functions.js';
 import { LargeTransfers } from './large.js';
 import type { HandlerMiddleware } from './middleware.js';
@@ -259,8 +259,8 @@ export class Worker extends EventEmitter<WorkerEvents> {
 
   /**
    * Stops accepting jobs and waits for the running ones. After `timeoutMs` the signals of the remaining jobs are aborted.
-   * Each of these jobs returns to its queue when its handler has ended, or after 5 s. Resolves when the session is closed, or after
-   * a few more seconds if no node answers.
+   * A handler that returns within 5 s still succeeds; the other jobs return to their queues. Resolves when the session is closed, or
+   * after a few more seconds if no node answers.
    */
   stop(options: StopOptions = {}): Promise<void> {
     warnOfUnknown('worker.stop', options, { timeoutMs: true });
@@ -381,9 +381,7 @@ export class Worker extends EventEmitter<WorkerEvents> {
     const isFull = this.#credit.isExcessive && this.#running.size >= this.#concurrency;
     if (this.#phase !== 'running' || handler === undefined || isFull) {
       running.finish();
-      let why = isFull ? 'the worker has lowered its concurrency' : STOPS;
-      if (handler === undefined) why = 'the worker has no handler for this function';
-      this.#outcomes.add(running, running.release(why), 'released');
+      this.#outcomes.add(running, running.release(NOT_STARTED), 'released');
       if (this.#phase === 'running') this.#credit.add(1);
       return;
     }
@@ -404,8 +402,9 @@ export class Worker extends EventEmitter<WorkerEvents> {
         this.#reporter.job(reportOf(running, 'started'));
         if (running.job.needsFetch) await running.job.fetch();
       }
-      const result = running.live ? await handler(running.job, running) : undefined;
-      if (running.aborted?.kind === 'stopping') this.#releaseJob(running);
+      running.isCalled = running.live && running.aborted?.kind !== 'stopping';
+      const result = running.isCalled ? await handler(running.job, running) : undefined;
+      if (!running.isCalled) this.#releaseJob(running);
       if (running.live) {
         const completed = running.complete(result as PayloadInput | PayloadStream | undefined);
         outcome = completed instanceof Promise ? await completed : completed;
@@ -454,7 +453,7 @@ export class Worker extends EventEmitter<WorkerEvents> {
   /** Returns a job to its queue, because the worker stops. */
   #releaseJob(running: Running): void {
     if (!running.live) return;
-    const release = running.release(STOPS);
+    const release = running.release(running.isCalled ? STOPS : NOT_STARTED);
     running.abort('stopping', STOPS);
     running.finish();
     this.#outcomes.add(running, release, 'released');

@@ -6,8 +6,12 @@ import { mayBeCurrent } from './register.js';
 const LOSS_CODES: ReadonlySet<string> = new Set(['WORKER_LOST', 'TIMEOUT', 'LEASE_LOST']);
 
 /** True if an attempt can end with this error code without a report of its worker. */
-export function isLossCode(code: string): boolean {
-  return LOSS_CODES.has(code);
+export function isLossCode(code: string, atMostOnce = false): boolean {
+  return LOSS_CODES.has(code) || (atMostOnce && code === 'INTERRUPTED');
+}
+
+export function isAtMostOnce(history: JobHistory): boolean {
+  return history.creators.some((one) => one.atMostOnce);
 }
 
 /** The defaults that the function may have had while the job was live. Null: none. */

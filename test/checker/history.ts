@@ -42,6 +42,8 @@ export interface SubmittedJob {
   readonly startDeadline: number;
   /** Largest number of attempts; 0: the cluster's default. */
   readonly maxAttempts: number;
+  /** True if the job must never start twice. */
+  readonly atMostOnce?: boolean;
   /** True if the submitter did not choose `maxAttempts`, so that a default of the function replaces it. */
   readonly isFallback?: boolean;
   /** Retention period after the end of the job, in milliseconds; -1: the cluster's default. */
@@ -169,6 +171,8 @@ export interface Interrupted {
 /** A worker reported the outcome of an attempt. `not-applied` with the error LEASE_LOST: the report came too late. */
 export interface Settle extends Call {
   readonly type: 'settle';
+  /** True for a release which declares that the work has not begun. */
+  readonly isUnstarted?: boolean;
   readonly job: string;
   /** 0 if the protocol does not show it (Gearman). */
   readonly token: number;
@@ -270,6 +274,7 @@ export const RULES = [
   'early',
   'late-start',
   'attempts',
+  'started-twice',
   'retention',
   'same-id',
   'all-or-nothing',

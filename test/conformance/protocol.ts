@@ -6,18 +6,29 @@ export interface Greeting {
 }
 
 export type Request =
-  | { do: 'submit'; function: string; payload: string; key?: string; debounce?: string; fork?: true }
+  | {
+      do: 'submit';
+      function: string;
+      payload: string;
+      key?: string;
+      debounce?: string;
+      at_most_once?: true;
+      fork?: true;
+    }
   | { do: 'run'; function: string; payload: string }
   | { do: 'call'; input: Greeting };
+
+export type Wrap = 'cause' | 'group';
 
 export type Step =
   | { how: 'progress'; done: number; total: number }
   | { how: 'log'; text: string }
   | { how: 'checkpoint'; value: string }
   | { how: 'return'; result: string }
-  | { how: 'throw' | 'panic' | 'permanent'; message: string }
-  | { how: 'retry'; ms: number; pause_key: boolean }
-  | { how: 'snooze'; ms: number };
+  | { how: 'throw' | 'panic' | 'permanent'; message: string; wrap?: Wrap }
+  | { how: 'retry'; ms: number; pause_key: boolean; wrap?: Wrap }
+  | { how: 'snooze'; ms: number; wrap?: Wrap }
+  | { how: 'exit' };
 
 export type Command =
   | (Request & { ref: number })

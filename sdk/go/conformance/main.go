@@ -5,8 +5,10 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"math"
 	"os"
+	"runtime"
 	"sync"
 	"time"
 
@@ -26,6 +28,8 @@ type command struct {
 	StopMs      int `json:"stop_ms"`
 	Token       uint64
 	How         string
+	Wrap        string
+	AtMostOnce  bool `json:"at_most_once"`
 	Done, Total int64
 	Text        string
 	Value       []byte
@@ -135,6 +139,9 @@ func call(client *gearmesh.Client, c command) (field string, value any, err erro
 		return "output", output, err
 	}
 	options := []gearmesh.Option{gearmesh.Key(c.Key)}
+	if c.AtMostOnce {
+		options = append(options, gearmesh.AtMostOnce())
+	}
 	if c.Debounce != "" {
 		options = append(options, gearmesh.Debounce(c.Debounce, time.Second, 0))
 	}
@@ -203,14 +210,26 @@ func obey(ctx context.Context, job *gearmesh.Job[[]byte]) ([]byte, error) {
 			case "panic":
 				panic(c.Message)
 			case "permanent":
-				return nil, gearmesh.Permanent(errors.New(c.Message))
+				return nil, c.wrapped(gearmesh.Permanent(errors.New(c.Message)))
 			case "retry":
-				return nil, &gearmesh.Failure{Err: errors.New("later"), RetryAfter: delay, PauseKey: c.PauseKey}
+				return nil, c.wrapped(&gearmesh.Failure{Err: errors.New("later"), RetryAfter: delay, PauseKey: c.PauseKey})
 			case "snooze":
-				return nil, gearmesh.Snooze(delay)
+				return nil, c.wrapped(gearmesh.Snooze(delay))
+			case "exit":
+				runtime.Goexit()
 			}
 		}
 	}
+}
+
+func (c command) wrapped(err error) error {
+	switch c.Wrap {
+	case "cause":
+		return fmt.Errorf("wrapper: %w", err)
+	case "group":
+		return errors.Join(err)
+	}
+	return err
 }
 
 func why(cause error) string {

@@ -119,6 +119,9 @@ func RunHandler[In, Out any](
 func (a Attempt[In]) assignment(t testing.TB, c *cluster) *pb.Assignment {
 	t.Helper()
 	s := c.submissions[0]
+	if s.Retry.AtMostOnce {
+		s.Retry.Attempts = 1
+	}
 	m := &pb.Assignment{
 		LeaseToken:  1,
 		JobId:       s.ID,

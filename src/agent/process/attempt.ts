@@ -1,3 +1,4 @@
+import { unstarted } from '../../worker/errors.js';
 import {
   type Job,
   type JobContext,
@@ -155,7 +156,7 @@ export class Attempt {
     if (this.interruption !== undefined) return this.interruption;
     const reported = this.#reported && { ...this.#reported, message: this.#reported.message || errorTail };
     if (end === null) return reported && errorOf(reported);
-    if (end.kind === 'not-started') return new HostFault(end.reason);
+    if (end.kind === 'not-started') return unstarted(new HostFault(end.reason));
     if (end.kind === 'bad-parameter')
       return errorOf({ code: 'BAD_PARAMETER', message: end.reason, isFinal: end.isFinal });
     const exit = failureOf({ ...end, errorTail });

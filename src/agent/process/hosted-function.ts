@@ -1,3 +1,4 @@
+import { unstarted } from '../../worker/errors.js';
 import { ReleaseJob, Snooze } from '../../worker/index.js';
 import { log } from '../launcher/log.js';
 import type { FunctionPlan } from '../launcher/messages.js';
@@ -114,7 +115,8 @@ export class HostedFunction {
 
   #dispatch(): void {
     for (const [attempt, settle] of this.#waiting) {
-      if (this.#offered === 0) settle(new ReleaseJob(`the function is ${this.#state()} on this host`));
+      if (this.#offered === 0)
+        settle(unstarted(new ReleaseJob(`the function is ${this.#state()} on this host`)));
       else {
         const copy = this.#pool?.free();
         if (this.#running >= this.plan.atOnce || (this.#pool !== undefined && copy === undefined)) return;

@@ -160,8 +160,8 @@ export interface JobEnd {
   /** Number of the last attempt; 0 if none began. */
   readonly attempt: number;
   /**
-   * Code for programs: set by the worker, or TIMEOUT, LEASE_LOST, WORKER_LOST, EXPIRED, CANCELLED, SKIPPED, NOT_NEEDED or
-   * SUPERSEDED.
+   * Code for programs: set by the worker, or TIMEOUT, LEASE_LOST, WORKER_LOST, INTERRUPTED, EXPIRED, CANCELLED, SKIPPED,
+   * NOT_NEEDED or SUPERSEDED.
    */
   readonly errorCode: string;
   readonly errorMessage: string;

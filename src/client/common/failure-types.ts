@@ -8,6 +8,11 @@
 export interface RetryPolicy {
   /** Attempts in total, the first included: 1 to 10,000; 1 disables retries. Default 5. */
   readonly maxAttempts?: number;
+  /**
+   * True: the job never starts twice. It has one attempt, and fails if that is interrupted, for example by a deploy. Needs feature
+   * level 6.
+   */
+  readonly atMostOnce?: boolean;
   /** Delay before the second attempt, milliseconds. Up to 365 days. Default 1,000. */
   readonly initialBackoffMs?: number;
   /**
@@ -75,7 +80,7 @@ export interface Failures {
 }
 
 /** Values for the jobs of a function whose submissions set none. Where a value is absent, the setting of the cluster applies. */
-export interface QueueDefaults extends RetryPolicy {
+export interface QueueDefaults extends Omit<RetryPolicy, 'atMostOnce'> {
   readonly runTimeoutMs?: number;
   /** Time for which a job is kept after it has succeeded, expired or been cancelled, milliseconds. 0: deleted at once. */
   readonly retentionMs?: number;

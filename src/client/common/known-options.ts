@@ -27,6 +27,7 @@ export const ENDPOINT_ORDERS = ['listed', 'random', 'leader'] as const;
 export const SECURITY_OPTIONS: Known<SecurityOptions> = { tls: true, token: true, credentials: true };
 export const RETRY_OPTIONS: Flat<RetryPolicy> = {
   maxAttempts: true,
+  atMostOnce: true,
   initialBackoffMs: true,
   maxBackoffMs: true,
   multiplier: true,

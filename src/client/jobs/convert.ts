@@ -5,6 +5,7 @@ import {
   type Node as WireNode,
 } from '../../../proto/gen/gearmesh/v1/cluster.js';
 import {
+  Attempts,
   ConditionState,
   type After as WireAfter,
   type Attempt as WireAttempt,
@@ -155,10 +156,14 @@ export function toPriority(priority: Priority | undefined): WirePriority {
 
 function toRetry(retry: ReturnType<typeof retryOf>): WireRetry | undefined {
   if (retry === undefined) return undefined;
-  const { maxAttempts = 0 } = retry;
-  if (maxAttempts !== maxAttempts >>> 0) throw new RangeError(`${maxAttempts} is not a number of attempts`);
+  const { maxAttempts = 0, atMostOnce = false } = retry;
+  if (maxAttempts !== maxAttempts >>> 0 || maxAttempts === Attempts.AT_MOST_ONCE)
+    throw new RangeError(`${maxAttempts} is not a number of attempts`);
+  if (typeof atMostOnce !== 'boolean') throw new TypeError('retry.atMostOnce: expected true or false');
+  if (atMostOnce && maxAttempts > 1)
+    throw new RangeError(`a job that starts at most once has 1 attempt, not ${maxAttempts}`);
   return {
-    maxAttempts,
+    maxAttempts: atMostOnce ? Attempts.AT_MOST_ONCE : maxAttempts,
     initialBackoff: toDuration(retry.initialBackoffMs),
     maxBackoff: toDuration(retry.maxBackoffMs),
     multiplier: retry.multiplier ?? 0,
@@ -260,13 +265,17 @@ export function fromJobError(error: WireJobError | undefined): JobErrorInfo | un
     : { code: error.code, message: error.message, details: error.details, stack: error.stack };
 }
 
-export function fromRetry(retry: WireRetry | undefined): RetryPolicy {
+export function fromRetry(
+  retry: WireRetry | undefined,
+  atMostOnce = retry?.maxAttempts === Attempts.AT_MOST_ONCE,
+): RetryPolicy {
   return {
     maxAttempts: retry?.maxAttempts,
     initialBackoffMs: fromDuration(retry?.initialBackoff),
     maxBackoffMs: fromDuration(retry?.maxBackoff),
     multiplier: retry?.multiplier,
     jitter: retry?.jitter,
+    ...(atMostOnce && { atMostOnce, maxAttempts: 1 }),
   };
 }
 
@@ -317,12 +326,12 @@ export function fromAfter({ jobId, groupId, on, state }: WireAfter): AfterInfo {
   };
 }
 
-export function fromJob(job: Exhaustive<WireJob, keyof JobInfo>): JobInfo {
+export function fromJob(job: Exhaustive<WireJob, keyof JobInfo, 'atMostOnce'>): JobInfo {
   return {
     ...job,
     state: fromState(job.state),
     priority: fromPriority(job.priority),
-    retry: fromRetry(job.retry),
+    retry: fromRetry(job.retry, job.atMostOnce),
     runTimeoutMs: fromDuration(job.runTimeout),
     startDeadline: fromTimestamp(job.startDeadline),
     resultRetentionMs: fromDuration(job.resultRetention),

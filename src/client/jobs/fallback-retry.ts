@@ -6,7 +6,7 @@ const FALLBACK_RETRY = Symbol('fallbackRetry');
 
 /** Bits of `RetryPolicy.fallbacks` in the protocol. */
 const BITS = { maxAttempts: 1, initialBackoffMs: 2, maxBackoffMs: 4, multiplier: 8, jitter: 16 } as const;
-const NAMES = Object.keys(BITS) as (keyof RetryPolicy)[];
+const NAMES = Object.keys(BITS) as (keyof typeof BITS)[];
 
 /** Returns options of a job that give it this fallback. */
 export function fallbackRetry(policy: RetryPolicy): object {
@@ -49,6 +49,7 @@ export function unchosen(all: RetryPolicy, chosen: RetryPolicy): RetryPolicy {
 
 /** In the protocol, 0 stands for an absent value, except for `jitter`. */
 function isSet(policy: RetryPolicy | undefined, name: keyof RetryPolicy): boolean {
+  if (name === 'maxAttempts' && policy?.atMostOnce) return true;
   const value = policy?.[name];
   return value !== undefined && (value !== 0 || name === 'jitter');
 }

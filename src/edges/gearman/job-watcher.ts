@@ -11,6 +11,7 @@ const NO_EXCEPTION: ReadonlySet<string> = new Set([
   'TIMEOUT',
   'LEASE_LOST',
   'WORKER_LOST',
+  'INTERRUPTED',
   'EXPIRED',
   'CANCELLED',
 ]);

@@ -172,6 +172,7 @@ export function toJob(
     uniqueKey: job.uniqueKey,
     foreground: job.foreground,
     retry: toRetry(job.retry),
+    atMostOnce: job.atMostOnce,
     runTimeout: toDurationIfSet(job.runTimeoutMs),
     startDeadline: toTimestampIfSet(job.startDeadlineWall),
     resultRetention: job.retentionMs < 0 ? undefined : toDuration(job.retentionMs),

@@ -1,7 +1,7 @@
 /** Steps of calls on jobs that gRPC and plain HTTP have in common. */
 import type { Assignment, JobReadOptions, NodeApi } from '../../node/contract/interface.js';
 import { GearmeshError } from '../../state/errors.js';
-import type { JobView, Outcome } from '../../state/types.js';
+import { type JobView, type Outcome, UNSTARTED_REASON } from '../../state/types.js';
 
 /** Reads the job from this node. If it is not found or `check` returns an error, reads it again with linearizable consistency. */
 export async function findJob(
@@ -24,9 +24,13 @@ export async function findJob(
 }
 
 /** Returns jobs that did not reach their worker to their queues. If that fails, their leases expire. */
-export async function releaseAll(api: NodeApi, assignments: readonly Assignment[]): Promise<void> {
+export async function releaseAll(
+  api: NodeApi,
+  assignments: readonly Assignment[],
+  reason = UNSTARTED_REASON,
+): Promise<void> {
   const releases = assignments.map(({ token, job }) => {
-    const outcome: Outcome = { kind: 'release', seq: 0, token, reason: 'the client disconnected' };
+    const outcome: Outcome = { kind: 'release', seq: 0, token, reason };
     return api.settle(job.namespace, job.id, outcome, {});
   });
   await Promise.allSettled(releases);

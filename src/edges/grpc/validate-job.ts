@@ -6,6 +6,7 @@ import type { NodeApi } from '../../node/contract/interface.js';
 import type { GearmeshError } from '../../state/errors.js';
 import {
   ALL_FALLBACKS,
+  AT_MOST_ONCE,
   FALLBACK,
   FOLLOWED_RETENTION_MS_MIN,
   type JobSpec,
@@ -119,8 +120,13 @@ function retryPolicy(checker: Checker, settings: Settings, retry: ProtoRetry): R
       checker.add('retry.max_backoff', `is shorter than initial_backoff (${initialBackoffMs} milliseconds)`);
     }
   }
+  const isAtMostOnce = retry.maxAttempts === AT_MOST_ONCE;
+  if (isAtMostOnce && ((retry.fallbacks ?? 0) & FALLBACK.maxAttempts) !== 0)
+    checker.add('retry.fallbacks', 'cannot include ATTEMPTS_AT_MOST_ONCE');
   return {
-    maxAttempts: checker.count('retry.max_attempts', retry.maxAttempts, 0, ATTEMPTS_MAX),
+    maxAttempts: isAtMostOnce
+      ? AT_MOST_ONCE
+      : checker.count('retry.max_attempts', retry.maxAttempts, 0, ATTEMPTS_MAX),
     initialBackoffMs,
     maxBackoffMs,
     multiplierPermille:

@@ -143,7 +143,14 @@ function jobRow(context: ViewContext, job: JobView): JobRow {
 /** Fields of a job that its page gets in another form, and fields that the page does not show. */
 type Reshaped = 'payloadBlob' | 'contentType' | 'resultBlob' | 'resultContentType' | 'finishedWall' | 'held';
 type Internal = 'seq' | 'token' | 'session' | 'waiters' | 'createdUs' | 'startedUs';
-type LeftOut = 'scheduleId' | 'foreground' | 'retry' | 'runTimeoutMs' | 'retentionMs' | 'dataCount';
+type LeftOut =
+  | 'scheduleId'
+  | 'foreground'
+  | 'retry'
+  | 'atMostOnce'
+  | 'runTimeoutMs'
+  | 'retentionMs'
+  | 'dataCount';
 type ShownJob = Exhaustive<JobView, keyof JobDetail, Reshaped | Internal | LeftOut>;
 
 export function jobDetail(context: ViewContext, id: string, namespace: string | undefined): JobDetail {

@@ -12,6 +12,8 @@ import type {
 } from '../../state/interface.js';
 import { limitReached } from '../../state/limits.js';
 import {
+  AT_MOST_ONCE,
+  AT_MOST_ONCE_LEVEL,
   type BlobRef,
   DEFAULT_SETTINGS,
   type FailureGroup,
@@ -194,9 +196,11 @@ export abstract class NodeCalls implements NodeApi {
     const running = this.requireDiskSpace();
     const parts = callParts(running);
     const { level } = parts.core;
-    if (level >= GROUP_LEVEL) return submit(parts, namespace, specs, options);
+    if (level >= AT_MOST_ONCE_LEVEL) return submit(parts, namespace, specs, options);
     return submitBelowLevel(parts, namespace, specs, options, (spec) => {
-      if (spec.relations !== undefined)
+      if (spec.retry?.maxAttempts === AT_MOST_ONCE)
+        return levelError(running, AT_MOST_ONCE_LEVEL, 'at-most-once');
+      if (spec.relations !== undefined && level < GROUP_LEVEL)
         return levelError(running, GROUP_LEVEL, 'a group, a condition or a rule for a unique key');
       return spec.key && level < FLOW_LEVEL ? levelError(running, FLOW_LEVEL, 'a key') : null;
     });

@@ -2,6 +2,7 @@ import { ICU_ZONE_DATA } from '../../base/zone-data.js';
 import type { Command } from '../../state/commands/declare.js';
 import { setZone } from '../../state/commands/zone.js';
 import { GearmeshError } from '../../state/errors.js';
+import { AT_MOST_ONCE, AT_MOST_ONCE_LEVEL } from '../../state/types.js';
 import type { CallOptions, ChangeResult } from '../contract/interface.js';
 import type { Operation } from '../contract/operations/operation.js';
 import type { NodeOptions } from '../contract/options.js';
@@ -43,10 +44,12 @@ export class OperationCalls {
     const { command, target = {}, feature = 'this call', timings = [] } = plan;
     // Called again after each wait, because the node may have stopped or restarted its engine.
     const running = plan.needsDiskSpace === true ? requireDiskSpace : requireOpen;
-    if (running().booted.core.level < command.level) {
+    const isAtMostOnce = plan.jobs?.some((job) => job?.retry?.maxAttempts === AT_MOST_ONCE);
+    const level = Math.max(command.level, isAtMostOnce ? AT_MOST_ONCE_LEVEL : 0);
+    if (running().booted.core.level < level) {
       // Another node may just have raised the level.
       await running().engine.reads.linearizable(call.signal);
-      needsLevel(running(), command.level, feature);
+      needsLevel(running(), level, isAtMostOnce ? 'at-most-once' : feature);
     }
     const { scheduleSummary, wall } = running().booted.core;
     const zones: Command[] = [];

@@ -55,6 +55,8 @@ export function attachSession(
     secretDigest: secretDigest(o.secret),
     held: o.heldTokens,
   };
+  // `isUndelivered` relies on this.
+  if (core.session(o.session)?.reserves) engine.sessions.acknowledgeNow(o.session);
   const fenced = sessionAttachFrom({ ...request, epoch: core.session(o.session)?.epoch ?? 1 });
   return proposeForAnswer(engine.proposals, core.level >= fenced.level ? fenced : sessionAttach(request), {
     explain: (error) =>

@@ -426,9 +426,9 @@ export class LocalSession implements WorkerSession {
   }
 
   /** Acknowledges older leases in the log. Must be called about once a second. */
-  acknowledge(): void {
+  acknowledge(ageMs = ACK_AFTER_MS): void {
     const { core, clock } = this.#parts;
-    this.#acknowledgeUntil(clock.monotonicMs() - ACK_AFTER_MS);
+    this.#acknowledgeUntil(clock.monotonicMs() - ageMs);
     for (const token of this.#progressLogged.keys()) {
       if (core.seqOfToken(token) === 0) this.#progressLogged.delete(token);
     }

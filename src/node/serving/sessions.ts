@@ -102,6 +102,11 @@ export class Sessions {
     for (const session of this.#local.values()) session.acknowledge();
   }
 
+  /** Writes all acknowledgements of a session to the log. */
+  acknowledgeNow(id: number): void {
+    this.#local.get(id)?.acknowledge(0);
+  }
+
   drain(reason: string): void {
     for (const session of this.#local.values()) {
       session.prepareToLeave();

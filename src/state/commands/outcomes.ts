@@ -17,7 +17,7 @@ import { removeCheckpoint } from '../jobs/reports.js';
 import { matchLater } from '../matching/availability.js';
 import { removeIfDone } from '../matching/classes.js';
 import type { State } from '../state.js';
-import type { JobError, Refusal } from '../types.js';
+import { type JobError, type Refusal, UNSTARTED_REASON } from '../types.js';
 import { grant } from './sessions.js';
 
 /** The outcome being applied; reused for the next one. */
@@ -32,6 +32,7 @@ const reported = {
   /** Also the delay of a snooze. */
   retryAfterMs: 0,
   pauseKeyMs: 0,
+  isUnstarted: false,
   error: null as JobError | null,
 };
 
@@ -76,7 +77,7 @@ export function outcomes(state: State, reader: ByteReader): void {
     } else if (kind === OUTCOME.snooze) {
       reported.retryAfterMs = readCount(reader);
     } else if (kind === OUTCOME.release) {
-      reader.string();
+      reported.isUnstarted = reader.string() === UNSTARTED_REASON;
     } else {
       throw new MalformedBytesError(`unknown outcome kind ${kind}`);
     }
@@ -166,7 +167,7 @@ function applyOutcome(state: State, seq: number): void {
     endCancelled(state, job);
   } else if (reported.kind === OUTCOME.release) {
     if (reserved) returnUnstarted(state, job, isAhead);
-    else requeueReleased(state, job, isUndelivered(state, session, job));
+    else requeueReleased(state, job, isUndelivered(state, session, job), reported.isUnstarted);
   } else if (reported.kind === OUTCOME.snooze) {
     snooze(state, job, reported.retryAfterMs);
   } else {

@@ -14,7 +14,7 @@ import { addToTotal, enterState, NOT_STARTED } from './lifecycle.js';
 import { queue, returnReserved, schedule } from './queueing.js';
 import { type JobRecord, recordOf } from './record.js';
 import { recordAttempt } from './reports.js';
-import { retryOf } from './retry-policy.js';
+import { isAtMostOnce, retryOf } from './retry-policy.js';
 import { NO_WAITERS_LEFT } from './waiters.js';
 
 /*
@@ -36,6 +36,12 @@ function lostLease(code: string, message: string, retryAfterMs: number): LostLea
 export const WORKER_LOST = lostLease('WORKER_LOST', 'the worker was lost', -1);
 
 export const LEASE_ENDED = lostLease('LEASE_LOST', 'the lease ended before an outcome came', -1);
+
+const INTERRUPTED: JobError = {
+  code: 'INTERRUPTED',
+  message: 'the attempt was interrupted, and the job must not start twice: check its effects before a retry',
+  details: NO_BYTES,
+};
 
 export const TIMED_OUT = lostLease('TIMEOUT', 'the run timeout passed', 0);
 
@@ -96,9 +102,14 @@ export function endCancelled(state: State, job: JobRecord): void {
 
 /**
  * Queues a released job again, and counts neither its attempt nor its start. The caller must have ended its lease. The job goes to the
- * end of the queue of its priority, or to its previous place if it did not reach its worker (`isUndelivered`).
+ * end of the queue of its priority, or to its previous place if it did not reach its worker (`isUndelivered`). A job that must
+ * never start twice fails instead, unless it is certain that its work has not begun.
  */
-export function requeueReleased(state: State, job: JobRecord, keepsPlace = false): void {
+export function requeueReleased(state: State, job: JobRecord, keepsPlace = false, isUnstarted = false): void {
+  if (isAtMostOnce(job) && !keepsPlace && !isUnstarted) {
+    failAttempt(state, job, INTERRUPTED, false, 0);
+    return;
+  }
   uncountStart(state, job.fn);
   if (!undoAttempt(state, job)) return;
   if (!keepsPlace) waitAgain(state, job, 0, 'queued');

@@ -8,6 +8,7 @@ import { clearTimer, setTimer } from './due.js';
 import { FLAG_ACKED, FLAG_AHEAD, RUNNING } from './fields.js';
 import { addToTotal, enterState, rank, unrank } from './lifecycle.js';
 import { type JobRecord, recordOf } from './record.js';
+import { isAtMostOnce } from './retry-policy.js';
 
 /*
  * Sessions get jobs under a lease (see lifecycle.ts for all states of a job). Usually the lease starts an attempt at once.
@@ -19,10 +20,11 @@ import { type JobRecord, recordOf } from './record.js';
 
 /**
  * Assigns a job that is in no list to a session, which must be able to take it. The job starts a new attempt. If the session
- * reserves its jobs and its worker is not idle, the job is reserved instead.
+ * reserves its jobs and its worker is not idle, the job is reserved instead. A job that must never start twice is not reserved,
+ * because a worker gets a reserved job before its start is in the log.
  */
 export function assign(state: State, session: Session, job: JobRecord): void {
-  if (session.reserves && !session.startsAtOnce) {
+  if (session.reserves && !session.startsAtOnce && !isAtMostOnce(job)) {
     reserve(state, session, job);
     return;
   }
@@ -54,8 +56,8 @@ export function uncountStart(state: State, fn: FunctionState): void {
 }
 
 /**
- * True if a job started for a session that reserves, and did not reach its worker. Valid only at a release or a detach, before which
- * the node acknowledges all jobs that it has delivered.
+ * True if a job started for a session that reserves, and did not reach its worker. Valid only at a release, a detach or an attach,
+ * before which the node acknowledges all jobs that it has delivered.
  */
 export function isUndelivered(state: State, session: Session, job: JobRecord): boolean {
   return (

@@ -1,6 +1,6 @@
 import { withFallbacks } from '../shared-formats.js';
 import type { State } from '../state.js';
-import { ENDLESS_RETRY, FALLBACK, REPAIR_LEVEL, type RetryPolicy } from '../types.js';
+import { AT_MOST_ONCE, ENDLESS_RETRY, FALLBACK, REPAIR_LEVEL, type RetryPolicy } from '../types.js';
 import { FLAG_ENDLESS } from './fields.js';
 import type { JobRecord } from './record.js';
 
@@ -25,6 +25,11 @@ export function retryToStore(state: State, retry: RetryPolicy | null): RetryPoli
   return retry === null || state.level >= REPAIR_LEVEL ? retry : withFallbacks(retry, 0);
 }
 
+/** True if the job must never start twice. */
+export function isAtMostOnce(job: JobRecord): boolean {
+  return job.extras?.retry?.maxAttempts === AT_MOST_ONCE;
+}
+
 function ownRetry(job: JobRecord): RetryPolicy | null {
   if ((job.flags & FLAG_ENDLESS) !== 0) return ENDLESS_RETRY;
   return job.extras?.retry ?? null;
@@ -37,6 +42,7 @@ function preferred(job: JobRecord, own: RetryPolicy | null, name: keyof typeof F
 
 /** As `retryOf(state, job).maxAttempts`, without creating an object. */
 export function maxAttemptsOf(state: State, job: JobRecord): number {
+  if (isAtMostOnce(job)) return 1;
   const own = ownRetry(job);
   return (
     preferred(job, own, 'maxAttempts') ||

@@ -3,6 +3,7 @@ import { FLAG_AHEAD } from '../jobs/fields.js';
 import { reserve } from '../jobs/leases.js';
 import { unqueue } from '../jobs/lifecycle.js';
 import { recordOf } from '../jobs/record.js';
+import { isAtMostOnce } from '../jobs/retry-policy.js';
 import type { State } from '../state.js';
 import { matchLater, updateAvailability } from './availability.js';
 import type { Session } from './class.js';
@@ -31,6 +32,7 @@ export function fillAhead(state: State, session: Session, count: number): void {
     const job = recordOf(state, fn.head(priority, state.jobs));
     // Deadlines and conditions end a queued job as "not started".
     if (job.ties !== null || (job.extras?.startDeadlineWall ?? 0) !== 0) return;
+    if (isAtMostOnce(job)) return;
     state.assignmentsLeft--;
     state.pages.touch(job.page);
     unqueue(state, job);

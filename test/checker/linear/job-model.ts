@@ -74,6 +74,7 @@ export interface JobTraits {
   readonly maxAttempts: number;
   /** Smallest number of attempts after which the job may have failed. */
   readonly fewestAttempts: number;
+  readonly atMostOnce?: boolean;
   readonly mayExpire: boolean;
   readonly mayBeAbandoned: boolean;
   /** True if a schedule created the job, so it can exist without a submission. */
@@ -173,7 +174,7 @@ export class JobModel implements Model<JobState, JobCall> {
       case 'failed': {
         const hasNoAttemptsLeft = mayBeAbandoned || attempt >= fewestAttempts;
         return !from.cancelling &&
-          isLossCode(errorCode) &&
+          isLossCode(errorCode, this.#traits.atMostOnce) &&
           hasNoAttemptsLeft &&
           attempt >= leastAttempts(from, 'running')
           ? [end]
@@ -228,7 +229,8 @@ export class JobModel implements Model<JobState, JobCall> {
     const { maxAttempts, fewestAttempts, mayBeAbandoned } = this.#traits;
     if (outcome === 'release' || outcome === 'snooze') {
       const back = waiting(outcome === 'snooze' ? 'scheduled' : 'queued', Math.max(0, attempt - 1));
-      return mayBeAbandoned ? [back, end('cancelled')] : [back];
+      const interrupted = outcome === 'release' && this.#traits.atMostOnce ? [end('failed')] : [];
+      return [back, ...interrupted, ...(mayBeAbandoned ? [end('cancelled')] : [])];
     }
     const after: JobState[] = [];
     if (call.retryable && attempt < maxAttempts) after.push(waiting('scheduled', attempt));

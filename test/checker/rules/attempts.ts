@@ -1,6 +1,6 @@
-import { maxAttemptsOf } from '../ending.js';
+import { isAtMostOnce, maxAttemptsOf } from '../ending.js';
 import type { Lease, Violation } from '../history.js';
-import type { JobHistories, JobHistory } from '../job-history.js';
+import { type JobHistories, type JobHistory, mayHaveApplied } from '../job-history.js';
 import { describeEvent, violation } from '../text.js';
 
 /**
@@ -8,7 +8,27 @@ import { describeEvent, violation } from '../text.js';
  * or never reached its worker, does not count, so the same number may occur again.
  */
 export function attempts(history: JobHistory, { guarantees }: JobHistories): Violation[] {
-  return [...tooMany(history, maxAttemptsOf(history, guarantees)), ...wrongSteps(history)];
+  return [
+    ...tooMany(history, maxAttemptsOf(history, guarantees)),
+    ...wrongSteps(history),
+    ...secondStarts(history),
+  ];
+}
+
+/** A job that must never start twice gets a further lease only after a retry, a snooze, or a release before its work. */
+function secondStarts(history: JobHistory): Violation[] {
+  if (!isAtMostOnce(history)) return [];
+  const known = history.leases.filter((one) => one.token > 0);
+  return known.slice(1).flatMap((next, i) => {
+    const before = known[i]!;
+    const isReturned = history.settles.some(
+      (one) =>
+        one.token === before.token && mayHaveApplied(one) && (one.outcome === 'snooze' || one.isUnstarted),
+    );
+    if (isReturned || before.token === next.token || history.retriedBefore(next.at)) return [];
+    const text = `${history.job} must start at most once: ${describeEvent(before)}, then ${describeEvent(next)}`;
+    return [violation('started-twice', text, before, next)];
+  });
 }
 
 function tooMany(history: JobHistory, limit: number): Violation[] {

@@ -47,6 +47,14 @@ export function eventsOf({ method }: Call, response: unknown): JobEvent[] {
 }
 
 export const CLIENT: Record<string, Scenario> = {
+  async 'at-most-once'(scene) {
+    const nodes = await scene.scripted();
+    const adapter = await scene.adapter(nodes.environment);
+    await adapter.ask({ do: 'submit', function: 'f', payload: '', at_most_once: true });
+    const jobs = await scene.jobs();
+    await scene.rule(() => expect(jobs).toMatchObject([{ retry: { atMostOnce: true, maxAttempts: 1 } }]));
+  },
+
   async 'job-id'(scene) {
     const nodes = await scene.scripted();
     const sent = submissions(nodes);

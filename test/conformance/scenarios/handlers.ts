@@ -82,6 +82,61 @@ export const HANDLERS: Record<string, Scenario> = {
     }
   },
 
+  async 'wrapped-errors'(scene) {
+    const w = await Working.start(scene);
+    for (const wrap of ['cause', 'group'] as const) {
+      const outcomes = [
+        await outcomeOf(w, { how: 'permanent', message: 'stolen', wrap }),
+        await outcomeOf(w, { how: 'retry', ms: DELAY_MS, pause_key: false, wrap }),
+        await outcomeOf(w, { how: 'snooze', ms: DELAY_MS, wrap }),
+      ];
+      await scene.rule(() =>
+        expect(outcomes, wrap).toMatchObject([
+          { kind: FAIL, retryable: false },
+          { kind: FAIL, retryable: true, retryAfter: DELAY },
+          { kind: SNOOZE, retryAfter: DELAY },
+        ]),
+      );
+    }
+  },
+
+  async exit(scene) {
+    const w = await Working.start(scene, { concurrency: 2 });
+    const neighbour = await w.job();
+    await scene.rule(async () => {
+      expect(await outcomeOf(w, { how: 'exit' })).toMatchObject({ kind: FAIL, retryable: true });
+      await w.credit(3);
+      for (const token of [await w.job(), neighbour]) {
+        w.adapter.finish(token);
+        expect((await w.stream.outcome(token)).kind).toBe(COMPLETE);
+      }
+    });
+  },
+
+  async 'late-success'(scene) {
+    const w = await Working.start(scene, { stopMs: 50 });
+    const token = await w.job();
+    w.adapter.send({ do: 'stop' });
+    await w.adapter.event('aborted', { token, why: 'stopping' });
+    w.adapter.finish(token);
+    await scene.rule(async () => expect((await w.stream.outcome(token)).kind).toBe(COMPLETE));
+    await w.adapter.event('stopped');
+  },
+
+  async 'not-started'(scene) {
+    const w = await Working.start(scene, { stopMs: 50 });
+    const token = await w.job();
+    w.adapter.send({ do: 'stop' });
+    await w.adapter.event('aborted', { token, why: 'stopping' });
+    const unstarted = await w.stream.outcome(w.stream.assign());
+    w.adapter.step(token, { how: 'throw', message: 'interrupted' });
+    const started = await w.stream.outcome(token);
+    await scene.rule(() => {
+      expect(unstarted).toMatchObject({ kind: OutcomeKind.RELEASE, reason: 'NOT_STARTED' });
+      expect(started.reason).not.toBe('NOT_STARTED');
+    });
+  },
+
   async delays(scene) {
     const w = await Working.start(scene);
     const retry = { kind: FAIL, retryable: true, retryAfter: DELAY };

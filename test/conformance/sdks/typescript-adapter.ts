@@ -5,7 +5,7 @@ import { createInterface } from 'node:readline';
 import * as v from 'valibot';
 import { Client, defineJob, type GearmeshError, JobEndedError } from '../../../src/client/index.js';
 import { type Handler, NonRetryableError, Snooze, Worker } from '../../../src/worker/index.js';
-import type { Command, Event, Request, Step } from '../protocol.js';
+import type { Command, Event, Request, Step, Wrap } from '../protocol.js';
 
 const greet = defineJob('greet', { input: v.object({ name: v.string(), numbers: v.array(v.number()) }) });
 
@@ -54,17 +54,24 @@ const handler: Handler = async (job, ctx) => {
       case 'return':
         return bytes(step.result);
       case 'permanent':
-        throw new NonRetryableError(step.message);
+        throw wrapped(new NonRetryableError(step.message), step.wrap);
       case 'retry':
-        throw ctx.later({ afterMs: step.ms, pauseKey: step.pause_key });
+        throw wrapped(ctx.later({ afterMs: step.ms, pauseKey: step.pause_key }), step.wrap);
       case 'snooze':
-        throw new Snooze(step.ms);
+        throw wrapped(new Snooze(step.ms), step.wrap);
+      case 'exit':
+        return Promise.reject();
       default:
         throw new Error(step.message);
     }
   }
   return undefined;
 };
+
+function wrapped(cause: Error, wrap?: Wrap): Error {
+  if (wrap === undefined) return cause;
+  return wrap === 'cause' ? new Error('wrapper', { cause }) : new AggregateError([cause]);
+}
 
 function offer(name: string): void {
   if (name !== greet.name) worker.handle(name, handler);
@@ -84,7 +91,10 @@ async function answer(request: Request): Promise<object> {
   if (request.do === 'run')
     return { result: base64(await (await client.run(request.function, payload).result).bytes()) };
   const debounce = request.debounce === undefined ? undefined : { key: request.debounce, ms: 1_000 };
-  return { id: (await client.submit(request.function, payload, { key: request.key, debounce })).jobId };
+  const retry = request.at_most_once && { atMostOnce: true };
+  return {
+    id: (await client.submit(request.function, payload, { key: request.key, debounce, retry })).jobId,
+  };
 }
 
 async function execute(command: Command): Promise<void> {

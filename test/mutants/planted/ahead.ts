@@ -9,6 +9,12 @@ const BUGS = [
     'return !job.fn.isClosed && job.fn.flow',
     'return job.fn.flow',
   ],
+  [
+    'at-most-once jobs are reserved ahead',
+    'gets a job that must never',
+    'if (isAtMostOnce(job)) return;',
+    '',
+  ],
   ['jobs ahead are never returned', 'returns the jobs behind', 'this.returnAhead(true);', '{}'],
   ['returned jobs keep their credit', 'returns the jobs behind', 'session.assigned -= jobs.length;', ''],
   [

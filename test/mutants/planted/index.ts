@@ -1,6 +1,7 @@
 import type { Mutant } from '../mutant.js';
 import { ACCESS } from './access.js';
 import { AHEAD } from './ahead.js';
+import { AT_MOST_ONCE } from './at-most-once.js';
 import { BACKUPS } from './backups.js';
 import { CONSENSUS } from './consensus.js';
 import { CORE } from './core.js';
@@ -30,5 +31,6 @@ export const MUTANTS: readonly Mutant[] = [
   ...BACKUPS,
   ...MEMBERS,
   ...AHEAD,
+  ...AT_MOST_ONCE,
   ...SICK,
 ];

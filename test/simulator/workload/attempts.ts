@@ -1,5 +1,5 @@
 import type { Assignment, OutcomeResult, SessionOutcome } from '../../../src/node/index.js';
-import type { BlobRef, Outcome } from '../../../src/state/types.js';
+import { type BlobRef, type Outcome, UNSTARTED_REASON } from '../../../src/state/types.js';
 import type { Settle } from '../../checker/history.js';
 import type { SeededRandom } from '../random.js';
 import type { Reply, WorkloadContext } from './context.js';
@@ -87,7 +87,13 @@ export function outcomeOf(
         dataCount: 0,
       };
     case 'release':
-      return { kind: 'release', jobId: job, token, reason: 'simulated', pauseKeyMs };
+      return {
+        kind: 'release',
+        jobId: job,
+        token,
+        reason: token % 2 === 0 ? UNSTARTED_REASON : 'simulated',
+        pauseKeyMs,
+      };
     case 'snooze':
       return {
         kind: 'snooze',
@@ -132,6 +138,7 @@ export function recordOutcome(
     job: outcome.jobId,
     token: showsToken ? outcome.token : 0,
     outcome: outcome.kind,
+    ...(outcome.kind === 'release' && outcome.reason === UNSTARTED_REASON && { isUnstarted: true }),
     ...(outcome.kind === 'snooze' && { delayMs: outcome.delayMs }),
     result: outcome.kind === 'complete' ? textOf(outcome.result, outcome.resultBlob) : '',
     retryable: outcome.kind === 'fail' && outcome.retryable === true,

@@ -1,6 +1,8 @@
 import { UlidSource } from '../../../src/base/ulid.js';
 import { CORRECTED_LEVEL } from '../../../src/state/levels.js';
 import {
+  AT_MOST_ONCE,
+  AT_MOST_ONCE_LEVEL,
   type BlobRef,
   ENDLESS_RETRY,
   type JobSpec,
@@ -65,7 +67,9 @@ export class SpecSource {
     const retention = key.startsWith(GUEST) ? { retentionMs: this.#random.pick([200, 2_000]) } : {};
     const plain = this.create({ key, ...retention, ...fields });
     const isTraced = plain.seed % 3 === 0 && this.#context.hasLevel(CORRECTED_LEVEL);
-    const spec = isTraced ? withSpan(plain, 0) : plain;
+    let spec = isTraced ? withSpan(plain, 0) : plain;
+    if (spec.retry?.maxAttempts === 1 && spec.seed % 2 === 0 && this.#context.hasLevel(AT_MOST_ONCE_LEVEL))
+      spec = { ...spec, retry: { ...spec.retry, maxAttempts: AT_MOST_ONCE } };
     this.#context.ledger.add(spec, world.now);
     return spec;
   }

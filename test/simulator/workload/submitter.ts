@@ -1,5 +1,5 @@
 import type { SubmitResult } from '../../../src/node/index.js';
-import { FALLBACK, type JobSpec } from '../../../src/state/types.js';
+import { AT_MOST_ONCE, FALLBACK, type JobSpec } from '../../../src/state/types.js';
 import type { Submit, SubmittedJob } from '../../checker/history.js';
 import type { SimNode } from '../cluster.js';
 import type { SeededRandom } from '../random.js';
@@ -152,6 +152,7 @@ function requestOf(spec: JobSpec, begin: number): SubmittedJob {
     due: spec.delayMs > 0 ? begin + spec.delayMs : virtualTime(spec.runAtWall),
     startDeadline: virtualTime(spec.startDeadlineWall),
     maxAttempts: spec.retry?.maxAttempts ?? 0,
+    ...(spec.retry?.maxAttempts === AT_MOST_ONCE && { maxAttempts: 1, atMostOnce: true }),
     isFallback: ((spec.retry?.fallbacks ?? 0) & FALLBACK.maxAttempts) !== 0,
     retentionMs: spec.retentionMs,
     waits: spec.waits ?? false,

@@ -218,6 +218,11 @@ describe('lease-order', () => {
 });
 
 describe('attempts', () => {
+  it('rejects a second lease of a job that must start at most once', () => {
+    const once = submit('a', [0, 10], { maxAttempts: 1, atMostOnce: true });
+    rejects('started-twice', [once, lease('a', 20, 1), lease('a', 40, 2)]);
+  });
+
   const firstAttempt = [submit('a', [0, 10]), lease('a', 20, 1)];
 
   it('rejects more attempts than the limit of the job', () => {

@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import type { Assignment, SessionPort, WorkerSession } from '../../../src/node/index.js';
-import type { JobSpec, JobView } from '../../../src/state/types.js';
+import { AT_MOST_ONCE, ENDLESS_RETRY, type JobSpec, type JobView } from '../../../src/state/types.js';
 import type { SimNode } from '../../simulator/cluster.js';
 import { unique } from '../state/group-fixture.js';
 import { jobSpec } from './parts.js';
@@ -140,6 +140,15 @@ describe.each([
     expect(seqsAhead()).toContain(61);
     await drain(worker);
     expect(worker.payloads).toEqual(numbers(200).toSpliced(60, 0, 'urgent'));
+  });
+
+  it('rule: reserved ahead - gets a job that must never start twice only after its start', async () => {
+    const retry = { ...ENDLESS_RETRY, maxAttempts: AT_MOST_ONCE, fallbacks: 0 };
+    await fill((seq) => (seq === 150 ? { retry } : {}));
+    const worker = await QuickWorker.open(node, { stopsAt: () => false }, reserves);
+    await fixture.until(() => job(200).state === 'succeeded');
+    expect(worker.payloads).toEqual(numbers(200));
+    expect([worker.got[148]!.job.state, worker.got[149]!.job.state]).toEqual(['queued', 'running']);
   });
 
   it('rule: reserved ahead - gets no job after a pause', async () => {

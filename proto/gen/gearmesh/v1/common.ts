@@ -89,6 +89,18 @@ export enum JobView {
   FULL = 2,
 }
 
+/** Special values of `RetryPolicy.max_attempts` in a JobSpec. */
+export enum Attempts {
+  /** UNSPECIFIED - The default number of attempts. */
+  UNSPECIFIED = 0,
+  /**
+   * AT_MOST_ONCE - One attempt, and the job never starts twice: if its lease ends after a worker may have received it, the job fails, where
+   * other jobs return to their queues. Only a snooze and RetryJob start it again. Rejected with WRONG_STATE below feature level 6,
+   * and with INVALID_FIELD by nodes of releases up to 0.3.0, which would ignore a new field.
+   */
+  AT_MOST_ONCE = 1000001,
+}
+
 /** Reason why a queued job cannot start, even if a worker is free. */
 export enum HeldReason {
   /** UNSPECIFIED - Never sent. */
@@ -157,7 +169,7 @@ export interface Blob {
  * applies (see SetQueueDefaults), else that of the cluster. The exception is `jitter`, for which zero means no variation.
  */
 export interface RetryPolicy {
-  /** Maximum number of attempts, including the first: 1 disables retries. 1 to 10,000. Default 5. */
+  /** Maximum number of attempts, including the first: 1 disables retries. 1 to 10,000, or ATTEMPTS_AT_MOST_ONCE. Default 5. */
   maxAttempts: number;
   /** Backoff before the second attempt. 1 ms to 365 days. Default 1 s. */
   initialBackoff:
@@ -195,7 +207,7 @@ export interface RetryPolicy {
 export interface JobError {
   /**
    * Error code for programs, 1 to 255 bytes. Chosen by the worker, or one of the codes of the cluster: TIMEOUT, LEASE_LOST,
-   * WORKER_LOST, EXPIRED, CANCELLED, SKIPPED, NOT_NEEDED, SUPERSEDED.
+   * WORKER_LOST, INTERRUPTED, EXPIRED, CANCELLED, SKIPPED, NOT_NEEDED, SUPERSEDED.
    */
   code: string;
   /** Description of the error in plain text. Up to 4 KiB. */
@@ -439,6 +451,8 @@ export interface Job {
   after: After[];
   /** Id of the group of which the job is a member. Empty: none. */
   groupId: string;
+  /** True if the job was submitted with ATTEMPTS_AT_MOST_ONCE. `retry.max_attempts` is then 1. */
+  atMostOnce?: boolean | undefined;
 }
 
 export interface Job_MetadataEntry {
@@ -1358,6 +1372,7 @@ function createBaseJob(): Job {
     unacknowledged: false,
     after: [],
     groupId: "",
+    atMostOnce: undefined,
   };
 }
 
@@ -1506,6 +1521,9 @@ export const Job: MessageFns<Job> = {
     }
     if (message.groupId !== "") {
       writer.uint32(306).string(message.groupId);
+    }
+    if (message.atMostOnce !== undefined) {
+      writer.uint32(440).bool(message.atMostOnce);
     }
     return writer;
   },
@@ -1910,6 +1928,14 @@ export const Job: MessageFns<Job> = {
             message.groupId = reader.string(true);
             continue;
           }
+          case 55: {
+            if (tag !== 440) {
+              break;
+            }
+
+            message.atMostOnce = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2013,6 +2039,7 @@ export const Job: MessageFns<Job> = {
     message.unacknowledged = object.unacknowledged ?? false;
     message.after = object.after?.map((e) => After.fromPartial(e)) || [];
     message.groupId = object.groupId ?? "";
+    message.atMostOnce = object.atMostOnce ?? undefined;
     return message;
   },
 };

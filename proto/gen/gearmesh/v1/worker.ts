@@ -222,7 +222,10 @@ export interface JobOutcome {
   retryAfter:
     | Duration
     | undefined;
-  /** RELEASE: reason in plain text, up to 4 KiB. This version does not show it anywhere. */
+  /**
+   * RELEASE: reason in plain text, up to 4 KiB. The text NOT_STARTED declares that no work on the job has begun. With any other
+   * reason, a job with ATTEMPTS_AT_MOST_ONCE fails with INTERRUPTED.
+   */
   reason: string;
   /**
    * COMPLETE, FAIL: number of data chunks that this lease sent. Clients that follow the job get the event ENDED only after
@@ -616,7 +619,7 @@ export interface ReleaseJobRequest {
   jobId: string;
   /** Lease token of the job. Required. */
   leaseToken: number;
-  /** Reason in plain text, up to 4 KiB. This version does not show it anywhere. */
+  /** Same as in JobOutcome. */
   reason: string;
 }
 

@@ -237,6 +237,52 @@ func (JobView) EnumDescriptor() ([]byte, []int) {
 	return file_gearmesh_sdk_common_proto_rawDescGZIP(), []int{3}
 }
 
+type Attempts int32
+
+const (
+	Attempts_ATTEMPTS_UNSPECIFIED  Attempts = 0
+	Attempts_ATTEMPTS_AT_MOST_ONCE Attempts = 1000001
+)
+
+// Enum value maps for Attempts.
+var (
+	Attempts_name = map[int32]string{
+		0:       "ATTEMPTS_UNSPECIFIED",
+		1000001: "ATTEMPTS_AT_MOST_ONCE",
+	}
+	Attempts_value = map[string]int32{
+		"ATTEMPTS_UNSPECIFIED":  0,
+		"ATTEMPTS_AT_MOST_ONCE": 1000001,
+	}
+)
+
+func (x Attempts) Enum() *Attempts {
+	p := new(Attempts)
+	*p = x
+	return p
+}
+
+func (x Attempts) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Attempts) Descriptor() protoreflect.EnumDescriptor {
+	return file_gearmesh_sdk_common_proto_enumTypes[4].Descriptor()
+}
+
+func (Attempts) Type() protoreflect.EnumType {
+	return &file_gearmesh_sdk_common_proto_enumTypes[4]
+}
+
+func (x Attempts) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Attempts.Descriptor instead.
+func (Attempts) EnumDescriptor() ([]byte, []int) {
+	return file_gearmesh_sdk_common_proto_rawDescGZIP(), []int{4}
+}
+
 type HeldReason int32
 
 const (
@@ -285,11 +331,11 @@ func (x HeldReason) String() string {
 }
 
 func (HeldReason) Descriptor() protoreflect.EnumDescriptor {
-	return file_gearmesh_sdk_common_proto_enumTypes[4].Descriptor()
+	return file_gearmesh_sdk_common_proto_enumTypes[5].Descriptor()
 }
 
 func (HeldReason) Type() protoreflect.EnumType {
-	return &file_gearmesh_sdk_common_proto_enumTypes[4]
+	return &file_gearmesh_sdk_common_proto_enumTypes[5]
 }
 
 func (x HeldReason) Number() protoreflect.EnumNumber {
@@ -298,7 +344,7 @@ func (x HeldReason) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use HeldReason.Descriptor instead.
 func (HeldReason) EnumDescriptor() ([]byte, []int) {
-	return file_gearmesh_sdk_common_proto_rawDescGZIP(), []int{4}
+	return file_gearmesh_sdk_common_proto_rawDescGZIP(), []int{5}
 }
 
 type On int32
@@ -337,11 +383,11 @@ func (x On) String() string {
 }
 
 func (On) Descriptor() protoreflect.EnumDescriptor {
-	return file_gearmesh_sdk_common_proto_enumTypes[5].Descriptor()
+	return file_gearmesh_sdk_common_proto_enumTypes[6].Descriptor()
 }
 
 func (On) Type() protoreflect.EnumType {
-	return &file_gearmesh_sdk_common_proto_enumTypes[5]
+	return &file_gearmesh_sdk_common_proto_enumTypes[6]
 }
 
 func (x On) Number() protoreflect.EnumNumber {
@@ -350,7 +396,7 @@ func (x On) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use On.Descriptor instead.
 func (On) EnumDescriptor() ([]byte, []int) {
-	return file_gearmesh_sdk_common_proto_rawDescGZIP(), []int{5}
+	return file_gearmesh_sdk_common_proto_rawDescGZIP(), []int{6}
 }
 
 type ConditionState int32
@@ -389,11 +435,11 @@ func (x ConditionState) String() string {
 }
 
 func (ConditionState) Descriptor() protoreflect.EnumDescriptor {
-	return file_gearmesh_sdk_common_proto_enumTypes[6].Descriptor()
+	return file_gearmesh_sdk_common_proto_enumTypes[7].Descriptor()
 }
 
 func (ConditionState) Type() protoreflect.EnumType {
-	return &file_gearmesh_sdk_common_proto_enumTypes[6]
+	return &file_gearmesh_sdk_common_proto_enumTypes[7]
 }
 
 func (x ConditionState) Number() protoreflect.EnumNumber {
@@ -402,7 +448,7 @@ func (x ConditionState) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ConditionState.Descriptor instead.
 func (ConditionState) EnumDescriptor() ([]byte, []int) {
-	return file_gearmesh_sdk_common_proto_rawDescGZIP(), []int{6}
+	return file_gearmesh_sdk_common_proto_rawDescGZIP(), []int{7}
 }
 
 type Blob struct {
@@ -1083,6 +1129,7 @@ type Job struct {
 	Unacknowledged    bool                   `protobuf:"varint,50,opt,name=unacknowledged,proto3" json:"unacknowledged,omitempty"`
 	After             []*After               `protobuf:"bytes,37,rep,name=after,proto3" json:"after,omitempty"`
 	GroupId           string                 `protobuf:"bytes,38,opt,name=group_id,json=groupId,proto3" json:"group_id,omitempty"`
+	AtMostOnce        *bool                  `protobuf:"varint,55,opt,name=at_most_once,json=atMostOnce,proto3,oneof" json:"at_most_once,omitempty"`
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -1453,6 +1500,13 @@ func (x *Job) GetGroupId() string {
 	return ""
 }
 
+func (x *Job) GetAtMostOnce() bool {
+	if x != nil && x.AtMostOnce != nil {
+		return *x.AtMostOnce
+	}
+	return false
+}
+
 var File_gearmesh_sdk_common_proto protoreflect.FileDescriptor
 
 const file_gearmesh_sdk_common_proto_rawDesc = "" +
@@ -1514,7 +1568,7 @@ const file_gearmesh_sdk_common_proto_rawDesc = "" +
 	"\x06job_id\x18\x01 \x01(\tR\x05jobId\x12\x19\n" +
 	"\bgroup_id\x18\x02 \x01(\tR\agroupId\x12 \n" +
 	"\x02on\x18\x03 \x01(\x0e2\x10.gearmesh.sdk.OnR\x02on\x122\n" +
-	"\x05state\x18\x04 \x01(\x0e2\x1c.gearmesh.sdk.ConditionStateR\x05state\"\xa5\x10\n" +
+	"\x05state\x18\x04 \x01(\x0e2\x1c.gearmesh.sdk.ConditionStateR\x05state\"\xdd\x10\n" +
 	"\x03Job\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x1a\n" +
@@ -1579,10 +1633,13 @@ const file_gearmesh_sdk_common_proto_rawDesc = "" +
 	"\asnoozes\x181 \x01(\rR\asnoozes\x12&\n" +
 	"\x0eunacknowledged\x182 \x01(\bR\x0eunacknowledged\x12)\n" +
 	"\x05after\x18% \x03(\v2\x13.gearmesh.sdk.AfterR\x05after\x12\x19\n" +
-	"\bgroup_id\x18& \x01(\tR\agroupId\x1a;\n" +
+	"\bgroup_id\x18& \x01(\tR\agroupId\x12%\n" +
+	"\fat_most_once\x187 \x01(\bH\x00R\n" +
+	"atMostOnce\x88\x01\x01\x1a;\n" +
 	"\rMetadataEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01*^\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\x0f\n" +
+	"\r_at_most_once*^\n" +
 	"\bPriority\x12\x18\n" +
 	"\x14PRIORITY_UNSPECIFIED\x10\x00\x12\x11\n" +
 	"\rPRIORITY_HIGH\x10\x01\x12\x13\n" +
@@ -1604,7 +1661,10 @@ const file_gearmesh_sdk_common_proto_rawDesc = "" +
 	"\aJobView\x12\x18\n" +
 	"\x14JOB_VIEW_UNSPECIFIED\x10\x00\x12\x12\n" +
 	"\x0eJOB_VIEW_BASIC\x10\x01\x12\x11\n" +
-	"\rJOB_VIEW_FULL\x10\x02*\xe2\x01\n" +
+	"\rJOB_VIEW_FULL\x10\x02*A\n" +
+	"\bAttempts\x12\x18\n" +
+	"\x14ATTEMPTS_UNSPECIFIED\x10\x00\x12\x1b\n" +
+	"\x15ATTEMPTS_AT_MOST_ONCE\x10\xc1\x84=*\xe2\x01\n" +
 	"\n" +
 	"HeldReason\x12\x1b\n" +
 	"\x17HELD_REASON_UNSPECIFIED\x10\x00\x12\x17\n" +
@@ -1638,63 +1698,64 @@ func file_gearmesh_sdk_common_proto_rawDescGZIP() []byte {
 	return file_gearmesh_sdk_common_proto_rawDescData
 }
 
-var file_gearmesh_sdk_common_proto_enumTypes = make([]protoimpl.EnumInfo, 7)
+var file_gearmesh_sdk_common_proto_enumTypes = make([]protoimpl.EnumInfo, 8)
 var file_gearmesh_sdk_common_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
 var file_gearmesh_sdk_common_proto_goTypes = []any{
 	(Priority)(0),                 // 0: gearmesh.sdk.Priority
 	(JobState)(0),                 // 1: gearmesh.sdk.JobState
 	(Consistency)(0),              // 2: gearmesh.sdk.Consistency
 	(JobView)(0),                  // 3: gearmesh.sdk.JobView
-	(HeldReason)(0),               // 4: gearmesh.sdk.HeldReason
-	(On)(0),                       // 5: gearmesh.sdk.On
-	(ConditionState)(0),           // 6: gearmesh.sdk.ConditionState
-	(*Blob)(nil),                  // 7: gearmesh.sdk.Blob
-	(*RetryPolicy)(nil),           // 8: gearmesh.sdk.RetryPolicy
-	(*JobError)(nil),              // 9: gearmesh.sdk.JobError
-	(*Progress)(nil),              // 10: gearmesh.sdk.Progress
-	(*Checkpoint)(nil),            // 11: gearmesh.sdk.Checkpoint
-	(*Attempt)(nil),               // 12: gearmesh.sdk.Attempt
-	(*Held)(nil),                  // 13: gearmesh.sdk.Held
-	(*PlaceInLine)(nil),           // 14: gearmesh.sdk.PlaceInLine
-	(*After)(nil),                 // 15: gearmesh.sdk.After
-	(*Job)(nil),                   // 16: gearmesh.sdk.Job
-	nil,                           // 17: gearmesh.sdk.Job.MetadataEntry
-	(*durationpb.Duration)(nil),   // 18: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil), // 19: google.protobuf.Timestamp
+	(Attempts)(0),                 // 4: gearmesh.sdk.Attempts
+	(HeldReason)(0),               // 5: gearmesh.sdk.HeldReason
+	(On)(0),                       // 6: gearmesh.sdk.On
+	(ConditionState)(0),           // 7: gearmesh.sdk.ConditionState
+	(*Blob)(nil),                  // 8: gearmesh.sdk.Blob
+	(*RetryPolicy)(nil),           // 9: gearmesh.sdk.RetryPolicy
+	(*JobError)(nil),              // 10: gearmesh.sdk.JobError
+	(*Progress)(nil),              // 11: gearmesh.sdk.Progress
+	(*Checkpoint)(nil),            // 12: gearmesh.sdk.Checkpoint
+	(*Attempt)(nil),               // 13: gearmesh.sdk.Attempt
+	(*Held)(nil),                  // 14: gearmesh.sdk.Held
+	(*PlaceInLine)(nil),           // 15: gearmesh.sdk.PlaceInLine
+	(*After)(nil),                 // 16: gearmesh.sdk.After
+	(*Job)(nil),                   // 17: gearmesh.sdk.Job
+	nil,                           // 18: gearmesh.sdk.Job.MetadataEntry
+	(*durationpb.Duration)(nil),   // 19: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil), // 20: google.protobuf.Timestamp
 }
 var file_gearmesh_sdk_common_proto_depIdxs = []int32{
-	18, // 0: gearmesh.sdk.RetryPolicy.initial_backoff:type_name -> google.protobuf.Duration
-	18, // 1: gearmesh.sdk.RetryPolicy.max_backoff:type_name -> google.protobuf.Duration
-	19, // 2: gearmesh.sdk.Attempt.started_at:type_name -> google.protobuf.Timestamp
-	19, // 3: gearmesh.sdk.Attempt.ended_at:type_name -> google.protobuf.Timestamp
-	9,  // 4: gearmesh.sdk.Attempt.error:type_name -> gearmesh.sdk.JobError
-	4,  // 5: gearmesh.sdk.Held.reason:type_name -> gearmesh.sdk.HeldReason
-	18, // 6: gearmesh.sdk.Held.per:type_name -> google.protobuf.Duration
-	19, // 7: gearmesh.sdk.Held.until:type_name -> google.protobuf.Timestamp
-	5,  // 8: gearmesh.sdk.After.on:type_name -> gearmesh.sdk.On
-	6,  // 9: gearmesh.sdk.After.state:type_name -> gearmesh.sdk.ConditionState
+	19, // 0: gearmesh.sdk.RetryPolicy.initial_backoff:type_name -> google.protobuf.Duration
+	19, // 1: gearmesh.sdk.RetryPolicy.max_backoff:type_name -> google.protobuf.Duration
+	20, // 2: gearmesh.sdk.Attempt.started_at:type_name -> google.protobuf.Timestamp
+	20, // 3: gearmesh.sdk.Attempt.ended_at:type_name -> google.protobuf.Timestamp
+	10, // 4: gearmesh.sdk.Attempt.error:type_name -> gearmesh.sdk.JobError
+	5,  // 5: gearmesh.sdk.Held.reason:type_name -> gearmesh.sdk.HeldReason
+	19, // 6: gearmesh.sdk.Held.per:type_name -> google.protobuf.Duration
+	20, // 7: gearmesh.sdk.Held.until:type_name -> google.protobuf.Timestamp
+	6,  // 8: gearmesh.sdk.After.on:type_name -> gearmesh.sdk.On
+	7,  // 9: gearmesh.sdk.After.state:type_name -> gearmesh.sdk.ConditionState
 	1,  // 10: gearmesh.sdk.Job.state:type_name -> gearmesh.sdk.JobState
 	0,  // 11: gearmesh.sdk.Job.priority:type_name -> gearmesh.sdk.Priority
-	17, // 12: gearmesh.sdk.Job.metadata:type_name -> gearmesh.sdk.Job.MetadataEntry
-	8,  // 13: gearmesh.sdk.Job.retry:type_name -> gearmesh.sdk.RetryPolicy
-	18, // 14: gearmesh.sdk.Job.run_timeout:type_name -> google.protobuf.Duration
-	19, // 15: gearmesh.sdk.Job.start_deadline:type_name -> google.protobuf.Timestamp
-	18, // 16: gearmesh.sdk.Job.result_retention:type_name -> google.protobuf.Duration
-	12, // 17: gearmesh.sdk.Job.attempts:type_name -> gearmesh.sdk.Attempt
-	19, // 18: gearmesh.sdk.Job.created_at:type_name -> google.protobuf.Timestamp
-	19, // 19: gearmesh.sdk.Job.due_at:type_name -> google.protobuf.Timestamp
-	19, // 20: gearmesh.sdk.Job.started_at:type_name -> google.protobuf.Timestamp
-	19, // 21: gearmesh.sdk.Job.finished_at:type_name -> google.protobuf.Timestamp
-	10, // 22: gearmesh.sdk.Job.progress:type_name -> gearmesh.sdk.Progress
-	9,  // 23: gearmesh.sdk.Job.error:type_name -> gearmesh.sdk.JobError
-	7,  // 24: gearmesh.sdk.Job.payload_blob:type_name -> gearmesh.sdk.Blob
-	7,  // 25: gearmesh.sdk.Job.result_blob:type_name -> gearmesh.sdk.Blob
-	19, // 26: gearmesh.sdk.Job.nominal_at:type_name -> google.protobuf.Timestamp
-	13, // 27: gearmesh.sdk.Job.held:type_name -> gearmesh.sdk.Held
-	14, // 28: gearmesh.sdk.Job.place:type_name -> gearmesh.sdk.PlaceInLine
-	12, // 29: gearmesh.sdk.Job.earlier_attempts:type_name -> gearmesh.sdk.Attempt
-	11, // 30: gearmesh.sdk.Job.checkpoint:type_name -> gearmesh.sdk.Checkpoint
-	15, // 31: gearmesh.sdk.Job.after:type_name -> gearmesh.sdk.After
+	18, // 12: gearmesh.sdk.Job.metadata:type_name -> gearmesh.sdk.Job.MetadataEntry
+	9,  // 13: gearmesh.sdk.Job.retry:type_name -> gearmesh.sdk.RetryPolicy
+	19, // 14: gearmesh.sdk.Job.run_timeout:type_name -> google.protobuf.Duration
+	20, // 15: gearmesh.sdk.Job.start_deadline:type_name -> google.protobuf.Timestamp
+	19, // 16: gearmesh.sdk.Job.result_retention:type_name -> google.protobuf.Duration
+	13, // 17: gearmesh.sdk.Job.attempts:type_name -> gearmesh.sdk.Attempt
+	20, // 18: gearmesh.sdk.Job.created_at:type_name -> google.protobuf.Timestamp
+	20, // 19: gearmesh.sdk.Job.due_at:type_name -> google.protobuf.Timestamp
+	20, // 20: gearmesh.sdk.Job.started_at:type_name -> google.protobuf.Timestamp
+	20, // 21: gearmesh.sdk.Job.finished_at:type_name -> google.protobuf.Timestamp
+	11, // 22: gearmesh.sdk.Job.progress:type_name -> gearmesh.sdk.Progress
+	10, // 23: gearmesh.sdk.Job.error:type_name -> gearmesh.sdk.JobError
+	8,  // 24: gearmesh.sdk.Job.payload_blob:type_name -> gearmesh.sdk.Blob
+	8,  // 25: gearmesh.sdk.Job.result_blob:type_name -> gearmesh.sdk.Blob
+	20, // 26: gearmesh.sdk.Job.nominal_at:type_name -> google.protobuf.Timestamp
+	14, // 27: gearmesh.sdk.Job.held:type_name -> gearmesh.sdk.Held
+	15, // 28: gearmesh.sdk.Job.place:type_name -> gearmesh.sdk.PlaceInLine
+	13, // 29: gearmesh.sdk.Job.earlier_attempts:type_name -> gearmesh.sdk.Attempt
+	12, // 30: gearmesh.sdk.Job.checkpoint:type_name -> gearmesh.sdk.Checkpoint
+	16, // 31: gearmesh.sdk.Job.after:type_name -> gearmesh.sdk.After
 	32, // [32:32] is the sub-list for method output_type
 	32, // [32:32] is the sub-list for method input_type
 	32, // [32:32] is the sub-list for extension type_name
@@ -1708,12 +1769,13 @@ func file_gearmesh_sdk_common_proto_init() {
 		return
 	}
 	file_gearmesh_sdk_common_proto_msgTypes[1].OneofWrappers = []any{}
+	file_gearmesh_sdk_common_proto_msgTypes[9].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_gearmesh_sdk_common_proto_rawDesc), len(file_gearmesh_sdk_common_proto_rawDesc)),
-			NumEnums:      7,
+			NumEnums:      8,
 			NumMessages:   11,
 			NumExtensions: 0,
 			NumServices:   0,

@@ -1606,6 +1606,198 @@ func (x *CancelJobResponse) GetRevision() string {
 	return ""
 }
 
+type RetryJobRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Namespace     string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	JobId         string                 `protobuf:"bytes,2,opt,name=job_id,json=jobId,proto3" json:"job_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RetryJobRequest) Reset() {
+	*x = RetryJobRequest{}
+	mi := &file_gearmesh_sdk_job_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RetryJobRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RetryJobRequest) ProtoMessage() {}
+
+func (x *RetryJobRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_gearmesh_sdk_job_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RetryJobRequest.ProtoReflect.Descriptor instead.
+func (*RetryJobRequest) Descriptor() ([]byte, []int) {
+	return file_gearmesh_sdk_job_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *RetryJobRequest) GetNamespace() string {
+	if x != nil {
+		return x.Namespace
+	}
+	return ""
+}
+
+func (x *RetryJobRequest) GetJobId() string {
+	if x != nil {
+		return x.JobId
+	}
+	return ""
+}
+
+type RetryJobResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Revision      string                 `protobuf:"bytes,1,opt,name=revision,proto3" json:"revision,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RetryJobResponse) Reset() {
+	*x = RetryJobResponse{}
+	mi := &file_gearmesh_sdk_job_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RetryJobResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RetryJobResponse) ProtoMessage() {}
+
+func (x *RetryJobResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_gearmesh_sdk_job_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RetryJobResponse.ProtoReflect.Descriptor instead.
+func (*RetryJobResponse) Descriptor() ([]byte, []int) {
+	return file_gearmesh_sdk_job_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *RetryJobResponse) GetRevision() string {
+	if x != nil {
+		return x.Revision
+	}
+	return ""
+}
+
+type DeleteJobRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Namespace     string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	JobId         string                 `protobuf:"bytes,2,opt,name=job_id,json=jobId,proto3" json:"job_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DeleteJobRequest) Reset() {
+	*x = DeleteJobRequest{}
+	mi := &file_gearmesh_sdk_job_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DeleteJobRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DeleteJobRequest) ProtoMessage() {}
+
+func (x *DeleteJobRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_gearmesh_sdk_job_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DeleteJobRequest.ProtoReflect.Descriptor instead.
+func (*DeleteJobRequest) Descriptor() ([]byte, []int) {
+	return file_gearmesh_sdk_job_proto_rawDescGZIP(), []int{16}
+}
+
+func (x *DeleteJobRequest) GetNamespace() string {
+	if x != nil {
+		return x.Namespace
+	}
+	return ""
+}
+
+func (x *DeleteJobRequest) GetJobId() string {
+	if x != nil {
+		return x.JobId
+	}
+	return ""
+}
+
+type DeleteJobResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Revision      string                 `protobuf:"bytes,1,opt,name=revision,proto3" json:"revision,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DeleteJobResponse) Reset() {
+	*x = DeleteJobResponse{}
+	mi := &file_gearmesh_sdk_job_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DeleteJobResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DeleteJobResponse) ProtoMessage() {}
+
+func (x *DeleteJobResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_gearmesh_sdk_job_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DeleteJobResponse.ProtoReflect.Descriptor instead.
+func (*DeleteJobResponse) Descriptor() ([]byte, []int) {
+	return file_gearmesh_sdk_job_proto_rawDescGZIP(), []int{17}
+}
+
+func (x *DeleteJobResponse) GetRevision() string {
+	if x != nil {
+		return x.Revision
+	}
+	return ""
+}
+
 type UpdateJobRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Namespace     string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
@@ -1622,7 +1814,7 @@ type UpdateJobRequest struct {
 
 func (x *UpdateJobRequest) Reset() {
 	*x = UpdateJobRequest{}
-	mi := &file_gearmesh_sdk_job_proto_msgTypes[14]
+	mi := &file_gearmesh_sdk_job_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1634,7 +1826,7 @@ func (x *UpdateJobRequest) String() string {
 func (*UpdateJobRequest) ProtoMessage() {}
 
 func (x *UpdateJobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gearmesh_sdk_job_proto_msgTypes[14]
+	mi := &file_gearmesh_sdk_job_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1647,7 +1839,7 @@ func (x *UpdateJobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateJobRequest.ProtoReflect.Descriptor instead.
 func (*UpdateJobRequest) Descriptor() ([]byte, []int) {
-	return file_gearmesh_sdk_job_proto_rawDescGZIP(), []int{14}
+	return file_gearmesh_sdk_job_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *UpdateJobRequest) GetNamespace() string {
@@ -1715,7 +1907,7 @@ type UpdateJobResponse struct {
 
 func (x *UpdateJobResponse) Reset() {
 	*x = UpdateJobResponse{}
-	mi := &file_gearmesh_sdk_job_proto_msgTypes[15]
+	mi := &file_gearmesh_sdk_job_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1727,7 +1919,7 @@ func (x *UpdateJobResponse) String() string {
 func (*UpdateJobResponse) ProtoMessage() {}
 
 func (x *UpdateJobResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gearmesh_sdk_job_proto_msgTypes[15]
+	mi := &file_gearmesh_sdk_job_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1740,7 +1932,7 @@ func (x *UpdateJobResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateJobResponse.ProtoReflect.Descriptor instead.
 func (*UpdateJobResponse) Descriptor() ([]byte, []int) {
-	return file_gearmesh_sdk_job_proto_rawDescGZIP(), []int{15}
+	return file_gearmesh_sdk_job_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *UpdateJobResponse) GetRevision() string {
@@ -1910,6 +2102,16 @@ const file_gearmesh_sdk_job_proto_rawDesc = "" +
 	"\x06reason\x18\x03 \x01(\tR\x06reason\x12/\n" +
 	"\x05grace\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\x05grace\"/\n" +
 	"\x11CancelJobResponse\x12\x1a\n" +
+	"\brevision\x18\x01 \x01(\tR\brevision\"F\n" +
+	"\x0fRetryJobRequest\x12\x1c\n" +
+	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x15\n" +
+	"\x06job_id\x18\x02 \x01(\tR\x05jobId\".\n" +
+	"\x10RetryJobResponse\x12\x1a\n" +
+	"\brevision\x18\x01 \x01(\tR\brevision\"G\n" +
+	"\x10DeleteJobRequest\x12\x1c\n" +
+	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x15\n" +
+	"\x06job_id\x18\x02 \x01(\tR\x05jobId\"/\n" +
+	"\x11DeleteJobResponse\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\tR\brevision\"\xe4\x02\n" +
 	"\x10UpdateJobRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x15\n" +
@@ -1950,14 +2152,16 @@ const file_gearmesh_sdk_job_proto_rawDesc = "" +
 	"\bJobOrder\x12\x19\n" +
 	"\x15JOB_ORDER_UNSPECIFIED\x10\x00\x12\x1a\n" +
 	"\x16JOB_ORDER_OLDEST_FIRST\x10\x01\x12\x1a\n" +
-	"\x16JOB_ORDER_NEWEST_FIRST\x10\x022\xc2\x03\n" +
+	"\x16JOB_ORDER_NEWEST_FIRST\x10\x022\xdb\x04\n" +
 	"\n" +
 	"JobService\x12N\n" +
 	"\fSubmitStream\x12\x19.gearmesh.sdk.SubmitFrame\x1a\x1f.gearmesh.sdk.SubmitFrameResult(\x010\x01\x12C\n" +
 	"\bWatchJob\x12\x1d.gearmesh.sdk.WatchJobRequest\x1a\x16.gearmesh.sdk.JobEvent0\x01\x128\n" +
 	"\x06GetJob\x12\x1b.gearmesh.sdk.GetJobRequest\x1a\x11.gearmesh.sdk.Job\x12I\n" +
 	"\bListJobs\x12\x1d.gearmesh.sdk.ListJobsRequest\x1a\x1e.gearmesh.sdk.ListJobsResponse\x12L\n" +
-	"\tCancelJob\x12\x1e.gearmesh.sdk.CancelJobRequest\x1a\x1f.gearmesh.sdk.CancelJobResponse\x12L\n" +
+	"\tCancelJob\x12\x1e.gearmesh.sdk.CancelJobRequest\x1a\x1f.gearmesh.sdk.CancelJobResponse\x12I\n" +
+	"\bRetryJob\x12\x1d.gearmesh.sdk.RetryJobRequest\x1a\x1e.gearmesh.sdk.RetryJobResponse\x12L\n" +
+	"\tDeleteJob\x12\x1e.gearmesh.sdk.DeleteJobRequest\x1a\x1f.gearmesh.sdk.DeleteJobResponse\x12L\n" +
 	"\tUpdateJob\x12\x1e.gearmesh.sdk.UpdateJobRequest\x1a\x1f.gearmesh.sdk.UpdateJobResponseB\\B\bJobProtoP\x01Z#gearmesh.invalid/sdk/go/internal/pb\xaa\x02\vGearmesh.V1\xca\x02\vGearmesh\\V1\xea\x02\fGearmesh::V1b\x06proto3"
 
 var (
@@ -1973,7 +2177,7 @@ func file_gearmesh_sdk_job_proto_rawDescGZIP() []byte {
 }
 
 var file_gearmesh_sdk_job_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_gearmesh_sdk_job_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
+var file_gearmesh_sdk_job_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
 var file_gearmesh_sdk_job_proto_goTypes = []any{
 	(UniqueScope)(0),              // 0: gearmesh.sdk.UniqueScope
 	(Disposition)(0),              // 1: gearmesh.sdk.Disposition
@@ -1993,89 +2197,97 @@ var file_gearmesh_sdk_job_proto_goTypes = []any{
 	(*ListJobsResponse)(nil),      // 15: gearmesh.sdk.ListJobsResponse
 	(*CancelJobRequest)(nil),      // 16: gearmesh.sdk.CancelJobRequest
 	(*CancelJobResponse)(nil),     // 17: gearmesh.sdk.CancelJobResponse
-	(*UpdateJobRequest)(nil),      // 18: gearmesh.sdk.UpdateJobRequest
-	(*UpdateJobResponse)(nil),     // 19: gearmesh.sdk.UpdateJobResponse
-	nil,                           // 20: gearmesh.sdk.JobSpec.MetadataEntry
-	nil,                           // 21: gearmesh.sdk.JobFilter.MetadataEntry
-	(Priority)(0),                 // 22: gearmesh.sdk.Priority
-	(*timestamppb.Timestamp)(nil), // 23: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),   // 24: google.protobuf.Duration
-	(*RetryPolicy)(nil),           // 25: gearmesh.sdk.RetryPolicy
-	(*Blob)(nil),                  // 26: gearmesh.sdk.Blob
-	(*After)(nil),                 // 27: gearmesh.sdk.After
-	(JobState)(0),                 // 28: gearmesh.sdk.JobState
-	(*Status)(nil),                // 29: gearmesh.sdk.Status
-	(Consistency)(0),              // 30: gearmesh.sdk.Consistency
-	(*Progress)(nil),              // 31: gearmesh.sdk.Progress
-	(*JobError)(nil),              // 32: gearmesh.sdk.JobError
-	(JobView)(0),                  // 33: gearmesh.sdk.JobView
-	(*Job)(nil),                   // 34: gearmesh.sdk.Job
+	(*RetryJobRequest)(nil),       // 18: gearmesh.sdk.RetryJobRequest
+	(*RetryJobResponse)(nil),      // 19: gearmesh.sdk.RetryJobResponse
+	(*DeleteJobRequest)(nil),      // 20: gearmesh.sdk.DeleteJobRequest
+	(*DeleteJobResponse)(nil),     // 21: gearmesh.sdk.DeleteJobResponse
+	(*UpdateJobRequest)(nil),      // 22: gearmesh.sdk.UpdateJobRequest
+	(*UpdateJobResponse)(nil),     // 23: gearmesh.sdk.UpdateJobResponse
+	nil,                           // 24: gearmesh.sdk.JobSpec.MetadataEntry
+	nil,                           // 25: gearmesh.sdk.JobFilter.MetadataEntry
+	(Priority)(0),                 // 26: gearmesh.sdk.Priority
+	(*timestamppb.Timestamp)(nil), // 27: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),   // 28: google.protobuf.Duration
+	(*RetryPolicy)(nil),           // 29: gearmesh.sdk.RetryPolicy
+	(*Blob)(nil),                  // 30: gearmesh.sdk.Blob
+	(*After)(nil),                 // 31: gearmesh.sdk.After
+	(JobState)(0),                 // 32: gearmesh.sdk.JobState
+	(*Status)(nil),                // 33: gearmesh.sdk.Status
+	(Consistency)(0),              // 34: gearmesh.sdk.Consistency
+	(*Progress)(nil),              // 35: gearmesh.sdk.Progress
+	(*JobError)(nil),              // 36: gearmesh.sdk.JobError
+	(JobView)(0),                  // 37: gearmesh.sdk.JobView
+	(*Job)(nil),                   // 38: gearmesh.sdk.Job
 }
 var file_gearmesh_sdk_job_proto_depIdxs = []int32{
-	20, // 0: gearmesh.sdk.JobSpec.metadata:type_name -> gearmesh.sdk.JobSpec.MetadataEntry
-	22, // 1: gearmesh.sdk.JobSpec.priority:type_name -> gearmesh.sdk.Priority
-	23, // 2: gearmesh.sdk.JobSpec.run_at:type_name -> google.protobuf.Timestamp
-	24, // 3: gearmesh.sdk.JobSpec.delay:type_name -> google.protobuf.Duration
-	25, // 4: gearmesh.sdk.JobSpec.retry:type_name -> gearmesh.sdk.RetryPolicy
-	24, // 5: gearmesh.sdk.JobSpec.run_timeout:type_name -> google.protobuf.Duration
-	23, // 6: gearmesh.sdk.JobSpec.start_deadline:type_name -> google.protobuf.Timestamp
-	24, // 7: gearmesh.sdk.JobSpec.result_retention:type_name -> google.protobuf.Duration
-	26, // 8: gearmesh.sdk.JobSpec.payload_blob:type_name -> gearmesh.sdk.Blob
-	27, // 9: gearmesh.sdk.JobSpec.after:type_name -> gearmesh.sdk.After
+	24, // 0: gearmesh.sdk.JobSpec.metadata:type_name -> gearmesh.sdk.JobSpec.MetadataEntry
+	26, // 1: gearmesh.sdk.JobSpec.priority:type_name -> gearmesh.sdk.Priority
+	27, // 2: gearmesh.sdk.JobSpec.run_at:type_name -> google.protobuf.Timestamp
+	28, // 3: gearmesh.sdk.JobSpec.delay:type_name -> google.protobuf.Duration
+	29, // 4: gearmesh.sdk.JobSpec.retry:type_name -> gearmesh.sdk.RetryPolicy
+	28, // 5: gearmesh.sdk.JobSpec.run_timeout:type_name -> google.protobuf.Duration
+	27, // 6: gearmesh.sdk.JobSpec.start_deadline:type_name -> google.protobuf.Timestamp
+	28, // 7: gearmesh.sdk.JobSpec.result_retention:type_name -> google.protobuf.Duration
+	30, // 8: gearmesh.sdk.JobSpec.payload_blob:type_name -> gearmesh.sdk.Blob
+	31, // 9: gearmesh.sdk.JobSpec.after:type_name -> gearmesh.sdk.After
 	5,  // 10: gearmesh.sdk.JobSpec.unique:type_name -> gearmesh.sdk.Unique
 	0,  // 11: gearmesh.sdk.Unique.scope:type_name -> gearmesh.sdk.UniqueScope
-	24, // 12: gearmesh.sdk.Unique.max_delay:type_name -> google.protobuf.Duration
-	24, // 13: gearmesh.sdk.Unique.window:type_name -> google.protobuf.Duration
+	28, // 12: gearmesh.sdk.Unique.max_delay:type_name -> google.protobuf.Duration
+	28, // 13: gearmesh.sdk.Unique.window:type_name -> google.protobuf.Duration
 	1,  // 14: gearmesh.sdk.SubmitResult.disposition:type_name -> gearmesh.sdk.Disposition
-	28, // 15: gearmesh.sdk.SubmitResult.state:type_name -> gearmesh.sdk.JobState
-	23, // 16: gearmesh.sdk.SubmitResult.server_time:type_name -> google.protobuf.Timestamp
-	29, // 17: gearmesh.sdk.SubmitResult.error:type_name -> gearmesh.sdk.Status
+	32, // 15: gearmesh.sdk.SubmitResult.state:type_name -> gearmesh.sdk.JobState
+	27, // 16: gearmesh.sdk.SubmitResult.server_time:type_name -> google.protobuf.Timestamp
+	33, // 17: gearmesh.sdk.SubmitResult.error:type_name -> gearmesh.sdk.Status
 	4,  // 18: gearmesh.sdk.SubmitFrame.jobs:type_name -> gearmesh.sdk.JobSpec
 	6,  // 19: gearmesh.sdk.SubmitFrameResult.results:type_name -> gearmesh.sdk.SubmitResult
-	23, // 20: gearmesh.sdk.SubmitFrameResult.server_time:type_name -> google.protobuf.Timestamp
-	29, // 21: gearmesh.sdk.SubmitFrameResult.error:type_name -> gearmesh.sdk.Status
+	27, // 20: gearmesh.sdk.SubmitFrameResult.server_time:type_name -> google.protobuf.Timestamp
+	33, // 21: gearmesh.sdk.SubmitFrameResult.error:type_name -> gearmesh.sdk.Status
 	9,  // 22: gearmesh.sdk.SubmitFrameResult.events:type_name -> gearmesh.sdk.FollowedEvent
 	11, // 23: gearmesh.sdk.FollowedEvent.event:type_name -> gearmesh.sdk.JobEvent
-	29, // 24: gearmesh.sdk.FollowedEvent.error:type_name -> gearmesh.sdk.Status
-	30, // 25: gearmesh.sdk.WatchJobRequest.consistency:type_name -> gearmesh.sdk.Consistency
+	33, // 24: gearmesh.sdk.FollowedEvent.error:type_name -> gearmesh.sdk.Status
+	34, // 25: gearmesh.sdk.WatchJobRequest.consistency:type_name -> gearmesh.sdk.Consistency
 	2,  // 26: gearmesh.sdk.JobEvent.kind:type_name -> gearmesh.sdk.JobEventKind
-	28, // 27: gearmesh.sdk.JobEvent.state:type_name -> gearmesh.sdk.JobState
-	31, // 28: gearmesh.sdk.JobEvent.progress:type_name -> gearmesh.sdk.Progress
-	32, // 29: gearmesh.sdk.JobEvent.error:type_name -> gearmesh.sdk.JobError
-	23, // 30: gearmesh.sdk.JobEvent.retry_at:type_name -> google.protobuf.Timestamp
+	32, // 27: gearmesh.sdk.JobEvent.state:type_name -> gearmesh.sdk.JobState
+	35, // 28: gearmesh.sdk.JobEvent.progress:type_name -> gearmesh.sdk.Progress
+	36, // 29: gearmesh.sdk.JobEvent.error:type_name -> gearmesh.sdk.JobError
+	27, // 30: gearmesh.sdk.JobEvent.retry_at:type_name -> google.protobuf.Timestamp
 	1,  // 31: gearmesh.sdk.JobEvent.disposition:type_name -> gearmesh.sdk.Disposition
-	23, // 32: gearmesh.sdk.JobEvent.server_time:type_name -> google.protobuf.Timestamp
-	26, // 33: gearmesh.sdk.JobEvent.result_blob:type_name -> gearmesh.sdk.Blob
-	33, // 34: gearmesh.sdk.GetJobRequest.view:type_name -> gearmesh.sdk.JobView
-	30, // 35: gearmesh.sdk.GetJobRequest.consistency:type_name -> gearmesh.sdk.Consistency
-	28, // 36: gearmesh.sdk.JobFilter.states:type_name -> gearmesh.sdk.JobState
-	21, // 37: gearmesh.sdk.JobFilter.metadata:type_name -> gearmesh.sdk.JobFilter.MetadataEntry
-	23, // 38: gearmesh.sdk.JobFilter.since:type_name -> google.protobuf.Timestamp
-	23, // 39: gearmesh.sdk.JobFilter.until:type_name -> google.protobuf.Timestamp
-	28, // 40: gearmesh.sdk.ListJobsRequest.states:type_name -> gearmesh.sdk.JobState
-	33, // 41: gearmesh.sdk.ListJobsRequest.view:type_name -> gearmesh.sdk.JobView
-	30, // 42: gearmesh.sdk.ListJobsRequest.consistency:type_name -> gearmesh.sdk.Consistency
+	27, // 32: gearmesh.sdk.JobEvent.server_time:type_name -> google.protobuf.Timestamp
+	30, // 33: gearmesh.sdk.JobEvent.result_blob:type_name -> gearmesh.sdk.Blob
+	37, // 34: gearmesh.sdk.GetJobRequest.view:type_name -> gearmesh.sdk.JobView
+	34, // 35: gearmesh.sdk.GetJobRequest.consistency:type_name -> gearmesh.sdk.Consistency
+	32, // 36: gearmesh.sdk.JobFilter.states:type_name -> gearmesh.sdk.JobState
+	25, // 37: gearmesh.sdk.JobFilter.metadata:type_name -> gearmesh.sdk.JobFilter.MetadataEntry
+	27, // 38: gearmesh.sdk.JobFilter.since:type_name -> google.protobuf.Timestamp
+	27, // 39: gearmesh.sdk.JobFilter.until:type_name -> google.protobuf.Timestamp
+	32, // 40: gearmesh.sdk.ListJobsRequest.states:type_name -> gearmesh.sdk.JobState
+	37, // 41: gearmesh.sdk.ListJobsRequest.view:type_name -> gearmesh.sdk.JobView
+	34, // 42: gearmesh.sdk.ListJobsRequest.consistency:type_name -> gearmesh.sdk.Consistency
 	3,  // 43: gearmesh.sdk.ListJobsRequest.order:type_name -> gearmesh.sdk.JobOrder
 	13, // 44: gearmesh.sdk.ListJobsRequest.filter:type_name -> gearmesh.sdk.JobFilter
-	34, // 45: gearmesh.sdk.ListJobsResponse.jobs:type_name -> gearmesh.sdk.Job
-	24, // 46: gearmesh.sdk.CancelJobRequest.grace:type_name -> google.protobuf.Duration
-	22, // 47: gearmesh.sdk.UpdateJobRequest.priority:type_name -> gearmesh.sdk.Priority
-	23, // 48: gearmesh.sdk.UpdateJobRequest.run_at:type_name -> google.protobuf.Timestamp
-	24, // 49: gearmesh.sdk.UpdateJobRequest.delay:type_name -> google.protobuf.Duration
+	38, // 45: gearmesh.sdk.ListJobsResponse.jobs:type_name -> gearmesh.sdk.Job
+	28, // 46: gearmesh.sdk.CancelJobRequest.grace:type_name -> google.protobuf.Duration
+	26, // 47: gearmesh.sdk.UpdateJobRequest.priority:type_name -> gearmesh.sdk.Priority
+	27, // 48: gearmesh.sdk.UpdateJobRequest.run_at:type_name -> google.protobuf.Timestamp
+	28, // 49: gearmesh.sdk.UpdateJobRequest.delay:type_name -> google.protobuf.Duration
 	7,  // 50: gearmesh.sdk.JobService.SubmitStream:input_type -> gearmesh.sdk.SubmitFrame
 	10, // 51: gearmesh.sdk.JobService.WatchJob:input_type -> gearmesh.sdk.WatchJobRequest
 	12, // 52: gearmesh.sdk.JobService.GetJob:input_type -> gearmesh.sdk.GetJobRequest
 	14, // 53: gearmesh.sdk.JobService.ListJobs:input_type -> gearmesh.sdk.ListJobsRequest
 	16, // 54: gearmesh.sdk.JobService.CancelJob:input_type -> gearmesh.sdk.CancelJobRequest
-	18, // 55: gearmesh.sdk.JobService.UpdateJob:input_type -> gearmesh.sdk.UpdateJobRequest
-	8,  // 56: gearmesh.sdk.JobService.SubmitStream:output_type -> gearmesh.sdk.SubmitFrameResult
-	11, // 57: gearmesh.sdk.JobService.WatchJob:output_type -> gearmesh.sdk.JobEvent
-	34, // 58: gearmesh.sdk.JobService.GetJob:output_type -> gearmesh.sdk.Job
-	15, // 59: gearmesh.sdk.JobService.ListJobs:output_type -> gearmesh.sdk.ListJobsResponse
-	17, // 60: gearmesh.sdk.JobService.CancelJob:output_type -> gearmesh.sdk.CancelJobResponse
-	19, // 61: gearmesh.sdk.JobService.UpdateJob:output_type -> gearmesh.sdk.UpdateJobResponse
-	56, // [56:62] is the sub-list for method output_type
-	50, // [50:56] is the sub-list for method input_type
+	18, // 55: gearmesh.sdk.JobService.RetryJob:input_type -> gearmesh.sdk.RetryJobRequest
+	20, // 56: gearmesh.sdk.JobService.DeleteJob:input_type -> gearmesh.sdk.DeleteJobRequest
+	22, // 57: gearmesh.sdk.JobService.UpdateJob:input_type -> gearmesh.sdk.UpdateJobRequest
+	8,  // 58: gearmesh.sdk.JobService.SubmitStream:output_type -> gearmesh.sdk.SubmitFrameResult
+	11, // 59: gearmesh.sdk.JobService.WatchJob:output_type -> gearmesh.sdk.JobEvent
+	38, // 60: gearmesh.sdk.JobService.GetJob:output_type -> gearmesh.sdk.Job
+	15, // 61: gearmesh.sdk.JobService.ListJobs:output_type -> gearmesh.sdk.ListJobsResponse
+	17, // 62: gearmesh.sdk.JobService.CancelJob:output_type -> gearmesh.sdk.CancelJobResponse
+	19, // 63: gearmesh.sdk.JobService.RetryJob:output_type -> gearmesh.sdk.RetryJobResponse
+	21, // 64: gearmesh.sdk.JobService.DeleteJob:output_type -> gearmesh.sdk.DeleteJobResponse
+	23, // 65: gearmesh.sdk.JobService.UpdateJob:output_type -> gearmesh.sdk.UpdateJobResponse
+	58, // [58:66] is the sub-list for method output_type
+	50, // [50:58] is the sub-list for method input_type
 	50, // [50:50] is the sub-list for extension type_name
 	50, // [50:50] is the sub-list for extension extendee
 	0,  // [0:50] is the sub-list for field type_name
@@ -2091,14 +2303,14 @@ func file_gearmesh_sdk_job_proto_init() {
 	file_gearmesh_sdk_job_proto_msgTypes[0].OneofWrappers = []any{}
 	file_gearmesh_sdk_job_proto_msgTypes[9].OneofWrappers = []any{}
 	file_gearmesh_sdk_job_proto_msgTypes[10].OneofWrappers = []any{}
-	file_gearmesh_sdk_job_proto_msgTypes[14].OneofWrappers = []any{}
+	file_gearmesh_sdk_job_proto_msgTypes[18].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_gearmesh_sdk_job_proto_rawDesc), len(file_gearmesh_sdk_job_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   18,
+			NumMessages:   22,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -7,7 +7,7 @@ import { isoTime } from '../../../base/date-time.js';
 import type { Complete, Exhaustive } from '../../../base/fields.js';
 import type { Assignment } from '../../../node/contract/interface.js';
 import { SETTING_BOUNDS } from '../../../state/setting-bounds.js';
-import type { AssignedJob, JobSpec } from '../../../state/types.js';
+import { type AssignedJob, AT_MOST_ONCE, type JobSpec } from '../../../state/types.js';
 import type { NotAssigned } from '../../grpc/convert.js';
 import { DURATION_MS_MAX, METADATA_BYTES_MAX, MULTIPLIER_MAX } from '../../grpc/limits.js';
 import { toDurationIfSet } from '../../grpc/time.js';
@@ -27,6 +27,7 @@ export const JOB_OPTIONS = [
   'start-before',
   'unique',
   'attempts',
+  'at-most-once',
   'backoff',
   'backoff-max',
   'backoff-multiplier',
@@ -56,6 +57,10 @@ export function readSpec(call: Call, foreground: boolean): JobSpec {
   const { options, api, exchange, target } = call;
   const { headers } = exchange.request;
   const retry = readRetry(options);
+  if (options.readFlag('at-most-once')) {
+    if ((retry.maxAttempts ?? 1) > 1) options.add('attempts', 'must be 1 or absent with at-most-once');
+    retry.maxAttempts = AT_MOST_ONCE;
+  }
   const hasRetry = Object.values(retry).some((value) => value !== undefined);
   const traceparent = String(headers.traceparent);
   const wanted: Complete<ProtoSpec> = {

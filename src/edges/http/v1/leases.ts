@@ -59,8 +59,8 @@ export async function lease(call: Call): Promise<Reply | null> {
   const { exchange, api } = call;
   const request = readLeaseRequest(call);
   // With `once`, the worker can still get the lease by repeating its call.
-  const giveBack = (jobs: readonly Assignment[]): void => {
-    if (request.requestId === '') void releaseAll(api, jobs);
+  const giveBack = (jobs: readonly Assignment[], reason?: string): void => {
+    if (request.requestId === '') void releaseAll(api, jobs, reason);
   };
   const [assignment] = await exchange.step(async (step) => {
     const jobs = await api.leaseJobs(request, step);
@@ -78,7 +78,7 @@ export async function lease(call: Call): Promise<Reply | null> {
       assignmentHeaders(assignment),
     );
   } catch (error) {
-    giveBack([assignment]);
+    giveBack([assignment], 'the answer was sent in part');
     throw inDoubt(error);
   }
 }

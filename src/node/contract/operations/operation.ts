@@ -4,7 +4,7 @@ import type { Scope } from '../../../state/access/types.js';
 import type { Command } from '../../../state/commands/declare.js';
 import type { GearmeshError } from '../../../state/errors.js';
 import type { Core } from '../../../state/interface.js';
-import type { CommandResult } from '../../../state/types.js';
+import type { CommandResult, JobSpec } from '../../../state/types.js';
 import type { Permission } from '../permissions.js';
 
 /** Names a job or a schedule. */
@@ -52,6 +52,8 @@ export interface Plan<Result> {
   readonly feature?: string;
   /** True if the request is rejected while too many disks are nearly full. */
   readonly needsDiskSpace?: boolean;
+  /** Templates of jobs in the command, whose options can need a higher feature level than the command. */
+  readonly jobs?: readonly (JobSpec | null)[];
   /** The time zones of these timings that the state lacks are proposed before the command. */
   readonly timings?: readonly Timing[];
   /** Returns the error for an unknown time zone at this position of `timings`, given the general one. */

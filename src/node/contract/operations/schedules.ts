@@ -59,6 +59,7 @@ const createSchedule: Operation<{ readonly namespace: string; readonly spec: Sch
         command: creationOf(namespace, spec),
         target: { id: job.id, namespace, function: job.function, ...times },
         feature: 'a schedule with a timing, a key or a pause',
+        jobs: [job],
         needsDiskSpace: true,
         timings: timing === null ? [] : [timing],
         // If the schedule no longer exists, the id from the request is used.
@@ -87,6 +88,7 @@ export const SCHEDULE_OPERATIONS = {
       }),
       target: { ...(timing === null ? {} : describe(timing)), job: job === null ? 'kept' : 'replaced' },
       feature: 'the update of a schedule',
+      jobs: [job],
       needsDiskSpace: job !== null,
       timings: timing === null ? [] : [timing],
     }),

@@ -41,6 +41,11 @@ class JobView(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     JOB_VIEW_BASIC: _ClassVar[JobView]
     JOB_VIEW_FULL: _ClassVar[JobView]
 
+class Attempts(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+    __slots__ = ()
+    ATTEMPTS_UNSPECIFIED: _ClassVar[Attempts]
+    ATTEMPTS_AT_MOST_ONCE: _ClassVar[Attempts]
+
 class HeldReason(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     __slots__ = ()
     HELD_REASON_UNSPECIFIED: _ClassVar[HeldReason]
@@ -83,6 +88,8 @@ CONSISTENCY_EVENTUAL: Consistency
 JOB_VIEW_UNSPECIFIED: JobView
 JOB_VIEW_BASIC: JobView
 JOB_VIEW_FULL: JobView
+ATTEMPTS_UNSPECIFIED: Attempts
+ATTEMPTS_AT_MOST_ONCE: Attempts
 HELD_REASON_UNSPECIFIED: HeldReason
 HELD_REASON_RUNNING: HeldReason
 HELD_REASON_RATE: HeldReason
@@ -213,7 +220,7 @@ class After(_message.Message):
     def __init__(self, job_id: _Optional[str] = ..., group_id: _Optional[str] = ..., on: _Optional[_Union[On, str]] = ..., state: _Optional[_Union[ConditionState, str]] = ...) -> None: ...
 
 class Job(_message.Message):
-    __slots__ = ("id", "namespace", "function", "state", "priority", "payload", "payload_size", "content_type", "metadata", "traceparent", "unique_key", "foreground", "retry", "run_timeout", "start_deadline", "result_retention", "attempt", "attempts", "lease_token", "created_at", "due_at", "started_at", "finished_at", "progress", "cancel_requested", "cancel_reason", "result", "result_size", "result_content_type", "error", "data_count", "gearman_handle", "revision", "payload_blob", "result_blob", "key", "schedule_id", "nominal_at", "held", "place", "error_signature", "earlier_attempts", "log", "checkpoint", "snoozes", "unacknowledged", "after", "group_id")
+    __slots__ = ("id", "namespace", "function", "state", "priority", "payload", "payload_size", "content_type", "metadata", "traceparent", "unique_key", "foreground", "retry", "run_timeout", "start_deadline", "result_retention", "attempt", "attempts", "lease_token", "created_at", "due_at", "started_at", "finished_at", "progress", "cancel_requested", "cancel_reason", "result", "result_size", "result_content_type", "error", "data_count", "gearman_handle", "revision", "payload_blob", "result_blob", "key", "schedule_id", "nominal_at", "held", "place", "error_signature", "earlier_attempts", "log", "checkpoint", "snoozes", "unacknowledged", "after", "group_id", "at_most_once")
     class MetadataEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -269,6 +276,7 @@ class Job(_message.Message):
     UNACKNOWLEDGED_FIELD_NUMBER: _ClassVar[int]
     AFTER_FIELD_NUMBER: _ClassVar[int]
     GROUP_ID_FIELD_NUMBER: _ClassVar[int]
+    AT_MOST_ONCE_FIELD_NUMBER: _ClassVar[int]
     id: str
     namespace: str
     function: str
@@ -317,4 +325,5 @@ class Job(_message.Message):
     unacknowledged: bool
     after: _containers.RepeatedCompositeFieldContainer[After]
     group_id: str
-    def __init__(self, id: _Optional[str] = ..., namespace: _Optional[str] = ..., function: _Optional[str] = ..., state: _Optional[_Union[JobState, str]] = ..., priority: _Optional[_Union[Priority, str]] = ..., payload: _Optional[bytes] = ..., payload_size: _Optional[int] = ..., content_type: _Optional[str] = ..., metadata: _Optional[_Mapping[str, str]] = ..., traceparent: _Optional[str] = ..., unique_key: _Optional[str] = ..., foreground: bool = ..., retry: _Optional[_Union[RetryPolicy, _Mapping]] = ..., run_timeout: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., start_deadline: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., result_retention: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., attempt: _Optional[int] = ..., attempts: _Optional[_Iterable[_Union[Attempt, _Mapping]]] = ..., lease_token: _Optional[int] = ..., created_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., due_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., started_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., finished_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., progress: _Optional[_Union[Progress, _Mapping]] = ..., cancel_requested: bool = ..., cancel_reason: _Optional[str] = ..., result: _Optional[bytes] = ..., result_size: _Optional[int] = ..., result_content_type: _Optional[str] = ..., error: _Optional[_Union[JobError, _Mapping]] = ..., data_count: _Optional[int] = ..., gearman_handle: _Optional[str] = ..., revision: _Optional[str] = ..., payload_blob: _Optional[_Union[Blob, _Mapping]] = ..., result_blob: _Optional[_Union[Blob, _Mapping]] = ..., key: _Optional[str] = ..., schedule_id: _Optional[str] = ..., nominal_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., held: _Optional[_Union[Held, _Mapping]] = ..., place: _Optional[_Union[PlaceInLine, _Mapping]] = ..., error_signature: _Optional[str] = ..., earlier_attempts: _Optional[_Iterable[_Union[Attempt, _Mapping]]] = ..., log: _Optional[str] = ..., checkpoint: _Optional[_Union[Checkpoint, _Mapping]] = ..., snoozes: _Optional[int] = ..., unacknowledged: bool = ..., after: _Optional[_Iterable[_Union[After, _Mapping]]] = ..., group_id: _Optional[str] = ...) -> None: ...
+    at_most_once: bool
+    def __init__(self, id: _Optional[str] = ..., namespace: _Optional[str] = ..., function: _Optional[str] = ..., state: _Optional[_Union[JobState, str]] = ..., priority: _Optional[_Union[Priority, str]] = ..., payload: _Optional[bytes] = ..., payload_size: _Optional[int] = ..., content_type: _Optional[str] = ..., metadata: _Optional[_Mapping[str, str]] = ..., traceparent: _Optional[str] = ..., unique_key: _Optional[str] = ..., foreground: bool = ..., retry: _Optional[_Union[RetryPolicy, _Mapping]] = ..., run_timeout: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., start_deadline: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., result_retention: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., attempt: _Optional[int] = ..., attempts: _Optional[_Iterable[_Union[Attempt, _Mapping]]] = ..., lease_token: _Optional[int] = ..., created_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., due_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., started_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., finished_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., progress: _Optional[_Union[Progress, _Mapping]] = ..., cancel_requested: bool = ..., cancel_reason: _Optional[str] = ..., result: _Optional[bytes] = ..., result_size: _Optional[int] = ..., result_content_type: _Optional[str] = ..., error: _Optional[_Union[JobError, _Mapping]] = ..., data_count: _Optional[int] = ..., gearman_handle: _Optional[str] = ..., revision: _Optional[str] = ..., payload_blob: _Optional[_Union[Blob, _Mapping]] = ..., result_blob: _Optional[_Union[Blob, _Mapping]] = ..., key: _Optional[str] = ..., schedule_id: _Optional[str] = ..., nominal_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., held: _Optional[_Union[Held, _Mapping]] = ..., place: _Optional[_Union[PlaceInLine, _Mapping]] = ..., error_signature: _Optional[str] = ..., earlier_attempts: _Optional[_Iterable[_Union[Attempt, _Mapping]]] = ..., log: _Optional[str] = ..., checkpoint: _Optional[_Union[Checkpoint, _Mapping]] = ..., snoozes: _Optional[int] = ..., unacknowledged: bool = ..., after: _Optional[_Iterable[_Union[After, _Mapping]]] = ..., group_id: _Optional[str] = ..., at_most_once: bool = ...) -> None: ...

@@ -1,0 +1,109 @@
+/** Goal: each way to submit a job that must never start twice either has this effect, or is rejected. */
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
+import { type Client, defineJob } from '../../../src/client/index.js';
+import { parseOptions } from '../../../src/outbox/row.js';
+import { Worker } from '../../../src/worker/index.js';
+import { Gate } from '../../support/gate.js';
+import { RawGearman } from '../../support/gearman.js';
+import { RealCluster, WAIT_MS } from '../../support/real-cluster.js';
+import { unpackProgram } from '../../support/releases/recorded.js';
+import { gearmesh } from '../../unit/cli/context.js';
+
+const retry = { atMostOnce: true };
+const INTERRUPTED = { state: 'failed', attempt: 1, error: { code: 'INTERRUPTED' }, retry };
+const FILE = 'set: s\nschedules: [{ name: n, function: declared, every: 1h, at-most-once: true }]';
+let cluster: RealCluster;
+let client: Client;
+
+beforeAll(async () => {
+  cluster = await RealCluster.start({ nodes: 1 });
+  client = cluster.client();
+});
+
+afterAll(async () => {
+  await client.close();
+  await cluster.remove();
+});
+
+const cli = (line: string, at = cluster) =>
+  gearmesh([...line.split(' '), '-e', at.endpoints[0]!], { stdin: FILE });
+const post = (path: string, at = cluster, body = '') =>
+  fetch(`http://${at.node('n1').http}/v1/${path}`, { method: 'POST', body });
+const eventually = (id: string) => expect.poll(() => client.get(id), { timeout: WAIT_MS });
+
+it.each([
+  ['0.3.0', /max_attempts|attempts|at-most-once/],
+  ['level 5', /at-most-once.*feature level 6/],
+])('%s rejects the option', async (kind, message) => {
+  const old = await RealCluster.start({
+    nodes: 1,
+    ...(kind === '0.3.0'
+      ? { program: unpackProgram(kind, join(cluster.directory, 'program')) }
+      : { flags: ['--feature-level-max', '5'] }),
+  });
+  onTestFinished(() => old.remove());
+  const { id } = JSON.parse((await cli('schedules create f x --every 1h --json', old)).out);
+  for (const line of [
+    'submit f x --at-most-once',
+    'schedules create f x --every 1h --at-most-once',
+    `schedules update ${id} --at-most-once`,
+    'schedules apply -',
+  ])
+    expect((await cli(line, old)).err, line).toMatch(message);
+  expect(await (await post('submit/f?at-most-once=true', old)).text()).toMatch(message);
+});
+
+it('a deploy fails the job, whatever the defaults of its function are', async () => {
+  const charge = defineJob<number>('charge', { retry });
+  await client.queues.setDefaults('charge', { maxAttempts: 9 });
+  await expect(client.submit(charge, 1, { retry: { maxAttempts: 2 } })).rejects.toThrow('1 attempt, not 2');
+  const began = new Gate();
+  const worker = new Worker({ endpoints: cluster.endpoints }).handle(
+    charge,
+    () => new Promise(() => began.open()),
+  );
+  await worker.start();
+  const { jobId } = await client.submit(charge, 1);
+  await began.passed;
+  await worker.stop({ timeoutMs: 0 });
+  await eventually(jobId).toMatchObject(INTERRUPTED);
+  await client.retry(jobId);
+  expect(await client.get(jobId)).toMatchObject({ state: 'queued', retry });
+});
+
+it('an HTTP worker returns the job only before its work', async () => {
+  await post('submit/http?at-most-once=true');
+  for (const reason of ['NOT_STARTED', '']) {
+    const { headers } = await post('lease?function=http');
+    const id = headers.get('gearmesh-job')!;
+    await post(`jobs/${id}/release?lease=${headers.get('gearmesh-lease')}`, cluster, reason);
+    expect(await client.get(id)).toMatchObject(reason ? { state: 'queued' } : INTERRUPTED);
+  }
+});
+
+it('a Gearman worker that leaves fails the job only if it has grabbed it', async () => {
+  const { jobId } = await client.submit('php', '', parseOptions(JSON.stringify({ retry, longRetry: true })));
+  for (const state of ['queued', 'failed']) {
+    const worker = await RawGearman.open(cluster.node('n1').gearman);
+    await worker.send('CAN_DO', 'php').send('PRE_SLEEP').expect('NOOP');
+    if (state === 'failed') await worker.work();
+    worker.socket.destroy();
+    await eventually(jobId).toMatchObject({ state, retry });
+  }
+});
+
+it('a schedule passes the option to its jobs, also after an update', async () => {
+  await cli('schedules apply -');
+  const [{ id }] = JSON.parse((await cli('schedules list --json')).out).schedules;
+  for (const [flags, atMostOnce] of [
+    ['--backoff 5s', true],
+    ['--attempts 3', undefined],
+    ['--at-most-once', true],
+  ]) {
+    expect(await cli(`schedules update ${id} ${flags}`)).toMatchObject({ code: 0 });
+    const { jobId } = await client.schedules.trigger(id);
+    expect((await client.get(jobId)).retry.atMostOnce).toBe(atMostOnce);
+    await client.cancel(jobId);
+  }
+});

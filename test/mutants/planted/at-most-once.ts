@@ -1,0 +1,16 @@
+import type { Mutant } from '../mutant.js';
+import { shownBy } from './shown-by.js';
+
+/** Bugs that let a job start twice although it must not. */
+export const AT_MOST_ONCE: readonly Mutant[] = [
+  {
+    name: 'an interrupted job starts again',
+    rule: 'a job that must never start twice fails when it is interrupted',
+    foundBy: 'started-twice',
+    edits: [{ text: 'isAtMostOnce(job) && !keepsPlace && !isUnstarted', replacement: 'false' }],
+  },
+  ...shownBy('test/unit/node/at-most-once.test.ts', [
+    ['at-most-once jobs are reserved', 'at most once - fails', '&& !isAtMostOnce(job)', ''],
+    ['an attach hides a delivery', 'at most once - fails', '?.acknowledge(0)', ''],
+  ]),
+];
