@@ -225,6 +225,7 @@ test('the JSON of "schedules get" does not change', () => {
     priority: 'normal',
     unique_key: 'u',
     max_attempts: null,
+    at_most_once: false,
     created_at: '1970-01-01T00:00:00.000Z',
     next_at: '1970-01-01T00:01:00.000Z',
     last_at: null,

@@ -357,7 +357,7 @@ test('LeaseJobs releases the jobs if the client has disconnected and set no requ
   }
   const settled = fixture.node.calls.slice(before).filter(([call]) => call === 'settle');
   expect(settled.map((call) => call.slice(1))).toEqual([
-    ['default', JOB_ID, { kind: 'release', seq: 0, token: 11, reason: 'the client disconnected' }],
+    ['default', JOB_ID, { kind: 'release', seq: 0, token: 11, reason: 'NOT_STARTED' }],
   ]);
   fixture.node.leasing = null;
 });
