@@ -17,14 +17,14 @@ export function predecessorName({ jobId, groupId }: AfterInfo): string {
 }
 
 export function conditionText(after: AfterInfo): string {
-  return `${{ succeeded: 'success', ended: 'end', failed: 'failure' }[after.on]} of ${predecessorName(after)}`;
+  return `${{ succeeded: 'success', ended: 'end', failed: 'failure', each: 'list', undo: 'failure' }[after.on]} of ${predecessorName(after)}`;
 }
 
-export function progressText({ counts }: GroupInfo): string {
+export function progressText({ counts, retrying }: GroupInfo): string {
   const { jobs, live, succeeded, failed, skipped, notNeeded, coalesced } = counts;
   const others = Object.entries({ failed, skipped, 'not needed': notNeeded, unfinished: live })
     .filter(([, count]) => count > 0)
     .map(([name, count]) => `, ${count} ${name}`);
   const joined = coalesced === 0 ? '' : `; ${coalesced} joined other jobs by their unique keys`;
-  return `${succeeded} of ${jobs} succeeded${others.join('')}${joined}`;
+  return `${succeeded} of ${jobs} succeeded${others.join('')}${retrying > 0 ? ` (${retrying} retrying)` : ''}${joined}`;
 }

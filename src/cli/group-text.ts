@@ -1,9 +1,11 @@
 /** The output of `groups get` for people. */
+
 import type { Command } from '../base/command-line.js';
 import { showMs } from '../base/durations.js';
 import { printable } from '../base/printable.js';
+import { stepState } from '../client/groups/group-picture.js';
 import type { AfterInfo, GroupInfo, JobInfo, StepInfo } from '../client/index.js';
-import { endByRule, predecessorName, progressText } from './condition-text.js';
+import { predecessorName, progressText } from './condition-text.js';
 import { fieldsText, table } from './context.js';
 import type { Formats } from './formats.js';
 import { errorLine, section } from './job-text.js';
@@ -16,9 +18,13 @@ const BAR_WIDTH = 20;
 export function groupText(group: GroupInfo, failed: readonly JobInfo[], formats: Formats): string {
   const rows = failed.map((job) => [job.id, job.function, job.state, errorLine(job.error)]);
   const part = failed.length < group.counts.failed ? ` (${failed.length} of ${group.counts.failed})` : '';
+  const retrying = group.steps
+    .filter((step) => stepState(step) === 'retrying')
+    .map((step) => [step.name, `${step.errorCode}: ${step.errorMessage.split('\n')[0]}`]);
   const sections = [
     fieldsText(fieldsOf(group, formats)),
     group.steps.length > 0 && section('steps', picture(group.steps)),
+    retrying.length > 0 && section('retrying', table(['step', 'error'], retrying)),
     rows.length > 0 && section(`failed members${part}`, table(['id', 'function', 'state', 'error'], rows)),
     section('next', nextSteps(group, failed, formats)),
   ];
@@ -67,15 +73,15 @@ function picture(steps: readonly StepInfo[]): string {
   const rows = graph.map(({ drawing, step: position }) => {
     if (position === undefined) return [drawing];
     const step = steps[position]!;
-    const { name, jobId, state, errorCode, group } = step;
-    const shown = group === undefined ? (endByRule(state, errorCode) ?? state!) : progressText(group);
+    const { name, jobId, group } = step;
+    const shown = group === undefined ? stepState(step) : progressText(group);
     return [drawing, name, shown, [...new Set(conditions(step))].join(', '), group?.id ?? jobId];
   });
   return table(['', 'step', 'state', 'after', 'id'], rows);
 }
 
 function nextSteps(
-  { id, state, counts }: GroupInfo,
+  { id, state, counts, retrying }: GroupInfo,
   failed: readonly JobInfo[],
   { command }: Formats,
 ): string {
@@ -86,6 +92,7 @@ function nextSteps(
     'close it': state === 'open' && on('close'),
     'wait for it': state === 'closed' && on('wait'),
     'all members': counts.jobs > 0 && members('list'),
+    'end the backoff': retrying > 0 && members('retry', { state: 'scheduled' }),
     'retry the failed': failed.some((job) => job.state === 'failed') && members('retry', { state: 'failed' }),
   };
   return fieldsText(Object.fromEntries(Object.entries(steps).filter(([, line]) => line)));

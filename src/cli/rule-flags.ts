@@ -51,7 +51,7 @@ export function addRuleFlags(command: CliCommand): CliCommand {
     .option('--group <ID>', 'Make the job a member of this group.')
     .option(
       '--after <CONDITION>',
-      'Wait for the success of a job (its id) or of a group (group:ID). With the prefix ended: or failed:, wait for that end instead. Repeat the flag for several conditions.',
+      'Wait for the success of a job (its id) or of a group (group:ID). With the prefix ended: or failed:, wait for that end instead. undo: is a failure that cannot be retried once this job has started. each: adds one job to --group for each element of the result. Repeat the flag for several conditions.',
       condition,
     );
 }

@@ -449,7 +449,7 @@ export class Client {
 
   /**
    * Queues the failed, cancelled and expired jobs that the filter selects again, the oldest first. Stops with LIMIT_REACHED at a
-   * job for which its queue has no room.
+   * job for which its queue has no room. With the state `scheduled`, it queues the jobs in backoff now (feature level 6).
    *
    * @example
    * const { changed } = await client.retryMany({ function: 'mail', states: ['failed'], errorCode: 'SMTP_DOWN' });

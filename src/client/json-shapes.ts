@@ -175,6 +175,7 @@ function stepJson(step: StepInfo): object {
     job_id: step.jobId,
     state: step.state ?? null,
     error_code: step.errorCode,
+    error_message: step.errorMessage,
     group: step.group === undefined ? null : groupJson(step.group),
     after: step.after.map(afterJson),
   };
@@ -189,6 +190,7 @@ export function groupJson(group: GroupInfo): object {
     parent_id: group.parentId,
     state: group.state,
     counts: { jobs, live, succeeded, failed, skipped, not_needed: notNeeded, coalesced },
+    retrying: group.retrying,
     functions: group.functions,
     keep: group.keep,
     fail_fast: group.failFast,
@@ -269,6 +271,7 @@ export function queueJson(queue: QueueInfo): object {
     paused_by_restore: queue.pausedByRestore,
     waiting: queue.waiting,
     scheduled: queue.scheduled,
+    in_backoff: queue.inBackoff,
     running: queue.running,
     kept: queue.kept,
     oldest_waiting_since: iso(queue.oldestWaitingSince),

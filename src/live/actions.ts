@@ -27,6 +27,7 @@ export async function perform(api: NodeApi, clock: Clock, ask: Ask, call: CallOp
     case 'update':
     case 'update-payload':
       return { text: await changeJob(api, ask, call) };
+    case 'end-backoff':
     case 'retry-failures':
     case 'acknowledge-failures':
     case 'delete-failures':
@@ -35,9 +36,14 @@ export async function perform(api: NodeApi, clock: Clock, ask: Ask, call: CallOp
       // A bulk change would accept a group that is deleted, or that the caller cannot see.
       await api.getGroup(ask.namespace, ask.group, { ...LOCAL, ...call });
       return { text: '', bulk: await changeMany(api, clock, ask, call) };
+    case 'wind-down-group':
     case 'cancel-group': {
       const request = { namespace: ask.namespace, id: ask.group, reach: null };
-      const { group } = await api.change('cancelGroup', request, call);
+      const { group } = await api.change(
+        ask.do === 'cancel-group' ? 'cancelGroup' : 'windDownGroup',
+        request,
+        call,
+      );
       return { text: `The group is ${group.state === 'cancelled' ? '' : 'being '}cancelled.` };
     }
     case 'transfer':

@@ -12,10 +12,12 @@ const ACTIONS = {
   'acknowledge-failures': 'acknowledge',
   'delete-failures': 'delete',
   'retry-members': 'retry',
+  'end-backoff': 'retry',
 } as const;
 
 function filterOf(ask: BulkAsk): BulkRequest['filter'] {
   const all = { namespace: ask.namespace, function: '', uniqueKey: '' };
+  if (ask.do === 'end-backoff') return { ...all, states: ['scheduled'], function: ask.function ?? '' };
   if (ask.do === 'retry-members')
     return { ...all, states: ['failed', 'cancelled', 'expired'], groupId: ask.group, countsAsFailed: true };
   const { function: fn, signature: errorSignature = '', unacknowledged, since: sinceWall } = ask;

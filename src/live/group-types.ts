@@ -10,9 +10,9 @@ export type JobStateName =
   | 'expired';
 export type GroupState = 'open' | 'closed' | 'succeeded' | 'failed' | 'cancelled';
 /** The end of a predecessor for which a job waits. */
-export type On = 'succeeded' | 'ended' | 'failed';
+export type On = 'succeeded' | 'ended' | 'failed' | 'each' | 'undo';
 
-export type GroupAction = 'retry-members' | 'cancel-group';
+export type GroupAction = 'retry-members' | 'cancel-group' | 'wind-down-group';
 
 /** `find` is searched in ids, names and functions. Without `find` and `parent`, nested groups are left out. */
 export interface GroupsQuery {
@@ -30,6 +30,8 @@ export interface GroupRow {
   readonly counts: Readonly<
     Record<'jobs' | 'live' | 'succeeded' | 'failed' | 'skipped' | 'notNeeded' | 'coalesced', number>
   >;
+  /** Number of live members with a failed attempt. */
+  readonly retrying: number;
   readonly createdAt: number;
   readonly endedAt: number;
 }
@@ -56,6 +58,8 @@ export type StepRow = {
   readonly after: readonly (readonly [position: number, on: On])[];
   /** True if a condition is not decided yet. */
   readonly isPending: boolean;
+  /** The latest error, if the step is retrying. */
+  readonly retryError?: string;
 } & ({ readonly job: JobStanding & { readonly id: string } } | { readonly group: GroupRow });
 
 /** The failed members and the nested groups are the views `jobs` and `groups`. */

@@ -74,12 +74,18 @@ export interface BulkProgress {
 
 /** Continues an action on failed jobs for a moment. The page repeats it with the new progress until it is done. */
 export type BulkAsk = BulkProgress &
-  FailureList['asOf'] & { readonly namespace: string } & (FailuresAsk | MembersAsk);
+  FailureList['asOf'] & { readonly namespace: string } & (FailuresAsk | MembersAsk | BackoffAsk);
 
 /** Selects the members that a group counts as failed. */
 interface MembersAsk {
   readonly do: 'retry-members';
   readonly group: string;
+}
+
+/** Selects the jobs in backoff of a function, or of the namespace. */
+interface BackoffAsk {
+  readonly do: 'end-backoff';
+  readonly function?: string;
 }
 
 interface FailuresAsk {
@@ -105,7 +111,7 @@ export type Ask =
   | (Update & { readonly do: 'update'; readonly priority?: JobDetail['priority']; readonly runAt?: number })
   | (Update & { readonly do: 'update-payload'; readonly text: string })
   | BulkAsk
-  | { readonly do: 'cancel-group'; readonly namespace: string; readonly group: string }
+  | { readonly do: 'cancel-group' | 'wind-down-group'; readonly namespace: string; readonly group: string }
   /** Null removes a default. Absent ones stay. */
   | ({ readonly do: 'defaults'; readonly namespace: string; readonly function: string } & {
       readonly [Name in DefaultName]?: number | null;

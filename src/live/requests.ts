@@ -121,6 +121,8 @@ const ASKS: Readonly<Record<Ask['do'], Shape>> = {
   'delete-failures': FAILURES,
   'retry-members': { ...GROUP, ...BULK },
   'cancel-group': GROUP,
+  'wind-down-group': GROUP,
+  'end-backoff': { namespace: TEXT, ...optional({ function: TEXT }), ...BULK },
   defaults: { ...FUNCTION, ...Object.fromEntries(DEFAULT_NAMES.map((name) => [name, defaultRule(name)])) },
   pause: FUNCTION,
   resume: FUNCTION,

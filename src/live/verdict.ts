@@ -26,7 +26,7 @@ export interface FunctionFacts extends FunctionName {
   /** Failed attempts, and all ended attempts, in the last minute. */
   readonly failedPerMinute: number;
   readonly attemptsPerMinute: number;
-  /** Most frequent error code of the last minute. */
+  /** Most frequent error of the last minute. */
   readonly topError?: string;
   /** Failed jobs that need attention, and the time since which there have been some. */
   readonly unacknowledged?: number;
@@ -141,7 +141,7 @@ function functionProblems(fn: FunctionFacts, now: number): Finding[] {
   };
   const { failedPerMinute: failed, attemptsPerMinute: attempts, waiting, oldestAt, topError = '' } = fn;
   if (isFailing(fn)) {
-    const cause = topError === '' ? '' : ` (${cut(topError, 60)})`;
+    const cause = topError === '' ? '' : ` (${cut(topError, 80)})`;
     add(
       'failing',
       `is failing: ${whole(failed)} of ${whole(attempts)} attempts in the last minute${cause}`,

@@ -143,12 +143,22 @@ export interface Status {
   readonly healthy: string;
 }
 
+/** Jobs in backoff that the caller may run now: of one function, or of a namespace. */
+export interface Backoff {
+  readonly namespace: string;
+  readonly function?: string;
+  readonly jobs: number;
+  readonly asOf: FailureList['asOf'];
+}
+
 /** Figures of one function, or their sums. Rates per second cover the last 5 to 10 seconds. */
 export interface Figures {
   /** Queued jobs, including `held`: those that a limit holds back. */
   readonly waiting: number;
   readonly held: number;
   readonly scheduled: number;
+  /** Those of `scheduled` that wait for their next attempt after a failed one. */
+  readonly inBackoff: number;
   readonly running: number;
   /** Time since which the oldest queued job has been waiting. */
   readonly oldestAt: number;
@@ -160,6 +170,7 @@ export interface Figures {
 }
 
 export interface Overview extends Figures {
+  readonly backoffs: readonly Backoff[];
   readonly functions: number;
   /** The first 100 namespaces. */
   readonly namespaces: readonly string[];
@@ -203,6 +214,7 @@ export interface FunctionRow extends FunctionName, Figures {
 
 /** The workers and the latest failures of a function are the views `workers` and `jobs`. */
 export interface FunctionDetail extends FunctionRow {
+  readonly backoffs: readonly Backoff[];
   readonly problems: readonly Problem[];
   /** For example "Empty in 4 min at the current rate." */
   readonly forecast: string;

@@ -70,6 +70,8 @@ export class FunctionState {
   readonly reserved = new RankedJobs();
   /** Jobs in the state `scheduled`. */
   readonly scheduled = new JobList();
+  /** Number of those that are in backoff. */
+  inBackoff = 0;
   /** Ended jobs by state, starting with `SUCCEEDED`. Sorted by `JobRecord.order`, like `scheduled`. */
   readonly ended: readonly JobList[] = [0, 1, 2, 3].map(() => new JobList(true));
   /** As `ended`, for the jobs with `FLAG_KEPT`. Null until the function has such a job. */

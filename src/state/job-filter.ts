@@ -5,7 +5,7 @@ import { converted, u32 } from './format.js';
 import { endingOf } from './groups/conditions.js';
 import type { Ties } from './groups/format.js';
 import { errorTest } from './jobs/error-signature.js';
-import { JOBS_PER_PAGE, PAYLOAD } from './jobs/fields.js';
+import { JOBS_PER_PAGE, PAYLOAD, SCHEDULED } from './jobs/fields.js';
 import { findRecord, type JobRecord, recordIn } from './jobs/record.js';
 import type { State } from './state.js';
 import { JOB_STATES, type JobState } from './types.js';
@@ -24,6 +24,8 @@ export interface JobFilter {
   readonly errorCode?: string;
   readonly errorSignature?: string;
   readonly unacknowledged?: boolean;
+  /** Of the scheduled jobs, selects only those in backoff. */
+  readonly onlyBackoff?: boolean;
   /** Selects the jobs that a group counts as failed: also expired and cancelled ones, but no skipped ones. */
   readonly countsAsFailed?: boolean;
   readonly metadata?: readonly (readonly [name: string, value: string])[];
@@ -89,6 +91,7 @@ export class Matcher {
       (this.states & (1 << job.state)) !== 0 &&
       (this.#filter.unacknowledged !== true || job.isUnacknowledged) &&
       (this.#filter.countsAsFailed !== true || endingOf(job) === 'failed') &&
+      (this.#filter.onlyBackoff !== true || job.state !== SCHEDULED || job.isInBackoff) &&
       this.#hasOwner(job) &&
       this.#isInTime(job) &&
       this.#hasTexts(job)

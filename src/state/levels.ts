@@ -44,6 +44,9 @@
  *   - The commands `scheduleWithin`, `leaseWithdraw` and `sessionAttachFrom`.
  *   - The command `noteFollow`, and its time in `meta`. A restored or recovered cluster has no recorded backup.
  *   - A restore adds the age of the backup to the elapsed time.
+ *   - The conditions `each` and `undo`, the command `groupWindDown`, and the roles in ties and groups (`groups/roles.ts`).
+ *   - A retry blocks the jobs again that the failure had released. `changeJobs` retries jobs in backoff.
+ *   - A member joins, and is superseded by, only jobs of its group. New content does not inherit what could keep it from running.
  */
 export const FIRST_LEVEL = 1;
 

@@ -89,6 +89,7 @@ function count(state: State, fn: FunctionState, into: Float64Array, at: number):
     credits += cls.credits;
   }
   into[at + COLUMN.scheduled] = counts[SCHEDULED]!;
+  into[at + COLUMN.inBackoff] = fn.inBackoff;
   into[at + COLUMN.running] = counts[RUNNING]!;
   for (let i = 0; i < ENDED_STATES; i++) into[at + COLUMN.ended + i] = counts[SUCCEEDED + i]!;
   into[at + COLUMN.oldestWaitingWall] = oldest;

@@ -15,8 +15,9 @@ export const COLUMN = {
   failedEvicted: 26,
   unacknowledged: 27,
   demand: 28,
+  inBackoff: 29,
 } as const;
-export const COLUMNS = 29;
+export const COLUMNS = 30;
 
 /** The fields of a queue that are no counters, and that few queues have. */
 export type QueueDetails = Pick<QueueView, 'flow' | 'defaults' | 'pausedByRestore'>;
@@ -64,6 +65,7 @@ export function viewAt(c: Float64Array, at: number, namespace: string, fn: strin
     function: fn,
     waiting: [c[at]!, c[at + 1]!, c[at + 2]!],
     scheduled: c[at + COLUMN.scheduled]!,
+    inBackoff: c[at + COLUMN.inBackoff]!,
     running: c[at + COLUMN.running]!,
     succeeded: c[ended]!,
     failed: c[ended + 1]!,

@@ -27,13 +27,18 @@ export const FOLLOWED_RETENTION_MS_MIN = 10_000;
 /** What a bulk change can do. The positions are stored in the log. */
 export const BULK_ACTIONS = ['cancel', 'retry', 'delete', 'acknowledge'] as const;
 export type BulkAction = (typeof BULK_ACTIONS)[number];
-/** States of the jobs that each action can change. */
+/** States of the jobs that each action changes by default. */
 export const BULK_STATES: Record<BulkAction, readonly JobState[]> = {
   cancel: ['scheduled', 'queued', 'running'],
   retry: ['failed', 'cancelled', 'expired'],
   delete: ['succeeded', 'failed', 'cancelled', 'expired'],
   acknowledge: ['failed'],
 };
+
+/** States that a filter can name. A retry of scheduled jobs ends their backoff. */
+export function bulkStatesOf(action: BulkAction): readonly JobState[] {
+  return action === 'retry' ? [...BULK_STATES.retry, 'scheduled'] : BULK_STATES[action];
+}
 
 /** Reference to a payload or result that is stored outside the log. */
 export interface BlobRef {
@@ -271,6 +276,8 @@ export interface QueueView {
   /** Number of queued jobs by priority: high, normal, low. Includes reserved jobs. */
   readonly waiting: readonly [number, number, number];
   readonly scheduled: number;
+  /** Those of `scheduled` that wait for their next attempt after a failed one. */
+  readonly inBackoff: number;
   readonly running: number;
   readonly succeeded: number;
   readonly failed: number;

@@ -95,13 +95,16 @@ export class Recorder implements StandIn {
   }
 
   #record(spec: JobSpec): SubmitResult {
-    this.jobs.push(spec);
+    // The template of a map without payloads never becomes a job.
+    if (spec.after.every(({ jobId, groupId }) => jobId + groupId !== '')) this.jobs.push(spec);
     for (
       let group = this.#groups.get(spec.groupId);
       group !== undefined;
       group = this.#groups.get(group.parentId)
-    )
+    ) {
       group.counts!.jobs++;
+      if (!group.functions.includes(spec.function)) group.functions.push(spec.function);
+    }
     const waits = spec.delay !== undefined || spec.runAt !== undefined || spec.after.length > 0;
     return { jobId: spec.id, disposition: 'created', state: waits ? 'scheduled' : 'queued', revision: '' };
   }

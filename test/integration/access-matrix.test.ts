@@ -223,6 +223,7 @@ const ROWS: Readonly<Record<string, Row>> = {
     request: (t) => group(t).then(({ namespace, groupId }) => ({ namespace, parentId: groupId })),
   },
   'GroupService/CloseGroup': { ...SUBMIT, ...GROUP, request: group },
+  'GroupService/WindDownGroup': { ...CANCEL, ...GROUP, request: group },
   'GroupService/CancelGroup': { ...CANCEL, ...GROUP, request: group },
   'GroupService/DeleteGroup': {
     ...OPERATE,

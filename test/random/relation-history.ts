@@ -1,15 +1,23 @@
 import { expect } from 'vitest';
 import { changeJobs } from '../../src/state/commands/change-jobs.js';
-import { groupCancel, groupClose, groupCreate, groupDelete } from '../../src/state/commands/groups.js';
+import {
+  groupCancel,
+  groupClose,
+  groupCreate,
+  groupDelete,
+  groupWindDown,
+} from '../../src/state/commands/groups.js';
 import { queueDefaults } from '../../src/state/commands/queues.js';
 import { updateJob } from '../../src/state/commands/update-job.js';
 import {
   type After,
+  ALL_ON,
   type Core,
   GROUP_LEVEL,
   JOB_STATES,
   type JobSpec,
   ON,
+  STEP_LEVEL,
   type Unique,
 } from '../../src/state/index.js';
 import type { RelationEvent } from '../checker/journal/relation-events.js';
@@ -65,6 +73,10 @@ export class RelationHistory extends History {
       fixture.do((b) => b.queueFlow(namespace, 'f', { ordered: true, stopAfterFailure: below(2) === 0 }));
   }
 
+  get #isRaised(): boolean {
+    return this.fixture.core.level >= STEP_LEVEL;
+  }
+
   #pick<T>(items: readonly T[]): T {
     return items[this.#below(items.length)]!;
   }
@@ -78,6 +90,7 @@ export class RelationHistory extends History {
     const { fixture } = this;
     if (fixture.core.lastBatch(fixture.incarnation) < 0) this.run(this.#step(36));
     const kind = this.#below(100);
+    if (kind < 4) fixture.do((b) => b.level(STEP_LEVEL));
     if (kind < 24) this.#submit();
     else if (kind < 36) this.#changeGroup();
     else if (kind < 54) this.#work();
@@ -97,7 +110,7 @@ export class RelationHistory extends History {
   #condition(): After {
     const isGroup = this.#below(3) === 0 || this.ids.length === 0;
     const id = isGroup ? this.#group() : this.#pick(this.ids.slice(-8));
-    return { isGroup, id, on: this.#pick(['succeeded', ...ON]) };
+    return { isGroup, id, on: this.#pick(['succeeded', ...(this.#isRaised ? ALL_ON : ON)]) };
   }
 
   #rule(): Unique {
@@ -120,11 +133,15 @@ export class RelationHistory extends History {
       this.#condition(),
     );
     const groupId = below(2) === 0 ? this.#group() : '';
+    const uniqueKey = unique !== null || below(8) === 0 ? `k${below(2)}` : '';
+    for (const [at, one] of after.entries())
+      if (one.on === 'each' && (at > 0 || one.isGroup || groupId === '' || uniqueKey !== ''))
+        after[at] = { ...one, on: 'succeeded' };
     const isPlain = unique === null && after.length === 0 && groupId === '';
     const spec = this.fixture.spec({
       ...this.spec(this.#step(0)),
       id: this.fixture.id(),
-      uniqueKey: unique !== null || below(8) === 0 ? `k${below(2)}` : '',
+      uniqueKey,
       waits: below(10) === 0,
       relations: isPlain ? undefined : { groupId, after, unique, readable: null, writable: null },
     });
@@ -159,14 +176,17 @@ export class RelationHistory extends History {
       failFast: below(3) === 0,
       idleTimeoutMs: this.#pick([300, 100_000]),
       retentionMs: this.#pick([0, 500]),
+      fingerprint: group.id < 'g' ? 'workflow' : undefined,
     };
+    if (options.fingerprint) this.#scribe.workflowIds.add(group.id);
+    const cancel = this.#isRaised && below(2) === 0 ? groupWindDown : groupCancel;
     this.#scribe.groupIds.add(group.id);
     if (kind === 10 && this.fixture.core.group(namespace, group.id)?.finishedWall === 0)
       this.#scribe.doomedIds.add(group.id);
     const command =
       kind < 6
         ? groupCreate({ ...group, options, parentId: below(2) === 0 ? this.#group() : '' })
-        : (kind < 10 ? groupClose : kind === 10 ? groupCancel : groupDelete)(group);
+        : (kind < 10 ? groupClose : kind === 10 ? cancel : groupDelete)(group);
     this.fixture.do((b) => command.encode(b));
   }
 
@@ -180,7 +200,7 @@ export class RelationHistory extends History {
     }
     const { seq, token, session } = this.#pick(leased);
     const outcome = this.#pick([
-      complete(seq, token),
+      complete(seq, token, this.#pick(['[]', '[1, "two"]'])),
       complete(seq, token),
       fail(seq, token, { retryable: false }),
       fail(seq, token),

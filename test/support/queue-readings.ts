@@ -37,6 +37,7 @@ function columnsOf(view: QueueView): number[] {
     totals.failedEvicted,
     view.unacknowledged,
     view.demand,
+    view.inBackoff,
   ];
   if (columns.length !== COLUMNS) throw new Error(`${columns.length} columns instead of ${COLUMNS}`);
   return columns;

@@ -107,9 +107,13 @@ function nameOf({ id, namespace }: GroupInfo): string {
 
 export function cancelCommand(context: CliContext): CliCommand {
   return onGroup('cancel', 'Close a group and its nested groups, and cancel their members.')
+    .option(
+      '--clean-up',
+      'Still run the members that wait for a failure or for any end, and the members after those.',
+    )
     .option('--yes', 'Do not ask.')
     .example('gearmesh groups cancel album-7 --yes', 'Cancel a group')
-    .action((id: string, flags: ConfirmedFlags) =>
+    .action((id: string, flags: ConfirmedFlags & { readonly cleanUp?: boolean }) =>
       withClient(context, flags, async (client) => {
         const { signal } = context;
         if (!flags.yes) {
@@ -119,7 +123,7 @@ export function cancelCommand(context: CliContext): CliCommand {
             `cancel ${nameOf(group)}, with ${counted(group.counts.live, 'unfinished job')}`,
           );
         }
-        printGroup(context, flags, await client.groups.cancel(id, { signal }));
+        printGroup(context, flags, await client.groups.cancel(id, { signal, cleanUp: flags.cleanUp }));
       }),
     );
 }

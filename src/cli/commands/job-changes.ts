@@ -8,7 +8,7 @@ import type {
   GearmeshError,
   JobFilter,
 } from '../../client/index.js';
-import { BULK_STATES, type BulkAction } from '../../state/types.js';
+import { BULK_STATES, type BulkAction, bulkStatesOf } from '../../state/types.js';
 import { CliError } from '../cli-error.js';
 import { addClusterFlags, type ClusterFlags, namespaceOf, withClient } from '../cluster-client.js';
 import type { CliCommand } from '../command.js';
@@ -81,9 +81,13 @@ export function cancelCommand(context: CliContext): CliCommand {
 }
 
 export function retryCommand(context: CliContext): CliCommand {
-  return changeCommand('retry', 'Retry jobs that failed, were cancelled or expired.')
+  return changeCommand('retry', 'Retry jobs that failed, were cancelled or expired, or end their backoff.')
     .example('gearmesh jobs retry 01JZ0000000000000000000000', 'Retry a job')
     .example('gearmesh jobs retry --function reverse --state failed', 'Retry all failed jobs of a function')
+    .example(
+      'gearmesh jobs retry --state scheduled',
+      'After an outage, run all jobs in backoff now; delayed jobs keep their time',
+    )
     .example(
       "gearmesh jobs retry --signature 'Error: connect ECONNREFUSED *' --since 12h --dry-run",
       'Count the jobs that failed with this error in the last 12 hours',
@@ -133,7 +137,7 @@ function changeCommand(name: BulkAction, summary: string): CliCommand {
     '[id]',
     'Id of the job. To change several jobs, omit the id and select them with flags. A job must match all of them.',
   );
-  return addClusterFlags(addFilterFlags(each, BULK_STATES[name])).option(
+  return addClusterFlags(addFilterFlags(each, bulkStatesOf(name))).option(
     '--dry-run',
     'Print the number of selected jobs, and change nothing.',
   );
@@ -184,7 +188,9 @@ async function changeMany(
   const { name } = action;
   const { dryRun = false } = flags;
   // Scripts rely on the forms of earlier releases: these never ask, and work at every feature level.
-  const isReleased = (name === 'cancel' || name === 'retry') && !hasNewCondition(filter);
+  const isReleased =
+    (name === 'cancel' || (name === 'retry' && !filter.states?.includes('scheduled'))) &&
+    !hasNewCondition(filter);
   const destroys = name === 'cancel' || name === 'delete';
   let asOf: string | undefined;
   if (!isReleased && destroys && !dryRun && !flags.yes) {

@@ -57,7 +57,7 @@ export function queueTable(
     ...(withNamespace ? [q.namespace] : []),
     q.function,
     q.waiting.high + q.waiting.normal + q.waiting.low,
-    q.scheduled,
+    q.inBackoff === 0 ? q.scheduled : `${q.scheduled} (${q.inBackoff} in backoff)`,
     q.running,
     q.totals.succeeded,
     q.totals.failed,
@@ -105,12 +105,17 @@ function getCommand(context: CliContext): CliCommand {
 function queueText(context: CliContext, flags: ClusterFlags, queue: QueueInfo): string {
   const { waiting, kept, totals } = queue;
   const queued = waiting.high + waiting.normal + waiting.low;
+  const retry = { name: 'jobs retry', flags: { function: queue.function, state: 'scheduled' } };
   const failures = { name: 'jobs failures', flags: { function: queue.function } };
   return fieldsText({
     function: queue.function,
     paused: queue.pausedByRestore ? 'yes, by a restore' : queue.paused ? 'yes' : '',
     workers: queue.workers,
     jobs: `${queued} queued, ${queue.scheduled} scheduled, ${queue.running} running`,
+    'in backoff':
+      queue.inBackoff === 0
+        ? ''
+        : `${queue.inBackoff}; to run them now: ${nextCommand(context, flags, retry)}`,
     'held by limits': queue.held || '',
     'oldest queued': timeText(context, queue.oldestWaitingSince),
     'ended so far': `${totals.succeeded} succeeded, ${totals.failed} failed, ${totals.cancelled} cancelled or skipped, ${totals.expired} expired`,

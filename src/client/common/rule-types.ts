@@ -1,8 +1,11 @@
 /**
  * End of a predecessor for which a job waits. `succeeded`: for a group, each member has succeeded or was not needed. `ended`: any
  * end. `failed`: the job has failed, expired or was cancelled; for a group, its first member has.
+ *
+ * From feature level 6 on: `undo` is `failed`, and the predecessor cannot be retried once the job has started. `each` is
+ * `succeeded`, and replaces the job in its group by one job for each element of the predecessor's result.
  */
-export type On = 'succeeded' | 'ended' | 'failed';
+export type On = 'succeeded' | 'ended' | 'failed' | 'each' | 'undo';
 
 /** Condition on a job or a group. A string is the id of a job. The default of `on` is `succeeded`. */
 export type After =

@@ -264,6 +264,8 @@ export interface QueueInfo {
   readonly waiting: { readonly high: number; readonly normal: number; readonly low: number };
   /** Jobs that wait for their start time or for the next attempt. */
   readonly scheduled: number;
+  /** Those of `scheduled` that wait for their next attempt after a failed one. */
+  readonly inBackoff: number;
   readonly running: number;
   /** Number of ended jobs in each state that have not been deleted yet. */
   readonly kept: {

@@ -4,6 +4,7 @@ import type { GroupInfo, StepInfo } from './group-types.js';
 const STYLES: Readonly<Record<string, string>> = {
   running: 'fill:#dbeafe,stroke:#1d4ed8,color:#000',
   succeeded: 'fill:#dcfce7,stroke:#15803d,color:#000',
+  retrying: 'fill:#fef3c7,stroke:#b45309,color:#000',
   failed: 'fill:#fee2e2,stroke:#b91c1c,color:#000',
 };
 
@@ -17,6 +18,7 @@ export function toMermaid(group: GroupInfo): string {
     jobId: '',
     state: undefined,
     errorCode: '',
+    errorMessage: '',
     group,
     after: [],
   };
@@ -35,7 +37,7 @@ export function toMermaid(group: GroupInfo): string {
     }
   }
   const styles = steps.flatMap((step, i) => {
-    const style = STYLES[step.group?.state ?? step.state!];
+    const style = STYLES[stepState(step)];
     return style === undefined ? [] : `style s${i} ${style}`;
   });
   return ['flowchart LR', ...boxes, ...arrows, ...styles].join('\n  ');
@@ -45,13 +47,31 @@ function keyOf(jobId: string, groupId: string): string {
   return jobId === '' ? `group ${groupId}` : `job ${jobId}`;
 }
 
-function boxOf({ name, state, errorCode, group }: StepInfo): string {
-  if (group === undefined) {
-    const neverRan = state === 'cancelled' && (errorCode === 'SKIPPED' || errorCode === 'NOT_NEEDED');
-    return `["${escaped(name)}<br>${neverRan ? errorCode.toLowerCase().replace('_', ' ') : state}"]`;
+/** The state of a step for people. A nested group whose jobs never ran has the state of such a job. */
+export function stepState({ state, errorCode, group }: StepInfo): string {
+  if (group !== undefined) {
+    const { jobs, skipped, notNeeded } = group.counts;
+    if (jobs > 0 && skipped + notNeeded === jobs) return skipped > 0 ? 'skipped' : 'not needed';
+    return group.retrying > 0 ? 'retrying' : group.state;
   }
-  const { jobs, succeeded, failed } = group.counts;
-  return `[["${escaped(name)}<br>${succeeded} of ${jobs} succeeded${failed > 0 ? `, ${failed} failed` : ''}"]]`;
+  if (state === 'cancelled' && ['SKIPPED', 'NOT_NEEDED', 'SUPERSEDED'].includes(errorCode))
+    return errorCode.toLowerCase().replace('_', ' ');
+  return errorCode !== '' && ['scheduled', 'queued', 'running'].includes(state!) ? 'retrying' : state!;
+}
+
+function boxOf(step: StepInfo): string {
+  const [name, state] = [escaped(step.name), stepState(step)];
+  const error =
+    state === 'retrying' && step.errorCode !== ''
+      ? `<br>${escaped(`${step.errorCode}: ${step.errorMessage}`.slice(0, 60))}`
+      : '';
+  if (step.group === undefined) return `["${name}<br>${state}${error}"]`;
+  if (state === 'skipped' || state === 'not needed') return `[["${name}<br>${state}"]]`;
+  const { jobs, succeeded, failed } = step.group.counts;
+  const others = Object.entries({ failed, retrying: step.group.retrying }).map(([what, count]) =>
+    count > 0 ? `, ${count} ${what}` : '',
+  );
+  return `[["${name}<br>${succeeded} of ${jobs} succeeded${others.join('')}${error}"]]`;
 }
 
 /** Replaces each character that Mermaid, Markdown or HTML could interpret by an entity, and each invisible one by U+FFFD. */

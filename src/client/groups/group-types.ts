@@ -15,7 +15,7 @@ export interface GroupCounts {
   readonly failed: number;
   readonly skipped: number;
   readonly notNeeded: number;
-  /** Submissions that joined a job by its unique key. The group does not wait for that job. */
+  /** Submissions that joined a job by its unique key. */
   readonly coalesced: number;
 }
 
@@ -27,8 +27,10 @@ export interface StepInfo {
   readonly jobId: string;
   /** State of the job. Undefined for a group. */
   readonly state: JobState | undefined;
-  /** Code of the job's error; '' if there is none. */
+  /** Code of the latest error of the job, or of one failed or retrying member; '' if there is none. */
   readonly errorCode: string;
+  /** The first 200 characters of the message of that error. */
+  readonly errorMessage: string;
   /** The nested group, without its steps. Undefined for a job. */
   readonly group: GroupInfo | undefined;
   /** Conditions of the job, or of the jobs directly in the nested group. */
@@ -44,6 +46,8 @@ export interface GroupInfo {
   readonly parentId: string;
   readonly state: GroupState;
   readonly counts: GroupCounts;
+  /** Number of live members with a failed attempt. */
+  readonly retrying: number;
   /** Functions of the members, in the order of their first use. */
   readonly functions: readonly string[];
   /** True if the group or an enclosing group was created with `keep`. */
@@ -59,7 +63,7 @@ export interface GroupInfo {
   readonly finishedAt: Date | undefined;
   /** Log position of the last change. Opaque; can be passed as `minRevision`. */
   readonly revision: string;
-  /** Jobs and nested groups, oldest first. Only from `get` and `wait`, for a group with `keep` that has at most 100 of them. */
+  /** Jobs and nested groups, oldest first. Only from `get`, `watch` and `wait`, for a group with `keep` that has at most 100 of them. */
   readonly steps: readonly StepInfo[];
 }
 
@@ -73,8 +77,8 @@ export interface GroupOptions extends CallOptions {
   /** True: members and their results are stored for as long as the group. `ctx.inputs()` needs this. Default false. */
   readonly keep?: boolean;
   /**
-   * True: the first failure of a member cancels the others, except those that wait with `on: 'ended'` or `on: 'failed'`. Default
-   * false.
+   * True: the first failure of a member cancels the others, except the clean-up: members that wait for a failure or for any end,
+   * and the members after those. Default false.
    */
   readonly failFast?: boolean;
   /** Time without a live member after which an open group fails as abandoned, milliseconds. 1 s to 365 days. Default 1 hour. */
@@ -89,6 +93,14 @@ export interface GroupOptions extends CallOptions {
 export interface CloseGroupOptions extends CallOptions {
   /** True: closes the group even if a submission to it was rejected, e.g. because you have repeated it. Default false. */
   readonly ignoreRejected?: boolean;
+}
+
+export interface CancelGroupOptions extends CallOptions {
+  /**
+   * True: the clean-up still runs: members that wait for a failure or for any end within the group, and the members after those.
+   * Needs feature level 6. Default false.
+   */
+  readonly cleanUp?: boolean;
 }
 
 export interface ListGroupsOptions extends ReadOptions {

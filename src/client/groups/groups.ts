@@ -4,7 +4,7 @@ import { CALL_OPTIONS, type Known, READ_OPTIONS, rejectUnknown } from '../common
 import type { CallOptions, Change, ReadOptions } from '../common/types.js';
 import { delay, settledWithin } from '../connection/backoff.js';
 import type { Calls } from '../connection/calls.js';
-import { unaryOfLevel5 } from '../connection/feature-level.js';
+import { unaryOfLevel5, unaryOfLevel6 } from '../connection/feature-level.js';
 import { pages, toRead } from '../connection/reads.js';
 import { converted, toCount } from '../jobs/convert.js';
 import { flag, milliseconds, requiredText } from '../jobs/job-rules.js';
@@ -13,6 +13,7 @@ import { insertClosing, type SqlConnection } from '../submission/outbox.js';
 import type { JobIdGenerator } from '../submission/ulid.js';
 import { fromGroup, type NewGroup, toGroupState, toNewGroup } from './group-convert.js';
 import type {
+  CancelGroupOptions,
   CloseGroupOptions,
   GroupInfo,
   GroupOptions,
@@ -37,7 +38,7 @@ const LIST_OPTIONS: Known<ListGroupsOptions> = {
   parentId: true,
   pageSize: true,
 };
-/** Range of the pause between two reads of `wait`, milliseconds. */
+/** Range of the pause between two reads of `watch`, milliseconds. */
 const POLL_MS_MIN = 10;
 const POLL_MS_MAX = 1_000;
 
@@ -160,12 +161,12 @@ export class Groups {
   }
 
   /** Closes a group and its nested groups, and cancels their members. Rejects with WRONG_STATE if it has succeeded or failed. */
-  async cancel(groupId: string, options: CallOptions = {}): Promise<GroupInfo> {
-    const { calls } = this.#host;
-    const request = this.#request(groupId, options, CALL_OPTIONS);
-    return fromGroup(
-      await unaryOfLevel5(calls, GroupServiceService.cancelGroup, request, options, 'repeatable'),
-    );
+  async cancel(groupId: string, options: CancelGroupOptions = {}): Promise<GroupInfo> {
+    const request = this.#request(groupId, options, { ...CALL_OPTIONS, cleanUp: true });
+    const [call, method] = converted(() => flag('cleanUp', options.cleanUp))
+      ? [unaryOfLevel6, GroupServiceService.windDownGroup]
+      : [unaryOfLevel5, GroupServiceService.cancelGroup];
+    return fromGroup(await call(this.#host.calls, method, request, options, 'repeatable'));
   }
 
   /**
@@ -211,10 +212,23 @@ export class Groups {
    * TIMED_OUT after `timeoutMs`, and like `get` if no node answers within the client's `timeoutMs`.
    */
   async wait(groupId: string, options: WaitOptions = {}): Promise<GroupInfo> {
+    let last: GroupInfo | undefined;
+    for await (last of this.watch(groupId, options));
+    return last!;
+  }
+
+  /**
+   * Yields the group at once, whenever a read shows a change, and finally at its end. Reads and rejects as `wait` does.
+   *
+   * @example
+   * for await (const { counts } of client.groups.watch(id)) console.log(`${counts.succeeded} of ${counts.jobs}`);
+   */
+  async *watch(groupId: string, options: WaitOptions = {}): AsyncGenerator<GroupInfo, void, undefined> {
     this.#request(groupId, options, CALL_OPTIONS);
     const { signal, timeoutMs = Infinity } = options;
     if (timeoutMs !== Infinity) converted(() => milliseconds('timeoutMs', timeoutMs, 1));
     const until = performance.now() + timeoutMs;
+    let shown = '';
     for (let pauseMs = POLL_MS_MIN; ; pauseMs = Math.min(POLL_MS_MAX, pauseMs * 1.5)) {
       const leftMs = until - performance.now();
       if (signal?.aborted) throw new AbortedError(signal, 'NOT_APPLIED');
@@ -223,7 +237,10 @@ export class Groups {
         signal,
         timeoutMs: Math.min(leftMs, this.#host.calls.timeoutMs),
       });
-      if (group.state !== 'open' && group.state !== 'closed') return group;
+      const content = JSON.stringify(group);
+      if (content !== shown) yield group;
+      shown = content;
+      if (group.state !== 'open' && group.state !== 'closed') return;
       await delay(Math.min(pauseMs, until - performance.now()), signal);
     }
   }

@@ -6,9 +6,9 @@ import { CALL_OPTIONS, type Known, rejectUnknown, TEMPLATE_OPTIONS } from '../co
 import { isStream, type PayloadInput } from '../common/payload.js';
 import type { JobRules, On } from '../common/rule-types.js';
 import type { CallOptions, JobOptions, SubmitResult } from '../common/types.js';
-import { converted } from '../jobs/convert.js';
-import { isDefinition, type JobDefinition, type PayloadAnd } from '../jobs/definition.js';
-import { eachCondition, ONS, requiredText, wireAfter } from '../jobs/job-rules.js';
+import { converted, ONS } from '../jobs/convert.js';
+import { functionName, isDefinition, type JobDefinition, type PayloadAnd } from '../jobs/definition.js';
+import { eachCondition, requiredText, wireAfter } from '../jobs/job-rules.js';
 import { templateOf } from '../jobs/prepare.js';
 import { located, mapAll } from '../jobs/schema.js';
 import { type NewGroup, toNewGroup } from './group-convert.js';
@@ -67,6 +67,10 @@ interface Declared {
   /** Jobs without their ids, group and conditions. */
   readonly specs: readonly JobSpec[];
   readonly after: readonly Condition[];
+  /** For a `map` without payloads or of a result: the job that stands for its jobs until its conditions are met. */
+  readonly template: JobSpec | null;
+  /** `after`, if no empty map has a template. */
+  readonly widest: readonly Condition[];
 }
 
 interface Condition {
@@ -122,23 +126,28 @@ export class Workflow {
 
   /**
    * Declares a step with one job for each payload, in a nested group with the id `WORKFLOW/STEP`. The jobs get the metadata `step`,
-   * `after` and `index`, which is the position of their payload. Without payloads, later steps wait for the predecessors of this step.
+   * `after` and `index`, which is the position of their payload.
+   *
+   * In place of the payloads, pass an earlier step of one job whose handler returns them as an array. That needs feature level 6.
    */
   map<Input = PayloadInput>(
     step: string,
     fn: string | JobDefinition<Input>,
-    payloads: Iterable<NoInfer<Input>>,
+    payloads: Iterable<NoInfer<Input>> | Step,
     options: StepOptions = {},
   ): Step {
     return converted(() => {
+      const source = this.#steps.get(payloads as Step);
+      if (source?.groupId) throw new TypeError('payloads: expected a step of one job, not a map');
       const isList = typeof payloads === 'object' && payloads !== null && Symbol.iterator in payloads;
-      if (!isList || ArrayBuffer.isView(payloads)) throw new TypeError('payloads: expected a list');
+      if (source === undefined && (!isList || ArrayBuffer.isView(payloads)))
+        throw new TypeError('payloads: expected a list, or a step of this workflow');
       const groupId = `${this.id}/${step}`;
       if (Buffer.byteLength(groupId) > GROUP_ID_BYTES_MAX || /\p{Cc}/u.test(groupId))
         throw new RangeError(
           'step: with the id of the workflow, expected up to 254 bytes without control characters',
         );
-      return this.#declare(step, groupId, fn, [...payloads], options);
+      return this.#declare(step, groupId, fn, isList ? [...payloads] : [], options, source);
     });
   }
 
@@ -187,6 +196,7 @@ export class Workflow {
     fn: string | JobDefinition,
     payloads: readonly unknown[],
     options: StepOptions,
+    source?: Declared,
   ): Step {
     if (this.#isFixed) throw new TypeError('a step cannot be declared after start');
     if (this.#names.has(requiredText('step', name)))
@@ -198,7 +208,11 @@ export class Workflow {
         throw new TypeError(`metadata.${key}: is set by the workflow`);
     if (!isDefinition(fn)) requiredText('function', fn);
     const after = 'after' in options ? this.#conditions(options.after!) : [];
-    const names = [...new Set(after.map(({ step }) => step.name))].join(', ');
+    if (source !== undefined) after.unshift({ step: source, on: 'each' });
+    const widest = conditionsOf(after, isEmpty);
+    if (widest.length > CONDITIONS_MAX)
+      throw new RangeError(`after: expected up to ${CONDITIONS_MAX} steps; use map for more jobs`);
+    const names = [...new Set(widest.map(({ step }) => step.name))].join(', ');
     const own = { step: name, ...(names !== '' && names.length <= AFTER_CHARS_MAX && { after: names }) };
     const templates = mapAll(payloads, (payload, index) => {
       if (isStream(payload)) throw new TypeError('payload: expected a value, not a stream or a function');
@@ -207,7 +221,10 @@ export class Workflow {
       return groupId !== null && isDefinition(fn) ? located(`payloads[${index}]`, convert) : convert();
     });
     const specs = templates instanceof Promise ? this.#whenChecked(templates, payloads.length) : templates;
-    const declared = { name, groupId, specs, after };
+    const shared = { ...jobOptions, metadata: { ...options.metadata, ...own } };
+    const needsTemplate = payloads.length === 0 && after.length > 0;
+    const template = needsTemplate ? mapTemplate(source ? fn : functionName(fn), shared) : null;
+    const declared = { name, groupId, specs, after, template, widest };
     const idOf = (): string => {
       if (this.#started !== null) return groupId ?? jobIdOf(this.#started, declared, 0);
       throw new GearmeshError(
@@ -232,20 +249,14 @@ export class Workflow {
   }
 
   #conditions(after: AfterStep | readonly AfterStep[]): Condition[] {
-    const all = eachCondition(after, (field, one): Condition[] => {
+    return eachCondition(after, (field, one): Condition => {
       const given = typeof one === 'object' && one !== null && 'step' in one ? one : { step: one };
-      rejectUnknown(field, given, { step: true, on: ONS });
+      rejectUnknown(field, given, { step: true, on: ONS.filter((on) => on !== 'each') });
       const step = this.#steps.get(given.step);
       if (step === undefined)
         throw new TypeError(`${field}: expected a step of this workflow, or { step, on }`);
-      const on = given.on ?? 'succeeded';
-      if (step.specs.length > 0 || on === 'failed') return [{ step, on }];
-      // An empty group ends at once, so its successor would overtake the predecessors of the step.
-      return [{ step, on }, ...step.after.map((earlier) => (on === 'ended' ? { ...earlier, on } : earlier))];
-    }).flat();
-    const different = [...new Map(all.map((one) => [`${one.on} ${one.step.name}`, one])).values()];
-    if (different.length <= CONDITIONS_MAX) return different;
-    throw new RangeError(`after: expected up to ${CONDITIONS_MAX} steps; use map for more jobs`);
+      return { step, on: given.on ?? 'succeeded' };
+    });
   }
 
   /** Creates the steps in the order of their declaration, because a member of a group can wait only for what is older. */
@@ -253,19 +264,25 @@ export class Workflow {
     // `#submit` checks each answer. A rejection that the client remembers can only be that of a concurrent `start`.
     const close = (id: string) => this.#host.groups.close(id, { ...options, ignoreRejected: true });
     const batch: JobSpec[] = [];
+    const withoutTemplate = new Set<Declared>();
+    const jobsOf = (step: Declared) => specsOf(group, step, (one) => withoutTemplate.has(one));
     for (const step of steps) {
       if (step.groupId === null) {
-        batch.push(...specsOf(group, step));
+        batch.push(...jobsOf(step));
         continue;
       }
       await this.#submit(batch.splice(0), options);
       const wanted = toNewGroup(step.groupId, { name: step.name, parentId: this.id });
       let nested = await createGroup(this.#host, wanted, options);
       if (nested.state === 'open') {
-        await this.#submit(specsOf(group, step), options);
+        await this.#submit(jobsOf(step), options).catch((error: GearmeshError) => {
+          // Below feature level 6, a template is rejected.
+          if (!isEmpty(step) || !['WRONG_STATE', 'INVALID_FIELD'].includes(error.reason)) throw error;
+        });
         nested = await close(nested.id);
       }
       this.#requireComplete(nested, [step]);
+      if (isEmpty(step) && nested.functions.length === 0) withoutTemplate.add(step);
     }
     await this.#submit(batch, options);
     return close(this.id);
@@ -286,7 +303,14 @@ export class Workflow {
 
   /** Throws unless a group that is no longer open has the jobs of these steps. Handlers may have added more. */
   #requireComplete(group: GroupInfo, steps: readonly Declared[]): void {
-    if (!group.abandoned && group.counts.jobs >= steps.reduce((sum, step) => sum + step.specs.length, 0))
+    const hasTemplates = steps.every(
+      (step) => step.template === null || isEmpty(step) || group.functions.includes(step.template.function),
+    );
+    if (
+      !group.abandoned &&
+      hasTemplates &&
+      group.counts.jobs >= steps.reduce((sum, step) => sum + step.specs.length, 0)
+    )
       return;
     const end = group.abandoned ? 'abandoned' : group.state === 'cancelled' ? 'cancelled' : 'closed';
     const message = `the workflow ${JSON.stringify(this.id)} was ${end} before its start was complete: use another id`;
@@ -294,15 +318,45 @@ export class Workflow {
   }
 }
 
-function specsOf(group: GroupInfo, step: Declared): JobSpec[] {
+function isEmpty({ specs, after }: Declared): boolean {
+  return specs.length === 0 && after[0]?.on !== 'each';
+}
+
+/** The worker checks the inputs of these jobs, because the client never has them. */
+function mapTemplate(fn: string | JobDefinition, options: JobOptions): JobSpec {
+  if (!isDefinition(fn)) return templateOf(fn, '', options, 'workflow') as JobSpec;
+  if (fn.key !== undefined && options.key === undefined)
+    throw new TypeError(
+      `key: ${fn.name} computes it from an input that is not known yet: pass the option key`,
+    );
+  return templateOf({ ...fn, input: undefined }, null, options, 'workflow') as JobSpec;
+}
+
+/** Removes duplicates. An empty map without a template ends at once, so its successor also waits for its predecessors. */
+function conditionsOf(after: readonly Condition[], endsAtOnce: (step: Declared) => boolean): Condition[] {
+  const all = after.flatMap(({ step, on }): Condition[] => {
+    if (on === 'succeeded' && after[0]!.on === 'each' && after[0]!.step === step) return [];
+    const inherited = endsAtOnce(step) && (on === 'succeeded' || on === 'ended') ? step.widest : [];
+    return [{ step, on }, ...inherited.map((earlier) => (on === 'ended' ? { ...earlier, on } : earlier))];
+  });
+  return [...new Map(all.map((one) => [`${one.on} ${one.step.name}`, one])).values()];
+}
+
+function specsOf(group: GroupInfo, step: Declared, endsAtOnce: (step: Declared) => boolean): JobSpec[] {
   const groupId = step.groupId ?? group.id;
-  const after = step.after.map(({ step: earlier, on }) =>
+  const after = conditionsOf(step.after, endsAtOnce).map(({ step: earlier, on }) =>
     wireAfter(
       earlier.groupId === null ? { jobId: jobIdOf(group, earlier, 0) } : { groupId: earlier.groupId },
       on,
     ),
   );
-  return step.specs.map((spec, index) => ({ ...spec, id: jobIdOf(group, step, index), groupId, after }));
+  if (isEmpty(step)) after.push(wireAfter({ jobId: '' }, 'each'));
+  return (step.template ? [step.template] : step.specs).map((spec, index) => ({
+    ...spec,
+    id: jobIdOf(group, step, index),
+    groupId,
+    after,
+  }));
 }
 
 /**
@@ -319,7 +373,9 @@ function jobIdOf(group: GroupInfo, step: Declared, index: number): string {
 /** Digest of the steps, without the trace context, which differs for each start. */
 function fingerprintOf(steps: readonly Declared[]): string {
   const hash = createHash('sha256');
-  for (const { name, groupId, specs, after } of steps) {
+  for (const one of steps) {
+    const { name, groupId, template, widest: after } = one;
+    const specs = template === null || isEmpty(one) ? one.specs : [template];
     hash.update(JSON.stringify([name, groupId, specs.length, after.map(({ step, on }) => [step.name, on])]));
     for (const spec of specs) {
       const bytes = JobSpec.encode({ ...spec, traceparent: '' }).finish();

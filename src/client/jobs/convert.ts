@@ -321,7 +321,7 @@ export function fromAfter({ jobId, groupId, on, state }: WireAfter): AfterInfo {
   return {
     jobId,
     groupId,
-    on: on === WireOn.ENDED ? 'ended' : on === WireOn.FAILED ? 'failed' : 'succeeded',
+    on: ONS[on - WireOn.SUCCEEDED] ?? 'succeeded',
     state: state === ConditionState.MET ? 'met' : state === ConditionState.UNMET ? 'unmet' : 'open',
   };
 }
@@ -395,6 +395,7 @@ export function fromQueue(queue: WireQueue): QueueInfo {
     function: queue.function,
     waiting: { high: queue.waitingHigh, normal: queue.waitingNormal, low: queue.waitingLow },
     scheduled: queue.scheduled,
+    inBackoff: queue.inBackoff,
     running: queue.running,
     kept: {
       succeeded: queue.succeeded,
@@ -466,3 +467,6 @@ export function fromCluster({ featureLevelRaiseIn, ...cluster }: WireCluster): C
     })),
   };
 }
+
+/** In the order of their numbers in the protos. */
+export const ONS: readonly AfterInfo['on'][] = ['succeeded', 'ended', 'failed', 'each', 'undo'];

@@ -12,10 +12,9 @@ import { isUlid } from '../../base/ulid.js';
 import { type Known, RULE_OPTIONS, rejectUnknown } from '../common/known-options.js';
 import type { After, JobRules, On, UniqueOptions } from '../common/rule-types.js';
 import type { JobOptions } from '../common/types.js';
-import { toDuration } from './convert.js';
+import { ONS, toDuration } from './convert.js';
 
 const IDEMPOTENCY_MS = 24 * 3_600_000;
-export const ONS: readonly On[] = ['succeeded', 'ended', 'failed'];
 const UNIQUE: Known<UniqueOptions> = {
   scope: ['live', 'waiting'],
   replace: true,
@@ -111,8 +110,8 @@ function toAfter(field: string, after: After): WireAfter {
   return wireAfter({ groupId: requiredText(`${field}.groupId`, given.groupId) }, given.on);
 }
 
-export function wireAfter(id: { jobId: string } | { groupId: string }, on?: On): WireAfter {
-  const wireOn = on === 'ended' ? WireOn.ENDED : on === 'failed' ? WireOn.FAILED : WireOn.SUCCEEDED;
+export function wireAfter(id: { jobId: string } | { groupId: string }, on: On = 'succeeded'): WireAfter {
+  const wireOn = (WireOn.SUCCEEDED + ONS.indexOf(on)) as WireOn;
   return { jobId: '', groupId: '', ...id, on: wireOn, state: ConditionState.UNSPECIFIED };
 }
 

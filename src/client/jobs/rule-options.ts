@@ -44,11 +44,11 @@ const REQUIRES: readonly (readonly [Name, Name])[] = [
 ];
 
 export const AFTER_FORMS =
-  'the id of a job, or group:ID; each can have the prefix succeeded:, ended: or failed:';
+  'the id of a job, or group:ID; each can have the prefix succeeded:, ended:, failed:, undo: or each:';
 
 /** Parses one of `AFTER_FORMS`. The id of a group is the rest of the text, so it can contain colons. */
 export function parseAfter(text: string): After | undefined {
-  const [, prefix, group, id = ''] = /^(?:(succeeded|ended|failed):)?(group:)?(.*)$/s.exec(text)!;
+  const [, prefix, group, id = ''] = /^(?:(succeeded|ended|failed|undo|each):)?(group:)?(.*)$/s.exec(text)!;
   const on = prefix as On | undefined;
   if (group === undefined) return isUlid(id) ? { jobId: id, on } : undefined;
   return id === '' ? undefined : { groupId: id, on };

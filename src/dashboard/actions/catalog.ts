@@ -5,6 +5,7 @@ import { counted, cut, labelOf, whole } from '../../base/phrases.js';
 import type { GroupDetail } from '../../live/group-types.js';
 import type { Ask } from '../../live/protocol.js';
 import type {
+  Backoff,
   FailureAction,
   FailureList,
   FailureRow,
@@ -163,7 +164,31 @@ export function groupActions({ id, namespace, counts, asOf, actions }: GroupDeta
     command: { name: 'groups cancel', args: [id], flags: { yes: true, namespace } },
     check,
   };
-  return actions.map((action) => (action === 'retry-members' ? retry : cancel));
+  const windDown: Action = {
+    ...cancel,
+    label: 'Cancel and clean up',
+    title: `Cancel ${name} and clean up`,
+    consequence:
+      'The current steps will be cancelled, which counts as their failure. Steps that wait for a failure or for any end still run, and so do the steps after those.',
+    ask: { do: 'wind-down-group', namespace, group: id },
+    command: { ...cancel.command, flags: { 'clean-up': true, ...cancel.command.flags } },
+  };
+  return actions.map(
+    (action) => ({ 'retry-members': retry, 'cancel-group': cancel, 'wind-down-group': windDown })[action],
+  );
+}
+
+export function backoffActions(backoffs: readonly Backoff[]): Action[] {
+  return backoffs.map(({ jobs, asOf, ...scope }) => ({
+    label: `Run ${whole(jobs)} in backoff now${backoffs.length > 1 ? ` (${scope.namespace})` : ''}`,
+    title: `Run ${counted(jobs, 'job')} of ${scope.function ?? `the namespace ${scope.namespace}`} now`,
+    consequence:
+      'The jobs that wait after a failed attempt will be queued. Each uses its next attempt, so correct the cause first. Delayed jobs keep their time.',
+    ask: { do: 'end-backoff', ...scope, ...asOf, after: 0, changed: 0, skipped: 0 },
+    command: { name: 'jobs retry', flags: { state: 'scheduled', ...scope } },
+    check: href('jobs', { ...scope, state: 'scheduled' }),
+    bulk: { jobs, done: 'queued' },
+  }));
 }
 
 export function functionActions(fn: FunctionDetail): Action[] {

@@ -53,6 +53,7 @@ const WHY_LEFT: Readonly<Record<BulkAsk['do'], string>> = {
   'retry-failures': 'changed in the meantime, or unique key in use',
   'acknowledge-failures': 'changed in the meantime',
   'delete-failures': 'changed in the meantime',
+  'end-backoff': 'started in the meantime',
   'retry-members': 'deleted, changed in the meantime, condition not met, or unique key in use',
 };
 

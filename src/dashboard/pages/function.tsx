@@ -2,7 +2,7 @@ import type { VNode } from 'preact';
 import { capitalized, counted, labelOf } from '../../base/phrases.js';
 import type { FunctionDetail, FunctionName } from '../../live/view-types.js';
 import { ActionButtons } from '../actions/buttons.js';
-import { functionActions } from '../actions/catalog.js';
+import { backoffActions, functionActions } from '../actions/catalog.js';
 import { EditButtons } from '../actions/edit-dialog.js';
 import { DEFAULTS, defaultsEdits, inForce, retrySpan } from '../actions/edits.js';
 import { NONE, number } from '../format.js';
@@ -36,7 +36,7 @@ export function FunctionPage({ params }: { params: Params }): VNode {
             View jobs
           </a>
         )}
-        <ActionButtons withCommands actions={functionActions(fn)} />
+        <ActionButtons withCommands actions={[...backoffActions(fn.backoffs), ...functionActions(fn)]} />
       </Heading>
       {fn.problems.length > 0 && (
         <Card>

@@ -148,13 +148,23 @@ export function FunctionState({ of: fn }: { of: FunctionRow }): VNode {
       </State>
     );
   if (fn.running + fn.attemptsPerMinute > 0) return <State tone="good">Active</State>;
+  if (fn.inBackoff > 0)
+    return (
+      <State tone="warn" icon="clock">
+        In backoff
+      </State>
+    );
   return <State tone="muted">{fn.waiting > 0 ? 'Waiting' : 'Idle'}</State>;
 }
 
 export function WaitingFigure({ of }: { of: Figures }): VNode {
+  const notes = [
+    of.oldestAt > 0 && `oldest for ${age(of.oldestAt)}`,
+    of.inBackoff > 0 && `${number(of.inBackoff)} more in backoff`,
+  ];
   return (
     <Figure label="Waiting" value={number(of.waiting)}>
-      {of.oldestAt > 0 ? `oldest for ${age(of.oldestAt)}` : of.waiting === 0 && 'no backlog'}
+      {notes.filter(Boolean).join(', ') || (of.waiting === 0 && 'no backlog')}
     </Figure>
   );
 }

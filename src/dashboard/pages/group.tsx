@@ -29,6 +29,7 @@ export function GroupPage({ params: { id = '', namespace = 'default' } }: { para
   const group = view.data;
   const title = `Group ${cut(id, 80)}`;
   if (group === undefined) return <UnavailablePage title={title} view={view} />;
+  const retrying = group.steps.filter(({ retryError }) => retryError !== undefined);
   const look = GROUP_STATES[group.state];
   return (
     <>
@@ -46,6 +47,11 @@ export function GroupPage({ params: { id = '', namespace = 'default' } }: { para
         </Card>
       )}
       <Counts of={group} />
+      {retrying.length > 0 && (
+        <Card title="Retrying steps">
+          <Facts of={retrying.map(({ name, retryError }) => [name, retryError])} />
+        </Card>
+      )}
       {group.counts.failed > 0 && <FailedJobs of={group} />}
       {group.steps.length === 0 && <Nested of={group} />}
       <Details of={group} />
@@ -55,7 +61,9 @@ export function GroupPage({ params: { id = '', namespace = 'default' } }: { para
 
 function sentenceOf(group: GroupDetail): string {
   const { jobs, live, failed, skipped } = group.counts;
-  const progress = `${number(jobs - live)} of ${counted(jobs, 'job has', 'jobs have')} ended.`;
+  const { retrying } = group;
+  const again = retrying > 0 ? ` ${counted(retrying, 'job is', 'jobs are')} retrying after an error.` : '';
+  const progress = `${number(jobs - live)} of ${counted(jobs, 'job has', 'jobs have')} ended.${again}`;
   const faults = [
     group.abandoned &&
       `the group was not closed, and had no unfinished job for ${duration(group.idleTimeoutMs)}`,
@@ -82,10 +90,17 @@ function jobsHref({ id, namespace }: GroupDetail, filters: Params = {}): string 
 
 function Counts({ of: group }: Of): VNode {
   const { jobs, live, succeeded, failed, skipped, notNeeded } = group.counts;
+  const { retrying } = group;
   const figures: readonly [label: string, jobs: number, note: string, filters: Params | null, tone?: Tone][] =
     [
       ['Jobs', jobs, 'with nested groups', {}],
-      ['Unfinished', live, 'waiting or running', null],
+      [
+        'Unfinished',
+        live,
+        retrying > 0 ? `${number(retrying)} retrying` : 'waiting or running',
+        null,
+        retrying > 0 ? 'warn' : undefined,
+      ],
       ['Succeeded', succeeded, '', { state: 'succeeded' }],
       ['Failed', failed, 'or expired, cancelled', { state: 'unsuccessful' }, 'bad'],
       ['Skipped', skipped, 'because of a failure', { state: 'cancelled', code: 'SKIPPED' }, 'warn'],

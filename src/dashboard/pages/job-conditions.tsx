@@ -7,7 +7,13 @@ import { type Look, PENDING, Standing } from '../parts/job-state.js';
 import { Card } from '../parts/layout.js';
 import { Table } from '../parts/table.js';
 
-const REQUIRED: Readonly<Record<On, string>> = { succeeded: 'Success', ended: 'Any end', failed: 'Failure' };
+const REQUIRED: Readonly<Record<On, string>> = {
+  succeeded: 'Success',
+  ended: 'Any end',
+  failed: 'Failure',
+  each: 'List',
+  undo: 'Failure, to undo',
+};
 const RESULTS: Readonly<Record<ConditionRow['state'], Look>> = {
   open: { ...PENDING, label: 'Not yet' },
   met: { tone: 'good', label: 'Met' },

@@ -2,6 +2,8 @@ import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import { counted } from '../../base/phrases.js';
 import type { Overview, Range, Status } from '../../live/view-types.js';
+import { ActionButtons } from '../actions/buttons.js';
+import { backoffActions } from '../actions/catalog.js';
 import { duration, NONE, number } from '../format.js';
 import { FirstSteps, needsFirstSteps } from '../parts/first-steps.js';
 import { BacklogChart, RateChart, StartChart } from '../parts/history.js';
@@ -37,6 +39,11 @@ export function OverviewPage({
         {status.data ? <Sentences status={status.data} isLive={isLive} /> : <Unavailable view={status} />}
       </Card>
       {data === undefined ? <Unavailable view={view} /> : <Figures of={data} />}
+      {!!data?.backoffs.length && (
+        <div class="row">
+          <ActionButtons actions={backoffActions(data.backoffs)} />
+        </div>
+      )}
       {data !== undefined && needsFirstSteps(data) && (
         <Card>
           <FirstSteps

@@ -21,6 +21,8 @@ const PHRASES: Readonly<Record<On, string>> = {
   succeeded: 'after',
   ended: 'after any end of',
   failed: 'on failure of',
+  each: 'for each of',
+  undo: 'undo on failure of',
 };
 
 const middleOf = (row: number): number => row * ROW + SIZES.height / 2;
@@ -53,7 +55,10 @@ export function Workflow({ steps, namespace }: { steps: readonly StepRow[]; name
     <svg class={form} viewBox={`0 0 ${width} ${height}`} style={{ width: `${width}rem` }} aria-hidden="true">
       {steps.map(({ after }, to) =>
         after.map(
-          ([from, on]) => from >= 0 && <path key={`${from} ${on}`} class={`on-${on}`} d={draw(from, to)} />,
+          ([from, on]) =>
+            from >= 0 && (
+              <path key={`${from} ${on}`} class={`on-${on === 'undo' ? 'failed' : on}`} d={draw(from, to)} />
+            ),
         ),
       )}
     </svg>
@@ -107,6 +112,7 @@ function amountOf({ counts: { jobs, live, failed } }: GroupRow, look: Look): str
 
 /** A nested group whose jobs all share one fate looks like such a job. */
 function lookOf(step: StepRow): Look {
+  if (step.retryError !== undefined) return { tone: 'warn', icon: 'clock', label: 'Retrying' };
   if ('job' in step) return step.isPending && step.job.state === 'scheduled' ? PENDING : jobLook(step.job);
   const { state, counts } = step.group;
   if (state === 'open' || state === 'cancelled' || counts.jobs === 0) return GROUP_STATES[state];

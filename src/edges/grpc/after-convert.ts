@@ -5,7 +5,13 @@ import {
 } from '../../../proto/gen/gearmesh/v1/common.js';
 import type { AfterView } from '../../state/types.js';
 
-const ON = { succeeded: ProtoOn.SUCCEEDED, ended: ProtoOn.ENDED, failed: ProtoOn.FAILED } as const;
+const ON = {
+  succeeded: ProtoOn.SUCCEEDED,
+  ended: ProtoOn.ENDED,
+  failed: ProtoOn.FAILED,
+  each: ProtoOn.EACH,
+  undo: ProtoOn.UNDO,
+} as const;
 const CONDITION_STATES = {
   open: ConditionState.OPEN,
   met: ConditionState.MET,

@@ -6,7 +6,7 @@ import {
 } from '../../../proto/gen/gearmesh/v1/job.js';
 import { type AsOf, type BulkPosition, DEFERRED_MAX } from '../../node/contract/bulk.js';
 import type { CallOptions, NodeApi } from '../../node/contract/interface.js';
-import { BULK_STATES, type BulkAction } from '../../state/types.js';
+import { BULK_STATES, type BulkAction, bulkStatesOf } from '../../state/types.js';
 import { checkFilter, isEmpty } from './job-filter.js';
 import { DURATION_MS_MAX, TEXT_BYTES_MAX } from './limits.js';
 import { parsePageToken, toPageToken, toRevision } from './revision.js';
@@ -32,10 +32,10 @@ export async function changeJobs(
   if (isEmpty(request.filter))
     checker.add('filter', 'must have a condition; to select all jobs, list their states');
   const given = checkFilter(checker, namespace, 'filter', request.filter ?? WireFilter.create());
-  const states = BULK_STATES[action];
+  const states = bulkStatesOf(action);
   if (given.states.some((state) => !states.includes(state)))
     checker.add('filter.states', `must be among ${states.join(', ')} to ${action} jobs`);
-  const filter = given.states.length === 0 ? { ...given, states } : given;
+  const filter = given.states.length === 0 ? { ...given, states: BULK_STATES[action] } : given;
   const reason = checker.text('reason', request.reason, TEXT_BYTES_MAX);
   const graceMs = checker.duration('grace', request.grace, 0, DURATION_MS_MAX, api.settings().cancelGraceMs);
   if (action !== 'cancel' && reason !== '') checker.add('reason', 'applies only to a cancellation');

@@ -313,6 +313,7 @@ export function toQueue(queue: QueueView): Queue {
     waitingNormal: queue.waiting[1],
     waitingLow: queue.waiting[2],
     scheduled: queue.scheduled,
+    inBackoff: queue.inBackoff,
     running: queue.running,
     succeeded: queue.succeeded,
     failed: queue.failed,

@@ -43,6 +43,8 @@ export const groupHandlers: Handlers<typeof GroupServiceService> = {
     toGroup((await api.change('closeGroup', checkGroupName(request), { signal })).group),
   cancelGroup: async ({ api }, request, { signal }) =>
     toGroup((await api.change('cancelGroup', checkGroupName(request), { signal })).group),
+  windDownGroup: async ({ api }, request, { signal }) =>
+    toGroup((await api.change('windDownGroup', checkGroupName(request), { signal })).group),
   deleteGroup: async ({ api }, request, { signal }) => ({
     revision: toRevision((await api.change('deleteGroup', checkGroupName(request), { signal })).revision),
   }),
@@ -119,6 +121,7 @@ export function toGroup(group: GroupView): Complete<Group> {
     parentId: group.parentId,
     state: PROTO_STATES[group.state],
     counts: { ...group.counts },
+    retrying: group.retrying,
     functions: [...group.functions],
     keep: group.keep,
     failFast: group.failFast,
@@ -138,7 +141,8 @@ function toStep(step: Step): ProtoStep {
     name: step.name,
     jobId: job?.id ?? '',
     state: job === null ? ProtoJobState.UNSPECIFIED : STATES[job.state],
-    errorCode: job?.errorCode ?? '',
+    errorCode: step.errorCode,
+    errorMessage: step.errorMessage,
     group: 'group' in step ? toGroup(step.group) : undefined,
     after: step.after.map(toAfter),
   };

@@ -13,6 +13,8 @@ const ON: { readonly [on in ProtoOn]?: On } = {
   [ProtoOn.SUCCEEDED]: 'succeeded',
   [ProtoOn.ENDED]: 'ended',
   [ProtoOn.FAILED]: 'failed',
+  [ProtoOn.EACH]: 'each',
+  [ProtoOn.UNDO]: 'undo',
 };
 
 /** Checks the group, the conditions and the rules for the unique key of a job. Undefined if it has none. */
@@ -24,6 +26,7 @@ export function checkRelations(checker: Checker, spec: ProtoSpec, delayMs: numbe
       'after',
       `has ${after.length} elements, the limit is ${CONDITIONS_MAX}: wait for a group instead`,
     );
+  checkFanOut(checker, spec);
   return {
     groupId: checker.optionalName('group_id', groupId),
     after: after.slice(0, CONDITIONS_MAX).map((one, at) => checkAfter(checker, `after[${at}]`, one)),
@@ -33,8 +36,19 @@ export function checkRelations(checker: Checker, spec: ProtoSpec, delayMs: numbe
   };
 }
 
+function checkFanOut(checker: Checker, spec: ProtoSpec): void {
+  const lists = spec.after.filter(({ on }) => on === ProtoOn.EACH);
+  if (lists.length === 0) return;
+  if (lists.length > 1 || lists[0]!.groupId !== '')
+    checker.add('after', 'can have the condition each only once, and only on a job');
+  if (spec.groupId === '')
+    checker.add('group_id', 'is required with the condition each, to collect the jobs');
+  if (spec.uniqueKey !== '') checker.add('unique_key', 'cannot be combined with the condition each');
+}
+
 function checkAfter(checker: Checker, field: string, { jobId, groupId, on }: ProtoAfter): After {
   const isGroup = groupId !== '';
+  if (on === ProtoOn.EACH && jobId === '') return { isGroup, id: '', on: 'each' };
   if (isGroup === (jobId !== '')) checker.add(field, 'must have either job_id or group_id');
   else if (isGroup) checker.name(`${field}.group_id`, groupId);
   else checker.jobId(`${field}.job_id`, jobId);

@@ -32,6 +32,7 @@ export class FunctionFigures implements Figures, FunctionFacts {
   held = 0;
   blocked = 0;
   scheduled = 0;
+  inBackoff = 0;
   running = 0;
   oldestAt = 0;
   workers = 0;
@@ -118,6 +119,7 @@ export class FunctionFigures implements Figures, FunctionFacts {
     this.held = queue.flow?.held ?? 0;
     this.blocked = queue.flow?.heldBy[HELD_REASONS.indexOf('key-failed')] ?? 0;
     this.scheduled = queue.scheduled;
+    this.inBackoff = queue.inBackoff;
     this.running = queue.running;
     this.oldestAt = queue.oldestWaitingWall;
     this.workers = queue.workers;

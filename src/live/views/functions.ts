@@ -6,10 +6,12 @@ import {
   type QueueDefaults,
   REPAIR_LEVEL,
   type Settings,
+  STEP_LEVEL,
 } from '../../state/types.js';
 import { FunctionFigures } from '../board/function-figures.js';
 import { type Finding, verdict } from '../verdict.js';
 import {
+  type Backoff,
   FUNCTION_SERIES,
   type FunctionAction,
   type FunctionDetail,
@@ -65,6 +67,7 @@ export function functionRow({ board, audience }: ViewContext, fn: FunctionFigure
     waiting: fn.waiting,
     held: fn.held,
     scheduled: fn.scheduled,
+    inBackoff: fn.inBackoff,
     running: fn.running,
     oldestAt: fn.oldestAt,
     acceptedPerSecond: rounded(fn.acceptedPerSecond),
@@ -83,6 +86,21 @@ export function functionRow({ board, audience }: ViewContext, fn: FunctionFigure
   };
 }
 
+/** Sums by namespace. A page has room for the buttons of three. */
+export function backoffsOf({ core, audience }: ViewContext, some: readonly FunctionFigures[]): Backoff[] {
+  const sums = new Map<string, number>();
+  for (const fn of core.level >= STEP_LEVEL ? some : []) {
+    if (fn.inBackoff > 0 && audience.offer('operate', fn, 'end-backoff').length > 0)
+      sums.set(fn.namespace, (sums.get(fn.namespace) ?? 0) + fn.inBackoff);
+  }
+  const asOf = { lastJob: core.lastJob, index: core.appliedIndex };
+  return [...sums].slice(0, 3).map(([namespace, jobs]) => ({ namespace, jobs, asOf }));
+}
+
+function errorText(error?: FunctionDetail['errors'][number]): string {
+  return [error?.code, error?.message.split('\n')[0]].filter(Boolean).join(': ');
+}
+
 export function findingsOf(
   { core, board: { now, errors } }: ViewContext,
   some: readonly FunctionFigures[],
@@ -91,7 +109,7 @@ export function findingsOf(
   const groups = names.size === 0 ? [] : core.failureGroups((_, fn) => names.has(fn));
   const facts = some.map((fn) => ({
     ...fn,
-    topError: fn.failingSince === 0 ? '' : (errors.of(fn, now - 60_000)[0]?.code ?? ''),
+    topError: fn.failingSince === 0 ? '' : errorText(errors.of(fn, now - 60_000)[0]),
     failures: groups.filter(
       (group) =>
         group.unacknowledged > 0 && group.function === fn.function && group.namespace === fn.namespace,
@@ -119,6 +137,7 @@ export function* functionDetail(context: ViewContext, name: FunctionName): Steps
     ...functionRow(context, fn),
     problems: findingsOf(context, [fn]).map(problemOf),
     forecast: forecast(fn),
+    backoffs: backoffsOf(context, [fn]).map((one) => ({ ...one, function: fn.function })),
     ended: { succeeded, failed, cancelled, expired },
     chart: chart(fn.hour, FUNCTION_SERIES, SCALES['1h'], board.now),
     errors: board.errors.of(fn, board.now - 3_600_000),

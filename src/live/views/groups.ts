@@ -1,7 +1,15 @@
 import { cut } from '../../base/phrases.js';
 import { GearmeshError } from '../../state/errors.js';
 import type { ListedGroup } from '../../state/inspect/types.js';
-import { type AfterView, GROUP_LEVEL, type GroupView, type Step } from '../../state/types.js';
+import {
+  type AfterView,
+  BULK_STATES,
+  endOf,
+  GROUP_LEVEL,
+  type GroupView,
+  STEP_LEVEL,
+  type Step,
+} from '../../state/types.js';
 import type { ConditionRow, GroupDetail, GroupList, GroupRow, GroupsQuery, StepRow } from '../group-types.js';
 import type { ListQuery } from '../view-types.js';
 import { each, type Steps, type ViewContext } from './context.js';
@@ -41,6 +49,7 @@ function groupRow(group: GroupView): GroupRow {
     state,
     abandoned,
     counts,
+    retrying: group.retrying,
     createdAt: group.createdWall,
     endedAt: group.finishedWall,
   };
@@ -54,6 +63,9 @@ export function groupDetail({ core, audience }: ViewContext, namespace: string, 
     });
   }
   const { parentId, functions, keep, failFast, idleTimeoutMs, retentionMs } = group;
+  const hasCleanUp =
+    core.level >= STEP_LEVEL &&
+    group.steps.some(({ after }) => after.some(({ on }) => endOf(on) !== 'succeeded'));
   const detail: GroupDetail = {
     ...groupRow(group),
     parentId,
@@ -67,6 +79,7 @@ export function groupDetail({ core, audience }: ViewContext, namespace: string, 
     asOf: { lastJob: core.lastJob, index: core.appliedIndex },
     actions: [
       ...(group.counts.failed > 0 ? audience.offer('operate', group, 'retry-members') : []),
+      ...(group.finishedWall === 0 && hasCleanUp ? audience.offer('cancel', group, 'wind-down-group') : []),
       ...(group.finishedWall === 0 ? audience.offer('cancel', group, 'cancel-group') : []),
     ],
   };
@@ -80,12 +93,22 @@ function stepRows(steps: readonly Step[]): StepRow[] {
     const after = step.after.map(
       ({ isGroup, id, on }) => [(isGroup ? nested : jobs).get(id) ?? -1, on] as const,
     );
-    const shared = { name: cut(step.name, NAME_LENGTH), after, isPending };
+    const { errorCode, errorMessage } = step;
+    const isRetrying =
+      'group' in step
+        ? step.group.retrying > 0
+        : errorCode !== '' && BULK_STATES.cancel.includes(step.job.state);
+    const shared = {
+      name: cut(step.name, NAME_LENGTH),
+      after,
+      isPending,
+      ...(isRetrying && { retryError: cut(`${errorCode}: ${errorMessage}`, 2 * NAME_LENGTH) }),
+    };
     if ('group' in step) {
       nested.set(step.group.id, position);
       return { ...shared, group: groupRow(step.group) };
     }
-    const { id, state, errorCode } = step.job;
+    const { id, state } = step.job;
     jobs.set(id, position);
     return { ...shared, job: { id, state, error: { code: cut(errorCode, NAME_LENGTH) } } };
   });

@@ -5,7 +5,7 @@ import { bySeverity, healthySentence, severityRank } from '../verdict.js';
 import type { Overview, Status } from '../view-types.js';
 import { mean } from './charts.js';
 import { each, type Steps, type ViewContext } from './context.js';
-import { findingsOf, functionRow, problemOf } from './functions.js';
+import { backoffsOf, findingsOf, functionRow, problemOf } from './functions.js';
 import { Top } from './lists.js';
 import { eachWorker } from './workers.js';
 
@@ -49,10 +49,12 @@ export function* overview(context: ViewContext): Steps<Overview> {
   const troubled = new Top<FunctionFigures>(FUNCTIONS_SHOWN);
   const busiest = new Top<FunctionFigures>(FUNCTIONS_SHOWN);
   const namespaces: string[] = [];
+  const backingOff: FunctionFigures[] = [];
   const sums = {
     waiting: 0,
     held: 0,
     scheduled: 0,
+    inBackoff: 0,
     running: 0,
     oldestAt: 0,
     acceptedPerSecond: 0,
@@ -64,6 +66,8 @@ export function* overview(context: ViewContext): Steps<Overview> {
     sums.waiting += fn.waiting;
     sums.held += fn.held;
     sums.scheduled += fn.scheduled;
+    sums.inBackoff += fn.inBackoff;
+    if (fn.inBackoff > 0) backingOff.push(fn);
     sums.running += fn.running;
     sums.acceptedPerSecond += fn.acceptedPerSecond;
     sums.succeededPerSecond += fn.succeededPerSecond;
@@ -87,6 +91,7 @@ export function* overview(context: ViewContext): Steps<Overview> {
   const start = audience.seesAll ? board.timeToStart : null;
   return {
     ...sums,
+    backoffs: backoffsOf(context, backingOff),
     acceptedPerSecond: rounded(sums.acceptedPerSecond),
     succeededPerSecond: rounded(sums.succeededPerSecond),
     functions: visible.length,

@@ -1,7 +1,7 @@
 import type { Clock } from '../../base/clock.js';
 import { changeJobs } from '../../state/commands/change-jobs.js';
 import type { JobFilter } from '../../state/job-filter.js';
-import { REPAIR_LEVEL } from '../../state/types.js';
+import { REPAIR_LEVEL, STEP_LEVEL } from '../../state/types.js';
 import { type BulkPosition, type BulkRequest, type BulkStep, DEFERRED_MAX } from '../contract/bulk.js';
 import type { CallOptions } from '../contract/interface.js';
 import type { AuditTarget } from '../contract/operations/operation.js';
@@ -38,7 +38,7 @@ export async function bulkStep(
  */
 async function takeStep(running: () => Running, request: BulkRequest, call: CallOptions): Promise<BulkStep> {
   const { position } = request;
-  // The selection of a cancellation depends on the latest states. The other actions select only jobs that had ended at `asOf`.
+  // The selection of a cancellation depends on the latest states. The other actions select only jobs unchanged since `asOf`.
   if (
     position === null ||
     request.action === 'cancel' ||
@@ -50,12 +50,15 @@ async function takeStep(running: () => Running, request: BulkRequest, call: Call
   const { core } = booted;
   const { action, dryRun, reason, graceMs } = request;
   const before = position ?? start(request.asOf ?? { lastJob: core.lastJob, index: core.appliedIndex });
+  const onlyBackoff = action === 'retry' && request.filter.states.includes('scheduled');
+  if (onlyBackoff) needsLevel(running(), STEP_LEVEL, 'a retry of jobs in backoff');
   const isCancel = action === 'cancel';
   const revisionMax = isCancel ? Number.MAX_SAFE_INTEGER : before.asOf.index;
   const filter = {
     ...request.filter,
     seqMax: before.asOf.lastJob,
     revisionMax,
+    onlyBackoff,
     ...(action === 'acknowledge' && { unacknowledged: true }),
   };
   const found = core.selectJobs({

@@ -16,6 +16,7 @@ import {
   AT_MOST_ONCE_LEVEL,
   type BlobRef,
   DEFAULT_SETTINGS,
+  endOf,
   type FailureGroup,
   FLOW_LEVEL,
   GROUP_LEVEL,
@@ -31,6 +32,7 @@ import {
   type ScheduleView,
   type SessionView,
   type Settings,
+  STEP_LEVEL,
 } from '../../state/types.js';
 import type { ClusterRecovery } from '../cluster/cluster-recovery.js';
 import type { AccessApi } from '../contract/access.js';
@@ -200,6 +202,8 @@ export abstract class NodeCalls implements NodeApi {
     return submitBelowLevel(parts, namespace, specs, options, (spec) => {
       if (spec.retry?.maxAttempts === AT_MOST_ONCE)
         return levelError(running, AT_MOST_ONCE_LEVEL, 'at-most-once');
+      if (spec.relations?.after.some(({ on }) => on !== endOf(on)))
+        return levelError(running, STEP_LEVEL, 'a fan-out or an undo step');
       if (spec.relations !== undefined && level < GROUP_LEVEL)
         return levelError(running, GROUP_LEVEL, 'a group, a condition or a rule for a unique key');
       return spec.key && level < FLOW_LEVEL ? levelError(running, FLOW_LEVEL, 'a key') : null;

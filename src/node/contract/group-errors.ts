@@ -22,6 +22,12 @@ export function joinError(
       field,
       `the members of a group can have at most ${GROUP_FUNCTIONS_MAX} functions`,
     );
+  if (objection === 'outsider')
+    return errorIn(
+      'WRONG_STATE',
+      field,
+      `the unique key belongs to a job outside group ${id}, for which the group cannot wait: add the id of the group to the key`,
+    );
   if (objection !== 'group') return null;
   return refusal === 'NOT_FOUND'
     ? errorIn(refusal, field, `group ${id} not found`)
@@ -35,11 +41,17 @@ export function relationsError(
   objection: string,
   at: number,
 ): GearmeshError | null {
-  if (objection !== 'after' && objection !== 'cycle')
+  if (objection !== 'after' && objection !== 'cycle' && objection !== 'template')
     return joinError(refusal, objection, 'group_id', relations.groupId);
   const { isGroup, id } = relations.after[at]!;
   const predecessor = `${isGroup ? 'group' : 'job'} ${id}`;
   if (objection === 'after') return errorIn('NOT_FOUND', `after[${at}]`, `${predecessor} not found`);
+  if (objection === 'template')
+    return errorIn(
+      'INVALID_FIELD',
+      `after[${at}]`,
+      `${predecessor} only creates the jobs of a fan-out: wait for its group`,
+    );
   return errorIn(
     'INVALID_FIELD',
     `after[${at}]`,

@@ -5,9 +5,12 @@ import { ALIAS } from '../dedupe.js';
 import { takeOwner } from '../flow/job-steps.js';
 import { type FunctionState, TOTAL } from '../functions.js';
 import { tiesOf } from '../groups/admission.js';
-import { FROM_ACCEPTANCE } from '../groups/format.js';
+import { SUPERSEDED } from '../groups/conditions.js';
+import { FROM_ACCEPTANCE, type Ties } from '../groups/format.js';
 import { recount } from '../groups/lifecycle.js';
 import { addMember } from '../groups/members.js';
+import { STEP_LEVEL } from '../groups/types.js';
+import { setTimer } from '../jobs/due.js';
 import {
   CANCELLED,
   EXPIRED,
@@ -28,7 +31,7 @@ import { CORRECTED_LEVEL } from '../levels.js';
 import { optionsDigest, repetitionDigest } from '../repetition.js';
 import type { State } from '../state.js';
 import { mixId, mixText } from '../tables/hash.js';
-import { SUPERSEDED, supersededBy } from '../unique/holders.js';
+import { supersededBy } from '../unique/holders.js';
 import type { SubmittedSpec } from './spec.js';
 import { answerSubmission, REPLACED, type Verdict } from './verdict.js';
 
@@ -40,7 +43,7 @@ export function acceptSubmission(
   answer: Verdict,
 ): void {
   if (answer.disposition === 'created') {
-    create(state, fn, spec, answer);
+    createJob(state, fn, spec, spec.relations && tiesOf(state, fn.namespace, spec, answer.follows), answer);
     return;
   }
   const { a, b, c, d, relations } = spec;
@@ -80,14 +83,33 @@ function replace(state: State, job: JobRecord, spec: SubmittedSpec): void {
   );
   const blob = spec.payloadBlob && takeBlob(state, spec.payloadBlob);
   state.jobsReplaced++;
+  if (state.level >= STEP_LEVEL) takeOptions(state, job, spec);
   changeWaiting(state, job, job.priority, dueWall, { body: spec.body, blob });
 }
 
-function create(state: State, fn: FunctionState, spec: SubmittedSpec, answer: Verdict): void {
+/** The options that can end a job without a result belong to its content. */
+function takeOptions(state: State, job: JobRecord, spec: SubmittedSpec): void {
+  const endless = isEndless(spec.retry);
+  state.pages.touch(job.page);
+  const extras = job.ensureExtras();
+  job.flags = endless ? job.flags | FLAG_ENDLESS : job.flags & ~FLAG_ENDLESS;
+  extras.retry = endless ? null : spec.retry;
+  job.runTimeoutMs = spec.runTimeoutMs;
+  if (!isLate(state, spec)) extras.startDeadlineWall = spec.startDeadlineWall;
+  setTimer(state, job);
+}
+
+/** `answer` is null for the jobs of a fan-out, which have no submitter. */
+export function createJob(
+  state: State,
+  fn: FunctionState,
+  spec: SubmittedSpec,
+  ties: Ties | null,
+  answer: Verdict | null,
+): void {
   const seq = ++state.lastJob;
   const { key, scheduleId } = spec;
-  const { follows, supersedes } = answer;
-  const ties = spec.relations && tiesOf(state, fn.namespace, spec, follows);
+  const supersedes = answer?.supersedes ?? 0;
   const job = addRecord(
     state,
     seq,
@@ -137,21 +159,24 @@ function create(state: State, fn: FunctionState, spec: SubmittedSpec, answer: Ve
   if (ties !== null) {
     addMember(state, job);
     const { windowMs } = ties;
-    const fixedUs = state.elapsedUs + (spec.relations!.unique?.windowMs ?? 0) * 1000;
+    const fixedUs = state.elapsedUs + (spec.relations?.unique?.windowMs ?? 0) * 1000;
     if (windowMs !== 0)
       state.windows.open(job, windowMs === FROM_ACCEPTANCE ? fixedUs : Number.POSITIVE_INFINITY);
   }
   const due = ties !== null && ties.delayMs > 0 ? 0 : dueWallOf(state, spec);
   const late = isLate(state, spec);
-  const isBlocked = ties !== null && (ties.after.length > 0 || job.cohort!.decision !== 'met');
+  const isBlocked =
+    ties !== null && (ties.after.length > 0 || ties.isTemplate || job.cohort!.decision !== 'met');
   const waits = due > state.wall || late || isBlocked;
   if (waits) {
     job.runAtWall = due;
     if (isBlocked) block(state, job);
     else schedule(state, job);
   }
-  answer.seq = seq;
-  answerSubmission(state, answer);
+  if (answer !== null) {
+    answer.seq = seq;
+    answerSubmission(state, answer);
+  }
   state.effects.job(seq, 'accepted');
   if (late) {
     endWaiting(state, seq, EXPIRED, '');

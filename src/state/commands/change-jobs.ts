@@ -6,9 +6,11 @@ import { errorTest } from '../jobs/error-signature.js';
 import { RUNNING } from '../jobs/fields.js';
 import type { JobPage } from '../jobs/page.js';
 import { findRecord, type JobRecord } from '../jobs/record.js';
+import { changeWaiting } from '../jobs/update.js';
+import { purgeEarly } from '../purge.js';
 import { record } from '../record-format.js';
 import type { State } from '../state.js';
-import { BULK_ACTIONS, type CommandResult, REPAIR_LEVEL } from '../types.js';
+import { BULK_ACTIONS, type CommandResult, REPAIR_LEVEL, STEP_LEVEL } from '../types.js';
 import { declare } from './declare.js';
 import { cancelLive, queueAgain, retryRefusal } from './jobs.js';
 import { answer } from './result.js';
@@ -59,6 +61,9 @@ export const changeJobs = declare({
         deleteEnded(state, seq);
       } else if (action === 'acknowledge') {
         if (!acknowledgeFailure(state, job)) continue;
+      } else if (job.isInBackoff && state.level >= STEP_LEVEL) {
+        if (purgeEarly(state, job.fn, seq)) continue;
+        changeWaiting(state, job, job.priority, 0, undefined);
       } else {
         const refusal = retryRefusal(state, job);
         if (refusal?.refusal === 'LIMIT_REACHED') {

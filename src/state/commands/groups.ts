@@ -1,8 +1,15 @@
 import { text } from '../format.js';
 import { GROUP_OPTIONS, REACH } from '../groups/format.js';
 import { cancelGroup, closeGroup, deleteGroup, recount } from '../groups/lifecycle.js';
+import { isWorkflow } from '../groups/roles.js';
 import { Group } from '../groups/table.js';
-import { GROUP_DEPTH_MAX, GROUP_LEVEL, type GroupOptions, type Objection } from '../groups/types.js';
+import {
+  GROUP_DEPTH_MAX,
+  GROUP_LEVEL,
+  type GroupOptions,
+  type Objection,
+  STEP_LEVEL,
+} from '../groups/types.js';
 import { record } from '../record-format.js';
 import type { State } from '../state.js';
 import type { Refusal } from '../types.js';
@@ -49,6 +56,8 @@ export const groupCreate = declare({
         options,
         keep: options.keep || parent?.keep === true,
         createdWall: state.wall,
+        isStep: isWorkflow(state, parent),
+        cleanUpDepth: parent?.cleanUpDepth ?? 0,
       });
       groups.add(group);
       recount(state, group, null, 'open');
@@ -58,10 +67,14 @@ export const groupCreate = declare({
 });
 
 /** Declares a command on a group. `act` returns the reason for the refusal WRONG_STATE, or nothing. */
-function onGroup(number: number, act: (state: State, group: Group) => Objection | undefined) {
+function onGroup(
+  number: number,
+  act: (state: State, group: Group) => Objection | undefined,
+  level = GROUP_LEVEL,
+) {
   return declare({
     number,
-    level: GROUP_LEVEL,
+    level,
     fields: GROUP,
     answers: 1,
     apply(state, { namespace, id, reach }) {
@@ -76,9 +89,19 @@ function onGroup(number: number, act: (state: State, group: Group) => Objection 
 export const groupClose = onGroup(46, (state, group) => void closeGroup(state, group));
 
 export const groupCancel = onGroup(47, (state, group) => {
-  if (group.isCancelled) return undefined;
-  return group.hasEnded ? 'group' : void cancelGroup(state, group);
+  if (group.isCancelled && (group.hasEnded || !group.windsDown)) return undefined;
+  return group.hasEnded ? 'group' : void cancelGroup(state, group, false);
 });
+
+/** Cancels a group, but lets its clean-up run. */
+export const groupWindDown = onGroup(
+  76,
+  (state, group) => {
+    if (group.isCancelled) return undefined;
+    return group.hasEnded ? 'group' : void cancelGroup(state, group, true);
+  },
+  STEP_LEVEL,
+);
 
 export const groupDelete = onGroup(64, (state, group) => {
   if (!group.hasEnded) return 'group';

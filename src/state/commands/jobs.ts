@@ -2,8 +2,9 @@ import { MalformedBytesError } from '../../base/bytes.js';
 import { keysFull, retryInKey } from '../flow/job-steps.js';
 import { count, f64, list, text } from '../format.js';
 import { TOTAL } from '../functions.js';
-import { decideConditions, isUnmet, noteEnding } from '../groups/conditions.js';
+import { decideConditions, isSuperseded, isUnmet, noteEnding } from '../groups/conditions.js';
 import { retryMember } from '../groups/members.js';
+import { isUndone, prepareRecall } from '../groups/repair.js';
 import { loseLease } from '../jobs/attempts.js';
 import { setTimer } from '../jobs/due.js';
 import { acknowledgeFailure, deleteEnded } from '../jobs/ended.js';
@@ -22,7 +23,7 @@ import { ID } from '../shared-formats.js';
 import type { State } from '../state.js';
 import { mixText } from '../tables/hash.js';
 import { type CommandResult, REPAIR_LEVEL } from '../types.js';
-import { SUPERSEDED, uniqueHolder } from '../unique/holders.js';
+import { uniqueHolder } from '../unique/holders.js';
 import { declare } from './declare.js';
 import { findJob } from './job-id.js';
 import { answer, limitRefusal, refuse } from './result.js';
@@ -112,8 +113,9 @@ export function retryRefusal(state: State, job: JobRecord): Partial<CommandResul
   if (job.state < FAILED) return { refusal: 'WRONG_STATE' };
   if (job.ties !== null && isUnmet(decideConditions(state, job.ties)))
     return { refusal: 'WRONG_STATE', limit: 'after' };
+  if (isUndone(state, job)) return { refusal: 'WRONG_STATE', limit: 'undone' };
   // Its payload is older than that of a job which may have run since.
-  if (state.level >= CORRECTED_LEVEL && job.state === CANCELLED && job.extras?.error?.code === SUPERSEDED)
+  if (state.level >= CORRECTED_LEVEL && isSuperseded(job))
     return { refusal: 'WRONG_STATE', limit: 'superseded' };
   // The jobs behind a stopped key can fill a limit or hold the unique key, and they end only after this retry.
   if (state.level >= CORRECTED_LEVEL && job.stopsKey) return null;
@@ -137,8 +139,10 @@ export function queueAgain(state: State, job: JobRecord, isByHand = true): void 
   const deadlineWall = isByHand || job.attempt !== 0 ? 0 : before!.startDeadlineWall;
   state.pages.touch(job.page);
   unlistEnded(state, job);
+  const recallReactions = prepareRecall(state, job);
   if (job.ties !== null) retryMember(state, job, isByHand);
   noteEnding(state, seq, 'live');
+  recallReactions();
   clearRunner(state, job);
   if (before !== null) {
     if (before.hasDefaultRetention) job.setOwnRetention(-1);
@@ -155,7 +159,7 @@ export function queueAgain(state: State, job: JobRecord, isByHand = true): void 
   enterState(state, job, QUEUED);
   if (job.cohort !== null) state.cohorts.countLive(job.cohort, 1);
   if (job.key !== null) retryInKey(state, job, job.key);
-  const isBlocked = job.ties !== null && (!isByHand || job.cohort!.decision !== 'met');
+  const isBlocked = job.ties !== null && (!isByHand || job.ties.isTemplate || job.cohort!.decision !== 'met');
   if (isBlocked) block(state, job);
   state.effects.job(seq, 'queued');
   if (!isBlocked) queue(state, job);

@@ -2,6 +2,7 @@ import type { ByteReader } from '../../base/bytes.js';
 import { blobLimit } from '../blob-claims.js';
 import { isKeyInUse, keysFull } from '../flow/job-steps.js';
 import type { Group } from '../groups/table.js';
+import { STEP_LEVEL } from '../groups/types.js';
 import { recordSubmitter } from '../jobs/waiters.js';
 import { repeats, repetitionDigest } from '../repetition.js';
 import type { State } from '../state.js';
@@ -10,7 +11,14 @@ import { decideJoining } from '../unique/holders.js';
 import { acceptSubmission, isLate, submitterWaits } from './accept.js';
 import { SubmittedSpec } from './spec.js';
 import { checkSubmission, countedJobs, functionsFull, isKnownId, jobsMaxFor, queueFull } from './submit.js';
-import { answerSubmission, newVerdict, QUEUE_LIMIT, refuseByLimit, type Verdict } from './verdict.js';
+import {
+  answerSubmission,
+  newVerdict,
+  QUEUE_LIMIT,
+  refuseByLimit,
+  refuseOutsider,
+  type Verdict,
+} from './verdict.js';
 
 interface Item {
   readonly name: string;
@@ -62,6 +70,8 @@ function checkAll(state: State, namespace: string, items: readonly Item[]): bool
   const { settings } = state;
   const byId = new Map<string, Item>();
   const keys = new Set<string>();
+  /** By unique key: the group of the earlier items, or '' unless they all have the same. */
+  const groupIds = new Map<string, string>();
   const perFunction = new Map<string, number>();
   const newKeys = new Set<string>();
   const blobs = new Set<string>();
@@ -87,7 +97,11 @@ function checkAll(state: State, namespace: string, items: readonly Item[]): bool
         const fn = state.functions.find(namespace, name);
         checkSubmission(state, names, fn, spec, verdict, pending);
         // A job with a unique key may join one in another group. Only a job outside all groups can safely wait for it.
-        if (hasConditions && isKnownJob(state, verdict.seq)) {
+        if (
+          hasConditions &&
+          isKnownJob(state, verdict.seq) &&
+          !spec.relations?.after.some(({ on }) => on === 'each')
+        ) {
           const group =
             spec.uniqueKey === '' ? state.groups.find(namespace, spec.relations?.groupId ?? '') : null;
           pending.set(
@@ -96,8 +110,14 @@ function checkAll(state: State, namespace: string, items: readonly Item[]): bool
           );
         }
         const key = spec.uniqueKey === '' ? '' : `${name}\u0000${spec.uniqueKey}`;
+        const { groupId = '', unique = null } = spec.relations ?? {};
+        const isMixed = state.level >= STEP_LEVEL && (groupIds.get(key) ?? groupId) !== groupId;
+        if (isMixed && groupId !== '') refuseOutsider(verdict);
+        if (key !== '') groupIds.set(key, isMixed ? '' : groupId);
         // An earlier item can start the job with the key at once. A submission with the scope `waiting` then creates another.
-        const joins = keys.has(key) ? !spec.relations?.unique?.waiting : verdict.disposition !== 'created';
+        const joins = keys.has(key)
+          ? !(unique?.waiting || (isMixed && unique?.replace))
+          : verdict.disposition !== 'created';
         // A job whose start deadline has passed ends at once and does not occupy its unique key.
         const holds =
           verdict.disposition === 'replaced' || (verdict.disposition === 'created' && !isLate(state, spec));

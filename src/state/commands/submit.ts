@@ -14,7 +14,7 @@ import type { State } from '../state.js';
 import type { FunctionName } from '../tables/function-order.js';
 import { type JobId, mixId } from '../tables/hash.js';
 import { GROUP_LEVEL, type PriorityRank, type Refusal } from '../types.js';
-import { decideJoining } from '../unique/holders.js';
+import { decideJoining, needsOutsider } from '../unique/holders.js';
 import { acceptSubmission, submitterWaits } from './accept.js';
 import { SubmittedSpec } from './spec.js';
 import {
@@ -23,6 +23,7 @@ import {
   QUEUE_LIMIT,
   REPLACED,
   refuseByLimit,
+  refuseOutsider,
   setVerdict,
   type Verdict,
 } from './verdict.js';
@@ -129,7 +130,9 @@ export function checkRoom(
     refuseByLimit(into, 'dedupeEntriesMax', settings.dedupeEntriesMax);
   } else {
     decideJoining(state, names, fn, spec, into);
-    if (into.seq !== 0) {
+    if (spec.uniqueKey !== '' && needsOutsider(state, namespace, spec, into)) {
+      refuseOutsider(into);
+    } else if (into.seq !== 0) {
       // Within an all-or-nothing command, the rules for the unique key can still lead to a new job.
       if (spec.relations?.unique) checkBlob(state, spec, into);
     } else if (fn === null && state.functions.find(namespace, name) === null && functionsFull(state, 0)) {

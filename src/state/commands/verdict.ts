@@ -22,7 +22,7 @@ export function newVerdict(): Verdict {
     limit: '',
     limitValue: 0,
     seq: 0,
-    follows: 0,
+    follows: [],
     supersedes: 0,
   };
 }
@@ -46,6 +46,12 @@ export function refuseByLimit(into: Verdict, limit: Verdict['limit'], value: num
   setVerdict(into, 'created', 0, 'LIMIT_REACHED');
   into.limit = limit;
   into.limitValue = value;
+}
+
+/** Refuses a member whose unique key belongs to a job outside its group. */
+export function refuseOutsider(into: Verdict): void {
+  setVerdict(into, 'created', 0, 'WRONG_STATE');
+  into.limit = 'outsider';
 }
 
 /** Reports the verdict as the next answer of the current batch. */

@@ -41,6 +41,8 @@ export class Cohort {
   /** Jobs with `FLAG_BLOCKED`, and ended jobs with the code SKIPPED or NOT_NEEDED, by `JobRecord.order`. Null: none. */
   blocked: JobList | null = null;
   skipped: SeqSet | null = null;
+  /** Seqs of all records, if a failure can release the jobs. Their order differs between replicas. */
+  reacting: Set<number> | null = null;
   /** Handle in `CohortTable.ready`; 0: none. */
   readyHandle = 0;
 
@@ -69,8 +71,11 @@ export class Cohort {
 function identityOf(functionId: number, keyId: number, scheduleId: string, ties: Ties | null): string {
   const base = `${functionId}/${keyId}/${scheduleId}`;
   if (ties === null) return base;
-  const after = ties.after.map(({ seq, on, id }) => `${seq || id}${on[0]}`);
-  return [base, ties.groupSeq, after, ties.delayMs, ties.windowMs, JSON.stringify(ties.readable)].join('/');
+  const after = ties.after.map(({ seq, on, id }) => `${seq || id}${on}`);
+  const roles = [ties.cleanUpDepth, +ties.isStep, +ties.isTemplate];
+  return [base, ties.groupSeq, after, roles, ties.delayMs, ties.windowMs, JSON.stringify(ties.readable)].join(
+    '/',
+  );
 }
 
 export class CohortTable {

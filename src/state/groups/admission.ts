@@ -10,6 +10,7 @@ import type { Refusal, Settings } from '../types.js';
 import { ulidOf } from '../ulid-words.js';
 import { type Condition, FROM_ACCEPTANCE, type Ties } from './format.js';
 import { groupOf } from './members.js';
+import { rolesOf } from './roles.js';
 import { type Group, reaches } from './table.js';
 import { type After, GROUP_FUNCTIONS_MAX, type Objection, type Reach, type Relations } from './types.js';
 
@@ -85,7 +86,10 @@ export function relationsDenial(
       return deny('INVALID_FIELD', 'functions');
   }
   for (const [at, one] of after.entries()) {
+    if (one.id === '') continue;
     const found = findPredecessor(state, namespace, one, readable);
+    if (found !== null && findRecord(state, found.condition.seq)?.ties?.isTemplate)
+      return deny('INVALID_FIELD', 'template', at);
     const within = found !== null ? found.within : one.isGroup ? undefined : pending?.get(one.id);
     if (within === undefined && found === null) return deny('NOT_FOUND', 'after', at);
     if (within !== undefined && !mayWait(group, within, found?.condition.seq ?? NEW))
@@ -100,7 +104,7 @@ export function relationsLimit(
   namespace: string,
   fn: FunctionState | null,
   spec: SubmittedSpec,
-  follows: number,
+  follows: readonly number[],
 ): keyof Settings | null {
   const { groups, settings, cohorts } = state;
   const { groupId, unique } = spec.relations!;
@@ -114,24 +118,34 @@ export function relationsLimit(
   return (shared?.live ?? 0) > 0 ? null : 'cohortsMax';
 }
 
-/** Null if the job needs none. `follows`: the running job with the same unique key for which the new one waits; 0: none. */
-export function tiesOf(state: State, namespace: string, spec: SubmittedSpec, follows: number): Ties | null {
+/** Null if the job needs none. `follows`: the jobs with the same unique key for which the new one waits. */
+export function tiesOf(
+  state: State,
+  namespace: string,
+  spec: SubmittedSpec,
+  follows: readonly number[],
+): Ties | null {
   const { groupId, after, unique, readable } = spec.relations!;
   const windowMs = !unique?.windowMs ? 0 : unique.fromEnd ? unique.windowMs : FROM_ACCEPTANCE;
-  if (groupId === '' && after.length + follows === 0 && windowMs === 0) return null;
+  if (groupId === '' && after.length + follows.length === 0 && windowMs === 0) return null;
   // A predecessor that is missing now was lost since the check. The seq 0 makes it count as failed.
-  const conditions = after.map(
-    (one) => findPredecessor(state, namespace, one, null)?.condition ?? { ...one, seq: 0 },
-  );
-  if (follows !== 0)
-    conditions.push({ isGroup: false, id: recordOf(state, follows).id, on: 'ended', seq: follows });
+  const conditions = after
+    .filter(({ id }) => id !== '')
+    .map((one) => findPredecessor(state, namespace, one, null)?.condition ?? { ...one, seq: 0 });
+  const group = state.groups.find(namespace, groupId);
+  const { cleanUpDepth, isStep } = rolesOf(state, group, conditions);
+  for (const seq of follows)
+    conditions.push({ isGroup: false, id: recordOf(state, seq).id, on: 'ended', seq });
   return {
-    groupSeq: state.groups.find(namespace, groupId)?.seq ?? 0,
+    groupSeq: group?.seq ?? 0,
     groupId,
     after: conditions,
     delayMs: after.length === 0 ? 0 : spec.delayMs,
     windowMs,
     readable: conditions.length === 0 ? null : readable,
+    cleanUpDepth,
+    isStep,
+    isTemplate: after.some(({ on }) => on === 'each'),
   };
 }
 

@@ -5,8 +5,9 @@ import { JobList } from '../jobs/table.js';
 import type { State } from '../state.js';
 import { SeqSet } from '../tables/seq-set.js';
 import type { Condition, Ties } from './format.js';
+import { reactsToFailure } from './roles.js';
 import type { Group } from './table.js';
-import { type Decision, ENDINGS, type Ending, type JobEnding, type On } from './types.js';
+import { type Decision, ENDINGS, type End, type Ending, endOf, type JobEnding } from './types.js';
 
 /*
  * A cohort decides the conditions of all its jobs at once. The decision derives from the endings of its predecessors and from its
@@ -14,7 +15,7 @@ import { type Decision, ENDINGS, type Ending, type JobEnding, type On } from './
  * or revive wait in `CohortTable.ready` for `settle.ts`.
  */
 
-const DECISIONS: Record<Ending, Record<On, Decision>> = {
+const DECISIONS: Record<Ending, Record<End, Decision>> = {
   live: { succeeded: 'open', ended: 'open', failed: 'open' },
   failing: { succeeded: 'open', ended: 'open', failed: 'met' },
   succeeded: { succeeded: 'met', ended: 'met', failed: 'notNeeded' },
@@ -27,11 +28,18 @@ const PRECEDENCE = ['skipped', 'notNeeded', 'open'] as const;
 
 export const SKIP_CODES = { skipped: 'SKIPPED', notNeeded: 'NOT_NEEDED' } as const;
 
+/** Code of a job whose place a newer job with the same unique key has taken. */
+export const SUPERSEDED = 'SUPERSEDED';
+
 /** Position in `ready` of cohorts with jobs to revive. They come first, so that a group does not end between two of its revivals. */
 const REVIVING = -1;
 
 export function isUnmet(decision: Decision | Ending): decision is keyof typeof SKIP_CODES {
   return decision === 'skipped' || decision === 'notNeeded';
+}
+
+export function isSuperseded(job: JobRecord): boolean {
+  return job.state === CANCELLED && job.extras?.error?.code === SUPERSEDED;
 }
 
 export function endingOf(job: JobRecord): JobEnding {
@@ -57,24 +65,37 @@ export function currentEnding(state: State, { seq, isGroup }: Condition): Ending
 }
 
 export function decisionOf(state: State, { seq, on }: Condition): Decision {
-  return DECISIONS[state.predecessors.get(seq)!.ending][on];
+  return DECISIONS[state.predecessors.get(seq)!.ending][endOf(on)];
 }
 
-export function decideConditions(state: State, { after }: Ties): Decision {
+export function decideConditions(state: State, { after, isStep }: Ties): Decision {
   const all = after.map((condition) => decisionOf(state, condition));
+  if (isStep && all.includes('open')) return 'open';
   return PRECEDENCE.find((decision) => all.includes(decision)) ?? 'met';
 }
 
-/** The enclosing group because of which such jobs must not run. Fail-fast spares the jobs that clean up after a failure. */
+/** The enclosing group because of which such jobs must not run. Only a plain cancellation also stops the clean-up. */
 export function stoppedBy(state: State, ties: Ties): Group | undefined {
-  const cleansUp = ties.after.some(({ on }) => on !== 'succeeded');
   const path = state.groups.get(ties.groupSeq)?.path ?? [];
-  return path.find((group) => group.isCancelled) ?? path.find((group) => group.hasFailedFast && !cleansUp);
+  const unspared = path.slice(ties.cleanUpDepth);
+  return (
+    path.find((group) => group.isCancelled && !group.windsDown) ??
+    unspared.find((group) => group.windsDown) ??
+    unspared.find((group) => group.hasFailedFast && !reactsToFailure(ties))
+  );
+}
+
+/** True if a stopped step still waits for its predecessors, which are stopped too, because a clean-up may follow it. */
+export function awaitsTurn({ isStep }: Ties, cause: Group): boolean {
+  return isStep && cause.parent === null && (cause.windsDown || !cause.isCancelled);
 }
 
 export function decide(state: State, cohort: Cohort): void {
   const ties = cohort.ties!;
-  cohort.decision = stoppedBy(state, ties) === undefined ? decideConditions(state, ties) : 'skipped';
+  const cause = stoppedBy(state, ties);
+  const decision = decideConditions(state, ties);
+  cohort.decision =
+    cause === undefined || (decision === 'open' && awaitsTurn(ties, cause)) ? decision : 'skipped';
   reviewReady(state, cohort);
 }
 

@@ -1,11 +1,11 @@
 /** Formats of relations, in submissions and in cohorts. */
 import { bool, count, type Format, f64, list, oneOf, optional, text, u8 } from '../format.js';
-import { record } from '../record-format.js';
-import { type After, ON, type Reach, type Relations } from './types.js';
+import { bit, flags, record, unless } from '../record-format.js';
+import { type After, ALL_ON, type Reach, type Relations } from './types.js';
 
 export const REACH: Format<Reach> = optional(list(text), null);
 
-const AFTER = record({ isGroup: bool, id: text, on: oneOf('condition', ON) });
+const AFTER = record({ isGroup: bool, id: text, on: oneOf('condition', ALL_ON) });
 const UNIQUE = record({ waiting: bool, replace: bool, maxDelayMs: count, windowMs: count, fromEnd: bool });
 
 /** The part that a repetition of a submission must share with it. */
@@ -46,13 +46,20 @@ export interface Ties {
   readonly windowMs: number;
   /** Limits the inputs of the jobs to what their submitter may read. */
   readonly readable: Reach;
+  /** Number of enclosing groups, from the outermost one down, in which the jobs clean up. See `roles.ts`, also for `isStep`. */
+  readonly cleanUpDepth: number;
+  readonly isStep: boolean;
+  /** The jobs never run, but create the jobs of a fan-out. */
+  readonly isTemplate: boolean;
 }
 
-export const TIES: Format<Ties> = record({
-  groupSeq: f64,
-  groupId: text,
-  after: list(record(AFTER, { seq: f64 }), u8),
-  delayMs: f64,
-  windowMs: f64,
-  readable: REACH,
-});
+export const TIES: Format<Ties> = record(
+  {
+    groupSeq: f64,
+    groupId: text,
+    after: list(record(AFTER, { seq: f64 }), u8),
+    delayMs: f64,
+    windowMs: f64,
+  },
+  flags({ readable: unless(null, list(text)), cleanUpDepth: unless(0, u8), isStep: bit, isTemplate: bit }),
+);

@@ -1,14 +1,16 @@
+import { readSubmission } from '../bodies.js';
 import { findJob } from '../commands/job-id.js';
 import { GearmeshError } from '../errors.js';
 import { jobId } from '../inspect/by-id.js';
-import { selectJobs } from '../job-filter.js';
-import { findRecord, type JobRecord } from '../jobs/record.js';
+import { type SeqPage, selectJobs } from '../job-filter.js';
+import { findRecord, type JobRecord, recordOf } from '../jobs/record.js';
+import { payloadBody } from '../jobs/update.js';
 import type { State } from '../state.js';
 import type { InputPage } from '../types.js';
 import { jobView } from '../views.js';
 import type { Condition, Ties } from './format.js';
-import { groupOf } from './members.js';
-import { reaches } from './table.js';
+import { groupOf, hasGivenWay } from './members.js';
+import { type Group, reaches } from './table.js';
 import type { InputQuery } from './types.js';
 
 const PAGE_JOBS = 1_000;
@@ -33,18 +35,59 @@ export function listInputs(state: State, query: InputQuery): InputPage {
   if (after === undefined) return page([]);
   checkStored(state, after);
   if (!after.isGroup) return page([after.seq]);
-  const { seqs, next } = selectJobs(state, {
-    namespace: fn.namespace,
+  const group = state.groups.get(after.seq)!;
+  const { seqs, next } = group.isStep
+    ? stepPage(state, group, query.after)
+    : members(state, group, query.after, PAGE_JOBS, PAGE_BUDGET);
+  const isShown = (member: JobRecord | null): boolean =>
+    member !== null && reaches(ties!.readable, member.fn.name) && !hasGivenWay(state, member);
+  return page(
+    seqs.filter((seq) => isShown(findRecord(state, seq))),
+    next,
+  );
+}
+
+function members(
+  state: State,
+  { namespace, text }: Group,
+  after: number,
+  pageSize: number,
+  budget: number,
+): SeqPage {
+  return selectJobs(state, {
+    namespace,
     function: '',
     states: [],
     uniqueKey: '',
-    groupId: after.id,
-    among: (name) => reaches(ties!.readable, name),
-    after: query.after,
-    pageSize: PAGE_JOBS,
-    budget: PAGE_BUDGET,
+    groupId: text,
+    after,
+    pageSize,
+    budget,
   });
-  return page(seqs, next);
+}
+
+/** The sorted members of steps that have been read, valid up to the seq `last`. Not replicated. */
+const sorted = new WeakMap<Group, { readonly last: number; readonly seqs: readonly number[] }>();
+
+/** A step returns its jobs by their metadata `index`, because a repeated start can create them in any order. Other members follow. */
+function stepPage(state: State, group: Group, after: number): SeqPage {
+  if (sorted.get(group)?.last !== group.lastMember) {
+    const indexed = members(state, group, 0, Infinity, Infinity).seqs.map((seq) => {
+      const { metadata } = readSubmission(payloadBody(state, recordOf(state, seq)));
+      const index = Number(metadata.find(([name]) => name === 'index')?.[1]);
+      return { seq, index: Number.isSafeInteger(index) ? index : Number.MAX_SAFE_INTEGER };
+    });
+    sorted.set(group, {
+      last: group.lastMember,
+      seqs: indexed.sort((a, b) => a.index - b.index).map(({ seq }) => seq),
+    });
+  }
+  const all = sorted.get(group)!.seqs;
+  const from = all.indexOf(after) + 1;
+  if (from === 0 && after !== 0)
+    throw new GearmeshError('NOT_FOUND', { message: `a member of group ${group.text} was deleted` });
+  const seqs = all.slice(from, from + PAGE_JOBS);
+  return { seqs, next: from + PAGE_JOBS < all.length ? seqs.at(-1)! : 0 };
 }
 
 function isInput(state: State, { after, readable }: Ties, job: JobRecord): boolean {

@@ -87,25 +87,35 @@ export function closeGroup(state: State, group: Group): void {
   recount(state, group, 'open', null);
 }
 
-export function cancelGroup(state: State, outer: Group): void {
-  const live = outer.subtree.filter((group) => !group.hasEnded && !group.isCancelled);
+/** With `windsDown`, the clean-up still runs. A closed nested group then ends as its members do, like a step of one job. */
+export function cancelGroup(state: State, outer: Group, windsDown: boolean): void {
+  const depth = outer.path.length;
+  const isAffected = (group: Group): boolean =>
+    windsDown
+      ? !group.isCancelled && (group === outer || (group.isOpen && group.cleanUpDepth < depth))
+      : !group.isCancelled || group.windsDown;
+  const live = outer.subtree.filter((group) => !group.hasEnded && isAffected(group));
   for (const group of live) {
+    const fault = group.isCancelled ? null : 'faults';
     state.groups.rows.touch(group);
     group.isCancelled = true;
-    recount(state, group, null, 'faults');
+    group.windsDown = windsDown;
+    recount(state, group, null, fault);
   }
   stopMembers(state, outer);
   reviewGroup(state, outer);
   for (const group of live) closeGroup(state, group);
 }
 
-/** Lets the members of a stopped group run again, after one of them was retried by hand. */
-export function resumeGroup(state: State, inner: Group): void {
-  for (const group of inner.path) {
+/** Lets the members of a stopped group run again, after one of them was retried by hand. The retry of a clean-up does not. */
+export function resumeGroup(state: State, inner: Group, cleanUpDepth: number): void {
+  for (const [depth, group] of inner.path.entries()) {
     const { isCancelled, hasFailedFast } = group;
     if (!isCancelled && !hasFailedFast) continue;
+    if (depth < cleanUpDepth && (isCancelled ? group.windsDown : group.counts.failed > 0)) continue;
     state.groups.rows.touch(group);
     group.isCancelled = false;
+    group.windsDown = false;
     group.hasFailedFast = false;
     // The cursor goes on, because it also stands for nested groups that stay cancelled.
     recount(state, group, isCancelled ? 'faults' : null, null);

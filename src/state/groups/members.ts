@@ -4,11 +4,12 @@ import { RUNNING, SUCCEEDED } from '../jobs/fields.js';
 import { findRecord, type JobRecord } from '../jobs/record.js';
 import type { State } from '../state.js';
 import { purges } from '../sweep.js';
-import { currentEnding, decide, endingOf } from './conditions.js';
+import { currentEnding, decide, endingOf, isSuperseded } from './conditions.js';
 import type { Ties } from './format.js';
 import { recount, resumeGroup, reviewGroup } from './lifecycle.js';
+import { reactsToFailure } from './roles.js';
 import type { Group } from './table.js';
-import { STEPS_MAX } from './types.js';
+import { STEP_LEVEL, STEPS_MAX } from './types.js';
 
 /* The effects of each step in the life of a job with ties on its group and its predecessors. */
 
@@ -80,15 +81,31 @@ function countJob(state: State, job: JobRecord, kind: 'live' | 'unsucceeded', ch
   }
 }
 
+/** Adds a job with ties to the derived sets of its cohort and groups. Call it for a new or restored job, and after a failed attempt. */
+export function indexMember(state: State, job: JobRecord): void {
+  const cohort = job.cohort!;
+  if (reactsToFailure(job.ties!)) cohort.reacting = (cohort.reacting ?? new Set<number>()).add(job.seq);
+  if (job.state > RUNNING || !job.extras?.error) return;
+  for (const group of groupOf(state, job)?.path ?? [])
+    group.retrying = (group.retrying ?? new Set<number>()).add(job.seq);
+}
+
+/** True if other members have taken the place of this one, so that it is neither counted nor an input. */
+export function hasGivenWay(state: State, job: JobRecord): boolean {
+  return job.ties!.isTemplate ? job.state === SUCCEEDED : state.level >= STEP_LEVEL && isSuperseded(job);
+}
+
 /** Call it for a new job, before it is queued or blocked. */
 export function addMember(state: State, job: JobRecord): void {
   const { seq, cohort, fn } = job;
   if (cohort!.references === 1) linkCohort(state, cohort!, job.ties!);
+  indexMember(state, job);
   countJob(state, job, 'unsucceeded', 1);
   countJob(state, job, 'live', 1);
   const inner = groupOf(state, job);
   if (inner === null) return;
   recount(state, inner, null, 'live');
+  if (inner.lastMember === 0) inner.cleanUpDepth = Math.min(job.ties!.cleanUpDepth, inner.path.length - 1);
   for (let group: Group | null = inner; group !== null; group = group.parent) {
     group.lastMember = seq;
     if (!group.functions.includes(fn.name)) group.functions.push(fn.name);
@@ -104,7 +121,8 @@ export function endMember(state: State, job: JobRecord): void {
   if (ending === 'succeeded') countJob(state, job, 'unsucceeded', -1);
   countJob(state, job, 'live', -1);
   const group = groupOf(state, job);
-  if (group !== null) recount(state, group, 'live', ending);
+  for (let outer = group; outer !== null; outer = outer.parent) outer.retrying?.delete(job.seq);
+  if (group !== null) recount(state, group, 'live', hasGivenWay(state, job) ? null : ending);
   if (job.ties!.windowMs !== 0) state.windows.jobEnded(job, state.elapsedUs);
 }
 
@@ -114,7 +132,7 @@ export function retryMember(state: State, job: JobRecord, isByHand: boolean): vo
   const group = groupOf(state, job);
   if (group === null) return;
   recount(state, group, endingOf(job), 'live');
-  if (isByHand) resumeGroup(state, group);
+  if (isByHand) resumeGroup(state, group, job.ties!.cleanUpDepth);
 }
 
 /** Call it before the record of an ended job is removed, while the cohort still counts it. */
@@ -123,7 +141,13 @@ export function removeMember(state: State, job: JobRecord): void {
   const group = groupOf(state, job);
   if (job.state !== SUCCEEDED) countJob(state, job, 'unsucceeded', -1);
   if (group?.keep === true)
-    recount(state, group, null, job.state === SUCCEEDED ? 'lostResults' : 'lostOthers');
+    recount(
+      state,
+      group,
+      null,
+      job.state === SUCCEEDED && !job.ties!.isTemplate ? 'lostResults' : 'lostOthers',
+    );
+  cohort.reacting?.delete(job.seq);
   if (cohort.references > 1) return;
   group?.cohorts?.delete(cohort);
   for (const { seq } of job.ties!.after) {

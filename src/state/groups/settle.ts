@@ -9,11 +9,21 @@ import { purgeEarly } from '../purge.js';
 import type { State } from '../state.js';
 import type { Sweep } from '../sweep.js';
 import { uniqueHolder } from '../unique/holders.js';
-import { decisionOf, isUnmet, revives, SKIP_CODES, stoppedBy } from './conditions.js';
+import {
+  awaitsTurn,
+  decideConditions,
+  decisionOf,
+  isUnmet,
+  revives,
+  SKIP_CODES,
+  stoppedBy,
+} from './conditions.js';
+import { fanOut } from './fan-out.js';
 import type { Ties } from './format.js';
 import { reviewGroup } from './lifecycle.js';
 import { groupOf, reviewKept } from './members.js';
 import type { Group } from './table.js';
+import { endOf } from './types.js';
 
 /* Carries out what groups and cohorts have decided, one job at a time, so that a cascade needs no recursion. */
 
@@ -49,10 +59,15 @@ function settleJob(state: State, cohort: Cohort): void {
   const job = recordOf(state, cohort.blocked!.head);
   const { decision, ties } = cohort;
   if (purgeEarly(state, job.fn, job.seq)) return;
-  if (isUnmet(decision)) {
+  if (isUnmet(decision) && stoppedBy(state, ties!)?.windsDown && decideConditions(state, ties!) === 'met') {
+    // The cancellation is a failure of the job whose turn it is, so the undo of that job runs.
+    endWaiting(state, job.seq, CANCELLED, reasonOf(state, ties!, decision));
+  } else if (isUnmet(decision)) {
     skip(state, job, decision);
   } else if (job.isOverdue(state.wall)) {
     endWaiting(state, job.seq, EXPIRED, '');
+  } else if (ties!.isTemplate) {
+    fanOut(state, job);
   } else {
     state.pages.touch(job.page);
     unqueue(state, job);
@@ -72,7 +87,7 @@ function reasonOf(state: State, ties: Ties, decision: keyof typeof SKIP_CODES): 
     return `group ${group.text} ${group.isCancelled ? 'was cancelled' : 'failed fast'}`;
   const { isGroup, id, on } = ties.after.find((condition) => decisionOf(state, condition) === decision)!;
   const what =
-    on === 'failed' ? 'did not fail' : decision === 'skipped' ? 'did not succeed' : 'was not needed';
+    endOf(on) === 'failed' ? 'did not fail' : decision === 'skipped' ? 'did not succeed' : 'was not needed';
   return `${isGroup ? 'group' : 'job'} ${id} ${what}`;
 }
 
@@ -81,6 +96,8 @@ function stopGroup(state: State, group: Group): void {
   const isDone = visitMembers(state, place, group.lastMember, (job) => {
     const cause = job.state <= RUNNING && groupOf(state, job)?.isWithin(group) && stoppedBy(state, job.ties!);
     if (!cause) return false;
+    // The cohort ends these jobs.
+    if (job.isBlocked && (cause.windsDown || awaitsTurn(job.ties!, cause))) return false;
     if (job.state < RUNNING && !cause.isCancelled) skip(state, job, 'skipped');
     else cancelLive(state, job, reasonOf(state, job.ties!, 'skipped'), state.settings.cancelGraceMs);
     return true;

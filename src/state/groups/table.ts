@@ -2,7 +2,7 @@ import type { ByteReader } from '../../base/bytes.js';
 import { matches } from '../access/names.js';
 import type { Cohort } from '../flow/cohorts.js';
 import { f64, list, text, u8 } from '../format.js';
-import { bit, flags, record } from '../record-format.js';
+import { bit, flags, record, unless } from '../record-format.js';
 import type { Pages } from '../snapshot/page.js';
 import type { Hash64 } from '../tables/hash.js';
 import { hashEncoded, RowTable } from '../tables/row-table.js';
@@ -30,7 +30,16 @@ export type CountName = keyof typeof COUNTS;
 
 const GROUP = record(
   { seq: f64, namespace: text, text, parentSeq: f64, options: GROUP_OPTIONS, counts: record(COUNTS) },
-  flags({ keep: bit, isOpen: bit, isCancelled: bit, isAbandoned: bit, hasFailedFast: bit }),
+  flags({
+    keep: bit,
+    isOpen: bit,
+    isCancelled: bit,
+    isAbandoned: bit,
+    hasFailedFast: bit,
+    windsDown: bit,
+    isStep: bit,
+    cleanUpDepth: unless(0, u8),
+  }),
   { functions: list(text), ownJobs: f64, firstJobs: list(f64, u8), lastMember: f64, cursor: f64 },
   { createdWall: f64, finishedWall: f64, activeUs: f64, revision: f64 },
 );
@@ -52,6 +61,11 @@ export class Group {
   isCancelled = false;
   hasFailedFast = false;
   isAbandoned = false;
+  /** True if the cancellation spares the clean-up. */
+  windsDown = false;
+  /** See `roles.ts`. `cleanUpDepth` is that of the first member, and the least that later members get. */
+  isStep = false;
+  cleanUpDepth = 0;
   /** Functions of the members, including those of nested groups. Permissions are checked against them. */
   functions: string[] = [];
   /** With `keep`: the number of jobs directly in the group, and the seqs of the first `STEPS_MAX`. */
@@ -73,6 +87,8 @@ export class Group {
   /** Their order differs between replicas. Null: none. */
   children: Set<Group> | null = null;
   cohorts: Set<Cohort> | null = null;
+  /** Seqs of the live members with a failed attempt, including those of nested groups. */
+  retrying: Set<number> | null = null;
   /** Number of conditions of live cohorts on this group and its nested groups. The group is stored while there are any. */
   awaited = 0;
   /** Handles in the heaps of `GroupTable`; 0: none. */
@@ -89,14 +105,17 @@ export class Group {
   }
 
   get ending(): Ending {
-    const { failed, faults, skipped } = this.counts;
-    if (!this.hasEnded) return failed + faults > 0 ? 'failing' : 'live';
-    return failed + faults > 0 ? 'failed' : skipped > 0 ? 'skipped' : 'succeeded';
+    const { failed, faults, skipped, notNeeded, succeeded } = this.counts;
+    if (!this.hasEnded) return failed + faults > 0 && !this.isStep ? 'failing' : 'live';
+    if (failed + faults > 0) return 'failed';
+    if (skipped > 0) return 'skipped';
+    return this.isStep && notNeeded > 0 && succeeded === 0 ? 'notNeeded' : 'succeeded';
   }
 
   get state(): GroupState {
     if (!this.hasEnded) return this.isOpen ? 'open' : 'closed';
-    return this.isCancelled ? 'cancelled' : this.ending === 'succeeded' ? 'succeeded' : 'failed';
+    if (this.isCancelled) return 'cancelled';
+    return this.ending === 'failed' || this.ending === 'skipped' ? 'failed' : 'succeeded';
   }
 
   /** The group and its enclosing groups, from the outermost one down. */

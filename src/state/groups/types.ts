@@ -2,6 +2,8 @@ import type { JobState } from '../job-states.js';
 
 /** First feature level with groups, conditions and rules for unique keys. */
 export const GROUP_LEVEL = 5;
+/** First feature level with roles, fan-outs, undo steps, and the retry of jobs in backoff. */
+export const STEP_LEVEL = 6;
 
 export const CONDITIONS_MAX = 100;
 export const GROUP_DEPTH_MAX = 8;
@@ -13,9 +15,19 @@ export const STEPS_MAX = 100;
 export const GROUP_RETENTION_MS_MIN = 60_000;
 export const IDLE_TIMEOUT_MS = 3_600_000;
 
-/** The positions are stored. */
+/** The ends for which a job can wait. */
 export const ON = ['succeeded', 'ended', 'failed'] as const;
-export type On = (typeof ON)[number];
+/**
+ * The positions are stored. `each` waits for a success, and makes the job a template (`fan-out.ts`). `undo` waits for a failure,
+ * which is final once the job has started (`repair.ts`).
+ */
+export const ALL_ON = [...ON, 'each', 'undo'] as const;
+export type On = (typeof ALL_ON)[number];
+export type End = (typeof ON)[number];
+
+export function endOf(on: On): End {
+  return on === 'each' ? 'succeeded' : on === 'undo' ? 'failed' : on;
+}
 
 /**
  * How a job or group has ended, as far as conditions are concerned. `failing`: a group with a failure that has not ended. The
@@ -31,6 +43,7 @@ export type Decision = 'open' | 'met' | 'skipped' | 'notNeeded';
 /** A condition on one predecessor. */
 export interface After {
   readonly isGroup: boolean;
+  /** '' with `each`: no predecessor, and so an empty list. */
   readonly id: string;
   readonly on: On;
 }
@@ -64,8 +77,8 @@ export interface Relations {
 }
 
 /**
- * Replaces the name of a limit in the refusal of a submission or of a command on a group. For `after` and `cycle`, the value of
- * the limit is the position of the condition.
+ * Replaces the name of a limit in the refusal of a submission or of a command on a group. For `after`, `cycle` and `template`,
+ * the value of the limit is the position of the condition.
  */
 export type Objection =
   | 'group'
@@ -75,6 +88,9 @@ export type Objection =
   | 'depth'
   | 'awaited'
   | 'nested'
+  | 'template'
+  | 'outsider'
+  | 'undone'
   | 'superseded';
 
 export const GROUP_STATES = ['open', 'closed', 'succeeded', 'failed', 'cancelled'] as const;
@@ -102,6 +118,8 @@ export interface GroupView extends Omit<GroupOptions, 'fingerprint'> {
   readonly parentId: string;
   readonly state: GroupState;
   readonly counts: Readonly<GroupCounts & { jobs: number }>;
+  /** Number of live members with a failed attempt. */
+  readonly retrying: number;
   readonly functions: readonly string[];
   readonly abandoned: boolean;
   readonly createdWall: number;
@@ -113,10 +131,13 @@ export interface GroupView extends Omit<GroupOptions, 'fingerprint'> {
 }
 
 /** A job or a nested group directly in a group with `keep`. */
-export type Step = { readonly name: string; readonly after: readonly AfterView[] } & (
-  | { readonly job: { readonly id: string; readonly state: JobState; readonly errorCode: string } }
-  | { readonly group: GroupView }
-);
+export type Step = {
+  readonly name: string;
+  readonly after: readonly AfterView[];
+  /** The latest error of the job, or of one failed or retrying member. '': none. */
+  readonly errorCode: string;
+  readonly errorMessage: string;
+} & ({ readonly job: { readonly id: string; readonly state: JobState } } | { readonly group: GroupView });
 
 export interface GroupQuery {
   /** Null: any. */

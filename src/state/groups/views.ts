@@ -1,10 +1,12 @@
 import { readSubmission } from '../bodies.js';
+import { FAILED } from '../jobs/fields.js';
 import { findRecord, type JobRecord } from '../jobs/record.js';
 import { payloadBody } from '../jobs/update.js';
 import type { State } from '../state.js';
 import { JOB_STATES } from '../types.js';
 import { decisionOf, isUnmet } from './conditions.js';
 import type { Condition } from './format.js';
+import { hasGivenWay } from './members.js';
 import type { Group } from './table.js';
 import {
   type AfterView,
@@ -18,6 +20,8 @@ import {
 
 /** Name of the metadata that names the step of a workflow. */
 const STEP = 'step';
+/** A step shows only the start of the message of its error. */
+const MESSAGE_CHARS = 200;
 
 export function afterView(state: State, conditions: readonly Condition[]): AfterView[] {
   return conditions.map((condition) => {
@@ -39,6 +43,7 @@ export function groupView(state: State, group: Group, withSteps = false): GroupV
     parentId: group.parent?.text ?? '',
     state: group.state,
     counts: { jobs, live, succeeded, failed, skipped, notNeeded, coalesced },
+    retrying: group.retrying?.size ?? 0,
     functions: [...group.functions],
     keep: group.keep,
     failFast,
@@ -61,7 +66,7 @@ function stepsOf(state: State, group: Group): Step[] {
       const nested = state.groups.get(seq);
       if (nested !== null) return groupStep(state, nested);
       const job = findRecord(state, seq);
-      return job === null ? [] : jobStep(state, job);
+      return job === null || hasGivenWay(state, job) ? [] : jobStep(state, job);
     });
 }
 
@@ -70,8 +75,31 @@ function jobStep(state: State, job: JobRecord): Step {
   return {
     name: metadata.find(([name]) => name === STEP)?.[1] ?? job.fn.name,
     after: afterView(state, job.ties!.after),
-    job: { id: job.id, state: JOB_STATES[job.state]!, errorCode: job.extras?.error?.code ?? '' },
+    job: { id: job.id, state: JOB_STATES[job.state]! },
+    ...errorOf(job),
   };
+}
+
+function errorOf(job: JobRecord | null): Pick<Step, 'errorCode' | 'errorMessage'> {
+  const { code = '', message = '' } = job?.extras?.error ?? {};
+  return {
+    errorCode: code,
+    errorMessage: [...message.slice(0, 2 * MESSAGE_CHARS)].slice(0, MESSAGE_CHARS).join(''),
+  };
+}
+
+/** A failed job among the first members, or else the oldest member that is retrying. */
+function troubledMember(state: State, { counts, firstJobs, retrying }: Group): JobRecord | null {
+  for (const seq of counts.failed > 0 ? firstJobs : []) {
+    const job = findRecord(state, seq);
+    if (job?.state === FAILED) return job;
+  }
+  return retrying?.size
+    ? findRecord(
+        state,
+        [...retrying].reduce((a, b) => Math.min(a, b)),
+      )
+    : null;
 }
 
 function groupStep(state: State, group: Group): Step {
@@ -86,6 +114,7 @@ function groupStep(state: State, group: Group): Step {
     name: group.options.name || group.text,
     after: afterView(state, sorted),
     group: groupView(state, group),
+    ...errorOf(troubledMember(state, group)),
   };
 }
 

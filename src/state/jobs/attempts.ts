@@ -1,12 +1,14 @@
 import { NO_BYTES } from '../../base/bytes.js';
 import { TOTAL } from '../functions.js';
+import { SUPERSEDED } from '../groups/conditions.js';
+import { indexMember } from '../groups/members.js';
 import { CORRECTED_LEVEL } from '../levels.js';
 import type { Session } from '../matching/class.js';
 import { removeIfDone } from '../matching/classes.js';
 import type { State } from '../state.js';
 import { mix32 } from '../tables/hash.js';
 import type { JobError, JobEventKind, LeaseLostReason, RetryPolicy } from '../types.js';
-import { followerOf, SUPERSEDED, supersededBy } from '../unique/holders.js';
+import { followerOf, supersededBy } from '../unique/holders.js';
 import { end } from './ended.js';
 import { CANCELLED, EXPIRED, FAILED, QUEUED } from './fields.js';
 import { unassign, uncountStart } from './leases.js';
@@ -189,6 +191,7 @@ export function failAttempt(
     return;
   }
   addToTotal(state, job.fn, TOTAL.retried);
+  if (job.ties !== null) indexMember(state, job);
   const delayMs =
     retryAfterMs !== 0 ? Math.max(0, retryAfterMs) : backoffMs(state, policy, attempt, job.seed);
   waitAgain(state, job, delayMs, 'attempt-failed');

@@ -21,6 +21,7 @@ export function schedule(state: State, job: JobRecord): void {
   enterState(state, job, SCHEDULED);
   job.order = ++state.lastOrder;
   state.jobs.push(job.fn.scheduled, job);
+  if (job.isInBackoff) job.fn.inBackoff++;
   setTimer(state, job);
 }
 

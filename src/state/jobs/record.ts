@@ -48,6 +48,7 @@ import {
   OPTIONS_DIGEST_SHIFT,
   QUEUED,
   RUNNING,
+  SCHEDULED,
   U_DIGEST,
   U_FIELDS,
   U_FLAGS,
@@ -170,6 +171,11 @@ export class JobRecord implements JobPlace {
 
   get isBlocked(): boolean {
     return (this.flags & FLAG_BLOCKED) !== 0 && this.state <= RUNNING;
+  }
+
+  /** True while the job waits for its next attempt after a failed one. */
+  get isInBackoff(): boolean {
+    return this.state === SCHEDULED && this.dueUs !== 0 && this.attempt > 0;
   }
 
   get isKept(): boolean {

@@ -30,7 +30,7 @@ export function isAtMostOnce(job: JobRecord): boolean {
   return job.extras?.retry?.maxAttempts === AT_MOST_ONCE;
 }
 
-function ownRetry(job: JobRecord): RetryPolicy | null {
+export function ownRetry(job: JobRecord): RetryPolicy | null {
   if ((job.flags & FLAG_ENDLESS) !== 0) return ENDLESS_RETRY;
   return job.extras?.retry ?? null;
 }

@@ -1,6 +1,7 @@
 import { MalformedBytesError } from '../../base/bytes.js';
 import { countJob, prepareKeys, restoreTurns } from '../flow/rebuild.js';
 import { listBlocked } from '../groups/conditions.js';
+import { indexMember } from '../groups/members.js';
 import { rebuildGroups } from '../groups/rebuild.js';
 import { setTimer } from '../jobs/due.js';
 import { listEnded } from '../jobs/ended-lists.js';
@@ -162,6 +163,7 @@ function joinSession(state: State, session: Session): void {
 
 function indexJob(state: State, job: JobRecord): void {
   countJob(state, job);
+  if (job.ties !== null) indexMember(state, job);
   const { fn } = job;
   fn.counts[job.state] = fn.counts[job.state]! + 1;
   state.byState[job.state] = state.byState[job.state]! + 1;
@@ -183,6 +185,7 @@ function listJob(state: State, seq: number): void {
   const { fn } = job;
   if (job.state === SCHEDULED) {
     state.jobs.push(fn.scheduled, job);
+    if (job.isInBackoff) fn.inBackoff++;
     if (job.isBlocked) listBlocked(state, job);
   } else if (job.state === QUEUED && job.key !== null) {
     job.laneEntry = fn.flow!.add(job.key, job.priority, job.order, seq);

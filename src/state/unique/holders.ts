@@ -1,6 +1,12 @@
 import type { SubmittedSpec } from '../commands/spec.js';
 import type { FunctionState } from '../functions.js';
-import { type JobRecord, recordOf } from '../jobs/record.js';
+import { decisionOf } from '../groups/conditions.js';
+import type { Condition } from '../groups/format.js';
+import { groupOf } from '../groups/members.js';
+import type { Group } from '../groups/table.js';
+import { type After, endOf, STEP_LEVEL } from '../groups/types.js';
+import { SUCCEEDED } from '../jobs/fields.js';
+import { findRecord, type JobRecord, recordOf } from '../jobs/record.js';
 import { CORRECTED_LEVEL } from '../levels.js';
 import { purgeEarly } from '../purge.js';
 import type { State } from '../state.js';
@@ -8,16 +14,17 @@ import type { FunctionName } from '../tables/function-order.js';
 import { mixText } from '../tables/hash.js';
 import type { Disposition } from '../types.js';
 
-/** Code of a job whose place a newer job with the same unique key has taken. */
-export const SUPERSEDED = 'SUPERSEDED';
+/** Keeps the conditions of a job within their format. */
+const FOLLOWED_MAX = 100;
+const NONE: readonly number[] = [];
 
 /** What the unique key makes of a submission. */
 export interface Joining {
   disposition: Disposition;
   /** The job that the submission joins or replaces; 0: none. */
   seq: number;
-  /** For a new job: the job with a lease for whose end it waits, and the waiting job that it supersedes; 0: none. */
-  follows: number;
+  /** For a new job: the jobs for whose end it waits, and the waiting job that it supersedes; 0: none. */
+  follows: readonly number[];
   supersedes: number;
 }
 
@@ -26,14 +33,18 @@ export interface Joining {
  * retry of a job that stopped its key. The newest is returned, because their order in the index differs between replicas.
  */
 export function uniqueHolder(state: State, fn: FunctionState, uniqueKey: string): number {
-  if (uniqueKey === '') return 0;
-  let newest = 0;
+  return uniqueKey === '' ? 0 : (holdersOf(state, fn, uniqueKey).at(-1) ?? 0);
+}
+
+/** Oldest first. */
+function holdersOf(state: State, fn: FunctionState, uniqueKey: string): number[] {
+  const seqs: number[] = [];
   state.uniqueKeys.find(mixText(uniqueKey, fn.id), uniqueKey, (key, seq) => {
     const job = recordOf(state, seq);
-    if (seq > newest && job.fn === fn && job.extras?.uniqueKey === key) newest = seq;
+    if (job.fn === fn && job.extras?.uniqueKey === key) seqs.push(seq);
     return false;
   });
-  return newest;
+  return seqs.sort((a, b) => a - b);
 }
 
 /** As `uniqueHolder`, but first removes a job that a running purge selects. A later submission must not be lost with it. */
@@ -54,29 +65,84 @@ export function decideJoining(
   const holder = fn === null ? 0 : jobToJoin(state, fn, spec.uniqueKey);
   const unique = spec.relations?.unique ?? null;
   into.seq = holder;
-  into.follows = 0;
+  into.follows = NONE;
   into.supersedes = 0;
   let isReplaced = false;
   if (unique !== null && holder === 0) {
     if (unique.windowMs !== 0)
       into.seq = state.windows.find(names, spec.uniqueKey, state.elapsedUs)?.seq ?? 0;
   } else if (unique !== null) {
-    const { token, attempt, isAhead } = recordOf(state, holder);
+    const job = recordOf(state, holder);
+    const { token, attempt, isAhead } = job;
+    const holders =
+      state.level < STEP_LEVEL ? [holder] : holdersOf(state, fn!, spec.uniqueKey).slice(-FOLLOWED_MAX);
+    const group = state.groups.find(names.namespace, spec.relations!.groupId);
     // The worker of a reserved job already has its payload. New content gets all its attempts, in a job of its own.
-    if ((token !== 0 && unique.waiting) || (isAhead && unique.replace)) into.follows = holder;
-    else if (token === 0 && unique.replace && attempt > 0) into.supersedes = holder;
-    else isReplaced = token === 0 && unique.replace;
-    if (into.follows + into.supersedes !== 0) into.seq = 0;
+    if ((token !== 0 && unique.waiting) || (isAhead && unique.replace)) into.follows = holders;
+    else if (token === 0 && unique.replace) {
+      isReplaced = attempt === 0 && hasSameFate(state, job, group, spec.relations!.after, holders);
+      if (!isReplaced && maySupersede(state, job, group)) into.supersedes = holder;
+      if (!isReplaced) into.follows = holders.filter((seq) => seq !== into.supersedes);
+    }
+    if (into.follows.length + into.supersedes !== 0) into.seq = 0;
   }
   into.disposition = into.seq === 0 ? 'created' : isReplaced ? 'replaced' : 'coalesced';
 }
 
-/** The job with the same unique key that waits for the end of this one. */
+/** False if the job has another group than the new content, or waits for something that the new content does not wait for. */
+function hasSameFate(
+  state: State,
+  job: JobRecord,
+  group: Group | null,
+  after: readonly After[],
+  holders: readonly number[],
+): boolean {
+  if (state.level < STEP_LEVEL) return true;
+  const isHarmless = (own: Condition): boolean =>
+    after.some(({ id, on }) => id === own.id && on === own.on) ||
+    (own.on === 'ended' && holders.includes(own.seq)) ||
+    (endOf(own.on) !== 'failed' && decisionOf(state, own) === 'met');
+  return groupOf(state, job) === group && (job.ties?.after ?? []).every(isHarmless);
+}
+
+/** A member gives its place only to a job for which its group also waits. */
+function maySupersede(state: State, job: JobRecord, newGroup: Group | null): boolean {
+  const group = groupOf(state, job);
+  return state.level < STEP_LEVEL || group === null || newGroup?.isWithin(group) === true;
+}
+
+/**
+ * True if the submission of a member would join a job whose outcome its group would not see, or would wait behind a waiting job of
+ * another group, which could form a cycle. A success needs no waiting, unless the group collects results.
+ */
+export function needsOutsider(
+  state: State,
+  namespace: string,
+  { relations }: SubmittedSpec,
+  { seq, follows }: Joining,
+): boolean {
+  const group =
+    relations && state.level >= STEP_LEVEL ? state.groups.find(namespace, relations.groupId) : null;
+  if (group === null) return false;
+  const isMember = (job: JobRecord): boolean => groupOf(state, job)?.isWithin(group) === true;
+  if (seq === 0)
+    return follows.map((one) => recordOf(state, one)).some((job) => job.token === 0 && !isMember(job));
+  const job = findRecord(state, seq);
+  if (job !== null) return !isMember(job) && (group.keep || job.state !== SUCCEEDED);
+  // The group of a deleted job is unknown. Only a job from the time of the members can have been one of them.
+  const tomb = state.dedupe.findSeq(seq);
+  const mayBeMember =
+    seq > group.seq && seq <= group.lastMember && (tomb === null || group.counts.failed > 0);
+  return group.keep || (tomb?.state !== SUCCEEDED && !mayBeMember);
+}
+
+/** The job with the same unique key that waits for the end of this one, and can take its place. */
 export function followerOf(state: State, job: JobRecord): JobRecord | null {
   if (state.predecessors.get(job.seq) === undefined) return null;
   const newest = uniqueHolder(state, job.fn, job.extras?.uniqueKey ?? '');
   const follower = newest > job.seq ? recordOf(state, newest) : null;
-  return follower?.ties?.after.some(({ seq }) => seq === job.seq) ? follower : null;
+  if (!follower?.ties?.after.some(({ seq }) => seq === job.seq)) return null;
+  return maySupersede(state, job, groupOf(state, follower)) ? follower : null;
 }
 
 export function supersededBy({ id }: JobRecord): string {

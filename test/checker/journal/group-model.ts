@@ -18,19 +18,21 @@ export class ModelGroup {
   hasHadFailure = false;
   shown: { readonly state: string; readonly counts: Counts } | null = null;
   readonly #failFast: boolean;
+  readonly #isStep: boolean;
 
-  constructor({ group, failFast }: GroupCreated, parent: ModelGroup | undefined) {
+  constructor({ group, failFast, isStep = false }: GroupCreated, parent: ModelGroup | undefined) {
     this.seq = group;
     this.#failFast = failFast;
+    this.#isStep = isStep;
     this.path = [this, ...(parent?.path ?? [])];
     for (const outer of this.path) outer.subtree.push(this);
   }
 
-  count(from: Ending | null, to: Ending): void {
+  count(from: Ending | null, to: Ending | null): void {
     for (const group of this.path) {
       if (group.isDeleted) return;
       if (from !== null) group.counts[from]--;
-      group.counts[to]++;
+      if (to !== null) group.counts[to]++;
       if (to === 'failed') group.hasHadFailure = true;
     }
   }
@@ -55,9 +57,11 @@ export class ModelGroup {
 
   possibleDecisions(on: Condition['on']): Decision[] {
     return this.#failures().map((hasFailure) => {
-      if (hasFailure && on === 'failed') return 'met';
+      if (hasFailure && on === 'failed' && !this.#isStep) return 'met';
       if (!this.hasEnded) return 'open';
-      return decide(hasFailure ? 'failed' : this.counts.skipped > 0 ? 'skipped' : 'succeeded', on);
+      const { skipped, notNeeded, succeeded } = this.counts;
+      const best = this.#isStep && notNeeded > 0 && succeeded === 0 ? 'notNeeded' : 'succeeded';
+      return decide(hasFailure ? 'failed' : skipped > 0 ? 'skipped' : best, on);
     });
   }
 

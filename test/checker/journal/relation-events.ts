@@ -7,6 +7,7 @@ export interface Condition {
   /** The id of a job, or the seq of a group. */
   readonly of: string | number;
   readonly on: 'succeeded' | 'ended' | 'failed';
+  readonly isUndo?: boolean;
 }
 
 export interface JobAccepted {
@@ -20,6 +21,8 @@ export interface JobAccepted {
   /** 0: no window. */
   readonly windowMs: number;
   readonly fromEnd: boolean;
+  /** True for a job with the condition `each`. */
+  readonly isTemplate?: boolean;
 }
 
 export interface GroupCreated {
@@ -28,11 +31,15 @@ export interface GroupCreated {
   /** 0: none. */
   readonly parent: number;
   readonly failFast: boolean;
+  /** True for a group directly in a workflow, from feature level 6 on. */
+  readonly isStep?: boolean;
 }
 
 export type RelationEvent =
   | JobAccepted
   | GroupCreated
+  /** The cluster has reached feature level 6. */
+  | { readonly type: 'raised' }
   | { readonly type: 'leased'; readonly job: string; readonly payload: string }
   | { readonly type: 'released' | 'deleted'; readonly job: string }
   /** `mayStopKey`: the job has a key and had failed. Its retry then may ignore the unique key. */

@@ -10,6 +10,7 @@ interface Job extends JobAccepted {
   /** True if all conditions have been met at some time since the job last became live. */
   mayRun: boolean;
   hasLease: boolean;
+  wasLeased?: boolean;
   ignoresUniqueKey: boolean;
 }
 
@@ -45,6 +46,7 @@ export class RelationModel {
   #totals = { blockedJobs: 0, windows: 0 };
   #index = 0;
   #isChecked = true;
+  #isRaised = false;
 
   apply({ index, elapsedUs, hasWorkLeft, events }: JournalEntry<RelationEvent>): void {
     this.#index = index;
@@ -79,6 +81,7 @@ export class RelationModel {
 
   #event(event: RelationEvent, nowUs: number): void {
     if (event.type === 'accepted') this.#accept(event, nowUs);
+    else if (event.type === 'raised') this.#isRaised = true;
     else if (event.type === 'totals') this.#totals = event;
     else if (event.type === 'created')
       this.#groups.set(event.group, new ModelGroup(event, this.#groups.get(event.parent)));
@@ -119,19 +122,34 @@ export class RelationModel {
 
   #lease(job: Job, payload: string): void {
     if (!job.mayRun) this.#report('condition', `${job.job} was leased before its conditions were met`);
+    if (job.isTemplate) this.#report('condition', `the template ${job.job} was leased`);
     const running = this.#rivals(job).find((other) => other.hasLease && !other.ignoresUniqueKey);
     if (running !== undefined && !job.ignoresUniqueKey)
       this.#report('beside', `${job.job} was leased beside ${running.job}, which has its unique key`);
     job.hasLease = true;
+    job.wasLeased = true;
     this.#processed.set(job.uniqueKey, payload);
   }
 
   #retry(job: Job, mayStopKey: boolean): void {
+    const hadFailed = job.ending === 'failed';
     if (job.ending === 'succeeded') this.#report('once', `${job.job} waits again after its success`);
     this.#groups.get(job.group)?.count(job.ending, 'live');
     Object.assign(job, { ending: 'live', mayRun: false, ignoresUniqueKey: mayStopKey });
     this.#live.add(job);
     this.#skipped.delete(job);
+    if (!this.#isRaised) return;
+    // The repair takes back the release of each reaction that has not started.
+    const repaired = [job.job, ...(this.#groups.get(job.group)?.path ?? []).map(({ seq }) => seq)];
+    for (const other of this.#live) {
+      if (!other.wasLeased && other.after.some(({ of }) => repaired.includes(of))) other.mayRun = false;
+      if (
+        other.hasLease &&
+        hadFailed &&
+        other.after.some(({ of, isUndo }) => isUndo && repaired.includes(of))
+      )
+        this.#report('condition', `${job.job} was retried beside its undo ${other.job}`);
+    }
   }
 
   #end(job: Job, ending: Ending, isSuperseded: boolean, nowUs: number): void {
@@ -145,7 +163,14 @@ export class RelationModel {
       this.#report('last-edit', `${job.job} was superseded, but no job has taken its place`);
     Object.assign(job, { ending, hasLease: false });
     this.#live.delete(job);
-    group?.count('live', ending);
+    const isReplaced = isSuperseded && this.#isRaised;
+    if (
+      isReplaced &&
+      group?.isDeleted === false &&
+      !this.#rivals(job).some((other) => this.#groups.get(other.group)?.path.includes(group))
+    )
+      this.#report('group', `${job.job} was superseded by a job for which its group does not wait`);
+    group?.count('live', isReplaced || (job.isTemplate && ending === 'succeeded') ? null : ending);
     const window = this.#windows.get(job.uniqueKey);
     if (window?.job !== job || !job.fromEnd) return;
     window.latestUs = nowUs + job.windowMs * 1000;
@@ -153,7 +178,7 @@ export class RelationModel {
   }
 
   /** The possible decisions of all conditions together. */
-  #decisions({ after }: Job): Decision[] {
+  #decisions({ after }: Pick<Job, 'after'>): Decision[] {
     const each = after.map(({ of, on }) =>
       typeof of === 'number'
         ? this.#groups.get(of)!.possibleDecisions(on)
@@ -186,7 +211,12 @@ export class RelationModel {
 
   /** With no work left, only jobs with open conditions are blocked, and each skipped job still has a reason. */
   #checkSettled(): void {
-    const open = [...this.#live].filter((job) => !job.hasLease && this.#decisions(job).includes('open'));
+    // A step of a workflow waits for all its predecessors, even if it will be skipped.
+    const isOpen = (job: Job): boolean =>
+      this.#isRaised && job.group !== 0
+        ? job.after.some((one) => this.#decisions({ after: [one] }).includes('open'))
+        : this.#decisions(job).includes('open');
+    const open = [...this.#live].filter((job) => !job.hasLease && isOpen(job));
     if (this.#totals.blockedJobs > open.length)
       this.#report(
         'progress',

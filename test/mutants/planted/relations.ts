@@ -1,4 +1,5 @@
 import type { Mutant } from '../mutant.js';
+import { shownBy } from './shown-by.js';
 
 const RELATIONS = { plan: { loads: ['relations'] }, faults: [] } as const;
 
@@ -16,7 +17,12 @@ export const RELATED: readonly Mutant[] = [
     name: 'follower does not wait',
     rule: 'an edit is never processed beside the running job of its key',
     foundBy: 'beside',
-    edits: [{ text: 'if (follows !== 0) conditions.push', replacement: 'if (false) conditions.push' }],
+    edits: [
+      {
+        text: 'for (const seq of follows) conditions.push',
+        replacement: 'for (const seq of []) conditions.push',
+      },
+    ],
   },
   {
     ...RELATIONS,
@@ -76,4 +82,37 @@ export const RELATED: readonly Mutant[] = [
     faults: ['power-loss-all', 'snapshot'],
     edits: [{ text: 'linkCohort(state, cohort, ties);', replacement: '' }],
   },
+  ...shownBy('test/unit/state/workflow-properties.test.ts', [
+    [
+      'unneeded map succeeds',
+      'replacing a job by a map changes nothing',
+      'this.isStep && notNeeded > 0',
+      'false',
+    ],
+    [
+      'empty map ignores its conditions',
+      'without a failure, all steps run except the failure branches',
+      'if (isUnmet(decision) && stoppedBy(',
+      'if (ties!.isTemplate) fanOut(state, job); else if (isUnmet(decision) && stoppedBy(',
+    ],
+    [
+      'map fails before its end',
+      'no step runs before the work that it waits for',
+      "&& !this.isStep ? 'failing'",
+      "? 'failing'",
+    ],
+    [
+      'skip overtakes a predecessor',
+      'no step runs before the work that it waits for',
+      "if (isStep && all.includes('open')) return 'open';",
+      '',
+    ],
+    [
+      'clean-up ends after one step',
+      'a clean-up of several steps runs to its end',
+      '? inherited : shared',
+      '? 0 : shared',
+    ],
+    ['undo survives the repair', 'after a timely repair, no failure branch runs', 'recallReactions();', ''],
+  ]),
 ];

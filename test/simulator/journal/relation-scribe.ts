@@ -1,5 +1,6 @@
 import type { Core } from '../../../src/state/interface.js';
 import type { Effects, GroupView, JobEventKind, JobSpec, JobView } from '../../../src/state/types.js';
+import { endOf, STEP_LEVEL } from '../../../src/state/types.js';
 import type { JournalEntry } from '../../checker/journal/journal.js';
 import type { Ending, RelationEvent } from '../../checker/journal/relation-events.js';
 import type { Scribe } from './journal.js';
@@ -22,7 +23,10 @@ export class RelationScribe implements Scribe<RelationEvent> {
   /** Ids of the groups that users create, and of those that they cancel. */
   readonly groupIds = new Set<string>();
   readonly doomedIds = new Set<string>();
+  /** Ids of the groups that users create with a fingerprint. */
+  readonly workflowIds = new Set<string>();
   readonly #namespace: string;
+  #isRaised = false;
   /** By seq. */
   readonly #jobs = new Map<number, KnownJob>();
   /** By token. */
@@ -105,19 +109,20 @@ export class RelationScribe implements Scribe<RelationEvent> {
     if (core.assignedJob(seq)!.namespace !== this.#namespace) return;
     const view = core.job(seq)!;
     const relations = this.specs.get(view.id)?.relations;
+    const asked = relations?.after.filter(({ id }) => id !== '') ?? [];
     this.#readGroups(core, events);
     this.#jobs.set(seq, { job: view.id, endState: '' });
     events.push({
       type: 'accepted',
       job: view.id,
-      group: this.#groups.get(relations?.groupId ?? '')?.seq ?? 0,
-      // Only the view has the id of a job that a predecessor joined, and the condition of a job that follows a running one.
-      after: (relations?.after.length ? relations.after : (view.after ?? [])).map(
-        ({ isGroup, id, on }, at) => ({
-          of: isGroup ? this.#groups.get(id)!.seq : view.after![at]!.id,
-          on,
-        }),
-      ),
+      group: this.#groups.get(relations?.groupId ?? view.groupId ?? '')?.seq ?? 0,
+      // Only the view has the id of a job that a predecessor joined, and the conditions of followers and of the jobs of a fan-out.
+      after: [...asked, ...(view.after ?? []).slice(asked.length)].map(({ isGroup, id, on }, at) => ({
+        of: isGroup ? this.#groups.get(id)!.seq : view.after![at]!.id,
+        on: endOf(on),
+        isUndo: on === 'undo',
+      })),
+      isTemplate: relations?.after.some(({ on }) => on === 'each'),
       uniqueKey: uniqueKeyOf(view),
       windowMs: relations?.unique?.windowMs ?? 0,
       fromEnd: relations?.unique?.fromEnd ?? false,
@@ -126,6 +131,10 @@ export class RelationScribe implements Scribe<RelationEvent> {
 
   /** Groups have no effects of their own, so they are read before each event that can depend on them. */
   #readGroups(core: Core, events: RelationEvent[]): void {
+    if (!this.#isRaised && core.level >= STEP_LEVEL) {
+      this.#isRaised = true;
+      events.push({ type: 'raised' });
+    }
     for (const id of this.groupIds) {
       const view = core.group(this.#namespace, id);
       let before = this.#groups.get(id);
@@ -139,7 +148,13 @@ export class RelationScribe implements Scribe<RelationEvent> {
       const { seq: group, failFast } = view;
       this.#groups.set(id, view);
       if (before === undefined)
-        events.push({ type: 'created', group, parent: this.#groups.get(view.parentId)?.seq ?? 0, failFast });
+        events.push({
+          type: 'created',
+          group,
+          parent: this.#groups.get(view.parentId)?.seq ?? 0,
+          failFast,
+          isStep: this.#isRaised && this.workflowIds.has(view.parentId),
+        });
       if (this.doomedIds.has(id) && !this.#doomed.has(group)) {
         this.#doomed.add(group);
         events.push({ type: 'doomed', group });

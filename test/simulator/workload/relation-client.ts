@@ -8,6 +8,7 @@ import {
   ON,
   type On,
   type Relations,
+  STEP_LEVEL,
   type Unique,
 } from '../../../src/state/types.js';
 import { type RelationScribe, uniqueKeyOf } from '../journal/relation-scribe.js';
@@ -52,7 +53,15 @@ export class RelationClient {
 
   async run(): Promise<void> {
     const context = this.#context;
-    const scenarios = [this.#edits, this.#edits, this.#throttle, this.#batch, this.#batch, this.#workflow];
+    const scenarios = [
+      this.#edits,
+      this.#edits,
+      this.#throttle,
+      this.#batch,
+      this.#batch,
+      this.#workflow,
+      this.#saga,
+    ];
     while (context.phase === 'active') {
       const scenario = context.hasLevel(GROUP_LEVEL) ? this.#random.pick(scenarios) : this.#early;
       this.#playing++;
@@ -143,6 +152,27 @@ export class RelationClient {
     await this.#retry([load, ...parts].map(({ id }) => id));
   }
 
+  /** A computed fan-out with a delayed undo and a clean-up of two steps. The client repairs it, or cancels it with clean-up. */
+  async #saga(): Promise<void> {
+    if (!this.#context.hasLevel(STEP_LEVEL)) return this.#workflow();
+    const random = this.#random;
+    const groupId = await this.#create('', { keep: true, failFast: random.chance(300), fingerprint: 'saga' });
+    const after = ({ id }: JobSpec, on: On): After[] => [{ isGroup: false, id, on }];
+    const split = this.#spec({ groupId });
+    await this.#submit([split]);
+    const inner = await this.#create(groupId, {});
+    const pages = this.#spec({ groupId: inner, after: after(split, 'each') });
+    const undo = this.#spec({ groupId, after: after(split, 'undo') }, { delayMs: random.pick([0, 3_000]) });
+    const clean = this.#spec({ groupId, after: [{ isGroup: true, id: inner, on: 'ended' }] });
+    await this.#submit([pages, undo, clean, this.#spec({ groupId, after: after(clean, 'succeeded') })], true);
+    await this.#change('closeGroup', inner);
+    await this.#change(random.chance(300) ? 'windDownGroup' : 'closeGroup', groupId);
+    await this.#retry([split.id, clean.id]);
+    const filter = { namespace, function: '', uniqueKey: '', states: ['scheduled'] as const };
+    const all = { filter, reason: '', graceMs: 0, dryRun: false, asOf: null, position: null };
+    await this.#call((node, call) => node.changeJobs({ action: 'retry', ...all }, call));
+  }
+
   async #retry(ids: readonly string[]): Promise<void> {
     await this.#pause(3_000);
     for (const id of ids) {
@@ -195,6 +225,7 @@ export class RelationClient {
       ...changes,
     };
     this.#scribe.groupIds.add(id);
+    if (changes.fingerprint) this.#scribe.workflowIds.add(id);
     await this.#repeat(
       (node, call) => node.change('createGroup', { namespace, id, reach: null, parentId, options }, call),
       ({ fate, error }) => fate === 'done' || (parentId !== '' && FINAL.includes(error)),
@@ -202,8 +233,8 @@ export class RelationClient {
     return id;
   }
 
-  async #change(name: 'closeGroup' | 'cancelGroup', id: string): Promise<void> {
-    if (name === 'cancelGroup') this.#scribe.doomedIds.add(id);
+  async #change(name: 'closeGroup' | 'cancelGroup' | 'windDownGroup', id: string): Promise<void> {
+    if (name !== 'closeGroup') this.#scribe.doomedIds.add(id);
     await this.#repeat(
       (node, call) => node.change(name, { namespace, id, reach: null }, call),
       ({ fate, error }) => fate === 'done' || FINAL.includes(error),

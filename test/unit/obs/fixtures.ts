@@ -17,6 +17,7 @@ export function queueOf(fn: string, more: Partial<QueueView> = {}): QueueView {
     oldestWaitingWall: 90_000,
     workers: 6,
     credits: 7,
+    inBackoff: 0,
     demand: 11,
     paused: false,
     jobsMax: [0, 0, 0],

@@ -1,8 +1,21 @@
-import { groupCancel, groupClose, groupCreate, groupDelete } from '../../../src/state/commands/groups.js';
+import {
+  groupCancel,
+  groupClose,
+  groupCreate,
+  groupDelete,
+  groupWindDown,
+} from '../../../src/state/commands/groups.js';
 import type { After, GroupOptions, JobSpec, On, Reach, Relations, Unique } from '../../../src/state/index.js';
-import { failure, run } from './failure-fixture.js';
+import { type Settings, STEP_LEVEL } from '../../../src/state/types.js';
+import { atRepairLevel, failure, run } from './failure-fixture.js';
 import type { CoreFixture } from './fixture.js';
 import { idOf, settle } from './flow-fixture.js';
+
+export function atStepLevel(settings: Partial<Settings> = {}): CoreFixture {
+  const f = atRepairLevel(settings);
+  f.do((b) => b.level(STEP_LEVEL));
+  return f;
+}
 
 export function related(relations: Partial<Relations>, spec: Partial<JobSpec> = {}): Partial<JobSpec> {
   const none = { groupId: '', after: [], unique: null, readable: null, writable: null };
@@ -36,7 +49,7 @@ export function createGroup(
   );
 }
 
-const COMMANDS = { close: groupClose, cancel: groupCancel, delete: groupDelete };
+const COMMANDS = { close: groupClose, cancel: groupCancel, delete: groupDelete, windDown: groupWindDown };
 
 export const onGroup = (f: CoreFixture, action: keyof typeof COMMANDS, id: string, reach: Reach = null) =>
   run(f, COMMANDS[action]({ namespace: 'default', id, reach }));

@@ -137,6 +137,15 @@ export enum On {
    * its first member, or the group was cancelled or abandoned.
    */
   FAILED = 3,
+  /**
+   * EACH - As ON_SUCCEEDED, for a job whose result is a JSON array of up to 10,000 elements. The waiting job needs a group, and is only a
+   * template: in its place, the group gets one copy for each element, with the element as its payload and the metadata `index`.
+   * A string becomes text, unless the template has the content type `application/json`. If the copies cannot be created, the
+   * template fails with the code FAN_OUT. Without any id, the list is empty. Needs feature level 6.
+   */
+  EACH = 4,
+  /** UNDO - As ON_FAILED. Once the waiting job has started, the predecessor can no longer be retried. Needs feature level 6. */
+  UNDO = 5,
 }
 
 /** Result of a condition. It returns to CONDITION_STATE_OPEN if the predecessor is retried. */

@@ -61,7 +61,10 @@ export interface GroupCounts {
   skipped: number;
   /** Cancelled with the code NOT_NEEDED. */
   notNeeded: number;
-  /** Submissions that joined a job by its unique key, and so added no member. The group does not wait for that job. */
+  /**
+   * Submissions that joined a job by its unique key, and so added no member. From feature level 6 on, that job is a member or has
+   * succeeded.
+   */
   coalesced: number;
 }
 
@@ -73,7 +76,7 @@ export interface Step {
   jobId: string;
   /** State of the job. Unspecified for a group. */
   state: JobState;
-  /** Code of the job's error, if any. */
+  /** Code of the job's latest error, if any. For a group: of one failed or retrying member. */
   errorCode: string;
   /** The nested group, without its steps. Absent for a job. */
   group:
@@ -81,6 +84,8 @@ export interface Step {
     | undefined;
   /** Conditions of the job, or the first 100 different conditions of the jobs directly in the nested group. */
   after: After[];
+  /** The first 200 characters of the message of that error. */
+  errorMessage: string;
 }
 
 /** State of a group at `revision`. */
@@ -130,6 +135,8 @@ export interface Group {
    * than 100.
    */
   steps: Step[];
+  /** Number of live members with a failed attempt. Changes without a new `revision`. */
+  retrying: number;
 }
 
 /** Request message for CreateGroup. */
@@ -149,7 +156,7 @@ export interface CreateGroupRequest {
   keep: boolean;
   /**
    * If true, the first failure of a member cancels the running members and skips the waiting ones, except those with a
-   * condition ON_ENDED or ON_FAILED.
+   * condition ON_ENDED, ON_FAILED or ON_UNDO, and from feature level 6 on the members after those.
    */
   failFast: boolean;
   /** Time without a live member after which an open group is closed as abandoned, and so fails. 1 s to 365 days. Default 1 h. */
@@ -166,6 +173,8 @@ export interface CreateGroupRequest {
   /**
    * Opaque text that stands for the intended members, for example a digest of a workflow. It is compared like the other options, so
    * a caller with other members gets ID_REUSED before it submits any. Up to 255 bytes without control characters.
+   * From feature level 6 on, it makes the group a workflow: its nested groups meet conditions as single jobs do, and a member is
+   * skipped only after all its predecessors have ended.
    */
   fingerprint?: string | undefined;
 }
@@ -180,6 +189,14 @@ export interface CloseGroupRequest {
 
 /** Request message for CancelGroup. */
 export interface CancelGroupRequest {
+  /** Namespace of the group. Default `default`. */
+  namespace: string;
+  /** Id of the group. Required. */
+  groupId: string;
+}
+
+/** Request message for WindDownGroup. */
+export interface WindDownGroupRequest {
   /** Namespace of the group. Default `default`. */
   namespace: string;
   /** Id of the group. Required. */
@@ -368,7 +385,7 @@ export const GroupCounts: MessageFns<GroupCounts> = {
 };
 
 function createBaseStep(): Step {
-  return { name: "", jobId: "", state: 0, errorCode: "", group: undefined, after: [] };
+  return { name: "", jobId: "", state: 0, errorCode: "", group: undefined, after: [], errorMessage: "" };
 }
 
 export const Step: MessageFns<Step> = {
@@ -390,6 +407,9 @@ export const Step: MessageFns<Step> = {
     }
     for (const v of message.after) {
       After.encode(v!, writer.uint32(50).fork()).join();
+    }
+    if (message.errorMessage !== "") {
+      writer.uint32(58).string(message.errorMessage);
     }
     return writer;
   },
@@ -455,6 +475,14 @@ export const Step: MessageFns<Step> = {
             message.after.push(After.decode(reader, reader.uint32()));
             continue;
           }
+          case 7: {
+            if (tag !== 58) {
+              break;
+            }
+
+            message.errorMessage = reader.string(true);
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -478,6 +506,7 @@ export const Step: MessageFns<Step> = {
     message.errorCode = object.errorCode ?? "";
     message.group = (object.group !== undefined && object.group !== null) ? Group.fromPartial(object.group) : undefined;
     message.after = object.after?.map((e) => After.fromPartial(e)) || [];
+    message.errorMessage = object.errorMessage ?? "";
     return message;
   },
 };
@@ -500,6 +529,7 @@ function createBaseGroup(): Group {
     finishedAt: undefined,
     revision: "",
     steps: [],
+    retrying: 0,
   };
 }
 
@@ -552,6 +582,9 @@ export const Group: MessageFns<Group> = {
     }
     for (const v of message.steps) {
       Step.encode(v!, writer.uint32(130).fork()).join();
+    }
+    if (message.retrying !== 0) {
+      writer.uint32(136).uint64(message.retrying);
     }
     return writer;
   },
@@ -697,6 +730,14 @@ export const Group: MessageFns<Group> = {
             message.steps.push(Step.decode(reader, reader.uint32()));
             continue;
           }
+          case 17: {
+            if (tag !== 136) {
+              break;
+            }
+
+            message.retrying = longToNumber(reader.uint64());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -740,6 +781,7 @@ export const Group: MessageFns<Group> = {
       : undefined;
     message.revision = object.revision ?? "";
     message.steps = object.steps?.map((e) => Step.fromPartial(e)) || [];
+    message.retrying = object.retrying ?? 0;
     return message;
   },
 };
@@ -1037,6 +1079,73 @@ export const CancelGroupRequest: MessageFns<CancelGroupRequest> = {
   },
   fromPartial(object: DeepPartial<CancelGroupRequest>): CancelGroupRequest {
     const message = createBaseCancelGroupRequest();
+    message.namespace = object.namespace ?? "";
+    message.groupId = object.groupId ?? "";
+    return message;
+  },
+};
+
+function createBaseWindDownGroupRequest(): WindDownGroupRequest {
+  return { namespace: "", groupId: "" };
+}
+
+export const WindDownGroupRequest: MessageFns<WindDownGroupRequest> = {
+  encode(message: WindDownGroupRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.namespace !== "") {
+      writer.uint32(10).string(message.namespace);
+    }
+    if (message.groupId !== "") {
+      writer.uint32(18).string(message.groupId);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): WindDownGroupRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseWindDownGroupRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.namespace = reader.string(true);
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.groupId = reader.string(true);
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<WindDownGroupRequest>): WindDownGroupRequest {
+    return WindDownGroupRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<WindDownGroupRequest>): WindDownGroupRequest {
+    const message = createBaseWindDownGroupRequest();
     message.namespace = object.namespace ?? "";
     message.groupId = object.groupId ?? "";
     return message;
@@ -1532,6 +1641,19 @@ export const GroupServiceService = {
     responseDeserialize: (value: Buffer): Group => fromBuffer(Group, value),
   },
   /**
+   * As CancelGroup, but the clean-up still runs: the members that wait for a failure or for any end within the group, and the
+   * members after those. CancelGroup then stops the clean-up too. Needs feature level 6.
+   */
+  windDownGroup: {
+    path: "/gearmesh.v1.GroupService/WindDownGroup" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: WindDownGroupRequest): Buffer => toBuffer(WindDownGroupRequest, value),
+    requestDeserialize: (value: Buffer): WindDownGroupRequest => fromBuffer(WindDownGroupRequest, value),
+    responseSerialize: (value: Group): Buffer => toBuffer(Group, value),
+    responseDeserialize: (value: Buffer): Group => fromBuffer(Group, value),
+  },
+  /**
    * Deletes a group that has ended, with its nested groups. Its id can then be used again. The members stay for their own retention.
    * Errors: as for CloseGroup, and WRONG_STATE if the group has not ended, if an unfinished job has waited or waits for it, or if
    * its parent has `keep`.
@@ -1583,6 +1705,11 @@ export interface GroupServiceServer extends UntypedServiceImplementation {
    * CloseGroup, and WRONG_STATE for a group that has ended in another way.
    */
   cancelGroup: handleUnaryCall<CancelGroupRequest, Group>;
+  /**
+   * As CancelGroup, but the clean-up still runs: the members that wait for a failure or for any end within the group, and the
+   * members after those. CancelGroup then stops the clean-up too. Needs feature level 6.
+   */
+  windDownGroup: handleUnaryCall<WindDownGroupRequest, Group>;
   /**
    * Deletes a group that has ended, with its nested groups. Its id can then be used again. The members stay for their own retention.
    * Errors: as for CloseGroup, and WRONG_STATE if the group has not ended, if an unfinished job has waited or waits for it, or if
@@ -1649,6 +1776,25 @@ export interface GroupServiceClient extends Client {
   ): ClientUnaryCall;
   cancelGroup(
     request: CancelGroupRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: Group) => void,
+  ): ClientUnaryCall;
+  /**
+   * As CancelGroup, but the clean-up still runs: the members that wait for a failure or for any end within the group, and the
+   * members after those. CancelGroup then stops the clean-up too. Needs feature level 6.
+   */
+  windDownGroup(
+    request: WindDownGroupRequest,
+    callback: (error: ServiceError | null, response: Group) => void,
+  ): ClientUnaryCall;
+  windDownGroup(
+    request: WindDownGroupRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: Group) => void,
+  ): ClientUnaryCall;
+  windDownGroup(
+    request: WindDownGroupRequest,
     metadata: Metadata,
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: Group) => void,

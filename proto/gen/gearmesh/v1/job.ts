@@ -117,7 +117,10 @@ export enum JobAction {
   UNSPECIFIED = 0,
   /** CANCEL - As CancelJob. Selects scheduled, queued and running jobs. */
   CANCEL = 1,
-  /** RETRY - As RetryJob, the oldest job first. Selects failed, cancelled and expired jobs. */
+  /**
+   * RETRY - As RetryJob, the oldest job first. Selects failed, cancelled and expired jobs. If the filter names the state SCHEDULED, jobs
+   * in backoff are queued at once, and keep their count of attempts. That needs feature level 6.
+   */
   RETRY = 2,
   /** DELETE - As DeleteJob. Selects jobs that have ended. */
   DELETE = 3,

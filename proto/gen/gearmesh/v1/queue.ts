@@ -113,7 +113,11 @@ export interface Queue {
    * also if no worker is connected. If more than 1,000 keys can start a job, each further key counts as one job. Absent if the
    * node runs release 0.3.0 or older.
    */
-  demand?: number | undefined;
+  demand?:
+    | number
+    | undefined;
+  /** Number of SCHEDULED jobs that wait for their next attempt after a failed one. 0 if the node runs release 0.3.0 or older. */
+  inBackoff: number;
 }
 
 /** Defaults of a function. For an absent field, the setting of the cluster applies. */
@@ -541,6 +545,7 @@ function createBaseQueue(): Queue {
     unacknowledged: 0,
     pausedByRestore: false,
     demand: undefined,
+    inBackoff: 0,
   };
 }
 
@@ -623,6 +628,9 @@ export const Queue: MessageFns<Queue> = {
     }
     if (message.demand !== undefined) {
       writer.uint32(208).uint64(message.demand);
+    }
+    if (message.inBackoff !== 0) {
+      writer.uint32(216).uint64(message.inBackoff);
     }
     return writer;
   },
@@ -848,6 +856,14 @@ export const Queue: MessageFns<Queue> = {
             message.demand = longToNumber(reader.uint64());
             continue;
           }
+          case 27: {
+            if (tag !== 216) {
+              break;
+            }
+
+            message.inBackoff = longToNumber(reader.uint64());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -897,6 +913,7 @@ export const Queue: MessageFns<Queue> = {
     message.unacknowledged = object.unacknowledged ?? 0;
     message.pausedByRestore = object.pausedByRestore ?? false;
     message.demand = object.demand ?? undefined;
+    message.inBackoff = object.inBackoff ?? 0;
     return message;
   },
 };

@@ -44,9 +44,11 @@ export async function createGroup({ exchange, api, options, namespace }: Call): 
 }
 
 export function endGroup(action: 'close' | 'cancel'): Handler {
-  return async ({ exchange, api, namespace, target: groupId }) => {
+  return async ({ exchange, api, options, namespace, target: groupId }) => {
+    const operation = action === 'cancel' && options.readFlag('clean-up') ? 'windDown' : action;
+    options.throwIfInvalid();
     const name = checkGroupName({ namespace, groupId });
-    const { group } = await exchange.step((step) => api.change(`${action}Group`, name, step));
+    const { group } = await exchange.step((step) => api.change(`${operation}Group`, name, step));
     return json(200, toGroupJson(group));
   };
 }

@@ -79,7 +79,7 @@ export const ROUTES: readonly Route[] = [
   postEmpty('/v1/groups', 'submit', createGroup, GROUP_OPTIONS),
   get('/v1/groups', 'readJobs', listGroups, ['state', 'name', 'parent', 'limit', 'page']),
   postEmpty('/v1/groups/GROUP/close', 'submit', endGroup('close'), []),
-  postEmpty('/v1/groups/GROUP/cancel', 'cancel', endGroup('cancel'), []),
+  postEmpty('/v1/groups/GROUP/cancel', 'cancel', endGroup('cancel'), ['clean-up']),
   postEmpty('/v1/groups/GROUP/delete', 'operate', deleteGroup, []),
   get('/v1/groups/GROUP', 'readJobs', getGroup, ['wait']),
   get('/v1/demand', 'readQueues', getDemand, ['function']),

@@ -1,5 +1,11 @@
 import type { FieldsOf } from '../../../state/commands/declare.js';
-import { groupCancel, groupClose, groupCreate, groupDelete } from '../../../state/commands/groups.js';
+import {
+  groupCancel,
+  groupClose,
+  groupCreate,
+  groupDelete,
+  groupWindDown,
+} from '../../../state/commands/groups.js';
 import { GearmeshError } from '../../../state/errors.js';
 import type { GroupView } from '../../../state/types.js';
 import { joinError } from '../group-errors.js';
@@ -34,6 +40,19 @@ function planOf(
   };
 }
 
+function cancelling(command: typeof groupCancel, feature: string): Operation<OnGroup, WithGroup> {
+  return onGroup({
+    permission: 'cancel',
+    action: 'group.cancel',
+    repeatable: 'same effect',
+    plan: (request: OnGroup): Plan<WithGroup> => ({
+      ...planOf(request, { group: 'cannot be cancelled: it has already ended' }),
+      feature,
+      command: command(request),
+    }),
+  });
+}
+
 export const GROUP_OPERATIONS = {
   createGroup: onGroup({
     permission: 'submit',
@@ -55,15 +74,8 @@ export const GROUP_OPERATIONS = {
     repeatable: 'same effect',
     plan: (request: OnGroup): Plan<WithGroup> => ({ ...planOf(request), command: groupClose(request) }),
   }),
-  cancelGroup: onGroup({
-    permission: 'cancel',
-    action: 'group.cancel',
-    repeatable: 'same effect',
-    plan: (request: OnGroup): Plan<WithGroup> => ({
-      ...planOf(request, { group: 'cannot be cancelled: it has already ended' }),
-      command: groupCancel(request),
-    }),
-  }),
+  cancelGroup: cancelling(groupCancel, 'a group'),
+  windDownGroup: cancelling(groupWindDown, 'a cancellation with clean-up'),
   deleteGroup: onGroup({
     permission: 'operate',
     action: 'group.delete',

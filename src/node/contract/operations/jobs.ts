@@ -70,6 +70,7 @@ function planUpdate(update: JobUpdate): Plan<unknown> {
 const NOT_RETRIED: Readonly<Record<string, string>> = {
   after:
     'cannot run, because one of its conditions is not met: retry its failed predecessor, which revives it',
+  undone: 'cannot be retried, because its undo has started: submit the work again, or start a new workflow',
   superseded: 'cannot run, because a newer job with its unique key has taken its place',
 };
 

@@ -131,6 +131,7 @@ export function queueView(fn: string, overrides: Partial<QueueView> = {}): Queue
     cancelled: 8,
     expired: 9,
     unacknowledged: 0,
+    inBackoff: 0,
     demand: 0,
     oldestWaitingWall: 1_700_000_000_000,
     workers: 10,

@@ -51,6 +51,7 @@ const NOT_RETRIED = [
   'CreateGroup',
   'CloseGroup',
   'CancelGroup',
+  'WindDownGroup',
   'DeleteGroup',
   'AppendLog',
   'SaveCheckpoint',
