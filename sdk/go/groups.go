@@ -2,6 +2,7 @@ package gearmesh
 
 import (
 	"context"
+	"iter"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -55,6 +56,8 @@ type GroupInfo struct {
 	State GroupState
 	// Jobs counts all members, including those of nested groups. It is the sum of the other numbers.
 	Jobs, Unfinished, Succeeded, Failed, Skipped, NotNeeded int
+	// Retrying counts the unfinished members with a failed attempt.
+	Retrying int
 }
 
 // CreateGroup creates an open group.
@@ -90,6 +93,16 @@ func (c *Client) CancelGroup(ctx context.Context, id string) (*GroupInfo, error)
 	return c.changeGroup(ctx, "CancelGroup", &pb.CancelGroupRequest{Namespace: c.pool.namespace, GroupId: id})
 }
 
+// CancelGroupAndCleanUp is like [Client.CancelGroup], but the clean-up still runs: the members that wait for a failure or for any
+// end within the group, and the members after those.
+func (c *Client) CancelGroupAndCleanUp(ctx context.Context, id string) (*GroupInfo, error) {
+	request, group := &pb.WindDownGroupRequest{Namespace: c.pool.namespace, GroupId: id}, new(pb.Group)
+	if err := c.call(ctx, "GroupService/WindDownGroup", request, group, "this call needs feature level 6"); err != nil {
+		return nil, err
+	}
+	return groupOf(group), nil
+}
+
 // Group reads a group.
 func (c *Client) Group(ctx context.Context, id string) (*GroupInfo, error) {
 	request, group := &pb.GetGroupRequest{Namespace: c.pool.namespace, GroupId: id}, new(pb.Group)
@@ -100,13 +113,30 @@ func (c *Client) Group(ctx context.Context, id string) (*GroupInfo, error) {
 }
 
 // WaitGroup returns a group when it has ended, also if it has failed. It reads the group at least once a second.
-func (c *Client) WaitGroup(ctx context.Context, id string) (*GroupInfo, error) {
-	for pause := 10 * time.Millisecond; ; pause = min(time.Second, pause*3/2) {
-		group, err := c.Group(ctx, id)
-		if err != nil || group.State != GroupOpen && group.State != GroupClosed {
-			return group, err
+func (c *Client) WaitGroup(ctx context.Context, id string) (group *GroupInfo, err error) {
+	for group, err = range c.WatchGroup(ctx, id) {
+	}
+	return group, err
+}
+
+// WatchGroup yields a group at once, whenever a read shows a change, and finally at its end. An error ends the sequence.
+func (c *Client) WatchGroup(ctx context.Context, id string) iter.Seq2[*GroupInfo, error] {
+	return func(yield func(*GroupInfo, error) bool) {
+		var shown GroupInfo
+		for pause := 10 * time.Millisecond; ; pause = min(time.Second, pause*3/2) {
+			group, err := c.Group(ctx, id)
+			if err != nil || group.State != GroupOpen && group.State != GroupClosed {
+				yield(group, err)
+				return
+			}
+			if *group != shown {
+				shown = *group
+				if !yield(group, nil) {
+					return
+				}
+			}
+			sleep(ctx, pause)
 		}
-		sleep(ctx, pause)
 	}
 }
 
@@ -130,5 +160,6 @@ func groupOf(group *pb.Group) *GroupInfo {
 		Failed:     int(counts.GetFailed()),
 		Skipped:    int(counts.GetSkipped()),
 		NotNeeded:  int(counts.GetNotNeeded()),
+		Retrying:   int(group.Retrying),
 	}
 }

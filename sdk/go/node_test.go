@@ -314,6 +314,17 @@ func testGroups(t *testing.T, p place) {
 	_, err := sorry.Result(ctx)
 	equal(t, as[*gearmesh.JobError](t, err).Code, "NOT_NEEDED")
 	equal(t, must(p.client.CancelGroup(ctx, must(p.client.CreateGroup(ctx, gearmesh.GroupConfig{})).ID)).State, gearmesh.GroupCancelled)
+
+	each := must(p.client.CreateGroup(ctx, gearmesh.GroupConfig{Keep: true}))
+	must(count.Submit(ctx, p.client, 0, gearmesh.InGroup(each.ID), gearmesh.After(gearmesh.OnEach, merged.ID)))
+	must(p.client.CloseGroup(ctx, each.ID))
+	equal(t, must(merge.Run(ctx, p.client, struct{}{}, gearmesh.AfterGroup(gearmesh.OnSuccess, each.ID))), []int{0, 4, 8})
+
+	order := must(p.client.CreateGroup(ctx, gearmesh.GroupConfig{}))
+	late := must(count.Submit(ctx, p.client, 1, gearmesh.InGroup(order.ID), gearmesh.Delay(time.Hour)))
+	undo := must(count.Submit(ctx, p.client, 2, gearmesh.InGroup(order.ID), gearmesh.After(gearmesh.OnUndo, late.ID)))
+	must(p.client.CancelGroupAndCleanUp(ctx, order.ID))
+	equal(t, must(undo.Result(ctx)), 4)
 }
 
 func testSchedules(t *testing.T, p place) {

@@ -179,6 +179,11 @@ const (
 	OnEnd
 	// OnFailure waits until the job, or the first member of the group, has failed, has expired or was cancelled.
 	OnFailure
+	// OnEach waits for the success of a job whose result is a list. In place of the waiting job, its group then gets one job for
+	// each element, with the element as its input. It needs [InGroup] and feature level 6.
+	OnEach
+	// OnUndo is like OnFailure. Once the waiting job has started, the predecessor cannot be retried. It needs feature level 6.
+	OnUndo
 )
 
 // Condition names one predecessor: a job or a group.

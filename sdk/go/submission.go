@@ -118,8 +118,8 @@ func (s *Submission) spec() (*pb.JobSpec, *Error) {
 		}
 	}
 	for _, after := range s.After {
-		if after.On < OnSuccess || after.On > OnFailure {
-			c.fail(fmt.Errorf("option After: expected OnSuccess, OnEnd or OnFailure, not %d", after.On))
+		if after.On < OnSuccess || after.On > OnUndo {
+			c.fail(fmt.Errorf("option After: expected OnSuccess, OnEnd, OnFailure, OnEach or OnUndo, not %d", after.On))
 		}
 		on := pb.On_ON_SUCCEEDED + pb.On(after.On)
 		spec.After = append(spec.After, &pb.After{JobId: c.text("After", after.JobID), GroupId: c.text("After", after.GroupID), On: on})

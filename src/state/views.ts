@@ -38,7 +38,7 @@ export function jobView(state: State, seq: number): Complete<JobView> | null {
   const history = historyOf(job);
   const earlierAttempts = history.splice(0, extras?.earlier ?? 0);
   const log = job.page.attachments.get(extras?.log?.id ?? 0);
-  const hasAttempt = job.state === RUNNING || job.state === SUCCEEDED;
+  const hasAttempt = job.state === RUNNING || (job.state === SUCCEEDED && job.attempt > 0);
   // The fields are copied one by one, because a spread with this many fields would give every view its own hidden class, which is
   // 1,000 times slower.
   return {

@@ -72,6 +72,26 @@ describe.skipIf(NO_CHROMIUM)('actions', () => {
     return () => client.groups.get(id);
   }
 
+  async function openBackoff(fn: string): Promise<() => Promise<JobInfo>> {
+    const { client } = stage.shop;
+    const { jobId } = await client.submit(fn, '', { retry: { initialBackoffMs: 3_600_000 } });
+    const http = new PlainHttp(`http://${stage.cluster.nodes[0]!.http}`);
+    await http.call((await http.lease(encodeURIComponent(fn))).to('fail'));
+    await stage.tab.go('function', { function: fn });
+    await stage.tab.shows('1 more in backoff');
+    return () => client.get(jobId);
+  }
+
+  async function openWorkflow(id: string): Promise<() => Promise<JobInfo>> {
+    const { client } = stage.shop;
+    const flow = client.workflow('order', { id });
+    const undo = flow.job('undo', id, '', { after: { step: flow.job('charge', id), on: 'undo' } });
+    await flow.start();
+    await stage.tab.go('group', { id });
+    await stage.tab.shows(id, 'main');
+    return () => client.get(undo.id);
+  }
+
   /** `applied` is a test of the object, or `gone` if the action deletes it. */
   function action<T>(
     name: string,
@@ -114,6 +134,8 @@ describe.skipIf(NO_CHROMIUM)('actions', () => {
     action('delete-failures', 'Delete 1', 'dialog', (fn) => openFailure(fn, 'failures'), 'gone'),
     action('retry-members', 'Retry 1 failed', 'dialog', openGroup, (group) => group.counts.live === 1),
     action('cancel-group', 'Cancel group', 'dialog', openGroup, (group) => group.state === 'cancelled'),
+    action('wind-down', 'Cancel and clean up', 'dialog', openWorkflow, (undo) => undo.state === 'queued'),
+    action('end-backoff', 'Run 1 in backoff now', 'dialog', openBackoff, (job) => job.state === 'queued'),
     action('pause', 'Pause', 'dialog', openFunction, (queue) => queue.paused),
     action(
       'resume',

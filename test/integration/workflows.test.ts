@@ -344,7 +344,7 @@ describe('workflows', () => {
     await flow.start();
     expect(await client.groups.wait(flow.id)).toMatchObject({
       state: 'failed',
-      counts: { failed: 1, skipped: 3 },
+      counts: { failed: 1, skipped: 4 },
     });
     await client.retry(first.id);
     expect(await client.groups.wait(flow.id)).toMatchObject({ state: 'succeeded', counts: { succeeded: 4 } });
@@ -371,6 +371,54 @@ describe('workflows', () => {
     await client.retryMany({ groupId: 'fragile', states: ['failed'] });
     expect((await client.groups.wait('fragile')).state).toBe('succeeded');
     expect(ran.join()).toBe('first,first,independent,independent');
+  });
+
+  it.each([[[]], [['a']], [['c', 'a', 'b']]])(
+    'a map of %j has only its own results, and no effect in an unused branch',
+    async (pages) => {
+      await work({
+        same: (job) => job.json(),
+        upper: (job) => job.text().toUpperCase(),
+        all: (_job, ctx) => ctx.inputs().values(),
+      });
+      const flow = client.workflow('document');
+      const split = flow.job('split', 'same', pages);
+      const merges = [pages, split].map((payloads, i) =>
+        flow.job(`merge ${i}`, 'all', '', {
+          after: flow.map(`page ${i}`, 'upper', payloads, { after: split }),
+        }),
+      );
+      const close = flow.job('close', 'all', '', {
+        after: flow.map('refund', 'upper', pages, { after: { step: split, on: 'undo' } }),
+      });
+      await Promise.all([flow.start(), flow.start()]);
+      for (const { id } of merges)
+        expect(await resultOf(id)).toEqual(pages.map((page) => page.toUpperCase()));
+      await expect(resultOf(close.id)).rejects.toMatchObject({ errorCode: 'NOT_NEEDED' });
+      expect(await flow.start()).toMatchObject({
+        state: 'succeeded',
+        counts: { succeeded: 3 + 2 * pages.length },
+      });
+    },
+  );
+
+  it('watch shows a step in backoff, and a bulk retry runs only that step', async () => {
+    await work({
+      flaky: (_job, ctx) => {
+        if (ctx.attempt === 1) throw new Error('the bank is down');
+      },
+    });
+    const delayed = await client.submit('flaky', '', { delayMs: 3_600_000 });
+    const flow = client.workflow('outage');
+    flow.map('charge', 'flaky', ['a'], { retry: { initialBackoffMs: 3_600_000 } });
+    await flow.start();
+    let changed = 0;
+    for await (const { retrying, steps } of client.groups.watch(flow.id, { timeoutMs: WAIT_MS })) {
+      if (retrying === 0) continue;
+      expect(steps[0]!.errorMessage).toBe('the bank is down');
+      changed += (await client.retryMany({ function: 'flaky', states: ['scheduled'] })).changed;
+    }
+    expect([changed, (await client.get(delayed.jobId)).state]).toEqual([1, 'scheduled']);
   });
 
   it('a step reads large results from several pages', async () => {

@@ -134,6 +134,10 @@ export class RelationHistory extends History {
     );
     const groupId = below(2) === 0 ? this.#group() : '';
     const uniqueKey = unique !== null || below(8) === 0 ? `k${below(2)}` : '';
+    if (this.#isRaised && groupId !== '' && uniqueKey === '' && below(3) === 0) {
+      const lists = jobsOf(this.fixture.core).filter((job) => job.namespace === namespace && job.attempt > 0);
+      after.unshift({ isGroup: false, id: this.#pick(lists)?.id ?? '', on: 'each' });
+    }
     for (const [at, one] of after.entries())
       if (one.on === 'each' && (at > 0 || one.isGroup || groupId === '' || uniqueKey !== ''))
         after[at] = { ...one, on: 'succeeded' };

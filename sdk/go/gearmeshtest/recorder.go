@@ -105,6 +105,8 @@ func (c *cluster) Call(request, response proto.Message) bool {
 		proto.Merge(response, &pb.Group{Id: request.GroupId, State: pb.GroupState_GROUP_STATE_CLOSED})
 	case *pb.CancelGroupRequest:
 		proto.Merge(response, &pb.Group{Id: request.GroupId, State: pb.GroupState_GROUP_STATE_CANCELLED})
+	case *pb.WindDownGroupRequest:
+		proto.Merge(response, &pb.Group{Id: request.GroupId, State: pb.GroupState_GROUP_STATE_CANCELLED})
 	case *pb.ApplySchedulesRequest:
 		for _, schedule := range request.Schedules {
 			proto.Merge(response, &pb.ApplySchedulesResponse{Created: []string{schedule.Name}})

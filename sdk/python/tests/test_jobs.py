@@ -283,6 +283,7 @@ def test_groups_and_inputs(app):
     def total(ctx: Context) -> int:
         return sum(one.result for one in ctx.inputs(square))
 
+    numbers = app.function("numbers")(lambda: [2, 3])
     alarm = app.function("alarm")(lambda ctx: [one.failure.code for one in ctx.inputs()])
     with Worker(app, concurrency=4):
         with app.group(keep=True) as group:
@@ -291,6 +292,19 @@ def test_groups_and_inputs(app):
         assert (group.wait(WAIT).state, group.info().succeeded) == ("succeeded", 3)
         broken = square.submit(0)
         assert alarm.using(after=[After(broken, on="failed")]).submit().result(WAIT) == ["ZeroDivisionError"]
+        listing = numbers.submit()
+        with app.group(keep=True) as each:
+            square.using(group=each, after=After(listing, on="each")).submit(0)
+        assert total.using(after=each).submit().result(WAIT) == 13
+        with app.group() as order:
+            late = square.using(group=order, delay=3600).submit(1)
+            square.using(group=order, after=After(late, on="undo")).submit(2)
+
+        async def cancelled():
+            return [(info, await order.acancel(clean_up=True))[0] async for info in order.awatch(WAIT)]
+
+        first, *_, last = asyncio.run(cancelled())
+        assert (first.live, last.state, last.succeeded) == (2, "cancelled", 1)
     with pytest.raises(KeyError), app.group("half") as group:
         member = square.using(group=group).submit(1)
         raise KeyError

@@ -26,10 +26,22 @@ function* reactions(state: State, job: JobRecord): Iterable<[cohort: Cohort, seq
   }
 }
 
+function undoes({ ties }: Cohort, failed: number): boolean {
+  return ties!.after.some(({ seq, on }) => seq === failed && on === 'undo');
+}
+
+/** True if an undo waits for the job, or for its map. */
+export function hasUndo(state: State, job: JobRecord): boolean {
+  const group = groupOf(state, job);
+  return (group?.isStep ? [job, group] : [job]).some(({ seq }) =>
+    [...(state.predecessors.get(seq)?.dependents ?? [])].some((cohort) => undoes(cohort, seq)),
+  );
+}
+
 export function isUndone(state: State, job: JobRecord): boolean {
-  for (const [{ ties, reacting }, failed] of reactions(state, job)) {
-    if (!ties!.after.some(({ seq, on }) => seq === failed && on === 'undo')) continue;
-    for (const seq of reacting!) if (hasStarted(recordOf(state, seq))) return true;
+  for (const [cohort, failed] of reactions(state, job)) {
+    if (!undoes(cohort, failed)) continue;
+    for (const seq of cohort.reacting!) if (hasStarted(recordOf(state, seq))) return true;
   }
   return false;
 }

@@ -22,6 +22,7 @@ import { fanOut } from './fan-out.js';
 import type { Ties } from './format.js';
 import { reviewGroup } from './lifecycle.js';
 import { groupOf, reviewKept } from './members.js';
+import { hasUndo } from './repair.js';
 import type { Group } from './table.js';
 import { endOf } from './types.js';
 
@@ -59,10 +60,7 @@ function settleJob(state: State, cohort: Cohort): void {
   const job = recordOf(state, cohort.blocked!.head);
   const { decision, ties } = cohort;
   if (purgeEarly(state, job.fn, job.seq)) return;
-  if (isUnmet(decision) && stoppedBy(state, ties!)?.windsDown && decideConditions(state, ties!) === 'met') {
-    // The cancellation is a failure of the job whose turn it is, so the undo of that job runs.
-    endWaiting(state, job.seq, CANCELLED, reasonOf(state, ties!, decision));
-  } else if (isUnmet(decision)) {
+  if (isUnmet(decision)) {
     skip(state, job, decision);
   } else if (job.isOverdue(state.wall)) {
     endWaiting(state, job.seq, EXPIRED, '');
@@ -75,7 +73,21 @@ function settleJob(state: State, cohort: Cohort): void {
   }
 }
 
+/** True if the stop of its group counts as a failure of this waiting job, so that its undo runs. It must be the job's turn. */
+function failsByStop(state: State, job: JobRecord): boolean {
+  const cause = stoppedBy(state, job.ties!);
+  return (
+    cause !== undefined &&
+    (cause.windsDown || hasUndo(state, job)) &&
+    decideConditions(state, job.ties!) === 'met'
+  );
+}
+
 function skip(state: State, job: JobRecord, decision: keyof typeof SKIP_CODES): void {
+  if (failsByStop(state, job)) {
+    endWaiting(state, job.seq, CANCELLED, reasonOf(state, job.ties!, decision));
+    return;
+  }
   if (decision === 'skipped') state.jobsSkipped++;
   else state.jobsNotNeeded++;
   endWaiting(state, job.seq, CANCELLED, reasonOf(state, job.ties!, decision), SKIP_CODES[decision]);

@@ -54,7 +54,8 @@ function createInspector(state: State): Inspector {
         const seq = list?.tail ?? 0;
         if (seq === 0 || state.jobs.peek(Math.floor(seq / JOBS_PER_PAGE))?.spilledTo !== null) continue;
         const { finishedWall, startedWall } = recordOf(state, seq);
-        if (finishedWall >= (latest?.finishedWall ?? 0)) latest = { finishedWall, startedWall };
+        if (startedWall !== 0 && finishedWall >= (latest?.finishedWall ?? 0))
+          latest = { finishedWall, startedWall };
       }
       return latest && latest.finishedWall - latest.startedWall;
     },

@@ -47,7 +47,7 @@ export class BodyCheck {
     if (submissionDigest(name, job) !== job.digest) {
       return 'has another payload than was submitted';
     }
-    const hasResult = job.state === SUCCEEDED;
+    const hasResult = job.state === SUCCEEDED && job.ties?.isTemplate !== true;
     if (hasResult && resultDigest(job) !== job.outcomeDigest) {
       return 'has another result than its worker reported';
     }

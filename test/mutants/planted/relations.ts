@@ -92,8 +92,8 @@ export const RELATED: readonly Mutant[] = [
     [
       'empty map ignores its conditions',
       'without a failure, all steps run except the failure branches',
-      'if (isUnmet(decision) && stoppedBy(',
-      'if (ties!.isTemplate) fanOut(state, job); else if (isUnmet(decision) && stoppedBy(',
+      'if (isUnmet(decision)) { skip(',
+      'if (ties!.isTemplate) fanOut(state, job); else if (isUnmet(decision)) { skip(',
     ],
     [
       'map fails before its end',

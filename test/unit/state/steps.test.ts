@@ -125,6 +125,15 @@ it('a cancellation with clean-up fails the next step, and survives the retry of 
   expect(groupState(f, 'w')).toBe('cancelled');
 });
 
+it('fail-fast runs the undo of a step that it stops before its start', () => {
+  const f = withWorkflow();
+  createGroup(f, 'fast', { failFast: true });
+  const ship = f.submit(related({ groupId: 'fast' }, { delayMs: 1_000 }));
+  const refund = member(f, 'fast', on(f, ship, 'undo'));
+  failJob(f, member(f, 'fast'));
+  expect(fate(f, refund)).toBe('running');
+});
+
 describe('unique keys', () => {
   const rules = unique({ waiting: true, replace: true }).relations;
   const edit = (relations: Partial<Relations> = {}, spec: Partial<JobSpec> = {}) =>

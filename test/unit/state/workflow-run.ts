@@ -20,7 +20,7 @@ export function randomSteps(seed: number): PlannedStep[] {
   const { below } = seeded(seed);
   const pick = <const T>(...items: T[]): T => items[below(items.length)]!;
   return Array.from({ length: 6 }, (_, at) => {
-    const form = pick('job', 'job', 0, 1, 3, 'computed');
+    const form = pick<Form>('job', 'job', 0, 1, 3, 'computed');
     const earlier = new Set(Array.from({ length: at && pick(0, 1, 1, 1, 2, 2) }, () => below(at)));
     const after = [...earlier].map(
       (step) => [step, pick('succeeded', 'succeeded', 'ended', 'failed')] as const,

@@ -2,6 +2,8 @@
 
 import contextlib
 import time
+from collections import deque
+from collections.abc import AsyncIterator, Iterator
 from dataclasses import dataclass
 from types import TracebackType
 from typing import Any, Literal, Self
@@ -28,6 +30,8 @@ class GroupInfo:
     succeeded: int
     failed: int
     skipped: int
+    retrying: int = 0
+    """Live members with a failed attempt."""
 
 
 class Group:
@@ -49,7 +53,10 @@ class Group:
         """Lets the group end when all its members have ended."""
         return self._call("CloseGroup", group_pb2.CloseGroupRequest(group_id=self.id))
 
-    def cancel(self) -> GroupInfo:
+    def cancel(self, *, clean_up: bool = False) -> GroupInfo:
+        """With `clean_up`, members that wait for a failure or any end still run, as do their successors."""
+        if clean_up:
+            return self._call("WindDownGroup", group_pb2.WindDownGroupRequest(group_id=self.id))
         return self._call("CancelGroup", group_pb2.CancelGroupRequest(group_id=self.id))
 
     def info(self) -> GroupInfo:
@@ -59,14 +66,18 @@ class Group:
         """Returns when the group has ended, also if it has failed. Raises TimedOut after `timeout`."""
         return self._wait(deadline_of(timeout), Stop())
 
+    def watch(self, timeout: Seconds | None = None) -> Iterator[GroupInfo]:
+        """Yields the state at once, when a read shows a change, and at the end. Raises like `wait`."""
+        return self._watch(deadline_of(timeout), Stop())
+
     async def acreate(self) -> GroupInfo:
         return await in_thread(self.create)
 
     async def aclose(self) -> GroupInfo:
         return await in_thread(self.close)
 
-    async def acancel(self) -> GroupInfo:
-        return await in_thread(self.cancel)
+    async def acancel(self, *, clean_up: bool = False) -> GroupInfo:
+        return await in_thread(lambda: self.cancel(clean_up=clean_up))
 
     async def ainfo(self) -> GroupInfo:
         return await in_thread(self.info)
@@ -75,6 +86,12 @@ class Group:
         """`wait` for asyncio."""
         deadline, stop = deadline_of(timeout), Stop()
         return await in_thread(lambda: self._wait(deadline, stop), stop)
+
+    async def awatch(self, timeout: Seconds | None = None) -> AsyncIterator[GroupInfo]:
+        stop = Stop()
+        changes = self._watch(deadline_of(timeout), stop)
+        while info := await in_thread(lambda: next(changes, None), stop):
+            yield info
 
     def __enter__(self) -> Self:
         self.create()
@@ -97,13 +114,18 @@ class Group:
         await in_thread(lambda: self.__exit__(kind, error, traceback))
 
     def _wait(self, deadline: float | None, stop: Stop) -> GroupInfo:
-        pause = 0.01
+        return deque(self._watch(deadline, stop), maxlen=1)[0]
+
+    def _watch(self, deadline: float | None, stop: Stop) -> Iterator[GroupInfo]:
+        pause, shown = 0.01, None
         while (info := self.info()).state in ("open", "closed"):
+            if info != shown:
+                yield (shown := info)
             left = pause if deadline is None else deadline - time.monotonic()
             if left <= 0 or stop.event.wait(min(pause, left)):
                 raise TimedOut(f"group {self.id} has not ended in time", "TIMED_OUT")
             pause = min(1.0, pause * 1.5)
-        return info
+        yield info
 
     def _call(self, method: str, request: Any) -> GroupInfo:
         transport = self._client._transport()
@@ -111,5 +133,5 @@ class Group:
         group = transport.call(f"GroupService/{method}", request, group_pb2.Group)
         counts, state = group.counts, _STATES.get(group.state, "unknown")
         return GroupInfo(
-            group.id, state, counts.jobs, counts.live, counts.succeeded, counts.failed, counts.skipped
+            group.id, state, counts.jobs, counts.live, counts.succeeded, counts.failed, counts.skipped, group.retrying
         )

@@ -53,7 +53,7 @@ class After:
     """Condition that a job or group has ended in a certain way."""
 
     predecessor: Job[Any] | Group
-    on: Literal["succeeded", "ended", "failed"] = "succeeded"
+    on: Literal["succeeded", "ended", "failed", "each", "undo"] = "succeeded"
 
 
 Predecessor = Job[Any] | Group | After
@@ -86,7 +86,7 @@ _PRIORITIES = {
     "low": common_pb2.PRIORITY_LOW,
 }
 _SCOPES = {"live": job_pb2.UNIQUE_SCOPE_LIVE, "waiting": job_pb2.UNIQUE_SCOPE_WAITING}
-_ONS = {"succeeded": common_pb2.ON_SUCCEEDED, "ended": common_pb2.ON_ENDED, "failed": common_pb2.ON_FAILED}
+_ONS = {"succeeded": common_pb2.ON_SUCCEEDED, "ended": common_pb2.ON_ENDED, "failed": common_pb2.ON_FAILED, "each": common_pb2.ON_EACH, "undo": common_pb2.ON_UNDO}
 
 
 def _metadata(field: str, value: object) -> dict[str, str]:

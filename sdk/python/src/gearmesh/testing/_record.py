@@ -56,6 +56,7 @@ class _Recorder(Submitter):
         answers = {
             "GroupService/CreateGroup": group(group_pb2.GROUP_STATE_OPEN),
             "GroupService/CloseGroup": group(group_pb2.GROUP_STATE_CLOSED),
+            "GroupService/WindDownGroup": group(group_pb2.GROUP_STATE_CANCELLED),
             "GroupService/CancelGroup": group(group_pb2.GROUP_STATE_CANCELLED),
         }
         super().__init__(Offline(answers))
