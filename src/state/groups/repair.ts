@@ -1,5 +1,5 @@
 import type { Cohort } from '../flow/cohorts.js';
-import { RUNNING } from '../jobs/fields.js';
+import { QUEUED, RUNNING } from '../jobs/fields.js';
 import { unqueue } from '../jobs/lifecycle.js';
 import { block } from '../jobs/queueing.js';
 import { type JobRecord, recordOf } from '../jobs/record.js';
@@ -62,7 +62,10 @@ function recall(state: State, job: JobRecord): void {
   // A new place in the lists would hide the job from a purge that selects it.
   if (state.sweeps.some((sweep) => purges(sweep, job.fn.id, job))) return;
   state.pages.touch(job.page);
+  const wasQueued = job.state === QUEUED;
   unqueue(state, job);
   if (job.ties!.delayMs > 0) job.runAtWall = 0;
   block(state, job);
+  // As after a revival, watchers get this event with the state `scheduled`.
+  if (wasQueued) state.effects.job(job.seq, 'queued');
 }

@@ -18,6 +18,7 @@ interface KnownJob {
   fields: Omit<JobStep, 'type'>;
   /** True while the job waits for its time or its backoff. */
   isScheduled: boolean;
+  lastStep?: JobStep['type'];
   /** 0 without a lease. */
   token: number;
   /** True from a start for a Gearman worker without a reservation, until the job waits again or ends. */
@@ -124,6 +125,8 @@ export class FlowScribe implements Scribe<FlowEvent> {
       case 'accepted':
       case 'attempt-failed':
       case 'queued':
+        // The repair of a predecessor takes a job out of its queue.
+        if (job.lastStep === 'queued' && core.stateOf(seq) === 'scheduled') this.#step('withdrawn', job);
         if (core.stateOf(seq) === 'scheduled') job.isScheduled = true;
         else if (job.mayBeUndelivered && core.assignedJob(seq)!.startedWall === 0)
           this.#step('returned', job);
@@ -154,8 +157,9 @@ export class FlowScribe implements Scribe<FlowEvent> {
     this.#step('released', job);
   }
 
-  #step(type: JobStep['type'], { fields }: KnownJob): void {
-    this.#events.push({ type, ...fields });
+  #step(type: JobStep['type'], job: KnownJob): void {
+    job.lastStep = type;
+    this.#events.push({ type, ...job.fields });
   }
 
   /** Records what a command has changed. `checkSettings` compares these changes with the requests. */

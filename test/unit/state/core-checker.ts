@@ -214,7 +214,7 @@ export class CoreChecker {
     for (const job of jobs) {
       if (job.uniqueKey === '' || ENDED.has(job.state) || this.#exempt.has(job.seq)) continue;
       const key = `${job.namespace}/${job.function}/${job.uniqueKey}`;
-      const follows = job.state === 'scheduled' && job.after?.[0]?.id === seen.get(key);
+      const follows = job.state === 'scheduled' && job.after?.some(({ id }) => id === seen.get(key));
       expect(seen.has(key) && !follows, `one live job for ${key}, and its follower`).toBe(false);
       seen.set(key, job.id);
     }
