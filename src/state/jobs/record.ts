@@ -56,6 +56,7 @@ import {
   U_OWNER,
   U_SEED,
 } from './fields.js';
+import { attemptsIn } from './history.js';
 import type { JobPage } from './page.js';
 import type { JobPlace } from './table.js';
 
@@ -175,7 +176,12 @@ export class JobRecord implements JobPlace {
 
   /** True while the job waits for its next attempt after a failed one. */
   get isInBackoff(): boolean {
-    return this.state === SCHEDULED && this.dueUs !== 0 && this.attempt > 0;
+    if (this.state !== SCHEDULED || this.dueUs === 0) return false;
+    const { snoozes = 0, history = '' } = this.extras ?? {};
+    // A snoozed attempt is not in the history.
+    return (
+      snoozes === 0 || (this.attempt > 0 && attemptsIn(history).at(-1)?.startedWall === this.startedWall)
+    );
   }
 
   get isKept(): boolean {

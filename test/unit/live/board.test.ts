@@ -109,7 +109,7 @@ describe('the board', () => {
     const since = f.clock.wallMs() + 1_000;
     await f.pass(50);
     expect(seen[0]!.problems).toMatchObject([
-      { text: 'f is failing: 12 of 12 attempts in the last minute (BROKEN).', since },
+      { text: 'f is failing: 12 of 12 attempts in the last minute (BROKEN: it broke).', since },
     ]);
     await f.pass(11);
     expect(seen[0]!.problems).toEqual([]);

@@ -190,6 +190,9 @@ it('a restored replica shows the jobs that are retrying', () => {
   };
   failOnce(f, job);
   for (const one of [f, restored(f)]) expect(shown(one)).toEqual([1, 'down', 1]);
+  f.advance(5_000);
+  settle(f, job, (seq, token) => ({ kind: 'snooze', seq, token, delayMs: 1_000 }));
+  expect(shown(f)).toEqual([1, 'down', 0]);
   cancelJob(f, job);
   expect(shown(f)).toEqual([0, '', 0]);
 });

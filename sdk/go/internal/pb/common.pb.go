@@ -354,6 +354,8 @@ const (
 	On_ON_SUCCEEDED   On = 1
 	On_ON_ENDED       On = 2
 	On_ON_FAILED      On = 3
+	On_ON_EACH        On = 4
+	On_ON_UNDO        On = 5
 )
 
 // Enum value maps for On.
@@ -363,12 +365,16 @@ var (
 		1: "ON_SUCCEEDED",
 		2: "ON_ENDED",
 		3: "ON_FAILED",
+		4: "ON_EACH",
+		5: "ON_UNDO",
 	}
 	On_value = map[string]int32{
 		"ON_UNSPECIFIED": 0,
 		"ON_SUCCEEDED":   1,
 		"ON_ENDED":       2,
 		"ON_FAILED":      3,
+		"ON_EACH":        4,
+		"ON_UNDO":        5,
 	}
 )
 
@@ -1674,12 +1680,14 @@ const file_gearmesh_sdk_common_proto_rawDesc = "" +
 	"\x14HELD_REASON_KEY_RATE\x10\x04\x12\x1a\n" +
 	"\x16HELD_REASON_KEY_PAUSED\x10\x05\x12\x19\n" +
 	"\x15HELD_REASON_KEY_ORDER\x10\x06\x12\x1a\n" +
-	"\x16HELD_REASON_KEY_FAILED\x10\a*G\n" +
+	"\x16HELD_REASON_KEY_FAILED\x10\a*a\n" +
 	"\x02On\x12\x12\n" +
 	"\x0eON_UNSPECIFIED\x10\x00\x12\x10\n" +
 	"\fON_SUCCEEDED\x10\x01\x12\f\n" +
 	"\bON_ENDED\x10\x02\x12\r\n" +
-	"\tON_FAILED\x10\x03*\x7f\n" +
+	"\tON_FAILED\x10\x03\x12\v\n" +
+	"\aON_EACH\x10\x04\x12\v\n" +
+	"\aON_UNDO\x10\x05*\x7f\n" +
 	"\x0eConditionState\x12\x1f\n" +
 	"\x1bCONDITION_STATE_UNSPECIFIED\x10\x00\x12\x18\n" +
 	"\x14CONDITION_STATE_OPEN\x10\x01\x12\x17\n" +

@@ -181,6 +181,7 @@ type Step struct {
 	ErrorCode     string                 `protobuf:"bytes,4,opt,name=error_code,json=errorCode,proto3" json:"error_code,omitempty"`
 	Group         *Group                 `protobuf:"bytes,5,opt,name=group,proto3" json:"group,omitempty"`
 	After         []*After               `protobuf:"bytes,6,rep,name=after,proto3" json:"after,omitempty"`
+	ErrorMessage  string                 `protobuf:"bytes,7,opt,name=error_message,json=errorMessage,proto3" json:"error_message,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -257,6 +258,13 @@ func (x *Step) GetAfter() []*After {
 	return nil
 }
 
+func (x *Step) GetErrorMessage() string {
+	if x != nil {
+		return x.ErrorMessage
+	}
+	return ""
+}
+
 type Group struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -275,6 +283,7 @@ type Group struct {
 	FinishedAt    *timestamppb.Timestamp `protobuf:"bytes,14,opt,name=finished_at,json=finishedAt,proto3" json:"finished_at,omitempty"`
 	Revision      string                 `protobuf:"bytes,15,opt,name=revision,proto3" json:"revision,omitempty"`
 	Steps         []*Step                `protobuf:"bytes,16,rep,name=steps,proto3" json:"steps,omitempty"`
+	Retrying      uint64                 `protobuf:"varint,17,opt,name=retrying,proto3" json:"retrying,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -419,6 +428,13 @@ func (x *Group) GetSteps() []*Step {
 		return x.Steps
 	}
 	return nil
+}
+
+func (x *Group) GetRetrying() uint64 {
+	if x != nil {
+		return x.Retrying
+	}
+	return 0
 }
 
 type CreateGroupRequest struct {
@@ -866,7 +882,7 @@ const file_gearmesh_sdk_group_proto_rawDesc = "" +
 	"\askipped\x18\x05 \x01(\x04R\askipped\x12\x1d\n" +
 	"\n" +
 	"not_needed\x18\x06 \x01(\x04R\tnotNeeded\x12\x1c\n" +
-	"\tcoalesced\x18\a \x01(\x04R\tcoalesced\"\xd4\x01\n" +
+	"\tcoalesced\x18\a \x01(\x04R\tcoalesced\"\xf9\x01\n" +
 	"\x04Step\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x15\n" +
 	"\x06job_id\x18\x02 \x01(\tR\x05jobId\x12,\n" +
@@ -874,7 +890,8 @@ const file_gearmesh_sdk_group_proto_rawDesc = "" +
 	"\n" +
 	"error_code\x18\x04 \x01(\tR\terrorCode\x12)\n" +
 	"\x05group\x18\x05 \x01(\v2\x13.gearmesh.sdk.GroupR\x05group\x12)\n" +
-	"\x05after\x18\x06 \x03(\v2\x13.gearmesh.sdk.AfterR\x05after\"\xeb\x04\n" +
+	"\x05after\x18\x06 \x03(\v2\x13.gearmesh.sdk.AfterR\x05after\x12#\n" +
+	"\rerror_message\x18\a \x01(\tR\ferrorMessage\"\x87\x05\n" +
 	"\x05Group\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x12\n" +
@@ -894,7 +911,8 @@ const file_gearmesh_sdk_group_proto_rawDesc = "" +
 	"\vfinished_at\x18\x0e \x01(\v2\x1a.google.protobuf.TimestampR\n" +
 	"finishedAt\x12\x1a\n" +
 	"\brevision\x18\x0f \x01(\tR\brevision\x12(\n" +
-	"\x05steps\x18\x10 \x03(\v2\x12.gearmesh.sdk.StepR\x05steps\"\xdd\x02\n" +
+	"\x05steps\x18\x10 \x03(\v2\x12.gearmesh.sdk.StepR\x05steps\x12\x1a\n" +
+	"\bretrying\x18\x11 \x01(\x04R\bretrying\"\xdd\x02\n" +
 	"\x12CreateGroupRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x19\n" +
 	"\bgroup_id\x18\x02 \x01(\tR\agroupId\x12\x12\n" +

@@ -133,5 +133,12 @@ class Group:
         group = transport.call(f"GroupService/{method}", request, group_pb2.Group)
         counts, state = group.counts, _STATES.get(group.state, "unknown")
         return GroupInfo(
-            group.id, state, counts.jobs, counts.live, counts.succeeded, counts.failed, counts.skipped, group.retrying
+            group.id,
+            state,
+            counts.jobs,
+            counts.live,
+            counts.succeeded,
+            counts.failed,
+            counts.skipped,
+            group.retrying,
         )

@@ -86,7 +86,13 @@ _PRIORITIES = {
     "low": common_pb2.PRIORITY_LOW,
 }
 _SCOPES = {"live": job_pb2.UNIQUE_SCOPE_LIVE, "waiting": job_pb2.UNIQUE_SCOPE_WAITING}
-_ONS = {"succeeded": common_pb2.ON_SUCCEEDED, "ended": common_pb2.ON_ENDED, "failed": common_pb2.ON_FAILED, "each": common_pb2.ON_EACH, "undo": common_pb2.ON_UNDO}
+_ONS = {
+    "succeeded": common_pb2.ON_SUCCEEDED,
+    "ended": common_pb2.ON_ENDED,
+    "failed": common_pb2.ON_FAILED,
+    "each": common_pb2.ON_EACH,
+    "undo": common_pb2.ON_UNDO,
+}
 
 
 def _metadata(field: str, value: object) -> dict[str, str]:

@@ -63,6 +63,8 @@ class On(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     ON_SUCCEEDED: _ClassVar[On]
     ON_ENDED: _ClassVar[On]
     ON_FAILED: _ClassVar[On]
+    ON_EACH: _ClassVar[On]
+    ON_UNDO: _ClassVar[On]
 
 class ConditionState(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     __slots__ = ()
@@ -102,6 +104,8 @@ ON_UNSPECIFIED: On
 ON_SUCCEEDED: On
 ON_ENDED: On
 ON_FAILED: On
+ON_EACH: On
+ON_UNDO: On
 CONDITION_STATE_UNSPECIFIED: ConditionState
 CONDITION_STATE_OPEN: ConditionState
 CONDITION_STATE_MET: ConditionState

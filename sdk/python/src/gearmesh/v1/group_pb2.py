@@ -27,7 +27,7 @@ from google.protobuf import duration_pb2 as google_dot_protobuf_dot_duration__pb
 from google.protobuf import timestamp_pb2 as google_dot_protobuf_dot_timestamp__pb2
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x17gearmesh/v1/group.proto\x12\x0bgearmesh.v1\x1a\x18gearmesh/v1/common.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x84\x01\n\x0bGroupCounts\x12\x0c\n\x04jobs\x18\x01 \x01(\x04\x12\x0c\n\x04live\x18\x02 \x01(\x04\x12\x11\n\tsucceeded\x18\x03 \x01(\x04\x12\x0e\n\x06\x66\x61iled\x18\x04 \x01(\x04\x12\x0f\n\x07skipped\x18\x05 \x01(\x04\x12\x12\n\nnot_needed\x18\x06 \x01(\x04\x12\x11\n\tcoalesced\x18\x07 \x01(\x04\"\xa4\x01\n\x04Step\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x0e\n\x06job_id\x18\x02 \x01(\t\x12$\n\x05state\x18\x03 \x01(\x0e\x32\x15.gearmesh.v1.JobState\x12\x12\n\nerror_code\x18\x04 \x01(\t\x12!\n\x05group\x18\x05 \x01(\x0b\x32\x12.gearmesh.v1.Group\x12!\n\x05\x61\x66ter\x18\x06 \x03(\x0b\x32\x12.gearmesh.v1.After\"\xd4\x03\n\x05Group\x12\n\n\x02id\x18\x01 \x01(\t\x12\x11\n\tnamespace\x18\x02 \x01(\t\x12\x0c\n\x04name\x18\x03 \x01(\t\x12\x11\n\tparent_id\x18\x04 \x01(\t\x12&\n\x05state\x18\x05 \x01(\x0e\x32\x17.gearmesh.v1.GroupState\x12(\n\x06\x63ounts\x18\x06 \x01(\x0b\x32\x18.gearmesh.v1.GroupCounts\x12\x11\n\tfunctions\x18\x07 \x03(\t\x12\x0c\n\x04keep\x18\x08 \x01(\x08\x12\x11\n\tfail_fast\x18\t \x01(\x08\x12/\n\x0cidle_timeout\x18\n \x01(\x0b\x32\x19.google.protobuf.Duration\x12,\n\tretention\x18\x0b \x01(\x0b\x32\x19.google.protobuf.Duration\x12\x11\n\tabandoned\x18\x0c \x01(\x08\x12.\n\ncreated_at\x18\r \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12/\n\x0b\x66inished_at\x18\x0e \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\x10\n\x08revision\x18\x0f \x01(\t\x12 \n\x05steps\x18\x10 \x03(\x0b\x32\x11.gearmesh.v1.Step\"\x84\x02\n\x12\x43reateGroupRequest\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\x10\n\x08group_id\x18\x02 \x01(\t\x12\x0c\n\x04name\x18\x03 \x01(\t\x12\x11\n\tparent_id\x18\x04 \x01(\t\x12\x0c\n\x04keep\x18\x05 \x01(\x08\x12\x11\n\tfail_fast\x18\x06 \x01(\x08\x12/\n\x0cidle_timeout\x18\x07 \x01(\x0b\x32\x19.google.protobuf.Duration\x12,\n\tretention\x18\x08 \x01(\x0b\x32\x19.google.protobuf.Duration\x12\x18\n\x0b\x66ingerprint\x18\t \x01(\tH\x00\x88\x01\x01\x42\x0e\n\x0c_fingerprint\"8\n\x11\x43loseGroupRequest\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\x10\n\x08group_id\x18\x02 \x01(\t\"9\n\x12\x43\x61ncelGroupRequest\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\x10\n\x08group_id\x18\x02 \x01(\t\"9\n\x12\x44\x65leteGroupRequest\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\x10\n\x08group_id\x18\x02 \x01(\t\"\'\n\x13\x44\x65leteGroupResponse\x12\x10\n\x08revision\x18\x01 \x01(\t\"{\n\x0fGetGroupRequest\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\x10\n\x08group_id\x18\x02 \x01(\t\x12-\n\x0b\x63onsistency\x18\x03 \x01(\x0e\x32\x18.gearmesh.v1.Consistency\x12\x14\n\x0cmin_revision\x18\x04 \x01(\t\"\xdc\x01\n\x11ListGroupsRequest\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\'\n\x06states\x18\x02 \x03(\x0e\x32\x17.gearmesh.v1.GroupState\x12\x0c\n\x04name\x18\x03 \x01(\t\x12\x11\n\tparent_id\x18\x04 \x01(\t\x12\x11\n\tpage_size\x18\x05 \x01(\r\x12\x12\n\npage_token\x18\x06 \x01(\t\x12-\n\x0b\x63onsistency\x18\x07 \x01(\x0e\x32\x18.gearmesh.v1.Consistency\x12\x14\n\x0cmin_revision\x18\x08 \x01(\t\"Q\n\x12ListGroupsResponse\x12\"\n\x06groups\x18\x01 \x03(\x0b\x32\x12.gearmesh.v1.Group\x12\x17\n\x0fnext_page_token\x18\x02 \x01(\t*\xa5\x01\n\nGroupState\x12\x1b\n\x17GROUP_STATE_UNSPECIFIED\x10\x00\x12\x14\n\x10GROUP_STATE_OPEN\x10\x01\x12\x16\n\x12GROUP_STATE_CLOSED\x10\x02\x12\x19\n\x15GROUP_STATE_SUCCEEDED\x10\x03\x12\x16\n\x12GROUP_STATE_FAILED\x10\x04\x12\x19\n\x15GROUP_STATE_CANCELLED\x10\x05\x32\xb7\x03\n\x0cGroupService\x12\x42\n\x0b\x43reateGroup\x12\x1f.gearmesh.v1.CreateGroupRequest\x1a\x12.gearmesh.v1.Group\x12@\n\nCloseGroup\x12\x1e.gearmesh.v1.CloseGroupRequest\x1a\x12.gearmesh.v1.Group\x12\x42\n\x0b\x43\x61ncelGroup\x12\x1f.gearmesh.v1.CancelGroupRequest\x1a\x12.gearmesh.v1.Group\x12P\n\x0b\x44\x65leteGroup\x12\x1f.gearmesh.v1.DeleteGroupRequest\x1a .gearmesh.v1.DeleteGroupResponse\x12<\n\x08GetGroup\x12\x1c.gearmesh.v1.GetGroupRequest\x1a\x12.gearmesh.v1.Group\x12M\n\nListGroups\x12\x1e.gearmesh.v1.ListGroupsRequest\x1a\x1f.gearmesh.v1.ListGroupsResponseBQB\nGroupProtoP\x01Z\x16gearmesh/v1;gearmeshv1\xaa\x02\x0bGearmesh.V1\xca\x02\x0bGearmesh\\V1\xea\x02\x0cGearmesh::V1b\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x17gearmesh/v1/group.proto\x12\x0bgearmesh.v1\x1a\x18gearmesh/v1/common.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x84\x01\n\x0bGroupCounts\x12\x0c\n\x04jobs\x18\x01 \x01(\x04\x12\x0c\n\x04live\x18\x02 \x01(\x04\x12\x11\n\tsucceeded\x18\x03 \x01(\x04\x12\x0e\n\x06\x66\x61iled\x18\x04 \x01(\x04\x12\x0f\n\x07skipped\x18\x05 \x01(\x04\x12\x12\n\nnot_needed\x18\x06 \x01(\x04\x12\x11\n\tcoalesced\x18\x07 \x01(\x04\"\xbb\x01\n\x04Step\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x0e\n\x06job_id\x18\x02 \x01(\t\x12$\n\x05state\x18\x03 \x01(\x0e\x32\x15.gearmesh.v1.JobState\x12\x12\n\nerror_code\x18\x04 \x01(\t\x12!\n\x05group\x18\x05 \x01(\x0b\x32\x12.gearmesh.v1.Group\x12!\n\x05\x61\x66ter\x18\x06 \x03(\x0b\x32\x12.gearmesh.v1.After\x12\x15\n\rerror_message\x18\x07 \x01(\t\"\xe6\x03\n\x05Group\x12\n\n\x02id\x18\x01 \x01(\t\x12\x11\n\tnamespace\x18\x02 \x01(\t\x12\x0c\n\x04name\x18\x03 \x01(\t\x12\x11\n\tparent_id\x18\x04 \x01(\t\x12&\n\x05state\x18\x05 \x01(\x0e\x32\x17.gearmesh.v1.GroupState\x12(\n\x06\x63ounts\x18\x06 \x01(\x0b\x32\x18.gearmesh.v1.GroupCounts\x12\x11\n\tfunctions\x18\x07 \x03(\t\x12\x0c\n\x04keep\x18\x08 \x01(\x08\x12\x11\n\tfail_fast\x18\t \x01(\x08\x12/\n\x0cidle_timeout\x18\n \x01(\x0b\x32\x19.google.protobuf.Duration\x12,\n\tretention\x18\x0b \x01(\x0b\x32\x19.google.protobuf.Duration\x12\x11\n\tabandoned\x18\x0c \x01(\x08\x12.\n\ncreated_at\x18\r \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12/\n\x0b\x66inished_at\x18\x0e \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\x10\n\x08revision\x18\x0f \x01(\t\x12 \n\x05steps\x18\x10 \x03(\x0b\x32\x11.gearmesh.v1.Step\x12\x10\n\x08retrying\x18\x11 \x01(\x04\"\x84\x02\n\x12\x43reateGroupRequest\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\x10\n\x08group_id\x18\x02 \x01(\t\x12\x0c\n\x04name\x18\x03 \x01(\t\x12\x11\n\tparent_id\x18\x04 \x01(\t\x12\x0c\n\x04keep\x18\x05 \x01(\x08\x12\x11\n\tfail_fast\x18\x06 \x01(\x08\x12/\n\x0cidle_timeout\x18\x07 \x01(\x0b\x32\x19.google.protobuf.Duration\x12,\n\tretention\x18\x08 \x01(\x0b\x32\x19.google.protobuf.Duration\x12\x18\n\x0b\x66ingerprint\x18\t \x01(\tH\x00\x88\x01\x01\x42\x0e\n\x0c_fingerprint\"8\n\x11\x43loseGroupRequest\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\x10\n\x08group_id\x18\x02 \x01(\t\"9\n\x12\x43\x61ncelGroupRequest\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\x10\n\x08group_id\x18\x02 \x01(\t\";\n\x14WindDownGroupRequest\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\x10\n\x08group_id\x18\x02 \x01(\t\"9\n\x12\x44\x65leteGroupRequest\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\x10\n\x08group_id\x18\x02 \x01(\t\"\'\n\x13\x44\x65leteGroupResponse\x12\x10\n\x08revision\x18\x01 \x01(\t\"{\n\x0fGetGroupRequest\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\x10\n\x08group_id\x18\x02 \x01(\t\x12-\n\x0b\x63onsistency\x18\x03 \x01(\x0e\x32\x18.gearmesh.v1.Consistency\x12\x14\n\x0cmin_revision\x18\x04 \x01(\t\"\xdc\x01\n\x11ListGroupsRequest\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\'\n\x06states\x18\x02 \x03(\x0e\x32\x17.gearmesh.v1.GroupState\x12\x0c\n\x04name\x18\x03 \x01(\t\x12\x11\n\tparent_id\x18\x04 \x01(\t\x12\x11\n\tpage_size\x18\x05 \x01(\r\x12\x12\n\npage_token\x18\x06 \x01(\t\x12-\n\x0b\x63onsistency\x18\x07 \x01(\x0e\x32\x18.gearmesh.v1.Consistency\x12\x14\n\x0cmin_revision\x18\x08 \x01(\t\"Q\n\x12ListGroupsResponse\x12\"\n\x06groups\x18\x01 \x03(\x0b\x32\x12.gearmesh.v1.Group\x12\x17\n\x0fnext_page_token\x18\x02 \x01(\t*\xa5\x01\n\nGroupState\x12\x1b\n\x17GROUP_STATE_UNSPECIFIED\x10\x00\x12\x14\n\x10GROUP_STATE_OPEN\x10\x01\x12\x16\n\x12GROUP_STATE_CLOSED\x10\x02\x12\x19\n\x15GROUP_STATE_SUCCEEDED\x10\x03\x12\x16\n\x12GROUP_STATE_FAILED\x10\x04\x12\x19\n\x15GROUP_STATE_CANCELLED\x10\x05\x32\xff\x03\n\x0cGroupService\x12\x42\n\x0b\x43reateGroup\x12\x1f.gearmesh.v1.CreateGroupRequest\x1a\x12.gearmesh.v1.Group\x12@\n\nCloseGroup\x12\x1e.gearmesh.v1.CloseGroupRequest\x1a\x12.gearmesh.v1.Group\x12\x42\n\x0b\x43\x61ncelGroup\x12\x1f.gearmesh.v1.CancelGroupRequest\x1a\x12.gearmesh.v1.Group\x12\x46\n\rWindDownGroup\x12!.gearmesh.v1.WindDownGroupRequest\x1a\x12.gearmesh.v1.Group\x12P\n\x0b\x44\x65leteGroup\x12\x1f.gearmesh.v1.DeleteGroupRequest\x1a .gearmesh.v1.DeleteGroupResponse\x12<\n\x08GetGroup\x12\x1c.gearmesh.v1.GetGroupRequest\x1a\x12.gearmesh.v1.Group\x12M\n\nListGroups\x12\x1e.gearmesh.v1.ListGroupsRequest\x1a\x1f.gearmesh.v1.ListGroupsResponseBQB\nGroupProtoP\x01Z\x16gearmesh/v1;gearmeshv1\xaa\x02\x0bGearmesh.V1\xca\x02\x0bGearmesh\\V1\xea\x02\x0cGearmesh::V1b\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
@@ -35,30 +35,32 @@ _builder.BuildTopDescriptorsAndMessages(DESCRIPTOR, 'gearmesh.v1.group_pb2', _gl
 if not _descriptor._USE_C_DESCRIPTORS:
   _globals['DESCRIPTOR']._loaded_options = None
   _globals['DESCRIPTOR']._serialized_options = b'B\nGroupProtoP\001Z\026gearmesh/v1;gearmeshv1\252\002\013Gearmesh.V1\312\002\013Gearmesh\\V1\352\002\014Gearmesh::V1'
-  _globals['_GROUPSTATE']._serialized_start=1816
-  _globals['_GROUPSTATE']._serialized_end=1981
+  _globals['_GROUPSTATE']._serialized_start=1918
+  _globals['_GROUPSTATE']._serialized_end=2083
   _globals['_GROUPCOUNTS']._serialized_start=132
   _globals['_GROUPCOUNTS']._serialized_end=264
   _globals['_STEP']._serialized_start=267
-  _globals['_STEP']._serialized_end=431
-  _globals['_GROUP']._serialized_start=434
-  _globals['_GROUP']._serialized_end=902
-  _globals['_CREATEGROUPREQUEST']._serialized_start=905
-  _globals['_CREATEGROUPREQUEST']._serialized_end=1165
-  _globals['_CLOSEGROUPREQUEST']._serialized_start=1167
-  _globals['_CLOSEGROUPREQUEST']._serialized_end=1223
-  _globals['_CANCELGROUPREQUEST']._serialized_start=1225
-  _globals['_CANCELGROUPREQUEST']._serialized_end=1282
-  _globals['_DELETEGROUPREQUEST']._serialized_start=1284
-  _globals['_DELETEGROUPREQUEST']._serialized_end=1341
-  _globals['_DELETEGROUPRESPONSE']._serialized_start=1343
-  _globals['_DELETEGROUPRESPONSE']._serialized_end=1382
-  _globals['_GETGROUPREQUEST']._serialized_start=1384
-  _globals['_GETGROUPREQUEST']._serialized_end=1507
-  _globals['_LISTGROUPSREQUEST']._serialized_start=1510
-  _globals['_LISTGROUPSREQUEST']._serialized_end=1730
-  _globals['_LISTGROUPSRESPONSE']._serialized_start=1732
-  _globals['_LISTGROUPSRESPONSE']._serialized_end=1813
-  _globals['_GROUPSERVICE']._serialized_start=1984
-  _globals['_GROUPSERVICE']._serialized_end=2423
+  _globals['_STEP']._serialized_end=454
+  _globals['_GROUP']._serialized_start=457
+  _globals['_GROUP']._serialized_end=943
+  _globals['_CREATEGROUPREQUEST']._serialized_start=946
+  _globals['_CREATEGROUPREQUEST']._serialized_end=1206
+  _globals['_CLOSEGROUPREQUEST']._serialized_start=1208
+  _globals['_CLOSEGROUPREQUEST']._serialized_end=1264
+  _globals['_CANCELGROUPREQUEST']._serialized_start=1266
+  _globals['_CANCELGROUPREQUEST']._serialized_end=1323
+  _globals['_WINDDOWNGROUPREQUEST']._serialized_start=1325
+  _globals['_WINDDOWNGROUPREQUEST']._serialized_end=1384
+  _globals['_DELETEGROUPREQUEST']._serialized_start=1386
+  _globals['_DELETEGROUPREQUEST']._serialized_end=1443
+  _globals['_DELETEGROUPRESPONSE']._serialized_start=1445
+  _globals['_DELETEGROUPRESPONSE']._serialized_end=1484
+  _globals['_GETGROUPREQUEST']._serialized_start=1486
+  _globals['_GETGROUPREQUEST']._serialized_end=1609
+  _globals['_LISTGROUPSREQUEST']._serialized_start=1612
+  _globals['_LISTGROUPSREQUEST']._serialized_end=1832
+  _globals['_LISTGROUPSRESPONSE']._serialized_start=1834
+  _globals['_LISTGROUPSRESPONSE']._serialized_end=1915
+  _globals['_GROUPSERVICE']._serialized_start=2086
+  _globals['_GROUPSERVICE']._serialized_end=2597
 # @@protoc_insertion_point(module_scope)

@@ -46,23 +46,25 @@ class GroupCounts(_message.Message):
     def __init__(self, jobs: _Optional[int] = ..., live: _Optional[int] = ..., succeeded: _Optional[int] = ..., failed: _Optional[int] = ..., skipped: _Optional[int] = ..., not_needed: _Optional[int] = ..., coalesced: _Optional[int] = ...) -> None: ...
 
 class Step(_message.Message):
-    __slots__ = ("name", "job_id", "state", "error_code", "group", "after")
+    __slots__ = ("name", "job_id", "state", "error_code", "group", "after", "error_message")
     NAME_FIELD_NUMBER: _ClassVar[int]
     JOB_ID_FIELD_NUMBER: _ClassVar[int]
     STATE_FIELD_NUMBER: _ClassVar[int]
     ERROR_CODE_FIELD_NUMBER: _ClassVar[int]
     GROUP_FIELD_NUMBER: _ClassVar[int]
     AFTER_FIELD_NUMBER: _ClassVar[int]
+    ERROR_MESSAGE_FIELD_NUMBER: _ClassVar[int]
     name: str
     job_id: str
     state: _common_pb2.JobState
     error_code: str
     group: Group
     after: _containers.RepeatedCompositeFieldContainer[_common_pb2.After]
-    def __init__(self, name: _Optional[str] = ..., job_id: _Optional[str] = ..., state: _Optional[_Union[_common_pb2.JobState, str]] = ..., error_code: _Optional[str] = ..., group: _Optional[_Union[Group, _Mapping]] = ..., after: _Optional[_Iterable[_Union[_common_pb2.After, _Mapping]]] = ...) -> None: ...
+    error_message: str
+    def __init__(self, name: _Optional[str] = ..., job_id: _Optional[str] = ..., state: _Optional[_Union[_common_pb2.JobState, str]] = ..., error_code: _Optional[str] = ..., group: _Optional[_Union[Group, _Mapping]] = ..., after: _Optional[_Iterable[_Union[_common_pb2.After, _Mapping]]] = ..., error_message: _Optional[str] = ...) -> None: ...
 
 class Group(_message.Message):
-    __slots__ = ("id", "namespace", "name", "parent_id", "state", "counts", "functions", "keep", "fail_fast", "idle_timeout", "retention", "abandoned", "created_at", "finished_at", "revision", "steps")
+    __slots__ = ("id", "namespace", "name", "parent_id", "state", "counts", "functions", "keep", "fail_fast", "idle_timeout", "retention", "abandoned", "created_at", "finished_at", "revision", "steps", "retrying")
     ID_FIELD_NUMBER: _ClassVar[int]
     NAMESPACE_FIELD_NUMBER: _ClassVar[int]
     NAME_FIELD_NUMBER: _ClassVar[int]
@@ -79,6 +81,7 @@ class Group(_message.Message):
     FINISHED_AT_FIELD_NUMBER: _ClassVar[int]
     REVISION_FIELD_NUMBER: _ClassVar[int]
     STEPS_FIELD_NUMBER: _ClassVar[int]
+    RETRYING_FIELD_NUMBER: _ClassVar[int]
     id: str
     namespace: str
     name: str
@@ -95,7 +98,8 @@ class Group(_message.Message):
     finished_at: _timestamp_pb2.Timestamp
     revision: str
     steps: _containers.RepeatedCompositeFieldContainer[Step]
-    def __init__(self, id: _Optional[str] = ..., namespace: _Optional[str] = ..., name: _Optional[str] = ..., parent_id: _Optional[str] = ..., state: _Optional[_Union[GroupState, str]] = ..., counts: _Optional[_Union[GroupCounts, _Mapping]] = ..., functions: _Optional[_Iterable[str]] = ..., keep: bool = ..., fail_fast: bool = ..., idle_timeout: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., retention: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., abandoned: bool = ..., created_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., finished_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., revision: _Optional[str] = ..., steps: _Optional[_Iterable[_Union[Step, _Mapping]]] = ...) -> None: ...
+    retrying: int
+    def __init__(self, id: _Optional[str] = ..., namespace: _Optional[str] = ..., name: _Optional[str] = ..., parent_id: _Optional[str] = ..., state: _Optional[_Union[GroupState, str]] = ..., counts: _Optional[_Union[GroupCounts, _Mapping]] = ..., functions: _Optional[_Iterable[str]] = ..., keep: bool = ..., fail_fast: bool = ..., idle_timeout: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., retention: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., abandoned: bool = ..., created_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., finished_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., revision: _Optional[str] = ..., steps: _Optional[_Iterable[_Union[Step, _Mapping]]] = ..., retrying: _Optional[int] = ...) -> None: ...
 
 class CreateGroupRequest(_message.Message):
     __slots__ = ("namespace", "group_id", "name", "parent_id", "keep", "fail_fast", "idle_timeout", "retention", "fingerprint")
@@ -128,6 +132,14 @@ class CloseGroupRequest(_message.Message):
     def __init__(self, namespace: _Optional[str] = ..., group_id: _Optional[str] = ...) -> None: ...
 
 class CancelGroupRequest(_message.Message):
+    __slots__ = ("namespace", "group_id")
+    NAMESPACE_FIELD_NUMBER: _ClassVar[int]
+    GROUP_ID_FIELD_NUMBER: _ClassVar[int]
+    namespace: str
+    group_id: str
+    def __init__(self, namespace: _Optional[str] = ..., group_id: _Optional[str] = ...) -> None: ...
+
+class WindDownGroupRequest(_message.Message):
     __slots__ = ("namespace", "group_id")
     NAMESPACE_FIELD_NUMBER: _ClassVar[int]
     GROUP_ID_FIELD_NUMBER: _ClassVar[int]
