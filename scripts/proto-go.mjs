@@ -23,7 +23,7 @@ const USED = [
   ...['BadRequest', 'ErrorInfo', 'RetryInfo', 'FitnessService', 'PayloadService', 'QueueService.ListKeys'],
   'ScheduleService.ApplySchedules',
   'Attempts',
-  ...['Create', 'Close', 'Cancel', 'Get'].map((verb) => `GroupService.${verb}Group`),
+  ...['Create', 'Close', 'Cancel', 'WindDown', 'Get'].map((verb) => `GroupService.${verb}Group`),
   'GroupService.ListGroups',
   ...[
     'SubmitStream',

@@ -68,10 +68,10 @@ afterAll(async () => {
 
 describe('the WebSocket of the dashboard', () => {
   it('shows a failing function, its jobs, and its worker at another node', async () => {
-    await page.view(
-      { view: 'status' },
-      ({ problems }) =>
-        problems[0]?.text === 'mail is failing: 12 of 12 attempts in the last minute (SMTP_DOWN).',
+    await page.view({ view: 'status' }, ({ problems }) =>
+      /^mail is failing: 12 of 12 attempts in the last minute \(SMTP_DOWN: .+\)/.test(
+        problems[0]?.text ?? '',
+      ),
     );
     expect(await page.view({ view: 'overview' }, ({ timeToStart }) => timeToStart !== null)).toMatchObject({
       attention: [{ function: 'mail' }],

@@ -649,6 +649,58 @@ func (x *CancelGroupRequest) GetGroupId() string {
 	return ""
 }
 
+type WindDownGroupRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Namespace     string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	GroupId       string                 `protobuf:"bytes,2,opt,name=group_id,json=groupId,proto3" json:"group_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WindDownGroupRequest) Reset() {
+	*x = WindDownGroupRequest{}
+	mi := &file_gearmesh_sdk_group_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WindDownGroupRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WindDownGroupRequest) ProtoMessage() {}
+
+func (x *WindDownGroupRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_gearmesh_sdk_group_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WindDownGroupRequest.ProtoReflect.Descriptor instead.
+func (*WindDownGroupRequest) Descriptor() ([]byte, []int) {
+	return file_gearmesh_sdk_group_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *WindDownGroupRequest) GetNamespace() string {
+	if x != nil {
+		return x.Namespace
+	}
+	return ""
+}
+
+func (x *WindDownGroupRequest) GetGroupId() string {
+	if x != nil {
+		return x.GroupId
+	}
+	return ""
+}
+
 type GetGroupRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Namespace     string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
@@ -661,7 +713,7 @@ type GetGroupRequest struct {
 
 func (x *GetGroupRequest) Reset() {
 	*x = GetGroupRequest{}
-	mi := &file_gearmesh_sdk_group_proto_msgTypes[6]
+	mi := &file_gearmesh_sdk_group_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -673,7 +725,7 @@ func (x *GetGroupRequest) String() string {
 func (*GetGroupRequest) ProtoMessage() {}
 
 func (x *GetGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gearmesh_sdk_group_proto_msgTypes[6]
+	mi := &file_gearmesh_sdk_group_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -686,7 +738,7 @@ func (x *GetGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetGroupRequest.ProtoReflect.Descriptor instead.
 func (*GetGroupRequest) Descriptor() ([]byte, []int) {
-	return file_gearmesh_sdk_group_proto_rawDescGZIP(), []int{6}
+	return file_gearmesh_sdk_group_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *GetGroupRequest) GetNamespace() string {
@@ -733,7 +785,7 @@ type ListGroupsRequest struct {
 
 func (x *ListGroupsRequest) Reset() {
 	*x = ListGroupsRequest{}
-	mi := &file_gearmesh_sdk_group_proto_msgTypes[7]
+	mi := &file_gearmesh_sdk_group_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -745,7 +797,7 @@ func (x *ListGroupsRequest) String() string {
 func (*ListGroupsRequest) ProtoMessage() {}
 
 func (x *ListGroupsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gearmesh_sdk_group_proto_msgTypes[7]
+	mi := &file_gearmesh_sdk_group_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -758,7 +810,7 @@ func (x *ListGroupsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGroupsRequest.ProtoReflect.Descriptor instead.
 func (*ListGroupsRequest) Descriptor() ([]byte, []int) {
-	return file_gearmesh_sdk_group_proto_rawDescGZIP(), []int{7}
+	return file_gearmesh_sdk_group_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ListGroupsRequest) GetNamespace() string {
@@ -827,7 +879,7 @@ type ListGroupsResponse struct {
 
 func (x *ListGroupsResponse) Reset() {
 	*x = ListGroupsResponse{}
-	mi := &file_gearmesh_sdk_group_proto_msgTypes[8]
+	mi := &file_gearmesh_sdk_group_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -839,7 +891,7 @@ func (x *ListGroupsResponse) String() string {
 func (*ListGroupsResponse) ProtoMessage() {}
 
 func (x *ListGroupsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gearmesh_sdk_group_proto_msgTypes[8]
+	mi := &file_gearmesh_sdk_group_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -852,7 +904,7 @@ func (x *ListGroupsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGroupsResponse.ProtoReflect.Descriptor instead.
 func (*ListGroupsResponse) Descriptor() ([]byte, []int) {
-	return file_gearmesh_sdk_group_proto_rawDescGZIP(), []int{8}
+	return file_gearmesh_sdk_group_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ListGroupsResponse) GetGroups() []*Group {
@@ -929,6 +981,9 @@ const file_gearmesh_sdk_group_proto_rawDesc = "" +
 	"\bgroup_id\x18\x02 \x01(\tR\agroupId\"M\n" +
 	"\x12CancelGroupRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x19\n" +
+	"\bgroup_id\x18\x02 \x01(\tR\agroupId\"O\n" +
+	"\x14WindDownGroupRequest\x12\x1c\n" +
+	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x19\n" +
 	"\bgroup_id\x18\x02 \x01(\tR\agroupId\"\xaa\x01\n" +
 	"\x0fGetGroupRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x19\n" +
@@ -955,12 +1010,13 @@ const file_gearmesh_sdk_group_proto_rawDesc = "" +
 	"\x12GROUP_STATE_CLOSED\x10\x02\x12\x19\n" +
 	"\x15GROUP_STATE_SUCCEEDED\x10\x03\x12\x16\n" +
 	"\x12GROUP_STATE_FAILED\x10\x04\x12\x19\n" +
-	"\x15GROUP_STATE_CANCELLED\x10\x052\xef\x02\n" +
+	"\x15GROUP_STATE_CANCELLED\x10\x052\xb9\x03\n" +
 	"\fGroupService\x12D\n" +
 	"\vCreateGroup\x12 .gearmesh.sdk.CreateGroupRequest\x1a\x13.gearmesh.sdk.Group\x12B\n" +
 	"\n" +
 	"CloseGroup\x12\x1f.gearmesh.sdk.CloseGroupRequest\x1a\x13.gearmesh.sdk.Group\x12D\n" +
-	"\vCancelGroup\x12 .gearmesh.sdk.CancelGroupRequest\x1a\x13.gearmesh.sdk.Group\x12>\n" +
+	"\vCancelGroup\x12 .gearmesh.sdk.CancelGroupRequest\x1a\x13.gearmesh.sdk.Group\x12H\n" +
+	"\rWindDownGroup\x12\".gearmesh.sdk.WindDownGroupRequest\x1a\x13.gearmesh.sdk.Group\x12>\n" +
 	"\bGetGroup\x12\x1d.gearmesh.sdk.GetGroupRequest\x1a\x13.gearmesh.sdk.Group\x12O\n" +
 	"\n" +
 	"ListGroups\x12\x1f.gearmesh.sdk.ListGroupsRequest\x1a .gearmesh.sdk.ListGroupsResponseB^B\n" +
@@ -979,7 +1035,7 @@ func file_gearmesh_sdk_group_proto_rawDescGZIP() []byte {
 }
 
 var file_gearmesh_sdk_group_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_gearmesh_sdk_group_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
+var file_gearmesh_sdk_group_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
 var file_gearmesh_sdk_group_proto_goTypes = []any{
 	(GroupState)(0),               // 0: gearmesh.sdk.GroupState
 	(*GroupCounts)(nil),           // 1: gearmesh.sdk.GroupCounts
@@ -988,44 +1044,47 @@ var file_gearmesh_sdk_group_proto_goTypes = []any{
 	(*CreateGroupRequest)(nil),    // 4: gearmesh.sdk.CreateGroupRequest
 	(*CloseGroupRequest)(nil),     // 5: gearmesh.sdk.CloseGroupRequest
 	(*CancelGroupRequest)(nil),    // 6: gearmesh.sdk.CancelGroupRequest
-	(*GetGroupRequest)(nil),       // 7: gearmesh.sdk.GetGroupRequest
-	(*ListGroupsRequest)(nil),     // 8: gearmesh.sdk.ListGroupsRequest
-	(*ListGroupsResponse)(nil),    // 9: gearmesh.sdk.ListGroupsResponse
-	(JobState)(0),                 // 10: gearmesh.sdk.JobState
-	(*After)(nil),                 // 11: gearmesh.sdk.After
-	(*durationpb.Duration)(nil),   // 12: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil), // 13: google.protobuf.Timestamp
-	(Consistency)(0),              // 14: gearmesh.sdk.Consistency
+	(*WindDownGroupRequest)(nil),  // 7: gearmesh.sdk.WindDownGroupRequest
+	(*GetGroupRequest)(nil),       // 8: gearmesh.sdk.GetGroupRequest
+	(*ListGroupsRequest)(nil),     // 9: gearmesh.sdk.ListGroupsRequest
+	(*ListGroupsResponse)(nil),    // 10: gearmesh.sdk.ListGroupsResponse
+	(JobState)(0),                 // 11: gearmesh.sdk.JobState
+	(*After)(nil),                 // 12: gearmesh.sdk.After
+	(*durationpb.Duration)(nil),   // 13: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil), // 14: google.protobuf.Timestamp
+	(Consistency)(0),              // 15: gearmesh.sdk.Consistency
 }
 var file_gearmesh_sdk_group_proto_depIdxs = []int32{
-	10, // 0: gearmesh.sdk.Step.state:type_name -> gearmesh.sdk.JobState
+	11, // 0: gearmesh.sdk.Step.state:type_name -> gearmesh.sdk.JobState
 	3,  // 1: gearmesh.sdk.Step.group:type_name -> gearmesh.sdk.Group
-	11, // 2: gearmesh.sdk.Step.after:type_name -> gearmesh.sdk.After
+	12, // 2: gearmesh.sdk.Step.after:type_name -> gearmesh.sdk.After
 	0,  // 3: gearmesh.sdk.Group.state:type_name -> gearmesh.sdk.GroupState
 	1,  // 4: gearmesh.sdk.Group.counts:type_name -> gearmesh.sdk.GroupCounts
-	12, // 5: gearmesh.sdk.Group.idle_timeout:type_name -> google.protobuf.Duration
-	12, // 6: gearmesh.sdk.Group.retention:type_name -> google.protobuf.Duration
-	13, // 7: gearmesh.sdk.Group.created_at:type_name -> google.protobuf.Timestamp
-	13, // 8: gearmesh.sdk.Group.finished_at:type_name -> google.protobuf.Timestamp
+	13, // 5: gearmesh.sdk.Group.idle_timeout:type_name -> google.protobuf.Duration
+	13, // 6: gearmesh.sdk.Group.retention:type_name -> google.protobuf.Duration
+	14, // 7: gearmesh.sdk.Group.created_at:type_name -> google.protobuf.Timestamp
+	14, // 8: gearmesh.sdk.Group.finished_at:type_name -> google.protobuf.Timestamp
 	2,  // 9: gearmesh.sdk.Group.steps:type_name -> gearmesh.sdk.Step
-	12, // 10: gearmesh.sdk.CreateGroupRequest.idle_timeout:type_name -> google.protobuf.Duration
-	12, // 11: gearmesh.sdk.CreateGroupRequest.retention:type_name -> google.protobuf.Duration
-	14, // 12: gearmesh.sdk.GetGroupRequest.consistency:type_name -> gearmesh.sdk.Consistency
+	13, // 10: gearmesh.sdk.CreateGroupRequest.idle_timeout:type_name -> google.protobuf.Duration
+	13, // 11: gearmesh.sdk.CreateGroupRequest.retention:type_name -> google.protobuf.Duration
+	15, // 12: gearmesh.sdk.GetGroupRequest.consistency:type_name -> gearmesh.sdk.Consistency
 	0,  // 13: gearmesh.sdk.ListGroupsRequest.states:type_name -> gearmesh.sdk.GroupState
-	14, // 14: gearmesh.sdk.ListGroupsRequest.consistency:type_name -> gearmesh.sdk.Consistency
+	15, // 14: gearmesh.sdk.ListGroupsRequest.consistency:type_name -> gearmesh.sdk.Consistency
 	3,  // 15: gearmesh.sdk.ListGroupsResponse.groups:type_name -> gearmesh.sdk.Group
 	4,  // 16: gearmesh.sdk.GroupService.CreateGroup:input_type -> gearmesh.sdk.CreateGroupRequest
 	5,  // 17: gearmesh.sdk.GroupService.CloseGroup:input_type -> gearmesh.sdk.CloseGroupRequest
 	6,  // 18: gearmesh.sdk.GroupService.CancelGroup:input_type -> gearmesh.sdk.CancelGroupRequest
-	7,  // 19: gearmesh.sdk.GroupService.GetGroup:input_type -> gearmesh.sdk.GetGroupRequest
-	8,  // 20: gearmesh.sdk.GroupService.ListGroups:input_type -> gearmesh.sdk.ListGroupsRequest
-	3,  // 21: gearmesh.sdk.GroupService.CreateGroup:output_type -> gearmesh.sdk.Group
-	3,  // 22: gearmesh.sdk.GroupService.CloseGroup:output_type -> gearmesh.sdk.Group
-	3,  // 23: gearmesh.sdk.GroupService.CancelGroup:output_type -> gearmesh.sdk.Group
-	3,  // 24: gearmesh.sdk.GroupService.GetGroup:output_type -> gearmesh.sdk.Group
-	9,  // 25: gearmesh.sdk.GroupService.ListGroups:output_type -> gearmesh.sdk.ListGroupsResponse
-	21, // [21:26] is the sub-list for method output_type
-	16, // [16:21] is the sub-list for method input_type
+	7,  // 19: gearmesh.sdk.GroupService.WindDownGroup:input_type -> gearmesh.sdk.WindDownGroupRequest
+	8,  // 20: gearmesh.sdk.GroupService.GetGroup:input_type -> gearmesh.sdk.GetGroupRequest
+	9,  // 21: gearmesh.sdk.GroupService.ListGroups:input_type -> gearmesh.sdk.ListGroupsRequest
+	3,  // 22: gearmesh.sdk.GroupService.CreateGroup:output_type -> gearmesh.sdk.Group
+	3,  // 23: gearmesh.sdk.GroupService.CloseGroup:output_type -> gearmesh.sdk.Group
+	3,  // 24: gearmesh.sdk.GroupService.CancelGroup:output_type -> gearmesh.sdk.Group
+	3,  // 25: gearmesh.sdk.GroupService.WindDownGroup:output_type -> gearmesh.sdk.Group
+	3,  // 26: gearmesh.sdk.GroupService.GetGroup:output_type -> gearmesh.sdk.Group
+	10, // 27: gearmesh.sdk.GroupService.ListGroups:output_type -> gearmesh.sdk.ListGroupsResponse
+	22, // [22:28] is the sub-list for method output_type
+	16, // [16:22] is the sub-list for method input_type
 	16, // [16:16] is the sub-list for extension type_name
 	16, // [16:16] is the sub-list for extension extendee
 	0,  // [0:16] is the sub-list for field type_name
@@ -1044,7 +1103,7 @@ func file_gearmesh_sdk_group_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_gearmesh_sdk_group_proto_rawDesc), len(file_gearmesh_sdk_group_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   9,
+			NumMessages:   10,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
