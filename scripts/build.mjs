@@ -1,5 +1,5 @@
 // Compiles the project into dist/ and adds two parts of the package: the bundled command (gearmesh.mjs, program.mjs) and
-// commonjs/ (the type declarations of the SDK for CommonJS programs). package.json lists the packed files.
+// further formats of the SDK (sdk-formats.mjs). package.json lists the packed files.
 // All steps are in this file instead of pre and post scripts of package.json, which npm skips with --ignore-scripts.
 //
 // `--if-changed`: builds only if the sources have changed since the last build. npm runs this form (the script "prepare") on each
@@ -8,11 +8,10 @@
 
 import { spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
-import { chmodSync, cpSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { chmodSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { dirname, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { reachable } from './bundle-contents.mjs';
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..');
 const dist = join(root, 'dist');
@@ -48,7 +47,6 @@ const done = spawnSync(process.execPath, [tsc, '-p', join(root, 'tsconfig.json')
 });
 if (done.status !== 0) process.exit(done.status ?? 1);
 await bundle();
-declareCommonJs();
 // Files that this build did not write have no source any more.
 for (const file of filesBelow(dist)) if (statSync(file).mtimeMs < began) rmSync(file);
 chmodSync(join(dist, 'cmd/gearmesh.js'), 0o755);
@@ -59,19 +57,7 @@ async function bundle() {
   const { bundleServer, cacheProgram } = await import('./bundle-server.mjs');
   await bundleServer({ out: dist, protos: '../proto' });
   await cacheProgram(dist);
-}
-
-/**
- * Copies the declarations for CommonJS programs. Node.js can load the same modules with `require` and `import`, but TypeScript
- * assumes that `require` cannot load modules whose declarations are below a package.json with "type": "module".
- */
-function declareCommonJs() {
-  const entries = ['client', 'worker', 'opentelemetry', 'testing'].map((name) =>
-    join(dist, 'src', name, 'index.d.ts'),
-  );
-  const to = join(dist, 'commonjs');
-  for (const file of reachable(entries).files) cpSync(file, join(to, relative(dist, file)));
-  writeFileSync(join(to, 'package.json'), '{ "type": "commonjs" }\n');
+  await (await import('./sdk-formats.mjs')).writeSdkFormats(dist);
 }
 
 /** Returns the digest of the names and contents of all sources. */

@@ -69,7 +69,7 @@ var dispositions = map[pb.Disposition]Disposition{
 	pb.Disposition_DISPOSITION_REPLACED:  Replaced,
 }
 
-// SubmitResult is the answer to one submission. Either ID or Err is set.
+// SubmitResult is the answer to one submission. Either ID or Err is set; after a successful [Definition.SubmitTx], neither.
 type SubmitResult struct {
 	// ID identifies the new job, or the job that the submission has joined.
 	ID          string
@@ -119,9 +119,12 @@ func (c *Client) submit(ctx context.Context, jobs []*Submission, atomic bool) ([
 	if len(c.middleware) == 0 {
 		return c.deliver(ctx, jobs, atomic)
 	}
-	next := SubmitFunc(func(ctx context.Context, jobs []*Submission) ([]SubmitResult, error) {
+	return c.throughMiddleware(ctx, jobs, func(ctx context.Context, jobs []*Submission) ([]SubmitResult, error) {
 		return c.deliver(ctx, jobs, atomic)
 	})
+}
+
+func (c *Client) throughMiddleware(ctx context.Context, jobs []*Submission, next SubmitFunc) ([]SubmitResult, error) {
 	for _, wrap := range slices.Backward(c.middleware) {
 		next = wrap(next)
 	}
@@ -304,7 +307,7 @@ func (c *Client) require(ctx context.Context, spec *pb.JobSpec) *Error {
 
 const needsLevel5 = "this call needs feature level 5"
 
-// call sends a unary call that is safe to repeat. need explains the error of a node whose release lacks the method.
+// call sends a unary call. need explains the error of a node whose release lacks the method.
 func (c *Client) call(ctx context.Context, method string, request, response proto.Message, need string) *Error {
 	if c.recorder != nil {
 		return c.answer(method, request, response)

@@ -1,7 +1,6 @@
 package gearmesh
 
 import (
-	"encoding/json"
 	"errors"
 	"reflect"
 	"strings"
@@ -28,7 +27,7 @@ func encode(value any) (Payload, error) {
 		}
 		return Payload{value, "application/octet-stream"}, nil
 	}
-	data, err := json.Marshal(value)
+	data, err := marshal(value)
 	return Payload{data, "application/json"}, err
 }
 
@@ -59,7 +58,7 @@ func decode(content Payload, target any) error {
 		}
 	}
 	if len(content.Data) > 0 {
-		return json.Unmarshal(content.Data, target)
+		return unmarshal(content.Data, target)
 	}
 	if pointer := reflect.ValueOf(target); pointer.Kind() == reflect.Pointer {
 		switch pointer.Elem().Kind() {

@@ -2,6 +2,8 @@ package gearmesh
 
 import (
 	"context"
+	"iter"
+	"strings"
 	"time"
 
 	"gearmesh.invalid/sdk/go/internal/pb"
@@ -84,6 +86,10 @@ func (c *Client) Job(ctx context.Context, id string) (*JobInfo, error) {
 	if err := c.read(ctx, "JobService/GetJob", request, job, ""); err != nil {
 		return nil, err
 	}
+	return jobInfo(job), nil
+}
+
+func jobInfo(job *pb.Job) *JobInfo {
 	return &JobInfo{
 		ID:          job.Id,
 		Function:    job.Function,
@@ -103,7 +109,7 @@ func (c *Client) Job(ctx context.Context, id string) (*JobInfo, error) {
 		DueAt:       timeOf(job.DueAt),
 		StartedAt:   timeOf(job.StartedAt),
 		FinishedAt:  timeOf(job.FinishedAt),
-	}, nil
+	}
 }
 
 // Cancel ends a waiting job at once. The handler of a running job gets a [CancelledError] with the reason, and may still complete
@@ -111,4 +117,90 @@ func (c *Client) Job(ctx context.Context, id string) (*JobInfo, error) {
 func (c *Client) Cancel(ctx context.Context, id, reason string) error {
 	request := &pb.CancelJobRequest{Namespace: c.pool.namespace, JobId: id, Reason: fitText(reason, messageTextMax)}
 	return plain(c.call(ctx, "JobService/CancelJob", request, new(pb.CancelJobResponse), ""))
+}
+
+// JobFilter selects the jobs of [Client.Jobs]. A zero field matches all jobs. Fields other than Function and States need nodes of
+// release 0.3.0 or newer.
+type JobFilter struct {
+	Function  string
+	States    []State
+	Key       string
+	GroupID   string
+	ErrorCode string
+	// Metadata holds pairs that a job must have.
+	Metadata map[string]string
+	// Since and Until limit the time of the end of a job, or of the acceptance of an unfinished one.
+	Since, Until time.Time
+}
+
+func (f JobFilter) request() (*pb.ListJobsRequest, error) {
+	var c converter
+	optional := func(field, text string) *string {
+		if text == "" {
+			return nil
+		}
+		return new(c.text(field, text))
+	}
+	request := &pb.ListJobsRequest{Function: c.text("Function", f.Function)}
+	for _, state := range f.States {
+		wire := pb.JobState(pb.JobState_value["JOB_STATE_"+strings.ToUpper(string(state))])
+		c.need(stateOf(wire) != "", "States", "states such as gearmesh.Failed")
+		request.States = append(request.States, wire)
+	}
+	if f.Key+f.GroupID+f.ErrorCode != "" || len(f.Metadata) > 0 || !f.Since.IsZero() || !f.Until.IsZero() {
+		request = &pb.ListJobsRequest{Filter: &pb.JobFilter{
+			Function:  optional("Function", f.Function),
+			States:    request.States,
+			Key:       optional("Key", f.Key),
+			GroupId:   optional("GroupID", f.GroupID),
+			ErrorCode: optional("ErrorCode", f.ErrorCode),
+			Metadata:  f.Metadata,
+			Since:     timestamp(f.Since),
+			Until:     timestamp(f.Until),
+		}}
+	}
+	if c.err != nil {
+		return nil, newError(ErrInvalidField, "JobFilter.%w", c.err)
+	}
+	return request, nil
+}
+
+// Jobs yields the matching jobs without their logs, oldest first. It reads them page by page, and ends after an error.
+func (c *Client) Jobs(ctx context.Context, filter JobFilter) iter.Seq2[*JobInfo, error] {
+	return func(yield func(*JobInfo, error) bool) {
+		request, err := filter.request()
+		for err == nil {
+			request.Namespace = c.pool.namespace
+			page := new(pb.ListJobsResponse)
+			if err = c.read(ctx, "JobService/ListJobs", request, page, ""); err != nil {
+				break
+			}
+			if request.Filter != nil && !page.Filtered {
+				err = newError(ErrWrongState, "the node runs an older release, which ignores this filter: upgrade all nodes")
+				break
+			}
+			for _, job := range page.Jobs {
+				if !yield(jobInfo(job), nil) {
+					return
+				}
+			}
+			if request.PageToken = page.NextPageToken; request.PageToken == "" {
+				return
+			}
+		}
+		yield(nil, err)
+	}
+}
+
+// Retry queues a failed, cancelled or expired job again, with all its attempts. The error is [ErrWrongState] for another state.
+// After [Error.OutcomeUnknown], read the job before you repeat the call.
+func (c *Client) Retry(ctx context.Context, id string) error {
+	request := &pb.RetryJobRequest{Namespace: c.pool.namespace, JobId: id}
+	return plain(c.call(ctx, "JobService/RetryJob", request, new(pb.RetryJobResponse), ""))
+}
+
+// Delete removes a job and its result. The error is [ErrWrongState] if the job has not ended.
+func (c *Client) Delete(ctx context.Context, id string) error {
+	request := &pb.DeleteJobRequest{Namespace: c.pool.namespace, JobId: id}
+	return plain(c.call(ctx, "JobService/DeleteJob", request, new(pb.DeleteJobResponse), ""))
 }

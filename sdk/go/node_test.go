@@ -33,6 +33,8 @@ type place struct {
 func TestNode(t *testing.T) {
 	node := gearmeshtest.StartNode(t, "--limits-payload-bytes-max", "100000", "--workers-ack-timeout-ms", "120000")
 	for name, test := range map[string]func(*testing.T, place){
+		"manage":      testManage,
+		"rows":        testRowChecks,
 		"options":     testOptions,
 		"events":      testEvents,
 		"failures":    testFailures,

@@ -284,7 +284,10 @@ func (r *route) moveOn(err *Error) {
 	}
 }
 
-// call sends a unary call that is safe to repeat, until a node answers or the time limit has passed.
+// unrepeatable lists the methods that are not sent again after an unknown outcome. A second retry could run a job once more.
+var unrepeatable = map[string]bool{"JobService/RetryJob": true, "JobService/DeleteJob": true}
+
+// call sends a unary call until a node answers or the time limit has passed.
 func (p *pool) call(ctx context.Context, method string, request, response proto.Message) *Error {
 	ctx, cancel := context.WithTimeout(ctx, p.timeout)
 	defer cancel()
@@ -299,7 +302,7 @@ func (p *pool) call(ctx context.Context, method string, request, response proto.
 			return nil
 		}
 		inDoubt = inDoubt || err.OutcomeUnknown
-		if !r.retry(ctx, err) {
+		if !r.retry(ctx, err) || inDoubt && unrepeatable[method] {
 			return err.withOutcome(inDoubt)
 		}
 	}

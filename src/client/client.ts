@@ -105,7 +105,7 @@ export interface StandIn extends Outlet {
   call(path: string, request: unknown): unknown;
 }
 
-type Payload = PayloadInput | PayloadStream | undefined;
+type Payload = PayloadInput | PayloadStream | Blob | undefined;
 
 const TIMEOUT_MS = 30_000;
 const CONNECT_TIMEOUT_MS = 1_000;

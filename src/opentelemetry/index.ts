@@ -36,7 +36,8 @@ const TRACEPARENT = /^[0-9a-f]{2}-([0-9a-f]{32})-([0-9a-f]{16})-([0-9a-f]{2})/;
  * accepted the job, and makes it the `traceparent` of the job. A job that already has a `traceparent` keeps it; its span is then a
  * client span with a link to that context.
  *
- * Attributes: `messaging.system` (`gearmesh`), `messaging.operation.name`, `messaging.operation.type`, `messaging.destination.name`
+ * Attributes: `messaging.system.name` and its former name `messaging.system` (`gearmesh`),
+ * `messaging.operation.name`, `messaging.operation.type`, `messaging.destination.name`
  * (the function), `messaging.message.id` (the job), `gearmesh.namespace`, `gearmesh.job.key`, and after an error `error.type`.
  */
 export function traceSubmissions(): SubmitMiddleware {
@@ -106,6 +107,7 @@ function attributesOf(
   job: Pick<Submission, 'namespace' | 'function' | 'key'>,
 ): Attributes {
   return {
+    'messaging.system.name': 'gearmesh',
     'messaging.system': 'gearmesh',
     'messaging.operation.name': operation,
     'messaging.operation.type': operation,

@@ -60,7 +60,7 @@ export function encodeCheckpoint(value: PayloadInput): Checkpoint {
   let encoded: EncodedPayload;
   try {
     if (value === undefined) throw new TypeError('it is undefined');
-    encoded = ownPayload(value);
+    encoded = ownPayload(value, undefined, 'checkpoint');
   } catch (error) {
     const message = `the checkpoint cannot be encoded: ${asError(error).message}`;
     throw new UnsendableError('INVALID_CHECKPOINT', message, error);

@@ -5,11 +5,11 @@ import { warnOfUnknown, warnOnce } from '../client/common/known-options.js';
 import {
   bytesOf,
   type EncodedPayload,
-  isStream,
   ownPayload,
   type PayloadInput,
   type PayloadStream,
-  STREAM_TYPE,
+  streamType,
+  toStream,
 } from '../client/common/payload.js';
 import type { Cursor } from '../client/connection/endpoints.js';
 import { toDuration } from '../client/jobs/convert.js';
@@ -226,8 +226,10 @@ export class Running implements JobContext {
       const { resultContentType: type } = this;
       if (type !== undefined && typeof type !== 'string')
         throw new TypeError('resultContentType must be a string');
-      if (isStream(result)) return this.#readStream(result).then((read) => this.#completed(read));
-      content = ownPayload(result, type);
+      const stream = toStream(result);
+      if (stream !== null)
+        return this.#readStream(stream, type ?? streamType(result)).then((read) => this.#completed(read));
+      content = ownPayload(result as PayloadInput, type, 'result');
     } catch (error) {
       throw invalidResult(error);
     }
@@ -272,8 +274,7 @@ export class Running implements JobContext {
     return { source: bytesSource(bytes), contentType };
   }
 
-  async #readStream(stream: PayloadStream): Promise<EncodedPayload | LargeResult> {
-    const contentType = this.resultContentType ?? STREAM_TYPE;
+  async #readStream(stream: PayloadStream, contentType: string): Promise<EncodedPayload | LargeResult> {
     const content = await toBytesOrSource(withReadableErrors(stream), this.#host.payloadBytesMax, {
       signal: this.#inactiveSignal(),
     });

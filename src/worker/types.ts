@@ -89,7 +89,7 @@ type ResultOf<Fn> = [Fn] extends [string]
     : HandlerResult;
 
 // biome-ignore lint/suspicious/noConfusingVoidType: a handler without a result need not say `return undefined`
-type HandlerResult = PayloadInput | PayloadStream | undefined | void;
+type HandlerResult = PayloadInput | PayloadStream | Blob | undefined | void;
 
 export interface StopOptions {
   /** Time for running jobs to finish, milliseconds. Then they are aborted and returned to their queues. Default 30,000; 0: at once. */

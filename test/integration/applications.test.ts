@@ -238,6 +238,7 @@ it('one trace leads from a request through the attempts of a job to the job that
     'undefined > request',
   ]);
   const attributes = (operation: string) => ({
+    [conventions.ATTR_MESSAGING_SYSTEM_NAME]: 'gearmesh',
     [conventions.ATTR_MESSAGING_SYSTEM]: 'gearmesh',
     [conventions.ATTR_MESSAGING_OPERATION_NAME]: operation,
     [conventions.ATTR_MESSAGING_OPERATION_TYPE]: operation,

@@ -52,7 +52,7 @@ func Submissions(provider trace.TracerProvider) gearmesh.SubmitMiddleware {
 				}
 				if result.Err != nil {
 					recordFailure(span, result.Err)
-				} else {
+				} else if result.ID != "" {
 					span.SetAttributes(messageID.String(result.ID))
 				}
 				span.End()
@@ -104,6 +104,7 @@ func tracerOf(provider trace.TracerProvider) trace.Tracer {
 
 func attributes(operation, namespace, function, key string) trace.SpanStartOption {
 	pairs := []attribute.KeyValue{
+		attribute.String("messaging.system.name", "gearmesh"),
 		attribute.String("messaging.system", "gearmesh"),
 		attribute.String("messaging.operation.name", operation),
 		attribute.String("messaging.operation.type", operation),

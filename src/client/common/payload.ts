@@ -1,4 +1,5 @@
 import { isAnyArrayBuffer, isDataView, isUint8Array } from 'node:util/types';
+import { LossError, stringify } from './json.js';
 
 /** Payload or result of a job. Bytes and strings are sent as they are, other values as JSON. */
 export type PayloadInput = Uint8Array | ArrayBuffer | DataView | string | JsonValue | JsonObject;
@@ -45,23 +46,34 @@ export interface EncodedPayload {
 /**
  * Encodes a value. The media type is `application/octet-stream` for bytes, `text/plain; charset=utf-8` for
  * strings, `application/json` for other values, and '' for `undefined`, which has no bytes. `contentType` overrides
- * the media type, not the encoding. Throws TypeError if the value cannot be written as JSON.
+ * the media type, not the encoding. Throws TypeError if the value cannot be written without a loss; `name` begins the path in its
+ * message.
  */
-export function encodePayload(value: PayloadInput | undefined, contentType?: string): EncodedPayload {
+export function encodePayload(
+  value: PayloadInput | undefined,
+  contentType?: string,
+  name = 'payload',
+): EncodedPayload {
   if (value === undefined) return { bytes: EMPTY, contentType: contentType ?? '' };
   if (typeof value === 'string') {
+    if (/\p{Cs}/u.test(value))
+      throw new LossError(name, 'the text contains half of a character; pass text.toWellFormed()');
     return { bytes: encoder.encode(value), contentType: contentType ?? TEXT_TYPE };
   }
   const bytes = bytesOf(value);
   if (bytes !== null) return { bytes, contentType: contentType ?? BYTES_TYPE };
-  const json = JSON.stringify(value) as string | undefined;
+  const json = stringify(name, value);
   if (json === undefined) throw new TypeError(`a ${typeof value} cannot be a payload`);
   return { bytes: encoder.encode(json), contentType: contentType ?? JSON_TYPE };
 }
 
 /** As `encodePayload`, but never shares memory with the value, so that the caller may reuse its buffer. */
-export function ownPayload(value: PayloadInput | undefined, contentType?: string): EncodedPayload {
-  const encoded = encodePayload(value, contentType);
+export function ownPayload(
+  value: PayloadInput | undefined,
+  contentType?: string,
+  name?: string,
+): EncodedPayload {
+  const encoded = encodePayload(value, contentType, name);
   return bytesOf(value) === null ? encoded : { ...encoded, bytes: Buffer.from(encoded.bytes) };
 }
 
@@ -78,8 +90,16 @@ export function isStream(value: unknown): value is PayloadStream {
   return typeof value === 'object' && value !== null && Symbol.asyncIterator in value;
 }
 
-/** Media type of streams. */
-export const STREAM_TYPE = BYTES_TYPE;
+/** Returns the content of a stream, `Blob` or `File`; null for other values. */
+export function toStream(value: unknown): PayloadStream | null {
+  if (isStream(value)) return value;
+  return value instanceof Blob ? () => value.stream() : null;
+}
+
+/** Media type of a value that `toStream` accepts. */
+export function streamType(value: unknown): string {
+  return (value instanceof Blob && value.type) || BYTES_TYPE;
+}
 
 /** Decodes bytes as UTF-8. */
 export function decodeText(bytes: Uint8Array): string {

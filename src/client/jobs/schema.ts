@@ -1,5 +1,7 @@
 /** Writes the input or result of a definition as JSON, and checks it with a schema. */
+
 import { type FieldViolation, GearmeshError } from '../common/errors.js';
+import { LossError, rejectRounded, stringify } from '../common/json.js';
 
 /** A schema of any library that implements Standard Schema 1 (standardschema.dev), such as zod, valibot or arktype. */
 export interface Schema<Input = unknown, Output = Input> {
@@ -20,7 +22,7 @@ interface Issue {
   readonly path?: readonly (PropertyKey | { readonly key: PropertyKey })[] | undefined;
 }
 
-/** Type of a value after `JSON.stringify` and `JSON.parse`: a `Date` becomes a string, and a map or set an empty object. */
+/** Type of a value after `JSON.stringify` and `JSON.parse`: a `Date` becomes a string. A map or set is rejected when it is sent. */
 export type Json<T> = unknown extends T
   ? T
   : // biome-ignore lint/suspicious/noConfusingVoidType: the result of a handler may be declared as void
@@ -107,14 +109,20 @@ export class MismatchError extends GearmeshError {
 export function writeJson(fn: string, part: Part, value: unknown): string | undefined {
   if (value === undefined) return undefined;
   try {
-    if (value instanceof Promise) throw new TypeError('it is a promise; await it first');
-    const text = JSON.stringify(value) as string | undefined;
+    const text = stringify(part, value);
     if (text === undefined) throw new TypeError(`it is a ${typeof value}`);
     return text;
   } catch (cause) {
-    const description = `cannot be written as JSON: ${(cause as Error).message}`;
-    throw new MismatchError(fn, [{ field: part, description }], cause);
+    throw mismatchOf(fn, part, cause);
   }
+}
+
+function mismatchOf(fn: string, part: Part, cause: unknown): MismatchError {
+  const { field, description } =
+    cause instanceof LossError
+      ? cause
+      : { field: part, description: `cannot be written as JSON: ${(cause as Error).message}` };
+  return new MismatchError(fn, [{ field, description }], cause);
 }
 
 /**
@@ -138,10 +146,19 @@ export function readJson(
       cause,
     );
   }
-  if (schema === undefined) return value;
+  // The check follows the schema, which may drop a field that the application does not use.
+  const exact = (parsed: unknown): unknown => {
+    try {
+      if (text && original === undefined) rejectRounded(part, parsed, text);
+      return parsed;
+    } catch (cause) {
+      throw mismatchOf(fn, part, cause);
+    }
+  };
+  if (schema === undefined) return exact(value);
   const validated = schema['~standard'].validate(value);
   const output = ({ value: parsed, issues }: Validated): unknown => {
-    if (!issues) return parsed;
+    if (!issues) return exact(parsed);
     throw new MismatchError(
       fn,
       issues.map((issue) => violationOf(part, issue, original)),

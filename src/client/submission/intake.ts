@@ -7,7 +7,7 @@ import {
   rejectUnknown,
   warnOfUnknown,
 } from '../common/known-options.js';
-import { bytesOf, isStream, type PayloadInput, type PayloadStream, STREAM_TYPE } from '../common/payload.js';
+import { bytesOf, type PayloadInput, type PayloadStream, streamType, toStream } from '../common/payload.js';
 import type { CallOptions, JobOptions, SubmitOptions, SubmitResult } from '../common/types.js';
 import { converted, invalidValue, toSpec } from '../jobs/convert.js';
 import { functionName, type InputOf, isDefinition, type JobDefinition } from '../jobs/definition.js';
@@ -215,7 +215,8 @@ export class Intake {
     const id = job.id ?? this.#host.ids.next();
     if (!isDefinition(job.function)) {
       warnOfUnknown('client.submitMany', job, JOB_INPUT);
-      if (isStream(job.payload)) throw new TypeError(`jobs[${index}].payload: a stream needs submit or run`);
+      if (toStream(job.payload) !== null)
+        throw new TypeError(`jobs[${index}].payload: a stream needs submit or run`);
       return specOf(id, job.function, job.payload as PayloadInput, job);
     }
     rejectUnknown(`jobs[${index}]`, job, JOB_INPUT);
@@ -305,8 +306,9 @@ export function specOf(
   options: JobOptions,
 ): JobSpec {
   try {
-    if (!isStream(payload)) return withRules(toSpec(id, fn, payload, options), options);
-    const contentType = options.contentType ?? STREAM_TYPE;
+    if (toStream(payload) === null)
+      return withRules(toSpec(id, fn, payload as PayloadInput, options), options);
+    const contentType = options.contentType ?? streamType(payload);
     return withRules(toSpec(id, fn, NO_BYTES, { ...options, contentType }), options);
   } catch (cause) {
     throw invalidValue(cause);
@@ -314,7 +316,7 @@ export function specOf(
 }
 
 function streamOf(fn: string | JobDefinition, payload: unknown): PayloadStream | null {
-  return isStream(payload) && !isDefinition(fn) ? payload : null;
+  return isDefinition(fn) ? null : toStream(payload);
 }
 
 function outlineOf(fn: string | JobDefinition, { groupId, after }: JobOptions): Outline {

@@ -2,6 +2,7 @@
  * The checks of a node that depend on neither its state nor its settings. A node sees a row of the outbox only after the commit, when
  * its caller is gone. `test/unit/outbox/row-limits.test.ts` compares them with those of the node.
  */
+import { Attempts } from '../../../proto/gen/gearmesh/v1/common.js';
 import { type JobSpec, UniqueScope } from '../../../proto/gen/gearmesh/v1/job.js';
 import type { Duration } from '../../../proto/gen/google/protobuf/duration.js';
 
@@ -61,7 +62,8 @@ export function checkLimits(spec: JobSpec): void {
     const initialMs = checkDuration('retry.initialBackoffMs', retry.initialBackoff);
     const maxMs = checkDuration('retry.maxBackoffMs', retry.maxBackoff);
     need(maxMs === 0 || maxMs >= initialMs, 'retry.maxBackoffMs', 'at least initialBackoffMs');
-    checkRange('retry.maxAttempts', retry.maxAttempts, 0, 10_000);
+    if (retry.maxAttempts !== Attempts.AT_MOST_ONCE)
+      checkRange('retry.maxAttempts', retry.maxAttempts, 0, 10_000);
     if (retry.multiplier !== 0) checkRange('retry.multiplier', retry.multiplier, 1, 1_000);
     checkRange('retry.jitter', retry.jitter ?? 0, 0, 1);
   }

@@ -82,8 +82,14 @@ it('an HTTP worker returns the job only before its work', async () => {
   }
 });
 
-it('a Gearman worker that leaves fails the job only if it has grabbed it', async () => {
-  const { jobId } = await client.submit('php', '', parseOptions(JSON.stringify({ retry, longRetry: true })));
+it('a Gearman worker that leaves fails the job of an outbox row only if it has grabbed it', async () => {
+  const row: (string | null)[] = [];
+  await client.submitInTransaction(
+    { query: async (_, values) => row.push(...values) },
+    defineJob<number>('php', { retry }),
+    1,
+  );
+  const { jobId } = await client.submit('php', '', parseOptions(row.at(-1)!));
   for (const state of ['queued', 'failed']) {
     const worker = await RawGearman.open(cluster.node('n1').gearman);
     await worker.send('CAN_DO', 'php').send('PRE_SLEEP').expect('NOOP');

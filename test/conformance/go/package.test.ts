@@ -20,6 +20,7 @@ const SDK = join(ROOT, 'sdk/go');
 const PAGE = readFileSync(join(ROOT, 'docs/using/go.md'), 'utf8');
 const IMPORTS = [
   'context',
+  'database/sql',
   'errors',
   'fmt',
   'log',
@@ -79,7 +80,7 @@ describe.skipIf(!REQUIRED && !hasGo()).concurrent('the Go SDK', () => {
     }
 
     // One test binary runs the further examples and the tests of the page.
-    const tests = blocks.filter((block) => block.startsWith('func Test'));
+    const tests = blocks.filter((block) => block.startsWith('func '));
     const steps = blocks.filter((block) => !tests.includes(block)).map((block) => `{\n${block}\n}`);
     const more = `func more(ctx context.Context, client *gearmesh.Client, worker *gearmesh.Worker) {\n${steps.join('\n')}\n}`;
     writeFileSync(join(project, 'main.go'), main.replace('\t}()', '\t\tmore(ctx, client, worker)\n$&'));

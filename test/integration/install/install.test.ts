@@ -18,6 +18,7 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join, relative, sep } from 'node:path';
+import { buildSync } from 'esbuild';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { freeDevPort } from '../../support/ports.js';
 import { ENTRY, ROOT } from '../../support/root.js';
@@ -42,6 +43,23 @@ const HAS_REGISTRY =
   process.env.CI === 'true' ||
   spawnSync('npm', ['view', '@grpc/grpc-js', 'version', '--fetch-retries=0', '--fetch-timeout=10000'])
     .status === 0;
+
+const JEST_TEST = `
+const { defineJob } = require('gearmesh/client');
+const { startNode } = require('gearmesh/testing');
+const { Worker } = require('gearmesh/worker');
+
+test('runs jobs', async () => {
+  const node = await startNode();
+  const read = defineJob('read', { retry: { maxAttempts: 1 } });
+  const worker = node.worker().handle(read, (job) => require('node:fs/promises').readFile(job.input.path, 'utf8'));
+  expect(worker).toBeInstanceOf(Worker);
+  await worker.start();
+  expect(await node.client.run(read, structuredClone({ path: __filename })).result).toContain('runs jobs');
+  await expect(node.client.run(read, { path: 'missing' }).result).rejects.toMatchObject({ errorCode: 'ENOENT' });
+  await node.stop();
+}, 120_000);
+`;
 
 let directory: string;
 let tarball: string;
@@ -123,6 +141,25 @@ function toolsWork(folder: string): void {
   expect(run(process.execPath, ['tools.js'], folder, { FORCE_COLOR: undefined })).toBe('3 7 11\n');
 }
 
+/** Installs a package outside the projects, and returns its folder. */
+function tool(name: string, version: string): string {
+  const folder = project('tools');
+  run(
+    'npm',
+    [
+      'install',
+      '--prefix',
+      folder,
+      '--prefer-offline',
+      '--ignore-scripts',
+      '--no-audit',
+      `${name}@${version}`,
+    ],
+    folder,
+  );
+  return join(folder, 'node_modules', name);
+}
+
 function filesOf(folder: string): string[] {
   return readdirSync(folder, { recursive: true, withFileTypes: true })
     .filter((entry) => entry.isFile())
@@ -152,6 +189,32 @@ describe.skipIf(!HAS_REGISTRY)('the package (tested only if an npm registry is r
   it('works in a project in CommonJS, from the tarball', async () => {
     await works(project('commonjs', 'commonjs'));
     toolsWork(project('commonjs', 'commonjs'));
+  });
+
+  it('works in bundles of both formats, and in Bun', async () => {
+    const folder = project('module', 'module');
+    const source = join(folder, 'bundled.ts');
+    cpSync(join(ROOT, 'test/integration/install/bundled.ts'), source);
+    const commands = (['esm', 'cjs'] as const).map((format) => {
+      const outfile = join(project('bundles'), format === 'esm' ? 'app.mjs' : 'app.cjs');
+      const options = { bundle: true, minify: true, platform: 'node', format, outfile } as const;
+      expect(buildSync({ entryPoints: [source], ...options }).warnings).toEqual([]);
+      return [process.execPath, outfile];
+    });
+    if (process.platform === 'linux' && process.arch === 'x64')
+      commands.push([join(tool('@oven/bun-linux-x64', '1.5.0'), 'bin/bun'), source]);
+    await withServer('npx gearmesh', folder, (endpoint) => {
+      const environment = { GEARMESH_ENDPOINT: endpoint, DO_NOT_TRACK: '1' };
+      for (const [program, ...args] of commands)
+        expect(run(program!, args, folder, environment)).toBe('1000000 NON_RETRYABLE\n');
+    });
+  });
+
+  it('works in Jest without a configuration', () => {
+    const folder = project('commonjs', 'commonjs');
+    writeFileSync(join(folder, 'jobs.test.js'), JEST_TEST);
+    const jest = join(tool('jest', '30.5.2'), 'bin/jest.js');
+    expect(run(process.execPath, [jest, '--forceExit'], folder)).toContain('1 passed');
   });
 
   it('works as the tutorial shows', { timeout: 200_000 }, () =>
@@ -204,6 +267,7 @@ describe.skipIf(!HAS_REGISTRY)('the package (tested only if an npm registry is r
       'deploy',
       'dist/THIRD-PARTY-LICENSES',
       ...[
+        'dist/bundlers',
         'dist/commonjs',
         'dist/dashboard',
         'dist/gearmesh.mjs',

@@ -96,7 +96,7 @@ describe('input', () => {
     await expect(client.submit(dated, { at: new Date() })).rejects.toThrow('JSON turns a Date into a string');
     const any = defineJob<unknown>('f');
     await expect(client.submit(any, { n: 1n })).rejects.toMatchObject(
-      invalid('f: input: cannot be written as JSON'),
+      invalid('f: input.n: cannot be written as JSON'),
     );
     await expect(client.submit(any, Promise.resolve(1))).rejects.toThrow('await it first');
   });

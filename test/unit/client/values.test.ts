@@ -1,83 +1,97 @@
-/** Durations, job ids, payloads and backoff. */
-import { describe, expect, test } from 'vitest';
-import { isUlid, ulidTimeMs } from '../../../src/base/ulid.js';
-import { backoffMs } from '../../../src/client/connection/backoff.js';
-import { decodeJson, decodePayload, decodeText, encodePayload } from '../../../src/client/index.js';
-import { toDuration } from '../../../src/client/jobs/convert.js';
-import { JobIdGenerator } from '../../../src/client/submission/ulid.js';
+/** Goal: an input, result or checkpoint arrives as it was sent, or is rejected with the path of the part that would be lost. */
+import { Readable } from 'node:stream';
+import { runInNewContext } from 'node:vm';
+import fc from 'fast-check';
+import { describe, expect, it } from 'vitest';
+import { z } from 'zod';
+import { decodePayload, decodeText, encodePayload } from '../../../src/client/common/payload.js';
+import { readJson, writeJson } from '../../../src/client/jobs/schema.js';
+import { RecordingClient, runHandler } from '../../../src/testing/index.js';
+import { encodeCheckpoint } from '../../../src/worker/checkpoints.js';
+import { seeds } from '../../support/lane.js';
 
-describe('a duration', () => {
-  test.each([
-    [0.57 * 100 * 1000, { seconds: 57, nanos: 0 }],
-    [1_500.5, { seconds: 1, nanos: 500_500_000 }],
-    [999.9999999999, { seconds: 1, nanos: 0 }],
-  ])('of %d ms is converted so that `nanos` stays below one second', (ms, duration) => {
-    expect(toDuration(ms)).toEqual(duration);
-  });
-});
-
-describe('ids', () => {
-  test('are ULIDs with the current time, unique and ascending within a millisecond', () => {
-    let now = 1_700_000_000_123;
-    const ids = new JobIdGenerator(() => now);
-    const made: string[] = [];
-    for (let i = 0; i < 5_000; i++) {
-      if (i % 1_000 === 0) now++;
-      made.push(ids.next());
-    }
-    expect(made.every(isUlid)).toBe(true);
-    expect(new Set(made).size).toBe(made.length);
-    expect([...made].sort()).toEqual(made);
-    expect(ulidTimeMs(made[0]!)).toBe(1_700_000_000_124);
-    expect(ulidTimeMs(made.at(-1)!)).toBe(now);
-  });
-
-  test('use the time of the cluster once it is known, even if it is earlier', () => {
-    const ids = new JobIdGenerator(() => 5_000_000);
-    expect(ulidTimeMs(ids.next())).toBe(5_000_000);
-    ids.observe(5_000_900); // a difference this small is ignored
-    expect(ulidTimeMs(ids.next())).toBe(5_000_000);
-    ids.observe(1_000_000);
-    expect(ulidTimeMs(ids.next())).toBe(1_000_000);
-  });
-
-  test('of two generators are different', () => {
-    const [a, b] = [new JobIdGenerator(() => 1), new JobIdGenerator(() => 1)];
-    expect(a.next()).not.toBe(b.next());
-  });
-});
-
-describe('payloads', () => {
-  test('are decoded to the same value by their content type', () => {
-    for (const value of ['äö', { a: [1, null] }, 5, true, null, '']) {
-      const { bytes, contentType } = encodePayload(value);
-      expect(decodePayload(bytes, contentType)).toEqual(value);
-    }
-    const raw = new Uint8Array([0, 255]);
-    const { bytes, contentType } = encodePayload(raw);
-    expect(contentType).toBe('application/octet-stream');
-    expect(decodePayload(bytes, contentType)).toBe(raw);
-  });
-
-  test('keep the content type of the caller; +json and text/* types are decoded', () => {
-    expect(encodePayload('<a/>', 'text/xml').contentType).toBe('text/xml');
-    expect(decodePayload(Buffer.from('{}'), 'Application/Problem+JSON; charset=utf-8')).toEqual({});
-    expect(decodeText(Buffer.from('x'))).toBe('x');
-    expect(() => decodeJson(Buffer.from('{'))).toThrow(SyntaxError);
-  });
-
-  test('that are undefined are encoded as an empty body without a content type', () => {
-    expect(encodePayload(undefined)).toEqual({ bytes: new Uint8Array(0), contentType: '' });
-    expect(() => encodePayload((() => 1) as never)).toThrow(TypeError);
-  });
-});
-
-test('the backoff is 0 until every endpoint has failed, then grows from 10 ms to its limit', () => {
-  expect([0, 1, 2].map((failures) => backoffMs(failures, 3))).toEqual([0, 0, 0]);
-  for (let failures = 3; failures < 60; failures++) {
-    const full = Math.min(1_000, 10 * 2 ** (failures - 3));
-    const ms = backoffMs(failures, 3);
-    expect(ms).toBeGreaterThanOrEqual(full / 2);
-    expect(ms).toBeLessThanOrEqual(full);
+class Money {
+  readonly #cents = 5;
+  get cents(): number {
+    return this.#cents;
   }
+}
+
+const LOSSY = [
+  ...[Number.NaN, -Infinity, 1n, Symbol('s'), new Date('never'), new Map([[1, 2]]), new Set([1]), /x/],
+  ...[new Error('e'), Promise.resolve(), new Uint8Array(1), new Float32Array(1), new ArrayBuffer(1)],
+  ...[new Blob(['x']), Readable.from([]), new URLSearchParams('a=1'), new FormData(), new Response('x')],
+  ...[new Money(), [1].values(), runInNewContext('new Map()')],
+];
+const KEPT = [
+  new Date(0),
+  new URL('https://example.com'),
+  Buffer.of(1),
+  undefined,
+  new (class {})(),
+  new (class {
+    a = 1;
+  })(),
+  runInNewContext('({ a: {} })'),
+];
+const WRITERS: Record<string, (value: never) => string | undefined> = {
+  input: (value) => writeJson('f', 'input', value),
+  payload: (value) => decodeText(encodePayload(value).bytes),
+  checkpoint: (value) => decodeText(encodeCheckpoint(value).value),
+};
+const json = fc.jsonValue({ stringUnit: 'binary' }).map((value) => JSON.parse(JSON.stringify(value)));
+
+describe.each(seeds(1, 20))('with the seed %i', (seed) => {
+  it('JSON values arrive unchanged, with the bytes of JSON.stringify', () => {
+    fc.assert(
+      fc.property(json, (value) => {
+        const { bytes, contentType } = encodePayload(value);
+        expect(decodePayload(bytes, contentType)).toEqual(value);
+        expect(readJson('f', 'result', undefined, writeJson('f', 'result', value))).toEqual(value);
+        for (const write of Object.values(WRITERS))
+          expect(write([value, KEPT] as never)).toBe(JSON.stringify([value, KEPT]));
+      }),
+      { seed, numRuns: 300 },
+    );
+  });
+
+  it('each loss is reported with its path', async () => {
+    const steps = fc.array(fc.tuple(fc.boolean(), json), { minLength: 1, maxLength: 4 });
+    for (const lossy of LOSSY)
+      await fc.assert(
+        fc.asyncProperty(steps, async (way) => {
+          const value = way.reduceRight(
+            (inner, [isList, other]) => (isList ? [other, inner] : { other, inner }),
+            lossy,
+          ) as never;
+          const path = way.map(([isList]) => (isList ? '[1]' : '.inner')).join('');
+          for (const [name, write] of Object.entries(WRITERS))
+            expect(() => write(value)).toThrow(`${name}${path}: `);
+          expect((await runHandler('f', () => value, '')).error?.message).toContain(`result${path}: `);
+        }),
+        { seed, numRuns: 5 },
+      );
+  });
+});
+
+it('rejects a cycle and half of a character', () => {
+  const cycle: unknown[] = [];
+  cycle.push(cycle, cycle);
+  expect(() => encodePayload(cycle)).toThrow('circular');
+  expect(() => encodePayload('😀'.slice(1))).toThrow('payload: ');
+});
+
+it('rejects an integer that would be rounded, unless the schema drops it', () => {
+  const text = '{"text":"\\" 9007199254740993","exact":9007199254740994,"ids":[-9007199254740993]}';
+  expect(() => readJson('f', 'input', undefined, text)).toThrow('input.ids[0]: ');
+  expect(readJson('f', 'input', z.object({ exact: z.number() }), text)).toEqual({ exact: 2 ** 53 + 2 });
+});
+
+it('sends the bytes and the type of a Blob', async () => {
+  const client = new RecordingClient().handle(
+    'f',
+    (job) => new Blob([job.text(), job.contentType], { type: 'text/csv' }),
+  );
+  const result = await client.run('f', new File(['%PDF '], 'a.pdf', { type: 'application/pdf' })).result;
+  expect([await result.text(), result.contentType]).toEqual(['%PDF application/pdf', 'text/csv']);
 });

@@ -1,0 +1,55 @@
+// Writes the SDK for loaders that cannot use its ES modules as they are. The conditions in package.json select a format.
+import { cpSync, mkdirSync, writeFileSync } from 'node:fs';
+import { join, relative } from 'node:path';
+import { build } from 'esbuild';
+import { reachable } from './bundle-contents.mjs';
+
+const ENTRIES = ['client', 'worker', 'opentelemetry', 'testing'];
+
+export async function writeSdkFormats(dist) {
+  await writeCommonJs(dist);
+  writeBundlerEntries(join(dist, 'bundlers'));
+}
+
+/**
+ * The modules are for loaders such as Jest. Node.js itself loads the ES modules also for `require`, so a program has one copy of each
+ * class. TypeScript needs the declarations, because it assumes that `require` cannot load a package of the type "module".
+ */
+async function writeCommonJs(dist) {
+  const outdir = join(dist, 'commonjs');
+  const filesOf = (index) => reachable(ENTRIES.map((name) => join(dist, 'src', name, index))).files;
+  for (const file of filesOf('index.d.ts')) cpSync(file, join(outdir, relative(dist, file)));
+  writeFileSync(join(outdir, 'package.json'), '{ "type": "commonjs" }\n');
+  const { outputFiles } = await build({
+    entryPoints: filesOf('index.js'),
+    outbase: dist,
+    outdir,
+    format: 'cjs',
+    platform: 'node',
+    define: { 'import.meta.url': 'URL_OF_ES_MODULE' },
+    write: false,
+  });
+  for (const { path, text } of outputFiles) {
+    const original = JSON.stringify(relative(path, join(dist, relative(outdir, path))));
+    const url = `require("node:url").pathToFileURL(require("node:path").join(__filename, ${original}))`;
+    mkdirSync(join(path, '..'), { recursive: true });
+    writeFileSync(path, text.replaceAll('URL_OF_ES_MODULE', url));
+  }
+}
+
+/**
+ * grpc-js calls `require` for modules of Node.js, and an ES bundle of esbuild has no such function. These entries provide a global one
+ * while grpc-js is loaded.
+ */
+function writeBundlerEntries(folder) {
+  mkdirSync(folder, { recursive: true });
+  const write = (name, ...lines) => writeFileSync(join(folder, name), `${lines.join('\n')}\n`);
+  write(
+    'load-grpc.cjs',
+    "const isMissing = !('require' in globalThis);",
+    'if (isMissing) globalThis.require = process.getBuiltinModule;',
+    "try { require('@grpc/grpc-js'); } finally { if (isMissing) delete globalThis.require; }",
+  );
+  for (const name of ENTRIES)
+    write(`${name}.js`, "import './load-grpc.cjs';", `export * from '../src/${name}/index.js';`);
+}

@@ -1,0 +1,84 @@
+package gearmesh
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"math"
+	"math/big"
+	"math/rand"
+	"reflect"
+	"strings"
+	"testing"
+	"testing/quick"
+	"time"
+
+	"gearmesh.invalid/sdk/go/internal/pb"
+)
+
+func arrives[T any](value T) bool {
+	var got T
+	content, err := encode(value)
+	return err == nil && decode(content, &got) == nil && reflect.DeepEqual(got, value)
+}
+
+func check(t *testing.T, property any) {
+	t.Helper()
+	if err := quick.Check(property, &quick.Config{Rand: rand.New(rand.NewSource(1))}); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestValuesArriveWithTheBytesOfEncodingJSON(t *testing.T) {
+	type order struct {
+		ID    uint64
+		Price *float64
+		Text  string
+		File  []byte
+		Set   map[int8]struct{}
+	}
+	check(t, func(value order) bool {
+		content, _ := encode(value)
+		plain, _ := json.Marshal(value)
+		return arrives(value) && bytes.Equal(content.Data, plain)
+	})
+	check(t, func(id int64, small int32) bool {
+		id = id | 1<<60 | 1
+		id &^= 1 << 59
+		loose := map[string]any{"ids": []any{id, float64(small), nil}, "id": id}
+		return arrives(loose) && arrives(struct{ Any any }{id}) && arrives(struct{ Sum big.Int }{*big.NewInt(id)}) &&
+			arrives(time.Unix(int64(small), 5).UTC())
+	})
+}
+
+func TestALossIsReportedWithItsPath(t *testing.T) {
+	for _, lossy := range []any{"\xff", math.NaN(), math.Inf(1), errors.New("e"), struct{ id int }{1}, bytes.NewBufferString("x"), 1i} {
+		check(t, func(way [4]uint8) bool {
+			value, path := lossy, ""
+			for _, step := range way {
+				value = []any{[]any{1, value}, map[string]any{"k": value}, &struct{ F any }{value}}[step%3]
+				path = []string{"[1]", `["k"]`, ".F"}[step%3] + path
+			}
+			_, err := encode(value)
+			return err != nil && strings.HasPrefix(err.Error(), strings.TrimPrefix(path, ".")+": ")
+		})
+	}
+	cycle := map[string]any{}
+	cycle["a"], cycle["b"] = cycle, cycle
+	if _, err := encode(cycle); err == nil {
+		t.Fatal("a cycle was accepted")
+	}
+}
+
+func TestAFailureNeverBecomesAnotherOutcome(t *testing.T) {
+	for err, retryable := range map[error]bool{
+		RetryAfter(time.Second, nil):                       true,
+		Permanent(nil):                                     false,
+		Permanent(ErrRelease):                              false,
+		errors.Join(Snooze(0), Permanent(errors.New("e"))): false,
+	} {
+		if got := outcomeOf(err, nil, false); got.Kind != pb.OutcomeKind_OUTCOME_KIND_FAIL || got.Retryable != retryable {
+			t.Errorf("%v: %v", err, got)
+		}
+	}
+}
