@@ -77,6 +77,7 @@ def _links(parent: TraceContext) -> list[trace.Link]:
 
 def _attributes(operation: str, job: Submission | Context) -> dict[str, str]:
     return {
+        "messaging.system.name": "gearmesh",
         "messaging.system": "gearmesh",
         "messaging.operation.name": operation,
         "messaging.operation.type": operation,
