@@ -124,6 +124,7 @@ describe.skipIf(lacks())('stops and crashes (tested only as root)', () => {
         finishes: sh('echo >began; until [ -e go ]; do sleep 0.02; done; printf finished'),
         brief: sh(stubborn, { 'stop-after': '100ms' }),
         endless: sh(stubborn),
+        charge: sh(stubborn),
       },
       { 'stop-after': '10m', 'kill-after': '100ms' },
     );
@@ -133,6 +134,8 @@ describe.skipIf(lacks())('stops and crashes (tested only as root)', () => {
     const stateOf = async (id: string): Promise<string> => (await at.client.get(id)).state;
     const [brief, endless] = [await submit('brief'), await submit('endless')];
     const pids = [...(await host.lines('brief')), ...(await host.lines('endless'))];
+    const charge = await at.client.submit('charge', '', { retry: { atMostOnce: true } });
+    await host.lines('charge');
     await host.lines('began');
     const own = childrenOf(host.pid);
     host.signal('SIGTERM');
@@ -144,6 +147,10 @@ describe.skipIf(lacks())('stops and crashes (tested only as root)', () => {
     host.signal('SIGTERM');
     expect(await host.exited).toBe(0);
     expect([await stateOf(endless), await stateOf(late)]).toEqual(['queued', 'queued']);
+    expect(await at.client.get(charge.jobId)).toMatchObject({
+      state: 'failed',
+      error: { code: 'INTERRUPTED' },
+    });
     expect([...own.filter(isAlive), ...runFolders(host)]).toEqual([]);
   });
 

@@ -90,10 +90,15 @@ describe('jobs', () => {
   test('outcomes of one turn and the resulting credit are sent in one frame', async () => {
     const worker = make({ concurrency: 3 });
     const gates = new Map([1, 2, 3].map((token) => [token, gate<string>()]));
-    worker.handle('f', (_job, ctx) => gates.get(ctx.leaseToken)!.promise);
+    const last = gate<string>();
+    worker.handle('f', (_job, ctx) => {
+      if (ctx.leaseToken === 3) last.open('started');
+      return gates.get(ctx.leaseToken)!.promise;
+    });
     const node = await attached(worker);
     node.send({ assignments: [1, 2, 3].map((token) => assignment(token)) });
     expect((await node.next()).acks).toEqual([1, 2, 3]);
+    await last.promise;
     gates.get(1)!.open('one');
     gates.get(3)!.open('three');
     const frame = await node.next();
