@@ -80,6 +80,7 @@ function adviceFor({ function: fn, key, held }: JobInfo, command: Formats['comma
     'queue-paused': `; to resume it: ${command({ name: 'queues resume', args: [fn] })}`,
     restored: `; to resume all such queues: ${command({ name: 'queues resume', flags: { restored: true } })}`,
     'key-paused': `; to end the pause: ${command({ name: 'queues key', args: [fn, key], flags: { resume: true } })}`,
+    'shared-paused': `; to end the pause: ${command({ name: 'limits set', args: [held?.sharedLimit ?? ''], flags: { resume: true } })}`,
     'key-failed': `: ${command({ name: 'jobs retry', args: [held?.blockedBy ?? ''] })}`,
   };
 }

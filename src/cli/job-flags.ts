@@ -2,13 +2,14 @@ import type { Complete } from '../base/fields.js';
 import type { JobOptions, JobRules, Priority, RetryPolicy } from '../client/index.js';
 import type { CliCommand } from './command.js';
 import { addRetryFlags, type RetryFlags, retryOfFlags } from './retry-flags.js';
-import { duration, ifAnyGiven, metadataEntry, oneOf } from './values.js';
+import { duration, ifAnyGiven, jobCost, metadataEntry, oneOf } from './values.js';
 
 /** Flags that describe a job, of a submission or of a schedule. */
 export interface JobFlags extends RetryFlags {
   readonly atMostOnce?: boolean;
   readonly file?: string;
   readonly key?: string;
+  readonly cost?: number;
   readonly priority?: Priority;
   readonly runTimeout?: number;
   readonly keep?: number;
@@ -24,6 +25,7 @@ export function addJobFlags(command: CliCommand): CliCommand {
       '-k, --key <KEY>',
       'Party for whom the job runs, e.g. a tenant. Keys share the workers fairly and can have limits.',
     )
+    .option('--cost <N>', 'Estimated cost of the job, for a shared limit.', jobCost)
     .option('-p, --priority <PRIORITY>', 'Priority: high, normal or low.', oneOf('high', 'normal', 'low'));
   return addRetryFlags(command)
     .option(
@@ -53,6 +55,7 @@ export function optionsOfJobFlags(flags: JobFlags): Complete<JobOptions, NoFlag 
   };
   return {
     key: flags.key,
+    cost: flags.cost,
     priority: flags.priority,
     retry: ifAnyGiven(retry),
     runTimeoutMs: flags.runTimeout,

@@ -20,5 +20,9 @@ export const HELD_BY: Readonly<Record<HeldInfo['reason'], string>> = {
   'key-paused': 'pause',
   'key-order': 'earlier job',
   'key-failed': 'failed job',
+  'shared-running': 'shared concurrency',
+  'shared-rate': 'shared rate',
+  'shared-cost': 'shared cost',
+  'shared-paused': 'pause of the shared limit',
   other: 'a limit',
 };

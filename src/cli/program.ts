@@ -15,6 +15,7 @@ import { doctorCommand } from './commands/doctor.js';
 import { groupsCommand } from './commands/groups.js';
 import { importCommand } from './commands/import.js';
 import { jobsCommand } from './commands/jobs.js';
+import { limitsCommand } from './commands/limits.js';
 import { outboxCommand } from './commands/outbox.js';
 import { queuesCommand } from './commands/queues.js';
 import { schedulesCommand } from './commands/schedules.js';
@@ -51,6 +52,7 @@ export function program(context: CliContext): CliCommand {
   root.addCommand(jobsCommand(context));
   root.addCommand(groupsCommand(context));
   root.addCommand(queuesCommand(context));
+  root.addCommand(limitsCommand(context));
   root.addCommand(schedulesCommand(context));
   root.addCommand(outboxCommand(context));
   root.addCommand(clusterCommand(context));

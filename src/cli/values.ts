@@ -117,3 +117,5 @@ export function rateLimit(text: string): { starts: number; perMs: number } {
 export function ifAnyGiven<T extends object>(values: T): T | undefined {
   return Object.values(values).some((value) => value !== undefined) ? values : undefined;
 }
+
+export const jobCost = wholeNumber(0, 999_999_999);

@@ -4,6 +4,7 @@ import { type BulkOptions, type BulkResult, changeMany } from './administration/
 import { toUpdate } from './administration/changes.js';
 import { Cluster } from './administration/cluster.js';
 import { hasNewCondition, JOB_FILTER, type JobFilter, toFilter } from './administration/job-filter.js';
+import { Limits } from './administration/limits.js';
 import { Queues } from './administration/queues.js';
 import type { GearmeshError } from './common/errors.js';
 import {
@@ -129,6 +130,8 @@ export class Client {
   readonly namespace: string;
   /** Counters, limits, defaults and pauses of functions and keys. */
   readonly queues: Queues;
+  /** Limits that several functions share. */
+  readonly limits: Limits;
   /** Groups of jobs, including those of workflows. */
   readonly groups: Groups;
   /** Recurring jobs. */
@@ -201,6 +204,7 @@ export class Client {
       timeoutMs,
     });
     this.queues = new Queues(this.#calls, this.namespace);
+    this.limits = new Limits(this.#calls, this.namespace);
     this.#groupsHost = { calls: this.#calls, namespace: this.namespace, ids: this.#ids, members };
     this.groups = new Groups(this.#groupsHost);
     this.schedules = new Schedules(this.#calls, this.#level, this.#ids, this.namespace);

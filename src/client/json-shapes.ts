@@ -21,6 +21,7 @@ import type {
   QueueInfo,
   RecoveryInfo,
   ScheduleInfo,
+  SharedLimitInfo,
   StepInfo,
   Timing,
   TokenInfo,
@@ -244,6 +245,18 @@ function limitJson({ running, starts, perMs }: Required<Limit>): object {
   return { running, starts, per_ms: perMs };
 }
 
+export function sharedLimitJson(limit: SharedLimitInfo): object {
+  const { name, cost, used, defaultCost, pausedUntil } = limit;
+  return {
+    name,
+    ...limitJson(limit),
+    cost,
+    default_cost: defaultCost,
+    used,
+    paused_until: pausedUntil?.toISOString() ?? null,
+  };
+}
+
 export function flowJson({ all, perKey, ordered, stopAfterFailure }: FlowInfo): object {
   return { all: limitJson(all), per_key: limitJson(perKey), ordered, stop_after_failure: stopAfterFailure };
 }
@@ -280,6 +293,7 @@ export function queueJson(queue: QueueInfo): object {
     demand: queue.demand ?? null,
     jobs_max: queue.jobsMax,
     flow: flowJson(queue.flow),
+    shared_limit: queue.sharedLimit ? sharedLimitJson(queue.sharedLimit) : null,
     held: queue.held,
     keys: queue.keys,
     defaults: defaultsJson(queue.defaults),

@@ -13,7 +13,9 @@ export interface Wording {
   /** A time in the future, with its preposition. */
   when(preposition: 'at' | 'until', wall: number): string;
   /** The end of a text, which shows how to remove the cause. */
-  readonly advice?: { readonly [cause in 'queue-paused' | 'restored' | 'key-paused' | 'key-failed']: string };
+  readonly advice?: {
+    readonly [cause in 'queue-paused' | 'restored' | 'key-paused' | 'shared-paused' | 'key-failed']: string;
+  };
 }
 
 type Owner = Pick<JobView, 'function' | 'key'>;
@@ -40,17 +42,24 @@ export function waitReasons(
 
 export function heldText(owner: Owner, held: Hold, { counted, when, advice }: Wording): string {
   const { reason, used, max, perMs, untilWall, blockedBy } = held;
-  const subject = reason.startsWith('key-') ? `the key "${owner.key}"` : `the function ${owner.function}`;
+  const own = reason.startsWith('key-') ? `the key "${owner.key}"` : `the function ${owner.function}`;
+  const subject = held.sharedLimit ? `the shared limit ${held.sharedLimit}` : own;
   switch (reason) {
     case 'running':
     case 'key-running':
+    case 'shared-running':
       return `${subject} has reached its concurrency limit of ${max}: ${counted(used, 'job is', 'jobs are')} running`;
     case 'rate':
-    case 'key-rate': {
+    case 'key-rate':
+    case 'shared-rate':
+    case 'shared-cost': {
       const next = untilWall === 0 ? '' : `; the next job can start ${when('at', untilWall)}`;
+      if (reason === 'shared-cost')
+        return `${subject} has used a cost of ${used} of ${max} per ${showMs(perMs)}${next}`;
       return `${subject} has reached its rate limit of ${counted(max, 'start')} per ${showMs(perMs)}${next}`;
     }
     case 'key-paused':
+    case 'shared-paused':
       return `${subject} is paused ${when('until', untilWall)}${advice?.[reason] ?? ''}`;
     case 'key-order':
       return `the jobs of ${subject} run in order, and ${blockedBy === '' ? 'an earlier job' : `job ${blockedBy}`} has not ended`;

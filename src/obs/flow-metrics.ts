@@ -1,5 +1,5 @@
 /** Metrics of demand, limits and keys. No label contains a key, because the number of keys is too large. */
-import { type FlowView, HELD_REASONS } from '../state/types.js';
+import { type FlowView, HELD_REASONS, type SharedView } from '../state/types.js';
 import type { Sample } from './instruments.js';
 import { metric, plain, type ScrapedMetric } from './scraped-metric.js';
 
@@ -23,6 +23,29 @@ function perFlow(
   );
 }
 
+const KINDS = ['running', 'starts', 'cost'] as const;
+
+function perShared(
+  name: string,
+  help: string,
+  read: (limit: SharedView, kind: (typeof KINDS)[number]) => number,
+): ScrapedMetric {
+  const text = `${help}, by kind: ${KINDS.join(', ')}. Absent for a kind without a limit.`;
+  return metric(name, text, ['namespace', 'limit', 'kind'], ({ functions }) => {
+    const samples = new Map<string, Sample>();
+    for (const {
+      flow,
+      labels: { namespace },
+    } of functions)
+      for (const kind of KINDS) {
+        if (!flow?.shared?.[`${kind}Max`]) continue;
+        const labels = { namespace, limit: flow.shared.name, kind };
+        samples.set(JSON.stringify(labels), { labels, value: read(flow.shared, kind) });
+      }
+    return [...samples.values()];
+  });
+}
+
 export const FLOW_METRICS: readonly ScrapedMetric[] = [
   metric(
     'gearmesh_queue_demand_slots',
@@ -39,6 +62,8 @@ export const FLOW_METRICS: readonly ScrapedMetric[] = [
     ['reason'],
     ({ heldBy }) => HELD_REASONS.map((reason, i) => ({ labels: { reason }, value: heldBy[i]! })),
   ),
+  perShared('gearmesh_shared_limit_used', 'What counts against a shared limit', (limit, kind) => limit[kind]),
+  perShared('gearmesh_shared_limit_max', 'Value of a shared limit', (limit, kind) => limit[`${kind}Max`]),
   perFlow('gearmesh_queue_keys', 'Keys in use.', [], ({ keys }) => plain(keys)),
   perFlow('gearmesh_queue_running_max', 'Concurrency limit of the function. 0: no limit.', [], ({ all }) =>
     plain(all.runningMax),

@@ -50,6 +50,7 @@ const KINDS: Readonly<Record<keyof RowOptions, Kind>> = {
   startDeadline: 'time',
   resultRetentionMs: 'number',
   traceparent: 'string',
+  cost: 'number',
   debounce: 'object',
   throttle: 'object',
   idempotencyKey: 'string',

@@ -27,6 +27,7 @@ import * as scheduleDelete from './commands/schedule-delete.js';
 import * as scheduleSet from './commands/schedule-set.js';
 import * as scheduleWithin from './commands/schedule-within.js';
 import * as sessions from './commands/sessions.js';
+import * as sharedLimits from './commands/shared-limits.js';
 import { submit } from './commands/submit.js';
 import { submitAll } from './commands/submit-all.js';
 import * as updateJob from './commands/update-job.js';
@@ -50,6 +51,7 @@ const FILES = [
   changeJobs,
   cluster,
   flow,
+  sharedLimits,
   groups,
   jobs,
   leases,

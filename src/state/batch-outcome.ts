@@ -3,6 +3,7 @@ import type { ByteWriter } from '../base/bytes.js';
 import { BLOB_CLAIM, BLOB_DIGEST_BYTES, BLOB_ID_BYTES, CLAIM_BYTES } from './blob-refs.js';
 import { writeResult } from './bodies.js';
 import { OUTCOME, RETRYABLE } from './codec.js';
+import { LIMIT_USE } from './flow/format.js';
 import type { BlobCount, BlobRef, Outcome } from './types.js';
 
 /**
@@ -28,6 +29,10 @@ export function writeOutcome(
 ): void {
   const resultBlob = outcome.kind === 'complete' ? outcome.resultBlob : null;
   const kind = resultBlob === null ? OUTCOME[outcome.kind] : OUTCOME.completeBlob;
+  if (outcome.limitUse !== undefined) {
+    out.u8(OUTCOME.usesLimit);
+    LIMIT_USE.write(out, outcome.limitUse);
+  }
   if (outcome.pauseKeyMs !== undefined && outcome.pauseKeyMs > 0) {
     out.u8(OUTCOME.pausesKey);
     out.f64(outcome.pauseKeyMs);

@@ -63,6 +63,8 @@ export const OUTCOME = {
   pausesKey: 5,
   hasStack: 6,
   snooze: 7,
+  /** From level 6. It precedes all other kinds, with a `LIMIT_USE`. */
+  usesLimit: 8,
 } as const;
 
 /** Values of `Outcome.retryable`, by their stored number. Earlier releases read the last one as false. */

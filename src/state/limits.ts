@@ -10,6 +10,7 @@ type OtherLimit =
   | 'messageBytesMax'
   | 'tokensMax'
   | 'grantsMax'
+  | 'sharedCostMax'
   | 'queueJobsMax';
 export type Limit = keyof Settings | OtherLimit;
 
@@ -23,6 +24,7 @@ export function limitName(limit: Limit): string {
 const NOT_RETRYABLE: ReadonlySet<Limit> = new Set([
   'functionsPerSessionMax',
   'allOrNothingBytesMax',
+  'sharedCostMax',
   'tokensMax',
   'grantsMax',
 ]);
@@ -30,8 +32,12 @@ const NOT_RETRYABLE: ReadonlySet<Limit> = new Set([
 /** Creates the error for a reached limit. `retryAfterMs`: suggested delay before a retry; ignored if a retry cannot succeed. */
 export function limitReached(limit: Limit, value: number, message = '', retryAfterMs = 1_000): GearmeshError {
   const name = limitName(limit);
+  const usual =
+    limit === 'sharedCostMax'
+      ? `cost: expected at most ${value}, the whole budget of the shared limit`
+      : `the limit ${name} = ${value} is reached`;
   return new GearmeshError('LIMIT_REACHED', {
-    message: message === '' ? `the limit ${name} = ${value} is reached` : message,
+    message: message || usual,
     metadata: { limit: name, value: String(value) },
     retryAfterMs: NOT_RETRYABLE.has(limit) ? null : retryAfterMs,
   });

@@ -17,11 +17,11 @@ const singleRow = new Float64Array(COLUMNS);
 
 export function queueView(state: State, fn: FunctionState): QueueView {
   count(state, fn, singleRow, 0);
-  return Object.assign(viewAt(singleRow, 0, fn.namespace, fn.name), detailsOf(fn));
+  return Object.assign(viewAt(singleRow, 0, fn.namespace, fn.name), detailsOf(state, fn));
 }
 
-function detailsOf(fn: FunctionState): QueueDetails | null {
-  const flow = flowView(fn);
+function detailsOf(state: State, fn: FunctionState): QueueDetails | null {
+  const flow = flowView(state, fn);
   const { defaults, pausedByRestore } = fn;
   if (flow === null && defaults === null && !pausedByRestore) return null;
   return {
@@ -59,7 +59,7 @@ export function tally(state: State, into: QueueCounters, most: number): boolean 
     if (left-- === 0) return false;
     const at = into.add(fn.namespace, fn.name);
     count(state, fn, into.counters, at);
-    const details = detailsOf(fn);
+    const details = detailsOf(state, fn);
     if (details !== null) into.details.set(into.size - 1, details);
     return true;
   });
@@ -95,7 +95,7 @@ function count(state: State, fn: FunctionState, into: Float64Array, at: number):
   into[at + COLUMN.oldestWaitingWall] = oldest;
   into[at + COLUMN.workers] = workers;
   into[at + COLUMN.credits] = credits;
-  into[at + COLUMN.demand] = demandOf(fn, state.elapsedUs);
+  into[at + COLUMN.demand] = demandOf(state, fn);
   into[at + COLUMN.paused] = fn.paused ? 1 : 0;
   into[at + COLUMN.failedEvicted] = fn.failedEvicted;
   into[at + COLUMN.unacknowledged] = fn.unacknowledged;

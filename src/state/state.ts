@@ -7,6 +7,7 @@ import { Dedupe } from './dedupe.js';
 import { CohortTable } from './flow/cohorts.js';
 import { KeyTable } from './flow/keys.js';
 import { Lanes } from './flow/lanes.js';
+import { SharedTable } from './flow/shared-table.js';
 import { bytes, f64, list, u8 } from './format.js';
 import { type FunctionState, FunctionTable } from './functions.js';
 import { PredecessorTable } from './groups/predecessors.js';
@@ -104,6 +105,7 @@ export class State {
   readonly schedules: ScheduleTable;
   readonly functions = new FunctionTable(this.pages);
   readonly keys = new KeyTable(this.pages);
+  readonly limits = new SharedTable(this.pages);
   readonly cohorts = new CohortTable(this.pages);
   readonly groups = new GroupTable(this.pages);
   readonly predecessors = new PredecessorTable(this.pages);
@@ -120,7 +122,7 @@ export class State {
   readonly uniqueKeys = new HashIndex(10);
   readonly elapsedTimers = new TimerHeap();
   readonly wallTimers = new TimerHeap();
-  /** Reviews of gates by elapsed time. The key of a timer is the id of a key, or the negated id of a function. */
+  /** Reviews of gates by elapsed time. The key of a timer is the id of a key, the negated id of a function, or above `SHARED_TIMERS`. */
   readonly gateTimers = new TimerHeap();
   readonly lanes = new Lanes();
   readonly acks = new AckRing();

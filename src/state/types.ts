@@ -1,7 +1,7 @@
 import type { Calendar } from '../base/calendar.js';
 import type { AuditRecord } from './access/types.js';
 import type { Attempt, Checkpoint, JobError, QueueDefaults, RetryPolicy } from './failure-types.js';
-import type { FlowView, Held } from './flow/types.js';
+import type { FlowView, Held, LimitUse } from './flow/types.js';
 import type { AfterView, InputPosition, Relations } from './groups/types.js';
 import type { Disposition, JobState } from './job-states.js';
 import type { SetReport } from './schedules/sets.js';
@@ -127,6 +127,7 @@ export interface FunctionSpec {
 export type Outcome = {
   /** No job with the key of this job starts for this time. Ignored for a job without a key. Needs feature level 4. */
   readonly pauseKeyMs?: number | undefined;
+  readonly limitUse?: LimitUse | undefined;
 } & (
   | {
       readonly kind: 'complete';

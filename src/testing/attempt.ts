@@ -54,6 +54,8 @@ export interface HandlerReport<Result = unknown> {
   readonly willRetry: boolean;
   /** Delay that the handler asked for with `ctx.later`, RetryAfter or Snooze, milliseconds. */
   readonly retryAfterMs: number | undefined;
+  /** What the handler has reported as `ctx.cost`. */
+  readonly cost: number | undefined;
   /** One entry for each call of `ctx.progress`. */
   readonly progress: readonly JobProgress[];
   /** One line for each call of `ctx.log`, without its line end. */
@@ -95,7 +97,14 @@ export async function attempt(
   const willRetry = mayRetry && !isInterrupted && ctx.aborted === null;
   return {
     sent,
-    report: { outcome, error: thrown?.error, willRetry, retryAfterMs: thrown?.retryAfterMs, ...ctx.recorded },
+    report: {
+      outcome,
+      error: thrown?.error,
+      willRetry,
+      retryAfterMs: thrown?.retryAfterMs,
+      cost: sent.cost,
+      ...ctx.recorded,
+    },
   };
 }
 

@@ -29,17 +29,20 @@ export class RetryAfter extends Error {
   readonly delayMs: number;
   /** True: no job of the function with the same key starts during the delay. */
   readonly pauseKey: boolean;
+  /** True: no job of the function's shared limit starts during the delay. */
+  readonly pauseLimit: boolean;
 
   constructor(
     delayMs: number,
     message = '',
-    options: { code?: string; pauseKey?: boolean; cause?: unknown } = {},
+    options: { code?: string; pauseKey?: boolean; pauseLimit?: boolean; cause?: unknown } = {},
   ) {
     super(message, options.cause === undefined ? undefined : { cause: options.cause });
-    warnOfUnknown('new RetryAfter', options, { code: true, pauseKey: true, cause: true });
+    warnOfUnknown('new RetryAfter', options, { code: true, pauseKey: true, pauseLimit: true, cause: true });
     this.code = options.code ?? 'RETRY_AFTER';
     this.delayMs = checkedDelay(delayMs);
     this.pauseKey = options.pauseKey ?? false;
+    this.pauseLimit = options.pauseLimit ?? false;
   }
 }
 
@@ -57,12 +60,15 @@ export class Snooze extends Error {
   readonly delayMs: number;
   /** True: no job of the function with the same key starts during the delay. */
   readonly pauseKey: boolean;
+  /** True: no job of the function's shared limit starts during the delay. */
+  readonly pauseLimit: boolean;
 
-  constructor(delayMs: number, options: { pauseKey?: boolean } = {}) {
+  constructor(delayMs: number, options: { pauseKey?: boolean; pauseLimit?: boolean } = {}) {
     super(`snooze for ${checkedDelay(delayMs)} ms`);
-    warnOfUnknown('new Snooze', options, { pauseKey: true });
+    warnOfUnknown('new Snooze', options, { pauseKey: true, pauseLimit: true });
     this.delayMs = delayMs;
     this.pauseKey = options.pauseKey ?? false;
+    this.pauseLimit = options.pauseLimit ?? false;
   }
 }
 

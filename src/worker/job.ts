@@ -132,6 +132,8 @@ export interface LaterOptions {
   readonly afterMs: number;
   /** True: no job of the function with the same key starts during the delay. No effect if the job has no key. Default false. */
   readonly pauseKey?: boolean;
+  /** As `pauseKey`, for all jobs of the function's shared limit. */
+  readonly pauseLimit?: boolean;
   /** Error message of the attempt. */
   readonly message?: string;
   /** Error code of the attempt. Default `RETRY_AFTER`. */
@@ -158,6 +160,11 @@ export interface JobContext {
   readonly deadline: Date | undefined;
   /** Media type of the result. Set it to override the one derived from the returned value. */
   resultContentType: string | undefined;
+  /**
+   * True cost of this attempt. Set it to replace the estimate in the function's shared limit when the attempt ends. For anything but a
+   * number of at least 0, the estimate stays.
+   */
+  cost: number | undefined;
   /**
    * Reports progress; `denominator` is 0 if the total is unknown. Of several reports in one turn of the event loop, only the
    * last one is sent. Never throws: fractions are rounded, to percent if the total is below 100, and invalid numbers count as 0.

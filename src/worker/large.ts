@@ -1,4 +1,8 @@
-import { CompleteJobRequest, WorkerServiceService } from '../../proto/gen/gearmesh/v1/worker.js';
+import {
+  CompleteJobRequest,
+  type JobOutcome,
+  WorkerServiceService,
+} from '../../proto/gen/gearmesh/v1/worker.js';
 import type { GearmeshError } from '../client/common/errors.js';
 import { callOnce } from '../client/connection/calls.js';
 import { Delivery } from '../client/connection/delivery.js';
@@ -63,11 +67,10 @@ export class LargeTransfers {
   /**
    * Uploads a result and completes its job, both at the same node. After a temporary error, both steps are repeated at another
    * node if the result can be read again. Waiting for data from the handler's stream has no time limit, but ends with the lease.
-   * `log` returns the log of the attempt after the upload. Rejects with GearmeshError.
+   * `outcome` and `log` are called after the upload. Rejects with GearmeshError.
    */
   complete(
-    { jobId, leaseToken }: Leased,
-    dataCount: number,
+    outcome: () => JobOutcome,
     { source, contentType }: LargeResult,
     log: () => JobLog | null,
     signal: AbortSignal,
@@ -92,12 +95,10 @@ export class LargeTransfers {
             source.repeatable,
           ).catch(() => {});
         const request = CompleteJobRequest.create({
+          ...outcome(),
           namespace: this.#namespace,
-          jobId,
-          leaseToken,
           resultBlob,
           resultContentType: contentType,
-          dataCount,
         });
         delivery.sent();
         await callOnce(

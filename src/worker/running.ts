@@ -59,6 +59,7 @@ export class Running implements JobContext {
   readonly maxAttempts: number;
   readonly deadline: Date | undefined;
   resultContentType: string | undefined;
+  cost: number | undefined;
   /** False after the lease was lost or an outcome was produced. Progress, data and logs are ignored from then on. */
   live = true;
   /** True after the start of the job was reported. Its payload may still be loading. */
@@ -162,10 +163,16 @@ export class Running implements JobContext {
   }
 
   later(options: LaterOptions): RetryAfter {
-    warnOfUnknown('ctx.later', options, { afterMs: true, pauseKey: true, message: true, code: true });
-    const { afterMs, pauseKey, code, message = `retry after ${afterMs} ms` } = options;
+    warnOfUnknown('ctx.later', options, {
+      afterMs: true,
+      pauseKey: true,
+      pauseLimit: true,
+      message: true,
+      code: true,
+    });
+    const { afterMs, pauseKey, pauseLimit, code, message = `retry after ${afterMs} ms` } = options;
     this.#hasLater = true;
-    return new RetryAfter(checkedDelay(afterMs, 'afterMs'), message, { code, pauseKey });
+    return new RetryAfter(checkedDelay(afterMs, 'afterMs'), message, { code, pauseKey, pauseLimit });
   }
 
   abort(kind: JobAbortedError['kind'], message: string): void {
@@ -255,10 +262,13 @@ export class Running implements JobContext {
   }
 
   #upload(result: LargeResult, signal: AbortSignal): Promise<null> {
-    const leased = { jobId: this.job.id, leaseToken: this.leaseToken };
-    const { large } = this.#host;
-    return large
-      .complete(leased, this.#chunks, result, () => this.jobLog, signal)
+    return this.#host.large
+      .complete(
+        () => this.#outcome(OutcomeKind.COMPLETE),
+        result,
+        () => this.jobLog,
+        signal,
+      )
       .then(
         () => null,
         (error: GearmeshError) => {
@@ -282,11 +292,13 @@ export class Running implements JobContext {
   }
 
   /** Returns the outcome of a handler that threw an error. */
-  outcomeOf({ type, code, message, stack, details, retryable, retryAfterMs, pausesKey }: Thrown): JobOutcome {
+  outcomeOf(thrown: Thrown): JobOutcome {
+    const { type, code, message, stack, details, retryable, retryAfterMs, pausesKey } = thrown;
     if (type === 'released') return this.release(code === NOT_STARTED ? code : message);
     const retryAfter = toDuration(retryAfterMs);
     const pauseKey = pausesKey && this.job.key !== '' ? retryAfter : undefined;
-    if (type === 'snoozed') return { ...this.#outcome(OutcomeKind.SNOOZE), retryAfter, pauseKey };
+    const pauseLimit = thrown.pausesLimit ? retryAfter : undefined;
+    if (type === 'snoozed') return { ...this.#outcome(OutcomeKind.SNOOZE), retryAfter, pauseKey, pauseLimit };
     const cancelled = this.aborted?.kind === 'cancelled';
     const timedOut = this.aborted?.kind === 'timeout';
     const errorCode = cancelled ? 'CANCELLED' : timedOut ? 'TIMEOUT' : code;
@@ -301,6 +313,7 @@ export class Running implements JobContext {
       retryable: retryable && !cancelled,
       retryAfter,
       pauseKey,
+      pauseLimit,
     };
   }
 
@@ -315,7 +328,11 @@ export class Running implements JobContext {
   }
 
   #outcome(kind: OutcomeKind): JobOutcome {
-    return bareOutcome(this.leaseToken, this.job.id, kind, this.#chunks);
+    const { cost } = this;
+    const outcome = bareOutcome(this.leaseToken, this.job.id, kind, this.#chunks);
+    return typeof cost === 'number' && cost >= 0
+      ? { ...outcome, cost: Math.min(Math.ceil(cost), 2 ** 32 - 1) }
+      : outcome;
   }
 }
 

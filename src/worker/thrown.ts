@@ -38,6 +38,7 @@ export interface Thrown {
   readonly retryAfterMs: number | undefined;
   /** True: the key of the job is paused for `retryAfterMs`. */
   readonly pausesKey: boolean;
+  readonly pausesLimit: boolean;
   /** End of the attempt. Only a failed attempt counts. */
   readonly type: 'failed' | 'released' | 'snoozed';
 }
@@ -68,6 +69,7 @@ export function readThrown(given: unknown): Thrown {
       typeof delay === 'number' && delay >= 0 ? Math.min(Math.ceil(delay), RETRY_DELAY_MS_MAX) : undefined,
     type,
     pausesKey: delays && property(decisive, 'pauseKey') === true,
+    pausesLimit: delays && property(decisive, 'pauseLimit') === true,
   };
 }
 

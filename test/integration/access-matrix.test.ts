@@ -172,6 +172,12 @@ const STATUS: Row = { roles: ['viewer', 'operator'], isClusterWide: true };
 const ADMIN: Row = { roles: [] };
 const REFLECTION: Row = { roles: 'authenticated', request: () => ({ listServices: '*' }) };
 
+async function sharedLimit(t: Parameters<typeof queue>[0]) {
+  const request = { namespace: t.namespace, name: t.function, functions: [t.function] };
+  await admin.call('QueueService/SetSharedLimit', request);
+  return request;
+}
+
 /** A text after the name of the method distinguishes further rows of this method. */
 const ROWS: Readonly<Record<string, Row>> = {
   'JobService/SubmitJob': { ...SUBMIT, request: submission },
@@ -316,6 +322,12 @@ const ROWS: Readonly<Record<string, Row>> = {
   'QueueService/SetKeyLimits': {
     ...OPERATE,
     request: async (t) => ({ ...(await queue(t)), key: 'k', weight: 2 }),
+  },
+  'QueueService/SetSharedLimit': { ...OPERATE, outside: 'PERMISSION_DENIED', request: sharedLimit },
+  'QueueService/DeleteSharedLimit': {
+    ...OPERATE,
+    ...GROUP,
+    request: async (t) => ({ namespace: t.namespace, name: (await sharedLimit(t)).name }),
   },
   'QueueService/ListKeys': { ...READ, request: queue },
   'QueueService/ListKeys of one key': { ...READ, request: async (t) => ({ ...(await queue(t)), key: 'k' }) },

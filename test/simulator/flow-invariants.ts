@@ -20,7 +20,7 @@ export function flowViolations(core: Core): string[] {
       if (!isTrue) found.push(`${queue.namespace}/${queue.function}: expected that ${what}`);
     };
     const query = { namespace: queue.namespace, function: queue.function, ...ALL };
-    const { jobs } = core.listJobs({ ...query, states: ['scheduled', 'queued', 'running'], uniqueKey: '' });
+    const jobs = liveJobs(core, queue);
     const { keys } = core.listKeys(query);
     keysInUse += keys.length;
     checkCounts(queue, jobs, keys, report);
@@ -31,6 +31,16 @@ export function flowViolations(core: Core): string[] {
   if (isSettled && keysInUse !== core.counts().keys)
     found.push(`${core.counts().keys} keys are counted, but ${keysInUse} are listed`);
   return found;
+}
+
+function liveJobs(core: Core, { namespace, function: fn }: QueueView): readonly JobView[] {
+  return core.listJobs({
+    namespace,
+    function: fn,
+    ...ALL,
+    states: ['scheduled', 'queued', 'running'],
+    uniqueKey: '',
+  }).jobs;
 }
 
 function isLeased(job: JobView): boolean {
@@ -71,7 +81,11 @@ function checkGates(
   keys: readonly KeyView[],
   report: Report,
 ): void {
-  const { all, perKey, ordered, stopAfterFailure } = queue.flow!;
+  const { all, perKey, ordered, stopAfterFailure, shared } = queue.flow!;
+  const sharedLeases = core
+    .queues(queue.namespace)
+    .filter(({ flow }) => shared !== undefined && flow?.shared?.name === shared.name)
+    .flatMap((one) => liveJobs(core, one).filter(isLeased)).length;
   const leases = jobs.filter(isLeased).length;
   for (const job of jobs.filter(isWaiting)) {
     const { held } = job;
@@ -90,6 +104,10 @@ function checkGates(
       'key-paused': key !== undefined && key.pausedUntilWall !== 0 && key.pausedUntilWall >= core.wall,
       'key-order': key !== undefined && ordered && (key.running > 0 || blocker?.state === 'scheduled'),
       'key-failed': stopAfterFailure && blocker?.state === 'failed',
+      'shared-running': shared !== undefined && isFull(shared, sharedLeases),
+      'shared-rate': held?.reason === 'shared-rate' && isAtRate,
+      'shared-cost': held?.reason === 'shared-cost' && held.used > 0 && held.untilWall >= core.wall,
+      'shared-paused': shared !== undefined && shared.pausedUntilWall >= core.wall,
     };
     if (held === undefined) report(!Object.values(applies).includes(true), `job ${job.seq} is held`);
     else report(applies[held.reason], `job ${job.seq} is not held by ${held.reason}`);

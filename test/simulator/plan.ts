@@ -86,7 +86,7 @@ const SICK = 'sick';
 export const FAULT_KINDS = [...CLUSTER_FAULTS, OLD_DISK, RESIZE, SICK, ...ACCESS_FAULTS] as const;
 export type FaultKind = (typeof FAULT_KINDS)[number];
 
-/** Additions to the basic load. They need feature level 4, the last four level 5. With any of them, most jobs have keys. */
+/** Additions to the basic load. They need feature level 4, from `repair` on level 5. With any of them, most jobs have keys. */
 export const LOADS = [
   /** Concurrency limits of functions and keys. */
   'limits',
@@ -106,6 +106,8 @@ export const LOADS = [
   'relations',
   /** Bursts of short jobs for workers with one or two slots, so that jobs are reserved ahead. The plan draws it last. */
   'ahead',
+  /** A shared limit, with costs, corrections and pauses. It needs level 6, and is in the loads of every other seed. */
+  'shared',
 ] as const;
 export type Load = (typeof LOADS)[number];
 
@@ -145,11 +147,14 @@ export function planOf(seed: number): SimPlan {
   // Half of all runs have access control, but fewer of those that would test upgrades.
   if (random.chance(faults.includes('upgrade') ? 350 : 700)) faults.push(...ACCESS_FAULTS);
   const loads: Load[] = random.chance(700)
-    ? LOADS.filter((load) => load !== 'ahead' && random.chance(LOAD_PERMILLE[load] ?? 600))
+    ? LOADS.filter(
+        (load) => LOADS.indexOf(load) < LOADS.indexOf('ahead') && random.chance(LOAD_PERMILLE[load] ?? 600),
+      )
     : [];
   if (random.chance(share)) faults.push(OLD_DISK);
   if (random.chance(Math.min(share, 500))) faults.push(RESIZE);
   if (loads.length > 0 && random.chance(700)) loads.push('ahead');
+  if (loads.length > 0 && seed % 2 === 0) loads.push('shared');
   if (random.chance(share)) faults.push(SICK);
   return {
     seed,

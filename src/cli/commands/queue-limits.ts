@@ -81,12 +81,13 @@ export function limitCommand(context: CliContext): CliCommand {
     );
 }
 
-export function limitFields({ flow, jobsMax }: QueueInfo): Record<string, string> {
+export function limitFields({ flow, jobsMax, sharedLimit }: QueueInfo): Record<string, string> {
   const maxima = Object.entries(jobsMax).filter(([, max]) => max > 0);
   return {
     'all jobs': limitText(flow.all),
     'each key': limitText(flow.perKey),
     ordered: flow.stopAfterFailure ? 'yes, stops after a failure' : flow.ordered ? 'yes' : 'no',
+    'shared limit': sharedLimit?.name ?? '',
     'jobs max': maxima.map(([priority, max]) => `${max} ${priority}`).join(', '),
   };
 }

@@ -47,6 +47,7 @@ export const TEMPLATE_OPTIONS: Known<
   runTimeoutMs: true,
   resultRetentionMs: true,
   traceparent: true,
+  cost: true,
 };
 /** `job-rules.ts` rejects unknown fields inside these options. */
 export const RULE_OPTIONS: Known<JobRules> = {

@@ -37,6 +37,16 @@ export interface JobsMax {
   readonly low?: number;
 }
 
+/** Limit that several functions share. `SharedLimitChanges` describes its values. */
+export interface SharedLimitInfo extends Required<Limit> {
+  readonly name: string;
+  readonly cost: number;
+  readonly defaultCost: number;
+  /** What counts against each of the three limits. */
+  readonly used: { readonly running: number; readonly starts: number; readonly cost: number };
+  readonly pausedUntil: Date | undefined;
+}
+
 /** Changes of one key. Absent fields keep their values. */
 export interface KeyChanges {
   /**
@@ -64,6 +74,10 @@ export interface HeldInfo {
     | 'key-paused'
     | 'key-order'
     | 'key-failed'
+    | 'shared-running'
+    | 'shared-rate'
+    | 'shared-cost'
+    | 'shared-paused'
     | 'other';
   /** Number of running jobs or of starts that count against the limit. */
   readonly used: number;
@@ -75,6 +89,8 @@ export interface HeldInfo {
   readonly until: Date | undefined;
   /** Id of the job that blocks the ordered key, else ''. */
   readonly blockedBy: string;
+  /** Name of the shared limit, if that holds the job. */
+  readonly sharedLimit?: string | undefined;
 }
 
 /** Position among the queued jobs of the function that have the same key, or that have no key. */

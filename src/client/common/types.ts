@@ -6,7 +6,7 @@ import type {
   QueueDefaults,
   RetryPolicy,
 } from './failure-types.js';
-import type { FlowInfo, HeldInfo, PlaceInLine } from './limit-types.js';
+import type { FlowInfo, HeldInfo, PlaceInLine, SharedLimitInfo } from './limit-types.js';
 import type { PayloadInput } from './payload.js';
 import type { AfterInfo, JobRules } from './rule-types.js';
 import type { SecurityOptions } from './security-options.js';
@@ -64,6 +64,8 @@ export interface JobOptions extends JobRules {
   readonly resultRetentionMs?: number;
   /** W3C trace context, passed to the worker. */
   readonly traceparent?: string;
+  /** Estimated cost for a shared limit, e.g. in tokens; below a billion, rounded up. It becomes the metadata `gearmesh-cost`. */
+  readonly cost?: number;
 }
 
 /** Options of every call. */
@@ -291,6 +293,7 @@ export interface QueueInfo {
   readonly held: number;
   /** Number of running jobs, and of queued jobs that could start now. Undefined if the node runs release 0.3.0 or older. */
   readonly demand?: number | undefined;
+  readonly sharedLimit?: SharedLimitInfo | undefined;
   /** Number of keys in use. */
   readonly keys: number;
   /** As set with `queues.setDefaults`. */

@@ -325,10 +325,11 @@ function isEmpty({ specs, after }: Declared): boolean {
 /** The worker checks the inputs of these jobs, because the client never has them. */
 function mapTemplate(fn: string | JobDefinition, options: JobOptions): JobSpec {
   if (!isDefinition(fn)) return templateOf(fn, '', options, 'workflow') as JobSpec;
-  if (fn.key !== undefined && options.key === undefined)
-    throw new TypeError(
-      `key: ${fn.name} computes it from an input that is not known yet: pass the option key`,
-    );
+  for (const option of ['key', 'cost'] as const)
+    if (fn[option] !== undefined && options[option] === undefined)
+      throw new TypeError(
+        `${option}: ${fn.name} computes it from an input that is not known yet: pass the option ${option}`,
+      );
   return templateOf({ ...fn, input: undefined }, null, options, 'workflow') as JobSpec;
 }
 

@@ -32,7 +32,7 @@ import type { Duration } from '../../../proto/gen/google/protobuf/duration.js';
 import type { Timestamp } from '../../../proto/gen/google/protobuf/timestamp.js';
 import type { Complete, Exhaustive } from '../../base/fields.js';
 import { GearmeshError } from '../common/errors.js';
-import type { HeldInfo, Limit } from '../common/limit-types.js';
+import type { HeldInfo, Limit, SharedLimitInfo } from '../common/limit-types.js';
 import { ownPayload, type PayloadInput } from '../common/payload.js';
 import type { AfterInfo, JobRules } from '../common/rule-types.js';
 import type {
@@ -184,19 +184,20 @@ export function toSpec(
   id: string,
   fn: string,
   payload: PayloadInput | undefined,
-  o: Exhaustive<JobOptions, keyof JobSpec, keyof JobRules> = NO_OPTIONS,
+  o: Exhaustive<JobOptions, keyof JobSpec, keyof JobRules | 'cost'> = NO_OPTIONS,
 ): Complete<Exhaustive<JobSpec, keyof JobOptions, 'function' | 'payload' | 'payloadBlob'>> {
   if (typeof fn !== 'string') throw new TypeError('the name of a function must be a string');
   const key = o.key ?? '';
   if (typeof key !== 'string')
     throw new TypeError(`key: expected a string, not a value of the type ${typeof key}`);
   const { bytes, contentType } = ownPayload(payload, o.contentType);
+  const metadata = o.metadata === undefined ? NO_METADATA : copyMetadata(o.metadata);
   return {
     id,
     function: fn,
     payload: bytes,
     contentType,
-    metadata: o.metadata === undefined ? NO_METADATA : copyMetadata(o.metadata),
+    metadata: o.cost === undefined ? metadata : { ...metadata, 'gearmesh-cost': `${toCost(o.cost)}` },
     priority: toPriority(o.priority),
     runAt: toTimestamp('runAt', o.runAt),
     delay: toDuration(o.delayMs),
@@ -233,6 +234,11 @@ export function fromTemplate(job: Exhaustive<JobSpec, keyof Template, PerJob>): 
     resultRetentionMs: fromDuration(job.resultRetention),
     traceparent: job.traceparent,
   };
+}
+
+export function toCost(cost: unknown): number {
+  if (typeof cost === 'number' && cost >= 0 && cost <= 999_999_999) return Math.ceil(cost);
+  throw new RangeError('cost: expected a number from 0 to 999,999,999');
 }
 
 export function copyMetadata(metadata: Readonly<Record<string, string>>): { [key: string]: string } {
@@ -287,6 +293,10 @@ const HELD_REASONS = [
   'key-paused',
   'key-order',
   'key-failed',
+  'shared-running',
+  'shared-rate',
+  'shared-cost',
+  'shared-paused',
 ] as const;
 
 export function fromHeld(held: WireHeld | undefined): HeldInfo | undefined {
@@ -297,6 +307,19 @@ export function fromHeld(held: WireHeld | undefined): HeldInfo | undefined {
     reason: HELD_REASONS[reason - 1] ?? 'other',
     perMs: fromDuration(per) ?? 0,
     until: fromTimestamp(until),
+  };
+}
+
+function fromSharedLimit(limit: NonNullable<WireQueue['sharedLimit']>): SharedLimitInfo {
+  const { name, costMax, defaultCost, running, starts, cost } = limit;
+  const pausedUntil = fromTimestamp(limit.pausedUntil);
+  return {
+    name,
+    ...fromLimit(limit),
+    cost: costMax,
+    defaultCost,
+    used: { running, starts, cost },
+    pausedUntil,
   };
 }
 
@@ -407,6 +430,7 @@ export function fromQueue(queue: WireQueue): QueueInfo {
     workers: queue.workers,
     credits: queue.credits,
     demand: queue.demand,
+    sharedLimit: queue.sharedLimit && fromSharedLimit(queue.sharedLimit),
     paused: queue.paused,
     pausedByRestore: queue.pausedByRestore,
     jobsMax: { high: queue.jobsMaxHigh, normal: queue.jobsMaxNormal, low: queue.jobsMaxLow },

@@ -15,6 +15,8 @@ export interface JobDefaults<Input>
   extends Pick<JobOptions, 'metadata' | 'priority' | 'retry' | 'runTimeoutMs' | 'resultRetentionMs'> {
   /** Returns the party for whom the job runs, e.g. a tenant; undefined for none. See `JobOptions.key`. */
   readonly key?: ((input: Input) => string | number | undefined) | undefined;
+  /** Returns the estimated cost for a shared limit. See `JobOptions.cost`. */
+  readonly cost?: ((input: Input) => number) | undefined;
   /** Returns the unique key: while a job with this key waits or runs, a submission returns that job and creates none. */
   readonly uniqueKey?: ((input: Input) => string | number) | undefined;
   /**
@@ -73,6 +75,7 @@ const OPTIONS: Known<Omit<JobDefinition, 'name' | '~types'>> = {
   input: true,
   result: true,
   key: true,
+  cost: true,
   uniqueKey: true,
   debounce: { by: true, ms: true, maxMs: true },
   throttle: { by: true, ms: true },
@@ -148,7 +151,7 @@ function check(options: Omit<JobDefinition, 'name' | '~types'>): void {
       throw new TypeError(
         `${part}: expected a Standard Schema, e.g. of zod 3.24, valibot 1 or later versions`,
       );
-  for (const option of ['key', 'uniqueKey', 'idempotencyKey'] as const)
+  for (const option of ['key', 'cost', 'uniqueKey', 'idempotencyKey'] as const)
     if (options[option] !== undefined) requireFunction(option, options[option]);
   if (debounce !== undefined) {
     requireFunction('debounce.by', debounce?.by);

@@ -4,7 +4,7 @@ import type { JobSpec } from '../../../proto/gen/gearmesh/v1/job.js';
 import { GearmeshError } from '../common/errors.js';
 import { JSON_TYPE, type PayloadInput } from '../common/payload.js';
 import type { JobOptions } from '../common/types.js';
-import { converted, invalidValue, toSpec } from './convert.js';
+import { converted, invalidValue, toCost, toSpec } from './convert.js';
 import { isDefinition, type JobDefinition, UNIQUENESS } from './definition.js';
 import { LONG_RETRY } from './fallback-retry.js';
 import { andThen, type Eventual, MismatchError, readJson, writeJson } from './schema.js';
@@ -102,7 +102,10 @@ function mergeFields<T extends object>(defaults: T | undefined, given: T | undef
 /** Returns the options that depend on the input, unless the call has set them. */
 function computed(definition: JobDefinition, options: JobOptions, input: never): JobOptions {
   const key = options.key ?? definition.key?.(input);
-  const keyed = key === undefined || key === '' ? {} : { key: keyText('key', key) };
+  const keyed = {
+    ...(key !== undefined && key !== '' && { key: keyText('key', key) }),
+    ...(definition.cost && { cost: options.cost ?? toCost(definition.cost(input)) }),
+  };
   if (UNIQUENESS.some((option) => options[option] !== undefined)) return keyed;
   const { uniqueKey, debounce, throttle, idempotencyKey } = definition;
   if (uniqueKey) return { ...keyed, uniqueKey: keyText('uniqueKey', uniqueKey(input)) };

@@ -59,6 +59,7 @@ const JOB_CHANGES: Known<ScheduleChanges['job'] & object> = {
   runTimeoutMs: true,
   resultRetentionMs: true,
   traceparent: true,
+  cost: true,
 };
 const DECLARED: Known<DeclaredSchedule<string | JobDefinition>> = {
   name: true,
@@ -206,6 +207,7 @@ function changedJob(
   chosen: RetryPolicy | undefined,
   { payload, job = {} }: ScheduleChanges,
 ): JobSpec {
+  if (job.cost === null) throw new TypeError('job.cost: to remove the cost, replace job.metadata');
   const before = chosen ?? schedule.retry;
   const retry = job.retry && changed<RetryPolicy>(before ?? {}, job.retry);
   // The endless retries of a schedule from Gearman have no backoff, and cannot be submitted.

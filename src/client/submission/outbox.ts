@@ -49,6 +49,7 @@ export async function insertRow(connection: SqlConnection, spec: JobSpec, draft:
   const options = JSON.stringify({
     ...draft.options,
     key: undefined,
+    cost: undefined,
     contentType: contentType === (hasJson ? JSON_TYPE : '') ? undefined : contentType,
     metadata: Object.keys(metadata).length === 0 ? undefined : metadata,
     traceparent: traceparent || undefined,

@@ -37,7 +37,7 @@ import {
   type ScheduleView,
 } from '../../state/types.js';
 import { toAfter } from './after-convert.js';
-import { toFlow, toHeld, toPlace } from './flow-convert.js';
+import { toFlow, toHeld, toPlace, toSharedLimit } from './flow-convert.js';
 import { toRevision } from './revision.js';
 import { toDuration, toDurationIfSet, toTimestamp, toTimestampIfSet } from './time.js';
 
@@ -330,6 +330,7 @@ export function toQueue(queue: QueueView): Queue {
     jobsMaxNormal: queue.jobsMax[1],
     jobsMaxLow: queue.jobsMax[2],
     flow: queue.flow && toFlow(queue.flow),
+    sharedLimit: queue.flow?.shared && toSharedLimit(queue.flow.shared),
     held: queue.flow?.held ?? 0,
     keys: queue.flow?.keys ?? 0,
     defaults: queue.defaults && toDefaults(queue.defaults),

@@ -3,8 +3,21 @@ import {
   type PlaceInLine as ProtoPlace,
   HeldReason as ProtoReason,
 } from '../../../proto/gen/gearmesh/v1/common.js';
-import type { Key, Limit, QueueFlow as ProtoFlow } from '../../../proto/gen/gearmesh/v1/queue.js';
-import type { FlowLimit, Held, HeldReason, KeyView, PlaceInLine, QueueFlow } from '../../state/types.js';
+import type {
+  Key,
+  Limit,
+  QueueFlow as ProtoFlow,
+  SharedLimit,
+} from '../../../proto/gen/gearmesh/v1/queue.js';
+import type {
+  FlowLimit,
+  Held,
+  HeldReason,
+  KeyView,
+  PlaceInLine,
+  QueueFlow,
+  SharedView,
+} from '../../state/types.js';
 import { toDuration, toDurationIfSet, toTimestampIfSet } from './time.js';
 
 const REASONS: { readonly [reason in HeldReason]: ProtoReason } = {
@@ -15,16 +28,22 @@ const REASONS: { readonly [reason in HeldReason]: ProtoReason } = {
   'key-paused': ProtoReason.KEY_PAUSED,
   'key-order': ProtoReason.KEY_ORDER,
   'key-failed': ProtoReason.KEY_FAILED,
+  'shared-running': ProtoReason.SHARED_RUNNING,
+  'shared-rate': ProtoReason.SHARED_RATE,
+  'shared-cost': ProtoReason.SHARED_COST,
+  'shared-paused': ProtoReason.SHARED_PAUSED,
 };
 
 export function toHeld(held: Held): ProtoHeld {
   return {
     reason: REASONS[held.reason],
-    used: held.used,
+    // Corrections can raise a cost above any limit.
+    used: Math.min(held.used, 2 ** 32 - 1),
     max: held.max,
     per: toDurationIfSet(held.perMs),
     until: toTimestampIfSet(held.untilWall),
     blockedBy: held.blockedBy,
+    sharedLimit: held.sharedLimit,
   };
 }
 
@@ -52,4 +71,8 @@ export function toKey(view: KeyView): Key {
     pausedUntil: toTimestampIfSet(view.pausedUntilWall),
     held: view.held === null ? undefined : toHeld(view.held),
   };
+}
+
+export function toSharedLimit({ perMs, pausedUntilWall, ...view }: SharedView): SharedLimit {
+  return { ...view, per: toDurationIfSet(perMs), pausedUntil: toTimestampIfSet(pausedUntilWall) };
 }

@@ -180,14 +180,23 @@ async function settle(
 }
 
 function completeJob(deps: Deps, request: CompleteJobRequest, call: Call): Promise<CompleteJobResponse> {
-  const { result, resultContentType, dataCount, resultBlob } = request;
-  const fields = { kind: OutcomeKind.COMPLETE, result, resultContentType, dataCount, resultBlob };
+  const { result, resultContentType, dataCount, resultBlob, cost } = request;
+  const fields = { kind: OutcomeKind.COMPLETE, result, resultContentType, dataCount, resultBlob, cost };
   return settle(deps, request, fields, call);
 }
 
 function failJob(deps: Deps, request: FailJobRequest, call: Call): Promise<FailJobResponse> {
-  const { error, retryable, retryAfter, dataCount, pauseKey } = request;
-  const fields = { kind: OutcomeKind.FAIL, error, retryable, retryAfter, dataCount, pauseKey };
+  const { error, retryable, retryAfter, dataCount, pauseKey, cost, pauseLimit } = request;
+  const fields = {
+    kind: OutcomeKind.FAIL,
+    error,
+    retryable,
+    retryAfter,
+    dataCount,
+    pauseKey,
+    cost,
+    pauseLimit,
+  };
   return settle(deps, request, fields, call);
 }
 
@@ -196,11 +205,16 @@ function releaseJob(deps: Deps, request: ReleaseJobRequest, call: Call): Promise
 }
 
 function snoozeJob(deps: Deps, request: SnoozeJobRequest, call: Call): Promise<SnoozeJobResponse> {
-  const { delay, pauseKey } = request;
+  const { delay, pauseKey, cost, pauseLimit } = request;
   const checker = new Checker();
   checker.duration('delay', delay, 0, DURATION_MS_MAX, 0);
   checker.throwIfInvalid();
-  return settle(deps, request, { kind: OutcomeKind.SNOOZE, retryAfter: delay, pauseKey }, call);
+  return settle(
+    deps,
+    request,
+    { kind: OutcomeKind.SNOOZE, retryAfter: delay, pauseKey, cost, pauseLimit },
+    call,
+  );
 }
 
 async function saveCheckpoint(

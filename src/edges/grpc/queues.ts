@@ -27,6 +27,7 @@ import { QUEUES_PAGE_DEFAULT, QUEUES_PAGE_MAX } from './limits.js';
 import { setQueueDefaults } from './queue-defaults.js';
 import { namespaceOrAll, readOptions } from './read-options.js';
 import { parsePageToken, toPageToken, toRevision } from './revision.js';
+import { deleteSharedLimit, setSharedLimit } from './shared-limits.js';
 import { Checker } from './validate.js';
 import { watchQueues } from './watch-queues.js';
 
@@ -48,6 +49,8 @@ export const queueHandlers: Handlers<typeof QueueServiceService> = {
     return { revision: toRevision(revision) };
   },
   listKeys,
+  setSharedLimit,
+  deleteSharedLimit,
   dropQueue,
   watchQueues,
 };

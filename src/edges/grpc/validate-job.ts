@@ -7,6 +7,9 @@ import type { GearmeshError } from '../../state/errors.js';
 import {
   ALL_FALLBACKS,
   AT_MOST_ONCE,
+  COST_KEY,
+  COST_MAX,
+  COST_TEXT,
   FALLBACK,
   FOLLOWED_RETENTION_MS_MIN,
   type JobSpec,
@@ -83,6 +86,8 @@ function metadata(checker: Checker, map: Record<string, string>): readonly (read
     const value = map[key]!;
     bytes += utf8Length(key) + utf8Length(value);
     checker.name('metadata', key);
+    if (key === COST_KEY && !COST_TEXT.test(value))
+      checker.add('metadata', `${COST_KEY} must be a whole number from 0 to ${COST_MAX}`);
     pairs ??= [];
     pairs.push([key, value]);
   }

@@ -80,6 +80,10 @@ export function checkOutcome(
     let converted = convertOutcome(checker, input, settings, token, jobId);
     const pauseKeyMs = checker.duration('pause_key', input.pauseKey, 0, KEY_PAUSE_MS_MAX, 0);
     if (pauseKeyMs > 0 && converted !== null) converted = { ...converted, pauseKeyMs };
+    if ((input.cost ?? input.pauseLimit) !== undefined && converted !== null) {
+      const pauseMs = checker.duration('pause_limit', input.pauseLimit, 0, KEY_PAUSE_MS_MAX, 0);
+      converted = { ...converted, limitUse: { cost: input.cost, pauseMs } };
+    }
     return checker.takeError() ?? converted ?? new GearmeshError('INVALID_FIELD');
   } catch (error) {
     checker.takeError();

@@ -3,15 +3,21 @@ import { capitalized, counted, roughly, whole } from '../../base/phrases.js';
 import type { FlowLimit, QueueView } from '../../state/types.js';
 import type { Wording } from '../waiting.js';
 
-function rate(starts: number, perMs: number): string {
+function rate(amount: string, perMs: number): string {
   const [unit, size] = longestUnit((size) => perMs % size === 0, { d: 'day', m: 'min' });
-  return `${counted(starts, 'start')}${perMs === size ? '/' : ` in ${perMs / size} `}${unit}`;
+  return `${amount}${perMs === size ? '/' : ` in ${perMs / size} `}${unit}`;
 }
 
-function phrasesOf({ runningMax, startsMax, perMs }: FlowLimit): string[] {
+function phrasesOf({
+  runningMax,
+  startsMax,
+  perMs,
+  costMax = 0,
+}: FlowLimit & { costMax?: number }): string[] {
   return [
     ...(runningMax > 0 ? [`${whole(runningMax)} running`] : []),
-    ...(startsMax > 0 ? [rate(startsMax, perMs)] : []),
+    ...(startsMax > 0 ? [rate(counted(startsMax, 'start'), perMs)] : []),
+    ...(costMax > 0 ? [rate(`a cost of ${whole(costMax)}`, perMs)] : []),
   ];
 }
 
@@ -20,6 +26,8 @@ export function limitPhrases({ flow, jobsMax }: QueueView): string[] {
   const phrases: string[] = [];
   if (flow !== undefined) {
     phrases.push(...phrasesOf(flow.all), ...phrasesOf(flow.perKey).map((phrase) => `${phrase} per key`));
+    const { shared } = flow;
+    if (shared) phrases.push(...phrasesOf(shared).map((phrase) => `${phrase} shared as ${shared.name}`));
     if (flow.ordered) phrases.push('in order per key');
     if (flow.stopAfterFailure) phrases.push('a failure stops its key');
   }

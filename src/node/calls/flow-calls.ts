@@ -36,7 +36,14 @@ export class FlowCalls implements FlowApi {
     const running = this.#parts.requireServing();
     await waitForState(running.engine.reads, read);
     const { core } = running.booted;
-    return functions.reduce((sum, fn) => sum + (core.queue(namespace, fn)?.demand ?? 0), 0);
+    // Each function that waits for its turn in a shared limit asks for a slot, but a common worker needs no more than the limit.
+    const sums = new Map<string | undefined, number>();
+    for (const fn of functions) {
+      const { demand = 0, flow } = core.queue(namespace, fn) ?? {};
+      const { name, runningMax, running: leases = 0 } = flow?.shared ?? {};
+      sums.set(name, Math.min((sums.get(name) ?? 0) + demand, Math.max(runningMax || Infinity, leases)));
+    }
+    return [...sums.values()].reduce((sum, slots) => sum + slots, 0);
   }
 
   async getKey(namespace: string, fn: string, key: string, read: ReadOptions): Promise<KeyView> {

@@ -1,5 +1,5 @@
 import { outcomeBytes, type ReportedOutcome } from '../../state/batch-outcome.js';
-import { type BlobRef, FLOW_LEVEL, type Outcome, REPAIR_LEVEL } from '../../state/types.js';
+import { type BlobRef, FLOW_LEVEL, type Outcome, REPAIR_LEVEL, SHARED_LEVEL } from '../../state/types.js';
 import type { SessionOutcome } from './interface.js';
 
 /** Byte limit for the outcomes of one proposal. It leaves space for other commands in the same log entry. */
@@ -22,13 +22,15 @@ export function unsupported(
 
 /** Adds the seq. Below `REPAIR_LEVEL`, a failure is reported without its stack. */
 export function placeOutcome(outcome: ReportedOutcome, seq: number, level: number): Outcome {
+  // A cluster below this level has no shared limit.
+  const limitUse = level < SHARED_LEVEL ? undefined : outcome.limitUse;
   if (outcome.kind === 'complete') {
     // In Node.js 20, `{ ...outcome, seq }` gives each object a hidden class of its own, which costs 1.5 µs for each job.
     const { kind, token, result, resultBlob, resultContentType, dataCount, pauseKeyMs } = outcome;
-    return { kind, seq, token, result, resultBlob, resultContentType, dataCount, pauseKeyMs };
+    return { kind, seq, token, result, resultBlob, resultContentType, dataCount, pauseKeyMs, limitUse };
   }
-  if (outcome.kind !== 'fail' || level >= REPAIR_LEVEL) return { ...outcome, seq };
-  return { ...outcome, seq, error: { ...outcome.error, stack: undefined } };
+  if (outcome.kind !== 'fail' || level >= REPAIR_LEVEL) return { ...outcome, seq, limitUse };
+  return { ...outcome, seq, limitUse, error: { ...outcome.error, stack: undefined } };
 }
 
 /** Splits outcomes, in order, into parts that fit one proposal. An outcome above the limit forms its own part. */

@@ -5,8 +5,11 @@ import { BLOB_CLAIM, type BlobClaim } from '../blob-refs.js';
 import { bodyLength, hasContent } from '../bodies.js';
 import { OUTCOME, RETRYABLE } from '../codec.js';
 import { ALIAS } from '../dedupe.js';
+import { LIMIT_USE } from '../flow/format.js';
 import { pauseKeyOf } from '../flow/job-steps.js';
 import { CACHED_KEYS, PREFETCHED, prefetchOutcomes } from '../flow/prefetch.js';
+import { reportUse } from '../flow/shared.js';
+import type { LimitUse } from '../flow/types.js';
 import { bytes, readCount } from '../format.js';
 import { endCancelled, failAttempt, requeueReleased, returnUnstarted, snooze } from '../jobs/attempts.js';
 import { end } from '../jobs/ended.js';
@@ -25,6 +28,7 @@ const reported = {
   kind: 0,
   digest: 0,
   token: 0,
+  limitUse: null as LimitUse | null,
   dataCount: 0,
   body: new Uint8Array(0) as Uint8Array,
   resultBlob: null as BlobClaim | null,
@@ -49,6 +53,8 @@ export function outcomes(state: State, reader: ByteReader): void {
   const hasManyKeys = state.keys.rows.size > CACHED_KEYS;
   for (let left = reader.u32(); left > 0; left--) {
     let kind = reader.u8();
+    reported.limitUse = kind === OUTCOME.usesLimit ? LIMIT_USE.read(reader) : null;
+    if (reported.limitUse !== null) kind = reader.u8();
     reported.pauseKeyMs = 0;
     if (kind === OUTCOME.pausesKey) {
       reported.pauseKeyMs = readCount(reader);
@@ -149,6 +155,8 @@ function applyOutcome(state: State, seq: number): void {
   job.lastToken = job.token;
   job.lastRevision = state.index;
   if (reported.pauseKeyMs > 0) pauseKeyOf(state, job, reported.pauseKeyMs);
+  if (reported.limitUse !== null && job.fn.flow?.shared)
+    reportUse(state, job.fn.flow.shared, job, reported.limitUse);
   const session = unassign(state, job);
   answerOutcome(state, null, state.index);
   if (reported.kind === OUTCOME.complete) {

@@ -1,3 +1,4 @@
+import { leaveShared } from '../flow/shared.js';
 import { NO_FLOW } from '../flow/types.js';
 import { setFlow } from '../flow/upkeep.js';
 import { bool, list, oneOf, text, u32 } from '../format.js';
@@ -163,6 +164,7 @@ export const queueDrop = declare({
     for (let number = SUCCEEDED; number < fn.counts.length; number++) value += fn.counts[number]!;
     answer(state, { value });
     dropPurges(state, fn);
+    if (fn.flow?.shared) leaveShared(state, fn);
     state.functions.drop(fn);
     if (fn.flow !== null) setFlow(state, fn, NO_FLOW);
     if (value > 0 || fn.flow !== null) addSweep(state, SWEEP.drop, fn.id, 0);

@@ -4,6 +4,7 @@ import { SPEC_FLAG } from '../codec.js';
 import { ALIAS, Dedupe } from '../dedupe.js';
 import { isKeyInUse, keysFull } from '../flow/job-steps.js';
 import { CACHED_KEYS, PREFETCHED, prefetchSubmissions } from '../flow/prefetch.js';
+import { costIn } from '../flow/shared.js';
 import { FLOW_LEVEL } from '../flow/types.js';
 import type { FunctionState } from '../functions.js';
 import { isYoungerThanGroup, type Pending, relationsDenial, relationsLimit } from '../groups/admission.js';
@@ -118,6 +119,7 @@ export function checkRoom(
 ): void {
   const { settings } = state;
   const { namespace, name } = names;
+  const shared = fn?.flow?.shared;
   setVerdict(into, 'created', 0, null);
   if (
     (spec.key !== '' && state.level < FLOW_LEVEL) ||
@@ -126,6 +128,8 @@ export function checkRoom(
     into.refusal = 'WRONG_STATE';
   } else if (spec.payloadBytes > settings.payloadBytesMax) {
     refuseByLimit(into, 'payloadBytesMax', settings.payloadBytesMax);
+  } else if (shared?.settings.costMax && costIn(shared, spec.body) > shared.settings.costMax) {
+    refuseByLimit(into, 'sharedCostMax', shared.settings.costMax);
   } else if (!state.dedupe.makeRoom(state.wall, settings, 1)) {
     refuseByLimit(into, 'dedupeEntriesMax', settings.dedupeEntriesMax);
   } else {

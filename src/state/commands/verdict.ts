@@ -11,7 +11,7 @@ export const QUEUE_LIMIT = 'queueJobsMax';
 /** Decision about a submission. `seq` is the existing or newly created job; 0: none. */
 export interface Verdict extends Joining {
   refusal: Refusal | null;
-  limit: keyof Settings | typeof QUEUE_LIMIT | Objection | '';
+  limit: keyof Settings | typeof QUEUE_LIMIT | 'sharedCostMax' | Objection | '';
   limitValue: number;
 }
 

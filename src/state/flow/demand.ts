@@ -1,18 +1,23 @@
 import type { FunctionState } from '../functions.js';
 import { RUNNING } from '../jobs/fields.js';
+import type { State } from '../state.js';
 import type { Flow } from './flow.js';
+import { HOLD } from './gate.js';
 import type { Key } from './keys.js';
+import type { SharedLimit } from './shared-table.js';
 
 /** Maximum number of keys that one reading examines. Each further key that waits for its turn counts as one job. */
 const KEYS_MAX = 1_000;
 
 /** Returns the number of jobs that would have a lease if workers had unlimited room. Changes nothing, and reads no job. */
-export function demandOf(fn: FunctionState, nowUs: number): number {
+export function demandOf(state: State, fn: FunctionState): number {
+  const nowUs = state.elapsedUs;
   const leases = fn.counts[RUNNING]! + fn.reserved.size;
   if (fn.paused || fn.purging) return leases;
   const { flow } = fn;
   if (flow === null) return leases + fn.waitingCount;
-  const room = flow.gate.room(flow.settings.all, nowUs);
+  const share = flow.shared === null ? Infinity : shareOf(state, flow.shared, fn);
+  const room = Math.min(flow.gate.room(flow.settings.all, nowUs), share);
   let startable = fn.waitingCount;
   // The jobs without a key take turns too, and are already counted.
   let unread = flow.keyless.priority === -1 ? 0 : -1;
@@ -32,4 +37,32 @@ export function demandOf(fn: FunctionState, nowUs: number): number {
 function startableOf(flow: Flow, key: Key, nowUs: number): number {
   const jobs = Math.min(key.waiting, key.room(flow.limitOf(key), nowUs));
   return flow.settings.ordered ? Math.min(jobs, key.leases === 0 ? 1 : 0) : jobs;
+}
+
+/**
+ * The part of the room in a shared limit that turns would give to a function. A function without a lease gets one slot unless the limit
+ * is paused, because without a worker it would never get its turn.
+ */
+function shareOf(state: State, limit: SharedLimit, fn: FunctionState): number {
+  if (limit.hold === HOLD.sharedPaused) return 0;
+  const { settings, costs, budget, lastCost } = limit;
+  const affordable = Math.floor(
+    costs.room(budget, state.elapsedUs) / (lastCost || settings.defaultCost || 1),
+  );
+  let room = limit.hold === HOLD.open ? Math.min(limit.room(settings, state.elapsedUs), affordable) : 0;
+  const wants = limit.members.map((id) => ({ id, jobs: wantedBy(state, state.functions.byId(id)) }));
+  let share = 0;
+  for (const [at, { id, jobs }] of wants.sort((a, b) => a.jobs - b.jobs).entries()) {
+    share = Math.min(jobs, Math.floor(room / (wants.length - at)));
+    if (id === fn.id) break;
+    room -= share;
+  }
+  return Math.max(share, fn.flow!.gate.leases === 0 ? 1 : 0);
+}
+
+/** Upper bound of the jobs that the own limits of a function admit. */
+function wantedBy(state: State, fn: FunctionState): number {
+  const { gate, settings, waiting, held } = fn.flow!;
+  const jobs = held.reduce((left, behindKeys) => left - behindKeys, fn.waitingCount + waiting);
+  return fn.isClosed ? 0 : Math.min(jobs, gate.room(settings.all, state.elapsedUs));
 }

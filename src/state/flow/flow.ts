@@ -6,6 +6,7 @@ import { GATE, Gate, HOLD } from './gate.js';
 import { KEY, Key } from './keys.js';
 import { type Lanes, listOf } from './lanes.js';
 import { ListHeap } from './list-heap.js';
+import type { SharedLimit } from './shared-table.js';
 import { Turns } from './turns.js';
 import { type FlowLimit, HELD_REASONS, NO_FLOW, type QueueFlow } from './types.js';
 
@@ -45,6 +46,7 @@ export class Flow {
   runLength = 0;
 
   // Derived.
+  shared: SharedLimit | null = null;
   readonly tiers: readonly [Tier, Tier, Tier];
   /** Number of keys that exist, and of those in use. */
   keys = 0;
@@ -65,13 +67,22 @@ export class Flow {
     return this.tiers[0].jobs + this.tiers[1].jobs + this.tiers[2].jobs;
   }
 
+  /** The hold of the function's gate, or else of its shared limit. */
+  get hold(): number {
+    return this.gate.hold === HOLD.open && this.shared !== null ? this.shared.hold : this.gate.hold;
+  }
+
+  get isLimited(): boolean {
+    return this.shared !== null || hasLimits(this.settings);
+  }
+
   limitOf(key: Key): FlowLimit {
     return key.limit ?? this.settings.perKey;
   }
 
   /** Highest priority with a job that the gates admit; -1: none. */
   best(): PriorityRank | -1 {
-    if (this.gate.hold !== HOLD.open) return -1;
+    if (this.hold !== HOLD.open) return -1;
     const { tiers } = this;
     return tiers[0].turns.size > 0 ? 0 : tiers[1].turns.size > 0 ? 1 : tiers[2].turns.size > 0 ? 2 : -1;
   }

@@ -42,6 +42,8 @@ export const KEY_CHANGE: Format<KeyChange> = converted(
   ({ clearsLimit, ...change }) => ({ ...change, limit: change.limit ?? (clearsLimit ? null : undefined) }),
 );
 
+export const LIMIT_USE = record({ cost: NUMBER, pauseMs: count });
+
 /** Returns the result of applying a change. */
 export function changedFlow(before: QueueFlow, change: FlowChange): QueueFlow {
   const ordered = change.ordered ?? before.ordered;

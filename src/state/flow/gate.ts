@@ -13,6 +13,10 @@ export const HOLD = {
   keyPaused: 4,
   keyOrder: 5,
   keyFailed: 6,
+  sharedRunning: 7,
+  sharedRate: 8,
+  sharedCost: 9,
+  sharedPaused: 10,
 } as const;
 
 /** Number of parts into which the window of a rate limit is divided. */
@@ -35,7 +39,7 @@ export const GATE = record({
   ),
 });
 
-/** Counts the leases and starts of a function or a key. Touch the page of its owner before changing a replicated field. */
+/** Counts the leases and starts of a function, a key or a shared limit. Touch the page of its owner before changing a replicated field. */
 export class Gate {
   // Derived from the records of the jobs.
   /** Number of live leases, including reservations. */
@@ -72,31 +76,46 @@ export class Gate {
     return startsMax !== 0 && this.rateUsed >= startsMax;
   }
 
-  /** Number of further leases that the limit admits; Infinity without a limit. An open gate may still store expired starts. */
-  room({ runningMax, startsMax, perMs }: FlowLimit, nowUs: number): number {
+  /** As `rateUsed`, without the expired starts that an open gate may still store. */
+  usedAt({ perMs }: FlowLimit, nowUs: number): number {
     const { starts } = this;
     let used = this.reserved;
     for (let at = 0; starts !== null && at < starts.length; at += 2) {
       if (starts[at]! + perMs * 1000 > nowUs) used += starts[at + 1]!;
     }
-    return Math.max(0, Math.min((runningMax || Infinity) - this.leases, (startsMax || Infinity) - used));
+    return used;
   }
 
-  countStart({ startsMax, perMs }: FlowLimit, nowUs: number): void {
+  /** Number of further leases that the limit admits; Infinity without a limit. */
+  room(limit: FlowLimit, nowUs: number): number {
+    const starts = (limit.startsMax || Infinity) - this.usedAt(limit, nowUs);
+    return Math.max(0, Math.min((limit.runningMax || Infinity) - this.leases, starts));
+  }
+
+  countStart({ startsMax, perMs }: FlowLimit, nowUs: number, count = 1): void {
     if (startsMax === 0) return;
     const { starts } = this;
     if (starts === null) {
-      this.starts = [nowUs, 1];
+      this.starts = [nowUs, count];
       return;
     }
     const partUs = (perMs * 1000) / PARTS;
     const last = starts.length - 2;
     if (Math.floor(starts[last]! / partUs) === Math.floor(nowUs / partUs)) {
       starts[last] = nowUs;
-      starts[last + 1] = starts[last + 1]! + 1;
+      starts[last + 1] = starts[last + 1]! + count;
     } else {
-      starts.push(nowUs, 1);
+      starts.push(nowUs, count);
     }
+  }
+
+  /** Takes back starts that were counted at this time, unless they have left the window. */
+  uncount({ perMs }: FlowLimit, countedUs: number, count: number): void {
+    const partUs = (perMs * 1000) / PARTS;
+    const starts = this.starts ?? [];
+    const at = starts.findIndex((us, i) => i % 2 === 0 && us >= countedUs);
+    if (at >= 0 && Math.floor(starts[at]! / partUs) === Math.floor(countedUs / partUs))
+      starts[at + 1] = Math.max(0, starts[at + 1]! - count);
   }
 
   /** Forgets the starts that have left the window. Without a rate limit `perMs` is 0, so none remains. */

@@ -10,6 +10,7 @@ import type { Key } from './keys.js';
 import { listOf } from './lanes.js';
 import { CACHED_KEYS, PREFETCHED, prefetchStarts } from './prefetch.js';
 import { announceKey, countKey, ensureKey, isCurrent, reviewFunction, reviewKey, unlock } from './review.js';
+import { charge, reviewShared } from './shared.js';
 import { KEY_PAUSE_MS_MAX } from './types.js';
 
 /* The effects of each step in the life of a job on keys, cohorts and gates. No function here runs for a job that uses none. */
@@ -129,8 +130,10 @@ export function releaseSlots(state: State, job: JobRecord): void {
   changeSlots(state, job, -1, job.isReserved ? -1 : 0);
 }
 
-function countStart(state: State, { fn, key }: JobRecord): void {
+function countStart(state: State, job: JobRecord): void {
+  const { fn, key } = job;
   const flow = fn.flow!;
+  if (flow.shared !== null) charge(state, flow.shared, job);
   state.pages.touch(fn.page);
   flow.gate.countStart(flow.settings.all, state.elapsedUs);
   if (key === null) return;
@@ -140,7 +143,7 @@ function countStart(state: State, { fn, key }: JobRecord): void {
 
 function changeSlots(state: State, job: JobRecord, leases: number, reserved: number): void {
   const { fn } = job;
-  const { gate, keyless } = fn.flow!;
+  const { gate, keyless, shared } = fn.flow!;
   const key = job.key ?? keyless;
   gate.leases += leases;
   gate.reserved += reserved;
@@ -148,6 +151,9 @@ function changeSlots(state: State, job: JobRecord, leases: number, reserved: num
   key.reserved += reserved;
   reviewKey(state, fn, key);
   reviewFunction(state, fn);
+  if (shared === null) return;
+  shared.leases += leases;
+  reviewShared(state, shared);
 }
 
 /** Decides whether a key keeps its turn after the job `seq`. The page of the function must have been touched. */

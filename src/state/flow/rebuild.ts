@@ -7,13 +7,15 @@ import type { Flow } from './flow.js';
 import type { Gate } from './gate.js';
 import type { Key } from './keys.js';
 import { countKey, dropUnusedFlow, reviewFunction, reviewKey, unlock } from './review.js';
+import { reviewShared } from './shared.js';
+import { SHARED_TIMERS } from './shared-table.js';
 
 /* Derives counts, turns and timers of keys and gates in a restore. `snapshot/rebuild.ts` calls these functions in this order. */
 
 const KEYS_PER_STEP = 1_024;
 
 /**
- * Connects the keys to their functions, before any job is listed. After damage the stored turns are discarded, because their jobs
+ * Connects keys and shared limits to their functions, before any job is listed. After damage the stored turns are discarded, because their jobs
  * may be lost. Throws MalformedBytesError.
  */
 export function* prepareKeys(state: State): Iterable<void> {
@@ -27,6 +29,15 @@ export function* prepareKeys(state: State): Iterable<void> {
     restoreTimer(state, key, key.id);
     if (isDamaged) key.priority = -1;
     if (key.id % KEYS_PER_STEP === 0) yield;
+  }
+  for (const limit of state.limits.rows.after(0)) {
+    restoreTimer(state, limit, SHARED_TIMERS + limit.id);
+    for (const id of limit.members) {
+      const flow = state.functions.get(id)?.flow ?? null;
+      if (flow === null)
+        throw new MalformedBytesError(`limit ${limit.id} refers to the missing function ${id}`);
+      flow.shared = limit;
+    }
   }
   for (const { id, flow } of state.functions.all()) {
     if (flow === null) continue;
@@ -52,6 +63,7 @@ export function countJob(state: State, job: JobRecord): void {
   if (key !== null) key.references++;
   if (key !== null && job.state <= RUNNING) key.live++;
   if (flow === null || job.token === 0) return;
+  if (flow.shared !== null) flow.shared.leases++;
   for (const gate of [flow.gate, key ?? flow.keyless]) {
     gate.leases++;
     if (job.isReserved) gate.reserved++;
@@ -94,4 +106,5 @@ function reviewAll(state: State): void {
     reviewFunction(state, fn);
     dropUnusedFlow(state, fn);
   }
+  for (const limit of state.limits.rows.after(0)) reviewShared(state, limit);
 }

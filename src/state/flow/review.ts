@@ -3,7 +3,7 @@ import { RUNNING } from '../jobs/fields.js';
 import { announceJob } from '../matching/availability.js';
 import type { State } from '../state.js';
 import type { PriorityRank } from '../types.js';
-import { Flow, hasLimits } from './flow.js';
+import { Flow } from './flow.js';
 import { type Gate, HOLD } from './gate.js';
 import type { Key } from './keys.js';
 import { listOf } from './lanes.js';
@@ -30,7 +30,7 @@ export function ensureFlow(state: State, fn: FunctionState): Flow {
 
 /** Removes the flow of a function without keys and limits. */
 export function dropUnusedFlow(state: State, fn: FunctionState): void {
-  if (fn.flow === null || fn.flow.keys > 0 || hasLimits(fn.flow.settings)) return;
+  if (fn.flow === null || fn.flow.keys > 0 || fn.flow.isLimited) return;
   state.pages.touch(fn.page);
   fn.flow = null;
 }
@@ -121,7 +121,7 @@ function dueOf(flow: Flow, key: Key): number {
   return key.live === 0 ? key.rateFallsUs(limit, 1) : 0;
 }
 
-function setDue(state: State, gate: Gate, timerKey: number, dueUs: number): void {
+export function setDue(state: State, gate: Gate, timerKey: number, dueUs: number): void {
   if (gate.dueUs === dueUs) return;
   if (gate.timer !== 0) state.gateTimers.remove(gate.timer);
   gate.dueUs = dueUs;
@@ -151,7 +151,7 @@ export function announceKey(state: State, fn: FunctionState, key: Key): void {
   if (key === fn.flow!.keyless || state.lanes.places[listOf(key.id, priority)] === 0) markOpened(state, fn);
 }
 
-function markOpened(state: State, fn: FunctionState): void {
+export function markOpened(state: State, fn: FunctionState): void {
   const best = fn.best();
   if (best === -1) return;
   announceJob(fn, best, fn.headOrder(best, state.jobs));

@@ -22,6 +22,42 @@ export interface FlowLimit {
 
 export const NO_LIMIT: FlowLimit = { runningMax: 0, startsMax: 0, perMs: 0 };
 
+/** First feature level with shared limits. */
+export const SHARED_LEVEL = 6;
+
+/** The entry of a job's metadata with its estimated cost. As metadata, it passes through all edges, SDKs and stored formats. */
+export const COST_KEY = 'gearmesh-cost';
+export const COST_TEXT = /^\d{1,9}$/;
+export const COST_MAX = 999_999_999;
+
+/** Limits that several functions share. `perMs` is the window of both starts and cost. */
+export interface SharedSettings extends FlowLimit {
+  /** Maximum sum of the costs in any window; 0: no limit. */
+  readonly costMax: number;
+  /** Cost of a job without `COST_KEY`. */
+  readonly defaultCost: number;
+}
+
+export const NO_SHARED_LIMIT: SharedSettings = { ...NO_LIMIT, costMax: 0, defaultCost: 1 };
+
+export interface SharedView extends SharedSettings {
+  readonly name: string;
+  /** What counts against each of the three limits. */
+  readonly running: number;
+  readonly starts: number;
+  readonly cost: number;
+  /** Wall ms; 0: not paused. */
+  readonly pausedUntilWall: number;
+}
+
+/** What an outcome reports to the shared limit of its function. */
+export interface LimitUse {
+  /** True cost of the attempt; undefined: as estimated. */
+  readonly cost?: number | undefined;
+  /** No job of the limit starts for this time. */
+  readonly pauseMs: number;
+}
+
 /** Limits and order of a function's jobs. */
 export interface QueueFlow {
   /** For all jobs together. */
@@ -73,10 +109,14 @@ export const HELD_REASONS = [
   'key-paused',
   'key-order',
   'key-failed',
+  'shared-running',
+  'shared-rate',
+  'shared-cost',
+  'shared-paused',
 ] as const;
 export type HeldReason = (typeof HELD_REASONS)[number];
 
-/** The gate that holds jobs back. If the gates of the key and of the function are both closed, this is the gate of the key. */
+/** The gate that holds jobs back. Of several closed gates, that of the key comes first, and the shared one last. */
 export interface Held {
   readonly reason: HeldReason;
   /** Leases or starts that count against the limit, and the limit. Both are 0 for a pause and for the order. */
@@ -88,6 +128,8 @@ export interface Held {
   readonly untilWall: number;
   /** Id of the job that locks the ordered key, else ''. */
   readonly blockedBy: string;
+  /** Name of the shared limit, if that holds the job. */
+  readonly sharedLimit?: string | undefined;
 }
 
 /** Position of a waiting job among the waiting jobs of its function with the same key, or without a key. */
@@ -107,6 +149,7 @@ export interface FlowView extends QueueFlow {
   /** Number of queued jobs behind a closed gate: in total, and indexed like `HELD_REASONS`. */
   readonly held: number;
   readonly heldBy: readonly number[];
+  readonly shared?: SharedView;
 }
 
 export interface KeyView {

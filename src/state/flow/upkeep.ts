@@ -2,6 +2,8 @@ import type { FunctionState } from '../functions.js';
 import type { State } from '../state.js';
 import { addSweep, SWEEP, type Sweep } from '../sweep.js';
 import { dropUnusedFlow, ensureFlow, reviewFunction, reviewKey } from './review.js';
+import { reviewShared } from './shared.js';
+import { SHARED_TIMERS } from './shared-table.js';
 import type { QueueFlow } from './types.js';
 
 /* Reviews that no job causes: those after a change of limits, and those that timers start. */
@@ -67,6 +69,8 @@ export function reviewDue(state: State): void {
   while (gateTimers.due <= state.elapsedUs && state.stepsLeft-- > 0) {
     if (gateTimers.key < 0) {
       reviewFunction(state, functions.byId(-gateTimers.key));
+    } else if (gateTimers.key > SHARED_TIMERS) {
+      reviewShared(state, state.limits.rows.get(gateTimers.key - SHARED_TIMERS)!);
     } else {
       const key = state.keys.rows.get(gateTimers.key)!;
       reviewKey(state, functions.byId(key.functionId), key);

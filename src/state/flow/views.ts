@@ -3,10 +3,11 @@ import { QUEUED } from '../jobs/fields.js';
 import { findRecord, type JobRecord, recordOf } from '../jobs/record.js';
 import type { State } from '../state.js';
 import { ulidOf } from '../ulid-words.js';
-import { type Flow, hasLimits, PRIORITIES } from './flow.js';
+import { type Flow, PRIORITIES } from './flow.js';
 import { type Gate, HOLD } from './gate.js';
 import { Key } from './keys.js';
 import { listOf } from './lanes.js';
+import type { SharedLimit } from './shared-table.js';
 import {
   type FlowLimit,
   type FlowView,
@@ -15,22 +16,33 @@ import {
   type KeyPage,
   type KeyQuery,
   type KeyView,
+  type SharedView,
 } from './types.js';
 
 /** Loading a page of jobs from disk uses as much of a listing's budget as examining this number of records. */
 const LOAD_COST = 256;
 
 /** Null if the function has neither limits nor keys in use. */
-export function flowView(fn: FunctionState): FlowView | null {
+export function flowView(state: State, fn: FunctionState): FlowView | null {
   const { flow } = fn;
-  if (flow === null || (flow.keysInUse === 0 && !hasLimits(flow.settings))) return null;
+  if (flow === null || (flow.keysInUse === 0 && !flow.isLimited)) return null;
   const heldBy = flow.held.slice();
   const byKeys = heldBy.reduce((sum, jobs) => sum + jobs, 0);
-  const isOpen = flow.gate.hold === HOLD.open;
+  const isOpen = flow.hold === HOLD.open;
   const held = isOpen ? byKeys : flow.waiting + fn.waitingCount;
-  if (!isOpen) heldBy[flow.gate.hold] = held - byKeys;
+  if (!isOpen) heldBy[flow.hold] = held - byKeys;
   const { all, perKey, ordered, stopAfterFailure } = flow.settings;
-  return { all, perKey, ordered, stopAfterFailure, keys: flow.keysInUse, held, heldBy };
+  const view = { all, perKey, ordered, stopAfterFailure, keys: flow.keysInUse, held, heldBy };
+  return flow.shared === null ? view : { ...view, shared: sharedView(state, flow.shared) };
+}
+
+function sharedView(state: State, limit: SharedLimit): SharedView {
+  const { name, settings, leases: running } = limit;
+  const [starts, cost] = [
+    limit.usedAt(settings, state.elapsedUs),
+    limit.costs.usedAt(settings, state.elapsedUs),
+  ];
+  return { name, ...settings, running, starts, cost, pausedUntilWall: wallOf(state, limit.pausedUntilUs) };
 }
 
 export function heldOfJob(state: State, job: JobRecord): Held | undefined {
@@ -41,7 +53,13 @@ export function heldOfJob(state: State, job: JobRecord): Held | undefined {
 
 function heldOfKey(state: State, flow: Flow, key: Key): Held | null {
   if (key.hold !== HOLD.open) return heldAt(state, key, flow.limitOf(key), key.lock);
-  return flow.gate.hold === HOLD.open ? null : heldAt(state, flow.gate, flow.settings.all, 0);
+  const { gate, shared } = flow;
+  if (gate.hold !== HOLD.open) return heldAt(state, gate, flow.settings.all, 0);
+  if (shared === null || shared.hold === HOLD.open) return null;
+  const held = { ...heldAt(state, shared, shared.settings, 0), sharedLimit: shared.name };
+  return shared.hold === HOLD.sharedCost
+    ? { ...held, used: shared.costs.rateUsed, max: shared.settings.costMax }
+    : held;
 }
 
 function heldAt(state: State, gate: Gate, limit: FlowLimit, lock: number): Held {
@@ -51,11 +69,15 @@ function heldAt(state: State, gate: Gate, limit: FlowLimit, lock: number): Held 
   switch (reason) {
     case 'running':
     case 'key-running':
+    case 'shared-running':
       return { ...held, used: gate.leases, max: limit.runningMax };
     case 'rate':
     case 'key-rate':
+    case 'shared-rate':
+    case 'shared-cost':
       return { ...held, used: gate.rateUsed, max: limit.startsMax, perMs: limit.perMs, untilWall };
     case 'key-paused':
+    case 'shared-paused':
       return { ...held, untilWall };
     default: {
       const job = findRecord(state, lock);

@@ -1,4 +1,6 @@
+import { HOLD } from '../flow/gate.js';
 import { chooseJob } from '../flow/job-steps.js';
+import { admits, nextMember } from '../flow/shared.js';
 import type { FunctionState } from '../functions.js';
 import { assign } from '../jobs/leases.js';
 import { unqueue } from '../jobs/lifecycle.js';
@@ -35,6 +37,7 @@ function waitingSession(state: State, fn: FunctionState): Session | null {
 
 /** Assigns waiting jobs to all sessions that `matchLater` has marked, then the jobs of `State.opened` to idle sessions. */
 export function matchAll(state: State): void {
+  if (state.opened.length > 0) matchShared(state);
   for (let i = 0; i < state.toMatch.length; i++) {
     const session = state.toMatch[i]!;
     session.matchPending = false;
@@ -43,6 +46,18 @@ export function matchAll(state: State): void {
   }
   state.toMatch.length = 0;
   if (state.opened.length > 0) matchOpened(state);
+}
+
+/** Serves the functions of an opened shared limit in turn. Otherwise the worker that has freed a slot would always get it again. */
+function matchShared(state: State): void {
+  for (const { flow } of state.opened) {
+    const limit = flow?.shared;
+    while (limit?.hold === HOLD.open && state.assignmentsLeft > 0) {
+      const fn = nextMember(state, limit, (member) => waitingSession(state, member) !== null);
+      if (fn === null) break;
+      matchOne(state, waitingSession(state, fn)!, fn);
+    }
+  }
 }
 
 function matchOpened(state: State): void {
@@ -71,7 +86,7 @@ export function matchSession(state: State, session: Session): void {
       addSweep(state, SWEEP.matchSession, session.id, 0);
       break;
     }
-    const job = nextJob(state, fn);
+    const job = nextJob(state, session, fn);
     if (job !== null && session.bytesMax > 0) {
       bytes += assignmentBytes(state, job);
       if (bytes > session.bytesMax && session.assigned > 0) break;
@@ -111,20 +126,35 @@ export function matchFunction(state: State, fn: FunctionState): void {
       addSweep(state, SWEEP.matchFunction, fn.id, 0);
       return;
     }
-    state.assignmentsLeft--;
-    // One command can open the gates of several functions of the session.
-    const best = fn.flow === null ? fn : (state.functions.get(session.cls.bestFunction(state.jobs)) ?? fn);
-    const job = nextJob(state, best);
-    if (job !== null) assignWaiting(state, session, job);
-    if (session.isPoll) matchSession(state, session);
+    matchOne(state, session, fn);
   }
 }
 
-/** The job that starts next, of a function whose `best` is not -1. Null if the choice must be repeated: see `chooseJob`. */
-function nextJob(state: State, fn: FunctionState): JobRecord | null {
+function matchOne(state: State, session: Session, fn: FunctionState): void {
+  state.assignmentsLeft--;
+  // One command can open the gates of several functions of the session.
+  const best = fn.flow === null ? fn : (state.functions.get(session.cls.bestFunction(state.jobs)) ?? fn);
+  const job = nextJob(state, session, best);
+  if (job !== null) assignWaiting(state, session, job);
+  if (session.isPoll) matchSession(state, session);
+}
+
+/**
+ * The job that starts next, of a function whose `best` is not -1, or of another one that has the turn in its shared limit. Null if the
+ * choice must be repeated: see `chooseJob` and `admits`.
+ */
+function nextJob(state: State, session: Session, first: FunctionState): JobRecord | null {
+  const limit = first.flow === null ? null : first.flow.shared;
+  const fn = limit === null ? first : nextMember(state, limit, isOfferedBy(session))!;
   const priority = fn.best() as PriorityRank;
   const seq = fn.flow === null ? fn.head(priority, state.jobs) : chooseJob(state, fn, priority);
-  return seq === 0 ? null : recordOf(state, seq);
+  if (seq === 0) return null;
+  const job = recordOf(state, seq);
+  return limit === null || admits(state, limit, job) ? job : null;
+}
+
+function isOfferedBy({ cls }: Session): (fn: FunctionState) => boolean {
+  return (fn) => fn.classes.some((place) => place.cls === cls && !cls.isAtLimit(place.index));
 }
 
 function assignWaiting(state: State, session: Session, job: JobRecord): void {

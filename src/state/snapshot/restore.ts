@@ -105,6 +105,7 @@ class StateRestorer implements Restorer {
       case 'audit':
       case 'functions':
       case 'keys':
+      case 'limits':
       case 'cohorts':
       case 'groups':
       case 'predecessors':
@@ -169,7 +170,7 @@ class StateRestorer implements Restorer {
       state.functions.restore(number, reader, version, state.lanes),
     );
     state.functions.restored();
-    for (const kind of ['keys', 'cohorts', 'groups', 'predecessors', 'windows'] as const) {
+    for (const kind of ['keys', 'limits', 'cohorts', 'groups', 'predecessors', 'windows'] as const) {
       this.#readNumberedPages(kind, (number, reader, version) =>
         state[kind].restore(number, reader, version),
       );

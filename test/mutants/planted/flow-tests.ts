@@ -37,9 +37,9 @@ export const FLOW_BY_TESTS: readonly Mutant[] = [
     { text: 'expireStarts(all, state.elapsedUs)', replacement: 'expireStarts(all, state.wall * 1000)' },
   ),
   shownByTest('page load counts as a step', 'local work is not a step', {
-    text: 'const job = nextJob(state, fn);',
+    text: 'const job = nextJob(state, session, fn);',
     replacement: `const { loads } = state.jobs.spill;
-      const job = nextJob(state, fn);
+      const job = nextJob(state, session, fn);
       state.assignmentsLeft -= state.jobs.spill.loads - loads;`,
   }),
   shownByTest('all keys open in one entry', 'cascades use lists', {

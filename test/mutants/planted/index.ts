@@ -13,6 +13,7 @@ import { NODE } from './node.js';
 import { RELATED } from './relations.js';
 import { REPAIRS } from './repair.js';
 import { SCHEDULES } from './schedules.js';
+import { SHARED_LIMITS } from './shared-limits.js';
 import { SICK } from './sick.js';
 import { STORAGE } from './storage.js';
 
@@ -25,6 +26,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...FLOW,
   ...FLOW_BY_TESTS,
   ...FLOW_EVENTS,
+  ...SHARED_LIMITS,
   ...SCHEDULES,
   ...REPAIRS,
   ...RELATED,

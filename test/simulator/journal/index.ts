@@ -4,6 +4,7 @@ import { checkJobRequests } from '../../checker/journal/schedule-requests.js';
 import { checkSchedules, LATE_MS_MAX } from '../../checker/journal/schedules.js';
 import { checkSets } from '../../checker/journal/sets.js';
 import { checkSettings } from '../../checker/journal/settings.js';
+import { checkShared } from '../../checker/journal/shared-limit.js';
 import type { SimCluster } from '../cluster.js';
 import type { Coverage } from '../coverage.js';
 import type { Load } from '../plan.js';
@@ -15,6 +16,7 @@ import { keepJournal } from './journal.js';
 import { RelationScribe } from './relation-scribe.js';
 import { ScheduleScribe } from './schedule-scribe.js';
 import { SetScribe } from './set-scribe.js';
+import { SharedScribe } from './shared-scribe.js';
 
 /** Records and checks the journal of a run with loads. Create it before the nodes start. */
 export class RunJournal {
@@ -24,15 +26,21 @@ export class RunJournal {
   /** Call it after each event. */
   readonly watchNodes: () => void;
   readonly #flow = new FlowScribe();
+  readonly #shared: SharedScribe | undefined;
   readonly #gaps: string[] = [];
 
   constructor(cluster: SimCluster, loads: readonly Load[]) {
     this.scheduleScribe = loads.includes('cron') ? new ScheduleScribe() : undefined;
     this.setScribe = loads.includes('sets') ? new SetScribe() : undefined;
     this.relationScribe = loads.includes('relations') ? new RelationScribe(RELATED.namespace) : undefined;
-    const scribes = [this.#flow, this.scheduleScribe, this.setScribe, this.relationScribe].filter(
-      (one) => one !== undefined,
-    );
+    this.#shared = loads.includes('shared') ? new SharedScribe() : undefined;
+    const scribes = [
+      this.#flow,
+      this.#shared,
+      this.scheduleScribe,
+      this.setScribe,
+      this.relationScribe,
+    ].filter((one) => one !== undefined);
     this.watchNodes = keepJournal(cluster, scribes, (text) => this.#gaps.push(text));
   }
 
@@ -41,6 +49,7 @@ export class RunJournal {
     return [
       ...this.#gaps.map((text) => ({ rule: 'complete', text })),
       ...checkFlow(this.#flow.entries),
+      ...checkShared(this.#shared?.entries ?? []),
       ...checkSettings(this.#flow.entries, settingsRequests),
       ...checkSchedules(schedules),
       ...checkJobRequests(schedules, jobRequests),

@@ -3,7 +3,7 @@ import { type BlobRef, type Outcome, UNSTARTED_REASON } from '../../../src/state
 import type { Settle } from '../../checker/history.js';
 import type { SeededRandom } from '../random.js';
 import type { Reply, WorkloadContext } from './context.js';
-import { workerPauseMs } from './keys.js';
+import { limitUseOf, workerPauseMs } from './keys.js';
 import type { WorkerAction } from './profile.js';
 import { withStack } from './reporter.js';
 import { NAMESPACE } from './specs.js';
@@ -110,6 +110,7 @@ export function outcomeOf(
         result: blob === null ? Buffer.from(`${worker} ${token}`) : Buffer.alloc(0),
         resultBlob: blob,
         resultContentType: 'text/plain',
+        limitUse: limitUseOf(token),
         pauseKeyMs,
         dataCount: 0,
       };

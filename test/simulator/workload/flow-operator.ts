@@ -6,6 +6,7 @@ import { MANAGED_KEYS, PAUSED_KEY } from './keys.js';
 import { LIMITED_FUNCTIONS, NAMESPACE } from './specs.js';
 
 const USER = 'operator';
+const SHARED = { namespace: NAMESPACE, name: 'api', reach: null };
 /** Longest time between two actions, in milliseconds. */
 const ACTION_MS = 1_200;
 /** Pairs of starts and window in milliseconds. They are near the rate of submissions, so that gates close and open often. */
@@ -49,6 +50,7 @@ export class FlowOperator {
   async #act(): Promise<void> {
     const random = this.#random;
     const fn = random.pick(LIMITED_FUNCTIONS);
+    if (this.#context.loads.includes('shared') && random.chance(300)) return this.#share(random.chance(900));
     switch (random.below(5)) {
       case 0:
         return this.#setQueue(fn, random.chance(100) ? NO_FLOW : this.#drawFlow(fn));
@@ -72,6 +74,28 @@ export class FlowOperator {
       default:
         return this.#unblock(fn);
     }
+  }
+
+  /** Sets the shared limit, or deletes it. */
+  async #share(exists: boolean): Promise<void> {
+    const random = this.#random;
+    const [starts, perMs] = random.pick(RATES);
+    const functions = LIMITED_FUNCTIONS.filter(() => random.chance(700));
+    const change = {
+      runningMax: random.pick([0, 1, 3]),
+      startsMax: random.pick([0, 2 * starts]),
+      costMax: random.pick([0, 8 * starts, 12 * starts]),
+      perMs,
+    };
+    await this.#context.callAnyNode(
+      USER,
+      random,
+      (node, call) =>
+        exists
+          ? node.change('setSharedLimit', { ...SHARED, functions, change }, call)
+          : node.change('deleteSharedLimit', SHARED, call),
+      ignoreReply,
+    );
   }
 
   #drawFlow(fn: string): QueueFlow {
@@ -150,6 +174,7 @@ export class FlowOperator {
       if (core === undefined || this.#context.phase === 'ended') return;
       const { all, perKey, ordered } = core.queue(NAMESPACE, fn)?.flow ?? NO_FLOW;
       const limited = MANAGED_KEYS.filter((key) => core.key(NAMESPACE, fn, key).limit !== null);
+      if (core.queue(NAMESPACE, fn)?.flow?.shared) await this.#share(false);
       if (ordered || [all, perKey].some(({ runningMax, startsMax }) => runningMax + startsMax > 0))
         await this.#setQueue(fn, NO_FLOW);
       for (const key of limited) await this.#setKey(fn, key, null);

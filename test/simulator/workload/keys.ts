@@ -1,3 +1,4 @@
+import type { LimitUse } from '../../../src/state/types.js';
 import type { SeededRandom } from '../random.js';
 
 /** The tenant with half of all jobs. */
@@ -27,4 +28,9 @@ export function drawKey(random: SeededRandom, now: number): string {
 export function workerPauseMs(key: string, token: number): number {
   if (key === '' || key === PAUSED_KEY || token % PAUSE_EVERY !== 0) return 0;
   return PAUSES_MS[token % PAUSES_MS.length]!;
+}
+
+/** What the success of a lease reports to a shared limit. */
+export function limitUseOf(token: number): LimitUse {
+  return { cost: token % 3 === 0 ? undefined : token % 11, pauseMs: token % 37 === 0 ? 300 : 0 };
 }

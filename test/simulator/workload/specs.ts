@@ -4,6 +4,7 @@ import {
   AT_MOST_ONCE,
   AT_MOST_ONCE_LEVEL,
   type BlobRef,
+  COST_KEY,
   ENDLESS_RETRY,
   type JobSpec,
   type PriorityRank,
@@ -70,6 +71,8 @@ export class SpecSource {
     let spec = isTraced ? withSpan(plain, 0) : plain;
     if (spec.retry?.maxAttempts === 1 && spec.seed % 2 === 0 && this.#context.hasLevel(AT_MOST_ONCE_LEVEL))
       spec = { ...spec, retry: { ...spec.retry, maxAttempts: AT_MOST_ONCE } };
+    if (loads.includes('shared') && spec.seed % 5 > 0)
+      spec = { ...spec, metadata: [[COST_KEY, `${spec.seed % 9}`]] };
     this.#context.ledger.add(spec, world.now);
     return spec;
   }

@@ -119,6 +119,14 @@ export enum HeldReason {
   KEY_ORDER = 6,
   /** KEY_FAILED - A failed job blocks the ordered key until it is retried or deleted. */
   KEY_FAILED = 7,
+  /** SHARED_RUNNING - The shared limit on running jobs is reached. */
+  SHARED_RUNNING = 8,
+  /** SHARED_RATE - The shared limit on starts is reached. */
+  SHARED_RATE = 9,
+  /** SHARED_COST - The shared limit on cost has no room for the next job. */
+  SHARED_COST = 10,
+  /** SHARED_PAUSED - The shared limit is paused. */
+  SHARED_PAUSED = 11,
 }
 
 /**
@@ -290,6 +298,8 @@ export interface Held {
     | undefined;
   /** Id of the job that blocks the ordered key. */
   blockedBy: string;
+  /** Name of the shared limit, if that holds the job. */
+  sharedLimit?: string | undefined;
 }
 
 /** Position of a queued job among the queued jobs of its function with the same key, or without a key. */
@@ -1045,7 +1055,7 @@ export const Attempt: MessageFns<Attempt> = {
 };
 
 function createBaseHeld(): Held {
-  return { reason: 0, used: 0, max: 0, per: undefined, until: undefined, blockedBy: "" };
+  return { reason: 0, used: 0, max: 0, per: undefined, until: undefined, blockedBy: "", sharedLimit: undefined };
 }
 
 export const Held: MessageFns<Held> = {
@@ -1067,6 +1077,9 @@ export const Held: MessageFns<Held> = {
     }
     if (message.blockedBy !== "") {
       writer.uint32(50).string(message.blockedBy);
+    }
+    if (message.sharedLimit !== undefined) {
+      writer.uint32(58).string(message.sharedLimit);
     }
     return writer;
   },
@@ -1132,6 +1145,14 @@ export const Held: MessageFns<Held> = {
             message.blockedBy = reader.string(true);
             continue;
           }
+          case 7: {
+            if (tag !== 58) {
+              break;
+            }
+
+            message.sharedLimit = reader.string(true);
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1157,6 +1178,7 @@ export const Held: MessageFns<Held> = {
       ? Timestamp.fromPartial(object.until)
       : undefined;
     message.blockedBy = object.blockedBy ?? "";
+    message.sharedLimit = object.sharedLimit ?? undefined;
     return message;
   },
 };

@@ -118,6 +118,8 @@ export interface Queue {
     | undefined;
   /** Number of SCHEDULED jobs that wait for their next attempt after a failed one. 0 if the node runs release 0.3.0 or older. */
   inBackoff: number;
+  /** Limit that the function shares with others. Absent: none. */
+  sharedLimit: SharedLimit | undefined;
 }
 
 /** Defaults of a function. For an absent field, the setting of the cluster applies. */
@@ -433,6 +435,84 @@ export interface SetKeyLimitsResponse {
   revision: string;
 }
 
+/** Limit that several functions share. The estimated cost of a job is the entry `gearmesh-cost` of its metadata. */
+export interface SharedLimit {
+  /** Name of the limit. */
+  name: string;
+  /** Maximum number of running jobs. 0: no limit. */
+  runningMax: number;
+  /** Maximum number of attempts that begin in any window. 0: no limit. */
+  startsMax: number;
+  /** Maximum sum of the costs of the attempts that begin in any window. 0: no limit. */
+  costMax: number;
+  /** Length of the window. */
+  per:
+    | Duration
+    | undefined;
+  /** Cost of a job without an estimate. */
+  defaultCost: number;
+  /** Number of running jobs. */
+  running: number;
+  /** Number of starts that count against `starts_max`. */
+  starts: number;
+  /** Cost that counts against `cost_max`. */
+  cost: number;
+  /** End of the pause. Absent: not paused. */
+  pausedUntil: Timestamp | undefined;
+}
+
+/** Request message for SetSharedLimit. Absent fields keep their values. */
+export interface SetSharedLimitRequest {
+  /** Namespace of the limit and its functions. Empty: `default`. */
+  namespace: string;
+  /** Name of the limit, up to 255 bytes. Required. */
+  name: string;
+  /** All functions of the limit, up to 64. Required for a new limit. None of them may have another shared limit. */
+  functions: string[];
+  /** As in SharedLimit. */
+  runningMax?:
+    | number
+    | undefined;
+  /** As in SharedLimit. */
+  startsMax?:
+    | number
+    | undefined;
+  /** As in SharedLimit. A submission with a higher cost is rejected with LIMIT_REACHED (limit `shared-cost-max`). */
+  costMax?:
+    | number
+    | undefined;
+  /** Length of the window, 10 ms to 1 day. A limit on starts or cost needs one. */
+  per:
+    | Duration
+    | undefined;
+  /** As in SharedLimit. Initially 1. */
+  defaultCost?:
+    | number
+    | undefined;
+  /** Time from now for which no job starts. Up to 365 days. 0 ends a pause. */
+  pause: Duration | undefined;
+}
+
+/** Response message for SetSharedLimit. */
+export interface SetSharedLimitResponse {
+  /** Log position of the change. Opaque. */
+  revision: string;
+}
+
+/** Request message for DeleteSharedLimit. */
+export interface DeleteSharedLimitRequest {
+  /** Namespace of the limit. Empty: `default`. */
+  namespace: string;
+  /** Name of the limit. Required. */
+  name: string;
+}
+
+/** Response message for DeleteSharedLimit. */
+export interface DeleteSharedLimitResponse {
+  /** Log position of the change. Opaque. */
+  revision: string;
+}
+
 /** Request message for ListKeys. */
 export interface ListKeysRequest {
   /** Namespace of the queue. Default `default`. */
@@ -546,6 +626,7 @@ function createBaseQueue(): Queue {
     pausedByRestore: false,
     demand: undefined,
     inBackoff: 0,
+    sharedLimit: undefined,
   };
 }
 
@@ -631,6 +712,9 @@ export const Queue: MessageFns<Queue> = {
     }
     if (message.inBackoff !== 0) {
       writer.uint32(216).uint64(message.inBackoff);
+    }
+    if (message.sharedLimit !== undefined) {
+      SharedLimit.encode(message.sharedLimit, writer.uint32(226).fork()).join();
     }
     return writer;
   },
@@ -864,6 +948,14 @@ export const Queue: MessageFns<Queue> = {
             message.inBackoff = longToNumber(reader.uint64());
             continue;
           }
+          case 28: {
+            if (tag !== 226) {
+              break;
+            }
+
+            message.sharedLimit = SharedLimit.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -914,6 +1006,9 @@ export const Queue: MessageFns<Queue> = {
     message.pausedByRestore = object.pausedByRestore ?? false;
     message.demand = object.demand ?? undefined;
     message.inBackoff = object.inBackoff ?? 0;
+    message.sharedLimit = (object.sharedLimit !== undefined && object.sharedLimit !== null)
+      ? SharedLimit.fromPartial(object.sharedLimit)
+      : undefined;
     return message;
   },
 };
@@ -3019,6 +3114,522 @@ export const SetKeyLimitsResponse: MessageFns<SetKeyLimitsResponse> = {
   },
 };
 
+function createBaseSharedLimit(): SharedLimit {
+  return {
+    name: "",
+    runningMax: 0,
+    startsMax: 0,
+    costMax: 0,
+    per: undefined,
+    defaultCost: 0,
+    running: 0,
+    starts: 0,
+    cost: 0,
+    pausedUntil: undefined,
+  };
+}
+
+export const SharedLimit: MessageFns<SharedLimit> = {
+  encode(message: SharedLimit, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.name !== "") {
+      writer.uint32(10).string(message.name);
+    }
+    if (message.runningMax !== 0) {
+      writer.uint32(16).uint32(message.runningMax);
+    }
+    if (message.startsMax !== 0) {
+      writer.uint32(24).uint32(message.startsMax);
+    }
+    if (message.costMax !== 0) {
+      writer.uint32(32).uint32(message.costMax);
+    }
+    if (message.per !== undefined) {
+      Duration.encode(message.per, writer.uint32(42).fork()).join();
+    }
+    if (message.defaultCost !== 0) {
+      writer.uint32(48).uint32(message.defaultCost);
+    }
+    if (message.running !== 0) {
+      writer.uint32(56).uint32(message.running);
+    }
+    if (message.starts !== 0) {
+      writer.uint32(64).uint32(message.starts);
+    }
+    if (message.cost !== 0) {
+      writer.uint32(72).uint64(message.cost);
+    }
+    if (message.pausedUntil !== undefined) {
+      Timestamp.encode(message.pausedUntil, writer.uint32(82).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): SharedLimit {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseSharedLimit();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.name = reader.string(true);
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.runningMax = reader.uint32();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.startsMax = reader.uint32();
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.costMax = reader.uint32();
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.per = Duration.decode(reader, reader.uint32());
+            continue;
+          }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.defaultCost = reader.uint32();
+            continue;
+          }
+          case 7: {
+            if (tag !== 56) {
+              break;
+            }
+
+            message.running = reader.uint32();
+            continue;
+          }
+          case 8: {
+            if (tag !== 64) {
+              break;
+            }
+
+            message.starts = reader.uint32();
+            continue;
+          }
+          case 9: {
+            if (tag !== 72) {
+              break;
+            }
+
+            message.cost = longToNumber(reader.uint64());
+            continue;
+          }
+          case 10: {
+            if (tag !== 82) {
+              break;
+            }
+
+            message.pausedUntil = Timestamp.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<SharedLimit>): SharedLimit {
+    return SharedLimit.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<SharedLimit>): SharedLimit {
+    const message = createBaseSharedLimit();
+    message.name = object.name ?? "";
+    message.runningMax = object.runningMax ?? 0;
+    message.startsMax = object.startsMax ?? 0;
+    message.costMax = object.costMax ?? 0;
+    message.per = (object.per !== undefined && object.per !== null) ? Duration.fromPartial(object.per) : undefined;
+    message.defaultCost = object.defaultCost ?? 0;
+    message.running = object.running ?? 0;
+    message.starts = object.starts ?? 0;
+    message.cost = object.cost ?? 0;
+    message.pausedUntil = (object.pausedUntil !== undefined && object.pausedUntil !== null)
+      ? Timestamp.fromPartial(object.pausedUntil)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseSetSharedLimitRequest(): SetSharedLimitRequest {
+  return {
+    namespace: "",
+    name: "",
+    functions: [],
+    runningMax: undefined,
+    startsMax: undefined,
+    costMax: undefined,
+    per: undefined,
+    defaultCost: undefined,
+    pause: undefined,
+  };
+}
+
+export const SetSharedLimitRequest: MessageFns<SetSharedLimitRequest> = {
+  encode(message: SetSharedLimitRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.namespace !== "") {
+      writer.uint32(10).string(message.namespace);
+    }
+    if (message.name !== "") {
+      writer.uint32(18).string(message.name);
+    }
+    for (const v of message.functions) {
+      writer.uint32(26).string(v!);
+    }
+    if (message.runningMax !== undefined) {
+      writer.uint32(32).uint32(message.runningMax);
+    }
+    if (message.startsMax !== undefined) {
+      writer.uint32(40).uint32(message.startsMax);
+    }
+    if (message.costMax !== undefined) {
+      writer.uint32(48).uint32(message.costMax);
+    }
+    if (message.per !== undefined) {
+      Duration.encode(message.per, writer.uint32(58).fork()).join();
+    }
+    if (message.defaultCost !== undefined) {
+      writer.uint32(64).uint32(message.defaultCost);
+    }
+    if (message.pause !== undefined) {
+      Duration.encode(message.pause, writer.uint32(74).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): SetSharedLimitRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseSetSharedLimitRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.namespace = reader.string(true);
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.name = reader.string(true);
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.functions.push(reader.string(true));
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.runningMax = reader.uint32();
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.startsMax = reader.uint32();
+            continue;
+          }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.costMax = reader.uint32();
+            continue;
+          }
+          case 7: {
+            if (tag !== 58) {
+              break;
+            }
+
+            message.per = Duration.decode(reader, reader.uint32());
+            continue;
+          }
+          case 8: {
+            if (tag !== 64) {
+              break;
+            }
+
+            message.defaultCost = reader.uint32();
+            continue;
+          }
+          case 9: {
+            if (tag !== 74) {
+              break;
+            }
+
+            message.pause = Duration.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<SetSharedLimitRequest>): SetSharedLimitRequest {
+    return SetSharedLimitRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<SetSharedLimitRequest>): SetSharedLimitRequest {
+    const message = createBaseSetSharedLimitRequest();
+    message.namespace = object.namespace ?? "";
+    message.name = object.name ?? "";
+    message.functions = object.functions?.map((e) => e) || [];
+    message.runningMax = object.runningMax ?? undefined;
+    message.startsMax = object.startsMax ?? undefined;
+    message.costMax = object.costMax ?? undefined;
+    message.per = (object.per !== undefined && object.per !== null) ? Duration.fromPartial(object.per) : undefined;
+    message.defaultCost = object.defaultCost ?? undefined;
+    message.pause = (object.pause !== undefined && object.pause !== null)
+      ? Duration.fromPartial(object.pause)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseSetSharedLimitResponse(): SetSharedLimitResponse {
+  return { revision: "" };
+}
+
+export const SetSharedLimitResponse: MessageFns<SetSharedLimitResponse> = {
+  encode(message: SetSharedLimitResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.revision !== "") {
+      writer.uint32(10).string(message.revision);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): SetSharedLimitResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseSetSharedLimitResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.revision = reader.string(true);
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<SetSharedLimitResponse>): SetSharedLimitResponse {
+    return SetSharedLimitResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<SetSharedLimitResponse>): SetSharedLimitResponse {
+    const message = createBaseSetSharedLimitResponse();
+    message.revision = object.revision ?? "";
+    return message;
+  },
+};
+
+function createBaseDeleteSharedLimitRequest(): DeleteSharedLimitRequest {
+  return { namespace: "", name: "" };
+}
+
+export const DeleteSharedLimitRequest: MessageFns<DeleteSharedLimitRequest> = {
+  encode(message: DeleteSharedLimitRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.namespace !== "") {
+      writer.uint32(10).string(message.namespace);
+    }
+    if (message.name !== "") {
+      writer.uint32(18).string(message.name);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): DeleteSharedLimitRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseDeleteSharedLimitRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.namespace = reader.string(true);
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.name = reader.string(true);
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<DeleteSharedLimitRequest>): DeleteSharedLimitRequest {
+    return DeleteSharedLimitRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<DeleteSharedLimitRequest>): DeleteSharedLimitRequest {
+    const message = createBaseDeleteSharedLimitRequest();
+    message.namespace = object.namespace ?? "";
+    message.name = object.name ?? "";
+    return message;
+  },
+};
+
+function createBaseDeleteSharedLimitResponse(): DeleteSharedLimitResponse {
+  return { revision: "" };
+}
+
+export const DeleteSharedLimitResponse: MessageFns<DeleteSharedLimitResponse> = {
+  encode(message: DeleteSharedLimitResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.revision !== "") {
+      writer.uint32(10).string(message.revision);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): DeleteSharedLimitResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseDeleteSharedLimitResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.revision = reader.string(true);
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<DeleteSharedLimitResponse>): DeleteSharedLimitResponse {
+    return DeleteSharedLimitResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<DeleteSharedLimitResponse>): DeleteSharedLimitResponse {
+    const message = createBaseDeleteSharedLimitResponse();
+    message.revision = object.revision ?? "";
+    return message;
+  },
+};
+
 function createBaseListKeysRequest(): ListKeysRequest {
   return {
     namespace: "",
@@ -3752,6 +4363,33 @@ export const QueueServiceService = {
     responseDeserialize: (value: Buffer): SetKeyLimitsResponse => fromBuffer(SetKeyLimitsResponse, value),
   },
   /**
+   * Creates or changes a limit that several functions share. The caller needs the permission for all its old and new functions.
+   * Requires feature level 6. Errors: NOT_FOUND, and as for SetQueueFlow.
+   */
+  setSharedLimit: {
+    path: "/gearmesh.v1.QueueService/SetSharedLimit" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: SetSharedLimitRequest): Buffer =>
+      toBuffer(SetSharedLimitRequest, value),
+    requestDeserialize: (value: Buffer): SetSharedLimitRequest => fromBuffer(SetSharedLimitRequest, value),
+    responseSerialize: (value: SetSharedLimitResponse): Buffer =>
+      toBuffer(SetSharedLimitResponse, value),
+    responseDeserialize: (value: Buffer): SetSharedLimitResponse => fromBuffer(SetSharedLimitResponse, value),
+  },
+  /** Deletes a shared limit. Errors: as for SetSharedLimit. */
+  deleteSharedLimit: {
+    path: "/gearmesh.v1.QueueService/DeleteSharedLimit" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: DeleteSharedLimitRequest): Buffer =>
+      toBuffer(DeleteSharedLimitRequest, value),
+    requestDeserialize: (value: Buffer): DeleteSharedLimitRequest => fromBuffer(DeleteSharedLimitRequest, value),
+    responseSerialize: (value: DeleteSharedLimitResponse): Buffer =>
+      toBuffer(DeleteSharedLimitResponse, value),
+    responseDeserialize: (value: Buffer): DeleteSharedLimitResponse => fromBuffer(DeleteSharedLimitResponse, value),
+  },
+  /**
    * Changes the defaults of a function. They apply wherever the submission of a job has not set a value, also to jobs that are
    * already waiting. Requires feature level 5. Errors: as for SetQueueFlow.
    */
@@ -3847,6 +4485,13 @@ export interface QueueServiceServer extends UntypedServiceImplementation {
    * SetQueueFlow.
    */
   setKeyLimits: handleUnaryCall<SetKeyLimitsRequest, SetKeyLimitsResponse>;
+  /**
+   * Creates or changes a limit that several functions share. The caller needs the permission for all its old and new functions.
+   * Requires feature level 6. Errors: NOT_FOUND, and as for SetQueueFlow.
+   */
+  setSharedLimit: handleUnaryCall<SetSharedLimitRequest, SetSharedLimitResponse>;
+  /** Deletes a shared limit. Errors: as for SetSharedLimit. */
+  deleteSharedLimit: handleUnaryCall<DeleteSharedLimitRequest, DeleteSharedLimitResponse>;
   /**
    * Changes the defaults of a function. They apply wherever the submission of a job has not set a value, also to jobs that are
    * already waiting. Requires feature level 5. Errors: as for SetQueueFlow.
@@ -4031,6 +4676,41 @@ export interface QueueServiceClient extends Client {
     metadata: Metadata,
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: SetKeyLimitsResponse) => void,
+  ): ClientUnaryCall;
+  /**
+   * Creates or changes a limit that several functions share. The caller needs the permission for all its old and new functions.
+   * Requires feature level 6. Errors: NOT_FOUND, and as for SetQueueFlow.
+   */
+  setSharedLimit(
+    request: SetSharedLimitRequest,
+    callback: (error: ServiceError | null, response: SetSharedLimitResponse) => void,
+  ): ClientUnaryCall;
+  setSharedLimit(
+    request: SetSharedLimitRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: SetSharedLimitResponse) => void,
+  ): ClientUnaryCall;
+  setSharedLimit(
+    request: SetSharedLimitRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: SetSharedLimitResponse) => void,
+  ): ClientUnaryCall;
+  /** Deletes a shared limit. Errors: as for SetSharedLimit. */
+  deleteSharedLimit(
+    request: DeleteSharedLimitRequest,
+    callback: (error: ServiceError | null, response: DeleteSharedLimitResponse) => void,
+  ): ClientUnaryCall;
+  deleteSharedLimit(
+    request: DeleteSharedLimitRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: DeleteSharedLimitResponse) => void,
+  ): ClientUnaryCall;
+  deleteSharedLimit(
+    request: DeleteSharedLimitRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: DeleteSharedLimitResponse) => void,
   ): ClientUnaryCall;
   /**
    * Changes the defaults of a function. They apply wherever the submission of a job has not set a value, also to jobs that are

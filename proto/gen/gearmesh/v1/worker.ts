@@ -243,7 +243,15 @@ export interface JobOutcome {
    * Time for which no job with the key of this job starts. Up to 365 days. No effect for a job without a key. Below feature
    * level 4, the outcome is rejected with WRONG_STATE and the lease continues: send the outcome again without this field.
    */
-  pauseKey: Duration | undefined;
+  pauseKey:
+    | Duration
+    | undefined;
+  /** True cost of the attempt, which replaces the estimate in the shared limit of the function. No effect without such a limit. */
+  cost?:
+    | number
+    | undefined;
+  /** Time for which no job of the shared limit of the function starts. Up to 365 days. No effect without such a limit. */
+  pauseLimit?: Duration | undefined;
 }
 
 /** New list of functions of a worker. Replaces the previous list. */
@@ -572,7 +580,11 @@ export interface CompleteJobRequest {
   /** Number of data chunks that this lease sent. */
   dataCount: number;
   /** Uploaded output of the function, used instead of `result`. Same as `result_blob` in JobOutcome. */
-  resultBlob: Blob | undefined;
+  resultBlob:
+    | Blob
+    | undefined;
+  /** As in JobOutcome. */
+  cost?: number | undefined;
 }
 
 /** Response message for CompleteJob. */
@@ -602,7 +614,15 @@ export interface FailJobRequest {
   /** Number of data chunks that this lease sent. */
   dataCount: number;
   /** Same as in JobOutcome. */
-  pauseKey: Duration | undefined;
+  pauseKey:
+    | Duration
+    | undefined;
+  /** As in JobOutcome. */
+  cost?:
+    | number
+    | undefined;
+  /** As in JobOutcome. */
+  pauseLimit?: Duration | undefined;
 }
 
 /** Response message for FailJob. */
@@ -642,7 +662,15 @@ export interface SnoozeJobRequest {
     | Duration
     | undefined;
   /** Same as in JobOutcome. */
-  pauseKey: Duration | undefined;
+  pauseKey:
+    | Duration
+    | undefined;
+  /** As in JobOutcome. */
+  cost?:
+    | number
+    | undefined;
+  /** As in JobOutcome. */
+  pauseLimit?: Duration | undefined;
 }
 
 /** Response message for SnoozeJob. */
@@ -1386,6 +1414,8 @@ function createBaseJobOutcome(): JobOutcome {
     dataCount: 0,
     resultBlob: undefined,
     pauseKey: undefined,
+    cost: undefined,
+    pauseLimit: undefined,
   };
 }
 
@@ -1426,6 +1456,12 @@ export const JobOutcome: MessageFns<JobOutcome> = {
     }
     if (message.pauseKey !== undefined) {
       Duration.encode(message.pauseKey, writer.uint32(98).fork()).join();
+    }
+    if (message.cost !== undefined) {
+      writer.uint32(104).uint32(message.cost);
+    }
+    if (message.pauseLimit !== undefined) {
+      Duration.encode(message.pauseLimit, writer.uint32(114).fork()).join();
     }
     return writer;
   },
@@ -1539,6 +1575,22 @@ export const JobOutcome: MessageFns<JobOutcome> = {
             message.pauseKey = Duration.decode(reader, reader.uint32());
             continue;
           }
+          case 13: {
+            if (tag !== 104) {
+              break;
+            }
+
+            message.cost = reader.uint32();
+            continue;
+          }
+          case 14: {
+            if (tag !== 114) {
+              break;
+            }
+
+            message.pauseLimit = Duration.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1575,6 +1627,10 @@ export const JobOutcome: MessageFns<JobOutcome> = {
       : undefined;
     message.pauseKey = (object.pauseKey !== undefined && object.pauseKey !== null)
       ? Duration.fromPartial(object.pauseKey)
+      : undefined;
+    message.cost = object.cost ?? undefined;
+    message.pauseLimit = (object.pauseLimit !== undefined && object.pauseLimit !== null)
+      ? Duration.fromPartial(object.pauseLimit)
       : undefined;
     return message;
   },
@@ -3694,6 +3750,7 @@ function createBaseCompleteJobRequest(): CompleteJobRequest {
     resultContentType: "",
     dataCount: 0,
     resultBlob: undefined,
+    cost: undefined,
   };
 }
 
@@ -3719,6 +3776,9 @@ export const CompleteJobRequest: MessageFns<CompleteJobRequest> = {
     }
     if (message.resultBlob !== undefined) {
       Blob.encode(message.resultBlob, writer.uint32(58).fork()).join();
+    }
+    if (message.cost !== undefined) {
+      writer.uint32(64).uint32(message.cost);
     }
     return writer;
   },
@@ -3792,6 +3852,14 @@ export const CompleteJobRequest: MessageFns<CompleteJobRequest> = {
             message.resultBlob = Blob.decode(reader, reader.uint32());
             continue;
           }
+          case 8: {
+            if (tag !== 64) {
+              break;
+            }
+
+            message.cost = reader.uint32();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -3818,6 +3886,7 @@ export const CompleteJobRequest: MessageFns<CompleteJobRequest> = {
     message.resultBlob = (object.resultBlob !== undefined && object.resultBlob !== null)
       ? Blob.fromPartial(object.resultBlob)
       : undefined;
+    message.cost = object.cost ?? undefined;
     return message;
   },
 };
@@ -3887,6 +3956,8 @@ function createBaseFailJobRequest(): FailJobRequest {
     retryAfter: undefined,
     dataCount: 0,
     pauseKey: undefined,
+    cost: undefined,
+    pauseLimit: undefined,
   };
 }
 
@@ -3915,6 +3986,12 @@ export const FailJobRequest: MessageFns<FailJobRequest> = {
     }
     if (message.pauseKey !== undefined) {
       Duration.encode(message.pauseKey, writer.uint32(66).fork()).join();
+    }
+    if (message.cost !== undefined) {
+      writer.uint32(72).uint32(message.cost);
+    }
+    if (message.pauseLimit !== undefined) {
+      Duration.encode(message.pauseLimit, writer.uint32(82).fork()).join();
     }
     return writer;
   },
@@ -3996,6 +4073,22 @@ export const FailJobRequest: MessageFns<FailJobRequest> = {
             message.pauseKey = Duration.decode(reader, reader.uint32());
             continue;
           }
+          case 9: {
+            if (tag !== 72) {
+              break;
+            }
+
+            message.cost = reader.uint32();
+            continue;
+          }
+          case 10: {
+            if (tag !== 82) {
+              break;
+            }
+
+            message.pauseLimit = Duration.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -4026,6 +4119,10 @@ export const FailJobRequest: MessageFns<FailJobRequest> = {
     message.dataCount = object.dataCount ?? 0;
     message.pauseKey = (object.pauseKey !== undefined && object.pauseKey !== null)
       ? Duration.fromPartial(object.pauseKey)
+      : undefined;
+    message.cost = object.cost ?? undefined;
+    message.pauseLimit = (object.pauseLimit !== undefined && object.pauseLimit !== null)
+      ? Duration.fromPartial(object.pauseLimit)
       : undefined;
     return message;
   },
@@ -4233,7 +4330,15 @@ export const ReleaseJobResponse: MessageFns<ReleaseJobResponse> = {
 };
 
 function createBaseSnoozeJobRequest(): SnoozeJobRequest {
-  return { namespace: "", jobId: "", leaseToken: 0, delay: undefined, pauseKey: undefined };
+  return {
+    namespace: "",
+    jobId: "",
+    leaseToken: 0,
+    delay: undefined,
+    pauseKey: undefined,
+    cost: undefined,
+    pauseLimit: undefined,
+  };
 }
 
 export const SnoozeJobRequest: MessageFns<SnoozeJobRequest> = {
@@ -4252,6 +4357,12 @@ export const SnoozeJobRequest: MessageFns<SnoozeJobRequest> = {
     }
     if (message.pauseKey !== undefined) {
       Duration.encode(message.pauseKey, writer.uint32(42).fork()).join();
+    }
+    if (message.cost !== undefined) {
+      writer.uint32(48).uint32(message.cost);
+    }
+    if (message.pauseLimit !== undefined) {
+      Duration.encode(message.pauseLimit, writer.uint32(58).fork()).join();
     }
     return writer;
   },
@@ -4309,6 +4420,22 @@ export const SnoozeJobRequest: MessageFns<SnoozeJobRequest> = {
             message.pauseKey = Duration.decode(reader, reader.uint32());
             continue;
           }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.cost = reader.uint32();
+            continue;
+          }
+          case 7: {
+            if (tag !== 58) {
+              break;
+            }
+
+            message.pauseLimit = Duration.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -4334,6 +4461,10 @@ export const SnoozeJobRequest: MessageFns<SnoozeJobRequest> = {
       : undefined;
     message.pauseKey = (object.pauseKey !== undefined && object.pauseKey !== null)
       ? Duration.fromPartial(object.pauseKey)
+      : undefined;
+    message.cost = object.cost ?? undefined;
+    message.pauseLimit = (object.pauseLimit !== undefined && object.pauseLimit !== null)
+      ? Duration.fromPartial(object.pauseLimit)
       : undefined;
     return message;
   },

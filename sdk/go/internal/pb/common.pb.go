@@ -286,37 +286,49 @@ func (Attempts) EnumDescriptor() ([]byte, []int) {
 type HeldReason int32
 
 const (
-	HeldReason_HELD_REASON_UNSPECIFIED HeldReason = 0
-	HeldReason_HELD_REASON_RUNNING     HeldReason = 1
-	HeldReason_HELD_REASON_RATE        HeldReason = 2
-	HeldReason_HELD_REASON_KEY_RUNNING HeldReason = 3
-	HeldReason_HELD_REASON_KEY_RATE    HeldReason = 4
-	HeldReason_HELD_REASON_KEY_PAUSED  HeldReason = 5
-	HeldReason_HELD_REASON_KEY_ORDER   HeldReason = 6
-	HeldReason_HELD_REASON_KEY_FAILED  HeldReason = 7
+	HeldReason_HELD_REASON_UNSPECIFIED    HeldReason = 0
+	HeldReason_HELD_REASON_RUNNING        HeldReason = 1
+	HeldReason_HELD_REASON_RATE           HeldReason = 2
+	HeldReason_HELD_REASON_KEY_RUNNING    HeldReason = 3
+	HeldReason_HELD_REASON_KEY_RATE       HeldReason = 4
+	HeldReason_HELD_REASON_KEY_PAUSED     HeldReason = 5
+	HeldReason_HELD_REASON_KEY_ORDER      HeldReason = 6
+	HeldReason_HELD_REASON_KEY_FAILED     HeldReason = 7
+	HeldReason_HELD_REASON_SHARED_RUNNING HeldReason = 8
+	HeldReason_HELD_REASON_SHARED_RATE    HeldReason = 9
+	HeldReason_HELD_REASON_SHARED_COST    HeldReason = 10
+	HeldReason_HELD_REASON_SHARED_PAUSED  HeldReason = 11
 )
 
 // Enum value maps for HeldReason.
 var (
 	HeldReason_name = map[int32]string{
-		0: "HELD_REASON_UNSPECIFIED",
-		1: "HELD_REASON_RUNNING",
-		2: "HELD_REASON_RATE",
-		3: "HELD_REASON_KEY_RUNNING",
-		4: "HELD_REASON_KEY_RATE",
-		5: "HELD_REASON_KEY_PAUSED",
-		6: "HELD_REASON_KEY_ORDER",
-		7: "HELD_REASON_KEY_FAILED",
+		0:  "HELD_REASON_UNSPECIFIED",
+		1:  "HELD_REASON_RUNNING",
+		2:  "HELD_REASON_RATE",
+		3:  "HELD_REASON_KEY_RUNNING",
+		4:  "HELD_REASON_KEY_RATE",
+		5:  "HELD_REASON_KEY_PAUSED",
+		6:  "HELD_REASON_KEY_ORDER",
+		7:  "HELD_REASON_KEY_FAILED",
+		8:  "HELD_REASON_SHARED_RUNNING",
+		9:  "HELD_REASON_SHARED_RATE",
+		10: "HELD_REASON_SHARED_COST",
+		11: "HELD_REASON_SHARED_PAUSED",
 	}
 	HeldReason_value = map[string]int32{
-		"HELD_REASON_UNSPECIFIED": 0,
-		"HELD_REASON_RUNNING":     1,
-		"HELD_REASON_RATE":        2,
-		"HELD_REASON_KEY_RUNNING": 3,
-		"HELD_REASON_KEY_RATE":    4,
-		"HELD_REASON_KEY_PAUSED":  5,
-		"HELD_REASON_KEY_ORDER":   6,
-		"HELD_REASON_KEY_FAILED":  7,
+		"HELD_REASON_UNSPECIFIED":    0,
+		"HELD_REASON_RUNNING":        1,
+		"HELD_REASON_RATE":           2,
+		"HELD_REASON_KEY_RUNNING":    3,
+		"HELD_REASON_KEY_RATE":       4,
+		"HELD_REASON_KEY_PAUSED":     5,
+		"HELD_REASON_KEY_ORDER":      6,
+		"HELD_REASON_KEY_FAILED":     7,
+		"HELD_REASON_SHARED_RUNNING": 8,
+		"HELD_REASON_SHARED_RATE":    9,
+		"HELD_REASON_SHARED_COST":    10,
+		"HELD_REASON_SHARED_PAUSED":  11,
 	}
 )
 
@@ -881,6 +893,7 @@ type Held struct {
 	Per           *durationpb.Duration   `protobuf:"bytes,4,opt,name=per,proto3" json:"per,omitempty"`
 	Until         *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=until,proto3" json:"until,omitempty"`
 	BlockedBy     string                 `protobuf:"bytes,6,opt,name=blocked_by,json=blockedBy,proto3" json:"blocked_by,omitempty"`
+	SharedLimit   *string                `protobuf:"bytes,7,opt,name=shared_limit,json=sharedLimit,proto3,oneof" json:"shared_limit,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -953,6 +966,13 @@ func (x *Held) GetUntil() *timestamppb.Timestamp {
 func (x *Held) GetBlockedBy() string {
 	if x != nil {
 		return x.BlockedBy
+	}
+	return ""
+}
+
+func (x *Held) GetSharedLimit() string {
+	if x != nil && x.SharedLimit != nil {
+		return *x.SharedLimit
 	}
 	return ""
 }
@@ -1556,7 +1576,7 @@ const file_gearmesh_sdk_common_proto_rawDesc = "" +
 	"started_at\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\tstartedAt\x125\n" +
 	"\bended_at\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\aendedAt\x12,\n" +
 	"\x05error\x18\x06 \x01(\v2\x16.gearmesh.sdk.JobErrorR\x05error\x12\x10\n" +
-	"\x03log\x18\a \x01(\tR\x03log\"\xdc\x01\n" +
+	"\x03log\x18\a \x01(\tR\x03log\"\x95\x02\n" +
 	"\x04Held\x120\n" +
 	"\x06reason\x18\x01 \x01(\x0e2\x18.gearmesh.sdk.HeldReasonR\x06reason\x12\x12\n" +
 	"\x04used\x18\x02 \x01(\rR\x04used\x12\x10\n" +
@@ -1564,7 +1584,9 @@ const file_gearmesh_sdk_common_proto_rawDesc = "" +
 	"\x03per\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\x03per\x120\n" +
 	"\x05until\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\x05until\x12\x1d\n" +
 	"\n" +
-	"blocked_by\x18\x06 \x01(\tR\tblockedBy\"X\n" +
+	"blocked_by\x18\x06 \x01(\tR\tblockedBy\x12&\n" +
+	"\fshared_limit\x18\a \x01(\tH\x00R\vsharedLimit\x88\x01\x01B\x0f\n" +
+	"\r_shared_limit\"X\n" +
 	"\vPlaceInLine\x12\x14\n" +
 	"\x05ahead\x18\x01 \x01(\x04R\x05ahead\x12\x14\n" +
 	"\x05exact\x18\x02 \x01(\bR\x05exact\x12\x1d\n" +
@@ -1670,7 +1692,7 @@ const file_gearmesh_sdk_common_proto_rawDesc = "" +
 	"\rJOB_VIEW_FULL\x10\x02*A\n" +
 	"\bAttempts\x12\x18\n" +
 	"\x14ATTEMPTS_UNSPECIFIED\x10\x00\x12\x1b\n" +
-	"\x15ATTEMPTS_AT_MOST_ONCE\x10\xc1\x84=*\xe2\x01\n" +
+	"\x15ATTEMPTS_AT_MOST_ONCE\x10\xc1\x84=*\xdb\x02\n" +
 	"\n" +
 	"HeldReason\x12\x1b\n" +
 	"\x17HELD_REASON_UNSPECIFIED\x10\x00\x12\x17\n" +
@@ -1680,7 +1702,12 @@ const file_gearmesh_sdk_common_proto_rawDesc = "" +
 	"\x14HELD_REASON_KEY_RATE\x10\x04\x12\x1a\n" +
 	"\x16HELD_REASON_KEY_PAUSED\x10\x05\x12\x19\n" +
 	"\x15HELD_REASON_KEY_ORDER\x10\x06\x12\x1a\n" +
-	"\x16HELD_REASON_KEY_FAILED\x10\a*a\n" +
+	"\x16HELD_REASON_KEY_FAILED\x10\a\x12\x1e\n" +
+	"\x1aHELD_REASON_SHARED_RUNNING\x10\b\x12\x1b\n" +
+	"\x17HELD_REASON_SHARED_RATE\x10\t\x12\x1b\n" +
+	"\x17HELD_REASON_SHARED_COST\x10\n" +
+	"\x12\x1d\n" +
+	"\x19HELD_REASON_SHARED_PAUSED\x10\v*a\n" +
 	"\x02On\x12\x12\n" +
 	"\x0eON_UNSPECIFIED\x10\x00\x12\x10\n" +
 	"\fON_SUCCEEDED\x10\x01\x12\f\n" +
@@ -1777,6 +1804,7 @@ func file_gearmesh_sdk_common_proto_init() {
 		return
 	}
 	file_gearmesh_sdk_common_proto_msgTypes[1].OneofWrappers = []any{}
+	file_gearmesh_sdk_common_proto_msgTypes[6].OneofWrappers = []any{}
 	file_gearmesh_sdk_common_proto_msgTypes[9].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{

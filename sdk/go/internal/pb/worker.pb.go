@@ -593,6 +593,8 @@ type JobOutcome struct {
 	DataCount         uint64                 `protobuf:"varint,10,opt,name=data_count,json=dataCount,proto3" json:"data_count,omitempty"`
 	ResultBlob        *Blob                  `protobuf:"bytes,11,opt,name=result_blob,json=resultBlob,proto3" json:"result_blob,omitempty"`
 	PauseKey          *durationpb.Duration   `protobuf:"bytes,12,opt,name=pause_key,json=pauseKey,proto3" json:"pause_key,omitempty"`
+	Cost              *uint32                `protobuf:"varint,13,opt,name=cost,proto3,oneof" json:"cost,omitempty"`
+	PauseLimit        *durationpb.Duration   `protobuf:"bytes,14,opt,name=pause_limit,json=pauseLimit,proto3,oneof" json:"pause_limit,omitempty"`
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -707,6 +709,20 @@ func (x *JobOutcome) GetResultBlob() *Blob {
 func (x *JobOutcome) GetPauseKey() *durationpb.Duration {
 	if x != nil {
 		return x.PauseKey
+	}
+	return nil
+}
+
+func (x *JobOutcome) GetCost() uint32 {
+	if x != nil && x.Cost != nil {
+		return *x.Cost
+	}
+	return 0
+}
+
+func (x *JobOutcome) GetPauseLimit() *durationpb.Duration {
+	if x != nil {
+		return x.PauseLimit
 	}
 	return nil
 }
@@ -1960,7 +1976,7 @@ const file_gearmesh_sdk_worker_proto_rawDesc = "" +
 	"\vlease_token\x18\x01 \x01(\x04R\n" +
 	"leaseToken\x12\x14\n" +
 	"\x05first\x18\x02 \x01(\x04R\x05first\x12\x16\n" +
-	"\x06chunks\x18\x03 \x03(\fR\x06chunks\"\xe7\x03\n" +
+	"\x06chunks\x18\x03 \x03(\fR\x06chunks\"\xda\x04\n" +
 	"\n" +
 	"JobOutcome\x12\x1f\n" +
 	"\vlease_token\x18\x01 \x01(\x04R\n" +
@@ -1979,7 +1995,12 @@ const file_gearmesh_sdk_worker_proto_rawDesc = "" +
 	" \x01(\x04R\tdataCount\x123\n" +
 	"\vresult_blob\x18\v \x01(\v2\x12.gearmesh.sdk.BlobR\n" +
 	"resultBlob\x126\n" +
-	"\tpause_key\x18\f \x01(\v2\x19.google.protobuf.DurationR\bpauseKey\"N\n" +
+	"\tpause_key\x18\f \x01(\v2\x19.google.protobuf.DurationR\bpauseKey\x12\x17\n" +
+	"\x04cost\x18\r \x01(\rH\x00R\x04cost\x88\x01\x01\x12?\n" +
+	"\vpause_limit\x18\x0e \x01(\v2\x19.google.protobuf.DurationH\x01R\n" +
+	"pauseLimit\x88\x01\x01B\a\n" +
+	"\x05_costB\x0e\n" +
+	"\f_pause_limit\"N\n" +
 	"\x10FunctionsChanged\x12:\n" +
 	"\tfunctions\x18\x01 \x03(\v2\x1c.gearmesh.sdk.WorkerFunctionR\tfunctions\"!\n" +
 	"\aGoodbye\x12\x16\n" +
@@ -2193,45 +2214,46 @@ var file_gearmesh_sdk_worker_proto_depIdxs = []int32{
 	28, // 14: gearmesh.sdk.JobOutcome.retry_after:type_name -> google.protobuf.Duration
 	31, // 15: gearmesh.sdk.JobOutcome.result_blob:type_name -> gearmesh.sdk.Blob
 	28, // 16: gearmesh.sdk.JobOutcome.pause_key:type_name -> google.protobuf.Duration
-	4,  // 17: gearmesh.sdk.FunctionsChanged.functions:type_name -> gearmesh.sdk.WorkerFunction
-	12, // 18: gearmesh.sdk.ServeFrame.welcome:type_name -> gearmesh.sdk.Welcome
-	14, // 19: gearmesh.sdk.ServeFrame.assignments:type_name -> gearmesh.sdk.Assignment
-	18, // 20: gearmesh.sdk.ServeFrame.outcome_results:type_name -> gearmesh.sdk.OutcomeResult
-	19, // 21: gearmesh.sdk.ServeFrame.leases_lost:type_name -> gearmesh.sdk.LeaseLost
-	20, // 22: gearmesh.sdk.ServeFrame.cancels:type_name -> gearmesh.sdk.CancelRequest
-	21, // 23: gearmesh.sdk.ServeFrame.drain:type_name -> gearmesh.sdk.Drain
-	22, // 24: gearmesh.sdk.ServeFrame.redirect:type_name -> gearmesh.sdk.Redirect
-	28, // 25: gearmesh.sdk.Welcome.heartbeat_interval:type_name -> google.protobuf.Duration
-	28, // 26: gearmesh.sdk.Welcome.session_grace:type_name -> google.protobuf.Duration
-	13, // 27: gearmesh.sdk.Welcome.limits:type_name -> gearmesh.sdk.WorkerLimits
-	32, // 28: gearmesh.sdk.Welcome.server_time:type_name -> google.protobuf.Timestamp
-	26, // 29: gearmesh.sdk.Assignment.metadata:type_name -> gearmesh.sdk.Assignment.MetadataEntry
-	32, // 30: gearmesh.sdk.Assignment.deadline:type_name -> google.protobuf.Timestamp
-	33, // 31: gearmesh.sdk.Assignment.priority:type_name -> gearmesh.sdk.Priority
-	32, // 32: gearmesh.sdk.Assignment.created_at:type_name -> google.protobuf.Timestamp
-	31, // 33: gearmesh.sdk.Assignment.payload_blob:type_name -> gearmesh.sdk.Blob
-	32, // 34: gearmesh.sdk.Assignment.nominal_at:type_name -> google.protobuf.Timestamp
-	34, // 35: gearmesh.sdk.Assignment.checkpoint:type_name -> gearmesh.sdk.Checkpoint
-	17, // 36: gearmesh.sdk.ListInputsResponse.inputs:type_name -> gearmesh.sdk.Input
-	35, // 37: gearmesh.sdk.Input.state:type_name -> gearmesh.sdk.JobState
-	27, // 38: gearmesh.sdk.Input.metadata:type_name -> gearmesh.sdk.Input.MetadataEntry
-	31, // 39: gearmesh.sdk.Input.result_blob:type_name -> gearmesh.sdk.Blob
-	30, // 40: gearmesh.sdk.Input.error:type_name -> gearmesh.sdk.JobError
-	36, // 41: gearmesh.sdk.OutcomeResult.error:type_name -> gearmesh.sdk.Status
-	1,  // 42: gearmesh.sdk.LeaseLost.reason:type_name -> gearmesh.sdk.LeaseLostReason
-	28, // 43: gearmesh.sdk.CancelRequest.grace:type_name -> google.protobuf.Duration
-	34, // 44: gearmesh.sdk.SaveCheckpointRequest.checkpoint:type_name -> gearmesh.sdk.Checkpoint
-	2,  // 45: gearmesh.sdk.WorkerService.Work:input_type -> gearmesh.sdk.WorkFrame
-	23, // 46: gearmesh.sdk.WorkerService.SaveCheckpoint:input_type -> gearmesh.sdk.SaveCheckpointRequest
-	15, // 47: gearmesh.sdk.WorkerService.ListInputs:input_type -> gearmesh.sdk.ListInputsRequest
-	11, // 48: gearmesh.sdk.WorkerService.Work:output_type -> gearmesh.sdk.ServeFrame
-	24, // 49: gearmesh.sdk.WorkerService.SaveCheckpoint:output_type -> gearmesh.sdk.SaveCheckpointResponse
-	16, // 50: gearmesh.sdk.WorkerService.ListInputs:output_type -> gearmesh.sdk.ListInputsResponse
-	48, // [48:51] is the sub-list for method output_type
-	45, // [45:48] is the sub-list for method input_type
-	45, // [45:45] is the sub-list for extension type_name
-	45, // [45:45] is the sub-list for extension extendee
-	0,  // [0:45] is the sub-list for field type_name
+	28, // 17: gearmesh.sdk.JobOutcome.pause_limit:type_name -> google.protobuf.Duration
+	4,  // 18: gearmesh.sdk.FunctionsChanged.functions:type_name -> gearmesh.sdk.WorkerFunction
+	12, // 19: gearmesh.sdk.ServeFrame.welcome:type_name -> gearmesh.sdk.Welcome
+	14, // 20: gearmesh.sdk.ServeFrame.assignments:type_name -> gearmesh.sdk.Assignment
+	18, // 21: gearmesh.sdk.ServeFrame.outcome_results:type_name -> gearmesh.sdk.OutcomeResult
+	19, // 22: gearmesh.sdk.ServeFrame.leases_lost:type_name -> gearmesh.sdk.LeaseLost
+	20, // 23: gearmesh.sdk.ServeFrame.cancels:type_name -> gearmesh.sdk.CancelRequest
+	21, // 24: gearmesh.sdk.ServeFrame.drain:type_name -> gearmesh.sdk.Drain
+	22, // 25: gearmesh.sdk.ServeFrame.redirect:type_name -> gearmesh.sdk.Redirect
+	28, // 26: gearmesh.sdk.Welcome.heartbeat_interval:type_name -> google.protobuf.Duration
+	28, // 27: gearmesh.sdk.Welcome.session_grace:type_name -> google.protobuf.Duration
+	13, // 28: gearmesh.sdk.Welcome.limits:type_name -> gearmesh.sdk.WorkerLimits
+	32, // 29: gearmesh.sdk.Welcome.server_time:type_name -> google.protobuf.Timestamp
+	26, // 30: gearmesh.sdk.Assignment.metadata:type_name -> gearmesh.sdk.Assignment.MetadataEntry
+	32, // 31: gearmesh.sdk.Assignment.deadline:type_name -> google.protobuf.Timestamp
+	33, // 32: gearmesh.sdk.Assignment.priority:type_name -> gearmesh.sdk.Priority
+	32, // 33: gearmesh.sdk.Assignment.created_at:type_name -> google.protobuf.Timestamp
+	31, // 34: gearmesh.sdk.Assignment.payload_blob:type_name -> gearmesh.sdk.Blob
+	32, // 35: gearmesh.sdk.Assignment.nominal_at:type_name -> google.protobuf.Timestamp
+	34, // 36: gearmesh.sdk.Assignment.checkpoint:type_name -> gearmesh.sdk.Checkpoint
+	17, // 37: gearmesh.sdk.ListInputsResponse.inputs:type_name -> gearmesh.sdk.Input
+	35, // 38: gearmesh.sdk.Input.state:type_name -> gearmesh.sdk.JobState
+	27, // 39: gearmesh.sdk.Input.metadata:type_name -> gearmesh.sdk.Input.MetadataEntry
+	31, // 40: gearmesh.sdk.Input.result_blob:type_name -> gearmesh.sdk.Blob
+	30, // 41: gearmesh.sdk.Input.error:type_name -> gearmesh.sdk.JobError
+	36, // 42: gearmesh.sdk.OutcomeResult.error:type_name -> gearmesh.sdk.Status
+	1,  // 43: gearmesh.sdk.LeaseLost.reason:type_name -> gearmesh.sdk.LeaseLostReason
+	28, // 44: gearmesh.sdk.CancelRequest.grace:type_name -> google.protobuf.Duration
+	34, // 45: gearmesh.sdk.SaveCheckpointRequest.checkpoint:type_name -> gearmesh.sdk.Checkpoint
+	2,  // 46: gearmesh.sdk.WorkerService.Work:input_type -> gearmesh.sdk.WorkFrame
+	23, // 47: gearmesh.sdk.WorkerService.SaveCheckpoint:input_type -> gearmesh.sdk.SaveCheckpointRequest
+	15, // 48: gearmesh.sdk.WorkerService.ListInputs:input_type -> gearmesh.sdk.ListInputsRequest
+	11, // 49: gearmesh.sdk.WorkerService.Work:output_type -> gearmesh.sdk.ServeFrame
+	24, // 50: gearmesh.sdk.WorkerService.SaveCheckpoint:output_type -> gearmesh.sdk.SaveCheckpointResponse
+	16, // 51: gearmesh.sdk.WorkerService.ListInputs:output_type -> gearmesh.sdk.ListInputsResponse
+	49, // [49:52] is the sub-list for method output_type
+	46, // [46:49] is the sub-list for method input_type
+	46, // [46:46] is the sub-list for extension type_name
+	46, // [46:46] is the sub-list for extension extendee
+	0,  // [0:46] is the sub-list for field type_name
 }
 
 func init() { file_gearmesh_sdk_worker_proto_init() }
@@ -2241,6 +2263,7 @@ func file_gearmesh_sdk_worker_proto_init() {
 	}
 	file_gearmesh_sdk_common_proto_init()
 	file_gearmesh_sdk_status_proto_init()
+	file_gearmesh_sdk_worker_proto_msgTypes[6].OneofWrappers = []any{}
 	file_gearmesh_sdk_worker_proto_msgTypes[23].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{

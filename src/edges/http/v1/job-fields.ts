@@ -7,7 +7,7 @@ import { isoTime } from '../../../base/date-time.js';
 import type { Complete, Exhaustive } from '../../../base/fields.js';
 import type { Assignment } from '../../../node/contract/interface.js';
 import { SETTING_BOUNDS } from '../../../state/setting-bounds.js';
-import { type AssignedJob, AT_MOST_ONCE, type JobSpec } from '../../../state/types.js';
+import { type AssignedJob, AT_MOST_ONCE, COST_KEY, COST_MAX, type JobSpec } from '../../../state/types.js';
 import type { NotAssigned } from '../../grpc/convert.js';
 import { DURATION_MS_MAX, METADATA_BYTES_MAX, MULTIPLIER_MAX } from '../../grpc/limits.js';
 import { toDurationIfSet } from '../../grpc/time.js';
@@ -21,6 +21,7 @@ import { type Headers, headerText } from './responses.js';
 export const JOB_OPTIONS = [
   'id',
   'key',
+  'cost',
   'priority',
   'delay',
   'at',
@@ -63,6 +64,7 @@ export function readSpec(call: Call, foreground: boolean): JobSpec {
   }
   const hasRetry = Object.values(retry).some((value) => value !== undefined);
   const traceparent = String(headers.traceparent);
+  const cost = options.readNumber('cost', 0, COST_MAX);
   const wanted: Complete<ProtoSpec> = {
     id: options.read('id') ?? '',
     function: target,
@@ -72,7 +74,8 @@ export function readSpec(call: Call, foreground: boolean): JobSpec {
     groupId: '',
     unique: undefined,
     contentType: headers['content-type'] ?? '',
-    metadata: options.readMetadata(),
+    metadata:
+      cost === undefined ? options.readMetadata() : { ...options.readMetadata(), [COST_KEY]: `${cost}` },
     priority: options.readChoice('priority', PRIORITIES) ?? Priority.NORMAL,
     runAt: options.readTime('at'),
     delay: options.readDuration('delay'),

@@ -6,6 +6,7 @@ import type { Assignment, LeaseRequest, ReadOptions } from '../../../node/contra
 import { GearmeshError } from '../../../state/errors.js';
 import {
   CHECKPOINT_BYTES_MAX,
+  COST_MAX,
   type JobView,
   LOG_BYTES_MAX,
   type Outcome,
@@ -85,7 +86,15 @@ export async function lease(call: Call): Promise<Reply | null> {
 
 /** Checks the fields by the rules of the gRPC edge. Throws if one is invalid. */
 function toOutcome({ options, api, target }: Call, fields: Partial<JobOutcome>): Outcome {
-  const checked = checkOutcome(options, JobOutcome.fromPartial({ ...fields, jobId: target }), api.settings());
+  const use = {
+    cost: options.readNumber('cost', 0, COST_MAX),
+    pauseLimit: options.readDuration('pause-limit'),
+  };
+  const checked = checkOutcome(
+    options,
+    JobOutcome.fromPartial({ ...fields, ...use, jobId: target }),
+    api.settings(),
+  );
   if (checked instanceof GearmeshError) throw checked;
   return { ...checked, seq: 0 };
 }

@@ -29,6 +29,7 @@ const OPTION_OF_FIELD: ReadonlyMap<string, string> = new Map([
   ['page_token', 'page'],
   ['parent_id', 'parent'],
   ['pause_key', 'pause-key'],
+  ['pause_limit', 'pause-limit'],
   ['result_content_type', 'Content-Type'],
   ['result_retention', 'keep'],
   ['retention', 'keep'],

@@ -20,7 +20,7 @@ export type Subject =
   | ({ readonly kind: 'job' | 'schedule' } & ById)
   | ({ readonly kind: 'queue' | 'function' } & Scope)
   | { readonly kind: 'set'; readonly namespace: string; readonly set: string }
-  // The state checks the functions of the group, against the field `reach` of the request.
+  // The state checks the functions of the group or shared limit, against the field `reach` of the request.
   | { readonly kind: 'group'; readonly namespace: string }
   | { readonly kind: 'lease'; readonly token: number }
   | { readonly kind: 'cluster' };

@@ -7,11 +7,13 @@ import type { Operation } from './operation.js';
 import { QUEUE_OPERATIONS } from './queues.js';
 import { SCHEDULE_OPERATIONS } from './schedules.js';
 import { SETTING_OPERATIONS } from './settings.js';
+import { SHARED_LIMIT_OPERATIONS } from './shared-limits.js';
 
 const ROWS = {
   ...JOB_OPERATIONS,
   ...GROUP_OPERATIONS,
   ...QUEUE_OPERATIONS,
+  ...SHARED_LIMIT_OPERATIONS,
   ...SCHEDULE_OPERATIONS,
   ...SETTING_OPERATIONS,
   ...ACCESS_OPERATIONS,

@@ -56,6 +56,10 @@ class HeldReason(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     HELD_REASON_KEY_PAUSED: _ClassVar[HeldReason]
     HELD_REASON_KEY_ORDER: _ClassVar[HeldReason]
     HELD_REASON_KEY_FAILED: _ClassVar[HeldReason]
+    HELD_REASON_SHARED_RUNNING: _ClassVar[HeldReason]
+    HELD_REASON_SHARED_RATE: _ClassVar[HeldReason]
+    HELD_REASON_SHARED_COST: _ClassVar[HeldReason]
+    HELD_REASON_SHARED_PAUSED: _ClassVar[HeldReason]
 
 class On(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     __slots__ = ()
@@ -100,6 +104,10 @@ HELD_REASON_KEY_RATE: HeldReason
 HELD_REASON_KEY_PAUSED: HeldReason
 HELD_REASON_KEY_ORDER: HeldReason
 HELD_REASON_KEY_FAILED: HeldReason
+HELD_REASON_SHARED_RUNNING: HeldReason
+HELD_REASON_SHARED_RATE: HeldReason
+HELD_REASON_SHARED_COST: HeldReason
+HELD_REASON_SHARED_PAUSED: HeldReason
 ON_UNSPECIFIED: On
 ON_SUCCEEDED: On
 ON_ENDED: On
@@ -186,20 +194,22 @@ class Attempt(_message.Message):
     def __init__(self, number: _Optional[int] = ..., worker: _Optional[str] = ..., node: _Optional[str] = ..., started_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., ended_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., error: _Optional[_Union[JobError, _Mapping]] = ..., log: _Optional[str] = ...) -> None: ...
 
 class Held(_message.Message):
-    __slots__ = ("reason", "used", "max", "per", "until", "blocked_by")
+    __slots__ = ("reason", "used", "max", "per", "until", "blocked_by", "shared_limit")
     REASON_FIELD_NUMBER: _ClassVar[int]
     USED_FIELD_NUMBER: _ClassVar[int]
     MAX_FIELD_NUMBER: _ClassVar[int]
     PER_FIELD_NUMBER: _ClassVar[int]
     UNTIL_FIELD_NUMBER: _ClassVar[int]
     BLOCKED_BY_FIELD_NUMBER: _ClassVar[int]
+    SHARED_LIMIT_FIELD_NUMBER: _ClassVar[int]
     reason: HeldReason
     used: int
     max: int
     per: _duration_pb2.Duration
     until: _timestamp_pb2.Timestamp
     blocked_by: str
-    def __init__(self, reason: _Optional[_Union[HeldReason, str]] = ..., used: _Optional[int] = ..., max: _Optional[int] = ..., per: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., until: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., blocked_by: _Optional[str] = ...) -> None: ...
+    shared_limit: str
+    def __init__(self, reason: _Optional[_Union[HeldReason, str]] = ..., used: _Optional[int] = ..., max: _Optional[int] = ..., per: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., until: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., blocked_by: _Optional[str] = ..., shared_limit: _Optional[str] = ...) -> None: ...
 
 class PlaceInLine(_message.Message):
     __slots__ = ("ahead", "exact", "other_keys")

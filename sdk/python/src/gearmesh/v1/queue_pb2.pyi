@@ -24,7 +24,7 @@ KEY_ORDER_RUNNING: KeyOrder
 KEY_ORDER_OLDEST: KeyOrder
 
 class Queue(_message.Message):
-    __slots__ = ("namespace", "function", "waiting_high", "waiting_normal", "waiting_low", "scheduled", "running", "succeeded", "failed", "cancelled", "expired", "oldest_waiting_since", "workers", "credits", "paused", "totals", "jobs_max_high", "jobs_max_normal", "jobs_max_low", "flow", "held", "keys", "defaults", "unacknowledged", "paused_by_restore", "demand", "in_backoff")
+    __slots__ = ("namespace", "function", "waiting_high", "waiting_normal", "waiting_low", "scheduled", "running", "succeeded", "failed", "cancelled", "expired", "oldest_waiting_since", "workers", "credits", "paused", "totals", "jobs_max_high", "jobs_max_normal", "jobs_max_low", "flow", "held", "keys", "defaults", "unacknowledged", "paused_by_restore", "demand", "in_backoff", "shared_limit")
     NAMESPACE_FIELD_NUMBER: _ClassVar[int]
     FUNCTION_FIELD_NUMBER: _ClassVar[int]
     WAITING_HIGH_FIELD_NUMBER: _ClassVar[int]
@@ -52,6 +52,7 @@ class Queue(_message.Message):
     PAUSED_BY_RESTORE_FIELD_NUMBER: _ClassVar[int]
     DEMAND_FIELD_NUMBER: _ClassVar[int]
     IN_BACKOFF_FIELD_NUMBER: _ClassVar[int]
+    SHARED_LIMIT_FIELD_NUMBER: _ClassVar[int]
     namespace: str
     function: str
     waiting_high: int
@@ -79,7 +80,8 @@ class Queue(_message.Message):
     paused_by_restore: bool
     demand: int
     in_backoff: int
-    def __init__(self, namespace: _Optional[str] = ..., function: _Optional[str] = ..., waiting_high: _Optional[int] = ..., waiting_normal: _Optional[int] = ..., waiting_low: _Optional[int] = ..., scheduled: _Optional[int] = ..., running: _Optional[int] = ..., succeeded: _Optional[int] = ..., failed: _Optional[int] = ..., cancelled: _Optional[int] = ..., expired: _Optional[int] = ..., oldest_waiting_since: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., workers: _Optional[int] = ..., credits: _Optional[int] = ..., paused: bool = ..., totals: _Optional[_Union[QueueTotals, _Mapping]] = ..., jobs_max_high: _Optional[int] = ..., jobs_max_normal: _Optional[int] = ..., jobs_max_low: _Optional[int] = ..., flow: _Optional[_Union[QueueFlow, _Mapping]] = ..., held: _Optional[int] = ..., keys: _Optional[int] = ..., defaults: _Optional[_Union[QueueDefaults, _Mapping]] = ..., unacknowledged: _Optional[int] = ..., paused_by_restore: bool = ..., demand: _Optional[int] = ..., in_backoff: _Optional[int] = ...) -> None: ...
+    shared_limit: SharedLimit
+    def __init__(self, namespace: _Optional[str] = ..., function: _Optional[str] = ..., waiting_high: _Optional[int] = ..., waiting_normal: _Optional[int] = ..., waiting_low: _Optional[int] = ..., scheduled: _Optional[int] = ..., running: _Optional[int] = ..., succeeded: _Optional[int] = ..., failed: _Optional[int] = ..., cancelled: _Optional[int] = ..., expired: _Optional[int] = ..., oldest_waiting_since: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., workers: _Optional[int] = ..., credits: _Optional[int] = ..., paused: bool = ..., totals: _Optional[_Union[QueueTotals, _Mapping]] = ..., jobs_max_high: _Optional[int] = ..., jobs_max_normal: _Optional[int] = ..., jobs_max_low: _Optional[int] = ..., flow: _Optional[_Union[QueueFlow, _Mapping]] = ..., held: _Optional[int] = ..., keys: _Optional[int] = ..., defaults: _Optional[_Union[QueueDefaults, _Mapping]] = ..., unacknowledged: _Optional[int] = ..., paused_by_restore: bool = ..., demand: _Optional[int] = ..., in_backoff: _Optional[int] = ..., shared_limit: _Optional[_Union[SharedLimit, _Mapping]] = ...) -> None: ...
 
 class QueueDefaults(_message.Message):
     __slots__ = ("max_attempts", "initial_backoff", "max_backoff", "multiplier", "jitter", "run_timeout", "retention", "failed_retention")
@@ -338,6 +340,72 @@ class SetKeyLimitsRequest(_message.Message):
     def __init__(self, namespace: _Optional[str] = ..., function: _Optional[str] = ..., key: _Optional[str] = ..., limit: _Optional[_Union[Limit, _Mapping]] = ..., reset_limit: bool = ..., weight: _Optional[int] = ..., pause: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ...) -> None: ...
 
 class SetKeyLimitsResponse(_message.Message):
+    __slots__ = ("revision",)
+    REVISION_FIELD_NUMBER: _ClassVar[int]
+    revision: str
+    def __init__(self, revision: _Optional[str] = ...) -> None: ...
+
+class SharedLimit(_message.Message):
+    __slots__ = ("name", "running_max", "starts_max", "cost_max", "per", "default_cost", "running", "starts", "cost", "paused_until")
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    RUNNING_MAX_FIELD_NUMBER: _ClassVar[int]
+    STARTS_MAX_FIELD_NUMBER: _ClassVar[int]
+    COST_MAX_FIELD_NUMBER: _ClassVar[int]
+    PER_FIELD_NUMBER: _ClassVar[int]
+    DEFAULT_COST_FIELD_NUMBER: _ClassVar[int]
+    RUNNING_FIELD_NUMBER: _ClassVar[int]
+    STARTS_FIELD_NUMBER: _ClassVar[int]
+    COST_FIELD_NUMBER: _ClassVar[int]
+    PAUSED_UNTIL_FIELD_NUMBER: _ClassVar[int]
+    name: str
+    running_max: int
+    starts_max: int
+    cost_max: int
+    per: _duration_pb2.Duration
+    default_cost: int
+    running: int
+    starts: int
+    cost: int
+    paused_until: _timestamp_pb2.Timestamp
+    def __init__(self, name: _Optional[str] = ..., running_max: _Optional[int] = ..., starts_max: _Optional[int] = ..., cost_max: _Optional[int] = ..., per: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., default_cost: _Optional[int] = ..., running: _Optional[int] = ..., starts: _Optional[int] = ..., cost: _Optional[int] = ..., paused_until: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ...) -> None: ...
+
+class SetSharedLimitRequest(_message.Message):
+    __slots__ = ("namespace", "name", "functions", "running_max", "starts_max", "cost_max", "per", "default_cost", "pause")
+    NAMESPACE_FIELD_NUMBER: _ClassVar[int]
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    FUNCTIONS_FIELD_NUMBER: _ClassVar[int]
+    RUNNING_MAX_FIELD_NUMBER: _ClassVar[int]
+    STARTS_MAX_FIELD_NUMBER: _ClassVar[int]
+    COST_MAX_FIELD_NUMBER: _ClassVar[int]
+    PER_FIELD_NUMBER: _ClassVar[int]
+    DEFAULT_COST_FIELD_NUMBER: _ClassVar[int]
+    PAUSE_FIELD_NUMBER: _ClassVar[int]
+    namespace: str
+    name: str
+    functions: _containers.RepeatedScalarFieldContainer[str]
+    running_max: int
+    starts_max: int
+    cost_max: int
+    per: _duration_pb2.Duration
+    default_cost: int
+    pause: _duration_pb2.Duration
+    def __init__(self, namespace: _Optional[str] = ..., name: _Optional[str] = ..., functions: _Optional[_Iterable[str]] = ..., running_max: _Optional[int] = ..., starts_max: _Optional[int] = ..., cost_max: _Optional[int] = ..., per: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., default_cost: _Optional[int] = ..., pause: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ...) -> None: ...
+
+class SetSharedLimitResponse(_message.Message):
+    __slots__ = ("revision",)
+    REVISION_FIELD_NUMBER: _ClassVar[int]
+    revision: str
+    def __init__(self, revision: _Optional[str] = ...) -> None: ...
+
+class DeleteSharedLimitRequest(_message.Message):
+    __slots__ = ("namespace", "name")
+    NAMESPACE_FIELD_NUMBER: _ClassVar[int]
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    namespace: str
+    name: str
+    def __init__(self, namespace: _Optional[str] = ..., name: _Optional[str] = ...) -> None: ...
+
+class DeleteSharedLimitResponse(_message.Message):
     __slots__ = ("revision",)
     REVISION_FIELD_NUMBER: _ClassVar[int]
     revision: str

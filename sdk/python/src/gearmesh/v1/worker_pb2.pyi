@@ -124,7 +124,7 @@ class LeaseData(_message.Message):
     def __init__(self, lease_token: _Optional[int] = ..., first: _Optional[int] = ..., chunks: _Optional[_Iterable[bytes]] = ...) -> None: ...
 
 class JobOutcome(_message.Message):
-    __slots__ = ("lease_token", "job_id", "kind", "result", "result_content_type", "error", "retryable", "retry_after", "reason", "data_count", "result_blob", "pause_key")
+    __slots__ = ("lease_token", "job_id", "kind", "result", "result_content_type", "error", "retryable", "retry_after", "reason", "data_count", "result_blob", "pause_key", "cost", "pause_limit")
     LEASE_TOKEN_FIELD_NUMBER: _ClassVar[int]
     JOB_ID_FIELD_NUMBER: _ClassVar[int]
     KIND_FIELD_NUMBER: _ClassVar[int]
@@ -137,6 +137,8 @@ class JobOutcome(_message.Message):
     DATA_COUNT_FIELD_NUMBER: _ClassVar[int]
     RESULT_BLOB_FIELD_NUMBER: _ClassVar[int]
     PAUSE_KEY_FIELD_NUMBER: _ClassVar[int]
+    COST_FIELD_NUMBER: _ClassVar[int]
+    PAUSE_LIMIT_FIELD_NUMBER: _ClassVar[int]
     lease_token: int
     job_id: str
     kind: OutcomeKind
@@ -149,7 +151,9 @@ class JobOutcome(_message.Message):
     data_count: int
     result_blob: _common_pb2.Blob
     pause_key: _duration_pb2.Duration
-    def __init__(self, lease_token: _Optional[int] = ..., job_id: _Optional[str] = ..., kind: _Optional[_Union[OutcomeKind, str]] = ..., result: _Optional[bytes] = ..., result_content_type: _Optional[str] = ..., error: _Optional[_Union[_common_pb2.JobError, _Mapping]] = ..., retryable: bool = ..., retry_after: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., reason: _Optional[str] = ..., data_count: _Optional[int] = ..., result_blob: _Optional[_Union[_common_pb2.Blob, _Mapping]] = ..., pause_key: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ...) -> None: ...
+    cost: int
+    pause_limit: _duration_pb2.Duration
+    def __init__(self, lease_token: _Optional[int] = ..., job_id: _Optional[str] = ..., kind: _Optional[_Union[OutcomeKind, str]] = ..., result: _Optional[bytes] = ..., result_content_type: _Optional[str] = ..., error: _Optional[_Union[_common_pb2.JobError, _Mapping]] = ..., retryable: bool = ..., retry_after: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., reason: _Optional[str] = ..., data_count: _Optional[int] = ..., result_blob: _Optional[_Union[_common_pb2.Blob, _Mapping]] = ..., pause_key: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., cost: _Optional[int] = ..., pause_limit: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ...) -> None: ...
 
 class FunctionsChanged(_message.Message):
     __slots__ = ("functions",)
@@ -412,7 +416,7 @@ class LeaseExtension(_message.Message):
     def __init__(self, lease_token: _Optional[int] = ..., deadline: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., error: _Optional[_Union[_status_pb2.Status, _Mapping]] = ...) -> None: ...
 
 class CompleteJobRequest(_message.Message):
-    __slots__ = ("namespace", "job_id", "lease_token", "result", "result_content_type", "data_count", "result_blob")
+    __slots__ = ("namespace", "job_id", "lease_token", "result", "result_content_type", "data_count", "result_blob", "cost")
     NAMESPACE_FIELD_NUMBER: _ClassVar[int]
     JOB_ID_FIELD_NUMBER: _ClassVar[int]
     LEASE_TOKEN_FIELD_NUMBER: _ClassVar[int]
@@ -420,6 +424,7 @@ class CompleteJobRequest(_message.Message):
     RESULT_CONTENT_TYPE_FIELD_NUMBER: _ClassVar[int]
     DATA_COUNT_FIELD_NUMBER: _ClassVar[int]
     RESULT_BLOB_FIELD_NUMBER: _ClassVar[int]
+    COST_FIELD_NUMBER: _ClassVar[int]
     namespace: str
     job_id: str
     lease_token: int
@@ -427,7 +432,8 @@ class CompleteJobRequest(_message.Message):
     result_content_type: str
     data_count: int
     result_blob: _common_pb2.Blob
-    def __init__(self, namespace: _Optional[str] = ..., job_id: _Optional[str] = ..., lease_token: _Optional[int] = ..., result: _Optional[bytes] = ..., result_content_type: _Optional[str] = ..., data_count: _Optional[int] = ..., result_blob: _Optional[_Union[_common_pb2.Blob, _Mapping]] = ...) -> None: ...
+    cost: int
+    def __init__(self, namespace: _Optional[str] = ..., job_id: _Optional[str] = ..., lease_token: _Optional[int] = ..., result: _Optional[bytes] = ..., result_content_type: _Optional[str] = ..., data_count: _Optional[int] = ..., result_blob: _Optional[_Union[_common_pb2.Blob, _Mapping]] = ..., cost: _Optional[int] = ...) -> None: ...
 
 class CompleteJobResponse(_message.Message):
     __slots__ = ("revision",)
@@ -436,7 +442,7 @@ class CompleteJobResponse(_message.Message):
     def __init__(self, revision: _Optional[str] = ...) -> None: ...
 
 class FailJobRequest(_message.Message):
-    __slots__ = ("namespace", "job_id", "lease_token", "error", "retryable", "retry_after", "data_count", "pause_key")
+    __slots__ = ("namespace", "job_id", "lease_token", "error", "retryable", "retry_after", "data_count", "pause_key", "cost", "pause_limit")
     NAMESPACE_FIELD_NUMBER: _ClassVar[int]
     JOB_ID_FIELD_NUMBER: _ClassVar[int]
     LEASE_TOKEN_FIELD_NUMBER: _ClassVar[int]
@@ -445,6 +451,8 @@ class FailJobRequest(_message.Message):
     RETRY_AFTER_FIELD_NUMBER: _ClassVar[int]
     DATA_COUNT_FIELD_NUMBER: _ClassVar[int]
     PAUSE_KEY_FIELD_NUMBER: _ClassVar[int]
+    COST_FIELD_NUMBER: _ClassVar[int]
+    PAUSE_LIMIT_FIELD_NUMBER: _ClassVar[int]
     namespace: str
     job_id: str
     lease_token: int
@@ -453,7 +461,9 @@ class FailJobRequest(_message.Message):
     retry_after: _duration_pb2.Duration
     data_count: int
     pause_key: _duration_pb2.Duration
-    def __init__(self, namespace: _Optional[str] = ..., job_id: _Optional[str] = ..., lease_token: _Optional[int] = ..., error: _Optional[_Union[_common_pb2.JobError, _Mapping]] = ..., retryable: bool = ..., retry_after: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., data_count: _Optional[int] = ..., pause_key: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ...) -> None: ...
+    cost: int
+    pause_limit: _duration_pb2.Duration
+    def __init__(self, namespace: _Optional[str] = ..., job_id: _Optional[str] = ..., lease_token: _Optional[int] = ..., error: _Optional[_Union[_common_pb2.JobError, _Mapping]] = ..., retryable: bool = ..., retry_after: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., data_count: _Optional[int] = ..., pause_key: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., cost: _Optional[int] = ..., pause_limit: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ...) -> None: ...
 
 class FailJobResponse(_message.Message):
     __slots__ = ("revision",)
@@ -480,18 +490,22 @@ class ReleaseJobResponse(_message.Message):
     def __init__(self, revision: _Optional[str] = ...) -> None: ...
 
 class SnoozeJobRequest(_message.Message):
-    __slots__ = ("namespace", "job_id", "lease_token", "delay", "pause_key")
+    __slots__ = ("namespace", "job_id", "lease_token", "delay", "pause_key", "cost", "pause_limit")
     NAMESPACE_FIELD_NUMBER: _ClassVar[int]
     JOB_ID_FIELD_NUMBER: _ClassVar[int]
     LEASE_TOKEN_FIELD_NUMBER: _ClassVar[int]
     DELAY_FIELD_NUMBER: _ClassVar[int]
     PAUSE_KEY_FIELD_NUMBER: _ClassVar[int]
+    COST_FIELD_NUMBER: _ClassVar[int]
+    PAUSE_LIMIT_FIELD_NUMBER: _ClassVar[int]
     namespace: str
     job_id: str
     lease_token: int
     delay: _duration_pb2.Duration
     pause_key: _duration_pb2.Duration
-    def __init__(self, namespace: _Optional[str] = ..., job_id: _Optional[str] = ..., lease_token: _Optional[int] = ..., delay: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., pause_key: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ...) -> None: ...
+    cost: int
+    pause_limit: _duration_pb2.Duration
+    def __init__(self, namespace: _Optional[str] = ..., job_id: _Optional[str] = ..., lease_token: _Optional[int] = ..., delay: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., pause_key: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., cost: _Optional[int] = ..., pause_limit: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ...) -> None: ...
 
 class SnoozeJobResponse(_message.Message):
     __slots__ = ("revision",)
