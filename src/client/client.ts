@@ -3,22 +3,30 @@ import { Access } from './administration/access.js';
 import { type BulkOptions, type BulkResult, changeMany } from './administration/bulk.js';
 import { toUpdate } from './administration/changes.js';
 import { Cluster } from './administration/cluster.js';
-import { hasNewCondition, JOB_FILTER, type JobFilter, toFilter } from './administration/job-filter.js';
+import { hasNewCondition, type JobFilter, toFilter } from './administration/job-filter.js';
 import { Limits } from './administration/limits.js';
 import { Queues } from './administration/queues.js';
+import { type SignalTarget, sendSignal } from './administration/signals.js';
+import {
+  CLIENT_OPTIONS,
+  FAILURES_OPTIONS,
+  type FailuresOptions,
+  GET_OPTIONS,
+  type GetOptions,
+  LIST_OPTIONS,
+  type ListOptions,
+  type WatchOptions,
+} from './client-options.js';
 import type { GearmeshError } from './common/errors.js';
 import {
   CALL_OPTIONS,
   CANCEL_OPTIONS,
-  ENDPOINT_ORDERS,
-  type Known,
   READ_OPTIONS,
   rejectUnknown,
-  SECURITY_OPTIONS,
-  VIEWS,
   warnOfUnknown,
 } from './common/known-options.js';
 import type { PayloadInput, PayloadStream } from './common/payload.js';
+import type { SignalResult } from './common/step-types.js';
 import type {
   CallOptions,
   CancelOptions,
@@ -27,7 +35,6 @@ import type {
   Failures,
   JobChanges,
   JobInfo,
-  ReadOptions,
   SubmitOptions,
   SubmitResult,
 } from './common/types.js';
@@ -54,49 +61,8 @@ import type { Run } from './submission/run.js';
 import { Submissions, type SubmitManyOptions } from './submission/submissions.js';
 import { JobIdGenerator } from './submission/ulid.js';
 
-export type { JobInput, SubmitManyOptions };
+export type { FailuresOptions, GetOptions, JobInput, ListOptions, SubmitManyOptions, WatchOptions };
 export { endpointList };
-
-export interface GetOptions extends ReadOptions {
-  /** `full` also returns payload, result, checkpoint, logs, and the stacks and details of errors. Default `basic`. */
-  readonly view?: 'basic' | 'full';
-}
-
-export interface ListOptions extends GetOptions, JobFilter {
-  /** Order by time of acceptance. Default `oldest-first`. */
-  readonly order?: 'oldest-first' | 'newest-first';
-  /** Jobs per request, 1 to 1,000. Default 100. */
-  readonly pageSize?: number;
-}
-
-export interface WatchOptions extends ReadOptions {}
-
-export interface FailuresOptions extends ReadOptions {
-  /** Default: all functions. */
-  readonly function?: string;
-}
-
-const CLIENT_OPTIONS: Known<ClientOptions> = {
-  ...SECURITY_OPTIONS,
-  endpoints: true,
-  namespace: true,
-  connections: true,
-  callsPerConnection: true,
-  order: ENDPOINT_ORDERS,
-  timeoutMs: true,
-  connectTimeoutMs: true,
-  refusedMs: true,
-  payloadBytesMax: true,
-  channelOptions: true,
-};
-const GET_OPTIONS: Known<GetOptions> = { ...READ_OPTIONS, view: VIEWS };
-const LIST_OPTIONS: Known<ListOptions> = {
-  ...GET_OPTIONS,
-  ...JOB_FILTER,
-  order: ['oldest-first', 'newest-first'],
-  pageSize: true,
-};
-const FAILURES_OPTIONS: Known<FailuresOptions> = { ...READ_OPTIONS, function: true };
 
 /** Key of an internal option: the `StandIn` of a client that never connects. */
 export const STAND_IN = Symbol('standIn');
@@ -399,6 +365,14 @@ export class Client {
     warnOfUnknown('client.retry', options, CALL_OPTIONS);
     const request = { namespace: this.namespace, jobId };
     return unary(this.#calls, JobServiceService.retryJob, request, options, 'once');
+  }
+
+  /**
+   * Sends a signal with a JSON value, for which a durable handler waits now or later. A job takes each name once: another value is
+   * rejected with ID_REUSED. Rejects with NOT_FOUND or WRONG_STATE if the job has ended.
+   */
+  signal(job: SignalTarget, name: string, value?: unknown, options: CallOptions = {}): Promise<SignalResult> {
+    return sendSignal(this.#calls, this.namespace, { job, name, value }, options);
   }
 
   /** Deletes an ended job and its result. Rejects with WRONG_STATE if the job has not ended. */

@@ -26,6 +26,7 @@ export type { JobFilter } from './administration/job-filter.js';
 export type { Limits, SharedLimitChanges } from './administration/limits.js';
 export type { ListKeysOptions, ListQueuesOptions, Queues } from './administration/queues.js';
 export type { ClusterSettings } from './administration/settings.js';
+export type { SignalTarget } from './administration/signals.js';
 export {
   Client,
   type FailuresOptions,
@@ -61,6 +62,7 @@ export {
 } from './common/payload.js';
 export type * from './common/rule-types.js';
 export type * from './common/security-options.js';
+export type * from './common/step-types.js';
 export type * from './common/types.js';
 export { toMermaid } from './groups/group-picture.js';
 export type * from './groups/group-types.js';

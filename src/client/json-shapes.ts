@@ -1,4 +1,5 @@
 import type { Exhaustive } from '../base/fields.js';
+import type { JournalEntry } from './common/step-types.js';
 import type {
   AfterInfo,
   AppliedSchedules,
@@ -145,6 +146,7 @@ export function jobJson(job: JobInfo, full: boolean): object {
     attempts: job.attempts.map((attempt) => attemptJson(attempt, full)),
     earlier_attempts: job.earlierAttempts.map((attempt) => attemptJson(attempt, full)),
     snoozes: job.snoozes,
+    journal: job.journal?.map((entry) => entryJson(entry, full)) ?? [],
     ...(full && { log: job.log }),
     checkpoint:
       checkpoint === undefined
@@ -164,6 +166,22 @@ export function jobJson(job: JobInfo, full: boolean): object {
   };
   job satisfies Exhaustive<JobInfo, keyof typeof json, 'payload' | 'payloadBlob' | 'result' | 'resultBlob'>;
   return json;
+}
+
+function entryJson(entry: JournalEntry, full: boolean): object {
+  const { kind, name, state, value, error = null, signals, signal } = entry;
+  const times = { started_at: iso(entry.startedAt), due_at: iso(entry.dueAt), ended_at: iso(entry.endedAt) };
+  return {
+    kind,
+    name,
+    state,
+    ...(full && { value }),
+    error,
+    signals,
+    signal,
+    group_id: entry.groupId,
+    ...times,
+  };
 }
 
 function afterJson({ jobId, groupId, on, state }: AfterInfo): object {

@@ -28,6 +28,7 @@ import * as scheduleSet from './commands/schedule-set.js';
 import * as scheduleWithin from './commands/schedule-within.js';
 import * as sessions from './commands/sessions.js';
 import * as sharedLimits from './commands/shared-limits.js';
+import * as steps from './commands/steps.js';
 import { submit } from './commands/submit.js';
 import { submitAll } from './commands/submit-all.js';
 import * as updateJob from './commands/update-job.js';
@@ -52,6 +53,7 @@ const FILES = [
   cluster,
   flow,
   sharedLimits,
+  steps,
   groups,
   jobs,
   leases,

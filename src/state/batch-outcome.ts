@@ -63,6 +63,9 @@ export function writeOutcome(
     out.bytes(outcome.error.details);
   } else if (outcome.kind === 'snooze') {
     out.f64(outcome.delayMs);
+  } else if (outcome.kind === 'suspend') {
+    out.u32(outcome.steps.length);
+    for (const step of outcome.steps) out.string(step);
   } else {
     out.string(outcome.reason);
   }
@@ -83,6 +86,8 @@ export function outcomeBytes(outcome: ReportedOutcome): number {
     }
     case 'snooze':
       return 64;
+    case 'suspend':
+      return outcome.steps.reduce((bytes, step) => bytes + 4 + Buffer.byteLength(step), 64);
     case 'release':
       return 64 + outcome.reason.length * 3;
   }

@@ -65,6 +65,8 @@ export const OUTCOME = {
   snooze: 7,
   /** From level 6. It precedes all other kinds, with a `LIMIT_USE`. */
   usesLimit: 8,
+  /** From level 6. */
+  suspend: 9,
 } as const;
 
 /** Values of `Outcome.retryable`, by their stored number. Earlier releases read the last one as false. */

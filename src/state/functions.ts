@@ -54,6 +54,8 @@ export class FunctionState {
   defaults: QueueDefaults | null = null;
   /** Derived: see `FailureGroups`. */
   unacknowledged = 0;
+  /** Number of unfinished jobs with recorded steps. Workers without steps get no job meanwhile: they would repeat work. Derived. */
+  jobsWithSteps = 0;
   /** Number of jobs by state, derived from the records. */
   readonly counts = new Float64Array(8);
   /** Null while the function has neither limits nor keys. */

@@ -42,6 +42,7 @@
  *   - Jobs with `AT_MOST_ONCE` attempts, which are never reserved, and fail where other jobs are released.
  *   - The tombstone of a job has a digest of its namespace, which conditions check.
  *   - The commands `scheduleWithin`, `leaseWithdraw` and `sessionAttachFrom`.
+ *   - Durable steps: the commands `recordStep` and `signalJob`, the outcome `suspend`, journals, owned groups, and `FunctionSpec.steps`.
  *   - Shared limits: the commands `sharedLimitSet` and `sharedLimitDelete`, the outcome `usesLimit`, and the pages `limits`.
  *   - The command `noteFollow`, and its time in `meta`. A restored or recovered cluster has no recorded backup.
  *   - A restore adds the age of the backup to the elapsed time.

@@ -11,6 +11,8 @@ type OtherLimit =
   | 'tokensMax'
   | 'grantsMax'
   | 'sharedCostMax'
+  | 'journalBytesMax'
+  | 'journalEntriesMax'
   | 'queueJobsMax';
 export type Limit = keyof Settings | OtherLimit;
 
@@ -25,6 +27,8 @@ const NOT_RETRYABLE: ReadonlySet<Limit> = new Set([
   'functionsPerSessionMax',
   'allOrNothingBytesMax',
   'sharedCostMax',
+  'journalBytesMax',
+  'journalEntriesMax',
   'tokensMax',
   'grantsMax',
 ]);

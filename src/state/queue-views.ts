@@ -84,7 +84,8 @@ function count(state: State, fn: FunctionState, into: Float64Array, at: number):
   let workers = 0;
   let credits = 0;
   for (let i = 0; i < classes.length; i++) {
-    const { cls } = classes[i]!;
+    const { cls, index } = classes[i]!;
+    if (cls.lacksSteps(index)) continue;
     workers += cls.workers;
     credits += cls.credits;
   }

@@ -1,7 +1,7 @@
 /** Formats that several commands and records share. */
 import type { Calendar } from '../base/calendar.js';
 import { isUlid, ULID_BYTES, ulidToBytes } from '../base/ulid.js';
-import { count, type Format, f64, list, text, u32 } from './format.js';
+import { converted, count, type Format, f64, list, text, u32 } from './format.js';
 import { flags, record, unless } from './record-format.js';
 import type { JobId } from './tables/hash.js';
 import { DEFAULT_NAMES, type FunctionSpec, type QueueDefaults, type RetryPolicy } from './types.js';
@@ -20,8 +20,18 @@ export const ID: Format<JobId, string> = {
   read: ID_WORDS.read,
 };
 
+/** Bit of the stored concurrency, which no release allows above a million. */
+const HAS_STEPS = 2 ** 31;
+
 export const FUNCTION_SPECS: Format<FunctionSpec[], readonly FunctionSpec[]> = list(
-  record({ name: text, concurrency: u32, runTimeoutMs: count }),
+  converted(
+    record({ name: text, concurrency: u32, runTimeoutMs: count }),
+    (spec: FunctionSpec) => (spec.steps ? { ...spec, concurrency: spec.concurrency + HAS_STEPS } : spec),
+    (spec): FunctionSpec =>
+      spec.concurrency < HAS_STEPS
+        ? spec
+        : { ...spec, concurrency: spec.concurrency - HAS_STEPS, steps: true },
+  ),
 );
 
 export const CALENDAR: Format<Calendar> = record({

@@ -6,12 +6,14 @@ import type { AfterView, InputPosition, Relations } from './groups/types.js';
 import type { Disposition, JobState } from './job-states.js';
 import type { SetReport } from './schedules/sets.js';
 import type { ScheduleOptions, ScheduleStatus } from './schedules/types.js';
+import type { EntryView } from './steps/types.js';
 
 export * from './failure-types.js';
 export * from './flow/types.js';
 export * from './groups/types.js';
 export * from './job-states.js';
 export * from './setting-types.js';
+export * from './steps/types.js';
 
 /** Types of the input and output of the state machine. Times: `*Us` is the elapsed clock in µs, `*Wall` the wall clock in ms. */
 
@@ -121,6 +123,8 @@ export interface FunctionSpec {
   readonly concurrency: number;
   /** Run timeout for this function in this session, milliseconds; 0: the timeout of the job. */
   readonly runTimeoutMs: number;
+  /** True if the worker replays journals. Needs `JOURNAL_LEVEL`. */
+  readonly steps?: true;
 }
 
 /** Result of an attempt, as reported by its worker. */
@@ -154,6 +158,13 @@ export type Outcome = {
   | { readonly kind: 'release'; readonly seq: number; readonly token: number; readonly reason: string }
   // Needs `REPAIR_LEVEL`.
   | { readonly kind: 'snooze'; readonly seq: number; readonly token: number; readonly delayMs: number }
+  // Needs `JOURNAL_LEVEL`.
+  | {
+      readonly kind: 'suspend';
+      readonly seq: number;
+      readonly token: number;
+      readonly steps: readonly string[];
+    }
 );
 
 export interface Progress {
@@ -193,6 +204,7 @@ export interface AssignedJob {
   readonly scheduleId?: string | undefined;
   readonly nominalWall?: number | undefined;
   readonly checkpoint?: Checkpoint | undefined;
+  readonly journal?: readonly EntryView[] | undefined;
   /** Absent: 0. */
   readonly snoozes?: number | undefined;
   /** Absent: the job is in no group. */

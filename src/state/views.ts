@@ -15,6 +15,7 @@ import { isAtMostOnce, maxAttemptsOf, retryOf } from './jobs/retry-policy.js';
 import { waiterCount } from './jobs/waiters.js';
 import type { Session } from './matching/class.js';
 import type { State } from './state.js';
+import { journalView } from './steps/journal.js';
 import {
   type AssignedJob,
   type Attempt,
@@ -66,6 +67,7 @@ export function jobView(state: State, seq: number): Complete<JobView> | null {
     scheduleId: assigned.scheduleId,
     nominalWall: assigned.nominalWall,
     checkpoint: assigned.checkpoint,
+    journal: assigned.journal,
     snoozes: assigned.snoozes,
     groupId: assigned.groupId,
     after: job.ties?.after.length ? afterView(state, job.ties.after) : undefined,
@@ -133,6 +135,7 @@ export function assignedJob(state: State, seq: number): Complete<AssignedJob> | 
     scheduleId,
     nominalWall: scheduleId === undefined ? undefined : Dedupe.time(job.idWord(0), job.idWord(1)),
     checkpoint: extras === null ? undefined : checkpointOf(job),
+    journal: extras?.journal ? journalView(state, job) : undefined,
     snoozes: extras?.snoozes || undefined,
     groupId: job.ties?.groupId || undefined,
   };

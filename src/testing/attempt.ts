@@ -15,6 +15,7 @@ import { lineOf } from '../worker/job-log.js';
 import type { HandlerMiddleware } from '../worker/middleware.js';
 import { wholeProgress } from '../worker/progress.js';
 import { Running, type RunningHost, refused } from '../worker/running.js';
+import type { StepStore } from '../worker/steps/types.js';
 import { readThrown, type Thrown } from '../worker/thrown.js';
 import type { Handler } from '../worker/types.js';
 
@@ -75,8 +76,10 @@ export async function attempt(
   namespace: string,
   handler: Handler,
   options: RunHandlerOptions,
+  steps?: StepStore,
 ): Promise<{ readonly sent: JobOutcome; readonly report: Omit<HandlerReport, 'result'> }> {
   const ctx = new RecordingContext(assignmentOf(spec, namespace, options), options.inputs ?? {});
+  if (steps !== undefined) ctx.stepStore = () => steps;
   const cancel = (): void => ctx.abort('cancelled', 'the job was cancelled');
   options.signal?.addEventListener('abort', cancel);
   if (options.signal?.aborted) cancel();

@@ -19,6 +19,7 @@
  * @module gearmesh/testing
  */
 export type { HandlerReport, RunHandlerOptions } from './attempt.js';
+export type { Surroundings } from './made-up-journal.js';
 export { type RecordedJob, RecordingClient } from './recording-client.js';
-export { runHandler } from './run-handler.js';
+export { runHandler, runSteps, type StepsReport } from './run-handler.js';
 export { startNode, type TestNode } from './test-node.js';

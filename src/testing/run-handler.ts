@@ -13,8 +13,11 @@ import { specOf } from '../client/submission/intake.js';
 import { JobIdGenerator } from '../client/submission/ulid.js';
 import { handlerOf } from '../worker/defined-handler.js';
 import { withMiddleware } from '../worker/middleware.js';
+import { withSteps } from '../worker/steps/replay.js';
+import type { DurableHandler } from '../worker/steps/types.js';
 import type { Handler } from '../worker/types.js';
 import { attempt, type HandlerReport, type RunHandlerOptions } from './attempt.js';
+import { MadeUpJournal, type Surroundings } from './made-up-journal.js';
 
 const OPTIONS: Known<RunHandlerOptions> = {
   id: true,
@@ -54,11 +57,67 @@ export function runHandler<Fn extends string | JobDefinition>(
   handler: NoInfer<Handler<Fn>>,
   ...rest: PayloadAnd<InputOf<Fn>, RunHandlerOptions>
 ): Promise<HandlerReport<ResultOf<Fn>>>;
-export async function runHandler(
+export function runHandler(
+  fn: string | JobDefinition,
+  handler: unknown,
+  payload?: unknown,
+  options?: RunHandlerOptions,
+): Promise<HandlerReport> {
+  return runOnce(fn, handler, payload, options);
+}
+
+/** What a durable handler did. The fields of `HandlerReport` are those of its last attempt. */
+export interface StepsReport<Result = unknown> extends HandlerReport<Result> {
+  /** Names of the recorded steps, in order. */
+  readonly steps: readonly string[];
+  /** Time that the job has waited, without backoffs, milliseconds. */
+  readonly elapsedMs: number;
+}
+
+/** Ends a test whose handler snoozes for ever. */
+const STARTS_MAX = 10_000;
+
+/**
+ * As `runHandler`, for a durable handler. Runs attempts until the job ends, and skips the time between them.
+ *
+ * @example
+ * const report = await runSteps(order, fulfil, cart, { signals: { approval: { afterMs: 86_400_000 } } });
+ */
+export function runSteps<Fn extends string | JobDefinition>(
+  fn: Fn,
+  handler: NoInfer<DurableHandler<Fn>>,
+  ...rest: PayloadAnd<InputOf<Fn>, RunHandlerOptions & Surroundings>
+): Promise<StepsReport<ResultOf<Fn>>>;
+export async function runSteps(
+  fn: string | JobDefinition,
+  handler: unknown,
+  payload?: unknown,
+  { signals, children, id = ids.next(), checkpoint, ...options }: RunHandlerOptions & Surroundings = {},
+): Promise<StepsReport> {
+  const journal = new MadeUpJournal({ signals, children });
+  journal.attempt = options.attempt ?? 1;
+  for (let starts = 1, saved = checkpoint; ; starts++) {
+    const report = await runOnce(
+      fn,
+      handler,
+      payload,
+      { ...options, id, checkpoint: saved, attempt: journal.attempt },
+      journal,
+    );
+    if (!report.willRetry || starts === STARTS_MAX)
+      return { ...report, steps: journal.entries.map(({ name }) => name), elapsedMs: journal.nowMs };
+    if (report.outcome === 'failed') journal.attempt++;
+    journal.nowMs += report.retryAfterMs ?? 0;
+    saved = report.checkpoint;
+  }
+}
+
+async function runOnce(
   fn: string | JobDefinition,
   handler: unknown,
   payload?: unknown,
   options: RunHandlerOptions = {},
+  journal?: MadeUpJournal,
 ): Promise<HandlerReport> {
   converted(() => {
     if (typeof handler !== 'function') throw new TypeError('handler: expected a function');
@@ -66,8 +125,12 @@ export async function runHandler(
   });
   const job = isDefinition(fn) ? await prepare(fn, payload, options) : { function: fn, payload, options };
   const spec = specOf(options.id ?? ids.next(), job.function, job.payload as PayloadInput, job.options);
-  const wrapped = withMiddleware(options.middleware ?? [], handlerOf(fn, handler));
-  const { sent, report } = await attempt(spec, 'default', wrapped, options);
+  const wrapped = withMiddleware(
+    options.middleware ?? [],
+    handlerOf(fn, journal ? withSteps(handler) : handler),
+  );
+  const { sent, report } = await attempt(spec, 'default', wrapped, options, journal);
+  if (sent.suspension) journal!.wake(sent.suspension.steps);
   const { result: bytes, resultContentType: type } = sent;
   if (report.outcome !== 'succeeded') return { ...report, result: undefined };
   if (isDefinition(fn))

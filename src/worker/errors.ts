@@ -72,6 +72,14 @@ export class Snooze extends Error {
   }
 }
 
+/** Ends an attempt of a durable handler whose steps wait. Middleware sees it as a snooze. */
+export class Suspension extends Snooze {
+  constructor(readonly steps: string[]) {
+    super(0);
+    this.message = `waiting for the steps ${steps.join(', ')}`;
+  }
+}
+
 export function checkedDelay(delayMs: number, name = 'delayMs'): number {
   if (delayMs >= 0 && Number.isFinite(delayMs)) return delayMs;
   throw new RangeError(`${name}: ${delayMs} is not a finite number of at least 0`);

@@ -1,17 +1,19 @@
 import type { WorkerFunction } from '../../proto/gen/gearmesh/v1/worker.js';
 import { positive } from '../client/client.js';
-import type { GearmeshError } from '../client/common/errors.js';
+import { GearmeshError } from '../client/common/errors.js';
 import { type Known, rejectUnknown, warnOfUnknown } from '../client/common/known-options.js';
 import { isAccessError } from '../client/connection/status.js';
 import { toDuration } from '../client/jobs/convert.js';
 import { functionName, isDefinition, type JobDefinition } from '../client/jobs/definition.js';
 import { handlerOf } from './defined-handler.js';
 import { type HandlerMiddleware, withMiddleware } from './middleware.js';
+import { withSteps } from './steps/replay.js';
 import type { HandleOptions, Handler } from './types.js';
 
 interface Handled {
   readonly handler: Handler;
   readonly options: HandleOptions;
+  readonly steps: true | undefined;
   /** Number of the first update that contains the function. An update is one transmission of the function list to the cluster. */
   readonly update: number;
 }
@@ -24,6 +26,12 @@ export function refusesFunctions(error: GearmeshError): boolean {
   if (isAccessError(error)) return error.metadata.function !== undefined;
   if (error.reason === 'LIMIT_REACHED') return LIMITS.has(error.metadata.limit ?? '');
   return error.violations.some(({ field }) => /^(hello|functions_changed)\.functions\b/.test(field));
+}
+
+export function refusalOf(names: readonly string[], cause: GearmeshError): GearmeshError {
+  const { code, reason, metadata, violations } = cause;
+  const message = `the cluster refused the functions ${names.join(', ')}: ${cause.message}`;
+  return new GearmeshError(code, reason, message, { metadata, violations, cause });
 }
 
 /** Functions that a worker offers, with their handlers. */
@@ -51,7 +59,7 @@ export class Functions {
   }
 
   /** Adds a function or replaces its handler. Throws TypeError or RangeError for invalid arguments. */
-  set(given: string | JobDefinition, handler: unknown, options: HandleOptions): void {
+  set(given: string | JobDefinition, handler: unknown, options: HandleOptions, steps?: true): void {
     const fn = functionName(given);
     if (typeof fn !== 'string') throw new TypeError('the name of a function must be a string');
     if (typeof handler !== 'function') throw new TypeError(`the handler of '${fn}' must be a function`);
@@ -61,7 +69,8 @@ export class Functions {
     if (concurrency !== undefined) positive('concurrency', concurrency);
     if (runTimeoutMs !== undefined && runTimeoutMs !== 0) positive('runTimeoutMs', runTimeoutMs);
     this.#all.set(fn, {
-      handler: handlerOf(given, handler),
+      handler: handlerOf(given, steps ? withSteps(handler) : handler),
+      steps,
       options: { concurrency, runTimeoutMs },
       update: this.#all.get(fn)?.update ?? this.#update,
     });
@@ -73,8 +82,9 @@ export class Functions {
   }
 
   list(): WorkerFunction[] {
-    return Array.from(this.#all, ([name, { options }]) => ({
+    return Array.from(this.#all, ([name, { options, steps }]) => ({
       name,
+      steps,
       concurrency: Math.ceil(options.concurrency ?? 0),
       runTimeout: toDuration(options.runTimeoutMs),
     }));

@@ -27,6 +27,13 @@ export { JobAbortedError, NonRetryableError, ReleaseJob, RetryAfter, Snooze } fr
 export type { Input, Inputs } from './inputs.js';
 export type { Job, JobContext, LaterOptions } from './job.js';
 export type { HandlerMiddleware } from './middleware.js';
+export {
+  type ChildOptions,
+  type DurableHandler,
+  StepError,
+  type Steps,
+  type WaitResult,
+} from './steps/types.js';
 export type {
   HandleOptions,
   Handler,

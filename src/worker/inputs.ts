@@ -11,8 +11,10 @@ import { tooLargeForMemory } from '../client/submission/large.js';
 import { callWithLease, type Lease } from './lease-call.js';
 
 /** Parts of a running job that its inputs use. */
-interface InputsHost {
+export interface InputsHost {
   readonly lease: Lease;
+  /** The durable step whose children are read. */
+  readonly step?: string;
   /** Size limit for results in memory, bytes. */
   readonly bytesMax: number;
   download(jobId: string): AsyncGenerator<Uint8Array, void, undefined>;
@@ -84,7 +86,7 @@ export class Inputs<Result = unknown> implements AsyncIterable<Input> {
       },
     };
     const read = (pageToken: string) => {
-      const request = { leaseToken: lease.leaseToken, pageToken };
+      const request = { leaseToken: lease.leaseToken, pageToken, step: this.#host.step };
       return callWithLease(
         lease,
         WorkerServiceService.listInputs,

@@ -54,7 +54,7 @@ export class Job {
 
   /** Created by the worker. */
   constructor(
-    assignment: Exhaustive<Assignment, keyof Job | keyof JobContext, 'jobId' | 'payloadBlob'>,
+    assignment: Exhaustive<Assignment, keyof Job | keyof JobContext, 'jobId' | 'payloadBlob' | 'journal'>,
     host: PayloadHost,
   ) {
     const { payload, payloadBlob } = assignment;

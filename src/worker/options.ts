@@ -1,10 +1,18 @@
 /** Checks and defaults of the options of a worker. The functions throw RangeError or TypeError for invalid values. */
 import { hostname } from 'node:os';
+import type { WorkerHello } from '../../proto/gen/gearmesh/v1/worker.js';
 import { endpointList, positive } from '../client/client.js';
 import { ENDPOINT_ORDERS, type Known, SECURITY_OPTIONS } from '../client/common/known-options.js';
 import { Credentials } from '../client/connection/credentials.js';
-import { EndpointPool } from '../client/connection/endpoints.js';
+import { Cursor, EndpointPool } from '../client/connection/endpoints.js';
+import type { routeOf } from '../client/connection/leader.js';
+import { toDuration } from '../client/jobs/convert.js';
+import { INLINE_BYTES, PAYLOAD_BYTES_MAX } from '../client/submission/large.js';
+import { LargeTransfers } from './large.js';
+import type { RunningHost } from './running.js';
+import { StepCalls } from './steps/step-calls.js';
 import type { WorkerOptions } from './types.js';
+import { SDK_NAME, SDK_VERSION } from './version.js';
 
 const CONNECT_TIMEOUT_MS = 1_000;
 /** Maximum length of the host name in the default name of a worker, UTF-16 code units. */
@@ -32,7 +40,7 @@ export const WORKER_OPTIONS: Known<WorkerOptions> = {
   resume: { id: true, secret: true },
 };
 
-export function nameOf({ name }: WorkerOptions): string {
+function nameOf({ name }: WorkerOptions): string {
   return name ?? `${hostname().slice(0, HOST_NAME_CHARS_MAX)}-${process.pid}`;
 }
 
@@ -41,7 +49,7 @@ export function wholeConcurrency(value: number): number {
 }
 
 /** Returns the interval between heartbeats, milliseconds. */
-export function heartbeatMsOf({ blockedMsMax }: WorkerOptions): number {
+function heartbeatMsOf({ blockedMsMax }: WorkerOptions): number {
   const value = blockedMsMax ?? BLOCKED_MS_MAX;
   const least = HEARTBEAT_MS_MIN * HEARTBEATS_MISSED_MAX;
   const most = HEARTBEAT_MS_MAX * HEARTBEATS_MISSED_MAX;
@@ -61,4 +69,35 @@ export function poolOf(options: WorkerOptions): EndpointPool {
     channelOptions: { 'grpc-node.flow_control_window': WINDOW_BYTES, ...options.channelOptions },
     connectTimeoutMs: positive('connectTimeoutMs', options.connectTimeoutMs ?? CONNECT_TIMEOUT_MS),
   });
+}
+
+/** The part of the hello that is the same on each stream. */
+export type Identity = Omit<WorkerHello, 'functions' | 'resume'>;
+
+export function identityOf(options: WorkerOptions): Identity {
+  return {
+    namespace: options.namespace ?? '',
+    workerName: nameOf(options),
+    sdkName: SDK_NAME,
+    sdkVersion: SDK_VERSION,
+    heartbeatInterval: toDuration(heartbeatMsOf(options)),
+    ephemeral: false,
+  };
+}
+
+export function hostOf(
+  options: WorkerOptions,
+  pool: EndpointPool,
+  route: ReturnType<typeof routeOf>,
+  output: Pick<RunningHost, 'outbox' | 'produced'>,
+): RunningHost {
+  return {
+    ...output,
+    payloadBytesMax: INLINE_BYTES,
+    blobBytesMax: Infinity,
+    fetchBytesMax: positive('payloadBytesMax', options.payloadBytesMax ?? PAYLOAD_BYTES_MAX),
+    large: new LargeTransfers(new Cursor(pool, 1, route), options.namespace ?? ''),
+    cursor: new Cursor(pool, 0, route),
+    steps: new StepCalls(options),
+  };
 }

@@ -25,8 +25,9 @@ export function emptyFrame(): WorkFrame {
   };
 }
 
-function errorBytes({ error }: JobOutcome): number {
-  if (error === undefined) return 0;
+function textBytes({ error, suspension }: JobOutcome): number {
+  if (error === undefined)
+    return suspension === undefined ? 0 : Buffer.byteLength(suspension.steps.join(',  '));
   return error.details.length + Buffer.byteLength(error.message) + Buffer.byteLength(error.stack);
 }
 
@@ -161,7 +162,7 @@ export class Outbox {
     }
     let taken = 0;
     for (const outcome of this.#outcomes) {
-      const bytes = outcome.result.length + errorBytes(outcome) + OVERHEAD_BYTES;
+      const bytes = outcome.result.length + textBytes(outcome) + OVERHEAD_BYTES;
       if (bytes > left && left < FRAME_BYTES_MAX) break;
       left -= bytes;
       taken++;

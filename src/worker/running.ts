@@ -17,7 +17,7 @@ import type { JobDefinition } from '../client/jobs/definition.js';
 import { bytesSource, toBytesOrSource } from '../client/payloads/source.js';
 import { Checkpoints } from './checkpoints.js';
 import { checkedDelay, JobAbortedError, NOT_STARTED, RetryAfter, throwIfOutcome } from './errors.js';
-import { checkStep, Inputs } from './inputs.js';
+import { checkStep, Inputs, type InputsHost } from './inputs.js';
 import { Job, type JobContext, type LaterOptions } from './job.js';
 import { JobLog } from './job-log.js';
 import type { LargeResult, LargeTransfers } from './large.js';
@@ -25,6 +25,8 @@ import type { Lease } from './lease-call.js';
 import type { Outbox } from './outbox.js';
 import { wholeProgress } from './progress.js';
 import { TEXT_BYTES_MAX } from './stack.js';
+import type { StepCalls } from './steps/step-calls.js';
+import type { StepStore } from './steps/types.js';
 import { invalidResult, type Thrown, UnsendableError, withReadableErrors } from './thrown.js';
 import { describe } from './values.js';
 
@@ -45,6 +47,7 @@ export interface RunningHost {
   /** Size limit of a payload in memory, bytes. */
   readonly fetchBytesMax: number;
   readonly large: LargeTransfers;
+  readonly steps: StepCalls;
   /** Endpoint for checkpoints and inputs. */
   readonly cursor: Cursor;
   /** Called when the outbox has new content. */
@@ -55,7 +58,8 @@ export interface RunningHost {
 export class Running implements JobContext {
   readonly job: Job;
   readonly leaseToken: number;
-  readonly attempt: number;
+  /** The cluster counts from 1 again after each new durable step. */
+  attempt: number;
   readonly maxAttempts: number;
   readonly deadline: Date | undefined;
   resultContentType: string | undefined;
@@ -73,6 +77,7 @@ export class Running implements JobContext {
   /** Null until the handler stores a checkpoint. */
   checkpoints: Checkpoints | null = null;
   readonly #host: RunningHost;
+  readonly #journal: Assignment['journal'];
   /** Created on first access to `signal`: controllers are expensive, and most handlers do not need one. */
   #abort: AbortController | null = null;
   #hasLater = false;
@@ -88,6 +93,7 @@ export class Running implements JobContext {
    */
   constructor(host: RunningHost, assignment: Assignment, deadlineMs: number | undefined, serverNow: number) {
     this.#host = host;
+    this.#journal = assignment.journal;
     this.job = new Job(assignment, {
       bytesMax: host.fetchBytesMax,
       open: () => host.large.download(assignment, 'payload', this.#inactiveSignal()),
@@ -156,10 +162,25 @@ export class Running implements JobContext {
   inputs<Result>(step?: string | JobDefinition<never, unknown, never, Result>): Inputs<Result> {
     const { metadata } = this.job;
     checkStep(step, metadata.step === undefined ? undefined : metadata.after);
+    return new Inputs(this.#inputsHost(), step);
+  }
+
+  stepStore(): StepStore {
+    const { steps } = this.#host;
+    const lease = this.#lease();
+    return {
+      entries: this.#journal?.entries ?? [],
+      record: (step) => steps.record(lease, Object.assign(step, { leaseToken: this.leaseToken })),
+      fill: (groupId, jobs) => steps.fill(lease, groupId, jobs),
+      children: (step) => new Inputs({ ...this.#inputsHost(), step }, undefined),
+    };
+  }
+
+  #inputsHost(): InputsHost {
     const { large, fetchBytesMax: bytesMax } = this.#host;
     const lease = this.#lease();
     const download = (jobId: string) => large.download({ ...lease, jobId }, 'input', lease.ended);
-    return new Inputs({ lease, bytesMax, download }, step);
+    return { lease, bytesMax, download };
   }
 
   later(options: LaterOptions): RetryAfter {
@@ -293,12 +314,13 @@ export class Running implements JobContext {
 
   /** Returns the outcome of a handler that threw an error. */
   outcomeOf(thrown: Thrown): JobOutcome {
-    const { type, code, message, stack, details, retryable, retryAfterMs, pausesKey } = thrown;
+    const { type, code, message, stack, details, retryable, retryAfterMs, pausesKey, suspension } = thrown;
     if (type === 'released') return this.release(code === NOT_STARTED ? code : message);
     const retryAfter = toDuration(retryAfterMs);
     const pauseKey = pausesKey && this.job.key !== '' ? retryAfter : undefined;
     const pauseLimit = thrown.pausesLimit ? retryAfter : undefined;
-    if (type === 'snoozed') return { ...this.#outcome(OutcomeKind.SNOOZE), retryAfter, pauseKey, pauseLimit };
+    if (type === 'snoozed')
+      return { ...this.#outcome(OutcomeKind.SNOOZE), retryAfter, pauseKey, pauseLimit, suspension };
     const cancelled = this.aborted?.kind === 'cancelled';
     const timedOut = this.aborted?.kind === 'timeout';
     const errorCode = cancelled ? 'CANCELLED' : timedOut ? 'TIMEOUT' : code;

@@ -2,7 +2,7 @@ import { isUint8Array } from 'node:util/types';
 import { GearmeshError } from '../client/common/errors.js';
 import { bytesOf, type PayloadStream } from '../client/common/payload.js';
 import { PayloadStreamError } from '../client/payloads/source.js';
-import { decisiveError } from './errors.js';
+import { decisiveError, Suspension } from './errors.js';
 import { stackOf } from './stack.js';
 import { describe, isA, isError, property, text } from './values.js';
 
@@ -39,6 +39,7 @@ export interface Thrown {
   /** True: the key of the job is paused for `retryAfterMs`. */
   readonly pausesKey: boolean;
   readonly pausesLimit: boolean;
+  readonly suspension: { steps: string[] } | undefined;
   /** End of the attempt. Only a failed attempt counts. */
   readonly type: 'failed' | 'released' | 'snoozed';
 }
@@ -70,6 +71,7 @@ export function readThrown(given: unknown): Thrown {
     type,
     pausesKey: delays && property(decisive, 'pauseKey') === true,
     pausesLimit: delays && property(decisive, 'pauseLimit') === true,
+    suspension: isA(decisive, Suspension) ? { steps: decisive.steps } : undefined,
   };
 }
 

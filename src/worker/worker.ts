@@ -8,23 +8,22 @@ import type {
   WorkerFunction,
   WorkFrame,
 } from '../../proto/gen/gearmesh/v1/worker.js';
-import { positive } from '../client/client.js';
-import { closedError, GearmeshError } from '../client/common/errors.js';
+import { closedError, type GearmeshError } from '../client/common/errors.js';
 import { rejectUnknown, warnOfUnknown } from '../client/common/known-options.js';
 import type { PayloadInput, PayloadStream } from '../client/common/payload.js';
 import { Cursor, type EndpointPool } from '../client/connection/endpoints.js';
 import { withEnvironment } from '../client/connection/environment.js';
+import { olderNodeError } from '../client/connection/feature-level.js';
 import { routeOf } from '../client/connection/leader.js';
-import { timestampMs, toDuration } from '../client/jobs/convert.js';
+import { timestampMs } from '../client/jobs/convert.js';
 import type { JobDefinition } from '../client/jobs/definition.js';
-import { INLINE_BYTES, PAYLOAD_BYTES_MAX } from '../client/submission/large.js';
+import { INLINE_BYTES } from '../client/submission/large.js';
 import { Connection } from './connection.js';
 import { Credit } from './credit.js';
 import { JobAbortedError, NOT_STARTED } from './errors.js';
-import { Functions } from './functions.js';
-import { LargeTransfers } from './large.js';
+import { Functions, refusalOf } from './functions.js';
 import type { HandlerMiddleware } from './middleware.js';
-import { heartbeatMsOf, nameOf, poolOf, WORKER_OPTIONS, wholeConcurrency } from './options.js';
+import { hostOf, type Identity, identityOf, poolOf, WORKER_OPTIONS, wholeConcurrency } from './options.js';
 import { emptyFrame, Outbox } from './outbox.js';
 import { Outcomes } from './outcomes.js';
 import { Reporter } from './reporter.js';
@@ -32,6 +31,7 @@ import { LEASE_LOST_MESSAGES, reportOf } from './reports.js';
 import { Running, type RunningHost } from './running.js';
 import { onStopSignals } from './signals.js';
 import { StartQueue } from './start-queue.js';
+import type { DurableHandler } from './steps/types.js';
 import { readThrown, type Thrown } from './thrown.js';
 import type {
   HandleOptions,
@@ -42,7 +42,6 @@ import type {
   WorkerEvents,
   WorkerOptions,
 } from './types.js';
-import { SDK_NAME, SDK_VERSION } from './version.js';
 import { Waiter } from './waiter.js';
 
 const STOP_TIMEOUT_MS = 30_000;
@@ -67,18 +66,13 @@ interface Start {
  * @example
  * const worker = new Worker({ endpoints: ['n1:7730', 'n2:7730', 'n3:7730'], concurrency: 16 });
  * worker.handle('reverse', (job) => [...job.text()].reverse().join(''));
- * worker.handle('resize', async (job, ctx) => {
- *   const { file } = job.json<{ file: string }>();
- *   ctx.progress(1, 2, 'loaded');
- *   return resize(await load(file, { signal: ctx.signal }));
- * });
  * await worker.run();
  */
 export class Worker extends EventEmitter<WorkerEvents> {
   /** Name in the history of jobs. */
   readonly name: string;
   #concurrency: number;
-  readonly #namespace: string;
+  readonly #identity: Identity;
   readonly #functions = new Functions();
   readonly #pool: EndpointPool;
   readonly #connection: Connection;
@@ -87,7 +81,6 @@ export class Worker extends EventEmitter<WorkerEvents> {
   /** The key is the lease token. A handler whose lease was lost counts towards `concurrency` until it returns. */
   readonly #running = new Map<number, Running>();
   readonly #starts = new StartQueue<Start>((start) => void this.#runGearmeshJob(start));
-  readonly #heartbeatMs: number;
   readonly #host: RunningHost;
   readonly #credit = new Credit(this.#outbox);
   #phase: 'new' | 'running' | 'stopping' | 'stopped' = 'new';
@@ -110,22 +103,16 @@ export class Worker extends EventEmitter<WorkerEvents> {
     super();
     const options = withEnvironment(given);
     warnOfUnknown('new Worker', options, WORKER_OPTIONS);
-    this.name = nameOf(options);
+    this.#identity = identityOf(options);
+    this.name = this.#identity.workerName;
     this.#concurrency = wholeConcurrency(options.concurrency ?? 1);
-    this.#namespace = options.namespace ?? '';
-    this.#heartbeatMs = heartbeatMsOf(options);
     this.#reporter = new Reporter(this, this.name, options.printFailures);
     this.#pool = poolOf(options);
     const route = routeOf(this.#pool, options.order);
-    this.#host = {
+    this.#host = hostOf(options, this.#pool, route, {
       outbox: this.#outbox,
-      payloadBytesMax: INLINE_BYTES,
-      blobBytesMax: Infinity,
-      fetchBytesMax: positive('payloadBytesMax', options.payloadBytesMax ?? PAYLOAD_BYTES_MAX),
-      large: new LargeTransfers(new Cursor(this.#pool, 1, route), this.#namespace),
-      cursor: new Cursor(this.#pool, 0, route),
       produced: () => this.#schedule(),
-    };
+    });
     this.#outcomes = new Outcomes(this.#outbox, {
       settled: (report) => this.#reporter.job(report),
       reconnect: (error) => this.#connection.leave(error),
@@ -194,6 +181,23 @@ export class Worker extends EventEmitter<WorkerEvents> {
   ): this {
     this.#functions.set(fn, handler, options);
     if (this.#phase === 'running') this.#functionsChanged();
+    return this;
+  }
+
+  /**
+   * As `handle`, for a handler with durable steps. Call it before `start`, which rejects below feature level 6.
+   *
+   * @example
+   * worker.durable(order, async (job, step) => step.run('charge', ({ id }) => bank.charge(job.input, id)));
+   */
+  durable<Fn extends string | JobDefinition>(
+    fn: Fn,
+    handler: NoInfer<DurableHandler<Fn>>,
+    options: HandleOptions = {},
+  ): this {
+    if (this.#phase !== 'new')
+      throw new TypeError('the worker was already started: call durable() before start()');
+    this.#functions.set(fn, handler, options, true);
     return this;
   }
 
@@ -295,6 +299,7 @@ export class Worker extends EventEmitter<WorkerEvents> {
     this.#connection.close();
     await this.#loop;
     this.#pool.close();
+    await this.#host.steps.close();
     this.#started?.reject(closedError('NOT_APPLIED'));
     this.#started = null;
   }
@@ -310,17 +315,9 @@ export class Worker extends EventEmitter<WorkerEvents> {
       if (session !== null) this.#outbox.ack(running.leaseToken);
     }
     for (const token of this.#outcomes.tokens()) held.push(token);
-    frame.hello = {
-      namespace: this.#namespace,
-      workerName: this.name,
-      functions: this.#functionList(),
-      sdkName: SDK_NAME,
-      sdkVersion: SDK_VERSION,
-      resume:
-        session === null ? undefined : { sessionId: session.id, secret: session.secret, heldTokens: held },
-      heartbeatInterval: toDuration(this.#heartbeatMs),
-      ephemeral: false,
-    };
+    const resume =
+      session === null ? undefined : { sessionId: session.id, secret: session.secret, heldTokens: held };
+    frame.hello = { ...this.#identity, functions: this.#functionList(), resume };
     // Nodes do not confirm a change of the functions, so it may have been lost. It is therefore sent again with every resume.
     if (session === null) this.#changed = false;
     else if (this.#changed) this.#outbox.functions(this.#functionList());
@@ -342,9 +339,7 @@ export class Worker extends EventEmitter<WorkerEvents> {
     const names = this.#functions.withdraw(error);
     if (names.length === 0) return false;
     this.#changed = true;
-    const { code, reason, metadata, violations } = error;
-    const message = `the cluster refused the functions ${names.join(', ')}: ${error.message}`;
-    this.#reporter.error(new GearmeshError(code, reason, message, { metadata, violations, cause: error }));
+    this.#reporter.error(refusalOf(names, error));
     return true;
   }
 
@@ -353,6 +348,8 @@ export class Worker extends EventEmitter<WorkerEvents> {
   }
 
   #attached(welcome: Welcome, resumed: boolean, endpoint: string): void {
+    if (!welcome.limits?.journalBytesMax && this.#functions.list().some(({ steps }) => steps))
+      this.#connectionFailed(olderNodeError('durable steps need feature level 6'), true);
     this.#host.payloadBytesMax = welcome.limits?.payloadBytesMax || INLINE_BYTES;
     this.#host.blobBytesMax = welcome.limits?.blobBytesMax || Infinity;
     this.#reportSession({ type: resumed ? 'resumed' : 'opened', node: welcome.node, endpoint });

@@ -29,6 +29,7 @@ const GUIDES = [
   'unique',
   'groups',
   'workflows',
+  'steps',
   ...(NO_POSTGRES ? [] : ['outbox']),
 ];
 let cluster: RealCluster;

@@ -115,7 +115,7 @@ async function lease(target: Target): Promise<{ leaseToken: string }> {
   const name = await job(target);
   const { assignments } = await admin.call<{ assignments: [{ leaseToken: string }] }>(
     'WorkerService/LeaseJobs',
-    poll(target),
+    { ...poll(target), steps: true },
   );
   return { ...name, leaseToken: assignments[0].leaseToken };
 }
@@ -192,6 +192,18 @@ const ROWS: Readonly<Record<string, Row>> = {
       job(t).then(() => ({ namespace: t.namespace, order: 'JOB_ORDER_NEWEST_FIRST', pageSize: 5 })),
   },
   'JobService/CancelJob': { ...CANCEL, request: job },
+  'JobService/SignalJob': {
+    ...SUBMIT,
+    outside: 'NOT_FOUND',
+    request: async (t) => ({ ...(await job(t)), name: 's' }),
+  },
+  'JobService/SignalJob by unique key': {
+    ...SUBMIT,
+    request: async ({ namespace, function: fn }) => {
+      await admin.call('JobService/SubmitJob', { namespace, job: { function: fn, uniqueKey: 'u' } });
+      return { namespace, function: fn, uniqueKey: 'u', name: 's' };
+    },
+  },
   'JobService/RetryJob': { ...OPERATE, request: cancelledJob },
   'JobService/DeleteJob': { ...OPERATE, request: cancelledJob },
   'JobService/AcknowledgeJob': { ...OPERATE, request: failedJob },
@@ -281,6 +293,12 @@ const ROWS: Readonly<Record<string, Row>> = {
   'WorkerService/SaveCheckpoint': {
     ...LEASE,
     request: async (t) => ({ leaseToken: (await lease(t)).leaseToken, checkpoint: { value: 'AAAA' } }),
+  },
+  'WorkerService/RecordSteps': {
+    ...LEASE,
+    request: async (t) => ({
+      steps: [{ leaseToken: (await lease(t)).leaseToken, kind: 'ENTRY_KIND_RUN', name: 's' }],
+    }),
   },
   'WorkerService/AppendLog': {
     ...LEASE,

@@ -108,6 +108,8 @@ export const LOADS = [
   'ahead',
   /** A shared limit, with costs, corrections and pauses. It needs level 6, and is in the loads of every other seed. */
   'shared',
+  /** Durable steps and signals, in a namespace of their own. It needs level 6, and is in the loads of the remaining seeds. */
+  'steps',
 ] as const;
 export type Load = (typeof LOADS)[number];
 
@@ -154,7 +156,7 @@ export function planOf(seed: number): SimPlan {
   if (random.chance(share)) faults.push(OLD_DISK);
   if (random.chance(Math.min(share, 500))) faults.push(RESIZE);
   if (loads.length > 0 && random.chance(700)) loads.push('ahead');
-  if (loads.length > 0 && seed % 2 === 0) loads.push('shared');
+  if (loads.length > 0) loads.push(seed % 2 === 0 ? 'shared' : 'steps');
   if (random.chance(share)) faults.push(SICK);
   return {
     seed,

@@ -27,8 +27,6 @@ import { allItems, pages, toRead } from '../connection/reads.js';
 import {
   converted,
   fromHeld,
-  fromLimit,
-  fromQueue,
   fromTimestamp,
   invalidValue,
   toCount,
@@ -36,6 +34,7 @@ import {
   toState,
 } from '../jobs/convert.js';
 import { functionName, type JobDefinition } from '../jobs/definition.js';
+import { fromLimit, fromQueue } from '../jobs/queue-convert.js';
 import { toDefaults } from './changes.js';
 
 export interface ListQueuesOptions extends ReadOptions {

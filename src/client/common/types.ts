@@ -10,6 +10,7 @@ import type { FlowInfo, HeldInfo, PlaceInLine, SharedLimitInfo } from './limit-t
 import type { PayloadInput } from './payload.js';
 import type { AfterInfo, JobRules } from './rule-types.js';
 import type { SecurityOptions } from './security-options.js';
+import type { JournalEntry } from './step-types.js';
 
 /** Rank of a job among the waiting jobs of its function. */
 export type Priority = 'high' | 'normal' | 'low';
@@ -225,6 +226,8 @@ export interface JobInfo extends SubmittedFields {
   /** Log of the running or last attempt. Only in the view `full`. */
   readonly log: string;
   readonly checkpoint: CheckpointInfo | undefined;
+  /** Durable steps and signals, oldest first. Undefined if there are none. */
+  readonly journal?: readonly JournalEntry[] | undefined;
   readonly snoozes: number;
   /** True if the job has failed and needs attention. */
   readonly unacknowledged: boolean;

@@ -9,6 +9,7 @@ import {
   ConditionState,
   type After as WireAfter,
   type Attempt as WireAttempt,
+  type JournalEntry as WireEntry,
   type Held as WireHeld,
   type Job as WireJob,
   type JobError as WireJobError,
@@ -23,18 +24,14 @@ import {
   type ListFailuresResponse,
   type SubmitResult as WireResult,
 } from '../../../proto/gen/gearmesh/v1/job.js';
-import type {
-  QueueDefaults as WireDefaults,
-  Limit as WireLimit,
-  Queue as WireQueue,
-} from '../../../proto/gen/gearmesh/v1/queue.js';
 import type { Duration } from '../../../proto/gen/google/protobuf/duration.js';
 import type { Timestamp } from '../../../proto/gen/google/protobuf/timestamp.js';
 import type { Complete, Exhaustive } from '../../base/fields.js';
 import { GearmeshError } from '../common/errors.js';
-import type { HeldInfo, Limit, SharedLimitInfo } from '../common/limit-types.js';
+import type { HeldInfo } from '../common/limit-types.js';
 import { ownPayload, type PayloadInput } from '../common/payload.js';
 import type { AfterInfo, JobRules } from '../common/rule-types.js';
+import type { JournalEntry } from '../common/step-types.js';
 import type {
   AttemptInfo,
   ClusterInfo,
@@ -46,8 +43,6 @@ import type {
   NodeCondition,
   NodeInfo,
   Priority,
-  QueueDefaults,
-  QueueInfo,
   RetryPolicy,
   SubmitResult,
   SubmittedFields,
@@ -310,27 +305,6 @@ export function fromHeld(held: WireHeld | undefined): HeldInfo | undefined {
   };
 }
 
-function fromSharedLimit(limit: NonNullable<WireQueue['sharedLimit']>): SharedLimitInfo {
-  const { name, costMax, defaultCost, running, starts, cost } = limit;
-  const pausedUntil = fromTimestamp(limit.pausedUntil);
-  return {
-    name,
-    ...fromLimit(limit),
-    cost: costMax,
-    defaultCost,
-    used: { running, starts, cost },
-    pausedUntil,
-  };
-}
-
-export function fromLimit(limit: WireLimit | undefined): Required<Limit> {
-  return {
-    running: limit?.runningMax ?? 0,
-    starts: limit?.startsMax ?? 0,
-    perMs: fromDuration(limit?.per) ?? 0,
-  };
-}
-
 function fromAttempt({ startedAt, endedAt, error, ...attempt }: WireAttempt): AttemptInfo {
   return {
     ...attempt,
@@ -349,6 +323,19 @@ export function fromAfter({ jobId, groupId, on, state }: WireAfter): AfterInfo {
   };
 }
 
+function fromEntry({ errorCode: code, errorMessage: message, ...entry }: WireEntry): JournalEntry {
+  return {
+    ...entry,
+    kind: (['run', 'sleep', 'wait', 'call', 'signal'] as const)[entry.kind - 1]!,
+    state: (['open', 'waiting', 'ended'] as const)[entry.state - 1]!,
+    value: Buffer.from(entry.value).toString(),
+    error: code === '' ? undefined : { code, message },
+    startedAt: fromTimestamp(entry.startedAt)!,
+    dueAt: fromTimestamp(entry.dueAt),
+    endedAt: fromTimestamp(entry.endedAt),
+  };
+}
+
 export function fromJob(job: Exhaustive<WireJob, keyof JobInfo, 'atMostOnce'>): JobInfo {
   return {
     ...job,
@@ -364,39 +351,12 @@ export function fromJob(job: Exhaustive<WireJob, keyof JobInfo, 'atMostOnce'>): 
     dueAt: fromTimestamp(job.dueAt),
     nominalAt: fromTimestamp(job.nominalAt),
     held: fromHeld(job.held),
+    journal: job.journal?.entries.map(fromEntry),
     after: job.after.map(fromAfter),
     startedAt: fromTimestamp(job.startedAt),
     finishedAt: fromTimestamp(job.finishedAt),
     error: fromJobError(job.error),
   };
-}
-
-const NO_TOTALS: QueueInfo['totals'] = {
-  submitted: 0,
-  coalesced: 0,
-  started: 0,
-  succeeded: 0,
-  failedAttempts: 0,
-  failed: 0,
-  retried: 0,
-  cancelled: 0,
-  expired: 0,
-  leasesLost: 0,
-  failedEvicted: 0,
-};
-
-function fromDefaults(defaults: Partial<WireDefaults> = {}): QueueDefaults {
-  const all: Complete<QueueDefaults> = {
-    maxAttempts: defaults.maxAttempts,
-    initialBackoffMs: fromDuration(defaults.initialBackoff),
-    maxBackoffMs: fromDuration(defaults.maxBackoff),
-    multiplier: defaults.multiplier,
-    jitter: defaults.jitter,
-    runTimeoutMs: fromDuration(defaults.runTimeout),
-    retentionMs: fromDuration(defaults.retention),
-    failedRetentionMs: fromDuration(defaults.failedRetention),
-  };
-  return Object.fromEntries(Object.entries(all).filter(([, value]) => value !== undefined));
 }
 
 export function fromFailures({ groups, omitted }: ListFailuresResponse): Failures {
@@ -409,42 +369,6 @@ export function fromFailures({ groups, omitted }: ListFailuresResponse): Failure
       errorMessage: error?.message ?? '',
     })),
     omitted,
-  };
-}
-
-export function fromQueue(queue: WireQueue): QueueInfo {
-  return {
-    namespace: queue.namespace,
-    function: queue.function,
-    waiting: { high: queue.waitingHigh, normal: queue.waitingNormal, low: queue.waitingLow },
-    scheduled: queue.scheduled,
-    inBackoff: queue.inBackoff,
-    running: queue.running,
-    kept: {
-      succeeded: queue.succeeded,
-      failed: queue.failed,
-      cancelled: queue.cancelled,
-      expired: queue.expired,
-    },
-    oldestWaitingSince: fromTimestamp(queue.oldestWaitingSince),
-    workers: queue.workers,
-    credits: queue.credits,
-    demand: queue.demand,
-    sharedLimit: queue.sharedLimit && fromSharedLimit(queue.sharedLimit),
-    paused: queue.paused,
-    pausedByRestore: queue.pausedByRestore,
-    jobsMax: { high: queue.jobsMaxHigh, normal: queue.jobsMaxNormal, low: queue.jobsMaxLow },
-    flow: {
-      all: fromLimit(queue.flow?.all),
-      perKey: fromLimit(queue.flow?.perKey),
-      ordered: queue.flow?.ordered ?? false,
-      stopAfterFailure: queue.flow?.stopAfterFailure ?? false,
-    },
-    held: queue.held,
-    keys: queue.keys,
-    defaults: fromDefaults(queue.defaults),
-    unacknowledged: queue.unacknowledged,
-    totals: queue.totals ?? NO_TOTALS,
   };
 }
 

@@ -18,13 +18,14 @@ export interface Prepared<Options> {
 }
 
 /** Call for which a job is prepared. */
-type Use = 'submit' | 'run' | 'schedule' | 'workflow';
+type Use = 'submit' | 'run' | 'schedule' | 'workflow' | 'step';
 
 const UNSUPPORTED: Readonly<Record<Use, readonly (typeof UNIQUENESS)[number][]>> = {
   submit: [],
   run: [],
   schedule: ['debounce', 'throttle', 'idempotencyKey'],
   workflow: UNIQUENESS,
+  step: UNIQUENESS,
 };
 
 /**

@@ -38,6 +38,7 @@ import {
 } from '../../state/types.js';
 import { toAfter } from './after-convert.js';
 import { toFlow, toHeld, toPlace, toSharedLimit } from './flow-convert.js';
+import { toJournal } from './journal.js';
 import { toRevision } from './revision.js';
 import { toDuration, toDurationIfSet, toTimestamp, toTimestampIfSet } from './time.js';
 
@@ -181,6 +182,7 @@ export function toJob(
     earlierAttempts: job.earlierAttempts?.map((attempt) => toAttempt(attempt, full)) ?? [],
     log: textOf(job.log, full),
     checkpoint: job.checkpoint && (full ? job.checkpoint : { ...job.checkpoint, value: NO_BYTES }),
+    journal: job.journal && toJournal(job.journal, full),
     snoozes: job.snoozes ?? 0,
     unacknowledged: job.unacknowledged ?? false,
     // A reserved job is still queued, but already has a lease. The API shows its token only after the job has started.
@@ -284,6 +286,7 @@ export function toAssignment(assignment: Assignment): Complete<ProtoAssignment> 
     scheduleId: job.scheduleId ?? '',
     nominalAt: toTimestampIfSet(job.nominalWall ?? 0),
     checkpoint: job.checkpoint,
+    journal: job.journal && toJournal(job.journal, true),
     snoozes: job.snoozes ?? 0,
     groupId: job.groupId ?? '',
   };

@@ -25,7 +25,7 @@ export async function listInputs(
   if (position === null) checker.add('page_token', 'is not a next_page_token of this lease');
   checker.throwIfInvalid();
   const [condition, after] = [Number(position![1] ?? 0), Number(position![2] ?? 0)];
-  const page = await api.listInputs({ token, condition, after }, call);
+  const page = await api.listInputs({ token, condition, after, step: request.step }, call);
   const [inputs, last] = fillPage(page.jobs, 0, bytesMax, Input, toInput);
   const next = last === 0 ? page.next : { condition, after: last };
   return {

@@ -19,6 +19,7 @@ import type { Deps } from './deps.js';
 import { listFailures } from './failures.js';
 import { runJob, watchJob } from './follow.js';
 import { checkFilter, isEmpty, ownConditions } from './job-filter.js';
+import { signalJob } from './journal.js';
 import { DURATION_MS_MAX, JOBS_PAGE_DEFAULT, JOBS_PAGE_MAX, TEXT_BYTES_MAX } from './limits.js';
 import { checkPageToken, fillPage, nextPageToken, readOptions } from './read-options.js';
 import { toRevision } from './revision.js';
@@ -36,6 +37,7 @@ export const jobHandlers: Handlers<typeof JobServiceService> = {
   getJob,
   listJobs,
   cancelJob,
+  signalJob: ({ api }, request, { signal }) => signalJob(api, new Checker(), request, { signal }),
   retryJob: changeById('retryJob'),
   deleteJob: changeById('deleteJob'),
   acknowledgeJob: changeById('acknowledgeJob'),

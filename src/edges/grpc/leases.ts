@@ -35,6 +35,7 @@ import type { Deps } from './deps.js';
 import { toItemStatus } from './errors.js';
 import { listInputs } from './inputs.js';
 import { releaseAll } from './job-steps.js';
+import { recordSteps } from './journal.js';
 import {
   DURATION_MS_MAX,
   LEASE_BYTES_DEFAULT,
@@ -69,6 +70,7 @@ export const workerHandlers: Handlers<typeof WorkerServiceService> = {
   releaseJob,
   snoozeJob,
   saveCheckpoint,
+  recordSteps,
   appendLog,
   listInputs: ({ api, limits }, request, { signal }) =>
     listInputs(api, new Checker(), request, limits.pageBytes, { signal }),
@@ -87,8 +89,13 @@ async function leaseJobs(deps: Deps, request: LeaseJobsRequest, call: Call): Pro
   const namespace = checker.namespace('namespace', request.namespace);
   const worker = checker.name('worker_name', request.workerName);
   if (request.functions.length === 0) checker.add('functions', 'is required');
-  const wanted = request.functions.map((name) => ({ name, concurrency: 0, runTimeout: undefined }));
-  const functions = checkFunctions(checker, 'functions', wanted, deps.api.settings());
+  const wanted = request.functions.map((name) => ({
+    name,
+    concurrency: 0,
+    runTimeout: undefined,
+    steps: request.steps,
+  }));
+  const functions = checkFunctions(checker, 'functions', wanted, deps.api);
   const maxJobs = checker.count('max_jobs', request.maxJobs, 0, LEASES_MAX) || 1;
   const maxBytes = checker.count('max_bytes', request.maxBytes, 0, LEASE_BYTES_MAX) || LEASE_BYTES_DEFAULT;
   const bytesMax = Math.max(1, maxBytes - LEASE_HEAD_BYTES);
@@ -205,14 +212,14 @@ function releaseJob(deps: Deps, request: ReleaseJobRequest, call: Call): Promise
 }
 
 function snoozeJob(deps: Deps, request: SnoozeJobRequest, call: Call): Promise<SnoozeJobResponse> {
-  const { delay, pauseKey, cost, pauseLimit } = request;
+  const { delay, pauseKey, cost, pauseLimit, suspension } = request;
   const checker = new Checker();
   checker.duration('delay', delay, 0, DURATION_MS_MAX, 0);
   checker.throwIfInvalid();
   return settle(
     deps,
     request,
-    { kind: OutcomeKind.SNOOZE, retryAfter: delay, pauseKey, cost, pauseLimit },
+    { kind: OutcomeKind.SNOOZE, retryAfter: delay, pauseKey, cost, pauseLimit, suspension },
     call,
   );
 }

@@ -60,6 +60,7 @@ const OWN_ROWS: readonly Row[] = [
     releaseJob: 'work',
     snoozeJob: 'work',
     listInputs: 'work',
+    recordSteps: 'work',
     reportProgress: 'work',
     sendData: 'work',
   }),

@@ -1,4 +1,5 @@
 import { BinaryWriter } from '@bufbuild/protobuf/wire';
+import { Journal } from '../../../proto/gen/gearmesh/v1/common.js';
 import {
   Assignment,
   CancelRequest,
@@ -57,6 +58,7 @@ export class ServeFrames {
     chars += part.key.length + part.scheduleId.length;
     chars += part.checkpoint?.contentType.length ?? 0;
     for (const key in part.metadata) chars += key.length + part.metadata[key]!.length + 4;
+    if (part.journal !== undefined) this.#pendingBytes += Journal.encode(part.journal).finish().length;
     this.#add(
       SERVE_FRAME_TAGS.assignment,
       Assignment,

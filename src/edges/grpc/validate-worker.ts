@@ -9,19 +9,22 @@ import {
   type WorkerFunction,
 } from '../../../proto/gen/gearmesh/v1/worker.js';
 import { characterStart, cutBytes, cutText } from '../../base/cut-text.js';
-import type { SessionOutcome } from '../../node/contract/interface.js';
+import type { NodeApi, SessionOutcome } from '../../node/contract/interface.js';
 import type { RequestOf } from '../../node/contract/operations/table.js';
 import { GearmeshError } from '../../state/errors.js';
 import { limitReached } from '../../state/limits.js';
 import {
   CHECKPOINT_BYTES_MAX,
   type FunctionSpec,
+  JOURNAL_ENTRIES_MAX,
+  JOURNAL_LEVEL,
   type JobError,
   KEY_PAUSE_MS_MAX,
   LOG_BYTES_MAX,
   type Settings,
   STACK_BYTES_MAX,
 } from '../../state/types.js';
+import { checkStepName } from './journal.js';
 import { DURATION_MS_MAX, NAME_BYTES_MAX, TEXT_BYTES_MAX } from './limits.js';
 import type { Checker } from './validate.js';
 import { blobTooLarge, checkBlob, payloadTooLarge } from './validate-payload.js';
@@ -30,9 +33,9 @@ export function checkFunctions(
   checker: Checker,
   field: string,
   functions: readonly WorkerFunction[],
-  settings: Settings,
+  api: NodeApi,
 ): FunctionSpec[] {
-  const maxFunctions = settings.functionsPerSessionMax;
+  const maxFunctions = api.settings().functionsPerSessionMax;
   if (functions.length > maxFunctions) {
     const message = `${functions.length} functions, the limit of one worker is ${maxFunctions}`;
     throw limitReached('functionsPerSessionMax', maxFunctions, message);
@@ -42,7 +45,13 @@ export function checkFunctions(
     checker.within(field, i);
     if (seen.has(fn.name)) checker.add('name', 'occurs more than once');
     seen.add(fn.name);
+    if (fn.steps && api.featureLevel() < JOURNAL_LEVEL) {
+      // A node that has not caught up may have missed a raise of the level.
+      if (api.phase !== 'ready') throw new GearmeshError('NO_LEADER');
+      checker.add('steps', `needs feature level ${JOURNAL_LEVEL}: upgrade the cluster`);
+    }
     return {
+      ...(fn.steps && { steps: true as const }),
       name: checker.name('name', fn.name),
       concurrency: checker.count('concurrency', fn.concurrency, 0, 1_000_000),
       runTimeoutMs: checker.duration('run_timeout', fn.runTimeout, 0, DURATION_MS_MAX, 0),
@@ -128,6 +137,13 @@ function convertOutcome(
     case OutcomeKind.RELEASE:
       return { kind: 'release', jobId, token, reason: checker.text('reason', input.reason, TEXT_BYTES_MAX) };
     case OutcomeKind.SNOOZE:
+      if (input.suspension !== undefined) {
+        const { steps } = input.suspension;
+        if (steps.length === 0 || steps.length > JOURNAL_ENTRIES_MAX)
+          checker.add('suspension.steps', `must have 1 to ${JOURNAL_ENTRIES_MAX} names`);
+        else for (const step of steps) checkStepName(checker, 'suspension.steps', step);
+        return { kind: 'suspend', jobId, token, steps: [...new Set(steps)] };
+      }
       return {
         kind: 'snooze',
         jobId,

@@ -3,6 +3,7 @@ import type { Timer } from '../../base/clock.js';
 import type { SessionOutcome, WorkerSession } from '../../node/contract/interface.js';
 import { GearmeshError } from '../../state/errors.js';
 import { SETTING_BOUNDS } from '../../state/setting-bounds.js';
+import { JOURNAL_BYTES_MAX, JOURNAL_LEVEL } from '../../state/types.js';
 import { type Duplex, shuttingDownError } from './call.js';
 import type { Deps } from './deps.js';
 import { toItemStatus } from './errors.js';
@@ -114,7 +115,7 @@ class WorkStream {
     }
     const namespace = checker.namespace('namespace', hello.namespace);
     const name = checker.name('worker_name', hello.workerName);
-    const functions = checkFunctions(checker, 'hello.functions', hello.functions, this.#deps.api.settings());
+    const functions = checkFunctions(checker, 'hello.functions', hello.functions, this.#deps.api);
     checker.throwIfInvalid();
     // The credit follows the welcome. A worker that leaves this node earlier cannot resume the session, whose jobs would wait.
     return this.#deps.api.openSession(
@@ -148,6 +149,7 @@ class WorkStream {
         functionsMax: settings.functionsPerSessionMax,
         frameBytesMax: limits.messageBytesMax,
         blobBytesMax: settings.blobBytesMax,
+        journalBytesMax: api.featureLevel() < JOURNAL_LEVEL ? undefined : JOURNAL_BYTES_MAX,
       },
       serverTime: toTimestamp(api.wallMs()),
     });
@@ -183,7 +185,7 @@ class WorkStream {
     }
     if (frame.functionsChanged !== undefined) {
       const field = 'functions_changed.functions';
-      const functions = checkFunctions(checker, field, frame.functionsChanged.functions, settings);
+      const functions = checkFunctions(checker, field, frame.functionsChanged.functions, this.#deps.api);
       checker.throwIfInvalid();
       session.changeFunctions(functions).catch((error: unknown) => this.#duplex.fail(error));
     }

@@ -144,6 +144,7 @@ function jobRow(context: ViewContext, job: JobView): JobRow {
 type Reshaped = 'payloadBlob' | 'contentType' | 'resultBlob' | 'resultContentType' | 'finishedWall' | 'held';
 type Internal = 'seq' | 'token' | 'session' | 'waiters' | 'createdUs' | 'startedUs';
 type LeftOut =
+  | 'journal'
   | 'scheduleId'
   | 'foreground'
   | 'retry'

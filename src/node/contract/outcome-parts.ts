@@ -1,5 +1,12 @@
 import { outcomeBytes, type ReportedOutcome } from '../../state/batch-outcome.js';
-import { type BlobRef, FLOW_LEVEL, type Outcome, REPAIR_LEVEL, SHARED_LEVEL } from '../../state/types.js';
+import {
+  type BlobRef,
+  FLOW_LEVEL,
+  JOURNAL_LEVEL,
+  type Outcome,
+  REPAIR_LEVEL,
+  SHARED_LEVEL,
+} from '../../state/types.js';
 import type { SessionOutcome } from './interface.js';
 
 /** Byte limit for the outcomes of one proposal. It leaves space for other commands in the same log entry. */
@@ -15,6 +22,8 @@ export function unsupported(
   level: number,
 ): { feature: string; needed: number } | null {
   if (outcome.kind === 'snooze' && level < REPAIR_LEVEL) return { feature: 'a snooze', needed: REPAIR_LEVEL };
+  if (outcome.kind === 'suspend' && level < JOURNAL_LEVEL)
+    return { feature: 'a step', needed: JOURNAL_LEVEL };
   return (outcome.pauseKeyMs ?? 0) > 0 && level < FLOW_LEVEL
     ? { feature: 'pause_key', needed: FLOW_LEVEL }
     : null;

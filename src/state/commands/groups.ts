@@ -106,5 +106,5 @@ export const groupWindDown = onGroup(
 export const groupDelete = onGroup(64, (state, group) => {
   if (!group.hasEnded) return 'group';
   if (group.parent?.keep === true) return 'nested';
-  return group.awaited > 0 ? 'awaited' : void deleteGroup(state, group);
+  return group.awaited > 0 || state.jobs.has(group.ownerSeq) ? 'awaited' : void deleteGroup(state, group);
 });

@@ -87,7 +87,7 @@ export function cancelLive(state: State, job: JobRecord, reason: string, graceMs
 
 /**
  * Queues a failed, cancelled or expired job again, like a new job. It keeps its id, its creation time, and its options except the
- * start deadline. From `REPAIR_LEVEL` on it also keeps its history and its checkpoint.
+ * start deadline. From `REPAIR_LEVEL` on it also keeps its history, checkpoint and journal.
  */
 export const retry = declare({
   number: 16,
@@ -151,6 +151,7 @@ export function queueAgain(state: State, job: JobRecord, isByHand = true): void 
   }
   if (deadlineWall !== 0) job.ensureExtras().startDeadlineWall = deadlineWall;
   if (isByHand && job.runAtWall !== 0) job.runAtWall = 0;
+  if (job.hasSteps) fn.jobsWithSteps++;
   job.flags &= ~FLAG_CANCEL;
   job.attempt = 0;
   job.dataCount = 0;
@@ -169,7 +170,8 @@ export function queueAgain(state: State, job: JobRecord, isByHand = true): void 
 function extrasAfterRetry(state: State, before: Extras): Extras | null {
   const { uniqueKey, retry, payloadBlob, history, log, checkpoint, submissionDigest } = before;
   if (state.level < REPAIR_LEVEL) return Object.assign(newExtras(), { uniqueKey, retry, payloadBlob });
-  const kept = { uniqueKey, retry, payloadBlob, history, log, checkpoint, submissionDigest };
+  const journal = before.journal && { ...before.journal, awaited: null };
+  const kept = { uniqueKey, retry, payloadBlob, history, log, checkpoint, journal, submissionDigest };
   if (Object.values(kept).every((value) => value === null || value === '')) return null;
   return Object.assign(newExtras(), kept, { earlier: attemptsIn(history).length });
 }

@@ -10,8 +10,15 @@ import { pauseKeyOf } from '../flow/job-steps.js';
 import { CACHED_KEYS, PREFETCHED, prefetchOutcomes } from '../flow/prefetch.js';
 import { reportUse } from '../flow/shared.js';
 import type { LimitUse } from '../flow/types.js';
-import { bytes, readCount } from '../format.js';
-import { endCancelled, failAttempt, requeueReleased, returnUnstarted, snooze } from '../jobs/attempts.js';
+import { bytes, list, readCount, text } from '../format.js';
+import {
+  endCancelled,
+  failAttempt,
+  requeueReleased,
+  returnUnstarted,
+  snooze,
+  suspend,
+} from '../jobs/attempts.js';
 import { end } from '../jobs/ended.js';
 import { RESULT, SUCCEEDED } from '../jobs/fields.js';
 import { isUndelivered, start, unassign } from '../jobs/leases.js';
@@ -36,6 +43,7 @@ const reported = {
   /** Also the delay of a snooze. */
   retryAfterMs: 0,
   pauseKeyMs: 0,
+  awaited: [] as string[],
   isUnstarted: false,
   error: null as JobError | null,
 };
@@ -82,6 +90,8 @@ export function outcomes(state: State, reader: ByteReader): void {
       reported.error = { code, message, details: bytes.read(reader), stack };
     } else if (kind === OUTCOME.snooze) {
       reported.retryAfterMs = readCount(reader);
+    } else if (kind === OUTCOME.suspend) {
+      reported.awaited = list(text).read(reader);
     } else if (kind === OUTCOME.release) {
       reported.isUnstarted = reader.string() === UNSTARTED_REASON;
     } else {
@@ -176,6 +186,8 @@ function applyOutcome(state: State, seq: number): void {
   } else if (reported.kind === OUTCOME.release) {
     if (reserved) returnUnstarted(state, job, isAhead);
     else requeueReleased(state, job, isUndelivered(state, session, job), reported.isUnstarted);
+  } else if (reported.kind === OUTCOME.suspend) {
+    suspend(state, job, reported.awaited);
   } else if (reported.kind === OUTCOME.snooze) {
     snooze(state, job, reported.retryAfterMs);
   } else {

@@ -17,6 +17,8 @@ import { answer, refuse, refuseLimit } from './result.js';
 export const OTHER_REVISION = 1;
 /** The same if the job is reserved ahead. It soon starts or returns to its queue. */
 export const RESERVED_AHEAD = 2;
+/** The same for a new payload of a job whose steps have used the old one. */
+export const HAS_STEPS = 3;
 
 const PAYLOAD_CHANGE = record({ value: bytes, contentType: optional(text, undefined) });
 
@@ -42,6 +44,7 @@ export const updateJob = declare({
     if (job === null || purgeEarly(state, job.fn, job.seq)) refuse(state, 'NOT_FOUND');
     else if (job.isAhead) answer(state, { refusal: 'WRONG_STATE', value: RESERVED_AHEAD });
     else if (job.state > QUEUED || job.isReserved) refuse(state, 'WRONG_STATE');
+    else if (payload && job.hasSteps) answer(state, { refusal: 'WRONG_STATE', value: HAS_STEPS });
     else if (ifRevision !== 0 && ifRevision !== job.revision)
       answer(state, { refusal: 'WRONG_STATE', value: OTHER_REVISION });
     else if ((payload?.value.length ?? 0) > state.settings.payloadBytesMax)

@@ -6,6 +6,7 @@ import { type SeqPage, selectJobs } from '../job-filter.js';
 import { findRecord, type JobRecord, recordOf } from '../jobs/record.js';
 import { payloadBody } from '../jobs/update.js';
 import type { State } from '../state.js';
+import { groupIdOf, ownedGroup } from '../steps/journal.js';
 import type { InputPage } from '../types.js';
 import { jobView } from '../views.js';
 import type { Condition, Ties } from './format.js';
@@ -20,7 +21,8 @@ const PAGE_BUDGET = 20_000;
 export function listInputs(state: State, query: InputQuery): InputPage {
   const job = findRecord(state, state.tokens.get(query.token));
   if (job === null) throw new GearmeshError('LEASE_LOST');
-  const { ties, fn } = job;
+  const { fn } = job;
+  const ties = query.step === undefined ? job.ties : tiesOfStep(state, job, query.step);
   const { condition } = query;
   const page = (seqs: readonly number[], after = 0): InputPage => {
     const next = { condition: after === 0 ? condition + 1 : condition, after };
@@ -29,7 +31,10 @@ export function listInputs(state: State, query: InputQuery): InputPage {
   };
   if (query.jobId !== undefined) {
     const input = findRecord(state, findJob(state, fn.namespace, jobId(query.jobId)));
-    return page(input !== null && ties !== null && isInput(state, ties, input) ? [input.seq] : []);
+    const isChild = input !== null && groupOf(state, input)?.ownerSeq === job.seq;
+    return page(
+      input !== null && (isChild || (ties !== null && isInput(state, ties, input))) ? [input.seq] : [],
+    );
   }
   const after = ties?.after[condition];
   if (after === undefined) return page([]);
@@ -45,6 +50,13 @@ export function listInputs(state: State, query: InputQuery): InputPage {
     seqs.filter((seq) => isShown(findRecord(state, seq))),
     next,
   );
+}
+
+type Sources = Pick<Ties, 'after' | 'readable'>;
+
+function tiesOfStep(state: State, job: JobRecord, step: string): Sources {
+  const seq = ownedGroup(state, job, step)?.seq ?? 0;
+  return { after: [{ isGroup: true, seq, id: groupIdOf(job, step), on: 'ended' }], readable: null };
 }
 
 function members(
@@ -90,7 +102,7 @@ function stepPage(state: State, group: Group, after: number): SeqPage {
   return { seqs, next: from + PAGE_JOBS < all.length ? seqs.at(-1)! : 0 };
 }
 
-function isInput(state: State, { after, readable }: Ties, job: JobRecord): boolean {
+function isInput(state: State, { after, readable }: Sources, job: JobRecord): boolean {
   const seqs = [job.seq, ...(groupOf(state, job)?.path ?? []).map(({ seq }) => seq)];
   return reaches(readable, job.fn.name) && after.some(({ seq }) => seqs.includes(seq));
 }

@@ -1,4 +1,6 @@
+import { findRecord } from '../jobs/record.js';
 import type { State } from '../state.js';
+import { wakeIfReady } from '../steps/suspension.js';
 import { addSweep, SWEEP } from '../sweep.js';
 import { decide, noteEnding } from './conditions.js';
 import type { CountName, Group } from './table.js';
@@ -37,6 +39,7 @@ export function recount(state: State, inner: Group, from: CountName | null, to: 
     }
     reviewGroup(state, group);
     noteEnding(state, group.seq, group.ending);
+    if (group.hasEnded && group.ownerSeq !== 0) wakeIfReady(state, findRecord(state, group.ownerSeq));
   }
 }
 
@@ -54,7 +57,7 @@ export function reviewGroup(state: State, group: Group): void {
   if (group.cursor !== 0) group.stoppingHandle = groups.stopping.add(seq, seq);
   if (group.isOpen && counts.live === 0 && counts.open === 1) {
     group.timer = groups.timers.add(activeUs + options.idleTimeoutMs * 1000, seq);
-  } else if (group.hasEnded && group.awaited === 0 && group.parent?.keep !== true) {
+  } else if (group.hasEnded && group.awaited === 0 && group.ownerSeq === 0 && group.parent?.keep !== true) {
     const retentionMs = options.retentionMs || (now === 'failed' ? FAILED_RETENTION_MS : RETENTION_MS);
     group.timer = groups.timers.add(activeUs + retentionMs * 1000, seq);
     group.endedHandle = groups.ended[group.keep ? 1 : 0].add(activeUs, seq);

@@ -51,6 +51,7 @@ export class Group {
   namespace = '';
   /** The id that users see. */
   text = '';
+  /** Seq of the enclosing group, or of the job that owns the group; 0: none. */
   parentSeq = 0;
   options!: GroupOptions;
   counts = Object.fromEntries(Object.keys(COUNTS).map((name) => [name, 0])) as Record<CountName, number>;
@@ -99,6 +100,11 @@ export class Group {
   countedAs: GroupState | null = null;
 
   constructor(readonly id: number) {}
+
+  /** The job whose step waits for this group and keeps it; 0: none. */
+  get ownerSeq(): number {
+    return this.isStep && this.parent === null ? this.parentSeq : 0;
+  }
 
   get hasEnded(): boolean {
     return this.counts.live + this.counts.open === 0;

@@ -171,4 +171,6 @@ export interface InputQuery extends InputPosition {
   readonly token: number;
   /** Selects a single input, regardless of the position. */
   readonly jobId?: string;
+  /** Selects the children of this step of the job, in place of its conditions. */
+  readonly step?: string | undefined;
 }

@@ -15,7 +15,7 @@ interface Slot {
 }
 
 /**
- * The stacks, logs and checkpoints of the jobs of one page. Equal contents are stored once, so the jobs of an outage share their
+ * The stacks, logs, checkpoints and journals of the jobs of one page. Equal contents are stored once, so the jobs of an outage share their
  * stack. Replicated, and moved to disk, with the page. Ids start at 1; a new content gets the smallest free id.
  */
 export class Attachments {

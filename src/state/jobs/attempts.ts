@@ -6,6 +6,7 @@ import { CORRECTED_LEVEL } from '../levels.js';
 import type { Session } from '../matching/class.js';
 import { removeIfDone } from '../matching/classes.js';
 import type { State } from '../state.js';
+import { wakeWall } from '../steps/suspension.js';
 import { mix32 } from '../tables/hash.js';
 import type { JobError, JobEventKind, LeaseLostReason, RetryPolicy } from '../types.js';
 import { followerOf, supersededBy } from '../unique/holders.js';
@@ -153,6 +154,21 @@ export function snooze(state: State, job: JobRecord, delayMs: number): void {
   extras.snoozes = Math.min(extras.snoozes + 1, 2 ** 32 - 1);
   extras.startDeadlineWall = 0;
   if (undoAttempt(state, job)) waitAgain(state, job, delayMs, 'queued');
+}
+
+/** Schedules the job until one of these steps has ended, without counting the attempt. If one already has, the job is queued. */
+export function suspend(state: State, job: JobRecord, awaited: readonly string[]): void {
+  const extras = job.ensureExtras();
+  if (!undoAttempt(state, job)) return;
+  const dueWall = wakeWall(state, job, awaited);
+  if (extras.journal === null || dueWall === state.wall) {
+    waitAgain(state, job, 0, 'queued');
+  } else if (!supersede(state, job)) {
+    extras.journal = { ...extras.journal, awaited };
+    job.runAtWall = dueWall;
+    schedule(state, job);
+    state.effects.job(job.seq, 'queued');
+  }
 }
 
 function waitAgain(state: State, job: JobRecord, delayMs: number, event: JobEventKind): void {

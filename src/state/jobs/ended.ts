@@ -6,6 +6,7 @@ import { endMember, mustKeep } from '../groups/members.js';
 import { CORRECTED_LEVEL, SCOPE_LEVEL } from '../levels.js';
 import { repetitionDigestOfJob } from '../repetition.js';
 import type { State } from '../state.js';
+import { endSteps, stopChildren } from '../steps/ending.js';
 import { mixId, mixText } from '../tables/hash.js';
 import { FOLLOWED_RETENTION_MS_MIN, type QueueDefaults, REPAIR_LEVEL } from '../types.js';
 import { setTimer } from './due.js';
@@ -61,6 +62,7 @@ export function end(state: State, job: JobRecord, next: number): void {
     noteEnding(state, job.seq, endingOf(job));
     if (mustKeep(state, job)) job.flags |= FLAG_KEPT;
   }
+  if (extras !== null && job.hasSteps) endSteps(state, job);
   listEnded(state, job);
   state.effects.job(job.seq, 'ended');
   if (job.isKept) return;
@@ -190,6 +192,7 @@ function replaceByTombstone(state: State, job: JobRecord): void {
   state.byState[was] = state.byState[was]! - 1;
   const { extras } = job;
   if (extras !== null) releaseBlobs(state, extras);
+  if (was !== SUCCEEDED && job.hasSteps) stopChildren(state, job, true);
   if (job.key !== null || job.cohort !== null) releaseOwner(state, job);
   state.jobs.remove(job);
 }

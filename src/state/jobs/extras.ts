@@ -22,6 +22,12 @@ export interface Extras {
   log: { readonly id: number; readonly end: number } | null;
   /** Id of the attachment, a body like a result, and the highest number that the latest lease has given a checkpoint. */
   checkpoint: { readonly id: number; readonly number: number } | null;
+  /** Id of the attachment with steps and signals, and the steps for which the suspended job waits. */
+  journal: {
+    readonly id: number;
+    readonly hasSteps: boolean;
+    readonly awaited: readonly string[] | null;
+  } | null;
   snoozes: number;
   isFailureAcknowledged: boolean;
   /** True if the retention in the row of this ended job is the default of its function. */
@@ -63,6 +69,7 @@ export function newExtras(): Extras {
     earlier: 0,
     log: null,
     checkpoint: null,
+    journal: null,
     snoozes: 0,
     isFailureAcknowledged: false,
     hasDefaultRetention: false,
@@ -85,8 +92,8 @@ export function extrasBytes(extras: Extras | null): number {
 }
 
 /** Ids of the attachments to which the job refers, once for each reference. 0: none. */
-export function attachmentsOf({ history, log, checkpoint }: Extras): number[] {
-  const ids = [log?.id ?? 0, checkpoint?.id ?? 0];
+export function attachmentsOf({ history, log, checkpoint, journal }: Extras): number[] {
+  const ids = [log?.id ?? 0, checkpoint?.id ?? 0, journal?.id ?? 0];
   for (const attempt of attemptsIn(history)) ids.push(attempt.stack, attempt.log);
   return ids;
 }
@@ -123,6 +130,9 @@ export const EXTRAS: Fields<Extras> = record(
       (waiters) => (waiters.length === 0 ? NO_WAITERS : waiters),
     ),
     payloadBlob: optional(BLOB_REF, null),
-    resultBlob: optional(BLOB_REF, null),
   },
+  flags({
+    resultBlob: unless(null, BLOB_REF),
+    journal: unless(null, record({ id: u32 }, flags({ hasSteps: bit, awaited: unless(null, list(text)) }))),
+  }),
 );

@@ -107,6 +107,7 @@ function startAttempt(state: State, session: Session, job: JobRecord): void {
     // Each lease counts its log and its checkpoints from 0.
     extras.log &&= { id: extras.log.id, end: 0 };
     extras.checkpoint &&= { id: extras.checkpoint.id, number: 0 };
+    extras.journal &&= { ...extras.journal, awaited: null };
   }
   const timeoutMs = runTimeoutOf(session, job);
   job.dueUs = timeoutMs > 0 ? state.elapsedUs + timeoutMs * 1000 : 0;

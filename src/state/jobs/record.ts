@@ -184,6 +184,10 @@ export class JobRecord implements JobPlace {
     );
   }
 
+  get hasSteps(): boolean {
+    return this.extras?.journal?.hasSteps === true;
+  }
+
   get isKept(): boolean {
     return (this.flags & FLAG_KEPT) !== 0;
   }

@@ -2,6 +2,7 @@ import { PAYLOAD } from '../jobs/fields.js';
 import type { JobRecord } from '../jobs/record.js';
 import { checkpointBody } from '../jobs/reports.js';
 import type { State } from '../state.js';
+import { journalBytes } from '../steps/journal.js';
 
 /** Upper limit for the bytes of an assignment's fixed fields: numbers, times, protobuf tags and the reference to a blob. */
 const FIXED_BYTES = 256;
@@ -9,6 +10,8 @@ const FIXED_BYTES = 256;
 const SCHEDULE_BYTES = 64;
 /** UTF-8 needs at most three bytes for each UTF-16 unit of a string. */
 const BYTES_PER_UNIT = 3;
+/** The view of a journal adds times, and repeats names. */
+const JOURNAL_FACTOR = 4;
 
 /**
  * Upper limit for the bytes that a job takes in an answer to a worker. Computed from replicated values only, so the state machine
@@ -23,5 +26,10 @@ export function assignmentBytes(state: State, job: JobRecord): number {
     (job.key?.text.length ?? 0) +
     (job.ties?.groupId.length ?? 0);
   const fixed = FIXED_BYTES + (job.cohort === null ? 0 : SCHEDULE_BYTES) + (checkpointBody(job)?.length ?? 0);
-  return fixed + units * BYTES_PER_UNIT + (payload === 0 ? 0 : state.payloads.length(payload));
+  return (
+    fixed +
+    JOURNAL_FACTOR * journalBytes(job).length +
+    units * BYTES_PER_UNIT +
+    (payload === 0 ? 0 : state.payloads.length(payload))
+  );
 }

@@ -7,6 +7,7 @@ import type { FunctionSpec, PriorityRank } from '../types.js';
 /** The part of a function that session classes use. */
 export interface OfferedFunction {
   readonly id: number;
+  readonly jobsWithSteps: number;
   /** Highest priority with a waiting job; -1: none, or the queue is closed. */
   best(): PriorityRank | -1;
   /** `JobRecord.order` of the first waiting job of this priority. */
@@ -54,6 +55,7 @@ export class SessionClass {
     readonly limits: Uint32Array | null,
     /** Run timeout of each function in ms; 0: the job's own timeout applies. Null if no function has a timeout. */
     readonly runTimeouts: Float64Array | null,
+    private readonly specs: readonly FunctionSpec[],
   ) {
     const count = functions.length;
     this.#priority = new Uint8Array(count);
@@ -70,7 +72,18 @@ export class SessionClass {
     return this.#locals === null ? -1 : (this.#locals.get(fn.id) ?? -1);
   }
 
+  hasSteps(local: number): boolean {
+    return this.specs[local]!.steps === true;
+  }
+
+  /** True if the function has jobs with steps, which these sessions cannot continue. */
+  lacksSteps(local: number): boolean {
+    return this.functions[local]!.jobsWithSteps !== 0 && !this.hasSteps(local);
+  }
+
+  /** True if the sessions must get no job of the function. */
   isAtLimit(local: number): boolean {
+    if (this.lacksSteps(local)) return true;
     const { limits, running } = this;
     return limits !== null && running !== null && limits[local] !== 0 && running[local]! >= limits[local]!;
   }

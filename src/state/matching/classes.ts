@@ -38,6 +38,7 @@ export function joinClass(state: State, session: Session, specs: readonly Functi
   const limited = members.some(({ spec }) => spec.concurrency > 0);
   const timed = members.some(({ spec }) => spec.runTimeoutMs > 0);
   let key = members.map(({ fn, spec }) => (timed ? `${fn.id}:${spec.runTimeoutMs}` : fn.id)).join();
+  for (const { fn, spec } of members) if (spec.steps) key += `+${fn.id}`;
   if (limited) key += `/${session.id}/${session.epoch}`;
   key = `${session.namespace}\u0000${key}`;
   let cls = state.classes.get(key);
@@ -47,6 +48,7 @@ export function joinClass(state: State, session: Session, specs: readonly Functi
       members.map(({ fn }) => fn),
       limited ? Uint32Array.from(members, ({ spec }) => spec.concurrency) : null,
       timed ? Float64Array.from(members, ({ spec }) => spec.runTimeoutMs) : null,
+      members.map(({ spec }) => spec),
     );
     state.classes.set(key, cls);
     for (let index = 0; index < members.length; index++) {

@@ -170,6 +170,7 @@ function indexJob(state: State, job: JobRecord): void {
   state.ids.add(mixId(job.idWord(0), job.idWord(1), job.idWord(2), job.idWord(3)), job.seq);
   const { extras } = job;
   if (extras !== null) state.blobs.restore(extras);
+  if (job.hasSteps && job.state <= RUNNING) fn.jobsWithSteps++;
   const uniqueKey = extras?.uniqueKey ?? '';
   if (uniqueKey !== '' && job.state <= RUNNING) state.uniqueKeys.add(mixText(uniqueKey, fn.id), job.seq);
   const { runner } = job;

@@ -80,7 +80,8 @@ export function decideJoining(
     // The worker of a reserved job already has its payload. New content gets all its attempts, in a job of its own.
     if ((token !== 0 && unique.waiting) || (isAhead && unique.replace)) into.follows = holders;
     else if (token === 0 && unique.replace) {
-      isReplaced = attempt === 0 && hasSameFate(state, job, group, spec.relations!.after, holders);
+      isReplaced =
+        attempt === 0 && !job.hasSteps && hasSameFate(state, job, group, spec.relations!.after, holders);
       if (!isReplaced && maySupersede(state, job, group)) into.supersedes = holder;
       if (!isReplaced) into.follows = holders.filter((seq) => seq !== into.supersedes);
     }

@@ -15,6 +15,7 @@ import { REPAIRS } from './repair.js';
 import { SCHEDULES } from './schedules.js';
 import { SHARED_LIMITS } from './shared-limits.js';
 import { SICK } from './sick.js';
+import { DURABLE_STEPS } from './steps.js';
 import { STORAGE } from './storage.js';
 
 export const MUTANTS: readonly Mutant[] = [
@@ -27,6 +28,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...FLOW_BY_TESTS,
   ...FLOW_EVENTS,
   ...SHARED_LIMITS,
+  ...DURABLE_STEPS,
   ...SCHEDULES,
   ...REPAIRS,
   ...RELATED,

@@ -138,7 +138,7 @@ export function recordOutcome(
     error: error === null ? reply.error : error.code,
     job: outcome.jobId,
     token: showsToken ? outcome.token : 0,
-    outcome: outcome.kind,
+    outcome: outcome.kind === 'suspend' ? 'snooze' : outcome.kind,
     ...(outcome.kind === 'release' && outcome.reason === UNSTARTED_REASON && { isUnstarted: true }),
     ...(outcome.kind === 'snooze' && { delayMs: outcome.delayMs }),
     result: outcome.kind === 'complete' ? textOf(outcome.result, outcome.resultBlob) : '',

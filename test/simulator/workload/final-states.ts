@@ -6,6 +6,7 @@ import { RELATED } from './relation-worker.js';
 import { wrongReport } from './reporter.js';
 import type { ScheduleClient } from './schedule-client.js';
 import { NAMESPACE } from './specs.js';
+import { DURABLE } from './step-user.js';
 import { seenOf } from './text.js';
 
 const LIVE: readonly JobState[] = ['scheduled', 'queued', 'running'];
@@ -40,7 +41,7 @@ export function describeUnfinished(
     if (core === undefined) return `${name} is down`;
     if (core.appliedIndex < context.ledger.revision)
       return `${name} has not applied revision ${context.ledger.revision}`;
-    const namespaces = context.loads.includes('relations') ? [NAMESPACE, RELATED.namespace] : [NAMESPACE];
+    const namespaces = [NAMESPACE, RELATED.namespace, DURABLE];
     const [open] = namespaces.flatMap((namespace) => jobsOf(core, LIVE, 1, namespace));
     if (open !== undefined) return `${open.id} is ${open.state} at ${name}`;
     const { groups } = core.counts();

@@ -26,6 +26,7 @@ import { ScheduleClient } from './schedule-client.js';
 import { SessionWorker, type WorkerOptions } from './session-worker.js';
 import { SetClient } from './set-client.js';
 import { FUNCTIONS, PURGED_FUNCTION, SCHEDULED_FUNCTION } from './specs.js';
+import { StepUser } from './step-user.js';
 
 /** The workers of the load `ahead`. */
 const QUICK_WORKERS: readonly WorkerOptions[] = [
@@ -190,6 +191,7 @@ export class Workload {
     if (this.#cron !== null) context.runInBackground('scheduler', this.#cron.run());
     if (this.#sets !== null) context.runInBackground('scheduler', this.#sets.run());
     if (this.#bursts !== undefined) context.runInBackground('operator', this.#bursts.run());
+    if (context.loads.includes('steps')) context.runInBackground('operator', new StepUser(context).run());
     for (const user of Object.values(this.#related ?? {})) context.runInBackground('operator', user.run());
   }
 

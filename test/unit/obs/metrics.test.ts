@@ -2,7 +2,7 @@ import { afterEach, describe, expect, it, vi } from 'vitest';
 import { CountedQueues } from '../../../src/node/calls/queue-reading.js';
 import { createMetrics, type MetricsOptions, type NodeMetrics } from '../../../src/obs/index.js';
 import { Histogram, LabelledCounter } from '../../../src/obs/instruments.js';
-import { NO_FLOW, NO_LIMIT } from '../../../src/state/types.js';
+import { NO_FLOW, NO_LIMIT, NO_SHARED_LIMIT } from '../../../src/state/types.js';
 import { parse, queueOf, sourceOf, stateOf } from './fixtures.js';
 
 const open: NodeMetrics[] = [];
@@ -20,7 +20,16 @@ const flow = {
   all: { ...NO_LIMIT, runningMax: 5 },
   keys: 3,
   held: 6,
-  heldBy: [2, 0, 0, 0, 4, 0, 0],
+  heldBy: [2, 0, 0, 0, 4, 0, 0, 0, 0, 0, 0],
+  shared: {
+    ...NO_SHARED_LIMIT,
+    name: 'api',
+    runningMax: 5,
+    running: 2,
+    starts: 0,
+    cost: 0,
+    pausedUntilWall: 0,
+  },
 };
 const READY = sourceOf(() => [queueOf('resize'), queueOf('mail', { paused: true, flow })]);
 const scrape = async (source = READY, options: MetricsOptions = {}) =>

@@ -256,6 +256,9 @@ async function queues(samples: Samples): Promise<void> {
   await samples.run('queues key', ['keyed', 'k', '--rate', '5/s', '--pause', '1h']);
   await samples.run('queues keys', ['keyed']);
   await samples.run('jobs explain', [held]);
+  await samples.run('limits set', ['api', 'limited', '--cost', '5', '--per', '1s', '--pause', '1h']);
+  await samples.run('limits list', []);
+  await samples.run('limits delete', ['api']);
   await samples.run('jobs get', [held]);
   await samples.run('queues defaults', ['queued', '--attempts', '3']);
   await samples.run('queues defaults', ['queued']);

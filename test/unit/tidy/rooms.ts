@@ -273,6 +273,7 @@ export const ROOMS: Readonly<Record<string, Room>> = {
       'base',
       'proto',
       'client/jobs/convert',
+      'client/jobs/queue-convert',
       'client/groups/group-convert',
       'client/jobs/job-rules',
       'client/json-shapes',
@@ -363,7 +364,7 @@ export const ROOMS: Readonly<Record<string, Room>> = {
   },
   'src/worker': {
     purpose: 'the SDK for workers, `gearmesh/worker`',
-    imports: ['proto', 'type base/fields', 'base/cut-text', 'base/printable', 'client'],
+    imports: ['proto', 'type base/fields', 'base/cut-text', 'base/printable', 'base/ulid', 'client'],
     packages: ['node:*', '@grpc/grpc-js', '@bufbuild/protobuf'],
   },
   'src/opentelemetry': {

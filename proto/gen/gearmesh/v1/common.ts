@@ -168,6 +168,34 @@ export enum ConditionState {
   UNMET = 3,
 }
 
+/** Type of a journal entry. */
+export enum EntryKind {
+  /** UNSPECIFIED - Invalid. */
+  UNSPECIFIED = 0,
+  /** RUN - Work that the handler has done. */
+  RUN = 1,
+  /** SLEEP - Wait for a time. */
+  SLEEP = 2,
+  /** WAIT - Wait for a signal, with a timeout. */
+  WAIT = 3,
+  /** CALL - Wait for child jobs. */
+  CALL = 4,
+  /** SIGNAL - A signal. It can have the name of a step. */
+  SIGNAL = 5,
+}
+
+/** State of a journal entry. */
+export enum EntryState {
+  /** UNSPECIFIED - Never sent. */
+  UNSPECIFIED = 0,
+  /** OPEN - CALL: the worker must submit the children and close their group. */
+  OPEN = 1,
+  /** WAITING - The worker must suspend the job. */
+  WAITING = 2,
+  /** ENDED - The handler can continue. */
+  ENDED = 3,
+}
+
 /**
  * Reference to a payload or result that is too large for a message and is stored outside the log. PayloadService uploads
  * and downloads its bytes.
@@ -471,12 +499,54 @@ export interface Job {
   /** Id of the group of which the job is a member. Empty: none. */
   groupId: string;
   /** True if the job was submitted with ATTEMPTS_AT_MOST_ONCE. `retry.max_attempts` is then 1. */
-  atMostOnce?: boolean | undefined;
+  atMostOnce?:
+    | boolean
+    | undefined;
+  /** Durable steps and signals. Their values need the view FULL. Absent: none. */
+  journal?: Journal | undefined;
 }
 
 export interface Job_MetadataEntry {
   key: string;
   value: string;
+}
+
+/** Durable steps of a job, and the signals that it has received. */
+export interface Journal {
+  /** Oldest first. */
+  entries: JournalEntry[];
+}
+
+/** A durable step or a signal. */
+export interface JournalEntry {
+  /** Type of the entry. */
+  kind: EntryKind;
+  /** Name of the step or signal. */
+  name: string;
+  /** State at the time of the read. */
+  state: EntryState;
+  /** JSON, or empty. A WAIT has the value of its signal only in the response of RecordSteps. */
+  value: Uint8Array;
+  /** Code of a failure that the handler has caught. Empty: none. */
+  errorCode: string;
+  /** Message of that failure. */
+  errorMessage: string;
+  /** WAIT: names of the signals that end it. */
+  signals: string[];
+  /** WAIT: the earliest of them that came before `due_at`. Empty: none, so an ended wait has timed out. */
+  signal: string;
+  /** CALL: id of the group of the children. */
+  groupId: string;
+  /** Start of the step, or arrival of the signal. */
+  startedAt:
+    | Timestamp
+    | undefined;
+  /** End of a SLEEP, or timeout of a WAIT. */
+  dueAt:
+    | Timestamp
+    | undefined;
+  /** End of the step. Absent: none so far, or unknown. */
+  endedAt: Timestamp | undefined;
 }
 
 function createBaseBlob(): Blob {
@@ -1404,6 +1474,7 @@ function createBaseJob(): Job {
     after: [],
     groupId: "",
     atMostOnce: undefined,
+    journal: undefined,
   };
 }
 
@@ -1555,6 +1626,9 @@ export const Job: MessageFns<Job> = {
     }
     if (message.atMostOnce !== undefined) {
       writer.uint32(440).bool(message.atMostOnce);
+    }
+    if (message.journal !== undefined) {
+      Journal.encode(message.journal, writer.uint32(450).fork()).join();
     }
     return writer;
   },
@@ -1967,6 +2041,14 @@ export const Job: MessageFns<Job> = {
             message.atMostOnce = reader.bool();
             continue;
           }
+          case 56: {
+            if (tag !== 450) {
+              break;
+            }
+
+            message.journal = Journal.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2071,6 +2153,9 @@ export const Job: MessageFns<Job> = {
     message.after = object.after?.map((e) => After.fromPartial(e)) || [];
     message.groupId = object.groupId ?? "";
     message.atMostOnce = object.atMostOnce ?? undefined;
+    message.journal = (object.journal !== undefined && object.journal !== null)
+      ? Journal.fromPartial(object.journal)
+      : undefined;
     return message;
   },
 };
@@ -2138,6 +2223,267 @@ export const Job_MetadataEntry: MessageFns<Job_MetadataEntry> = {
     const message = createBaseJob_MetadataEntry();
     message.key = object.key ?? "";
     message.value = object.value ?? "";
+    return message;
+  },
+};
+
+function createBaseJournal(): Journal {
+  return { entries: [] };
+}
+
+export const Journal: MessageFns<Journal> = {
+  encode(message: Journal, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.entries) {
+      JournalEntry.encode(v!, writer.uint32(10).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): Journal {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseJournal();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.entries.push(JournalEntry.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<Journal>): Journal {
+    return Journal.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<Journal>): Journal {
+    const message = createBaseJournal();
+    message.entries = object.entries?.map((e) => JournalEntry.fromPartial(e)) || [];
+    return message;
+  },
+};
+
+function createBaseJournalEntry(): JournalEntry {
+  return {
+    kind: 0,
+    name: "",
+    state: 0,
+    value: new Uint8Array(0),
+    errorCode: "",
+    errorMessage: "",
+    signals: [],
+    signal: "",
+    groupId: "",
+    startedAt: undefined,
+    dueAt: undefined,
+    endedAt: undefined,
+  };
+}
+
+export const JournalEntry: MessageFns<JournalEntry> = {
+  encode(message: JournalEntry, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.kind !== 0) {
+      writer.uint32(8).int32(message.kind);
+    }
+    if (message.name !== "") {
+      writer.uint32(18).string(message.name);
+    }
+    if (message.state !== 0) {
+      writer.uint32(24).int32(message.state);
+    }
+    if (message.value.length !== 0) {
+      writer.uint32(34).bytes(message.value);
+    }
+    if (message.errorCode !== "") {
+      writer.uint32(42).string(message.errorCode);
+    }
+    if (message.errorMessage !== "") {
+      writer.uint32(50).string(message.errorMessage);
+    }
+    for (const v of message.signals) {
+      writer.uint32(58).string(v!);
+    }
+    if (message.signal !== "") {
+      writer.uint32(66).string(message.signal);
+    }
+    if (message.groupId !== "") {
+      writer.uint32(74).string(message.groupId);
+    }
+    if (message.startedAt !== undefined) {
+      Timestamp.encode(message.startedAt, writer.uint32(82).fork()).join();
+    }
+    if (message.dueAt !== undefined) {
+      Timestamp.encode(message.dueAt, writer.uint32(90).fork()).join();
+    }
+    if (message.endedAt !== undefined) {
+      Timestamp.encode(message.endedAt, writer.uint32(98).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): JournalEntry {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseJournalEntry();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.kind = reader.int32() as any;
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.name = reader.string(true);
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.state = reader.int32() as any;
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.value = reader.bytes();
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.errorCode = reader.string(true);
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.errorMessage = reader.string(true);
+            continue;
+          }
+          case 7: {
+            if (tag !== 58) {
+              break;
+            }
+
+            message.signals.push(reader.string(true));
+            continue;
+          }
+          case 8: {
+            if (tag !== 66) {
+              break;
+            }
+
+            message.signal = reader.string(true);
+            continue;
+          }
+          case 9: {
+            if (tag !== 74) {
+              break;
+            }
+
+            message.groupId = reader.string(true);
+            continue;
+          }
+          case 10: {
+            if (tag !== 82) {
+              break;
+            }
+
+            message.startedAt = Timestamp.decode(reader, reader.uint32());
+            continue;
+          }
+          case 11: {
+            if (tag !== 90) {
+              break;
+            }
+
+            message.dueAt = Timestamp.decode(reader, reader.uint32());
+            continue;
+          }
+          case 12: {
+            if (tag !== 98) {
+              break;
+            }
+
+            message.endedAt = Timestamp.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<JournalEntry>): JournalEntry {
+    return JournalEntry.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<JournalEntry>): JournalEntry {
+    const message = createBaseJournalEntry();
+    message.kind = object.kind ?? 0;
+    message.name = object.name ?? "";
+    message.state = object.state ?? 0;
+    message.value = object.value ?? new Uint8Array(0);
+    message.errorCode = object.errorCode ?? "";
+    message.errorMessage = object.errorMessage ?? "";
+    message.signals = object.signals?.map((e) => e) || [];
+    message.signal = object.signal ?? "";
+    message.groupId = object.groupId ?? "";
+    message.startedAt = (object.startedAt !== undefined && object.startedAt !== null)
+      ? Timestamp.fromPartial(object.startedAt)
+      : undefined;
+    message.dueAt = (object.dueAt !== undefined && object.dueAt !== null)
+      ? Timestamp.fromPartial(object.dueAt)
+      : undefined;
+    message.endedAt = (object.endedAt !== undefined && object.endedAt !== null)
+      ? Timestamp.fromPartial(object.endedAt)
+      : undefined;
     return message;
   },
 };

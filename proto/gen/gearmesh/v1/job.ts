@@ -758,6 +758,34 @@ export interface ChangeJobsResponse {
   revision: string;
 }
 
+/** Request message for SignalJob. */
+export interface SignalJobRequest {
+  /** Namespace of the job. Default `default`. */
+  namespace: string;
+  /** Id of the job. Required unless `function` and `unique_key` are set. */
+  jobId: string;
+  /** Function of the job with `unique_key`. */
+  function: string;
+  /** Unique key of an unfinished job. */
+  uniqueKey: string;
+  /** Name of the signal, 1 to 200 bytes. */
+  name: string;
+  /** JSON, or empty. All signals of a job together have up to 64 KiB. */
+  value: Uint8Array;
+}
+
+/** Response message for SignalJob. */
+export interface SignalJobResponse {
+  /** Id of the job. */
+  jobId: string;
+  /** Name of the wait that the signal has ended. Empty: none so far, so the signal is early or too late. */
+  step: string;
+  /** True if the job already had this signal with this value. */
+  duplicate: boolean;
+  /** Log position of the change. Opaque. */
+  revision: string;
+}
+
 function createBaseJobSpec(): JobSpec {
   return {
     id: "",
@@ -4395,6 +4423,212 @@ export const ChangeJobsResponse: MessageFns<ChangeJobsResponse> = {
   },
 };
 
+function createBaseSignalJobRequest(): SignalJobRequest {
+  return { namespace: "", jobId: "", function: "", uniqueKey: "", name: "", value: new Uint8Array(0) };
+}
+
+export const SignalJobRequest: MessageFns<SignalJobRequest> = {
+  encode(message: SignalJobRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.namespace !== "") {
+      writer.uint32(10).string(message.namespace);
+    }
+    if (message.jobId !== "") {
+      writer.uint32(18).string(message.jobId);
+    }
+    if (message.function !== "") {
+      writer.uint32(26).string(message.function);
+    }
+    if (message.uniqueKey !== "") {
+      writer.uint32(34).string(message.uniqueKey);
+    }
+    if (message.name !== "") {
+      writer.uint32(42).string(message.name);
+    }
+    if (message.value.length !== 0) {
+      writer.uint32(50).bytes(message.value);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): SignalJobRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseSignalJobRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.namespace = reader.string(true);
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.jobId = reader.string(true);
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.function = reader.string(true);
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.uniqueKey = reader.string(true);
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.name = reader.string(true);
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.value = reader.bytes();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<SignalJobRequest>): SignalJobRequest {
+    return SignalJobRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<SignalJobRequest>): SignalJobRequest {
+    const message = createBaseSignalJobRequest();
+    message.namespace = object.namespace ?? "";
+    message.jobId = object.jobId ?? "";
+    message.function = object.function ?? "";
+    message.uniqueKey = object.uniqueKey ?? "";
+    message.name = object.name ?? "";
+    message.value = object.value ?? new Uint8Array(0);
+    return message;
+  },
+};
+
+function createBaseSignalJobResponse(): SignalJobResponse {
+  return { jobId: "", step: "", duplicate: false, revision: "" };
+}
+
+export const SignalJobResponse: MessageFns<SignalJobResponse> = {
+  encode(message: SignalJobResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.jobId !== "") {
+      writer.uint32(10).string(message.jobId);
+    }
+    if (message.step !== "") {
+      writer.uint32(18).string(message.step);
+    }
+    if (message.duplicate !== false) {
+      writer.uint32(24).bool(message.duplicate);
+    }
+    if (message.revision !== "") {
+      writer.uint32(34).string(message.revision);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): SignalJobResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseSignalJobResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.jobId = reader.string(true);
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.step = reader.string(true);
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.duplicate = reader.bool();
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.revision = reader.string(true);
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<SignalJobResponse>): SignalJobResponse {
+    return SignalJobResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<SignalJobResponse>): SignalJobResponse {
+    const message = createBaseSignalJobResponse();
+    message.jobId = object.jobId ?? "";
+    message.step = object.step ?? "";
+    message.duplicate = object.duplicate ?? false;
+    message.revision = object.revision ?? "";
+    return message;
+  },
+};
+
 /** Submits, follows, reads and changes jobs. */
 export type JobServiceService = typeof JobServiceService;
 export const JobServiceService = {
@@ -4520,6 +4754,19 @@ export const JobServiceService = {
     responseSerialize: (value: RetryJobResponse): Buffer => toBuffer(RetryJobResponse, value),
     responseDeserialize: (value: Buffer): RetryJobResponse => fromBuffer(RetryJobResponse, value),
   },
+  /**
+   * Stores a signal in the journal of an unfinished job, and ends its waits for that signal. A job takes each name once. Requires
+   * feature level 6. Errors: ID_REUSED for another value, LIMIT_REACHED, and as for CancelJob.
+   */
+  signalJob: {
+    path: "/gearmesh.v1.JobService/SignalJob" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: SignalJobRequest): Buffer => toBuffer(SignalJobRequest, value),
+    requestDeserialize: (value: Buffer): SignalJobRequest => fromBuffer(SignalJobRequest, value),
+    responseSerialize: (value: SignalJobResponse): Buffer => toBuffer(SignalJobResponse, value),
+    responseDeserialize: (value: Buffer): SignalJobResponse => fromBuffer(SignalJobResponse, value),
+  },
   /** Deletes a job that has ended, and its result. Errors: as for CancelJob. */
   deleteJob: {
     path: "/gearmesh.v1.JobService/DeleteJob" as const,
@@ -4639,6 +4886,11 @@ export interface JobServiceServer extends UntypedServiceImplementation {
    * are open waits for them, and one with an unmet condition gets WRONG_STATE. Errors: as for CancelJob, and LIMIT_REACHED.
    */
   retryJob: handleUnaryCall<RetryJobRequest, RetryJobResponse>;
+  /**
+   * Stores a signal in the journal of an unfinished job, and ends its waits for that signal. A job takes each name once. Requires
+   * feature level 6. Errors: ID_REUSED for another value, LIMIT_REACHED, and as for CancelJob.
+   */
+  signalJob: handleUnaryCall<SignalJobRequest, SignalJobResponse>;
   /** Deletes a job that has ended, and its result. Errors: as for CancelJob. */
   deleteJob: handleUnaryCall<DeleteJobRequest, DeleteJobResponse>;
   /**
@@ -4803,6 +5055,25 @@ export interface JobServiceClient extends Client {
     metadata: Metadata,
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: RetryJobResponse) => void,
+  ): ClientUnaryCall;
+  /**
+   * Stores a signal in the journal of an unfinished job, and ends its waits for that signal. A job takes each name once. Requires
+   * feature level 6. Errors: ID_REUSED for another value, LIMIT_REACHED, and as for CancelJob.
+   */
+  signalJob(
+    request: SignalJobRequest,
+    callback: (error: ServiceError | null, response: SignalJobResponse) => void,
+  ): ClientUnaryCall;
+  signalJob(
+    request: SignalJobRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: SignalJobResponse) => void,
+  ): ClientUnaryCall;
+  signalJob(
+    request: SignalJobRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: SignalJobResponse) => void,
   ): ClientUnaryCall;
   /** Deletes a job that has ended, and its result. Errors: as for CancelJob. */
   deleteJob(

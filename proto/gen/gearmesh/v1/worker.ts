@@ -23,7 +23,17 @@ import {
 import { Duration } from "../../google/protobuf/duration.js";
 import { Timestamp } from "../../google/protobuf/timestamp.js";
 import { Status } from "../../google/rpc/status.js";
-import { Blob, Checkpoint, JobError, JobState, Priority, Progress } from "./common.js";
+import {
+  Blob,
+  Checkpoint,
+  EntryKind,
+  JobError,
+  JobState,
+  Journal,
+  JournalEntry,
+  Priority,
+  Progress,
+} from "./common.js";
 
 import { fromBuffer } from "../../from-buffer.js";
 import { toBuffer } from "../../to-buffer.js";
@@ -159,7 +169,14 @@ export interface WorkerFunction {
    * Maximum duration of an attempt of this function on this worker. Replaces the `run_timeout` of the job. Up to 365 days.
    * Absent: the `run_timeout` of the job applies.
    */
-  runTimeout: Duration | undefined;
+  runTimeout:
+    | Duration
+    | undefined;
+  /**
+   * True if the worker replays `Assignment.journal`. While an unfinished job of the function has recorded steps, only such workers
+   * get its jobs. Nodes that report no `WorkerLimits.journal_bytes_max` ignore or reject it.
+   */
+  steps?: boolean | undefined;
 }
 
 /** Session to continue, as described in its latest `welcome`. */
@@ -251,7 +268,11 @@ export interface JobOutcome {
     | number
     | undefined;
   /** Time for which no job of the shared limit of the function starts. Up to 365 days. No effect without such a limit. */
-  pauseLimit?: Duration | undefined;
+  pauseLimit?:
+    | Duration
+    | undefined;
+  /** SNOOZE: suspends the job, instead of a delay. Requires feature level 6. */
+  suspension?: Suspension | undefined;
 }
 
 /** New list of functions of a worker. Replaces the previous list. */
@@ -335,6 +356,8 @@ export interface WorkerLimits {
   frameBytesMax: number;
   /** Maximum size in bytes of a result that is uploaded with UploadPayload. */
   blobBytesMax: number;
+  /** Maximum size in bytes of all steps of a job. Absent below feature level 6. */
+  journalBytesMax?: number | undefined;
 }
 
 /** Job that is assigned to a worker. */
@@ -394,6 +417,8 @@ export interface Assignment {
   snoozes: number;
   /** Id of the group of which the job is a member. Empty: none. */
   groupId: string;
+  /** Durable steps of earlier attempts, and signals. Absent: none. */
+  journal?: Journal | undefined;
 }
 
 export interface Assignment_MetadataEntry {
@@ -407,6 +432,8 @@ export interface ListInputsRequest {
   leaseToken: number;
   /** `next_page_token` of the previous page. Empty: the first page. */
   pageToken: string;
+  /** Name of a CALL in the journal. If set, the call returns its children, sorted by their metadata `index`. */
+  step?: string | undefined;
 }
 
 /** Response message for ListInputs. */
@@ -520,6 +547,8 @@ export interface LeaseJobsRequest {
    * its size. Up to 64 MiB. Default 4 MiB, the largest message that gRPC clients accept by default.
    */
   maxBytes: number;
+  /** As in WorkerFunction. */
+  steps?: boolean | undefined;
 }
 
 /** Response message for LeaseJobs. */
@@ -670,7 +699,11 @@ export interface SnoozeJobRequest {
     | number
     | undefined;
   /** As in JobOutcome. */
-  pauseLimit?: Duration | undefined;
+  pauseLimit?:
+    | Duration
+    | undefined;
+  /** As in JobOutcome. */
+  suspension?: Suspension | undefined;
 }
 
 /** Response message for SnoozeJob. */
@@ -743,6 +776,62 @@ export interface SendDataRequest {
 
 /** Response message for SendData. */
 export interface SendDataResponse {
+}
+
+/** A suspended job is SCHEDULED until one of these steps is no longer WAITING. */
+export interface Suspension {
+  /** Names of recorded steps, 1 to 1,000. */
+  steps: string[];
+}
+
+/** Request message for RecordSteps. */
+export interface RecordStepsRequest {
+  /** Up to 64 steps, of any jobs. Each is recorded on its own. */
+  steps: StepRecord[];
+}
+
+/**
+ * A durable step. A job has up to 1,000, with up to 256 KiB together.
+ *
+ * A new CALL creates an open group with `keep`, which the job owns. Submit the children to it, and close it. So that a later attempt
+ * can repeat this, the id of the child at position N has the first 16 bytes of the SHA-256 of `GROUP_ID/N`, with the milliseconds
+ * of `started_at` in place of the first 6.
+ */
+export interface StepRecord {
+  /** Token of the lease. Required. */
+  leaseToken: number;
+  /** Any kind but SIGNAL. */
+  kind: EntryKind;
+  /** Name of the step, 1 to 200 bytes. */
+  name: string;
+  /** JSON, or empty. RUN: the result. CALL: the number of children. */
+  value: Uint8Array;
+  /** RUN: how long the work took. SLEEP, WAIT: time from now, up to 365 days; required. */
+  duration:
+    | Duration
+    | undefined;
+  /** WAIT: names of up to 16 signals. Default: the name of the step. */
+  signals: string[];
+  /** RUN, CALL: code of a failure after which the handler continues. A stored CALL can get it later. */
+  errorCode: string;
+  /** Message of that failure. Cut to 4 KiB. */
+  errorMessage: string;
+}
+
+/** Response message for RecordSteps. */
+export interface RecordStepsResponse {
+  /** In the order of the request. */
+  results: StepResult[];
+}
+
+/** Result of one StepRecord. */
+export interface StepResult {
+  /** The stored step. Absent for a new RUN, and after an error. */
+  entry:
+    | JournalEntry
+    | undefined;
+  /** INVALID_FIELD, LEASE_LOST, LIMIT_REACHED, WRONG_STATE, or ID_REUSED if the name has another kind. */
+  error: Status | undefined;
 }
 
 function createBaseWorkFrame(): WorkFrame {
@@ -1079,7 +1168,7 @@ export const WorkerHello: MessageFns<WorkerHello> = {
 };
 
 function createBaseWorkerFunction(): WorkerFunction {
-  return { name: "", concurrency: 0, runTimeout: undefined };
+  return { name: "", concurrency: 0, runTimeout: undefined, steps: undefined };
 }
 
 export const WorkerFunction: MessageFns<WorkerFunction> = {
@@ -1092,6 +1181,9 @@ export const WorkerFunction: MessageFns<WorkerFunction> = {
     }
     if (message.runTimeout !== undefined) {
       Duration.encode(message.runTimeout, writer.uint32(26).fork()).join();
+    }
+    if (message.steps !== undefined) {
+      writer.uint32(32).bool(message.steps);
     }
     return writer;
   },
@@ -1133,6 +1225,14 @@ export const WorkerFunction: MessageFns<WorkerFunction> = {
             message.runTimeout = Duration.decode(reader, reader.uint32());
             continue;
           }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.steps = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1155,6 +1255,7 @@ export const WorkerFunction: MessageFns<WorkerFunction> = {
     message.runTimeout = (object.runTimeout !== undefined && object.runTimeout !== null)
       ? Duration.fromPartial(object.runTimeout)
       : undefined;
+    message.steps = object.steps ?? undefined;
     return message;
   },
 };
@@ -1416,6 +1517,7 @@ function createBaseJobOutcome(): JobOutcome {
     pauseKey: undefined,
     cost: undefined,
     pauseLimit: undefined,
+    suspension: undefined,
   };
 }
 
@@ -1462,6 +1564,9 @@ export const JobOutcome: MessageFns<JobOutcome> = {
     }
     if (message.pauseLimit !== undefined) {
       Duration.encode(message.pauseLimit, writer.uint32(114).fork()).join();
+    }
+    if (message.suspension !== undefined) {
+      Suspension.encode(message.suspension, writer.uint32(122).fork()).join();
     }
     return writer;
   },
@@ -1591,6 +1696,14 @@ export const JobOutcome: MessageFns<JobOutcome> = {
             message.pauseLimit = Duration.decode(reader, reader.uint32());
             continue;
           }
+          case 15: {
+            if (tag !== 122) {
+              break;
+            }
+
+            message.suspension = Suspension.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1631,6 +1744,9 @@ export const JobOutcome: MessageFns<JobOutcome> = {
     message.cost = object.cost ?? undefined;
     message.pauseLimit = (object.pauseLimit !== undefined && object.pauseLimit !== null)
       ? Duration.fromPartial(object.pauseLimit)
+      : undefined;
+    message.suspension = (object.suspension !== undefined && object.suspension !== null)
+      ? Suspension.fromPartial(object.suspension)
       : undefined;
     return message;
   },
@@ -2042,7 +2158,14 @@ export const Welcome: MessageFns<Welcome> = {
 };
 
 function createBaseWorkerLimits(): WorkerLimits {
-  return { payloadBytesMax: 0, creditsMax: 0, functionsMax: 0, frameBytesMax: 0, blobBytesMax: 0 };
+  return {
+    payloadBytesMax: 0,
+    creditsMax: 0,
+    functionsMax: 0,
+    frameBytesMax: 0,
+    blobBytesMax: 0,
+    journalBytesMax: undefined,
+  };
 }
 
 export const WorkerLimits: MessageFns<WorkerLimits> = {
@@ -2061,6 +2184,9 @@ export const WorkerLimits: MessageFns<WorkerLimits> = {
     }
     if (message.blobBytesMax !== 0) {
       writer.uint32(40).uint64(message.blobBytesMax);
+    }
+    if (message.journalBytesMax !== undefined) {
+      writer.uint32(48).uint64(message.journalBytesMax);
     }
     return writer;
   },
@@ -2118,6 +2244,14 @@ export const WorkerLimits: MessageFns<WorkerLimits> = {
             message.blobBytesMax = longToNumber(reader.uint64());
             continue;
           }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.journalBytesMax = longToNumber(reader.uint64());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2140,6 +2274,7 @@ export const WorkerLimits: MessageFns<WorkerLimits> = {
     message.functionsMax = object.functionsMax ?? 0;
     message.frameBytesMax = object.frameBytesMax ?? 0;
     message.blobBytesMax = object.blobBytesMax ?? 0;
+    message.journalBytesMax = object.journalBytesMax ?? undefined;
     return message;
   },
 };
@@ -2167,6 +2302,7 @@ function createBaseAssignment(): Assignment {
     checkpoint: undefined,
     snoozes: 0,
     groupId: "",
+    journal: undefined,
   };
 }
 
@@ -2234,6 +2370,9 @@ export const Assignment: MessageFns<Assignment> = {
     }
     if (message.groupId !== "") {
       writer.uint32(146).string(message.groupId);
+    }
+    if (message.journal !== undefined) {
+      Journal.encode(message.journal, writer.uint32(194).fork()).join();
     }
     return writer;
   },
@@ -2422,6 +2561,14 @@ export const Assignment: MessageFns<Assignment> = {
             message.groupId = reader.string(true);
             continue;
           }
+          case 24: {
+            if (tag !== 194) {
+              break;
+            }
+
+            message.journal = Journal.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2478,6 +2625,9 @@ export const Assignment: MessageFns<Assignment> = {
       : undefined;
     message.snoozes = object.snoozes ?? 0;
     message.groupId = object.groupId ?? "";
+    message.journal = (object.journal !== undefined && object.journal !== null)
+      ? Journal.fromPartial(object.journal)
+      : undefined;
     return message;
   },
 };
@@ -2550,7 +2700,7 @@ export const Assignment_MetadataEntry: MessageFns<Assignment_MetadataEntry> = {
 };
 
 function createBaseListInputsRequest(): ListInputsRequest {
-  return { leaseToken: 0, pageToken: "" };
+  return { leaseToken: 0, pageToken: "", step: undefined };
 }
 
 export const ListInputsRequest: MessageFns<ListInputsRequest> = {
@@ -2560,6 +2710,9 @@ export const ListInputsRequest: MessageFns<ListInputsRequest> = {
     }
     if (message.pageToken !== "") {
       writer.uint32(18).string(message.pageToken);
+    }
+    if (message.step !== undefined) {
+      writer.uint32(26).string(message.step);
     }
     return writer;
   },
@@ -2593,6 +2746,14 @@ export const ListInputsRequest: MessageFns<ListInputsRequest> = {
             message.pageToken = reader.string(true);
             continue;
           }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.step = reader.string(true);
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2612,6 +2773,7 @@ export const ListInputsRequest: MessageFns<ListInputsRequest> = {
     const message = createBaseListInputsRequest();
     message.leaseToken = object.leaseToken ?? 0;
     message.pageToken = object.pageToken ?? "";
+    message.step = object.step ?? undefined;
     return message;
   },
 };
@@ -3287,6 +3449,7 @@ function createBaseLeaseJobsRequest(): LeaseJobsRequest {
     leaseDuration: undefined,
     requestId: "",
     maxBytes: 0,
+    steps: undefined,
   };
 }
 
@@ -3315,6 +3478,9 @@ export const LeaseJobsRequest: MessageFns<LeaseJobsRequest> = {
     }
     if (message.maxBytes !== 0) {
       writer.uint32(64).uint32(message.maxBytes);
+    }
+    if (message.steps !== undefined) {
+      writer.uint32(72).bool(message.steps);
     }
     return writer;
   },
@@ -3396,6 +3562,14 @@ export const LeaseJobsRequest: MessageFns<LeaseJobsRequest> = {
             message.maxBytes = reader.uint32();
             continue;
           }
+          case 9: {
+            if (tag !== 72) {
+              break;
+            }
+
+            message.steps = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -3423,6 +3597,7 @@ export const LeaseJobsRequest: MessageFns<LeaseJobsRequest> = {
       : undefined;
     message.requestId = object.requestId ?? "";
     message.maxBytes = object.maxBytes ?? 0;
+    message.steps = object.steps ?? undefined;
     return message;
   },
 };
@@ -4338,6 +4513,7 @@ function createBaseSnoozeJobRequest(): SnoozeJobRequest {
     pauseKey: undefined,
     cost: undefined,
     pauseLimit: undefined,
+    suspension: undefined,
   };
 }
 
@@ -4363,6 +4539,9 @@ export const SnoozeJobRequest: MessageFns<SnoozeJobRequest> = {
     }
     if (message.pauseLimit !== undefined) {
       Duration.encode(message.pauseLimit, writer.uint32(58).fork()).join();
+    }
+    if (message.suspension !== undefined) {
+      Suspension.encode(message.suspension, writer.uint32(66).fork()).join();
     }
     return writer;
   },
@@ -4436,6 +4615,14 @@ export const SnoozeJobRequest: MessageFns<SnoozeJobRequest> = {
             message.pauseLimit = Duration.decode(reader, reader.uint32());
             continue;
           }
+          case 8: {
+            if (tag !== 66) {
+              break;
+            }
+
+            message.suspension = Suspension.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -4465,6 +4652,9 @@ export const SnoozeJobRequest: MessageFns<SnoozeJobRequest> = {
     message.cost = object.cost ?? undefined;
     message.pauseLimit = (object.pauseLimit !== undefined && object.pauseLimit !== null)
       ? Duration.fromPartial(object.pauseLimit)
+      : undefined;
+    message.suspension = (object.suspension !== undefined && object.suspension !== null)
+      ? Suspension.fromPartial(object.suspension)
       : undefined;
     return message;
   },
@@ -5029,6 +5219,392 @@ export const SendDataResponse: MessageFns<SendDataResponse> = {
   },
 };
 
+function createBaseSuspension(): Suspension {
+  return { steps: [] };
+}
+
+export const Suspension: MessageFns<Suspension> = {
+  encode(message: Suspension, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.steps) {
+      writer.uint32(10).string(v!);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): Suspension {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseSuspension();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.steps.push(reader.string(true));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<Suspension>): Suspension {
+    return Suspension.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<Suspension>): Suspension {
+    const message = createBaseSuspension();
+    message.steps = object.steps?.map((e) => e) || [];
+    return message;
+  },
+};
+
+function createBaseRecordStepsRequest(): RecordStepsRequest {
+  return { steps: [] };
+}
+
+export const RecordStepsRequest: MessageFns<RecordStepsRequest> = {
+  encode(message: RecordStepsRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.steps) {
+      StepRecord.encode(v!, writer.uint32(10).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): RecordStepsRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseRecordStepsRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.steps.push(StepRecord.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<RecordStepsRequest>): RecordStepsRequest {
+    return RecordStepsRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<RecordStepsRequest>): RecordStepsRequest {
+    const message = createBaseRecordStepsRequest();
+    message.steps = object.steps?.map((e) => StepRecord.fromPartial(e)) || [];
+    return message;
+  },
+};
+
+function createBaseStepRecord(): StepRecord {
+  return {
+    leaseToken: 0,
+    kind: 0,
+    name: "",
+    value: new Uint8Array(0),
+    duration: undefined,
+    signals: [],
+    errorCode: "",
+    errorMessage: "",
+  };
+}
+
+export const StepRecord: MessageFns<StepRecord> = {
+  encode(message: StepRecord, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.leaseToken !== 0) {
+      writer.uint32(8).uint64(message.leaseToken);
+    }
+    if (message.kind !== 0) {
+      writer.uint32(16).int32(message.kind);
+    }
+    if (message.name !== "") {
+      writer.uint32(26).string(message.name);
+    }
+    if (message.value.length !== 0) {
+      writer.uint32(34).bytes(message.value);
+    }
+    if (message.duration !== undefined) {
+      Duration.encode(message.duration, writer.uint32(42).fork()).join();
+    }
+    for (const v of message.signals) {
+      writer.uint32(50).string(v!);
+    }
+    if (message.errorCode !== "") {
+      writer.uint32(58).string(message.errorCode);
+    }
+    if (message.errorMessage !== "") {
+      writer.uint32(66).string(message.errorMessage);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): StepRecord {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseStepRecord();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.leaseToken = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.kind = reader.int32() as any;
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.name = reader.string(true);
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.value = reader.bytes();
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.duration = Duration.decode(reader, reader.uint32());
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.signals.push(reader.string(true));
+            continue;
+          }
+          case 7: {
+            if (tag !== 58) {
+              break;
+            }
+
+            message.errorCode = reader.string(true);
+            continue;
+          }
+          case 8: {
+            if (tag !== 66) {
+              break;
+            }
+
+            message.errorMessage = reader.string(true);
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<StepRecord>): StepRecord {
+    return StepRecord.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<StepRecord>): StepRecord {
+    const message = createBaseStepRecord();
+    message.leaseToken = object.leaseToken ?? 0;
+    message.kind = object.kind ?? 0;
+    message.name = object.name ?? "";
+    message.value = object.value ?? new Uint8Array(0);
+    message.duration = (object.duration !== undefined && object.duration !== null)
+      ? Duration.fromPartial(object.duration)
+      : undefined;
+    message.signals = object.signals?.map((e) => e) || [];
+    message.errorCode = object.errorCode ?? "";
+    message.errorMessage = object.errorMessage ?? "";
+    return message;
+  },
+};
+
+function createBaseRecordStepsResponse(): RecordStepsResponse {
+  return { results: [] };
+}
+
+export const RecordStepsResponse: MessageFns<RecordStepsResponse> = {
+  encode(message: RecordStepsResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.results) {
+      StepResult.encode(v!, writer.uint32(10).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): RecordStepsResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseRecordStepsResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.results.push(StepResult.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<RecordStepsResponse>): RecordStepsResponse {
+    return RecordStepsResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<RecordStepsResponse>): RecordStepsResponse {
+    const message = createBaseRecordStepsResponse();
+    message.results = object.results?.map((e) => StepResult.fromPartial(e)) || [];
+    return message;
+  },
+};
+
+function createBaseStepResult(): StepResult {
+  return { entry: undefined, error: undefined };
+}
+
+export const StepResult: MessageFns<StepResult> = {
+  encode(message: StepResult, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.entry !== undefined) {
+      JournalEntry.encode(message.entry, writer.uint32(10).fork()).join();
+    }
+    if (message.error !== undefined) {
+      Status.encode(message.error, writer.uint32(18).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): StepResult {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseStepResult();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.entry = JournalEntry.decode(reader, reader.uint32());
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.error = Status.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<StepResult>): StepResult {
+    return StepResult.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<StepResult>): StepResult {
+    const message = createBaseStepResult();
+    message.entry = (object.entry !== undefined && object.entry !== null)
+      ? JournalEntry.fromPartial(object.entry)
+      : undefined;
+    message.error = (object.error !== undefined && object.error !== null)
+      ? Status.fromPartial(object.error)
+      : undefined;
+    return message;
+  },
+};
+
 /**
  * Assigns jobs to workers and receives their results. A job can run more than once: after a lost lease it is assigned
  * again, possibly to the same worker, until it has no attempts left.
@@ -5148,6 +5724,19 @@ export const WorkerServiceService = {
       toBuffer(SaveCheckpointResponse, value),
     responseDeserialize: (value: Buffer): SaveCheckpointResponse => fromBuffer(SaveCheckpointResponse, value),
   },
+  /**
+   * Adds durable steps to the journals of running jobs. The first record of a name stays, so the call can be repeated. Each new
+   * record makes the current attempt the first one. Requires feature level 6. Errors: INVALID_FIELD, NO_LEADER, OUTCOME_UNKNOWN.
+   */
+  recordSteps: {
+    path: "/gearmesh.v1.WorkerService/RecordSteps" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: RecordStepsRequest): Buffer => toBuffer(RecordStepsRequest, value),
+    requestDeserialize: (value: Buffer): RecordStepsRequest => fromBuffer(RecordStepsRequest, value),
+    responseSerialize: (value: RecordStepsResponse): Buffer => toBuffer(RecordStepsResponse, value),
+    responseDeserialize: (value: Buffer): RecordStepsResponse => fromBuffer(RecordStepsResponse, value),
+  },
   /** Appends text to the log of a running attempt. Requires feature level 5. Errors: as for SaveCheckpoint. */
   appendLog: {
     path: "/gearmesh.v1.WorkerService/AppendLog" as const,
@@ -5235,6 +5824,11 @@ export interface WorkerServiceServer extends UntypedServiceImplementation {
    * Errors: INVALID_FIELD, LEASE_LOST, WRONG_STATE, NO_LEADER, OUTCOME_UNKNOWN.
    */
   saveCheckpoint: handleUnaryCall<SaveCheckpointRequest, SaveCheckpointResponse>;
+  /**
+   * Adds durable steps to the journals of running jobs. The first record of a name stays, so the call can be repeated. Each new
+   * record makes the current attempt the first one. Requires feature level 6. Errors: INVALID_FIELD, NO_LEADER, OUTCOME_UNKNOWN.
+   */
+  recordSteps: handleUnaryCall<RecordStepsRequest, RecordStepsResponse>;
   /** Appends text to the log of a running attempt. Requires feature level 5. Errors: as for SaveCheckpoint. */
   appendLog: handleUnaryCall<AppendLogRequest, AppendLogResponse>;
   /**
@@ -5387,6 +5981,25 @@ export interface WorkerServiceClient extends Client {
     metadata: Metadata,
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: SaveCheckpointResponse) => void,
+  ): ClientUnaryCall;
+  /**
+   * Adds durable steps to the journals of running jobs. The first record of a name stays, so the call can be repeated. Each new
+   * record makes the current attempt the first one. Requires feature level 6. Errors: INVALID_FIELD, NO_LEADER, OUTCOME_UNKNOWN.
+   */
+  recordSteps(
+    request: RecordStepsRequest,
+    callback: (error: ServiceError | null, response: RecordStepsResponse) => void,
+  ): ClientUnaryCall;
+  recordSteps(
+    request: RecordStepsRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: RecordStepsResponse) => void,
+  ): ClientUnaryCall;
+  recordSteps(
+    request: RecordStepsRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: RecordStepsResponse) => void,
   ): ClientUnaryCall;
   /** Appends text to the log of a running attempt. Requires feature level 5. Errors: as for SaveCheckpoint. */
   appendLog(

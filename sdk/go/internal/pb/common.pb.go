@@ -469,6 +469,116 @@ func (ConditionState) EnumDescriptor() ([]byte, []int) {
 	return file_gearmesh_sdk_common_proto_rawDescGZIP(), []int{7}
 }
 
+type EntryKind int32
+
+const (
+	EntryKind_ENTRY_KIND_UNSPECIFIED EntryKind = 0
+	EntryKind_ENTRY_KIND_RUN         EntryKind = 1
+	EntryKind_ENTRY_KIND_SLEEP       EntryKind = 2
+	EntryKind_ENTRY_KIND_WAIT        EntryKind = 3
+	EntryKind_ENTRY_KIND_CALL        EntryKind = 4
+	EntryKind_ENTRY_KIND_SIGNAL      EntryKind = 5
+)
+
+// Enum value maps for EntryKind.
+var (
+	EntryKind_name = map[int32]string{
+		0: "ENTRY_KIND_UNSPECIFIED",
+		1: "ENTRY_KIND_RUN",
+		2: "ENTRY_KIND_SLEEP",
+		3: "ENTRY_KIND_WAIT",
+		4: "ENTRY_KIND_CALL",
+		5: "ENTRY_KIND_SIGNAL",
+	}
+	EntryKind_value = map[string]int32{
+		"ENTRY_KIND_UNSPECIFIED": 0,
+		"ENTRY_KIND_RUN":         1,
+		"ENTRY_KIND_SLEEP":       2,
+		"ENTRY_KIND_WAIT":        3,
+		"ENTRY_KIND_CALL":        4,
+		"ENTRY_KIND_SIGNAL":      5,
+	}
+)
+
+func (x EntryKind) Enum() *EntryKind {
+	p := new(EntryKind)
+	*p = x
+	return p
+}
+
+func (x EntryKind) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (EntryKind) Descriptor() protoreflect.EnumDescriptor {
+	return file_gearmesh_sdk_common_proto_enumTypes[8].Descriptor()
+}
+
+func (EntryKind) Type() protoreflect.EnumType {
+	return &file_gearmesh_sdk_common_proto_enumTypes[8]
+}
+
+func (x EntryKind) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use EntryKind.Descriptor instead.
+func (EntryKind) EnumDescriptor() ([]byte, []int) {
+	return file_gearmesh_sdk_common_proto_rawDescGZIP(), []int{8}
+}
+
+type EntryState int32
+
+const (
+	EntryState_ENTRY_STATE_UNSPECIFIED EntryState = 0
+	EntryState_ENTRY_STATE_OPEN        EntryState = 1
+	EntryState_ENTRY_STATE_WAITING     EntryState = 2
+	EntryState_ENTRY_STATE_ENDED       EntryState = 3
+)
+
+// Enum value maps for EntryState.
+var (
+	EntryState_name = map[int32]string{
+		0: "ENTRY_STATE_UNSPECIFIED",
+		1: "ENTRY_STATE_OPEN",
+		2: "ENTRY_STATE_WAITING",
+		3: "ENTRY_STATE_ENDED",
+	}
+	EntryState_value = map[string]int32{
+		"ENTRY_STATE_UNSPECIFIED": 0,
+		"ENTRY_STATE_OPEN":        1,
+		"ENTRY_STATE_WAITING":     2,
+		"ENTRY_STATE_ENDED":       3,
+	}
+)
+
+func (x EntryState) Enum() *EntryState {
+	p := new(EntryState)
+	*p = x
+	return p
+}
+
+func (x EntryState) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (EntryState) Descriptor() protoreflect.EnumDescriptor {
+	return file_gearmesh_sdk_common_proto_enumTypes[9].Descriptor()
+}
+
+func (EntryState) Type() protoreflect.EnumType {
+	return &file_gearmesh_sdk_common_proto_enumTypes[9]
+}
+
+func (x EntryState) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use EntryState.Descriptor instead.
+func (EntryState) EnumDescriptor() ([]byte, []int) {
+	return file_gearmesh_sdk_common_proto_rawDescGZIP(), []int{9}
+}
+
 type Blob struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -1156,6 +1266,7 @@ type Job struct {
 	After             []*After               `protobuf:"bytes,37,rep,name=after,proto3" json:"after,omitempty"`
 	GroupId           string                 `protobuf:"bytes,38,opt,name=group_id,json=groupId,proto3" json:"group_id,omitempty"`
 	AtMostOnce        *bool                  `protobuf:"varint,55,opt,name=at_most_once,json=atMostOnce,proto3,oneof" json:"at_most_once,omitempty"`
+	Journal           *Journal               `protobuf:"bytes,56,opt,name=journal,proto3,oneof" json:"journal,omitempty"`
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -1533,6 +1644,189 @@ func (x *Job) GetAtMostOnce() bool {
 	return false
 }
 
+func (x *Job) GetJournal() *Journal {
+	if x != nil {
+		return x.Journal
+	}
+	return nil
+}
+
+type Journal struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Entries       []*JournalEntry        `protobuf:"bytes,1,rep,name=entries,proto3" json:"entries,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Journal) Reset() {
+	*x = Journal{}
+	mi := &file_gearmesh_sdk_common_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Journal) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Journal) ProtoMessage() {}
+
+func (x *Journal) ProtoReflect() protoreflect.Message {
+	mi := &file_gearmesh_sdk_common_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Journal.ProtoReflect.Descriptor instead.
+func (*Journal) Descriptor() ([]byte, []int) {
+	return file_gearmesh_sdk_common_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *Journal) GetEntries() []*JournalEntry {
+	if x != nil {
+		return x.Entries
+	}
+	return nil
+}
+
+type JournalEntry struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Kind          EntryKind              `protobuf:"varint,1,opt,name=kind,proto3,enum=gearmesh.sdk.EntryKind" json:"kind,omitempty"`
+	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	State         EntryState             `protobuf:"varint,3,opt,name=state,proto3,enum=gearmesh.sdk.EntryState" json:"state,omitempty"`
+	Value         []byte                 `protobuf:"bytes,4,opt,name=value,proto3" json:"value,omitempty"`
+	ErrorCode     string                 `protobuf:"bytes,5,opt,name=error_code,json=errorCode,proto3" json:"error_code,omitempty"`
+	ErrorMessage  string                 `protobuf:"bytes,6,opt,name=error_message,json=errorMessage,proto3" json:"error_message,omitempty"`
+	Signals       []string               `protobuf:"bytes,7,rep,name=signals,proto3" json:"signals,omitempty"`
+	Signal        string                 `protobuf:"bytes,8,opt,name=signal,proto3" json:"signal,omitempty"`
+	GroupId       string                 `protobuf:"bytes,9,opt,name=group_id,json=groupId,proto3" json:"group_id,omitempty"`
+	StartedAt     *timestamppb.Timestamp `protobuf:"bytes,10,opt,name=started_at,json=startedAt,proto3" json:"started_at,omitempty"`
+	DueAt         *timestamppb.Timestamp `protobuf:"bytes,11,opt,name=due_at,json=dueAt,proto3" json:"due_at,omitempty"`
+	EndedAt       *timestamppb.Timestamp `protobuf:"bytes,12,opt,name=ended_at,json=endedAt,proto3" json:"ended_at,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *JournalEntry) Reset() {
+	*x = JournalEntry{}
+	mi := &file_gearmesh_sdk_common_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *JournalEntry) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*JournalEntry) ProtoMessage() {}
+
+func (x *JournalEntry) ProtoReflect() protoreflect.Message {
+	mi := &file_gearmesh_sdk_common_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use JournalEntry.ProtoReflect.Descriptor instead.
+func (*JournalEntry) Descriptor() ([]byte, []int) {
+	return file_gearmesh_sdk_common_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *JournalEntry) GetKind() EntryKind {
+	if x != nil {
+		return x.Kind
+	}
+	return EntryKind_ENTRY_KIND_UNSPECIFIED
+}
+
+func (x *JournalEntry) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *JournalEntry) GetState() EntryState {
+	if x != nil {
+		return x.State
+	}
+	return EntryState_ENTRY_STATE_UNSPECIFIED
+}
+
+func (x *JournalEntry) GetValue() []byte {
+	if x != nil {
+		return x.Value
+	}
+	return nil
+}
+
+func (x *JournalEntry) GetErrorCode() string {
+	if x != nil {
+		return x.ErrorCode
+	}
+	return ""
+}
+
+func (x *JournalEntry) GetErrorMessage() string {
+	if x != nil {
+		return x.ErrorMessage
+	}
+	return ""
+}
+
+func (x *JournalEntry) GetSignals() []string {
+	if x != nil {
+		return x.Signals
+	}
+	return nil
+}
+
+func (x *JournalEntry) GetSignal() string {
+	if x != nil {
+		return x.Signal
+	}
+	return ""
+}
+
+func (x *JournalEntry) GetGroupId() string {
+	if x != nil {
+		return x.GroupId
+	}
+	return ""
+}
+
+func (x *JournalEntry) GetStartedAt() *timestamppb.Timestamp {
+	if x != nil {
+		return x.StartedAt
+	}
+	return nil
+}
+
+func (x *JournalEntry) GetDueAt() *timestamppb.Timestamp {
+	if x != nil {
+		return x.DueAt
+	}
+	return nil
+}
+
+func (x *JournalEntry) GetEndedAt() *timestamppb.Timestamp {
+	if x != nil {
+		return x.EndedAt
+	}
+	return nil
+}
+
 var File_gearmesh_sdk_common_proto protoreflect.FileDescriptor
 
 const file_gearmesh_sdk_common_proto_rawDesc = "" +
@@ -1596,7 +1890,7 @@ const file_gearmesh_sdk_common_proto_rawDesc = "" +
 	"\x06job_id\x18\x01 \x01(\tR\x05jobId\x12\x19\n" +
 	"\bgroup_id\x18\x02 \x01(\tR\agroupId\x12 \n" +
 	"\x02on\x18\x03 \x01(\x0e2\x10.gearmesh.sdk.OnR\x02on\x122\n" +
-	"\x05state\x18\x04 \x01(\x0e2\x1c.gearmesh.sdk.ConditionStateR\x05state\"\xdd\x10\n" +
+	"\x05state\x18\x04 \x01(\x0e2\x1c.gearmesh.sdk.ConditionStateR\x05state\"\x9f\x11\n" +
 	"\x03Job\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x1a\n" +
@@ -1663,11 +1957,32 @@ const file_gearmesh_sdk_common_proto_rawDesc = "" +
 	"\x05after\x18% \x03(\v2\x13.gearmesh.sdk.AfterR\x05after\x12\x19\n" +
 	"\bgroup_id\x18& \x01(\tR\agroupId\x12%\n" +
 	"\fat_most_once\x187 \x01(\bH\x00R\n" +
-	"atMostOnce\x88\x01\x01\x1a;\n" +
+	"atMostOnce\x88\x01\x01\x124\n" +
+	"\ajournal\x188 \x01(\v2\x15.gearmesh.sdk.JournalH\x01R\ajournal\x88\x01\x01\x1a;\n" +
 	"\rMetadataEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\x0f\n" +
-	"\r_at_most_once*^\n" +
+	"\r_at_most_onceB\n" +
+	"\n" +
+	"\b_journal\"?\n" +
+	"\aJournal\x124\n" +
+	"\aentries\x18\x01 \x03(\v2\x1a.gearmesh.sdk.JournalEntryR\aentries\"\xcb\x03\n" +
+	"\fJournalEntry\x12+\n" +
+	"\x04kind\x18\x01 \x01(\x0e2\x17.gearmesh.sdk.EntryKindR\x04kind\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12.\n" +
+	"\x05state\x18\x03 \x01(\x0e2\x18.gearmesh.sdk.EntryStateR\x05state\x12\x14\n" +
+	"\x05value\x18\x04 \x01(\fR\x05value\x12\x1d\n" +
+	"\n" +
+	"error_code\x18\x05 \x01(\tR\terrorCode\x12#\n" +
+	"\rerror_message\x18\x06 \x01(\tR\ferrorMessage\x12\x18\n" +
+	"\asignals\x18\a \x03(\tR\asignals\x12\x16\n" +
+	"\x06signal\x18\b \x01(\tR\x06signal\x12\x19\n" +
+	"\bgroup_id\x18\t \x01(\tR\agroupId\x129\n" +
+	"\n" +
+	"started_at\x18\n" +
+	" \x01(\v2\x1a.google.protobuf.TimestampR\tstartedAt\x121\n" +
+	"\x06due_at\x18\v \x01(\v2\x1a.google.protobuf.TimestampR\x05dueAt\x125\n" +
+	"\bended_at\x18\f \x01(\v2\x1a.google.protobuf.TimestampR\aendedAt*^\n" +
 	"\bPriority\x12\x18\n" +
 	"\x14PRIORITY_UNSPECIFIED\x10\x00\x12\x11\n" +
 	"\rPRIORITY_HIGH\x10\x01\x12\x13\n" +
@@ -1719,7 +2034,20 @@ const file_gearmesh_sdk_common_proto_rawDesc = "" +
 	"\x1bCONDITION_STATE_UNSPECIFIED\x10\x00\x12\x18\n" +
 	"\x14CONDITION_STATE_OPEN\x10\x01\x12\x17\n" +
 	"\x13CONDITION_STATE_MET\x10\x02\x12\x19\n" +
-	"\x15CONDITION_STATE_UNMET\x10\x03B_B\vCommonProtoP\x01Z#gearmesh.invalid/sdk/go/internal/pb\xaa\x02\vGearmesh.V1\xca\x02\vGearmesh\\V1\xea\x02\fGearmesh::V1b\x06proto3"
+	"\x15CONDITION_STATE_UNMET\x10\x03*\x92\x01\n" +
+	"\tEntryKind\x12\x1a\n" +
+	"\x16ENTRY_KIND_UNSPECIFIED\x10\x00\x12\x12\n" +
+	"\x0eENTRY_KIND_RUN\x10\x01\x12\x14\n" +
+	"\x10ENTRY_KIND_SLEEP\x10\x02\x12\x13\n" +
+	"\x0fENTRY_KIND_WAIT\x10\x03\x12\x13\n" +
+	"\x0fENTRY_KIND_CALL\x10\x04\x12\x15\n" +
+	"\x11ENTRY_KIND_SIGNAL\x10\x05*o\n" +
+	"\n" +
+	"EntryState\x12\x1b\n" +
+	"\x17ENTRY_STATE_UNSPECIFIED\x10\x00\x12\x14\n" +
+	"\x10ENTRY_STATE_OPEN\x10\x01\x12\x17\n" +
+	"\x13ENTRY_STATE_WAITING\x10\x02\x12\x15\n" +
+	"\x11ENTRY_STATE_ENDED\x10\x03B_B\vCommonProtoP\x01Z#gearmesh.invalid/sdk/go/internal/pb\xaa\x02\vGearmesh.V1\xca\x02\vGearmesh\\V1\xea\x02\fGearmesh::V1b\x06proto3"
 
 var (
 	file_gearmesh_sdk_common_proto_rawDescOnce sync.Once
@@ -1733,8 +2061,8 @@ func file_gearmesh_sdk_common_proto_rawDescGZIP() []byte {
 	return file_gearmesh_sdk_common_proto_rawDescData
 }
 
-var file_gearmesh_sdk_common_proto_enumTypes = make([]protoimpl.EnumInfo, 8)
-var file_gearmesh_sdk_common_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
+var file_gearmesh_sdk_common_proto_enumTypes = make([]protoimpl.EnumInfo, 10)
+var file_gearmesh_sdk_common_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
 var file_gearmesh_sdk_common_proto_goTypes = []any{
 	(Priority)(0),                 // 0: gearmesh.sdk.Priority
 	(JobState)(0),                 // 1: gearmesh.sdk.JobState
@@ -1744,58 +2072,69 @@ var file_gearmesh_sdk_common_proto_goTypes = []any{
 	(HeldReason)(0),               // 5: gearmesh.sdk.HeldReason
 	(On)(0),                       // 6: gearmesh.sdk.On
 	(ConditionState)(0),           // 7: gearmesh.sdk.ConditionState
-	(*Blob)(nil),                  // 8: gearmesh.sdk.Blob
-	(*RetryPolicy)(nil),           // 9: gearmesh.sdk.RetryPolicy
-	(*JobError)(nil),              // 10: gearmesh.sdk.JobError
-	(*Progress)(nil),              // 11: gearmesh.sdk.Progress
-	(*Checkpoint)(nil),            // 12: gearmesh.sdk.Checkpoint
-	(*Attempt)(nil),               // 13: gearmesh.sdk.Attempt
-	(*Held)(nil),                  // 14: gearmesh.sdk.Held
-	(*PlaceInLine)(nil),           // 15: gearmesh.sdk.PlaceInLine
-	(*After)(nil),                 // 16: gearmesh.sdk.After
-	(*Job)(nil),                   // 17: gearmesh.sdk.Job
-	nil,                           // 18: gearmesh.sdk.Job.MetadataEntry
-	(*durationpb.Duration)(nil),   // 19: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil), // 20: google.protobuf.Timestamp
+	(EntryKind)(0),                // 8: gearmesh.sdk.EntryKind
+	(EntryState)(0),               // 9: gearmesh.sdk.EntryState
+	(*Blob)(nil),                  // 10: gearmesh.sdk.Blob
+	(*RetryPolicy)(nil),           // 11: gearmesh.sdk.RetryPolicy
+	(*JobError)(nil),              // 12: gearmesh.sdk.JobError
+	(*Progress)(nil),              // 13: gearmesh.sdk.Progress
+	(*Checkpoint)(nil),            // 14: gearmesh.sdk.Checkpoint
+	(*Attempt)(nil),               // 15: gearmesh.sdk.Attempt
+	(*Held)(nil),                  // 16: gearmesh.sdk.Held
+	(*PlaceInLine)(nil),           // 17: gearmesh.sdk.PlaceInLine
+	(*After)(nil),                 // 18: gearmesh.sdk.After
+	(*Job)(nil),                   // 19: gearmesh.sdk.Job
+	(*Journal)(nil),               // 20: gearmesh.sdk.Journal
+	(*JournalEntry)(nil),          // 21: gearmesh.sdk.JournalEntry
+	nil,                           // 22: gearmesh.sdk.Job.MetadataEntry
+	(*durationpb.Duration)(nil),   // 23: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil), // 24: google.protobuf.Timestamp
 }
 var file_gearmesh_sdk_common_proto_depIdxs = []int32{
-	19, // 0: gearmesh.sdk.RetryPolicy.initial_backoff:type_name -> google.protobuf.Duration
-	19, // 1: gearmesh.sdk.RetryPolicy.max_backoff:type_name -> google.protobuf.Duration
-	20, // 2: gearmesh.sdk.Attempt.started_at:type_name -> google.protobuf.Timestamp
-	20, // 3: gearmesh.sdk.Attempt.ended_at:type_name -> google.protobuf.Timestamp
-	10, // 4: gearmesh.sdk.Attempt.error:type_name -> gearmesh.sdk.JobError
+	23, // 0: gearmesh.sdk.RetryPolicy.initial_backoff:type_name -> google.protobuf.Duration
+	23, // 1: gearmesh.sdk.RetryPolicy.max_backoff:type_name -> google.protobuf.Duration
+	24, // 2: gearmesh.sdk.Attempt.started_at:type_name -> google.protobuf.Timestamp
+	24, // 3: gearmesh.sdk.Attempt.ended_at:type_name -> google.protobuf.Timestamp
+	12, // 4: gearmesh.sdk.Attempt.error:type_name -> gearmesh.sdk.JobError
 	5,  // 5: gearmesh.sdk.Held.reason:type_name -> gearmesh.sdk.HeldReason
-	19, // 6: gearmesh.sdk.Held.per:type_name -> google.protobuf.Duration
-	20, // 7: gearmesh.sdk.Held.until:type_name -> google.protobuf.Timestamp
+	23, // 6: gearmesh.sdk.Held.per:type_name -> google.protobuf.Duration
+	24, // 7: gearmesh.sdk.Held.until:type_name -> google.protobuf.Timestamp
 	6,  // 8: gearmesh.sdk.After.on:type_name -> gearmesh.sdk.On
 	7,  // 9: gearmesh.sdk.After.state:type_name -> gearmesh.sdk.ConditionState
 	1,  // 10: gearmesh.sdk.Job.state:type_name -> gearmesh.sdk.JobState
 	0,  // 11: gearmesh.sdk.Job.priority:type_name -> gearmesh.sdk.Priority
-	18, // 12: gearmesh.sdk.Job.metadata:type_name -> gearmesh.sdk.Job.MetadataEntry
-	9,  // 13: gearmesh.sdk.Job.retry:type_name -> gearmesh.sdk.RetryPolicy
-	19, // 14: gearmesh.sdk.Job.run_timeout:type_name -> google.protobuf.Duration
-	20, // 15: gearmesh.sdk.Job.start_deadline:type_name -> google.protobuf.Timestamp
-	19, // 16: gearmesh.sdk.Job.result_retention:type_name -> google.protobuf.Duration
-	13, // 17: gearmesh.sdk.Job.attempts:type_name -> gearmesh.sdk.Attempt
-	20, // 18: gearmesh.sdk.Job.created_at:type_name -> google.protobuf.Timestamp
-	20, // 19: gearmesh.sdk.Job.due_at:type_name -> google.protobuf.Timestamp
-	20, // 20: gearmesh.sdk.Job.started_at:type_name -> google.protobuf.Timestamp
-	20, // 21: gearmesh.sdk.Job.finished_at:type_name -> google.protobuf.Timestamp
-	11, // 22: gearmesh.sdk.Job.progress:type_name -> gearmesh.sdk.Progress
-	10, // 23: gearmesh.sdk.Job.error:type_name -> gearmesh.sdk.JobError
-	8,  // 24: gearmesh.sdk.Job.payload_blob:type_name -> gearmesh.sdk.Blob
-	8,  // 25: gearmesh.sdk.Job.result_blob:type_name -> gearmesh.sdk.Blob
-	20, // 26: gearmesh.sdk.Job.nominal_at:type_name -> google.protobuf.Timestamp
-	14, // 27: gearmesh.sdk.Job.held:type_name -> gearmesh.sdk.Held
-	15, // 28: gearmesh.sdk.Job.place:type_name -> gearmesh.sdk.PlaceInLine
-	13, // 29: gearmesh.sdk.Job.earlier_attempts:type_name -> gearmesh.sdk.Attempt
-	12, // 30: gearmesh.sdk.Job.checkpoint:type_name -> gearmesh.sdk.Checkpoint
-	16, // 31: gearmesh.sdk.Job.after:type_name -> gearmesh.sdk.After
-	32, // [32:32] is the sub-list for method output_type
-	32, // [32:32] is the sub-list for method input_type
-	32, // [32:32] is the sub-list for extension type_name
-	32, // [32:32] is the sub-list for extension extendee
-	0,  // [0:32] is the sub-list for field type_name
+	22, // 12: gearmesh.sdk.Job.metadata:type_name -> gearmesh.sdk.Job.MetadataEntry
+	11, // 13: gearmesh.sdk.Job.retry:type_name -> gearmesh.sdk.RetryPolicy
+	23, // 14: gearmesh.sdk.Job.run_timeout:type_name -> google.protobuf.Duration
+	24, // 15: gearmesh.sdk.Job.start_deadline:type_name -> google.protobuf.Timestamp
+	23, // 16: gearmesh.sdk.Job.result_retention:type_name -> google.protobuf.Duration
+	15, // 17: gearmesh.sdk.Job.attempts:type_name -> gearmesh.sdk.Attempt
+	24, // 18: gearmesh.sdk.Job.created_at:type_name -> google.protobuf.Timestamp
+	24, // 19: gearmesh.sdk.Job.due_at:type_name -> google.protobuf.Timestamp
+	24, // 20: gearmesh.sdk.Job.started_at:type_name -> google.protobuf.Timestamp
+	24, // 21: gearmesh.sdk.Job.finished_at:type_name -> google.protobuf.Timestamp
+	13, // 22: gearmesh.sdk.Job.progress:type_name -> gearmesh.sdk.Progress
+	12, // 23: gearmesh.sdk.Job.error:type_name -> gearmesh.sdk.JobError
+	10, // 24: gearmesh.sdk.Job.payload_blob:type_name -> gearmesh.sdk.Blob
+	10, // 25: gearmesh.sdk.Job.result_blob:type_name -> gearmesh.sdk.Blob
+	24, // 26: gearmesh.sdk.Job.nominal_at:type_name -> google.protobuf.Timestamp
+	16, // 27: gearmesh.sdk.Job.held:type_name -> gearmesh.sdk.Held
+	17, // 28: gearmesh.sdk.Job.place:type_name -> gearmesh.sdk.PlaceInLine
+	15, // 29: gearmesh.sdk.Job.earlier_attempts:type_name -> gearmesh.sdk.Attempt
+	14, // 30: gearmesh.sdk.Job.checkpoint:type_name -> gearmesh.sdk.Checkpoint
+	18, // 31: gearmesh.sdk.Job.after:type_name -> gearmesh.sdk.After
+	20, // 32: gearmesh.sdk.Job.journal:type_name -> gearmesh.sdk.Journal
+	21, // 33: gearmesh.sdk.Journal.entries:type_name -> gearmesh.sdk.JournalEntry
+	8,  // 34: gearmesh.sdk.JournalEntry.kind:type_name -> gearmesh.sdk.EntryKind
+	9,  // 35: gearmesh.sdk.JournalEntry.state:type_name -> gearmesh.sdk.EntryState
+	24, // 36: gearmesh.sdk.JournalEntry.started_at:type_name -> google.protobuf.Timestamp
+	24, // 37: gearmesh.sdk.JournalEntry.due_at:type_name -> google.protobuf.Timestamp
+	24, // 38: gearmesh.sdk.JournalEntry.ended_at:type_name -> google.protobuf.Timestamp
+	39, // [39:39] is the sub-list for method output_type
+	39, // [39:39] is the sub-list for method input_type
+	39, // [39:39] is the sub-list for extension type_name
+	39, // [39:39] is the sub-list for extension extendee
+	0,  // [0:39] is the sub-list for field type_name
 }
 
 func init() { file_gearmesh_sdk_common_proto_init() }
@@ -1811,8 +2150,8 @@ func file_gearmesh_sdk_common_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_gearmesh_sdk_common_proto_rawDesc), len(file_gearmesh_sdk_common_proto_rawDesc)),
-			NumEnums:      8,
-			NumMessages:   11,
+			NumEnums:      10,
+			NumMessages:   13,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

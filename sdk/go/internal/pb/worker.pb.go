@@ -352,6 +352,7 @@ type WorkerFunction struct {
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	Concurrency   uint32                 `protobuf:"varint,2,opt,name=concurrency,proto3" json:"concurrency,omitempty"`
 	RunTimeout    *durationpb.Duration   `protobuf:"bytes,3,opt,name=run_timeout,json=runTimeout,proto3" json:"run_timeout,omitempty"`
+	Steps         *bool                  `protobuf:"varint,4,opt,name=steps,proto3,oneof" json:"steps,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -405,6 +406,13 @@ func (x *WorkerFunction) GetRunTimeout() *durationpb.Duration {
 		return x.RunTimeout
 	}
 	return nil
+}
+
+func (x *WorkerFunction) GetSteps() bool {
+	if x != nil && x.Steps != nil {
+		return *x.Steps
+	}
+	return false
 }
 
 type ResumeSession struct {
@@ -595,6 +603,7 @@ type JobOutcome struct {
 	PauseKey          *durationpb.Duration   `protobuf:"bytes,12,opt,name=pause_key,json=pauseKey,proto3" json:"pause_key,omitempty"`
 	Cost              *uint32                `protobuf:"varint,13,opt,name=cost,proto3,oneof" json:"cost,omitempty"`
 	PauseLimit        *durationpb.Duration   `protobuf:"bytes,14,opt,name=pause_limit,json=pauseLimit,proto3,oneof" json:"pause_limit,omitempty"`
+	Suspension        *Suspension            `protobuf:"bytes,15,opt,name=suspension,proto3,oneof" json:"suspension,omitempty"`
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -723,6 +732,13 @@ func (x *JobOutcome) GetCost() uint32 {
 func (x *JobOutcome) GetPauseLimit() *durationpb.Duration {
 	if x != nil {
 		return x.PauseLimit
+	}
+	return nil
+}
+
+func (x *JobOutcome) GetSuspension() *Suspension {
+	if x != nil {
+		return x.Suspension
 	}
 	return nil
 }
@@ -1014,6 +1030,7 @@ type WorkerLimits struct {
 	FunctionsMax    uint64                 `protobuf:"varint,3,opt,name=functions_max,json=functionsMax,proto3" json:"functions_max,omitempty"`
 	FrameBytesMax   uint64                 `protobuf:"varint,4,opt,name=frame_bytes_max,json=frameBytesMax,proto3" json:"frame_bytes_max,omitempty"`
 	BlobBytesMax    uint64                 `protobuf:"varint,5,opt,name=blob_bytes_max,json=blobBytesMax,proto3" json:"blob_bytes_max,omitempty"`
+	JournalBytesMax *uint64                `protobuf:"varint,6,opt,name=journal_bytes_max,json=journalBytesMax,proto3,oneof" json:"journal_bytes_max,omitempty"`
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -1083,6 +1100,13 @@ func (x *WorkerLimits) GetBlobBytesMax() uint64 {
 	return 0
 }
 
+func (x *WorkerLimits) GetJournalBytesMax() uint64 {
+	if x != nil && x.JournalBytesMax != nil {
+		return *x.JournalBytesMax
+	}
+	return 0
+}
+
 type Assignment struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	LeaseToken    uint64                 `protobuf:"varint,1,opt,name=lease_token,json=leaseToken,proto3" json:"lease_token,omitempty"`
@@ -1106,6 +1130,7 @@ type Assignment struct {
 	Checkpoint    *Checkpoint            `protobuf:"bytes,22,opt,name=checkpoint,proto3" json:"checkpoint,omitempty"`
 	Snoozes       uint32                 `protobuf:"varint,23,opt,name=snoozes,proto3" json:"snoozes,omitempty"`
 	GroupId       string                 `protobuf:"bytes,18,opt,name=group_id,json=groupId,proto3" json:"group_id,omitempty"`
+	Journal       *Journal               `protobuf:"bytes,24,opt,name=journal,proto3,oneof" json:"journal,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1287,10 +1312,18 @@ func (x *Assignment) GetGroupId() string {
 	return ""
 }
 
+func (x *Assignment) GetJournal() *Journal {
+	if x != nil {
+		return x.Journal
+	}
+	return nil
+}
+
 type ListInputsRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	LeaseToken    uint64                 `protobuf:"varint,1,opt,name=lease_token,json=leaseToken,proto3" json:"lease_token,omitempty"`
 	PageToken     string                 `protobuf:"bytes,2,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
+	Step          *string                `protobuf:"bytes,3,opt,name=step,proto3,oneof" json:"step,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1335,6 +1368,13 @@ func (x *ListInputsRequest) GetLeaseToken() uint64 {
 func (x *ListInputsRequest) GetPageToken() string {
 	if x != nil {
 		return x.PageToken
+	}
+	return ""
+}
+
+func (x *ListInputsRequest) GetStep() string {
+	if x != nil && x.Step != nil {
+		return *x.Step
 	}
 	return ""
 }
@@ -1931,6 +1971,50 @@ func (x *AppendLogRequest) GetOffset() uint64 {
 	return 0
 }
 
+type Suspension struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Steps         []string               `protobuf:"bytes,1,rep,name=steps,proto3" json:"steps,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Suspension) Reset() {
+	*x = Suspension{}
+	mi := &file_gearmesh_sdk_worker_proto_msgTypes[24]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Suspension) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Suspension) ProtoMessage() {}
+
+func (x *Suspension) ProtoReflect() protoreflect.Message {
+	mi := &file_gearmesh_sdk_worker_proto_msgTypes[24]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Suspension.ProtoReflect.Descriptor instead.
+func (*Suspension) Descriptor() ([]byte, []int) {
+	return file_gearmesh_sdk_worker_proto_rawDescGZIP(), []int{24}
+}
+
+func (x *Suspension) GetSteps() []string {
+	if x != nil {
+		return x.Steps
+	}
+	return nil
+}
+
 var File_gearmesh_sdk_worker_proto protoreflect.FileDescriptor
 
 const file_gearmesh_sdk_worker_proto_rawDesc = "" +
@@ -1956,12 +2040,14 @@ const file_gearmesh_sdk_worker_proto_rawDesc = "" +
 	"sdkVersion\x123\n" +
 	"\x06resume\x18\x06 \x01(\v2\x1b.gearmesh.sdk.ResumeSessionR\x06resume\x12H\n" +
 	"\x12heartbeat_interval\x18\a \x01(\v2\x19.google.protobuf.DurationR\x11heartbeatInterval\x12\x1c\n" +
-	"\tephemeral\x18\b \x01(\bR\tephemeral\"\x82\x01\n" +
+	"\tephemeral\x18\b \x01(\bR\tephemeral\"\xa7\x01\n" +
 	"\x0eWorkerFunction\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12 \n" +
 	"\vconcurrency\x18\x02 \x01(\rR\vconcurrency\x12:\n" +
 	"\vrun_timeout\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\n" +
-	"runTimeout\"g\n" +
+	"runTimeout\x12\x19\n" +
+	"\x05steps\x18\x04 \x01(\bH\x00R\x05steps\x88\x01\x01B\b\n" +
+	"\x06_steps\"g\n" +
 	"\rResumeSession\x12\x1d\n" +
 	"\n" +
 	"session_id\x18\x01 \x01(\x04R\tsessionId\x12\x16\n" +
@@ -1976,7 +2062,7 @@ const file_gearmesh_sdk_worker_proto_rawDesc = "" +
 	"\vlease_token\x18\x01 \x01(\x04R\n" +
 	"leaseToken\x12\x14\n" +
 	"\x05first\x18\x02 \x01(\x04R\x05first\x12\x16\n" +
-	"\x06chunks\x18\x03 \x03(\fR\x06chunks\"\xda\x04\n" +
+	"\x06chunks\x18\x03 \x03(\fR\x06chunks\"\xa8\x05\n" +
 	"\n" +
 	"JobOutcome\x12\x1f\n" +
 	"\vlease_token\x18\x01 \x01(\x04R\n" +
@@ -1998,9 +2084,13 @@ const file_gearmesh_sdk_worker_proto_rawDesc = "" +
 	"\tpause_key\x18\f \x01(\v2\x19.google.protobuf.DurationR\bpauseKey\x12\x17\n" +
 	"\x04cost\x18\r \x01(\rH\x00R\x04cost\x88\x01\x01\x12?\n" +
 	"\vpause_limit\x18\x0e \x01(\v2\x19.google.protobuf.DurationH\x01R\n" +
-	"pauseLimit\x88\x01\x01B\a\n" +
+	"pauseLimit\x88\x01\x01\x12=\n" +
+	"\n" +
+	"suspension\x18\x0f \x01(\v2\x18.gearmesh.sdk.SuspensionH\x02R\n" +
+	"suspension\x88\x01\x01B\a\n" +
 	"\x05_costB\x0e\n" +
-	"\f_pause_limit\"N\n" +
+	"\f_pause_limitB\r\n" +
+	"\v_suspension\"N\n" +
 	"\x10FunctionsChanged\x12:\n" +
 	"\tfunctions\x18\x01 \x03(\v2\x1c.gearmesh.sdk.WorkerFunctionR\tfunctions\"!\n" +
 	"\aGoodbye\x12\x16\n" +
@@ -2025,14 +2115,16 @@ const file_gearmesh_sdk_worker_proto_rawDesc = "" +
 	"\rsession_grace\x18\x06 \x01(\v2\x19.google.protobuf.DurationR\fsessionGrace\x122\n" +
 	"\x06limits\x18\a \x01(\v2\x1a.gearmesh.sdk.WorkerLimitsR\x06limits\x12;\n" +
 	"\vserver_time\x18\b \x01(\v2\x1a.google.protobuf.TimestampR\n" +
-	"serverTime\"\xce\x01\n" +
+	"serverTime\"\x95\x02\n" +
 	"\fWorkerLimits\x12*\n" +
 	"\x11payload_bytes_max\x18\x01 \x01(\x04R\x0fpayloadBytesMax\x12\x1f\n" +
 	"\vcredits_max\x18\x02 \x01(\x04R\n" +
 	"creditsMax\x12#\n" +
 	"\rfunctions_max\x18\x03 \x01(\x04R\ffunctionsMax\x12&\n" +
 	"\x0fframe_bytes_max\x18\x04 \x01(\x04R\rframeBytesMax\x12$\n" +
-	"\x0eblob_bytes_max\x18\x05 \x01(\x04R\fblobBytesMax\"\xf5\x06\n" +
+	"\x0eblob_bytes_max\x18\x05 \x01(\x04R\fblobBytesMax\x12/\n" +
+	"\x11journal_bytes_max\x18\x06 \x01(\x04H\x00R\x0fjournalBytesMax\x88\x01\x01B\x14\n" +
+	"\x12_journal_bytes_max\"\xb7\a\n" +
 	"\n" +
 	"Assignment\x12\x1f\n" +
 	"\vlease_token\x18\x01 \x01(\x04R\n" +
@@ -2063,15 +2155,20 @@ const file_gearmesh_sdk_worker_proto_rawDesc = "" +
 	"checkpoint\x18\x16 \x01(\v2\x18.gearmesh.sdk.CheckpointR\n" +
 	"checkpoint\x12\x18\n" +
 	"\asnoozes\x18\x17 \x01(\rR\asnoozes\x12\x19\n" +
-	"\bgroup_id\x18\x12 \x01(\tR\agroupId\x1a;\n" +
+	"\bgroup_id\x18\x12 \x01(\tR\agroupId\x124\n" +
+	"\ajournal\x18\x18 \x01(\v2\x15.gearmesh.sdk.JournalH\x00R\ajournal\x88\x01\x01\x1a;\n" +
 	"\rMetadataEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"S\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\n" +
+	"\n" +
+	"\b_journal\"u\n" +
 	"\x11ListInputsRequest\x12\x1f\n" +
 	"\vlease_token\x18\x01 \x01(\x04R\n" +
 	"leaseToken\x12\x1d\n" +
 	"\n" +
-	"page_token\x18\x02 \x01(\tR\tpageToken\"i\n" +
+	"page_token\x18\x02 \x01(\tR\tpageToken\x12\x17\n" +
+	"\x04step\x18\x03 \x01(\tH\x00R\x04step\x88\x01\x01B\a\n" +
+	"\x05_step\"i\n" +
 	"\x12ListInputsResponse\x12+\n" +
 	"\x06inputs\x18\x01 \x03(\v2\x13.gearmesh.sdk.InputR\x06inputs\x12&\n" +
 	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\xaa\x03\n" +
@@ -2122,7 +2219,10 @@ const file_gearmesh_sdk_worker_proto_rawDesc = "" +
 	"leaseToken\x12\x12\n" +
 	"\x04text\x18\x02 \x01(\tR\x04text\x12\x1b\n" +
 	"\x06offset\x18\x03 \x01(\x04H\x00R\x06offset\x88\x01\x01B\t\n" +
-	"\a_offset*\x90\x01\n" +
+	"\a_offset\"\"\n" +
+	"\n" +
+	"Suspension\x12\x14\n" +
+	"\x05steps\x18\x01 \x03(\tR\x05steps*\x90\x01\n" +
 	"\vOutcomeKind\x12\x1c\n" +
 	"\x18OUTCOME_KIND_UNSPECIFIED\x10\x00\x12\x19\n" +
 	"\x15OUTCOME_KIND_COMPLETE\x10\x01\x12\x15\n" +
@@ -2156,7 +2256,7 @@ func file_gearmesh_sdk_worker_proto_rawDescGZIP() []byte {
 }
 
 var file_gearmesh_sdk_worker_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_gearmesh_sdk_worker_proto_msgTypes = make([]protoimpl.MessageInfo, 26)
+var file_gearmesh_sdk_worker_proto_msgTypes = make([]protoimpl.MessageInfo, 27)
 var file_gearmesh_sdk_worker_proto_goTypes = []any{
 	(OutcomeKind)(0),               // 0: gearmesh.sdk.OutcomeKind
 	(LeaseLostReason)(0),           // 1: gearmesh.sdk.LeaseLostReason
@@ -2184,17 +2284,19 @@ var file_gearmesh_sdk_worker_proto_goTypes = []any{
 	(*SaveCheckpointRequest)(nil),  // 23: gearmesh.sdk.SaveCheckpointRequest
 	(*SaveCheckpointResponse)(nil), // 24: gearmesh.sdk.SaveCheckpointResponse
 	(*AppendLogRequest)(nil),       // 25: gearmesh.sdk.AppendLogRequest
-	nil,                            // 26: gearmesh.sdk.Assignment.MetadataEntry
-	nil,                            // 27: gearmesh.sdk.Input.MetadataEntry
-	(*durationpb.Duration)(nil),    // 28: google.protobuf.Duration
-	(*Progress)(nil),               // 29: gearmesh.sdk.Progress
-	(*JobError)(nil),               // 30: gearmesh.sdk.JobError
-	(*Blob)(nil),                   // 31: gearmesh.sdk.Blob
-	(*timestamppb.Timestamp)(nil),  // 32: google.protobuf.Timestamp
-	(Priority)(0),                  // 33: gearmesh.sdk.Priority
-	(*Checkpoint)(nil),             // 34: gearmesh.sdk.Checkpoint
-	(JobState)(0),                  // 35: gearmesh.sdk.JobState
-	(*Status)(nil),                 // 36: gearmesh.sdk.Status
+	(*Suspension)(nil),             // 26: gearmesh.sdk.Suspension
+	nil,                            // 27: gearmesh.sdk.Assignment.MetadataEntry
+	nil,                            // 28: gearmesh.sdk.Input.MetadataEntry
+	(*durationpb.Duration)(nil),    // 29: google.protobuf.Duration
+	(*Progress)(nil),               // 30: gearmesh.sdk.Progress
+	(*JobError)(nil),               // 31: gearmesh.sdk.JobError
+	(*Blob)(nil),                   // 32: gearmesh.sdk.Blob
+	(*timestamppb.Timestamp)(nil),  // 33: google.protobuf.Timestamp
+	(Priority)(0),                  // 34: gearmesh.sdk.Priority
+	(*Checkpoint)(nil),             // 35: gearmesh.sdk.Checkpoint
+	(*Journal)(nil),                // 36: gearmesh.sdk.Journal
+	(JobState)(0),                  // 37: gearmesh.sdk.JobState
+	(*Status)(nil),                 // 38: gearmesh.sdk.Status
 }
 var file_gearmesh_sdk_worker_proto_depIdxs = []int32{
 	3,  // 0: gearmesh.sdk.WorkFrame.hello:type_name -> gearmesh.sdk.WorkerHello
@@ -2206,54 +2308,56 @@ var file_gearmesh_sdk_worker_proto_depIdxs = []int32{
 	25, // 6: gearmesh.sdk.WorkFrame.logs:type_name -> gearmesh.sdk.AppendLogRequest
 	4,  // 7: gearmesh.sdk.WorkerHello.functions:type_name -> gearmesh.sdk.WorkerFunction
 	5,  // 8: gearmesh.sdk.WorkerHello.resume:type_name -> gearmesh.sdk.ResumeSession
-	28, // 9: gearmesh.sdk.WorkerHello.heartbeat_interval:type_name -> google.protobuf.Duration
-	28, // 10: gearmesh.sdk.WorkerFunction.run_timeout:type_name -> google.protobuf.Duration
-	29, // 11: gearmesh.sdk.LeaseProgress.progress:type_name -> gearmesh.sdk.Progress
+	29, // 9: gearmesh.sdk.WorkerHello.heartbeat_interval:type_name -> google.protobuf.Duration
+	29, // 10: gearmesh.sdk.WorkerFunction.run_timeout:type_name -> google.protobuf.Duration
+	30, // 11: gearmesh.sdk.LeaseProgress.progress:type_name -> gearmesh.sdk.Progress
 	0,  // 12: gearmesh.sdk.JobOutcome.kind:type_name -> gearmesh.sdk.OutcomeKind
-	30, // 13: gearmesh.sdk.JobOutcome.error:type_name -> gearmesh.sdk.JobError
-	28, // 14: gearmesh.sdk.JobOutcome.retry_after:type_name -> google.protobuf.Duration
-	31, // 15: gearmesh.sdk.JobOutcome.result_blob:type_name -> gearmesh.sdk.Blob
-	28, // 16: gearmesh.sdk.JobOutcome.pause_key:type_name -> google.protobuf.Duration
-	28, // 17: gearmesh.sdk.JobOutcome.pause_limit:type_name -> google.protobuf.Duration
-	4,  // 18: gearmesh.sdk.FunctionsChanged.functions:type_name -> gearmesh.sdk.WorkerFunction
-	12, // 19: gearmesh.sdk.ServeFrame.welcome:type_name -> gearmesh.sdk.Welcome
-	14, // 20: gearmesh.sdk.ServeFrame.assignments:type_name -> gearmesh.sdk.Assignment
-	18, // 21: gearmesh.sdk.ServeFrame.outcome_results:type_name -> gearmesh.sdk.OutcomeResult
-	19, // 22: gearmesh.sdk.ServeFrame.leases_lost:type_name -> gearmesh.sdk.LeaseLost
-	20, // 23: gearmesh.sdk.ServeFrame.cancels:type_name -> gearmesh.sdk.CancelRequest
-	21, // 24: gearmesh.sdk.ServeFrame.drain:type_name -> gearmesh.sdk.Drain
-	22, // 25: gearmesh.sdk.ServeFrame.redirect:type_name -> gearmesh.sdk.Redirect
-	28, // 26: gearmesh.sdk.Welcome.heartbeat_interval:type_name -> google.protobuf.Duration
-	28, // 27: gearmesh.sdk.Welcome.session_grace:type_name -> google.protobuf.Duration
-	13, // 28: gearmesh.sdk.Welcome.limits:type_name -> gearmesh.sdk.WorkerLimits
-	32, // 29: gearmesh.sdk.Welcome.server_time:type_name -> google.protobuf.Timestamp
-	26, // 30: gearmesh.sdk.Assignment.metadata:type_name -> gearmesh.sdk.Assignment.MetadataEntry
-	32, // 31: gearmesh.sdk.Assignment.deadline:type_name -> google.protobuf.Timestamp
-	33, // 32: gearmesh.sdk.Assignment.priority:type_name -> gearmesh.sdk.Priority
-	32, // 33: gearmesh.sdk.Assignment.created_at:type_name -> google.protobuf.Timestamp
-	31, // 34: gearmesh.sdk.Assignment.payload_blob:type_name -> gearmesh.sdk.Blob
-	32, // 35: gearmesh.sdk.Assignment.nominal_at:type_name -> google.protobuf.Timestamp
-	34, // 36: gearmesh.sdk.Assignment.checkpoint:type_name -> gearmesh.sdk.Checkpoint
-	17, // 37: gearmesh.sdk.ListInputsResponse.inputs:type_name -> gearmesh.sdk.Input
-	35, // 38: gearmesh.sdk.Input.state:type_name -> gearmesh.sdk.JobState
-	27, // 39: gearmesh.sdk.Input.metadata:type_name -> gearmesh.sdk.Input.MetadataEntry
-	31, // 40: gearmesh.sdk.Input.result_blob:type_name -> gearmesh.sdk.Blob
-	30, // 41: gearmesh.sdk.Input.error:type_name -> gearmesh.sdk.JobError
-	36, // 42: gearmesh.sdk.OutcomeResult.error:type_name -> gearmesh.sdk.Status
-	1,  // 43: gearmesh.sdk.LeaseLost.reason:type_name -> gearmesh.sdk.LeaseLostReason
-	28, // 44: gearmesh.sdk.CancelRequest.grace:type_name -> google.protobuf.Duration
-	34, // 45: gearmesh.sdk.SaveCheckpointRequest.checkpoint:type_name -> gearmesh.sdk.Checkpoint
-	2,  // 46: gearmesh.sdk.WorkerService.Work:input_type -> gearmesh.sdk.WorkFrame
-	23, // 47: gearmesh.sdk.WorkerService.SaveCheckpoint:input_type -> gearmesh.sdk.SaveCheckpointRequest
-	15, // 48: gearmesh.sdk.WorkerService.ListInputs:input_type -> gearmesh.sdk.ListInputsRequest
-	11, // 49: gearmesh.sdk.WorkerService.Work:output_type -> gearmesh.sdk.ServeFrame
-	24, // 50: gearmesh.sdk.WorkerService.SaveCheckpoint:output_type -> gearmesh.sdk.SaveCheckpointResponse
-	16, // 51: gearmesh.sdk.WorkerService.ListInputs:output_type -> gearmesh.sdk.ListInputsResponse
-	49, // [49:52] is the sub-list for method output_type
-	46, // [46:49] is the sub-list for method input_type
-	46, // [46:46] is the sub-list for extension type_name
-	46, // [46:46] is the sub-list for extension extendee
-	0,  // [0:46] is the sub-list for field type_name
+	31, // 13: gearmesh.sdk.JobOutcome.error:type_name -> gearmesh.sdk.JobError
+	29, // 14: gearmesh.sdk.JobOutcome.retry_after:type_name -> google.protobuf.Duration
+	32, // 15: gearmesh.sdk.JobOutcome.result_blob:type_name -> gearmesh.sdk.Blob
+	29, // 16: gearmesh.sdk.JobOutcome.pause_key:type_name -> google.protobuf.Duration
+	29, // 17: gearmesh.sdk.JobOutcome.pause_limit:type_name -> google.protobuf.Duration
+	26, // 18: gearmesh.sdk.JobOutcome.suspension:type_name -> gearmesh.sdk.Suspension
+	4,  // 19: gearmesh.sdk.FunctionsChanged.functions:type_name -> gearmesh.sdk.WorkerFunction
+	12, // 20: gearmesh.sdk.ServeFrame.welcome:type_name -> gearmesh.sdk.Welcome
+	14, // 21: gearmesh.sdk.ServeFrame.assignments:type_name -> gearmesh.sdk.Assignment
+	18, // 22: gearmesh.sdk.ServeFrame.outcome_results:type_name -> gearmesh.sdk.OutcomeResult
+	19, // 23: gearmesh.sdk.ServeFrame.leases_lost:type_name -> gearmesh.sdk.LeaseLost
+	20, // 24: gearmesh.sdk.ServeFrame.cancels:type_name -> gearmesh.sdk.CancelRequest
+	21, // 25: gearmesh.sdk.ServeFrame.drain:type_name -> gearmesh.sdk.Drain
+	22, // 26: gearmesh.sdk.ServeFrame.redirect:type_name -> gearmesh.sdk.Redirect
+	29, // 27: gearmesh.sdk.Welcome.heartbeat_interval:type_name -> google.protobuf.Duration
+	29, // 28: gearmesh.sdk.Welcome.session_grace:type_name -> google.protobuf.Duration
+	13, // 29: gearmesh.sdk.Welcome.limits:type_name -> gearmesh.sdk.WorkerLimits
+	33, // 30: gearmesh.sdk.Welcome.server_time:type_name -> google.protobuf.Timestamp
+	27, // 31: gearmesh.sdk.Assignment.metadata:type_name -> gearmesh.sdk.Assignment.MetadataEntry
+	33, // 32: gearmesh.sdk.Assignment.deadline:type_name -> google.protobuf.Timestamp
+	34, // 33: gearmesh.sdk.Assignment.priority:type_name -> gearmesh.sdk.Priority
+	33, // 34: gearmesh.sdk.Assignment.created_at:type_name -> google.protobuf.Timestamp
+	32, // 35: gearmesh.sdk.Assignment.payload_blob:type_name -> gearmesh.sdk.Blob
+	33, // 36: gearmesh.sdk.Assignment.nominal_at:type_name -> google.protobuf.Timestamp
+	35, // 37: gearmesh.sdk.Assignment.checkpoint:type_name -> gearmesh.sdk.Checkpoint
+	36, // 38: gearmesh.sdk.Assignment.journal:type_name -> gearmesh.sdk.Journal
+	17, // 39: gearmesh.sdk.ListInputsResponse.inputs:type_name -> gearmesh.sdk.Input
+	37, // 40: gearmesh.sdk.Input.state:type_name -> gearmesh.sdk.JobState
+	28, // 41: gearmesh.sdk.Input.metadata:type_name -> gearmesh.sdk.Input.MetadataEntry
+	32, // 42: gearmesh.sdk.Input.result_blob:type_name -> gearmesh.sdk.Blob
+	31, // 43: gearmesh.sdk.Input.error:type_name -> gearmesh.sdk.JobError
+	38, // 44: gearmesh.sdk.OutcomeResult.error:type_name -> gearmesh.sdk.Status
+	1,  // 45: gearmesh.sdk.LeaseLost.reason:type_name -> gearmesh.sdk.LeaseLostReason
+	29, // 46: gearmesh.sdk.CancelRequest.grace:type_name -> google.protobuf.Duration
+	35, // 47: gearmesh.sdk.SaveCheckpointRequest.checkpoint:type_name -> gearmesh.sdk.Checkpoint
+	2,  // 48: gearmesh.sdk.WorkerService.Work:input_type -> gearmesh.sdk.WorkFrame
+	23, // 49: gearmesh.sdk.WorkerService.SaveCheckpoint:input_type -> gearmesh.sdk.SaveCheckpointRequest
+	15, // 50: gearmesh.sdk.WorkerService.ListInputs:input_type -> gearmesh.sdk.ListInputsRequest
+	11, // 51: gearmesh.sdk.WorkerService.Work:output_type -> gearmesh.sdk.ServeFrame
+	24, // 52: gearmesh.sdk.WorkerService.SaveCheckpoint:output_type -> gearmesh.sdk.SaveCheckpointResponse
+	16, // 53: gearmesh.sdk.WorkerService.ListInputs:output_type -> gearmesh.sdk.ListInputsResponse
+	51, // [51:54] is the sub-list for method output_type
+	48, // [48:51] is the sub-list for method input_type
+	48, // [48:48] is the sub-list for extension type_name
+	48, // [48:48] is the sub-list for extension extendee
+	0,  // [0:48] is the sub-list for field type_name
 }
 
 func init() { file_gearmesh_sdk_worker_proto_init() }
@@ -2263,7 +2367,11 @@ func file_gearmesh_sdk_worker_proto_init() {
 	}
 	file_gearmesh_sdk_common_proto_init()
 	file_gearmesh_sdk_status_proto_init()
+	file_gearmesh_sdk_worker_proto_msgTypes[2].OneofWrappers = []any{}
 	file_gearmesh_sdk_worker_proto_msgTypes[6].OneofWrappers = []any{}
+	file_gearmesh_sdk_worker_proto_msgTypes[11].OneofWrappers = []any{}
+	file_gearmesh_sdk_worker_proto_msgTypes[12].OneofWrappers = []any{}
+	file_gearmesh_sdk_worker_proto_msgTypes[13].OneofWrappers = []any{}
 	file_gearmesh_sdk_worker_proto_msgTypes[23].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -2271,7 +2379,7 @@ func file_gearmesh_sdk_worker_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_gearmesh_sdk_worker_proto_rawDesc), len(file_gearmesh_sdk_worker_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   26,
+			NumMessages:   27,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -1,6 +1,6 @@
 import type { QueueDefaults } from '../../../../proto/gen/gearmesh/v1/queue.js';
 import type { Complete } from '../../../base/fields.js';
-import { fromQueue } from '../../../client/jobs/convert.js';
+import { fromQueue } from '../../../client/jobs/queue-convert.js';
 import { defaultsJson } from '../../../client/json-shapes.js';
 import { toQueue } from '../../grpc/convert.js';
 import { setQueueDefaults } from '../../grpc/queue-defaults.js';

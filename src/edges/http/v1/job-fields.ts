@@ -103,7 +103,7 @@ type Reshaped =
   | 'payload'
   | 'payloadBlob'
   | 'contentType';
-type LeftOut = 'namespace' | 'priority' | 'uniqueKey' | 'maxAttempts' | 'createdWall';
+type LeftOut = 'journal' | 'namespace' | 'priority' | 'uniqueKey' | 'maxAttempts' | 'createdWall';
 
 export function assignmentHeaders({ job, token, attempt, deadlineWall }: Assignment): Headers {
   const meta = job.metadata.map((pair) => pair.map(encodeURIComponent).join('=')).join('&');

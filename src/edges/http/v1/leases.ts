@@ -47,7 +47,7 @@ function readLeaseRequest(call: Call): LeaseRequest {
   const request = {
     namespace,
     worker: options.name('worker', options.read('worker') ?? `http@${exchange.request.socket.remoteAddress}`),
-    functions: checkFunctions(options, 'function', wanted, api.settings()),
+    functions: checkFunctions(options, 'function', wanted, api),
     maxJobs: 1,
     bytesMax: LEASE_BYTES_DEFAULT,
     durationMs: readLeaseMs(call),

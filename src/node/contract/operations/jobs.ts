@@ -1,7 +1,7 @@
 import type { Command, FieldsOf } from '../../../state/commands/declare.js';
 import { acknowledgeJob, cancel, deleteJob, retry } from '../../../state/commands/jobs.js';
 import { appendLog, saveCheckpoint } from '../../../state/commands/reports.js';
-import { OTHER_REVISION, RESERVED_AHEAD, updateJob } from '../../../state/commands/update-job.js';
+import { HAS_STEPS, OTHER_REVISION, RESERVED_AHEAD, updateJob } from '../../../state/commands/update-job.js';
 import { GearmeshError } from '../../../state/errors.js';
 import type { CommandResult } from '../../../state/types.js';
 import type { ById, Operation, Plan } from './operation.js';
@@ -54,7 +54,9 @@ export type JobUpdate = FieldsOf<typeof updateJob>;
 const notUpdated: WrongState = ({ value }) =>
   value === OTHER_REVISION
     ? 'has changed since it was read: read it again'
-    : 'cannot be changed: it must be scheduled or queued, and no worker may have reserved it; to correct a failed job, pause its queue or key, retry the job, update it, and resume';
+    : value === HAS_STEPS
+      ? 'cannot get a new payload, because it has recorded steps'
+      : 'cannot be changed: it must be scheduled or queued, and no worker may have reserved it; to correct a failed job, pause its queue or key, retry the job, update it, and resume';
 
 function planUpdate(update: JobUpdate): Plan<unknown> {
   const { namespace, id } = update;

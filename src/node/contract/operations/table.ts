@@ -8,9 +8,11 @@ import { QUEUE_OPERATIONS } from './queues.js';
 import { SCHEDULE_OPERATIONS } from './schedules.js';
 import { SETTING_OPERATIONS } from './settings.js';
 import { SHARED_LIMIT_OPERATIONS } from './shared-limits.js';
+import { STEP_OPERATIONS } from './steps.js';
 
 const ROWS = {
   ...JOB_OPERATIONS,
+  ...STEP_OPERATIONS,
   ...GROUP_OPERATIONS,
   ...QUEUE_OPERATIONS,
   ...SHARED_LIMIT_OPERATIONS,

@@ -64,6 +64,8 @@ const NOT_RETRIED = [
   'SetQueueLimits',
   'SetQueueFlow',
   'SetKeyLimits',
+  'SignalJob',
+  'RecordSteps',
   'SetSharedLimit',
   'DeleteSharedLimit',
   'DropQueue',

@@ -76,6 +76,22 @@ class ConditionState(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     CONDITION_STATE_OPEN: _ClassVar[ConditionState]
     CONDITION_STATE_MET: _ClassVar[ConditionState]
     CONDITION_STATE_UNMET: _ClassVar[ConditionState]
+
+class EntryKind(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+    __slots__ = ()
+    ENTRY_KIND_UNSPECIFIED: _ClassVar[EntryKind]
+    ENTRY_KIND_RUN: _ClassVar[EntryKind]
+    ENTRY_KIND_SLEEP: _ClassVar[EntryKind]
+    ENTRY_KIND_WAIT: _ClassVar[EntryKind]
+    ENTRY_KIND_CALL: _ClassVar[EntryKind]
+    ENTRY_KIND_SIGNAL: _ClassVar[EntryKind]
+
+class EntryState(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+    __slots__ = ()
+    ENTRY_STATE_UNSPECIFIED: _ClassVar[EntryState]
+    ENTRY_STATE_OPEN: _ClassVar[EntryState]
+    ENTRY_STATE_WAITING: _ClassVar[EntryState]
+    ENTRY_STATE_ENDED: _ClassVar[EntryState]
 PRIORITY_UNSPECIFIED: Priority
 PRIORITY_HIGH: Priority
 PRIORITY_NORMAL: Priority
@@ -118,6 +134,16 @@ CONDITION_STATE_UNSPECIFIED: ConditionState
 CONDITION_STATE_OPEN: ConditionState
 CONDITION_STATE_MET: ConditionState
 CONDITION_STATE_UNMET: ConditionState
+ENTRY_KIND_UNSPECIFIED: EntryKind
+ENTRY_KIND_RUN: EntryKind
+ENTRY_KIND_SLEEP: EntryKind
+ENTRY_KIND_WAIT: EntryKind
+ENTRY_KIND_CALL: EntryKind
+ENTRY_KIND_SIGNAL: EntryKind
+ENTRY_STATE_UNSPECIFIED: EntryState
+ENTRY_STATE_OPEN: EntryState
+ENTRY_STATE_WAITING: EntryState
+ENTRY_STATE_ENDED: EntryState
 
 class Blob(_message.Message):
     __slots__ = ("id", "size", "sha256")
@@ -234,7 +260,7 @@ class After(_message.Message):
     def __init__(self, job_id: _Optional[str] = ..., group_id: _Optional[str] = ..., on: _Optional[_Union[On, str]] = ..., state: _Optional[_Union[ConditionState, str]] = ...) -> None: ...
 
 class Job(_message.Message):
-    __slots__ = ("id", "namespace", "function", "state", "priority", "payload", "payload_size", "content_type", "metadata", "traceparent", "unique_key", "foreground", "retry", "run_timeout", "start_deadline", "result_retention", "attempt", "attempts", "lease_token", "created_at", "due_at", "started_at", "finished_at", "progress", "cancel_requested", "cancel_reason", "result", "result_size", "result_content_type", "error", "data_count", "gearman_handle", "revision", "payload_blob", "result_blob", "key", "schedule_id", "nominal_at", "held", "place", "error_signature", "earlier_attempts", "log", "checkpoint", "snoozes", "unacknowledged", "after", "group_id", "at_most_once")
+    __slots__ = ("id", "namespace", "function", "state", "priority", "payload", "payload_size", "content_type", "metadata", "traceparent", "unique_key", "foreground", "retry", "run_timeout", "start_deadline", "result_retention", "attempt", "attempts", "lease_token", "created_at", "due_at", "started_at", "finished_at", "progress", "cancel_requested", "cancel_reason", "result", "result_size", "result_content_type", "error", "data_count", "gearman_handle", "revision", "payload_blob", "result_blob", "key", "schedule_id", "nominal_at", "held", "place", "error_signature", "earlier_attempts", "log", "checkpoint", "snoozes", "unacknowledged", "after", "group_id", "at_most_once", "journal")
     class MetadataEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -291,6 +317,7 @@ class Job(_message.Message):
     AFTER_FIELD_NUMBER: _ClassVar[int]
     GROUP_ID_FIELD_NUMBER: _ClassVar[int]
     AT_MOST_ONCE_FIELD_NUMBER: _ClassVar[int]
+    JOURNAL_FIELD_NUMBER: _ClassVar[int]
     id: str
     namespace: str
     function: str
@@ -340,4 +367,39 @@ class Job(_message.Message):
     after: _containers.RepeatedCompositeFieldContainer[After]
     group_id: str
     at_most_once: bool
-    def __init__(self, id: _Optional[str] = ..., namespace: _Optional[str] = ..., function: _Optional[str] = ..., state: _Optional[_Union[JobState, str]] = ..., priority: _Optional[_Union[Priority, str]] = ..., payload: _Optional[bytes] = ..., payload_size: _Optional[int] = ..., content_type: _Optional[str] = ..., metadata: _Optional[_Mapping[str, str]] = ..., traceparent: _Optional[str] = ..., unique_key: _Optional[str] = ..., foreground: bool = ..., retry: _Optional[_Union[RetryPolicy, _Mapping]] = ..., run_timeout: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., start_deadline: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., result_retention: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., attempt: _Optional[int] = ..., attempts: _Optional[_Iterable[_Union[Attempt, _Mapping]]] = ..., lease_token: _Optional[int] = ..., created_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., due_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., started_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., finished_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., progress: _Optional[_Union[Progress, _Mapping]] = ..., cancel_requested: bool = ..., cancel_reason: _Optional[str] = ..., result: _Optional[bytes] = ..., result_size: _Optional[int] = ..., result_content_type: _Optional[str] = ..., error: _Optional[_Union[JobError, _Mapping]] = ..., data_count: _Optional[int] = ..., gearman_handle: _Optional[str] = ..., revision: _Optional[str] = ..., payload_blob: _Optional[_Union[Blob, _Mapping]] = ..., result_blob: _Optional[_Union[Blob, _Mapping]] = ..., key: _Optional[str] = ..., schedule_id: _Optional[str] = ..., nominal_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., held: _Optional[_Union[Held, _Mapping]] = ..., place: _Optional[_Union[PlaceInLine, _Mapping]] = ..., error_signature: _Optional[str] = ..., earlier_attempts: _Optional[_Iterable[_Union[Attempt, _Mapping]]] = ..., log: _Optional[str] = ..., checkpoint: _Optional[_Union[Checkpoint, _Mapping]] = ..., snoozes: _Optional[int] = ..., unacknowledged: bool = ..., after: _Optional[_Iterable[_Union[After, _Mapping]]] = ..., group_id: _Optional[str] = ..., at_most_once: bool = ...) -> None: ...
+    journal: Journal
+    def __init__(self, id: _Optional[str] = ..., namespace: _Optional[str] = ..., function: _Optional[str] = ..., state: _Optional[_Union[JobState, str]] = ..., priority: _Optional[_Union[Priority, str]] = ..., payload: _Optional[bytes] = ..., payload_size: _Optional[int] = ..., content_type: _Optional[str] = ..., metadata: _Optional[_Mapping[str, str]] = ..., traceparent: _Optional[str] = ..., unique_key: _Optional[str] = ..., foreground: bool = ..., retry: _Optional[_Union[RetryPolicy, _Mapping]] = ..., run_timeout: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., start_deadline: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., result_retention: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., attempt: _Optional[int] = ..., attempts: _Optional[_Iterable[_Union[Attempt, _Mapping]]] = ..., lease_token: _Optional[int] = ..., created_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., due_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., started_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., finished_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., progress: _Optional[_Union[Progress, _Mapping]] = ..., cancel_requested: bool = ..., cancel_reason: _Optional[str] = ..., result: _Optional[bytes] = ..., result_size: _Optional[int] = ..., result_content_type: _Optional[str] = ..., error: _Optional[_Union[JobError, _Mapping]] = ..., data_count: _Optional[int] = ..., gearman_handle: _Optional[str] = ..., revision: _Optional[str] = ..., payload_blob: _Optional[_Union[Blob, _Mapping]] = ..., result_blob: _Optional[_Union[Blob, _Mapping]] = ..., key: _Optional[str] = ..., schedule_id: _Optional[str] = ..., nominal_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., held: _Optional[_Union[Held, _Mapping]] = ..., place: _Optional[_Union[PlaceInLine, _Mapping]] = ..., error_signature: _Optional[str] = ..., earlier_attempts: _Optional[_Iterable[_Union[Attempt, _Mapping]]] = ..., log: _Optional[str] = ..., checkpoint: _Optional[_Union[Checkpoint, _Mapping]] = ..., snoozes: _Optional[int] = ..., unacknowledged: bool = ..., after: _Optional[_Iterable[_Union[After, _Mapping]]] = ..., group_id: _Optional[str] = ..., at_most_once: bool = ..., journal: _Optional[_Union[Journal, _Mapping]] = ...) -> None: ...
+
+class Journal(_message.Message):
+    __slots__ = ("entries",)
+    ENTRIES_FIELD_NUMBER: _ClassVar[int]
+    entries: _containers.RepeatedCompositeFieldContainer[JournalEntry]
+    def __init__(self, entries: _Optional[_Iterable[_Union[JournalEntry, _Mapping]]] = ...) -> None: ...
+
+class JournalEntry(_message.Message):
+    __slots__ = ("kind", "name", "state", "value", "error_code", "error_message", "signals", "signal", "group_id", "started_at", "due_at", "ended_at")
+    KIND_FIELD_NUMBER: _ClassVar[int]
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    STATE_FIELD_NUMBER: _ClassVar[int]
+    VALUE_FIELD_NUMBER: _ClassVar[int]
+    ERROR_CODE_FIELD_NUMBER: _ClassVar[int]
+    ERROR_MESSAGE_FIELD_NUMBER: _ClassVar[int]
+    SIGNALS_FIELD_NUMBER: _ClassVar[int]
+    SIGNAL_FIELD_NUMBER: _ClassVar[int]
+    GROUP_ID_FIELD_NUMBER: _ClassVar[int]
+    STARTED_AT_FIELD_NUMBER: _ClassVar[int]
+    DUE_AT_FIELD_NUMBER: _ClassVar[int]
+    ENDED_AT_FIELD_NUMBER: _ClassVar[int]
+    kind: EntryKind
+    name: str
+    state: EntryState
+    value: bytes
+    error_code: str
+    error_message: str
+    signals: _containers.RepeatedScalarFieldContainer[str]
+    signal: str
+    group_id: str
+    started_at: _timestamp_pb2.Timestamp
+    due_at: _timestamp_pb2.Timestamp
+    ended_at: _timestamp_pb2.Timestamp
+    def __init__(self, kind: _Optional[_Union[EntryKind, str]] = ..., name: _Optional[str] = ..., state: _Optional[_Union[EntryState, str]] = ..., value: _Optional[bytes] = ..., error_code: _Optional[str] = ..., error_message: _Optional[str] = ..., signals: _Optional[_Iterable[str]] = ..., signal: _Optional[str] = ..., group_id: _Optional[str] = ..., started_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., due_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., ended_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ...) -> None: ...

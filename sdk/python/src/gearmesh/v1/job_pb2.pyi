@@ -539,3 +539,31 @@ class ChangeJobsResponse(_message.Message):
     as_of: str
     revision: str
     def __init__(self, changed: _Optional[int] = ..., skipped: _Optional[int] = ..., next_page_token: _Optional[str] = ..., as_of: _Optional[str] = ..., revision: _Optional[str] = ...) -> None: ...
+
+class SignalJobRequest(_message.Message):
+    __slots__ = ("namespace", "job_id", "function", "unique_key", "name", "value")
+    NAMESPACE_FIELD_NUMBER: _ClassVar[int]
+    JOB_ID_FIELD_NUMBER: _ClassVar[int]
+    FUNCTION_FIELD_NUMBER: _ClassVar[int]
+    UNIQUE_KEY_FIELD_NUMBER: _ClassVar[int]
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    VALUE_FIELD_NUMBER: _ClassVar[int]
+    namespace: str
+    job_id: str
+    function: str
+    unique_key: str
+    name: str
+    value: bytes
+    def __init__(self, namespace: _Optional[str] = ..., job_id: _Optional[str] = ..., function: _Optional[str] = ..., unique_key: _Optional[str] = ..., name: _Optional[str] = ..., value: _Optional[bytes] = ...) -> None: ...
+
+class SignalJobResponse(_message.Message):
+    __slots__ = ("job_id", "step", "duplicate", "revision")
+    JOB_ID_FIELD_NUMBER: _ClassVar[int]
+    STEP_FIELD_NUMBER: _ClassVar[int]
+    DUPLICATE_FIELD_NUMBER: _ClassVar[int]
+    REVISION_FIELD_NUMBER: _ClassVar[int]
+    job_id: str
+    step: str
+    duplicate: bool
+    revision: str
+    def __init__(self, job_id: _Optional[str] = ..., step: _Optional[str] = ..., duplicate: bool = ..., revision: _Optional[str] = ...) -> None: ...

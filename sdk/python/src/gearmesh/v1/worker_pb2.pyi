@@ -86,14 +86,16 @@ class WorkerHello(_message.Message):
     def __init__(self, namespace: _Optional[str] = ..., worker_name: _Optional[str] = ..., functions: _Optional[_Iterable[_Union[WorkerFunction, _Mapping]]] = ..., sdk_name: _Optional[str] = ..., sdk_version: _Optional[str] = ..., resume: _Optional[_Union[ResumeSession, _Mapping]] = ..., heartbeat_interval: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., ephemeral: bool = ...) -> None: ...
 
 class WorkerFunction(_message.Message):
-    __slots__ = ("name", "concurrency", "run_timeout")
+    __slots__ = ("name", "concurrency", "run_timeout", "steps")
     NAME_FIELD_NUMBER: _ClassVar[int]
     CONCURRENCY_FIELD_NUMBER: _ClassVar[int]
     RUN_TIMEOUT_FIELD_NUMBER: _ClassVar[int]
+    STEPS_FIELD_NUMBER: _ClassVar[int]
     name: str
     concurrency: int
     run_timeout: _duration_pb2.Duration
-    def __init__(self, name: _Optional[str] = ..., concurrency: _Optional[int] = ..., run_timeout: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ...) -> None: ...
+    steps: bool
+    def __init__(self, name: _Optional[str] = ..., concurrency: _Optional[int] = ..., run_timeout: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., steps: bool = ...) -> None: ...
 
 class ResumeSession(_message.Message):
     __slots__ = ("session_id", "secret", "held_tokens")
@@ -124,7 +126,7 @@ class LeaseData(_message.Message):
     def __init__(self, lease_token: _Optional[int] = ..., first: _Optional[int] = ..., chunks: _Optional[_Iterable[bytes]] = ...) -> None: ...
 
 class JobOutcome(_message.Message):
-    __slots__ = ("lease_token", "job_id", "kind", "result", "result_content_type", "error", "retryable", "retry_after", "reason", "data_count", "result_blob", "pause_key", "cost", "pause_limit")
+    __slots__ = ("lease_token", "job_id", "kind", "result", "result_content_type", "error", "retryable", "retry_after", "reason", "data_count", "result_blob", "pause_key", "cost", "pause_limit", "suspension")
     LEASE_TOKEN_FIELD_NUMBER: _ClassVar[int]
     JOB_ID_FIELD_NUMBER: _ClassVar[int]
     KIND_FIELD_NUMBER: _ClassVar[int]
@@ -139,6 +141,7 @@ class JobOutcome(_message.Message):
     PAUSE_KEY_FIELD_NUMBER: _ClassVar[int]
     COST_FIELD_NUMBER: _ClassVar[int]
     PAUSE_LIMIT_FIELD_NUMBER: _ClassVar[int]
+    SUSPENSION_FIELD_NUMBER: _ClassVar[int]
     lease_token: int
     job_id: str
     kind: OutcomeKind
@@ -153,7 +156,8 @@ class JobOutcome(_message.Message):
     pause_key: _duration_pb2.Duration
     cost: int
     pause_limit: _duration_pb2.Duration
-    def __init__(self, lease_token: _Optional[int] = ..., job_id: _Optional[str] = ..., kind: _Optional[_Union[OutcomeKind, str]] = ..., result: _Optional[bytes] = ..., result_content_type: _Optional[str] = ..., error: _Optional[_Union[_common_pb2.JobError, _Mapping]] = ..., retryable: bool = ..., retry_after: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., reason: _Optional[str] = ..., data_count: _Optional[int] = ..., result_blob: _Optional[_Union[_common_pb2.Blob, _Mapping]] = ..., pause_key: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., cost: _Optional[int] = ..., pause_limit: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ...) -> None: ...
+    suspension: Suspension
+    def __init__(self, lease_token: _Optional[int] = ..., job_id: _Optional[str] = ..., kind: _Optional[_Union[OutcomeKind, str]] = ..., result: _Optional[bytes] = ..., result_content_type: _Optional[str] = ..., error: _Optional[_Union[_common_pb2.JobError, _Mapping]] = ..., retryable: bool = ..., retry_after: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., reason: _Optional[str] = ..., data_count: _Optional[int] = ..., result_blob: _Optional[_Union[_common_pb2.Blob, _Mapping]] = ..., pause_key: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., cost: _Optional[int] = ..., pause_limit: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., suspension: _Optional[_Union[Suspension, _Mapping]] = ...) -> None: ...
 
 class FunctionsChanged(_message.Message):
     __slots__ = ("functions",)
@@ -206,21 +210,23 @@ class Welcome(_message.Message):
     def __init__(self, session_id: _Optional[int] = ..., secret: _Optional[bytes] = ..., node: _Optional[str] = ..., cluster: _Optional[str] = ..., heartbeat_interval: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., session_grace: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., limits: _Optional[_Union[WorkerLimits, _Mapping]] = ..., server_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ...) -> None: ...
 
 class WorkerLimits(_message.Message):
-    __slots__ = ("payload_bytes_max", "credits_max", "functions_max", "frame_bytes_max", "blob_bytes_max")
+    __slots__ = ("payload_bytes_max", "credits_max", "functions_max", "frame_bytes_max", "blob_bytes_max", "journal_bytes_max")
     PAYLOAD_BYTES_MAX_FIELD_NUMBER: _ClassVar[int]
     CREDITS_MAX_FIELD_NUMBER: _ClassVar[int]
     FUNCTIONS_MAX_FIELD_NUMBER: _ClassVar[int]
     FRAME_BYTES_MAX_FIELD_NUMBER: _ClassVar[int]
     BLOB_BYTES_MAX_FIELD_NUMBER: _ClassVar[int]
+    JOURNAL_BYTES_MAX_FIELD_NUMBER: _ClassVar[int]
     payload_bytes_max: int
     credits_max: int
     functions_max: int
     frame_bytes_max: int
     blob_bytes_max: int
-    def __init__(self, payload_bytes_max: _Optional[int] = ..., credits_max: _Optional[int] = ..., functions_max: _Optional[int] = ..., frame_bytes_max: _Optional[int] = ..., blob_bytes_max: _Optional[int] = ...) -> None: ...
+    journal_bytes_max: int
+    def __init__(self, payload_bytes_max: _Optional[int] = ..., credits_max: _Optional[int] = ..., functions_max: _Optional[int] = ..., frame_bytes_max: _Optional[int] = ..., blob_bytes_max: _Optional[int] = ..., journal_bytes_max: _Optional[int] = ...) -> None: ...
 
 class Assignment(_message.Message):
-    __slots__ = ("lease_token", "job_id", "namespace", "function", "payload", "content_type", "metadata", "attempt", "max_attempts", "deadline", "traceparent", "priority", "created_at", "unique_key", "payload_blob", "key", "nominal_at", "schedule_id", "checkpoint", "snoozes", "group_id")
+    __slots__ = ("lease_token", "job_id", "namespace", "function", "payload", "content_type", "metadata", "attempt", "max_attempts", "deadline", "traceparent", "priority", "created_at", "unique_key", "payload_blob", "key", "nominal_at", "schedule_id", "checkpoint", "snoozes", "group_id", "journal")
     class MetadataEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -249,6 +255,7 @@ class Assignment(_message.Message):
     CHECKPOINT_FIELD_NUMBER: _ClassVar[int]
     SNOOZES_FIELD_NUMBER: _ClassVar[int]
     GROUP_ID_FIELD_NUMBER: _ClassVar[int]
+    JOURNAL_FIELD_NUMBER: _ClassVar[int]
     lease_token: int
     job_id: str
     namespace: str
@@ -270,15 +277,18 @@ class Assignment(_message.Message):
     checkpoint: _common_pb2.Checkpoint
     snoozes: int
     group_id: str
-    def __init__(self, lease_token: _Optional[int] = ..., job_id: _Optional[str] = ..., namespace: _Optional[str] = ..., function: _Optional[str] = ..., payload: _Optional[bytes] = ..., content_type: _Optional[str] = ..., metadata: _Optional[_Mapping[str, str]] = ..., attempt: _Optional[int] = ..., max_attempts: _Optional[int] = ..., deadline: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., traceparent: _Optional[str] = ..., priority: _Optional[_Union[_common_pb2.Priority, str]] = ..., created_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., unique_key: _Optional[str] = ..., payload_blob: _Optional[_Union[_common_pb2.Blob, _Mapping]] = ..., key: _Optional[str] = ..., nominal_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., schedule_id: _Optional[str] = ..., checkpoint: _Optional[_Union[_common_pb2.Checkpoint, _Mapping]] = ..., snoozes: _Optional[int] = ..., group_id: _Optional[str] = ...) -> None: ...
+    journal: _common_pb2.Journal
+    def __init__(self, lease_token: _Optional[int] = ..., job_id: _Optional[str] = ..., namespace: _Optional[str] = ..., function: _Optional[str] = ..., payload: _Optional[bytes] = ..., content_type: _Optional[str] = ..., metadata: _Optional[_Mapping[str, str]] = ..., attempt: _Optional[int] = ..., max_attempts: _Optional[int] = ..., deadline: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., traceparent: _Optional[str] = ..., priority: _Optional[_Union[_common_pb2.Priority, str]] = ..., created_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., unique_key: _Optional[str] = ..., payload_blob: _Optional[_Union[_common_pb2.Blob, _Mapping]] = ..., key: _Optional[str] = ..., nominal_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., schedule_id: _Optional[str] = ..., checkpoint: _Optional[_Union[_common_pb2.Checkpoint, _Mapping]] = ..., snoozes: _Optional[int] = ..., group_id: _Optional[str] = ..., journal: _Optional[_Union[_common_pb2.Journal, _Mapping]] = ...) -> None: ...
 
 class ListInputsRequest(_message.Message):
-    __slots__ = ("lease_token", "page_token")
+    __slots__ = ("lease_token", "page_token", "step")
     LEASE_TOKEN_FIELD_NUMBER: _ClassVar[int]
     PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
+    STEP_FIELD_NUMBER: _ClassVar[int]
     lease_token: int
     page_token: str
-    def __init__(self, lease_token: _Optional[int] = ..., page_token: _Optional[str] = ...) -> None: ...
+    step: str
+    def __init__(self, lease_token: _Optional[int] = ..., page_token: _Optional[str] = ..., step: _Optional[str] = ...) -> None: ...
 
 class ListInputsResponse(_message.Message):
     __slots__ = ("inputs", "next_page_token")
@@ -360,7 +370,7 @@ class Redirect(_message.Message):
     def __init__(self, endpoints: _Optional[_Iterable[str]] = ..., reason: _Optional[str] = ...) -> None: ...
 
 class LeaseJobsRequest(_message.Message):
-    __slots__ = ("namespace", "worker_name", "functions", "max_jobs", "wait", "lease_duration", "request_id", "max_bytes")
+    __slots__ = ("namespace", "worker_name", "functions", "max_jobs", "wait", "lease_duration", "request_id", "max_bytes", "steps")
     NAMESPACE_FIELD_NUMBER: _ClassVar[int]
     WORKER_NAME_FIELD_NUMBER: _ClassVar[int]
     FUNCTIONS_FIELD_NUMBER: _ClassVar[int]
@@ -369,6 +379,7 @@ class LeaseJobsRequest(_message.Message):
     LEASE_DURATION_FIELD_NUMBER: _ClassVar[int]
     REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
     MAX_BYTES_FIELD_NUMBER: _ClassVar[int]
+    STEPS_FIELD_NUMBER: _ClassVar[int]
     namespace: str
     worker_name: str
     functions: _containers.RepeatedScalarFieldContainer[str]
@@ -377,7 +388,8 @@ class LeaseJobsRequest(_message.Message):
     lease_duration: _duration_pb2.Duration
     request_id: str
     max_bytes: int
-    def __init__(self, namespace: _Optional[str] = ..., worker_name: _Optional[str] = ..., functions: _Optional[_Iterable[str]] = ..., max_jobs: _Optional[int] = ..., wait: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., lease_duration: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., request_id: _Optional[str] = ..., max_bytes: _Optional[int] = ...) -> None: ...
+    steps: bool
+    def __init__(self, namespace: _Optional[str] = ..., worker_name: _Optional[str] = ..., functions: _Optional[_Iterable[str]] = ..., max_jobs: _Optional[int] = ..., wait: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., lease_duration: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., request_id: _Optional[str] = ..., max_bytes: _Optional[int] = ..., steps: bool = ...) -> None: ...
 
 class LeaseJobsResponse(_message.Message):
     __slots__ = ("assignments", "server_time", "revision")
@@ -490,7 +502,7 @@ class ReleaseJobResponse(_message.Message):
     def __init__(self, revision: _Optional[str] = ...) -> None: ...
 
 class SnoozeJobRequest(_message.Message):
-    __slots__ = ("namespace", "job_id", "lease_token", "delay", "pause_key", "cost", "pause_limit")
+    __slots__ = ("namespace", "job_id", "lease_token", "delay", "pause_key", "cost", "pause_limit", "suspension")
     NAMESPACE_FIELD_NUMBER: _ClassVar[int]
     JOB_ID_FIELD_NUMBER: _ClassVar[int]
     LEASE_TOKEN_FIELD_NUMBER: _ClassVar[int]
@@ -498,6 +510,7 @@ class SnoozeJobRequest(_message.Message):
     PAUSE_KEY_FIELD_NUMBER: _ClassVar[int]
     COST_FIELD_NUMBER: _ClassVar[int]
     PAUSE_LIMIT_FIELD_NUMBER: _ClassVar[int]
+    SUSPENSION_FIELD_NUMBER: _ClassVar[int]
     namespace: str
     job_id: str
     lease_token: int
@@ -505,7 +518,8 @@ class SnoozeJobRequest(_message.Message):
     pause_key: _duration_pb2.Duration
     cost: int
     pause_limit: _duration_pb2.Duration
-    def __init__(self, namespace: _Optional[str] = ..., job_id: _Optional[str] = ..., lease_token: _Optional[int] = ..., delay: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., pause_key: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., cost: _Optional[int] = ..., pause_limit: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ...) -> None: ...
+    suspension: Suspension
+    def __init__(self, namespace: _Optional[str] = ..., job_id: _Optional[str] = ..., lease_token: _Optional[int] = ..., delay: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., pause_key: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., cost: _Optional[int] = ..., pause_limit: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., suspension: _Optional[_Union[Suspension, _Mapping]] = ...) -> None: ...
 
 class SnoozeJobResponse(_message.Message):
     __slots__ = ("revision",)
@@ -570,3 +584,49 @@ class SendDataRequest(_message.Message):
 class SendDataResponse(_message.Message):
     __slots__ = ()
     def __init__(self) -> None: ...
+
+class Suspension(_message.Message):
+    __slots__ = ("steps",)
+    STEPS_FIELD_NUMBER: _ClassVar[int]
+    steps: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, steps: _Optional[_Iterable[str]] = ...) -> None: ...
+
+class RecordStepsRequest(_message.Message):
+    __slots__ = ("steps",)
+    STEPS_FIELD_NUMBER: _ClassVar[int]
+    steps: _containers.RepeatedCompositeFieldContainer[StepRecord]
+    def __init__(self, steps: _Optional[_Iterable[_Union[StepRecord, _Mapping]]] = ...) -> None: ...
+
+class StepRecord(_message.Message):
+    __slots__ = ("lease_token", "kind", "name", "value", "duration", "signals", "error_code", "error_message")
+    LEASE_TOKEN_FIELD_NUMBER: _ClassVar[int]
+    KIND_FIELD_NUMBER: _ClassVar[int]
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    VALUE_FIELD_NUMBER: _ClassVar[int]
+    DURATION_FIELD_NUMBER: _ClassVar[int]
+    SIGNALS_FIELD_NUMBER: _ClassVar[int]
+    ERROR_CODE_FIELD_NUMBER: _ClassVar[int]
+    ERROR_MESSAGE_FIELD_NUMBER: _ClassVar[int]
+    lease_token: int
+    kind: _common_pb2.EntryKind
+    name: str
+    value: bytes
+    duration: _duration_pb2.Duration
+    signals: _containers.RepeatedScalarFieldContainer[str]
+    error_code: str
+    error_message: str
+    def __init__(self, lease_token: _Optional[int] = ..., kind: _Optional[_Union[_common_pb2.EntryKind, str]] = ..., name: _Optional[str] = ..., value: _Optional[bytes] = ..., duration: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., signals: _Optional[_Iterable[str]] = ..., error_code: _Optional[str] = ..., error_message: _Optional[str] = ...) -> None: ...
+
+class RecordStepsResponse(_message.Message):
+    __slots__ = ("results",)
+    RESULTS_FIELD_NUMBER: _ClassVar[int]
+    results: _containers.RepeatedCompositeFieldContainer[StepResult]
+    def __init__(self, results: _Optional[_Iterable[_Union[StepResult, _Mapping]]] = ...) -> None: ...
+
+class StepResult(_message.Message):
+    __slots__ = ("entry", "error")
+    ENTRY_FIELD_NUMBER: _ClassVar[int]
+    ERROR_FIELD_NUMBER: _ClassVar[int]
+    entry: _common_pb2.JournalEntry
+    error: _status_pb2.Status
+    def __init__(self, entry: _Optional[_Union[_common_pb2.JournalEntry, _Mapping]] = ..., error: _Optional[_Union[_status_pb2.Status, _Mapping]] = ...) -> None: ...

@@ -1,0 +1,32 @@
+/** A durable step of a job, or a signal that the job has received. */
+export interface JournalEntry {
+  /** `call` also stands for `step.map`. */
+  readonly kind: 'run' | 'sleep' | 'wait' | 'call' | 'signal';
+  readonly name: string;
+  /** `open`: the worker is submitting the children. */
+  readonly state: 'open' | 'waiting' | 'ended';
+  /** JSON text: the result of a `run`, the value of a signal, or the number of children. '' without one, and in the view `basic`. */
+  readonly value: string;
+  /** Failure that the handler has caught. */
+  readonly error: { readonly code: string; readonly message: string } | undefined;
+  /** Names of the signals that end a `wait`. */
+  readonly signals: readonly string[];
+  /** The signal that has ended a `wait`. '' before its end, and after its timeout. */
+  readonly signal: string;
+  /** Id of the group with the children of a `call`, else ''. */
+  readonly groupId: string;
+  readonly startedAt: Date;
+  /** End of a `sleep`, or timeout of a `wait`. */
+  readonly dueAt: Date | undefined;
+  readonly endedAt: Date | undefined;
+}
+
+export interface SignalResult {
+  readonly jobId: string;
+  /** Name of the wait that the signal has ended. '' if there is none so far: the signal is early, or too late. */
+  readonly step: string;
+  /** True if the job already had this signal with this value. */
+  readonly duplicate: boolean;
+  /** Log position of the change. Opaque. */
+  readonly revision: string;
+}

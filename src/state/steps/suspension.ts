@@ -1,0 +1,24 @@
+/** A *suspended* job is scheduled until one of its awaited steps has ended. */
+import { setTimer } from '../jobs/due.js';
+import { SCHEDULED } from '../jobs/fields.js';
+import type { JobRecord } from '../jobs/record.js';
+import type { State } from '../state.js';
+import { journalView } from './journal.js';
+
+/** Wall ms at which the job must be queued; 0: only the end of a group wakes it. A step that is missing or open needs the handler. */
+export function wakeWall(state: State, job: JobRecord, awaited: readonly string[]): number {
+  const names = new Set(awaited);
+  const waiting = journalView(state, job).filter((step) => step.state === 'waiting' && names.has(step.name));
+  if (waiting.length < names.size) return state.wall;
+  const first = Math.min(...waiting.map(({ dueWall }) => dueWall || Infinity));
+  return first === Infinity ? 0 : first;
+}
+
+/** Call it after a signal, or the end of an owned group. The timer queues the job, because the caller may be ending another job. */
+export function wakeIfReady(state: State, job: JobRecord | null): void {
+  const awaited = job?.extras?.journal?.awaited;
+  if (job?.state !== SCHEDULED || !awaited || wakeWall(state, job, awaited) !== state.wall) return;
+  state.pages.touch(job.page);
+  job.runAtWall = state.wall;
+  setTimer(state, job);
+}

@@ -1,0 +1,45 @@
+/** Types and bounds of durable steps. `state/types.ts` exports them too. */
+
+/** First feature level with journals. */
+export const JOURNAL_LEVEL = 6;
+
+/** Limits of a journal, for its steps and for its signals apart. A page of 256 jobs is loaded with all its journals. */
+export const JOURNAL_ENTRIES_MAX = 1_000;
+export const JOURNAL_BYTES_MAX = 256 * 1024;
+export const SIGNAL_BYTES_MAX = 64 * 1024;
+/** Leaves room for the id of the job in the id of a step's group. */
+export const STEP_NAME_BYTES_MAX = 200;
+
+/** The positions are part of the format. */
+export const ENTRY_KINDS = ['run', 'sleep', 'wait', 'call', 'signal'] as const;
+export type EntryKind = (typeof ENTRY_KINDS)[number];
+
+/** A step as a worker reports it, or a signal. Signals have names of their own, apart from those of steps. */
+export interface NewEntry {
+  readonly kind: EntryKind;
+  readonly name: string;
+  /** JSON, or empty. */
+  readonly value: Uint8Array;
+  /** How long a `run` took, or how long a `sleep` or `wait` lasts. */
+  readonly durationMs: number;
+  /** Names of the signals that end a `wait`; null: its own name. */
+  readonly signals: readonly string[] | null;
+  /** Failure of a `run` or `call` that the handler has caught. */
+  readonly error: { readonly code: string; readonly message: string } | null;
+}
+
+/** `open`: the group of a `call` lacks members. `ended`: the handler can continue. */
+export type EntryState = 'open' | 'waiting' | 'ended';
+
+export interface EntryView extends Omit<NewEntry, 'durationMs' | 'signals'> {
+  readonly state: EntryState;
+  readonly signals: readonly string[];
+  /** The signal that has ended a `wait`; '' before its end and after its timeout. */
+  readonly signal: string;
+  /** Id of the group of a `call`, else ''. */
+  readonly groupId: string;
+  /** Wall ms; 0: none, or unknown. */
+  readonly startedWall: number;
+  readonly dueWall: number;
+  readonly endedWall: number;
+}

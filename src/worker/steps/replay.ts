@@ -1,0 +1,342 @@
+import { AsyncLocalStorage } from 'node:async_hooks';
+import { EntryKind, EntryState, type JournalEntry } from '../../../proto/gen/gearmesh/v1/common.js';
+import type { StepRecord } from '../../../proto/gen/gearmesh/v1/worker.js';
+import { cutText } from '../../base/cut-text.js';
+import { GearmeshError } from '../../client/common/errors.js';
+import { rejectUnknown } from '../../client/common/known-options.js';
+import { decodeText } from '../../client/common/payload.js';
+import { toDuration } from '../../client/jobs/convert.js';
+import type { JobDefinition } from '../../client/jobs/definition.js';
+import { milliseconds } from '../../client/jobs/job-rules.js';
+import { readJson, writeJson } from '../../client/jobs/schema.js';
+import { Suspension, throwIfOutcome } from '../errors.js';
+import type { Running } from '../running.js';
+import { asError, readThrown } from '../thrown.js';
+import { type Children, checkChildren, jobsOf, resultsOf } from './children.js';
+import {
+  type ChildOptions,
+  type DurableHandler,
+  StepError,
+  type StepStore,
+  type Steps,
+  type WaitResult,
+} from './types.js';
+
+const NO_BYTES = new Uint8Array(0);
+const NAME_BYTES_MAX = 200;
+const VALUE_BYTES_MAX = 256 << 10;
+const MESSAGE_BYTES_MAX = 1_024;
+/** Errors of the cluster that every attempt would get. */
+const FINAL = new Set(['INVALID_FIELD', 'PAYLOAD_TOO_LARGE', 'ID_REUSED', 'NOT_FOUND', 'LIMIT_REACHED']);
+
+type Named = Pick<StepRecord, 'kind' | 'name'>;
+/** How a step continues the handler. Null: it waits. */
+type Turn = { readonly value: unknown } | { readonly failure: StepError } | null;
+
+/** The step whose action is running. */
+const inside = new AsyncLocalStorage<{ readonly replay: Replay; readonly name: string }>();
+
+/** `await` calls `then` of a subclass, which shows whether the handler has seen a failure. */
+class StepPromise<T> extends Promise<T> {
+  isAwaited = false;
+
+  // biome-ignore lint/suspicious/noThenProperty: this is a promise
+  override then<A = T, B = never>(
+    fulfilled?: ((value: T) => A | PromiseLike<A>) | null,
+    rejected?: ((reason: unknown) => B | PromiseLike<B>) | null,
+  ): Promise<A | B> {
+    this.isAwaited = true;
+    return super.then(fulfilled, rejected);
+  }
+}
+
+/** Returns a plain handler that runs a durable one. */
+export function withSteps(handler: unknown): unknown {
+  return (_: unknown, ctx: Running) => new Replay(ctx).through(handler as DurableHandler);
+}
+
+/** One attempt of a durable handler. A promise that never settles stops the handler, so that no `catch` or `finally` sees a wait. */
+class Replay implements Steps {
+  readonly #ctx: Running;
+  readonly #store: StepStore;
+  readonly #stored = new Map<string, JournalEntry>();
+  readonly #signals = new Map<string, Uint8Array>();
+  readonly #called = new Set<string>();
+  /** Steps that run or are being stored, and steps that wait. */
+  readonly #active = new Set<string>();
+  readonly #waiting: string[] = [];
+  /** Failures that the handler has got. They are stored only if it continues, so a retry by hand repeats an uncaught one. */
+  readonly #failures: (Named & Partial<StepRecord>)[] = [];
+  #failuresStored: Promise<unknown> = Promise.resolve();
+  readonly #rejected: { readonly promise: StepPromise<unknown>; readonly error: StepError }[] = [];
+  /** Once set, no step starts, and no step continues the handler. */
+  #end: { readonly result: unknown } | { readonly error: unknown } | null = null;
+  #onIdle = (): void => {};
+
+  constructor(ctx: Running) {
+    this.#ctx = ctx;
+    this.#store = ctx.stepStore();
+    for (const entry of this.#store.entries) {
+      if (entry.kind === EntryKind.SIGNAL) this.#signals.set(entry.name, entry.value);
+      else this.#stored.set(entry.name, entry);
+    }
+  }
+
+  /** Settles when the handler has ended or only waits, and no step is active. */
+  async through(handler: DurableHandler): Promise<unknown> {
+    await new Promise<void>((resolve) => {
+      this.#onIdle = resolve;
+      (async () => handler(this.#ctx.job, this, this.#ctx))().then(
+        (result) => this.#returned(result),
+        (error: unknown) => this.#stop({ error }),
+      );
+    });
+    const end = this.#end!;
+    if ('result' in end || end.error instanceof Suspension) await this.#storeFailures();
+    if ('error' in end) throw end.error;
+    return end.result;
+  }
+
+  run<T>(name: string, action: (step: { readonly id: string }) => unknown): Promise<T> {
+    return this.#step(EntryKind.RUN, name, async (stored) => {
+      if (stored !== undefined) return { value: decoded(stored.value) };
+      if (typeof action !== 'function') throw new TypeError('expected a function, not its result');
+      const started = performance.now();
+      const timed = () => ({
+        kind: EntryKind.RUN,
+        name,
+        duration: toDuration(Math.round(performance.now() - started)),
+      });
+      let result: unknown;
+      try {
+        result = await inside.run({ replay: this, name }, action, { id: `${this.#ctx.job.id}/${name}` });
+        throwIfOutcome(result);
+      } catch (cause) {
+        const { type, retryable, code, message, error } = readThrown(cause);
+        const isLast = !retryable || this.#ctx.attempt >= this.#ctx.maxAttempts;
+        if (type !== 'failed' || !isLast || this.#ctx.aborted !== null)
+          throw new AttemptError(name, code, error);
+        return this.#failed(timed(), code, message, error.stack);
+      }
+      const value = Buffer.from(writeJson('cannot be stored', 'result', result) ?? '');
+      if (value.length > VALUE_BYTES_MAX)
+        throw new RangeError(
+          `the result has ${value.length} bytes, and all steps of a job may have ${VALUE_BYTES_MAX}: use step.call`,
+        );
+      await this.#record({ ...timed(), value });
+      return { value: decoded(value) };
+    });
+  }
+
+  sleep(name: string, ms: number): Promise<void> {
+    const kind = EntryKind.SLEEP;
+    return this.#step(kind, name, async (stored) => {
+      // A time in the past means now.
+      const duration = () => toDuration(milliseconds('ms', typeof ms === 'number' ? Math.max(ms, 0) : ms, 0));
+      const step = stored ?? (await this.#record({ kind, name, duration: duration() }));
+      return step!.state === EntryState.ENDED ? { value: undefined } : null;
+    });
+  }
+
+  wait<Value>(name: string, options: Parameters<Steps['wait']>[1]): Promise<WaitResult<Value>> {
+    const kind = EntryKind.WAIT;
+    return this.#step(kind, name, async (stored) => {
+      let step = stored;
+      if (step === undefined) {
+        const duration = toDuration(milliseconds('timeoutMs', options?.timeoutMs, 0));
+        rejectUnknown('options', options, { timeoutMs: true, signals: true });
+        const { signals = [name] } = options;
+        if (!Array.isArray(signals) || signals.length === 0 || !signals.every(isName))
+          throw new TypeError('signals: expected a list of names');
+        step = (await this.#record({ kind, name, duration, signals: options.signals ? signals : [] }))!;
+      }
+      const { state, signal, value } = step;
+      if (state !== EntryState.ENDED) return null;
+      if (signal === '') return { value: { timedOut: true } };
+      return { value: { timedOut: false, signal, value: decoded(this.#signals.get(signal) ?? value) } };
+    });
+  }
+
+  call<T>(name: string, fn: string | JobDefinition, payload?: unknown, options?: ChildOptions): Promise<T> {
+    return this.#call(name, { fn, payloads: [payload], options: options ?? {} }, ([result]) => result);
+  }
+
+  map<T>(
+    name: string,
+    fn: string | JobDefinition,
+    payloads: readonly unknown[],
+    options: ChildOptions = {},
+  ): Promise<T> {
+    return this.#call(name, { fn, payloads, options }, (results) => results);
+  }
+
+  #call<T>(name: string, children: Children, select: (results: unknown[]) => unknown): Promise<T> {
+    const kind = EntryKind.CALL;
+    return this.#step(kind, name, async (stored) => {
+      if (!Array.isArray(children.payloads)) throw new TypeError('payloads: expected a list');
+      const { length } = children.payloads;
+      if (stored === undefined) await checkChildren(children);
+      const step = stored ?? (await this.#record({ kind, name, value: Buffer.from(`${length}`) }))!;
+      if (decoded(step.value) !== length)
+        throw new StepError(
+          name,
+          'STEP_CHANGED',
+          `it began with ${decoded(step.value)} payloads, and now has ${length}`,
+        );
+      if (step.state === EntryState.OPEN) {
+        const options = { traceparent: this.#ctx.job.traceparent, ...children.options };
+        await this.#store.fill(step.groupId, jobsOf(step, { ...children, options }));
+      }
+      const results =
+        step.state === EntryState.ENDED ? await resultsOf(step, children, this.#store.children(name)) : null;
+      if (Array.isArray(results)) return { value: select(results) };
+      return results && this.#failed({ kind, name }, results.code, results.message);
+    });
+  }
+
+  #step<T>(
+    kind: EntryKind,
+    name: string,
+    act: (stored: JournalEntry | undefined) => Promise<Turn>,
+  ): Promise<T> {
+    const outer = inside.getStore();
+    const mistake = this.#mistake(kind, name, outer?.replay === this ? outer.name : null);
+    if (mistake !== null) this.#stop({ error: mistake });
+    else if (this.#ctx.aborted !== null) this.#stop({ error: this.#ctx.aborted });
+    const promise: StepPromise<T> = new StepPromise<T>((resolve, reject) => {
+      // The enclosing action must end, because the attempt waits for it.
+      if (outer?.replay === this) reject(mistake);
+      if (this.#end !== null) return;
+      const stored = this.#stored.get(name);
+      this.#called.add(name);
+      this.#active.add(name);
+      const take = async (): Promise<Turn> => {
+        if (stored?.errorCode) return { failure: new StepError(name, stored.errorCode, stored.errorMessage) };
+        if (this.#rejected.length > 0) await this.#storeFailures();
+        return act(stored);
+      };
+      take().then(
+        (turn) => {
+          this.#active.delete(name);
+          if (turn === null) this.#waiting.push(name);
+          else if (this.#end === null && 'value' in turn) resolve(turn.value as T);
+          else if (this.#end === null && 'failure' in turn) {
+            this.#rejected.push({ promise, error: turn.failure });
+            reject(turn.failure);
+          }
+          this.#checkIdle();
+        },
+        (error: unknown) => {
+          this.#active.delete(name);
+          this.#stop({ error: endingOf(name, error) });
+        },
+      );
+    });
+    // A handler can await a step after others. An early failure must not end the process as an unhandled rejection.
+    promise.catch(() => {});
+    promise.isAwaited = false;
+    return promise;
+  }
+
+  #mistake(kind: EntryKind, name: string, outer: string | null): StepError | null {
+    const invalid = (text: string) =>
+      new StepError(cutText(String(name), 2 * NAME_BYTES_MAX), 'INVALID_STEP', text);
+    if (!isName(name))
+      return invalid(`expected a name of 1 to ${NAME_BYTES_MAX} bytes without control characters`);
+    if (outer !== null) return invalid(`it is inside the step "${outer}": call it from the handler`);
+    if (this.#called.has(name))
+      return invalid('the name occurs twice: in a loop, put the index into the name');
+    const before = this.#stored.get(name)?.kind ?? kind;
+    if (before === kind) return null;
+    return new StepError(
+      name,
+      'STEP_CHANGED',
+      `it is stored as a ${EntryKind[before]?.toLowerCase()}: give it a new name`,
+    );
+  }
+
+  #failed(step: Named, code: string, message: string, stack?: string): Turn {
+    const errorCode = isName(code) ? code : 'ERROR';
+    const errorMessage = cutText(message, MESSAGE_BYTES_MAX);
+    if (this.#end === null) this.#failures.push({ ...step, errorCode, errorMessage });
+    return { failure: Object.assign(new StepError(step.name, errorCode, errorMessage), stack && { stack }) };
+  }
+
+  #storeFailures(): Promise<unknown> {
+    this.#failuresStored = Promise.all([
+      this.#failuresStored,
+      ...this.#failures.splice(0).map((one) => this.#record(one)),
+    ]);
+    return this.#failuresStored;
+  }
+
+  async #record(step: Named & Partial<StepRecord>): Promise<JournalEntry | undefined> {
+    const { kind, name, duration, value = NO_BYTES, signals = [], errorCode = '', errorMessage = '' } = step;
+    const entry = await this.#store.record({ kind, name, duration, value, signals, errorCode, errorMessage });
+    this.#ctx.attempt = 1;
+    return entry;
+  }
+
+  /** After a failure within `Promise.all`, the other steps are rightly left behind. */
+  #returned(result: unknown): void {
+    const unseen = this.#rejected.find(({ promise }) => !promise.isAwaited);
+    if (unseen !== undefined) this.#stop({ error: unseen.error });
+    const [left] = [...this.#active, ...this.#waiting];
+    const text =
+      'the handler returned before its end: await each step, and replace Promise.race by one wait for several signals';
+    this.#stop(
+      left === undefined || this.#rejected.length > 0
+        ? { result }
+        : { error: new StepError(left, 'INVALID_STEP', text) },
+    );
+  }
+
+  #stop(end: { readonly result: unknown } | { readonly error: unknown }): void {
+    this.#end ??= end;
+    this.#checkIdle();
+  }
+
+  #checkIdle(): void {
+    if (this.#active.size > 0) return;
+    if (this.#end !== null) this.#onIdle();
+    // The handler first gets the chance to begin further steps.
+    else if (this.#waiting.length > 0)
+      setImmediate(() => this.#active.size === 0 && this.#stop({ error: new Suspension(this.#waiting) }));
+  }
+}
+
+/** Ends the attempt as its cause would, with the name of the step. */
+class AttemptError extends Error {
+  constructor(
+    step: string,
+    readonly code: string,
+    cause: Error,
+  ) {
+    super(`step "${step}": ${cause.message}`, { cause });
+  }
+}
+
+/** The error with which the attempt ends if a step throws. The handler does not see it. */
+function endingOf(step: string, thrown: unknown): Error {
+  if (thrown instanceof AttemptError || thrown instanceof StepError) return thrown;
+  const error = asError(thrown);
+  error.message = error.message.replace(`step "${step}": `, '');
+  if (!(error instanceof GearmeshError))
+    return error instanceof TypeError || error instanceof RangeError
+      ? new StepError(step, 'INVALID_STEP', error.message)
+      : new AttemptError(step, error.name, error);
+  const isFinal = FINAL.has(error.reason) && error.retryAfterMs === undefined;
+  return isFinal
+    ? new StepError(step, 'INVALID_STEP', error.message)
+    : new AttemptError(step, error.reason, error);
+}
+
+function isName(name: unknown): name is string {
+  return (
+    typeof name === 'string' && /^[^\p{Cc}\p{Cs}]+$/u.test(name) && Buffer.byteLength(name) <= NAME_BYTES_MAX
+  );
+}
+
+function decoded(value: Uint8Array): unknown {
+  return readJson('cannot be read', 'result', undefined, decodeText(value));
+}

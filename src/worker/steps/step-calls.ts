@@ -1,0 +1,94 @@
+import type { JournalEntry } from '../../../proto/gen/gearmesh/v1/common.js';
+import { type StepRecord, WorkerServiceService } from '../../../proto/gen/gearmesh/v1/worker.js';
+import { Client } from '../../client/client.js';
+import { GearmeshError } from '../../client/common/errors.js';
+import { errorOfStatus } from '../../client/connection/status.js';
+import type { JobDefinition } from '../../client/jobs/definition.js';
+import type { JobInput } from '../../client/submission/intake.js';
+import { callWithLease, type Lease } from '../lease-call.js';
+import type { WorkerOptions } from '../types.js';
+
+/** Limits of one call. */
+const RECORDS_MAX = 64;
+const BYTES_MAX = 512 << 10;
+const CHILDREN_MAX = 2_000;
+
+interface Pending {
+  readonly lease: Lease;
+  readonly step: StepRecord;
+  readonly resolve: (entry: JournalEntry | undefined) => void;
+  readonly reject: (error: unknown) => void;
+}
+
+/** The calls for the steps of all jobs of a worker. The records of one turn of the event loop share a call. */
+export class StepCalls {
+  readonly #options: WorkerOptions;
+  #batch: Pending[] = [];
+  #bytes = 0;
+  /** Null until a step has children. */
+  #client: Client | null = null;
+
+  constructor(options: WorkerOptions) {
+    this.#options = options;
+  }
+
+  record(lease: Lease, step: StepRecord): Promise<JournalEntry | undefined> {
+    return new Promise((resolve, reject) => {
+      if (this.#batch.push({ lease, step, resolve, reject }) === 1) setImmediate(() => void this.#send());
+      this.#bytes += step.value.length;
+      if (this.#batch.length === RECORDS_MAX || this.#bytes >= BYTES_MAX) void this.#send();
+    });
+  }
+
+  async fill(
+    { ended: signal }: Lease,
+    groupId: string,
+    jobs: readonly JobInput<string | JobDefinition>[],
+  ): Promise<void> {
+    const { name, concurrency, blockedMsMax, printFailures, resume, ...connection } = this.#options;
+    this.#client ??= new Client(connection);
+    for (let from = 0; from < jobs.length; from += CHILDREN_MAX) {
+      const results = await this.#client.submitMany(jobs.slice(from, from + CHILDREN_MAX) as JobInput[], {
+        signal,
+      });
+      // The child of an earlier attempt stays, even if a deploy has changed its payload.
+      for (const result of results)
+        if (result instanceof GearmeshError && result.reason !== 'ID_REUSED') throw result;
+    }
+    await this.#client.groups.close(groupId, { signal, ignoreRejected: true });
+  }
+
+  async close(): Promise<void> {
+    await this.#client?.close();
+  }
+
+  /** The call is repeated for as long as one of its leases lasts. Never rejects. */
+  async #send(): Promise<void> {
+    const batch = this.#batch;
+    this.#batch = [];
+    this.#bytes = 0;
+    const request = { steps: batch.map(({ step }) => step) };
+    let failure: unknown;
+    for (const { lease } of batch) {
+      try {
+        const { results } = await callWithLease(
+          lease,
+          WorkerServiceService.recordSteps,
+          request,
+          'repeatable',
+          'it cannot be stored',
+        );
+        for (const [i, { resolve, reject }] of batch.entries()) {
+          const { entry, error } = results[i]!;
+          if (error === undefined) resolve(entry);
+          else reject(errorOfStatus(error));
+        }
+        return;
+      } catch (error) {
+        failure = error;
+        if (!lease.ended.aborted) break;
+      }
+    }
+    for (const { reject } of batch) reject(failure);
+  }
+}

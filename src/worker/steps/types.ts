@@ -1,0 +1,86 @@
+import type { JournalEntry } from '../../../proto/gen/gearmesh/v1/common.js';
+import type { StepRecord } from '../../../proto/gen/gearmesh/v1/worker.js';
+import type { JobRules } from '../../client/common/rule-types.js';
+import type { JobOptions } from '../../client/common/types.js';
+import type { InputOf, JobDefinition, PayloadAnd } from '../../client/jobs/definition.js';
+import type { Json } from '../../client/jobs/schema.js';
+import type { JobInput } from '../../client/submission/intake.js';
+import { NonRetryableError } from '../errors.js';
+import type { Input } from '../inputs.js';
+import type { JobContext } from '../job.js';
+import type { Handler, JobOf } from '../types.js';
+
+/** Handler for `worker.durable`. It starts again after each wait or failure, so I/O, time and randomness belong inside steps. */
+export type DurableHandler<Fn extends string | JobDefinition = string> = (
+  job: JobOf<Fn>,
+  step: Steps,
+  ctx: JobContext,
+) => ReturnType<Handler<Fn>>;
+
+/** Options of the jobs that a step submits. */
+export type ChildOptions = Omit<JobOptions, 'id' | 'uniqueKey' | keyof JobRules>;
+
+/** End of a wait: the earliest of its signals, or its timeout. */
+export type WaitResult<Value = unknown> =
+  | { readonly timedOut: false; readonly signal: string; readonly value: Value }
+  | { readonly timedOut: true; readonly signal?: undefined; readonly value?: undefined };
+
+type ResultOf<Fn> = Fn extends JobDefinition<never, unknown, never, infer Result> ? Result : unknown;
+
+/**
+ * The steps of a job. Each needs a name of its own, of up to 200 bytes, by which later attempts find its result. Steps can run in
+ * parallel with `Promise.all`. While a step waits, its promise does not settle, and the job holds no worker.
+ */
+export interface Steps {
+  /**
+   * Runs `action`, and stores its result as JSON. Until then the action can run again; `id` stays the same, as an idempotency key.
+   * If it throws, the attempt fails. Rejects with StepError after the last attempt, or after a NonRetryableError.
+   */
+  run<T>(name: string, action: (step: { readonly id: string }) => T): Promise<Json<Awaited<T>>>;
+  /** Waits for up to 365 days, counted from the first call. */
+  sleep(name: string, ms: number): Promise<void>;
+  /** Waits for the signal with the name of the step, or for the first of `signals`. A signal that came earlier counts. */
+  wait<Value = unknown>(
+    name: string,
+    options: { readonly timeoutMs: number; readonly signals?: readonly string[] },
+  ): Promise<WaitResult<Value>>;
+  /** Submits a job, and waits for its result. Rejects with StepError if it does not succeed. */
+  call<Fn extends string | JobDefinition>(
+    name: string,
+    fn: Fn,
+    ...rest: PayloadAnd<InputOf<Fn>, ChildOptions>
+  ): Promise<ResultOf<Fn>>;
+  /** As `call`, with one job for each payload. Waits for the end of all of them. The results are in the order of the payloads. */
+  map<Fn extends string | JobDefinition>(
+    name: string,
+    fn: Fn,
+    payloads: readonly NoInfer<InputOf<Fn>>[],
+    options?: ChildOptions,
+  ): Promise<ResultOf<Fn>[]>;
+}
+
+/**
+ * A step has failed for good. If the handler catches this and continues, every later attempt gets the same code and message.
+ * Otherwise the job fails, and a retry by hand repeats the step.
+ */
+export class StepError extends NonRetryableError {
+  override name = 'StepError';
+  /** Name of the step. */
+  readonly step: string;
+
+  constructor(step: string, code: string, message: string) {
+    super(`step "${step}": ${message}`, { code });
+    this.step = step;
+  }
+}
+
+/** What the steps of one attempt need of the cluster. The methods reject with GearmeshError. */
+export interface StepStore {
+  /** The journal at the start of the attempt. */
+  readonly entries: readonly JournalEntry[];
+  /** Resolves with the stored entry; undefined for a new RUN. */
+  record(step: Omit<StepRecord, 'leaseToken'>): Promise<JournalEntry | undefined>;
+  /** Submits the members of a group, and closes it. */
+  fill(groupId: string, jobs: readonly JobInput<string | JobDefinition>[]): Promise<void>;
+  children(step: string): AsyncIterable<Input>;
+}

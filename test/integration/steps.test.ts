@@ -1,0 +1,115 @@
+import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
+import { type Client, defineJob } from '../../src/client/index.js';
+import { NonRetryableError, Worker } from '../../src/worker/index.js';
+import { RealCluster } from '../support/real-cluster.js';
+
+const timeoutMs = 3_600_000;
+let cluster: RealCluster;
+let client: Client;
+
+beforeAll(async () => {
+  cluster = await RealCluster.start({ nodes: 1 });
+  client = cluster.client();
+});
+afterAll(() => client.close().then(() => cluster.remove()));
+
+function newWorker(endpoints = cluster.endpoints): Worker {
+  const worker = new Worker({ endpoints, printFailures: false }).on('error', () => {});
+  onTestFinished(() => worker.stop({ timeoutMs: 0 }));
+  return worker;
+}
+const resultOf = async (id: string) => (await client.watch(id).result).json();
+const suspended = (id: string) => expect.poll(async () => (await client.get(id)).state).toBe('scheduled');
+
+it('runs a job and its children on one slot, with early and late signals, through a restart', async () => {
+  const label = defineJob<number, string>('label');
+  const charge = vi.fn(({ id }) => id);
+  const { jobId } = await client.submit('order', {}, { uniqueKey: 'order-7' });
+  expect(await client.signal(jobId, 'paid', 5)).toMatchObject({ step: '', duplicate: false });
+  await newWorker()
+    .handle(label, ({ input }) => 'x'.repeat(input))
+    .durable('order', async (_, step) => [
+      await step.run('charge', charge),
+      (await step.wait<number>('paid', { timeoutMs: 0 })).value!,
+      (await step.wait<string>('approval', { timeoutMs })).value!,
+      (await step.wait('never', { timeoutMs: 20 })).timedOut,
+      (await step.map('labels', label, [300_000, 2])).map(({ length }) => length),
+      await step.map('none', label, []),
+    ])
+    .start();
+  await suspended(jobId);
+  await expect(client.update(jobId, { payload: 1 })).rejects.toThrow('it has recorded steps');
+  await cluster.node('n1').end('SIGTERM');
+  await cluster.launch();
+  expect(await client.signal({ function: 'order', uniqueKey: 'order-7' }, 'approval', 'ada')).toMatchObject({
+    jobId,
+    step: 'approval',
+  });
+  expect(await resultOf(jobId)).toEqual([`${jobId}/charge`, 5, 'ada', true, [300_000, 2], []]);
+  expect(charge).toHaveBeenCalledOnce();
+  expect(await client.signal(jobId, 'approval', 'ada')).toMatchObject({ duplicate: true });
+  await expect(client.signal(jobId, 'approval', 'bob')).rejects.toMatchObject({ reason: 'ID_REUSED' });
+  await expect(client.signal(jobId, 'never')).rejects.toThrow('has already ended');
+  await client.groups.delete(`${jobId}/labels`);
+});
+
+it('continues after the retry of a failed child, but never past a compensation', async () => {
+  let isDown = true;
+  await newWorker()
+    .handle('ship', () => (isDown ? Promise.reject(new NonRetryableError('closed')) : 1))
+    .durable('sale', (job, step) =>
+      step.call('ship', 'ship').then(Number, async (error) => {
+        if (job.json()) await step.run('refund', () => {});
+        throw error;
+      }),
+    )
+    .start();
+  const ids = [(await client.submit('sale', false)).jobId, (await client.submit('sale', true)).jobId];
+  for (const id of ids)
+    await expect(resultOf(id)).rejects.toThrow(/step "ship": job \w+ \(index 0\) has no result: closed/);
+  await expect(client.groups.delete(`${ids[0]}/ship`)).rejects.toMatchObject({ reason: 'WRONG_STATE' });
+  isDown = false;
+  for (const fn of ['ship', 'sale']) await client.retryMany({ function: fn });
+  expect(await resultOf(ids[0]!)).toBe(1);
+  await expect(resultOf(ids[1]!)).rejects.toThrow('closed');
+});
+
+it('keeps workers without steps away until the last job with steps has ended, and cancels its children', async () => {
+  const durable = newWorker().durable(
+    'report',
+    async (_, step) => void (await step.call('part', 'unserved')),
+  );
+  await durable.start();
+  const { jobId } = await client.submit('report');
+  await suspended(jobId);
+  await durable.stop();
+  await newWorker()
+    .handle('report', () => 1)
+    .start();
+  const plain = await client.submit('report');
+  expect(await client.queues.get('report')).toMatchObject({ workers: 0, running: 0 });
+  await client.cancel(jobId);
+  expect(await resultOf(plain.jobId)).toBe(1);
+  expect(await client.groups.wait(`${jobId}/part`)).toMatchObject({ state: 'cancelled' });
+});
+
+it('names the step that exceeds the journal, and keeps the earlier ones', async () => {
+  await newWorker()
+    .durable('large', async (_, step) => {
+      for (const name of 'abc') await step.run(name, () => name.repeat(100_000));
+    })
+    .start();
+  const { jobId } = await client.submit('large');
+  await expect(resultOf(jobId)).rejects.toThrow('step "c": the limit journal-bytes-max');
+  expect(await client.get(jobId)).toMatchObject({ attempt: 1, journal: [{ name: 'a' }, { name: 'b' }] });
+});
+
+it('refuses to start below feature level 6', async () => {
+  const old = await RealCluster.start({ nodes: 1, flags: ['--feature-level-max', '5'] });
+  onTestFinished(() => old.remove());
+  await expect(
+    newWorker(old.endpoints)
+      .durable('order', () => 1)
+      .start(),
+  ).rejects.toThrow('needs feature level 6');
+});

@@ -1,0 +1,98 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import { expect, it, vi } from 'vitest';
+import { defineJob } from '../../../src/client/index.js';
+import { runSteps } from '../../../src/testing/index.js';
+import { NonRetryableError, Snooze, type StepError, type Steps } from '../../../src/worker/index.js';
+
+const DAY = 86_400_000;
+const order = defineJob('order');
+const run = (handler: (step: Steps) => Promise<unknown>, options = {}) =>
+  runSteps(order, (_, step) => handler(step), undefined, options);
+const failing = (times: number, error: Error = new Error('down')) => {
+  const action = vi.fn(() => (action.mock.calls.length > times ? 'up' : Promise.reject(error)));
+  return action;
+};
+
+it('runs each step once over days, and hides the waits from catch and finally', async () => {
+  const [charge, cleanUp] = [vi.fn(() => new Date(0)), vi.fn()];
+  const report = await run(
+    async (step) => {
+      try {
+        const charged = await step.run('charge', charge);
+        await step.sleep('pause', 3 * DAY);
+        const wait = (name: string) => step.wait(name, { signals: ['yes', 'no'], timeoutMs: DAY });
+        return [
+          charged.length,
+          await wait('first'),
+          await wait('second'),
+          await step.map('labels', 'label', [1, 2]),
+        ];
+      } finally {
+        cleanUp();
+      }
+    },
+    {
+      signals: { yes: { afterMs: 4.6 * DAY }, no: { afterMs: 4.5 * DAY, value: 7 } },
+      children: { label: (n: number) => -n },
+    },
+  );
+  expect(report).toMatchObject({
+    result: [24, { timedOut: true }, { signal: 'no', value: 7 }, [-1, -2]],
+    elapsedMs: 4.5 * DAY,
+  });
+  expect([charge, cleanUp].map(({ mock }) => mock.calls.length)).toEqual([1, 1]);
+});
+
+it('gives each step all attempts, and replays a caught failure', async () => {
+  const actions = [
+    failing(2),
+    failing(2),
+    failing(5, new Snooze(10)),
+    failing(3),
+    failing(1, new NonRetryableError('no', { code: 'NO' })),
+  ];
+  const report = await run(
+    async (step) => {
+      const results: unknown[] = [];
+      for (const [i, action] of actions.entries())
+        results.push(
+          await step.run(`s${i}`, action).catch((error: StepError) => `${error.code} ${error.message}`),
+        );
+      await step.sleep('replay', 1);
+      return results;
+    },
+    { maxAttempts: 3 },
+  );
+  expect(report.result).toEqual(['up', 'up', 'up', 'Error step "s3": down', 'NO step "s4": no']);
+  expect(actions.map(({ mock }) => mock.calls.length)).toEqual([3, 3, 6, 3, 1]);
+});
+
+it('stores a parallel step before the attempt fails or waits', async () => {
+  const slow = vi.fn(() => sleep(20, 1));
+  const flaky = failing(1);
+  const report = await run((step) =>
+    Promise.all([step.run('slow', slow), step.run('flaky', flaky), step.sleep('nap', 5).then(() => 2)]),
+  );
+  expect([report.result, slow.mock.calls.length]).toEqual([[1, 'up', 2], 1]);
+});
+
+let replays = 0;
+it.each<[string, (step: Steps) => Promise<unknown>]>([
+  ['the name occurs twice', (step) => step.run('a', () => 1).then(() => step.run('a', () => 2))],
+  ['it is inside the step "outer"', (step) => step.run('outer', () => step.sleep('a', 1))],
+  ['cannot be stored: result', (step) => step.run('a', () => 1n)],
+  ['the result has 300002 bytes', (step) => step.run('a', () => 'x'.repeat(300_000))],
+  ['expected a function', (step) => step.run('a', Promise.resolve() as never)],
+  ['timeoutMs: expected', (step) => step.wait('a', undefined as never)],
+  ['the handler returned before its end', (step) => Promise.race([step.sleep('a', 9), step.sleep('b', 1)])],
+  ['unseen', (step) => [step.run('a', failing(9, new NonRetryableError('unseen'))), sleep(5)][1]!],
+  ['it is stored as a sleep', (step) => (replays++ === 0 ? step.sleep('a', 1) : step.run('a', () => 1))],
+  ['it began with 2 payloads', (step) => step.map('a', 'f', Array(replays++ === 0 ? 2 : 1).fill(0))],
+])('fails the job, whatever the handler catches: %s', async (text, handler) => {
+  replays = 0;
+  const report = await run((step) => handler(step).catch(() => {}), { children: { f: () => 1 } });
+  expect(report).toMatchObject({
+    outcome: 'failed',
+    error: { message: expect.stringContaining(`step "a": ${text}`) },
+  });
+});
