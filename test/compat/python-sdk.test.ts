@@ -1,21 +1,39 @@
-/** Goal: the tests of the Python SDK pass. Those that need Django use the current packages, the others the oldest supported ones. */
+/** Goal: the tests of the Python SDK pass. Most use the oldest supported packages. */
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, it, onTestFinished } from 'vitest';
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
+import { schemaSql } from '../../src/outbox/schema.js';
+import { NO_POSTGRES, Postgres } from '../support/postgres.js';
 import { HAS_PYTHONS, KEEP_BYTECODE, PYTHONS } from '../support/python.js';
 import { REQUIRED } from '../support/required.js';
 import { ROOT } from '../support/root.js';
 import { ShellLine } from '../support/shell.js';
 
 const SDK = join(ROOT, 'sdk/python');
-const NEED_DJANGO = ['test_django.py', 'test_manual.py'];
+const PACKAGES: Record<string, (keyof typeof PYTHONS)[]> = {
+  'test_django.py': ['oldest', 'newest'],
+  'test_manual.py': ['newest'],
+  'test_outbox.py': ['newest'],
+  'test_values.py': ['oldest', 'newest'],
+};
 const FILES = readdirSync(join(SDK, 'tests')).filter((name) => /^test_.*\.py$/.test(name));
+const RUNS = FILES.flatMap((file) => (PACKAGES[file] ?? ['oldest' as const]).map((packages) => [file, packages] as const));
 
-it.runIf(HAS_PYTHONS || REQUIRED).each(FILES)(
-  'sdk/python/tests/%s',
-  async (file) => {
-    const python = NEED_DJANGO.includes(file) ? PYTHONS.newest : PYTHONS.oldest;
-    const environment = { ...KEEP_BYTECODE, PYTHONPATH: '' };
+let postgres: Postgres | undefined;
+beforeAll(async () => {
+  if (NO_POSTGRES) return;
+  postgres = await Postgres.start();
+  const db = await postgres.connect();
+  await db.query(schemaSql('gearmesh_outbox'));
+  await db.end();
+}, 120_000);
+afterAll(() => postgres?.remove());
+
+it.runIf(HAS_PYTHONS || REQUIRED).each(RUNS)(
+  'sdk/python/tests/%s with the %s packages',
+  async (file, packages) => {
+    const python = PYTHONS[packages];
+    const environment = { ...KEEP_BYTECODE, PYTHONPATH: '', TEST_DATABASE_URL: postgres?.url ?? '' };
     const pytest = new ShellLine(`'${python}' -m pytest -q --tb=short tests/${file}`, {
       cwd: SDK,
       environment,

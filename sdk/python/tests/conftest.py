@@ -62,6 +62,23 @@ def start(tmp_path):
         print(process.output())
 
 
+@pytest.fixture(scope="session")
+def database():
+    """URL of a PostgreSQL with the table of the outbox. test/compat/python-sdk.test.ts starts it."""
+    return os.environ.get("TEST_DATABASE_URL") or pytest.skip("needs PostgreSQL")
+
+
+@pytest.fixture
+def relay(app, database, monkeypatch):
+    """Starts a relay for the namespace of the test."""
+    monkeypatch.setenv("GEARMESH_OUTBOX_URL", database)
+    started = []
+    yield lambda: started.append(subprocess.Popen([*GEARMESH, "outbox", "relay"]))
+    for process in started:
+        process.terminate()
+        process.wait()
+
+
 def until(condition):
     """Returns the first true value of the condition."""
     deadline = time.monotonic() + WAIT

@@ -1,7 +1,10 @@
 """An application for the tests that start other processes."""
 
 import ctypes
+import logging
 import os
+import signal
+import subprocess
 import time
 from pathlib import Path
 
@@ -42,3 +45,28 @@ def crash(ctx: gearmesh.Context) -> int:
     if ctx.attempt == 1:
         os.kill(os.getpid(), 9)
     return ctx.attempt
+
+
+@app.function("convert", attempts=1)
+def convert(folder: Path, ctx: gearmesh.Context) -> None:
+    command = subprocess.Popen(["sleep", "1000"])
+    (folder / f"{ctx.job_id}-{command.pid}").touch()
+    hold(1000)
+
+
+leaked = []
+
+
+@app.function("leak")
+def leak(mib: int) -> int:
+    """Fails outside the main thread."""
+    signal.signal(signal.SIGALRM, signal.SIG_DFL)
+    leaked.append(b"x" * (mib << 20))
+    return os.getpid()
+
+
+@app.around_process
+def announce():
+    logging.getLogger("shop").info("start of %d", os.getpid())
+    yield
+    logging.getLogger("shop").info("stop of %d", os.getpid())

@@ -12,11 +12,13 @@ import django
 import pytest
 from conftest import WAIT, until
 from django.core.exceptions import ImproperlyConfigured
-from django.tasks import default_task_backend
-from django.tasks.exceptions import TaskResultDoesNotExist
+from django.core.management import CommandError, call_command
+from django.db import connection, transaction
+from django.test import override_settings
+from project.api import default_task_backend, exceptions
 
 import gearmesh
-from gearmesh.django import Backend
+from gearmesh.django import Backend, get_app, using
 
 PROJECT = Path(__file__).parent / "project"
 
@@ -34,6 +36,10 @@ def tasks(app, tmp_path, monkeypatch):
 
 def work(start, *flags):
     return start("-m", "django", "gearmesh_worker", *flags, cwd=PROJECT)
+
+
+def configured(backend="gearmesh.django.Backend", **options):
+    return override_settings(TASKS={"default": {"BACKEND": backend, "OPTIONS": options}})
 
 
 def finished(result):
@@ -67,8 +73,13 @@ def test_results(tasks, start):
     assert tasks.add.get_result(waiting.id).status == tasks.add.get_result(deferred.id).status == "READY"
     default_task_backend.app.job(deferred.id).cancel()
     assert finished(deferred).errors[0].exception_class is gearmesh.JobFailed
-    work(start, "--queue", "slow")
-    finished(waiting)
+    assert [tasks.disconnect.run(timeout=WAIT) for _ in range(2)] == [None, None]
+    assert finished(using(tasks.hang, run_timeout=0.3).enqueue()).status == "FAILED"
+    assert finished(tasks.leave.enqueue()).status == "FAILED"
+    assert tasks.add.get_result(deferred.id).task == deferred.task
+    slow = work(start, "--queue", "slow")
+    assert tasks.add.get_result(finished(waiting).id).task.priority == -5
+    assert "slow/store.tasks.add" in slow.output() and "disconnect" not in slow.output()
     result = default_task_backend.get_result(waiting.id)
     assert (result.task.queue_name, result.args, result.kwargs, result.return_value) == (
         "slow",
@@ -81,14 +92,91 @@ def test_results(tasks, start):
 def test_only_tasks_have_results(tasks, app):
     foreign = app.declare("default/os.system").submit({"args": ["true"]})
     for result_id in ("", "17", "0" * 26, foreign.id):
-        with pytest.raises(TaskResultDoesNotExist):
+        with pytest.raises(exceptions.TaskResultDoesNotExist):
             default_task_backend.get_result(result_id)
+
+
+def test_task_finished_agrees_with_the_result(tasks, start):
+    worker = work(start, "--processes", 1)
+    first = tasks.add.enqueue(1, 2)
+    results = [first, using(tasks.total, after=first).enqueue(), tasks.flaky.enqueue()]
+    results += [
+        using(tasks.outlast, run_timeout=1).enqueue(),
+        tasks.divide.enqueue(1, 0),
+        tasks.crash.enqueue(),
+    ]
+    assert [finished(result).status for result in results] == ["SUCCESSFUL"] * 3 + ["FAILED"] * 3
+    assert results[1].return_value == 3
+    worker.terminate()
+    assert worker.wait(WAIT) == 0
+    announced = re.findall(r"finished (\w+) (\w+)", worker.output())
+    assert sorted(announced) == sorted((result.id, result.status) for result in results)
+
+
+def test_the_immediate_backend(tasks):
+    with configured(f"{exceptions.__package__}.backends.immediate.ImmediateBackend"):
+        assert using(tasks.total, after=tasks.add.enqueue(1, 2), attempts=3).enqueue().return_value == 3
+        failed = tasks.divide.enqueue(1, 0)
+        assert using(tasks.add, after=failed).enqueue(1, 1).status == "FAILED"
+        assert using(tasks.add, after=gearmesh.After(failed, "failed")).enqueue(1, 1).return_value == 2
+        assert isinstance(get_app(), gearmesh.App)
+    with pytest.raises(LookupError):
+        gearmesh.current_context()
+
+
+def test_the_outbox(tasks, app, relay):
+    with configured(OUTBOX="default", TASK_OPTIONS={"store.tasks.add": {"key": lambda call: call.args[0]}}):
+        with transaction.atomic():
+            undone = tasks.add.enqueue(0, 0)
+            app.declare("typed").submit_in_transaction(connection.connection)
+            transaction.set_rollback(True)
+        with transaction.atomic():
+            old, first = tasks.add.enqueue(1, 1), tasks.add.using(priority=7).enqueue(2, 2)
+            second = using(tasks.total, after=first).enqueue()
+            rejected = using(tasks.total, after=undone).enqueue()
+            app.declare("typed").submit_in_transaction(connection)
+        connection.cursor().execute("UPDATE gearmesh_outbox SET created_at = '2020-01-01' WHERE key = '1'")
+        waiting = tasks.add.get_result(first.id)
+        assert (waiting.status, waiting.args, waiting.task.priority) == ("READY", [2, 2], 7)
+        with pytest.raises(exceptions.TaskResultDoesNotExist):
+            undone.refresh()
+        relay()
+        assert "NOT_FOUND" in finished(rejected).errors[0].traceback
+        connection.cursor().execute("DELETE FROM gearmesh_outbox WHERE error IS NOT NULL")
+        until(lambda: len([*app.jobs()]) == 4)
+        assert app.job(first.id).info().key == "2"
+        for job in app.jobs(function="default/store.tasks.add"):
+            app.job(job.id).cancel()
+        assert [finished(result).status for result in (old, first, second)] == ["FAILED"] * 3
+
+
+def test_wrong_arguments_are_named(tasks):
+    with pytest.raises(TypeError, match=r"argument y of store\.tasks\.add"):
+        tasks.add.enqueue(1, y=datetime.now())
+    with pytest.raises(gearmesh.InvalidPayload, match=r"kwargs\.y: JSON has no nan"):
+        tasks.add.enqueue(1, y=float("nan"))
+    schedules = {"sum": {"task": "store.tasks.add", "args": [1], "every": 60}}
+    with configured(SCHEDULES=schedules), pytest.raises(CommandError, match=r"\['sum'\]: missing .* 'y'"):
+        call_command("gearmesh_schedules", "store")
+
+
+def test_reload(tasks, app, start, tmp_path):
+    pytest.importorskip("watchfiles")
+    source = "import gearmesh\napp = gearmesh.App()\napp.function('version')(lambda: {})"
+    (tmp_path / "jobs.py").write_text(source.format(1))
+    worker = start("-m", "gearmesh", "work", "jobs", "--reload", cwd=tmp_path)
+    assert app.declare("version").run(timeout=WAIT) == 1
+    (tmp_path / "jobs.py").write_text(source.format(22))
+    until(lambda: app.declare("version").run(timeout=WAIT) == 22)
+    worker.terminate()
+    assert worker.wait(WAIT) == 0
 
 
 @pytest.mark.parametrize(
     "flags", [["--preload", "--workers", 2, "--threads", 2], ["--worker-class", "gevent"]]
 )
 def test_gunicorn(flags, tasks, start):
+    pytest.importorskip("gunicorn")
     options = ["--bind", "127.0.0.1:0", "--timeout", 0, "--no-control-socket"]
     server = start("-m", "gunicorn", *options, *flags, "wsgi", cwd=PROJECT)
     url = until(lambda: re.search(r"Listening at: (\S+)", server.output()))[1]

@@ -3,6 +3,7 @@
 import asyncio
 import logging
 import os
+import sys
 import threading
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
@@ -383,3 +384,55 @@ def test_a_wrong_clock_is_corrected(app):
             for skew in (3600, -3600):
                 app._transport()._skew = skew
                 assert call() == 1
+
+
+def test_list_poll_retry_and_delete(app):
+    divide = app.function("divide", attempts=1, delay=timedelta(hours=-1))(lambda n: 6 // n)
+    app.declare("other").submit_many([None] * 150)
+    bad, good = divide.using(key="acme").submit_many([0, 2])
+    with pytest.raises(gearmesh.TimedOut):
+        good.result(0)
+    with Worker(app):
+        assert good.result(WAIT) == good.result(0) == 3
+    assert len([*app.jobs()]) == 152
+    assert [job.id for job in app.jobs(key="acme", newest_first=True)] == [good.id, bad.id]
+    assert asyncio.run(anext(app.ajobs(state="failed"))).failure.code == "ZeroDivisionError"
+    for wrong in ({"key": None}, {"state": []}, {"fuction": "divide"}):
+        with pytest.raises((TypeError, ValueError), match=next(iter(wrong))):
+            next(app.jobs(**wrong))
+    bad.retry()
+    good.delete()
+    assert [job.state for job in app.jobs(function="divide")] == ["queued"]
+
+
+def test_no_handler_ends_the_event_loop(app, monkeypatch):
+    monkeypatch.setattr("gearmesh._worker.runner._CLEANUP_SECONDS", 0.05)
+    loops = []
+
+    @app.around_process
+    async def connect():
+        loops.append(asyncio.get_running_loop())
+        yield
+        loops.clear()
+
+    @app.function("misbehave", attempts=1)
+    async def misbehave(how: str) -> bool:
+        async def tool():
+            sys.exit(2)
+
+        if how == "exit":
+            await asyncio.gather(tool())
+        elif how == "stop":
+            asyncio.get_running_loop().stop()
+        elif how == "swallow":
+            try:
+                await asyncio.Future()
+            except asyncio.CancelledError:
+                await asyncio.Future()
+        return loops == [asyncio.get_running_loop()]
+
+    with Worker(app):
+        assert failure_of(misbehave.submit("exit")).code == "SystemExit"
+        assert failure_of(misbehave.using(run_timeout=0.3).submit("swallow")).code == "TIMEOUT"
+        assert misbehave.run("stop", timeout=WAIT) and misbehave.run("", timeout=WAIT)
+    assert not loops

@@ -1,7 +1,9 @@
 """Checks of arguments, and the tools for tests. They need no cluster."""
 
 import asyncio
+import importlib.util
 import json
+import pickle
 import random
 import re
 import socket
@@ -9,7 +11,7 @@ import threading
 from contextlib import suppress
 from dataclasses import dataclass
 from datetime import datetime
-from functools import partial
+from functools import partial, wraps
 
 import grpc
 import pytest
@@ -50,7 +52,7 @@ def test_the_version_is_that_of_the_release():
     [
         ({"dealy": 1}, "dealy: unknown option; did you mean delay?"),
         ({"delay": "5m"}, "delay: expected a number of seconds"),
-        ({"delay": -1}, "delay: expected a duration from 0"),
+        ({"retention": -1}, "retention: expected a duration from 0"),
         ({"run_timeout": float("nan")}, "run_timeout: expected a duration"),
         ({"run_at": datetime(2030, 1, 1)}, "run_at: expected a datetime with a time zone"),
         ({"attempts": 0}, "attempts: expected a whole number from 1"),
@@ -71,8 +73,8 @@ def test_an_invalid_option_is_named(app, options, message):
 
 
 def test_invalid_definitions_and_inputs(app):
-    with pytest.raises(TypeError, match="put them into a dataclass"):
-        app.function("add")(lambda x, y: x + y)
+    with pytest.raises(TypeError, match="needs named parameters"):
+        app.function("add")(lambda *numbers: sum(numbers))
     with pytest.raises(TypeError, match=r"as in @app\.function"):
         app.function(len)
     send = app.declare("send", Mail)
@@ -101,6 +103,61 @@ def test_forms_of_handlers(app):
 
     assert run_handler(app.function("a")(partial(greet, "Hi", end="!")), Mail("ada")).result == "Hi ada 1!"
     assert run_handler(app.function("b")(Greeter()), Mail("ada")).result == "ada"
+
+
+def test_several_arguments_defaults_and_direct_calls(app):
+    @app.function("sign", key=lambda given: given["timeout"])
+    def sign(ctx, mail: Mail, data: bytes, timeout: int = 2) -> str:
+        ctx.save_checkpoint(1)
+        return f"{mail.to} {data.hex()} {timeout} {gearmesh.current_context().attempt}"
+
+    ada = Mail("ada")
+    assert run_handler(sign, ada, data=b"\xff", attempt=3).result == "ada ff 2 3"
+    assert (sign(ada, b"\xff", timeout=5), sign.__name__) == ("ada ff 5 1", "sign")
+    with record(app) as recording:
+        sign.submit_many([(ada, b""), {"mail": ada, "data": b"", "timeout": 3}])
+        sign.submit_in_transaction(None, ada, b"", timeout=4)
+    assert [job.key for job in recording.jobs] == ["2", "3", "4"]
+    assert recording.jobs[0].payload == b'{"mail":{"to":"ada"},"data":""}'
+    with pytest.raises(TypeError, match="missing a required argument: 'data'"):
+        sign.submit(ada)
+    with pytest.raises(TypeError, match="timeout: also a parameter of sign"):
+        sign.run(ada, b"", timeout=1)
+    purge = app.function("purge")(lambda days=30: [days])
+    reports = run_handler(purge), run_handler(purge, None), run_handler(purge, days=1)
+    assert [report.result for report in reports] == [[30], [None], [1]]
+
+
+def test_decorated_handlers(app):
+    async def greet(mail: Mail, word: str) -> str:
+        return f"{word} {mail.to} {gearmesh.current_context().attempt}"
+
+    passing = wraps(greet)(lambda *args, **kwargs: greet(*args, **kwargs))
+    supplying = wraps(greet)(lambda mail: asyncio.run(greet(mail, "Hi")))
+    assert run_handler(app.function("a")(passing), Mail("ada"), "Hi").result == "Hi ada 1"
+    assert run_handler(app.function("b")(supplying), Mail("ada")).result == "Hi ada 1"
+    assert asyncio.run(app.function("c")(greet)(Mail("ada"), "Hi")) == "Hi ada 1"
+
+
+def test_control_errors_keep_their_meaning():
+    def end_of(error, **links):
+        def handler():
+            raise error
+
+        for name, value in links.items():
+            setattr(error, name, value)
+        report = run_handler(gearmesh.App().function("f")(handler))
+        return report.outcome, report.retryable
+
+    spec = importlib.util.spec_from_file_location("vendor.gearmesh._errors", gearmesh._errors.__file__)
+    spec.loader.exec_module(second := importlib.util.module_from_spec(spec))
+    assert end_of(OSError(), __cause__=second.PermanentError()) == ("failed", False)
+    assert end_of(OSError(), __context__=gearmesh.Snooze(1)) == ("failed", True)
+    assert end_of(ExceptionGroup("", [ExceptionGroup("", [second.Snooze(-1)])]))[0] == "snoozed"
+    assert end_of(ExceptionGroup("", [gearmesh.Snooze(1), gearmesh.PermanentError()])) == ("failed", False)
+    assert end_of(circle := OSError(), __cause__=circle) == ("failed", True)
+    assert end_of(gearmesh.Snooze(1), delay="soon") == ("failed", True)
+    assert pickle.loads(pickle.dumps(gearmesh.RetryLater(7, "busy"))).delay.seconds == 7
 
 
 def test_an_unreachable_cluster(app):

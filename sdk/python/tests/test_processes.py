@@ -49,7 +49,8 @@ def test_children_run_the_handlers_and_a_crash_costs_one_attempt(start, tmp_path
     children = [until(lambda job=job: pids(tmp_path, job))[0] for job in jobs]
     assert len(set(children)) == 2
     # As systemd does, the signal goes to all processes.
-    os.killpg(worker.pid, signal.SIGTERM)
+    for pid in (worker.pid, *children):
+        os.kill(pid, signal.SIGTERM)
     until(lambda: "stopping" in worker.output())
     (tmp_path / "end").touch()
     assert [job.result(WAIT) for job in jobs] == [1, 1]
@@ -70,11 +71,13 @@ def test_a_handler_that_ignores_its_cancellation_is_killed(tmp_path, monkeypatch
         assert neighbour.result(WAIT) == 1
 
 
-def test_a_run_timeout_ends_a_c_call_that_keeps_the_gil(monkeypatch):
+def test_a_run_timeout_ends_a_c_call_that_keeps_the_gil_and_its_commands(monkeypatch, tmp_path):
     monkeypatch.setattr(processes, "KILL_SECONDS", 0.2)
     with gearmesh.Worker(shop.app, processes=1):
+        job = shop.convert.using(run_timeout=2).submit(tmp_path)
         with pytest.raises(gearmesh.JobFailed, match="TIMEOUT"):
-            shop.hold.using(run_timeout=1, attempts=1).run(10 * WAIT, timeout=WAIT)
+            job.result(WAIT)
+        until(lambda: all(map(has_ended, pids(tmp_path, job))))
         assert shop.echo.run(b"next", timeout=WAIT) == b"next"
 
 
@@ -90,10 +93,24 @@ def test_a_second_signal_returns_the_jobs_and_children_end_with_their_parent(sta
     worker.wait(WAIT)
     assert (job.info().state, job.info().attempt) == ("queued", 0)
 
-    worker = work(start, "--processes", 1)
+    worker = work(start, "--processes", 1, "--concurrency", 2)
     [child] = until(lambda: set(pids(tmp_path, job)) - {pid for pid in pids(tmp_path, job) if has_ended(pid)})
+    busy = shop.convert.submit(tmp_path)
+    [command] = until(lambda: pids(tmp_path, busy))
     worker.kill()
-    until(lambda: has_ended(child))
+    until(lambda: has_ended(child) and has_ended(command))
+
+
+def test_children_are_recycled_and_run_their_hooks(start):
+    worker = work(start, "--processes", 1, "--max-jobs-per-child", 2, "--max-mib-per-child", 200)
+    a, b, c, d = [job.result(WAIT) for job in shop.leak.submit_many([0, 0, 200, 0])]
+    assert a == b != c != d
+    until(lambda: has_ended(a) and has_ended(c))
+    worker.terminate()
+    assert worker.wait(WAIT) == 0
+    assert all(
+        worker.output().count(f"{end} of {pid}\n") == 1 for end in ("start", "stop") for pid in (a, c, d)
+    )
 
 
 @pytest.mark.parametrize(

@@ -35,7 +35,13 @@ def total(ctx: gearmesh.Context) -> int:
     return sum(one.result for one in ctx.inputs(send))
 
 
+@app.function("add")
+def add(x: int, y: int = 1) -> int:
+    return x + y
+
+
 async def cases() -> None:
+    assert_type(add.using(delay=1).submit(1, y=2), Job[int])
     assert_type(send.using(key="acme").submit(Mail("ada")), Job[int])
     assert_type(await fetch.arun("url"), bytes)
     assert_type(tick, Function[None, None])

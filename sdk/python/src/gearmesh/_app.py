@@ -1,19 +1,24 @@
 """The application: its connection, its functions and its middleware."""
 
+# The first form of a handler that matches decides.
+# mypy: disable-error-code="overload-overlap, overload-cannot-match"
+
 import contextlib
 import inspect
-from collections.abc import Callable, Coroutine, Iterator, Mapping, Sequence
-from functools import partial
-from typing import Any, Protocol, Self, TypeVar, Unpack, overload
+from collections.abc import AsyncIterator, Callable, Coroutine, Iterator, Mapping, Sequence
+from functools import partial, update_wrapper
+from typing import Any, Concatenate, ParamSpec, Protocol, Self, TypeVar, Unpack, overload
 
 from gearmesh import _schedules
 from gearmesh._client import Client
 from gearmesh._context import Context
-from gearmesh._function import Function
+from gearmesh._function import Function, FunctionOfArguments
 from gearmesh._group import Group
 from gearmesh._handler import Definition, Handlers
-from gearmesh._job import Job
+from gearmesh._job import Job, JobInfo
+from gearmesh._listing import Filter, pages
 from gearmesh._options import Options, merged
+from gearmesh._outbox import TABLE, table_name
 from gearmesh._schedules import Schedule, ScheduleChanges
 from gearmesh._settings import TLS, Token, resolve
 from gearmesh._submit import Submission
@@ -23,26 +28,39 @@ from gearmesh.v1.group_pb2 import CreateGroupRequest
 
 In = TypeVar("In")
 Out = TypeVar("Out")
+Second = TypeVar("Second")
+P = ParamSpec("P")
 Async = Coroutine[Any, Any, Out]
 AroundSubmit = TypeVar("AroundSubmit", bound=Callable[[Submission], Iterator[None]])
 AroundHandler = TypeVar("AroundHandler", bound=Callable[[Context], Iterator[None]])
+AroundProcess = TypeVar("AroundProcess", bound=Callable[[], Iterator[None] | AsyncIterator[None]])
 
 
 class Decorator(Protocol):
     """The forms that a handler can have."""
 
     @overload
-    def __call__(self, handler: Callable[[], Async[Out]], /) -> Function[None, Out]: ...
-    @overload
-    def __call__(self, handler: Callable[[], Out], /) -> Function[None, Out]: ...
-    @overload
     def __call__(self, handler: Callable[[In, Context], Async[Out]], /) -> Function[In, Out]: ...
     @overload
     def __call__(self, handler: Callable[[In, Context], Out], /) -> Function[In, Out]: ...
     @overload
+    def __call__(
+        self, handler: Callable[Concatenate[In, Second, P], Async[Out]], /
+    ) -> FunctionOfArguments[Out]: ...
+    @overload
+    def __call__(self, handler: Callable[Concatenate[In, Second, P], Out], /) -> FunctionOfArguments[Out]: ...
+    @overload
     def __call__(self, handler: Callable[[In], Async[Out]], /) -> Function[In, Out]: ...
     @overload
     def __call__(self, handler: Callable[[In], Out], /) -> Function[In, Out]: ...
+    @overload
+    def __call__(self, handler: Callable[[], Async[Out]], /) -> Function[None, Out]: ...
+    @overload
+    def __call__(self, handler: Callable[[], Out], /) -> Function[None, Out]: ...
+    @overload
+    def __call__(self, handler: Callable[..., Async[Out]], /) -> FunctionOfArguments[Out]: ...
+    @overload
+    def __call__(self, handler: Callable[..., Out], /) -> FunctionOfArguments[Out]: ...
 
 
 class App(Client):
@@ -50,7 +68,7 @@ class App(Client):
 
     Without `endpoints`, it reads the same environment variables as the command `gearmesh`. `token` may be a
     function, which is called again when the token expires. `timeout` limits the time for which a call
-    searches for a node that answers.
+    searches for a node that answers. `outbox_table` is the table for `submit_in_transaction`.
     """
 
     def __init__(
@@ -61,10 +79,12 @@ class App(Client):
         token: Token | None = None,
         tls: TLS | None = None,
         timeout: Seconds = 30,
+        outbox_table: str = TABLE,
     ) -> None:
         super().__init__(partial(resolve, endpoints, namespace, token, tls, seconds("timeout", timeout)))
         if endpoints is not None:
             self._settings()
+        self._outbox_table = table_name("outbox_table", outbox_table)
         self._handlers = Handlers()
 
     def function(self, name: str, *, concurrency: int | None = None, **options: Unpack[Options]) -> Decorator:
@@ -76,9 +96,9 @@ class App(Client):
             raise TypeError('name: expected the name of the function, as in @app.function("mail/send")')
         function = self._function(Definition(text("name", name)), concurrency, options)
 
-        def decorate(handler: Callable[..., Any], /) -> Function[Any, Any]:
+        def decorate(handler: Callable[..., Any], /) -> Any:
             function.handle(handler)
-            return function
+            return update_wrapper(function, handler, updated=())
 
         return decorate
 
@@ -117,6 +137,17 @@ class App(Client):
     def job(self, id: str) -> Job[Any]:
         """Returns a job of any function. Its result is decoded by its media type. Makes no call."""
         return Job(self, text("id", id), None)
+
+    def jobs(self, *, newest_first: bool = False, **filter: Unpack[Filter]) -> Iterator[JobInfo]:
+        """Yields the jobs that match, and reads them page by page. `job(id).info()` adds attempts and logs."""
+        for page in pages(self._transport(), filter, newest_first):
+            yield from page
+
+    async def ajobs(self, *, newest_first: bool = False, **filter: Unpack[Filter]) -> AsyncIterator[JobInfo]:
+        found = pages(self._transport(), filter, newest_first)
+        while (page := await in_thread(lambda: next(found, None))) is not None:
+            for job in page:
+                yield job
 
     def group(
         self,
@@ -173,6 +204,19 @@ class App(Client):
         """Decorator for a generator that yields once, while a handler runs. The first is the outermost."""
         self._handlers.middleware.append(_context_manager(middleware))
         return middleware
+
+    def around_process(self, hook: AroundProcess) -> AroundProcess:
+        """Decorator for a generator that yields once, while a process runs handlers.
+
+        An `async` generator runs on the event loop of the handlers.
+        """
+        if inspect.isasyncgenfunction(hook):
+            self._handlers.process_hooks.append(contextlib.asynccontextmanager(hook))
+        elif inspect.isgeneratorfunction(hook):
+            self._handlers.process_hooks.append(contextlib.contextmanager(hook))
+        else:
+            raise TypeError("a hook must be a function with one yield, between its start and its stop")
+        return hook
 
     def __enter__(self) -> Self:
         return self

@@ -8,7 +8,8 @@ from functools import partial
 from gearmesh._app import App
 from gearmesh._errors import GearmeshError
 from gearmesh._version import __version__
-from gearmesh._worker.command import add_flags, configure_logging, worker_of
+from gearmesh._worker.command import add_flags
+from gearmesh._worker.command import work as run_worker
 
 
 class _NotFound(Exception):
@@ -37,7 +38,7 @@ def main() -> None:
     except _NotFound as error:
         work.error(str(error))
     try:
-        worker_of(partial(load, flags.app), vars(flags), flags.function).run()
+        run_worker(partial(load, flags.app), vars(flags), flags.function)
     except (TypeError, ValueError) as error:
         work.exit(2, f"{work.prog}: error: {error}\n")
     except (GearmeshError, RuntimeError) as error:
@@ -57,5 +58,4 @@ def load(target: str) -> App:
     app = getattr(module, variable or "app", None)
     if not isinstance(app, App):
         raise _NotFound(f"the module {name} has no gearmesh.App named {variable or 'app'}")
-    configure_logging()
     return app

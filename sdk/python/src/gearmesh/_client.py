@@ -3,6 +3,7 @@
 import os
 from collections.abc import Callable
 
+from gearmesh._outbox import TABLE
 from gearmesh._settings import Settings
 from gearmesh._submit import Middleware, Submitter
 from gearmesh._transport import Transport
@@ -13,6 +14,7 @@ class Client:
 
     def __init__(self, settings: Callable[[], Settings]) -> None:
         self._settings = settings
+        self._outbox_table = TABLE
         self._submit_middleware: list[Middleware] = []
         #: By process id. A forked process must neither use nor close the connections of its parent.
         self._submitters: dict[int, Submitter] = {}

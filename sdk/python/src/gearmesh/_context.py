@@ -10,13 +10,13 @@ from typing import Any, Generic, Protocol, TypeVar, cast, overload
 
 from google.protobuf.message import Message
 
-from gearmesh._codec import Codec, untyped
+from gearmesh._codec import Codec, exactly, untyped
 from gearmesh._errors import GearmeshError, Interrupted, InvalidPayload
 from gearmesh._job import STATES, Job, State, failure_of
 from gearmesh._payloads import download
 from gearmesh._threads import Stop, in_thread
 from gearmesh._transport import Transport, Tries
-from gearmesh._values import Seconds, cut, seconds, to_datetime
+from gearmesh._values import Seconds, cut, remaining, to_datetime
 from gearmesh.v1 import common_pb2, payloads_pb2, worker_pb2
 
 T = TypeVar("T")
@@ -158,6 +158,13 @@ class Context:
         saved = self._assignment.checkpoint
         return untyped().decode(saved.value, saved.content_type, "the checkpoint")
 
+    def load_checkpoint(self, type: type[T]) -> T | None:
+        """Like `checkpoint`, for a value that was saved with its type."""
+        saved = self._assignment.checkpoint
+        if not saved.value and not saved.content_type:
+            return None
+        return cast(T, exactly(cast(Any, type)).decode(saved.value, saved.content_type, "the checkpoint"))
+
     def check(self) -> None:
         """Raises Interrupted if the handler should end. Call it in long loops."""
         if self.interruption is not None:
@@ -165,7 +172,7 @@ class Context:
 
     def sleep(self, duration: Seconds) -> None:
         """Like `time.sleep`, but raises Interrupted as soon as the handler should end."""
-        self._interrupted().wait(seconds("duration", duration))
+        self._interrupted().wait(remaining("duration", duration))
         self.check()
 
     def progress(self, done: int, total: int = 0, message: str = "") -> None:
@@ -188,9 +195,12 @@ class Context:
     async def asend(self, chunk: bytes | str) -> None:
         await in_thread(lambda: self.send(chunk))
 
-    def save_checkpoint(self, value: Any) -> None:
-        """Stores up to 64 KiB for the next attempts. Raises Interrupted if the lease has ended."""
-        data, content_type = untyped().encode(value, "the checkpoint")
+    def save_checkpoint(self, value: Any, type: Any = Any) -> None:
+        """Stores up to 64 KiB for the next attempts. Raises Interrupted if the lease has ended.
+
+        A value other than bytes or plain JSON data needs its `type`, here and in `load_checkpoint`.
+        """
+        data, content_type = exactly(type).encode(value, "the checkpoint")
         if len(data) > _CHECKPOINT_BYTES:
             message = f"the checkpoint has {len(data)} bytes; the limit is {_CHECKPOINT_BYTES}"
             raise InvalidPayload(message, "PAYLOAD_TOO_LARGE")
@@ -203,8 +213,8 @@ class Context:
         )
         self._call("SaveCheckpoint", request, worker_pb2.SaveCheckpointResponse)
 
-    async def asave_checkpoint(self, value: Any) -> None:
-        await in_thread(lambda: self.save_checkpoint(value))
+    async def asave_checkpoint(self, value: Any, type: Any = Any) -> None:
+        await in_thread(lambda: self.save_checkpoint(value, type))
 
     @overload
     def inputs(self) -> Iterator[Input[Any]]: ...

@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from datetime import timedelta
 from typing import Any, Literal
 
-from gearmesh._values import Seconds, seconds
+from gearmesh._values import Seconds, remaining
 
 
 class GearmeshError(Exception):
@@ -72,29 +72,57 @@ class PermanentError(Exception):
         self.details = bytes(details)
 
 
-class RetryLater(Exception):
+class _Delay(Exception):
+    delay = timedelta()
+    pause_key = False
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        """A pool of processes pickles exceptions, and `args` are not those of the constructor."""
+        return type(self).__new__, (type(self), *self.args), vars(self)
+
+
+class RetryLater(_Delay):
     """Raised by a handler to fail the attempt and to set the delay before the next one.
 
     With `pause_key`, no job of the function with the same key starts during the delay.
     """
 
     def __init__(self, delay: Seconds, message: str = "", *, pause_key: bool = False) -> None:
-        self.delay = timedelta(seconds=seconds("delay", delay))
+        self.delay = timedelta(seconds=remaining("delay", delay))
         self.pause_key = pause_key
         super().__init__(message or f"retry after {self.delay.total_seconds():g} s")
 
 
-class Snooze(Exception):
+class Snooze(_Delay):
     """Raised by a handler to run the job again after a delay. The attempt does not count."""
 
     def __init__(self, delay: Seconds, *, pause_key: bool = False) -> None:
-        self.delay = timedelta(seconds=seconds("delay", delay))
+        self.delay = timedelta(seconds=remaining("delay", delay))
         self.pause_key = pause_key
         super().__init__(f"snooze for {self.delay.total_seconds():g} s")
 
 
 class Release(Exception):
     """Raised by a handler to return the job to its queue. The attempt does not count."""
+
+
+#: If a group contains several of them, the first in this order decides.
+_CONTROLS = ("PermanentError", "RetryLater", "Snooze", "Release")
+
+
+def control_of(error: BaseException | None, outer: tuple[int, ...] = ()) -> tuple[str, Any]:
+    """Returns the class name and the exception that decide the outcome of an attempt, or `("", None)`.
+
+    Searches explicit causes and groups. Compares names, because a second copy of the package has other classes.
+    """
+    if error is None or id(error) in outer:
+        return "", None
+    for kind in type(error).__mro__:
+        if kind.__name__ in _CONTROLS and "gearmesh" in kind.__module__.split("."):
+            return kind.__name__, error
+    inner = [*(error.exceptions if isinstance(error, BaseExceptionGroup) else ()), error.__cause__]
+    found = [control_of(one, (*outer, id(error))) for one in inner]
+    return min(found, key=lambda control: (*_CONTROLS, "").index(control[0]))
 
 
 InterruptionReason = Literal["cancelled", "timeout", "lease-lost", "stopping"]

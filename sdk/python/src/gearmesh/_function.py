@@ -1,16 +1,22 @@
 """A typed function, through which callers submit jobs."""
 
 import asyncio
-from collections.abc import Callable, Iterable
-from typing import Any, Generic, TypeVar, Unpack, cast
+import contextlib
+import functools
+import inspect
+from collections.abc import Callable, Iterable, Iterator
+from typing import TYPE_CHECKING, Any, Generic, Self, TypeVar, Unpack, cast
 
-from gearmesh import _run
+from gearmesh import _outbox, _run
 from gearmesh._client import Client
 from gearmesh._codec import Codec
+from gearmesh._context import Context, current
+from gearmesh._detached import Detached, made_current
 from gearmesh._errors import BatchError, GearmeshError, JobFailed
-from gearmesh._handler import Definition, Handlers
+from gearmesh._handler import Arguments, Definition, Handlers
 from gearmesh._job import Job, deadline_of, result_of
 from gearmesh._options import Options, Template, merged
+from gearmesh._outbox_row import Row, row_of
 from gearmesh._schedules import Schedule, Timing
 from gearmesh._submit import Submission, wrapped
 from gearmesh._threads import Stop, in_thread
@@ -21,8 +27,36 @@ In = TypeVar("In")
 Out = TypeVar("Out")
 H = TypeVar("H", bound=Callable[..., Any])
 
-#: Default input, for functions that take none.
-_NONE: Any = None
+#: An input that the caller has omitted.
+_NONE: Any = Arguments((), {})
+
+
+def takes_arguments(*own: str, leading: int = 0) -> Callable[[H], H]:
+    """Lets a method with one input take the arguments of the handler in its place.
+
+    `own` are the keywords of the method itself, and `leading` is the number of its parameters before the input.
+    """
+
+    def decorate(method: Any) -> Any:
+        def call(function: "Function[Any, Any]", /, *args: Any, **kwargs: Any) -> Any:
+            definition = function._definition
+            options = {name: kwargs.pop(name) for name in own if name in kwargs}
+            is_one = len(args) == leading + 1 and not kwargs
+            if is_one and (not definition.has_several or type(args[-1]) is Arguments):
+                return method(function, *args, **options)
+            given = Arguments(args[leading:], kwargs)
+            if options and definition.has_several:
+                for name in list(definition.signature.inputs.parameters)[len(given.args) :]:
+                    if name in options:
+                        raise TypeError(f"{name}: also a parameter of {function.name}; pass that by position")
+            return method(function, *args[:leading], given, **options)
+
+        async def acall(*args: Any, **kwargs: Any) -> Any:
+            return await call(*args, **kwargs)
+
+        return functools.wraps(method)(acall if inspect.iscoroutinefunction(method) else call)
+
+    return decorate
 
 
 class Function(Generic[In, Out]):
@@ -46,6 +80,27 @@ class Function(Generic[In, Out]):
     def __repr__(self) -> str:
         return f"<Function {self.name}>"
 
+    def __call__(self, /, *args: Any, **kwargs: Any) -> Any:
+        """Calls the handler here, without a job or middleware. The context may be omitted."""
+        definition = self._definition
+        handler = definition.handler
+        if handler is None:
+            raise TypeError(f"{self.name} has no handler in this program: use submit or run")
+        signature, ctx = definition.signature, current.get() or Detached(self.name)
+        is_given = signature.context in kwargs or any(isinstance(one, Context) for one in args)
+        if signature.context is None or is_given or len(args) > len(signature.without_context.parameters):
+            call = functools.partial(handler, *args, **kwargs)
+        else:
+            arguments = signature.without_context.bind(*args, **kwargs).arguments
+            call = functools.partial(signature.call, handler, arguments, ctx)
+
+        async def acall() -> Any:
+            with made_current(ctx):
+                return await call()
+
+        with made_current(ctx):
+            return acall() if definition.is_async else call()
+
     def handle(self, handler: H) -> H:
         """Decorator that gives a declared function its handler."""
         self._definition.set_handler(handler)
@@ -56,10 +111,12 @@ class Function(Generic[In, Out]):
         """Returns the same function with further options for its jobs."""
         return Function(self._client, self._handlers, self._definition, merged(self._options, options))
 
+    @takes_arguments()
     def submit(self, input: In = _NONE, /) -> Job[Out]:
         """Returns when the job is on disk on a majority of the nodes. Raises GearmeshError."""
         return self._job(self._submit([input], atomic=False)[0])
 
+    @takes_arguments()
     async def asubmit(self, input: In = _NONE, /) -> Job[Out]:
         """Concurrent calls share their requests, and keep their order."""
         return self._job((await self._asubmit([input], atomic=False))[0])
@@ -74,10 +131,28 @@ class Function(Generic[In, Out]):
     async def asubmit_many(self, inputs: Iterable[In], /, *, atomic: bool = False) -> list[Job[Out]]:
         return self._jobs(await self._asubmit(inputs, atomic))
 
+    @takes_arguments(leading=1)
+    def submit_in_transaction(self, connection: Any, input: In = _NONE, /) -> None:
+        """Inserts the job into the outbox, so that it exists only if the transaction commits.
+
+        `connection` belongs to psycopg, SQLAlchemy or Django. Makes no call to the cluster.
+        """
+        with self._outbox_row(input) as row:
+            if row is not None:
+                _outbox.insert(connection, self._client._outbox_table, row, is_async=False)
+
+    @takes_arguments(leading=1)
+    async def asubmit_in_transaction(self, connection: Any, input: In = _NONE, /) -> None:
+        with self._outbox_row(input) as row:
+            if row is not None:
+                await _outbox.insert(connection, self._client._outbox_table, row, is_async=True)
+
+    @takes_arguments("timeout")
     def run(self, input: In = _NONE, /, *, timeout: Seconds | None = None) -> Out:
         """Submits a foreground job and returns its result. Raises JobFailed, or TimedOut after `timeout`."""
         return self._run(self._spec(input, foreground=True), deadline_of(timeout), Stop())
 
+    @takes_arguments("timeout")
     async def arun(self, input: In = _NONE, /, *, timeout: Seconds | None = None) -> Out:
         spec, deadline, stop = self._spec(input, foreground=True), deadline_of(timeout), Stop()
         return await in_thread(lambda: self._run(spec, deadline, stop), stop)
@@ -86,20 +161,28 @@ class Function(Generic[In, Out]):
         """Returns the job of an earlier submission. Makes no call."""
         return Job(self._client, text("id", id), self._result_codec)
 
+    @takes_arguments("paused", *Timing.__annotations__)
     def schedule(self, input: In = _NONE, /, *, paused: bool = False, **timing: Unpack[Timing]) -> Schedule:
         """Declares a recurring job for `App.apply_schedules`. Makes no call."""
         return Schedule(self._spec(input), timing, paused)
 
     def _spec(self, input: In, *, foreground: bool = False) -> JobSpec:
-        codec, subject = self._definition.input, self._definition.input_subject
-        payload, content_type = codec.encode(input, subject)
-        # An input that the worker would reject fails here, where the caller sees it.
-        received = codec.decode(payload, content_type, subject)
+        payload, content_type, received = self._definition.encode(input)
         return self._template.spec(received, payload, content_type, foreground=foreground)
 
     def _submissions(self, inputs: Iterable[In]) -> list[Submission]:
         namespace = self._client._transport().settings.namespace
         return [Submission(namespace, self._spec(input)) for input in inputs]
+
+    @contextlib.contextmanager
+    def _outbox_row(self, input: In) -> Iterator[Row | None]:
+        """Runs the block inside the middleware. Yields None if a test records the job."""
+        jobs, submitter = self._submissions([input]), self._client._submitter()
+        with wrapped(jobs, self._client._submit_middleware):
+            row = row_of(jobs[0]._spec)
+            if submitter.is_recorder:
+                submitter.submit(jobs)
+            yield None if submitter.is_recorder else row
 
     def _submit(self, inputs: Iterable[In], atomic: bool) -> list[Submission]:
         jobs = self._submissions(inputs)
@@ -149,3 +232,18 @@ class Function(Generic[In, Out]):
         )
         error.results = [job._error or self._job(job) for job in jobs]
         raise error
+
+
+class FunctionOfArguments(Function[Any, Out]):
+    """How type checkers see a function with several arguments."""
+
+    if TYPE_CHECKING:
+
+        def using(self, **options: Unpack[Options]) -> Self: ...
+        def submit(self, *args: Any, **kwargs: Any) -> Job[Out]: ...
+        async def asubmit(self, *args: Any, **kwargs: Any) -> Job[Out]: ...
+        def submit_in_transaction(self, *args: Any, **kwargs: Any) -> None: ...
+        async def asubmit_in_transaction(self, *args: Any, **kwargs: Any) -> None: ...
+        def run(self, *args: Any, **kwargs: Any) -> Out: ...
+        async def arun(self, *args: Any, **kwargs: Any) -> Out: ...
+        def schedule(self, *args: Any, **kwargs: Any) -> Schedule: ...

@@ -1,34 +1,49 @@
-"""The handlers of an application, and their signatures."""
+"""The handlers of an application, and the conversion between their arguments and payloads."""
 
 import contextlib
 import inspect
-import typing
-from collections.abc import Callable
-from functools import cached_property, partial
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass
+from functools import cached_property
 from typing import Any
 
 import pydantic
 
-from gearmesh._codec import Codec
+from gearmesh._codec import JSON, Codec
 from gearmesh._context import Context
+from gearmesh._errors import InvalidPayload, PermanentError
+from gearmesh._signature import Signature
+from gearmesh.v1.worker_pb2 import Assignment, JobOutcome
 
 #: Stands for a type that the annotations of the handler provide.
 FROM_HANDLER: Any = object()
+_NO_DEFAULT = inspect.Parameter.empty
+
+
+@dataclass(frozen=True, slots=True)
+class Arguments:
+    """The arguments of a submission, where they are not exactly the one input."""
+
+    args: tuple[Any, ...]
+    kwargs: Mapping[str, Any]
 
 
 class Definition:
     """Name, types and handler of a function. The results of `Function.using` share it."""
 
+    handler: Callable[..., Any] | None = None
+    #: Set with the handler.
+    signature: Signature
+
     def __init__(self, name: str, input_type: Any = FROM_HANDLER, result_type: Any = FROM_HANDLER) -> None:
         self.name = name
         self.input_subject = f"the input of {name}"
         self.result_subject = f"the result of {name}"
-        self.handler: Callable[..., Any] | None = None
         self.is_async = False
-        self.takes_context = False
+        self.has_several = False
         #: Most jobs of this function at a time in one worker. 0: no limit.
         self.concurrency = 0
-        self._input_parameter: str | None = None
+        self._default: Any = _NO_DEFAULT
         self._input_type = input_type
         self._result_type = result_type
 
@@ -37,48 +52,84 @@ class Definition:
             raise ValueError(f"the function {self.name} already has a handler")
         if inspect.isgeneratorfunction(handler) or inspect.isasyncgenfunction(handler):
             raise TypeError(f"the handler of {self.name} must return its result, not yield it")
-        parameters = [
-            p
-            for p in inspect.signature(handler).parameters.values()
-            if p.kind != p.KEYWORD_ONLY or p.default is p.empty
-        ]
-        is_positional = all(p.kind in (p.POSITIONAL_ONLY, p.POSITIONAL_OR_KEYWORD) for p in parameters)
-        self.takes_context = bool(parameters) and _is_context(handler, parameters[-1])
-        if len(parameters) - self.takes_context > 1 or not is_positional:
+        signature = self.signature = Signature(self.name, handler)
+        if signature.has_several and self._input_type is not FROM_HANDLER:
             raise TypeError(
-                f"the handler of {self.name} must take (input), (input, ctx), (ctx) or nothing, not "
-                f"{inspect.signature(handler)}; to pass several values, put them into a dataclass"
+                f"the handler of {self.name} must take the declared input, not {signature.inputs}"
             )
-        if len(parameters) > self.takes_context:
-            self._input_parameter = parameters[0].name
+        self.has_several = signature.has_several
+        self._default = _NO_DEFAULT if signature.only is None else signature.only.default
         self.is_async = any(map(inspect.iscoroutinefunction, (handler, type(handler).__call__)))
         self.handler = handler
 
-    def arguments(self, ctx: Context) -> list[Any]:
-        """Returns the arguments of the handler for a job. Raises InvalidPayload."""
-        if self._input_parameter is None:
-            return [ctx] if self.takes_context else []
-        job = ctx._assignment
-        value = self.input.decode(job.payload, job.content_type, self.input_subject)
-        return [value, ctx] if self.takes_context else [value]
+    def call(self, ctx: Context) -> Any:
+        """Calls the handler with the input of a job."""
+        assert self.handler is not None
+        job, only, arguments = ctx._assignment, self.signature.only, {}
+        try:
+            if only is not None:
+                arguments = {only.name: self.decode(job.payload, job.content_type)}
+            elif self.has_several:
+                arguments = self.decode(job.payload, job.content_type)
+        except InvalidPayload as error:
+            raise PermanentError(str(error), code="INVALID_INPUT") from None
+        return self.signature.call(self.handler, arguments, ctx)
+
+    def decode(self, payload: bytes, content_type: str) -> Any:
+        """A job without a payload gets the defaults of the handler."""
+        if not payload:
+            if self.has_several:
+                payload = b"{}"
+            elif self._default is not _NO_DEFAULT and not content_type:
+                return self._default
+        return self.input.decode(payload, content_type, self.input_subject)
+
+    def encode(self, input: Any) -> tuple[bytes, str, Any]:
+        """Returns the payload, its media type, and the input as the handler will receive it."""
+        if self.has_several:
+            payload, content_type, received = self.input.convey(self._bound(input), self.input_subject)
+            defaults = {p.name: p.default for p in self.signature.inputs.parameters.values()}
+            return payload, content_type, defaults | received
+        if type(input) is Arguments:
+            if input.args or input.kwargs:
+                [input] = self._bound(input).values()
+            elif self._default is _NO_DEFAULT:
+                input = None
+            else:
+                # A default outside the type, such as a sentinel, is left to the worker.
+                with contextlib.suppress(InvalidPayload):
+                    return self.encode(self._default)
+                return b"", "", self._default
+        payload, content_type, received = self.input.convey(input, self.input_subject)
+        if not content_type and self._default is not None and self._default is not _NO_DEFAULT:
+            return b"null", JSON, None
+        return payload, content_type, received
+
+    def _bound(self, given: Any) -> dict[str, Any]:
+        if isinstance(given, tuple | Mapping):
+            given = Arguments(given, {}) if isinstance(given, tuple) else Arguments((), given)
+        if not isinstance(given, Arguments):
+            raise TypeError(f"{self.input_subject}: expected a tuple or a dict of arguments")
+        if self.handler is None:
+            raise TypeError(f"{self.name} takes one input by position; pass several values as a dict")
+        try:
+            return self.signature.inputs.bind(*given.args, **given.kwargs).arguments
+        except TypeError as error:
+            raise TypeError(f"{self.name}{self.signature.inputs}: {error}") from None
 
     # The types are resolved at first use, because annotations can name classes that are defined later.
     @cached_property
     def input(self) -> Codec:
-        return self._codec(self._input_type, self._input_parameter, self.input_subject)
+        is_exact = self._input_type is FROM_HANDLER
+        return self._codec(self._input_type, Signature.input_type, self.input_subject, is_exact)
 
     @cached_property
     def result(self) -> Codec:
-        return self._codec(self._result_type, "return", self.result_subject)
+        return self._codec(self._result_type, Signature.result_type, self.result_subject, False)
 
-    def _codec(self, declared: Any, parameter: str | None, subject: str) -> Codec:
+    def _codec(self, declared: Any, read: Callable[[Signature], Any], subject: str, exact: bool) -> Codec:
         try:
-            if declared is not FROM_HANDLER:
-                return Codec(declared)
-            if parameter is None:
-                return Codec(None)
-            hints = typing.get_type_hints(_annotated(self.handler), include_extras=True)
-            return Codec(hints.get(parameter, Any))
+            return Codec(read(self.signature) if declared is FROM_HANDLER else declared, exact=exact)
         except (NameError, pydantic.PydanticUserError) as error:
             reason = str(error).partition(". ")[0]
             raise TypeError(f"{subject} needs a type that can be written as JSON: {reason}") from error
@@ -90,26 +141,13 @@ class Handlers:
     def __init__(self) -> None:
         self.definitions: dict[str, Definition] = {}
         self.middleware: list[Callable[[Context], contextlib.AbstractContextManager[object]]] = []
+        #: Each returns a context manager, plain or `async`, that encloses the jobs of a process.
+        self.process_hooks: list[Callable[[], Any]] = []
+        #: Returns an `async` context manager that encloses the coroutine of a handler.
+        self.async_scope: Callable[[], Any] | None = None
+        #: Receives each attempt with the outcome that the cluster has confirmed, or None after a lost lease.
+        self.on_settled: Callable[[Assignment, JobOutcome | None], None] | None = None
 
     def add(self, definition: Definition) -> None:
         if self.definitions.setdefault(definition.name, definition) is not definition:
             raise ValueError(f"the function {definition.name} already has a handler")
-
-
-def _annotated(handler: Any) -> Any:
-    """Returns the function that has the annotations of a partial or of a callable object."""
-    while isinstance(handler, partial):
-        handler = handler.func
-    handler = inspect.unwrap(handler)
-    return handler if inspect.isroutine(handler) else type(handler).__call__
-
-
-def _is_context(handler: Callable[..., Any], parameter: inspect.Parameter) -> bool:
-    annotation = parameter.annotation
-    if annotation is parameter.empty:
-        return parameter.name in ("ctx", "context")
-    if not isinstance(annotation, str):
-        return annotation is Context
-    # The application can have its own class of that name, or import ours only for type checkers.
-    known = getattr(_annotated(handler), "__globals__", {}).get(annotation, Context)
-    return known is Context and annotation.rpartition(".")[2] == "Context"

@@ -1,6 +1,7 @@
 """A submitted job: its result, its events and its state."""
 
 import contextlib
+import math
 import time
 from collections.abc import AsyncIterator, Iterator, Mapping
 from dataclasses import dataclass
@@ -15,7 +16,7 @@ from gearmesh._status import connection_lost
 from gearmesh._submit import Disposition
 from gearmesh._threads import Stop, in_thread
 from gearmesh._transport import Transport, Tries
-from gearmesh._values import Seconds, optional_duration, seconds, to_datetime
+from gearmesh._values import Seconds, optional_duration, remaining, to_datetime
 from gearmesh.v1 import common_pb2, job_pb2, payloads_pb2
 from gearmesh.v1.job_pb2 import JobEvent
 
@@ -25,6 +26,8 @@ EventKind = Literal[
     "queued", "started", "progress", "data", "data-gap", "attempt-failed", "cancelling", "ended"
 ]
 
+#: Deadline of a timeout of zero: the state is read once.
+POLL = -math.inf
 STATES: dict[int, State] = {
     1: "scheduled",
     2: "queued",
@@ -134,22 +137,7 @@ class Job(Generic[Out]):
             stop.set()
 
     def info(self) -> JobInfo:
-        job = read_job(self._client._transport(), self.id)
-        return JobInfo(
-            id=job.id,
-            function=job.function,
-            state=STATES.get(job.state, "unknown"),
-            key=job.key,
-            metadata=dict(job.metadata),
-            attempt=job.attempt,
-            attempts=tuple(map(_attempt, job.attempts)),
-            progress=_progress(job),
-            failure=failure_of(job.error),
-            log=job.log,
-            created_at=to_datetime(job.created_at),
-            due_at=to_datetime(job.due_at),
-            finished_at=to_datetime(job.finished_at),
-        )
+        return info_of(read_job(self._client._transport(), self.id))
 
     async def ainfo(self) -> JobInfo:
         return await in_thread(self.info)
@@ -168,9 +156,56 @@ class Job(Generic[Out]):
     async def acancel(self, reason: str = "", *, grace: Seconds | None = None) -> None:
         await in_thread(lambda: self.cancel(reason, grace=grace))
 
+    def retry(self) -> None:
+        """Queues a failed, cancelled or expired job again, with all its attempts. Raises WRONG_STATE."""
+        transport = self._client._transport()
+        request = job_pb2.RetryJobRequest(namespace=transport.settings.namespace, job_id=self.id)
+        transport.call(
+            "JobService/RetryJob", request, job_pb2.RetryJobResponse, _Once(transport, changes=True)
+        )
+
+    async def aretry(self) -> None:
+        await in_thread(self.retry)
+
+    def delete(self) -> None:
+        """Deletes the job and its result. Raises WRONG_STATE unless it has ended."""
+        transport = self._client._transport()
+        request = job_pb2.DeleteJobRequest(namespace=transport.settings.namespace, job_id=self.id)
+        transport.call("JobService/DeleteJob", request, job_pb2.DeleteJobResponse)
+
+    async def adelete(self) -> None:
+        await in_thread(self.delete)
+
     def _result(self, deadline: float | None, stop: Stop) -> Out:
         transport = self._client._transport()
         return cast(Out, result_of(transport, watch(transport, self.id, deadline, stop), self._codec))
+
+
+class _Once(Tries):
+    """Tries of a call whose repetition could take effect a second time."""
+
+    def failed(self, error: GearmeshError) -> None:
+        if error.in_doubt:
+            raise error
+        super().failed(error)
+
+
+def info_of(job: common_pb2.Job) -> JobInfo:
+    return JobInfo(
+        id=job.id,
+        function=job.function,
+        state=STATES.get(job.state, "unknown"),
+        key=job.key,
+        metadata=dict(job.metadata),
+        attempt=job.attempt,
+        attempts=tuple(map(_attempt, job.attempts)),
+        progress=_progress(job),
+        failure=failure_of(job.error),
+        log=job.log,
+        created_at=to_datetime(job.created_at),
+        due_at=to_datetime(job.due_at),
+        finished_at=to_datetime(job.finished_at),
+    )
 
 
 def read_job(transport: Transport, job_id: str) -> common_pb2.Job:
@@ -180,7 +215,10 @@ def read_job(transport: Transport, job_id: str) -> common_pb2.Job:
 
 
 def deadline_of(timeout: Seconds | None) -> float | None:
-    return None if timeout is None else time.monotonic() + seconds("timeout", timeout)
+    if timeout is None:
+        return None
+    left = remaining("timeout", timeout)
+    return time.monotonic() + left if left else POLL
 
 
 def time_left(deadline: float | None, job_id: str) -> float | None:
@@ -196,6 +234,10 @@ def watch(transport: Transport, job_id: str, deadline: float | None, stop: Stop)
     """Yields events up to ENDED. After a change of the node, earlier events can occur again."""
     request = job_pb2.WatchJobRequest(namespace=transport.settings.namespace, job_id=job_id)
     tries = Tries(transport, changes=False, stop=stop)
+    if deadline == POLL:
+        read = job_pb2.GetJobRequest(namespace=request.namespace, job_id=job_id)
+        if transport.call("JobService/GetJob", read, common_pb2.Job, tries).HasField("finished_at"):
+            deadline = deadline_of(transport.settings.timeout)
     while True:
         timeout = time_left(deadline, job_id)
         is_attached = False

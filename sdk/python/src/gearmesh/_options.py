@@ -8,7 +8,19 @@ from typing import Any, Literal, TypedDict
 
 from gearmesh._group import Group
 from gearmesh._job import Job
-from gearmesh._values import Seconds, choice, duration, optional_duration, seconds, text, timestamp, whole
+from gearmesh._values import (
+    Seconds,
+    choice,
+    duration,
+    key_text,
+    optional_duration,
+    remaining,
+    seconds,
+    strings,
+    text,
+    timestamp,
+    whole,
+)
 from gearmesh.v1 import common_pb2, job_pb2
 
 #: A string or number, or a function that computes one from the input of the job.
@@ -52,7 +64,8 @@ class Unique:
 class After:
     """Condition that a job or group has ended in a certain way."""
 
-    predecessor: Job[Any] | Group
+    #: `gearmesh.django.using` also accepts the result of a task.
+    predecessor: Job[Any] | Group | Any
     on: Literal["succeeded", "ended", "failed", "each", "undo"] = "succeeded"
 
 
@@ -95,12 +108,6 @@ _ONS = {
 }
 
 
-def _metadata(field: str, value: object) -> dict[str, str]:
-    if not isinstance(value, Mapping) or not all(isinstance(s, str) for pair in value.items() for s in pair):
-        raise TypeError(f"{field}: expected a dict of strings, not {value!r}")
-    return dict(value)
-
-
 def _group(field: str, value: object) -> str:
     if not isinstance(value, Group):
         raise TypeError(f"{field}: expected the result of app.group(), not {value!r}")
@@ -124,14 +131,14 @@ def _conditions(field: str, value: Any) -> list[common_pb2.After]:
 #: Options that set one field of a `JobSpec`: the name of the field, and the conversion.
 _FIELDS: dict[str, tuple[str, Callable[[str, Any], Any]]] = {
     "priority": ("priority", lambda field, value: choice(field, value, _PRIORITIES)),
-    "delay": ("delay", duration),
+    "delay": ("delay", lambda field, value: duration(field, remaining(field, value))),
     "run_at": ("run_at", timestamp),
     "start_deadline": ("start_deadline", timestamp),
     "run_timeout": ("run_timeout", duration),
     "retention": ("result_retention", duration),
     "group": ("group_id", _group),
     "after": ("after", _conditions),
-    "metadata": ("metadata", _metadata),
+    "metadata": ("metadata", strings),
     "traceparent": ("traceparent", text),
     "content_type": ("content_type", text),
     "id": ("id", text),
@@ -152,7 +159,7 @@ def merged(defaults: Options, given: Options) -> Options:
         options["delay"] = options["run_at"] = None
     options.update(given)
     if (metadata := given.get("metadata")) is not None:
-        options["metadata"] = {**(defaults.get("metadata") or {}), **_metadata("metadata", metadata)}
+        options["metadata"] = {**(defaults.get("metadata") or {}), **strings("metadata", metadata)}
     return options
 
 
@@ -176,13 +183,13 @@ class Template:
             unique = Unique(unique.key, scope="waiting", replace=True, max_delay=unique.max_delay)
         if isinstance(unique, Unique):
             fields["unique"] = _unique(unique)
-            unique = unique.key if callable(unique.key) else _key("unique.key", unique.key)
+            unique = unique.key if callable(unique.key) else key_text("unique.key", unique.key)
         self._keys: list[tuple[str, str, Callable[[Any], object]]] = []
         for option, field, key in (("key", "key", options.get("key")), ("unique", "unique_key", unique)):
             if callable(key):
                 self._keys.append((option, field, key))
             elif key is not None:
-                fields[field] = _key(option, key)
+                fields[field] = key_text(option, key)
         retry = _retry(options.get("attempts"), options.get("backoff") or Backoff())
         self._foreground = job_pb2.JobSpec(function=function, retry=retry, **fields)
         self._background = job_pb2.JobSpec(function=function, retry=_for_a_day(retry), **fields)
@@ -191,12 +198,8 @@ class Template:
         spec = job_pb2.JobSpec(payload=payload, content_type=content_type)
         spec.MergeFrom(self._foreground if foreground else self._background)
         for option, field, compute in self._keys:
-            setattr(spec, field, _key(option, compute(value)))
+            setattr(spec, field, key_text(option, compute(value)))
         return spec
-
-
-def _key(field: str, value: object) -> str:
-    return str(value) if type(value) is int else text(field, value)
 
 
 def _unique(unique: Unique) -> job_pb2.Unique:

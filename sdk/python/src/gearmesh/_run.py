@@ -4,7 +4,7 @@ import itertools
 from collections.abc import Iterator
 
 from gearmesh._errors import GearmeshError
-from gearmesh._job import time_left, until_end, watch
+from gearmesh._job import POLL, time_left, until_end, watch
 from gearmesh._status import is_temporary
 from gearmesh._submit import Submission, Submitter, reject
 from gearmesh._threads import Stop
@@ -16,6 +16,9 @@ from gearmesh.v1.job_pb2 import JobEvent
 def start(submitter: Submitter, job: Submission, deadline: float | None, stop: Stop) -> Iterator[JobEvent]:
     """Gives the job its `job_id` or its `_error`. Returns its further events."""
     transport = submitter.transport
+    if deadline == POLL:
+        submitter.submit([job])
+        return watch(transport, job.job_id, deadline, stop)
     limit = transport.settings.timeout
     tries = Tries(transport, changes=True, timeout=min(limit, time_left(deadline, "") or limit), stop=stop)
     try:

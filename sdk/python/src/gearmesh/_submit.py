@@ -73,6 +73,9 @@ class Submission:
 
 
 class Submitter:
+    #: True if it also takes the jobs that are meant for the outbox.
+    is_recorder = False
+
     def __init__(self, transport: Transport) -> None:
         self.transport = transport
         #: Feature level that the cluster is known to have.

@@ -26,6 +26,12 @@ def seconds(field: str, value: object) -> float:
     return number
 
 
+def remaining(field: str, value: object) -> float:
+    """Like `seconds`, for the time until an event. An event in the past is due now."""
+    number = value.total_seconds() if isinstance(value, timedelta) else value
+    return 0 if isinstance(number, int | float) and number < 0 else seconds(field, value)
+
+
 def duration(field: str, value: object) -> Duration:
     """Rounds up to whole milliseconds, because zero means "default" in most fields."""
     whole, ms = divmod(math.ceil(round(seconds(field, value) * 1000, 6)), 1000)
@@ -58,6 +64,16 @@ def text(field: str, value: object) -> str:
     return value
 
 
+def key_text(field: str, value: object) -> str:
+    return str(value) if type(value) is int else text(field, value)
+
+
+def strings(field: str, value: object) -> dict[str, str]:
+    if not isinstance(value, Mapping) or not all(isinstance(s, str) for pair in value.items() for s in pair):
+        raise TypeError(f"{field}: expected a dict of strings, not {value!r}")
+    return dict(value)
+
+
 def whole(field: str, value: object, least: int, most: int) -> int:
     if isinstance(value, bool) or not isinstance(value, int) or not least <= value <= most:
         raise ValueError(f"{field}: expected a whole number from {least} to {most}, not {value!r}")
@@ -80,9 +96,12 @@ def cut(value: str, bytes_max: int) -> str:
     return encoded[:half].decode(errors="ignore") + mark + encoded[-half:].decode(errors="ignore")
 
 
+def base32(number: int, digits: int) -> str:
+    return "".join(_BASE32[number >> shift & 31] for shift in range(5 * digits - 5, -1, -5))
+
+
 def ulids(now: float, count: int) -> list[str]:
     """Returns new ids for the time `now`, in seconds since 1970."""
-    ms = int(now * 1000)
-    prefix = "".join(_BASE32[ms >> shift & 31] for shift in range(45, -1, -5))
+    prefix = base32(int(now * 1000), 10)
     random = os.urandom(16 * count).translate(_TO_BASE32).decode()
     return [prefix + random[at : at + 16] for at in range(0, 16 * count, 16)]

@@ -6,7 +6,8 @@ from opentelemetry import trace
 from opentelemetry.context import Context as TraceContext
 from opentelemetry.trace.propagation.tracecontext import TraceContextTextMapPropagator
 
-from gearmesh import App, Context, GearmeshError, Release, Snooze, Submission, __version__
+from gearmesh import App, Context, GearmeshError, Submission, __version__
+from gearmesh._errors import control_of
 
 __all__ = ["instrument"]
 
@@ -55,12 +56,10 @@ def instrument(app: App, provider: trace.TracerProvider | None = None) -> None:
             outcome = "succeeded"
             try:
                 yield
-            except (Snooze, Release) as error:
-                outcome = "snoozed" if isinstance(error, Snooze) else "released"
-                raise
             except BaseException as error:
-                outcome = "failed"
-                _record(span, error)
+                outcome = {"Snooze": "snoozed", "Release": "released"}.get(control_of(error)[0], "failed")
+                if outcome == "failed":
+                    _record(span, error)
                 raise
             finally:
                 span.set_attribute("gearmesh.job.outcome", outcome)

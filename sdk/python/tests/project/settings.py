@@ -1,4 +1,5 @@
 import os
+from urllib.parse import urlsplit
 
 import gearmesh
 
@@ -7,6 +8,16 @@ ALLOWED_HOSTS = ["127.0.0.1"]
 ROOT_URLCONF = "urls"
 INSTALLED_APPS = ["gearmesh.django", "django.contrib.contenttypes", "store"]
 DATABASES = {"default": {"ENGINE": "django.db.backends.sqlite3", "NAME": os.environ["DATABASE"]}}
+LOGGING = {"version": 1, "loggers": {"gunicorn": {}}}
+if (url := urlsplit(os.environ.get("TEST_DATABASE_URL", ""))).port:
+    DATABASES["default"] = {
+        "ENGINE": "django.db.backends.postgresql",
+        "NAME": url.path[1:],
+        "HOST": url.hostname,
+        "PORT": url.port,
+        "USER": url.username,
+        "PASSWORD": url.password,
+    }
 TASKS = {
     "default": {
         "BACKEND": "gearmesh.django.Backend",

@@ -1,5 +1,5 @@
+from api import default_task_backend, task
 from django.http import JsonResponse
-from django.tasks import default_task_backend, task
 from django.urls import path
 
 

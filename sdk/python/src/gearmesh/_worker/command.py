@@ -1,11 +1,14 @@
 """Flags that `python -m gearmesh work` and Django's `gearmesh_worker` share."""
 
 import argparse
-import logging
+import os
 from collections.abc import Callable, Mapping
+from functools import partial
 from typing import Any
 
 from gearmesh._app import App
+from gearmesh._worker import reload
+from gearmesh._worker.logs import configure_logging
 from gearmesh._worker.worker import Worker
 
 
@@ -41,20 +44,32 @@ def add_flags(parser: argparse.ArgumentParser) -> None:
         metavar="SECONDS",
         help="a third of the longest time for which a handler may hold the GIL (default 20)",
     )
+    add("--max-jobs-per-child", type=int, metavar="N", help="replace a child process after N jobs")
+    add(
+        "--max-mib-per-child",
+        type=int,
+        metavar="MIB",
+        help="replace a child process that uses more memory after a job",
+    )
+    add(
+        "--log-level",
+        type=str.upper,
+        choices=("DEBUG", "INFO", "WARNING", "ERROR"),
+        help="level of the root logger (default: that of the application, or INFO)",
+    )
+    add("--reload", action="store_true", help="restart when a Python file in the current folder changes")
 
 
-def worker_of(
-    load: Callable[[], App], flags: Mapping[str, Any], functions: list[str] | None = None
-) -> Worker:
-    names = ("concurrency", "processes", "name", "stop_timeout", "heartbeat_interval")
-    return Worker(load, functions=functions, **{name: flags[name] for name in names})
+def work(load: Callable[[], App], flags: Mapping[str, Any], functions: list[str] | None = None) -> None:
+    if flags["reload"] and reload.WATCHED not in os.environ:
+        reload.supervise()
+        return
+    names = ["concurrency", "processes", "name", "stop_timeout", "heartbeat_interval"]
+    options = {name: flags[name] for name in [*names, "max_jobs_per_child", "max_mib_per_child"]}
+    Worker(partial(_load_with_logging, load, flags["log_level"]), functions=functions, **options).run()
 
 
-def configure_logging() -> None:
-    """Has no effect if the application has configured a handler that receives the records of the worker."""
-    logger = logging.getLogger("gearmesh")
-    if not logger.hasHandlers():
-        handler = logging.StreamHandler()
-        handler.setFormatter(logging.Formatter("%(asctime)s %(levelname)s %(message)s"))
-        logger.addHandler(handler)
-        logger.setLevel(logging.INFO)
+def _load_with_logging(load: Callable[[], App], level: str | None) -> App:
+    app = load()
+    configure_logging(level)
+    return app

@@ -47,6 +47,7 @@ class Lease:
         "token",
         "is_live",
         "is_started",
+        "is_settled",
         "has_slot",
         "deadline",
         "log",
@@ -63,6 +64,7 @@ class Lease:
         #: False after the lease was lost or the job has an outcome.
         self.is_live = True
         self.is_started = False
+        self.is_settled = False
         self.has_slot = True
         #: End of the run timeout, by `time.monotonic`.
         self.deadline: float | None = None

@@ -4,7 +4,7 @@ import re
 import traceback
 from pathlib import Path
 
-from gearmesh._errors import Interrupted, PermanentError, Release, RetryLater, Snooze
+from gearmesh._errors import Interrupted, control_of
 from gearmesh._values import cut, duration
 from gearmesh.v1 import worker_pb2
 from gearmesh.v1.common_pb2 import JobError
@@ -14,8 +14,10 @@ _DELAY_SECONDS_MAX = 365 * 86_400
 _PACKAGE = str(Path(__file__).parents[1])
 
 
-def released(job: Assignment) -> JobOutcome:
-    return JobOutcome(lease_token=job.lease_token, job_id=job.job_id, kind=worker_pb2.OUTCOME_KIND_RELEASE)
+def released(job: Assignment, has_started: bool = True) -> JobOutcome:
+    """A job with `at_most_once` returns to its queue only if it has not started."""
+    kind, reason = worker_pb2.OUTCOME_KIND_RELEASE, "" if has_started else "NOT_STARTED"
+    return JobOutcome(lease_token=job.lease_token, job_id=job.job_id, kind=kind, reason=reason)
 
 
 def failed(job: Assignment, code: str, message: str, *, retryable: bool, stack: str = "") -> JobOutcome:
@@ -31,29 +33,40 @@ def failed(job: Assignment, code: str, message: str, *, retryable: bool, stack: 
 
 
 def raised(job: Assignment, error: BaseException, interruption: Interrupted | None) -> JobOutcome:
-    if isinstance(error, Release):
+    kind, control = control_of(error)
+    if kind == "Release" or (not kind and interruption is not None and interruption.reason == "stopping"):
         return released(job)
-    if isinstance(error, Snooze):
+    if kind == "Snooze":
         outcome = JobOutcome(
             lease_token=job.lease_token, job_id=job.job_id, kind=worker_pb2.OUTCOME_KIND_SNOOZE
         )
     else:
-        outcome = _failure(job, error, interruption)
-    if isinstance(error, Snooze | RetryLater):
-        outcome.retry_after.CopyFrom(duration("delay", min(error.delay.total_seconds(), _DELAY_SECONDS_MAX)))
-        if error.pause_key and job.key:
+        outcome = _failure(job, error, kind, control, interruption)
+    if kind in ("Snooze", "RetryLater"):
+        outcome.retry_after.CopyFrom(
+            duration("delay", min(control.delay.total_seconds(), _DELAY_SECONDS_MAX))
+        )
+        if control.pause_key and job.key:
             outcome.pause_key.CopyFrom(outcome.retry_after)
     return outcome
 
 
-def _failure(job: Assignment, error: BaseException, interruption: Interrupted | None) -> JobOutcome:
+def _failure(
+    job: Assignment,
+    error: BaseException,
+    kind: str,
+    control: BaseException | None,
+    interruption: Interrupted | None,
+) -> JobOutcome:
     described = traceback.TracebackException.from_exception(error)
-    code = type(error).__name__
+    # The message of a group only counts its members.
+    named = control if control is not None and isinstance(error, BaseExceptionGroup) else error
+    code = type(named).__name__
     try:
-        message = str(error)
+        message = str(named)
     except Exception:
         message = f"<unprintable {code}>"
-    permanent = error if isinstance(error, PermanentError) else None
+    permanent = control if kind == "PermanentError" else None
     # A subclass may not have called the constructor.
     code = str(getattr(permanent, "code", None) or code)
     retryable = permanent is None
@@ -61,7 +74,8 @@ def _failure(job: Assignment, error: BaseException, interruption: Interrupted | 
         code, message = interruption.reason.upper(), message or interruption.message
         retryable = retryable and interruption.reason == "timeout"
     outcome = failed(job, code, message, retryable=retryable, stack=_stack(described, type(error)))
-    outcome.error.details = getattr(permanent, "details", b"")
+    if isinstance(details := getattr(permanent, "details", b""), bytes):
+        outcome.error.details = details
     return outcome
 
 

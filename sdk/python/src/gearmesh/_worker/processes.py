@@ -4,15 +4,15 @@ import atexit
 import contextlib
 import importlib
 import logging
+import math
 import multiprocessing
-import os
 import signal
 import sys
 import threading
 import time
 from collections.abc import Callable, Sequence
+from dataclasses import dataclass
 from functools import partial
-from multiprocessing.connection import Connection
 from typing import Any
 
 from gearmesh._app import App
@@ -20,6 +20,7 @@ from gearmesh._context import Host
 from gearmesh._errors import Interrupted, InvalidPayload
 from gearmesh._threads import spawn
 from gearmesh._worker import outcomes
+from gearmesh._worker.child import Loader, Pipe, kill_group, serve
 from gearmesh._worker.runner import Runner
 from gearmesh.v1.worker_pb2 import Assignment, JobOutcome
 
@@ -27,10 +28,18 @@ log = logging.getLogger("gearmesh.worker")
 
 #: Time for which a handler may continue after the loss of its lease.
 KILL_SECONDS = 5.0
-#: Number of unsent messages above which `Context.send` waits.
-_BACKLOG_MAX = 64
+#: Time for the hooks of a child that ends.
+_EXIT_SECONDS = 10.0
 
-Loader = Callable[[], App]
+
+@dataclass(frozen=True)
+class Sizes:
+    children: int
+    #: Jobs at a time in each child.
+    concurrency: int
+    #: A child is replaced after this many jobs, or at this much memory.
+    jobs_max: int | None
+    mib_max: int | None
 
 
 def loader_of(app: App) -> Loader:
@@ -52,71 +61,65 @@ def _import(modules: list[str], name: str, attribute: str) -> App:
     return app
 
 
-class _Pipe:
-    """Sends messages in batches from its own thread."""
-
-    def __init__(self, connection: Connection) -> None:
-        self.connection = connection
-        self._changed = threading.Condition(threading.Lock())
-        self._queue: list[tuple[Any, ...]] = []
-        self._is_closed = False
-        self._writer = spawn("pipe", self._write)
-
-    def send(self, *message: Any, wait: bool = False) -> None:
-        with self._changed:
-            if wait:
-                self._changed.wait_for(lambda: len(self._queue) < _BACKLOG_MAX or self._is_closed)
-            self._queue.append(message)
-            if len(self._queue) == 1:
-                self._changed.notify_all()
-
-    def close(self) -> None:
-        """Call it after the other process has ended."""
-        with self._changed:
-            self._is_closed = True
-            self._changed.notify_all()
-        self._writer.join()
-        self.connection.close()
-
-    def _write(self) -> None:
-        with contextlib.suppress(OSError):
-            while True:
-                with self._changed:
-                    self._changed.wait_for(lambda: self._queue or self._is_closed)
-                    if self._is_closed:
-                        return
-                    batch, self._queue = self._queue, []
-                    self._changed.notify_all()
-                self.connection.send(batch)
-
-
 class _Child:
-    def __init__(self, load: Loader) -> None:
+    def __init__(self, load: Loader, sizes: Sizes) -> None:
         # A forked child would inherit the threads and connections of gRPC.
         context = multiprocessing.get_context("spawn")
         ours, theirs = context.Pipe()
-        self.process = context.Process(target=_serve, args=(load, theirs), name="gearmesh-handlers")
+        arguments = (load, theirs, sizes.concurrency, sizes.mib_max)
+        self.process = context.Process(target=serve, args=arguments, name="gearmesh-handlers")
         self.process.start()
         theirs.close()
-        self.pipe = _Pipe(ours)
+        self.pipe = Pipe(ours)
         self.jobs: dict[int, Assignment] = {}
         #: Times at which the child is killed, by the token of a handler that should have ended.
         self.overdue: dict[int, float] = {}
         self.is_ready = False
         self.was_killed = False
+        self.started_jobs = 0
+        #: Tokens of the attempts for which the child awaits the answer of the cluster.
+        self.unsettled: set[int] = set()
+        #: Time at which the child is killed, once it was asked to end.
+        self.ends_by: float | None = None
+
+    def end(self) -> None:
+        if self.ends_by is None:
+            self.ends_by = time.monotonic() + _EXIT_SECONDS
+            self.pipe.send("close")
+
+    def kill(self) -> None:
+        self.was_killed = True
+        self.process.kill()
+        self.kill_commands()
+
+    def kill_commands(self) -> None:
+        assert self.process.pid is not None
+        kill_group(self.process.pid)
 
 
 class Processes:
-    """Pool whose children each run up to `concurrency` jobs."""
+    """Pool of children. `heir` settles the attempts of a dead child, and is None if none are settled."""
 
-    def __init__(self, load: Loader, host: Host, count: int, on_broken: Callable[[Exception], None]) -> None:
+    def __init__(
+        self,
+        load: Loader,
+        host: Host,
+        sizes: Sizes,
+        heir: Runner | None,
+        on_broken: Callable[[Exception], None],
+    ) -> None:
         self._load = load
         self._host = host
+        self._sizes = sizes
+        self._heir = heir
         self._on_broken = on_broken
         self._lock = threading.Lock()
-        self._closed = threading.Event()
+        self._is_closed = False
         self._owners: dict[int, _Child] = {}
-        self._children = [_Child(load) for _ in range(count)]
+        #: Those that get jobs.
+        self._children = [_Child(load, sizes) for _ in range(sizes.children)]
+        #: Also those that have a successor, and finish their jobs.
+        self._living = set(self._children)
         #: Released once by each child, when it is ready or has ended.
         self._started = threading.Semaphore(0)
         for child in self._children:
@@ -137,6 +140,11 @@ class Processes:
                 child.jobs[job.lease_token] = job
                 self._owners[job.lease_token] = child
                 child.pipe.send("start", job.SerializeToString())
+                if self._heir is not None:
+                    child.unsettled.add(job.lease_token)
+                child.started_jobs += 1
+                if child.started_jobs == self._sizes.jobs_max:
+                    self._retire(child, logging.DEBUG, "has its last job")
 
     def interrupt(self, token: int, interruption: Interrupted) -> None:
         with self._lock:
@@ -145,18 +153,34 @@ class Processes:
                 if interruption.reason == "lease-lost":
                     child.overdue.setdefault(token, time.monotonic() + KILL_SECONDS)
 
+    def settle(self, job: Assignment, outcome: JobOutcome | None) -> None:
+        with self._lock:
+            for child in self._living:
+                if job.lease_token in child.unsettled and not child.was_killed:
+                    child.unsettled.remove(job.lease_token)
+                    return child.pipe.send("settle", job, outcome)
+        assert self._heir is not None
+        self._heir.settle(job, outcome)
+
+    def kill(self) -> None:
+        """Kills the children that have jobs, and starts no more."""
+        with self._lock:
+            self._is_closed = True
+            for child in self._living:
+                if child.jobs:
+                    child.kill()
+
     def close(self) -> None:
         atexit.unregister(self.close)
+        self.kill()
         with self._lock:
-            self._closed.set()
-        for child in self._children:
-            child.pipe.send("close")
-        until = time.monotonic() + KILL_SECONDS
-        while any(self._is_alive(child) for child in self._children):
-            if time.monotonic() >= until:
-                for child in self._children:
-                    child.process.kill()
+            children = list(self._living)
+            for child in children:
+                child.end()
+        while any(map(self._is_alive, children)):
             time.sleep(0.02)
+        if self._heir is not None:
+            self._heir.close()
 
     def _is_alive(self, child: _Child) -> bool:
         # `Process.is_alive` is not safe for several threads.
@@ -164,13 +188,29 @@ class Processes:
             return child.process.is_alive()
 
     def _supervise(self) -> None:
-        while not self._closed.wait(0.2):
+        while self._living:
+            time.sleep(0.2)
             with self._lock:
-                for child in self._children:
-                    if not child.was_killed and any(at <= time.monotonic() for at in child.overdue.values()):
-                        log.warning("killing process %s, because a handler does not end", child.process.pid)
-                        child.was_killed = True
-                        child.process.kill()
+                for child in self._living:
+                    if child not in self._children and not child.jobs and not child.unsettled:
+                        child.end()
+                    due = min([child.ends_by or math.inf, *child.overdue.values()])
+                    if not child.was_killed and due <= time.monotonic():
+                        what = "a handler" if child.jobs else "a hook or thread"
+                        log.warning("killing process %s, because %s does not end", child.process.pid, what)
+                        child.kill()
+
+    def _retire(self, child: _Child, level: int, why: str) -> None:
+        """Gives the place of the child to a new one. Needs the lock."""
+        if child in self._children and not self._is_closed:
+            log.log(level, "process %s %s; starting another", child.process.pid, why)
+            try:
+                successor = _Child(self._load, self._sizes)
+            except OSError as error:
+                return self._on_broken(RuntimeError(f"cannot start a process: {error}"))
+            self._children[self._children.index(child)] = successor
+            self._living.add(successor)
+            spawn("child", self._read, successor)
 
     def _read(self, child: _Child) -> None:
         connection = child.pipe.connection
@@ -194,6 +234,9 @@ class Processes:
                 del child.jobs[outcome.lease_token], self._owners[outcome.lease_token]
                 child.overdue.pop(outcome.lease_token, None)
             self._host.finish(outcome)
+        elif kind == "retire":
+            with self._lock:
+                self._retire(child, logging.INFO, arguments[0])
         elif kind == "ready":
             child.is_ready = True
             self._started.release()
@@ -204,13 +247,15 @@ class Processes:
                 log.error("data of a job was dropped: %s", error)
 
     def _replace(self, child: _Child) -> None:
-        how = f"process {child.process.pid} ended with {_describe(child.process.exitcode)}"
+        ended = f"ended with {_describe(child.process.exitcode)}"
+        how = f"process {child.process.pid} {ended}"
         with self._lock:
-            is_closed = self._closed.is_set()
-            if child.is_ready and not is_closed:
-                log.warning("%s; starting another", how)
-                successor = self._children[self._children.index(child)] = _Child(self._load)
-                spawn("child", self._read, successor)
+            if child.jobs:
+                child.kill_commands()
+            is_closed = self._is_closed
+            if child.is_ready:
+                self._retire(child, logging.WARNING, ended)
+            self._living.remove(child)
             jobs = list(child.jobs.values())
             for job in jobs:
                 del self._owners[job.lease_token]
@@ -222,51 +267,10 @@ class Processes:
             # The other jobs of a killed child are not at fault.
             is_innocent = child.was_killed or not child.is_ready
             failure = outcomes.failed(job, "PROCESS_DIED", how, retryable=True)
-            self._host.finish(outcomes.released(job) if is_innocent else failure)
+            self._host.finish(outcomes.released(job, child.is_ready) if is_innocent else failure)
 
 
 def _describe(exit_code: int | None) -> str:
     if exit_code is not None and exit_code < 0:
         return f"signal {-exit_code} ({signal.strsignal(-exit_code)})"
     return f"exit code {exit_code}"
-
-
-class _Relay:
-    """Host of the runner in a child."""
-
-    def __init__(self, pipe: _Pipe) -> None:
-        self._pipe = pipe
-
-    def progress(self, token: int, done: int, total: int, message: str) -> None:
-        self._pipe.send("progress", token, done, total, message)
-
-    def log(self, token: int, text: bytes) -> None:
-        self._pipe.send("log", token, text)
-
-    def data(self, token: int, chunk: bytes) -> None:
-        self._pipe.send("data", token, chunk, wait=True)
-
-    def finish(self, outcome: JobOutcome) -> None:
-        self._pipe.send("finish", outcome.SerializeToString())
-
-
-def _serve(load: Loader, connection: Connection) -> None:
-    """Main function of a child. It ends with its parent."""
-    # Terminals and systemd signal all processes. SIG_IGN would be inherited by the commands of handlers.
-    for number in (signal.SIGINT, signal.SIGTERM):
-        signal.signal(number, lambda *_: None)
-    if os.name == "posix":
-        os.set_inheritable(connection.fileno(), False)
-    app = load()
-    pipe = _Pipe(connection)
-    runner = Runner(app._handlers, _Relay(pipe), app._transport())
-    pipe.send("ready")
-    with contextlib.suppress(EOFError, OSError):
-        while True:
-            for kind, *arguments in connection.recv():
-                if kind == "start":
-                    runner.start([Assignment.FromString(arguments[0])])
-                elif kind == "interrupt":
-                    runner.interrupt(*arguments)
-                else:
-                    return

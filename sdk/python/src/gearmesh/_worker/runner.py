@@ -3,21 +3,29 @@
 import asyncio
 import contextlib
 import contextvars
+import inspect
 import logging
+import math
 import threading
+import time
 from collections import deque
-from collections.abc import Callable, Sequence
+from collections.abc import Awaitable, Callable, Iterator, Sequence
+from functools import partial
 from typing import Any, Protocol
 
 from gearmesh._context import Context, Host, current
-from gearmesh._errors import Interrupted, InvalidPayload, PermanentError, Release, RetryLater, Snooze
+from gearmesh._errors import Interrupted, InvalidPayload, PermanentError, control_of
 from gearmesh._handler import Definition, Handlers
 from gearmesh._threads import spawn
 from gearmesh._transport import Transport
 from gearmesh._worker import outcomes
+from gearmesh._worker.event_loop import EventLoop
 from gearmesh.v1.worker_pb2 import OUTCOME_KIND_COMPLETE, OUTCOME_KIND_FAIL, Assignment, JobOutcome
 
 log = logging.getLogger("gearmesh.worker")
+
+#: Time for which a handler may continue after it was interrupted, before it is cancelled again.
+_CLEANUP_SECONDS = 5.0
 
 
 class Executor(Protocol):
@@ -25,6 +33,8 @@ class Executor(Protocol):
 
     def start(self, jobs: Sequence[Assignment]) -> None: ...
     def interrupt(self, token: int, interruption: Interrupted) -> None: ...
+    def settle(self, job: Assignment, outcome: JobOutcome | None) -> None: ...
+    def kill(self) -> None: ...
     def close(self) -> None: ...
 
 
@@ -35,15 +45,31 @@ class Runner:
         host: Host,
         transport: Transport,
         loop: asyncio.AbstractEventLoop | None = None,
+        threads_max: float = math.inf,
     ) -> None:
+        self._handlers = handlers
         self._definitions = handlers.definitions
         self.middleware = handlers.middleware
         self._host = host
         self._transport = transport
         self._contexts: dict[int, Context] = {}
-        self._threads = _Threads(self.run)
+        self.threads = _Threads(threads_max)
         self._loop = loop
-        self._close_loop: Callable[[], object] | None = None
+        self._own_loop: EventLoop | None = None
+        self._lock = threading.Lock()
+        #: Lease tokens for which `Handlers.on_settled` has not returned.
+        self._settling: set[int] = set()
+
+    @contextlib.contextmanager
+    def serving(self) -> Iterator[None]:
+        """Runs the block inside the hooks of the process, and closes the runner."""
+        with contextlib.ExitStack() as entered:
+            entered.callback(self.close)
+            for hook in self._handlers.process_hooks:
+                manager = hook()
+                entered.enter_context(self._on_loop(manager) if hasattr(manager, "__aenter__") else manager)
+            entered.callback(self._await_settling)
+            yield
 
     def context(self, job: Assignment) -> Context:
         ctx = self._contexts[job.lease_token] = Context(job, self._host, self._transport)
@@ -56,9 +82,9 @@ class Runner:
             if self._definitions[job.function].is_async:
                 awaited.append(ctx)
             else:
-                threaded.append(ctx)
+                threaded.append(partial(self.run, ctx))
         if threaded:
-            self._threads.add(threaded)
+            self.threads.add(threaded)
         if awaited:
             self._event_loop().call_soon_threadsafe(self._create_tasks, awaited)
 
@@ -66,57 +92,125 @@ class Runner:
         ctx = self._contexts.get(token)
         if ctx is not None and ctx.interruption is None:
             ctx._interrupt(interruption)
-            if self._loop is not None:
-                self._loop.call_soon_threadsafe(_cancel, ctx)
+            if (task := ctx._task) is not None:
+                # The loop of a Django task closes with its task.
+                with contextlib.suppress(RuntimeError):
+                    task.get_loop().call_soon_threadsafe(_cancel, ctx, interruption)
+
+    def settle(self, job: Assignment, outcome: JobOutcome | None) -> None:
+        def call() -> None:
+            try:
+                assert self._handlers.on_settled is not None
+                self._handlers.on_settled(job, outcome)
+            except BaseException:
+                log.exception("the end of job %s could not be announced", job.job_id)
+            self._settling.discard(job.lease_token)
+
+        self._settling.add(job.lease_token)
+        self.threads.add([call])
+
+    def kill(self) -> None:
+        """Python cannot stop a thread."""
 
     def close(self) -> None:
-        self._threads.close()
-        if self._close_loop is not None:
-            self._close_loop()
+        self._await_settling()
+        self.threads.close()
+        if self._own_loop is not None:
+            self._own_loop.close()
+
+    def _await_settling(self) -> None:
+        if self._settling and self._contexts:
+            self.threads.grow()
+        until = time.monotonic() + _CLEANUP_SECONDS
+        while self._settling and time.monotonic() < until:
+            time.sleep(0.01)
+        self._settling.clear()
 
     def _event_loop(self) -> asyncio.AbstractEventLoop:
-        if self._loop is None:
-            loop = self._loop = asyncio.new_event_loop()
-            closed = asyncio.Event()
-            self._close_loop = lambda: loop.call_soon_threadsafe(closed.set)
+        with self._lock:
+            if self._loop is None:
+                self._own_loop = EventLoop()
+                self._loop = self._own_loop.loop
+            return self._loop
 
-            def run() -> None:
-                with asyncio.Runner(loop_factory=lambda: loop) as runner:
-                    runner.run(closed.wait())
+    @contextlib.contextmanager
+    def _on_loop(self, manager: Any) -> Iterator[None]:
+        """Enters and leaves an `async` context manager in one task, which task groups require."""
+        loop, entered, stop = self._event_loop(), threading.Event(), asyncio.Event()
 
-            spawn("asyncio", run)
-        return self._loop
+        async def hold() -> None:
+            async with manager:
+                entered.set()
+                await stop.wait()
+
+        held = asyncio.run_coroutine_threadsafe(hold(), loop)
+        while not entered.wait(0.05):
+            if held.done():
+                held.result()
+        try:
+            yield
+        finally:
+            loop.call_soon_threadsafe(stop.set)
+            held.result()
 
     def _create_tasks(self, contexts: list[Context]) -> None:
         for ctx in contexts:
-            ctx._task = asyncio.create_task(self.arun(ctx))
+            asyncio.create_task(self.arun(ctx)).add_done_callback(partial(self._task_ended, ctx))
+
+    def _task_ended(self, ctx: Context, task: "asyncio.Task[None]") -> None:
+        """A handler that cancels all tasks can cancel another one before its first step."""
+        if ctx._assignment.lease_token in self._contexts:
+            self._finish(ctx, _unstarted(ctx))
 
     def run(self, ctx: Context) -> None:
-        definition = self._definitions[ctx._assignment.function]
+        if ctx.interruption is not None:
+            return self._finish(ctx, _unstarted(ctx))
         current.set(ctx)
         try:
-            ctx.check()
             if self.middleware:
                 outcome = None
                 with self._wrapped(ctx):
-                    outcome = _completed(ctx, definition, _call(ctx, definition))
+                    outcome = self._call(ctx)
             else:
-                outcome = _completed(ctx, definition, _call(ctx, definition))
+                outcome = self._call(ctx)
         except BaseException as error:
             outcome = _raised(ctx, error)
         self._finish(ctx, outcome)
 
+    def _call(self, ctx: Context) -> JobOutcome:
+        definition = self._definitions[ctx._assignment.function]
+        result = definition.call(ctx)
+        # A plain decorator around an `async` function returns its coroutine.
+        if result is not None and inspect.iscoroutine(result):
+            result = asyncio.run_coroutine_threadsafe(self._adopt(ctx, result), self._event_loop()).result()
+        return _completed(ctx, definition, result)
+
+    async def _adopt(self, ctx: Context, coroutine: Any) -> Any:
+        ctx._task = asyncio.current_task()
+        with contextlib.closing(coroutine):
+            ctx.check()
+            return await self._scoped(ctx, coroutine)
+
+    async def _scoped(self, ctx: Context, awaitable: Awaitable[Any]) -> Any:
+        async with (self._handlers.async_scope or contextlib.nullcontext)():
+            try:
+                return await awaitable
+            finally:
+                ctx._task = None
+
     async def arun(self, ctx: Context) -> None:
+        # The task is set first: `interrupt` sets the interruption, and then reads the task.
+        ctx._task = asyncio.current_task()
+        if ctx.interruption is not None:
+            return self._finish(ctx, _unstarted(ctx))
         definition = self._definitions[ctx._assignment.function]
         current.set(ctx)
         outcome = None
         try:
-            ctx.check()
             with self._wrapped(ctx):
-                outcome = _completed(ctx, definition, await _call(ctx, definition))
+                outcome = _completed(ctx, definition, await self._scoped(ctx, definition.call(ctx)))
         except BaseException as error:
             outcome = _raised(ctx, error)
-        ctx._task = None
         self._finish(ctx, outcome)
 
     def _wrapped(self, ctx: Context) -> contextlib.ExitStack:
@@ -129,26 +223,26 @@ class Runner:
         """`outcome` is None if middleware has suppressed an exception."""
         job = ctx._assignment
         del self._contexts[job.lease_token]
-        if outcome is None:
+        ctx._task = None
+        if outcome is None and ctx.interruption is not None:
+            outcome = outcomes.raised(job, ctx.interruption, ctx.interruption)
+        elif outcome is None:
             outcome = JobOutcome(lease_token=job.lease_token, job_id=job.job_id, kind=OUTCOME_KIND_COMPLETE)
         self._host.finish(outcome)
 
 
-def _call(ctx: Context, definition: Definition) -> Any:
-    try:
-        arguments = definition.arguments(ctx)
-    except InvalidPayload as error:
-        raise PermanentError(str(error), code="INVALID_INPUT") from None
-    assert definition.handler is not None
-    return definition.handler(*arguments)
+def _unstarted(ctx: Context) -> JobOutcome:
+    if ctx.interruption is None or ctx.interruption.reason == "stopping":
+        return outcomes.released(ctx._assignment, has_started=False)
+    return outcomes.raised(ctx._assignment, ctx.interruption, ctx.interruption)
 
 
 def _completed(ctx: Context, definition: Definition, result: object) -> JobOutcome:
     # A handler that returns such an exception has forgotten `raise`.
-    if isinstance(result, (PermanentError, RetryLater, Snooze, Release)):
+    if isinstance(result, Exception) and control_of(result)[0]:
         raise result
     try:
-        data, content_type = definition.result.encode(result, definition.result_subject)
+        data, content_type, _ = definition.result.convey(result, definition.result_subject)
     except InvalidPayload as error:
         raise PermanentError(str(error), code="INVALID_RESULT") from None
     job = ctx._assignment
@@ -162,45 +256,49 @@ def _completed(ctx: Context, definition: Definition, result: object) -> JobOutco
 
 
 def _raised(ctx: Context, error: BaseException) -> JobOutcome:
-    outcome = outcomes.raised(ctx._assignment, error, ctx.interruption)
+    """Never raises, whatever the exception or a log handler does: the job would keep its slot forever."""
     current.set(None)
-    if outcome.kind == OUTCOME_KIND_FAIL and ctx.interruption is None:
-        log.warning(
-            "job %s of %s failed in attempt %d of %d: %s: %s",
-            *(
-                ctx.job_id,
-                ctx.function,
-                ctx.attempt,
-                ctx.max_attempts,
-                outcome.error.code,
-                outcome.error.message,
-            ),
-            exc_info=None if isinstance(error, PermanentError | RetryLater) else error,
-        )
+    try:
+        outcome = outcomes.raised(ctx._assignment, error, ctx.interruption)
+    except BaseException:
+        outcome = outcomes.failed(ctx._assignment, type(error).__name__, "<unprintable>", retryable=True)
+    if outcome.kind == OUTCOME_KIND_FAIL and outcome.error.code != "CANCELLED":
+        is_final = not outcome.retryable or ctx.attempt >= ctx.max_attempts
+        with contextlib.suppress(BaseException):
+            log.log(
+                logging.ERROR if is_final else logging.WARNING,
+                "job %s of %s failed in attempt %d of %d: %s: %s",
+                *(ctx.job_id, ctx.function, ctx.attempt, ctx.max_attempts),
+                *(outcome.error.code, outcome.error.message),
+                exc_info=None if control_of(error)[1] is error else error,
+            )
     return outcome
 
 
-def _cancel(ctx: Context) -> None:
-    """A task that is cancelled before its first step would never run, and so never finish its job."""
-    asyncio.get_running_loop().call_soon(lambda: ctx._task and ctx._task.cancel(str(ctx.interruption)))
+def _cancel(ctx: Context, interruption: Interrupted) -> None:
+    """Repeats itself, because a handler or a library can swallow a cancellation."""
+    if ctx._task is not None and ctx._task.cancel(str(interruption)):
+        pause = max(interruption.grace, _CLEANUP_SECONDS)
+        asyncio.get_running_loop().call_later(pause, _cancel, ctx, interruption)
 
 
 class _Threads:
     """Pool that grows on demand. One thread at a time is woken, so short jobs cause few thread switches."""
 
-    def __init__(self, run: Callable[[Context], None]) -> None:
-        self._run = run
+    def __init__(self, most: float) -> None:
+        #: Number of threads that may still be started.
+        self._spare = most
         self._lock = threading.Lock()
-        self._queue: deque[Context] = deque()
+        self._queue: deque[Callable[[], None]] = deque()
         #: Each idle thread waits for its lock.
         self._idle: list[threading.Lock] = []
         #: True while a thread is on its way to the queue.
         self._is_waking = False
         self._is_closed = False
 
-    def add(self, contexts: list[Context]) -> None:
+    def add(self, calls: Sequence[Callable[[], None]]) -> None:
         with self._lock:
-            self._queue.extend(contexts)
+            self._queue.extend(calls)
             if not self._is_waking:
                 self._wake()
 
@@ -210,34 +308,42 @@ class _Threads:
             while self._idle:
                 self._idle.pop().release()
 
+    def grow(self) -> None:
+        """Adds a thread beyond the limit, for calls that wait behind stuck handlers."""
+        spawn("handler", self.work)
+
     def _wake(self) -> None:
+        if not self._idle and not self._spare:
+            return
         self._is_waking = True
         if self._idle:
             self._idle.pop().release()
             return
         try:
-            spawn("handler", self._work)
+            spawn("handler", self.work)
+            self._spare -= 1
         except RuntimeError as error:
             self._is_waking = False
             log.error("jobs wait for a thread: %s; lower the concurrency", error)
 
-    def _work(self) -> None:
+    def work(self) -> None:
+        """Makes the calling thread a member of the pool, until that is closed."""
         wakeup = threading.Lock()
         wakeup.acquire()
         was_woken = True
         while True:
             with self._lock:
                 self._is_waking = self._is_waking and not was_woken
-                ctx = self._queue.popleft() if self._queue else None
-                if ctx is None:
+                call = self._queue.popleft() if self._queue else None
+                if call is None:
                     if self._is_closed:
                         return
                     self._idle.append(wakeup)
                 elif self._queue and not self._is_waking:
                     self._wake()
-            was_woken = ctx is None
-            if ctx is None:
+            was_woken = call is None
+            if call is None:
                 wakeup.acquire()
             else:
                 # Context variables of one job must not reach the next.
-                contextvars.Context().run(self._run, ctx)
+                contextvars.Context().run(call)

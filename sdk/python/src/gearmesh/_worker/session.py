@@ -45,6 +45,8 @@ class Session:
     """The methods of `Host` take `lock`. The other public methods need it to be held."""
 
     executor: Executor
+    #: True if the executor needs the answer of the cluster to each attempt.
+    settles = False
 
     def __init__(self, transport: Transport, hello: WorkerHello, slots: int) -> None:
         self.lock = threading.Lock()
@@ -58,7 +60,6 @@ class Session:
         self.unanswered: dict[int, Lease] = {}
         self.welcome: Welcome | None = None
         self.is_stopping = False
-        self._has_interrupted = False
         self._transport = transport
         self._hello = hello
         self._functions = {function.name: function for function in hello.functions}
@@ -108,7 +109,8 @@ class Session:
         temporary = None
         for result in frame.outcome_results:
             if not result.HasField("error"):
-                self.unanswered.pop(result.lease_token, None)
+                if (lease := self.unanswered.pop(result.lease_token, None)) and self.settles:
+                    self._settle(lease, lease.outcome)
             elif result.lease_token in self.unanswered:
                 error = error_of_status(result.error)
                 if is_temporary(error) or error.reason == "UNAUTHENTICATED":
@@ -157,7 +159,8 @@ class Session:
     def forget(self, why: str) -> None:
         """Handles the end of the session in the cluster. The next stream opens a new one."""
         self.lose_all(why)
-        for token in self.unanswered:
+        for token, lease in self.unanswered.items():
+            self._settle(lease, None)
             self.outbox.forget(token)
         self.unanswered.clear()
         self.welcome = None
@@ -189,8 +192,7 @@ class Session:
         self.outbox.credit = self.outbox.sent_credit
 
     def interrupt_all(self) -> None:
-        """Asks the handlers to stop. Each job is released when its handler has ended."""
-        self._has_interrupted = True
+        """Asks the handlers to stop. The job of one that then fails is released."""
         for lease in self.running.values():
             if lease.is_live and lease.is_started:
                 self.executor.interrupt(lease.token, Interrupted("stopping", "the worker stops"))
@@ -198,7 +200,7 @@ class Session:
     def release_all(self) -> None:
         for lease in list(self.running.values()):
             if lease.is_live:
-                self._report(lease, outcomes.released(lease.job))
+                self._report(lease, outcomes.released(lease.job, lease.is_started))
                 self._abandon(lease, Interrupted("stopping", "the worker stops"))
 
     def progress(self, token: int, done: int, total: int, message: str) -> None:
@@ -229,9 +231,7 @@ class Session:
     def finish(self, outcome: JobOutcome) -> None:
         with self.lock:
             lease = self.running[outcome.lease_token]
-            if self._has_interrupted:
-                self._end(lease, outcomes.released(lease.job))
-            elif lease.is_live and len(outcome.result) > self._inline_bytes:
+            if lease.is_live and len(outcome.result) > self._inline_bytes:
                 self._begin_upload(lease, outcome)
             else:
                 self._end(lease, outcome)
@@ -248,7 +248,7 @@ class Session:
             return
         self.running[lease.token] = lease
         if job.function not in self._functions:
-            self._end(lease, outcomes.released(job))
+            self._end(lease, outcomes.released(job, has_started=False))
         elif job.HasField("deadline"):
             lease.deadline = time.monotonic() + to_seconds(job.deadline) - self._transport.now()
 
@@ -256,12 +256,19 @@ class Session:
         """Frees the slot. The outcome counts only while the lease is live."""
         if lease.is_live and outcome is not None:
             self._report(lease, outcome)
+        elif lease.token not in self.unanswered:
+            self._settle(lease, None)
         del self.running[lease.token]
         if self.is_stopping:
             self.changed.notify_all()
         elif lease.has_slot:
             self.outbox.credit += 1
         self.sendable.notify()
+
+    def _settle(self, lease: Lease, outcome: JobOutcome | None) -> None:
+        if self.settles and lease.is_started and not lease.is_settled:
+            lease.is_settled = True
+            self.executor.settle(lease.job, outcome)
 
     def _report(self, lease: Lease, outcome: JobOutcome) -> None:
         if lease.chunks:
@@ -314,6 +321,7 @@ class Session:
         log.warning("the outcome of job %s of %s was rejected: %s", job.job_id, job.function, error)
         lease.repairs += 1
         if error.reason == "LEASE_LOST" or lease.repairs > _REPAIRS_MAX:
+            self._settle(lease, None)
             return
         is_limit_lowered = error.metadata.get("limit") == "limits.payload-bytes-max"
         if is_limit_lowered:

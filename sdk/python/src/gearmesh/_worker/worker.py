@@ -19,7 +19,7 @@ from gearmesh._transport import Transport
 from gearmesh._values import Seconds, duration, seconds, whole
 from gearmesh._version import __version__
 from gearmesh._worker.connection import Connection
-from gearmesh._worker.processes import Processes, loader_of
+from gearmesh._worker.processes import Processes, Sizes, loader_of
 from gearmesh._worker.runner import Runner
 from gearmesh._worker.session import Session
 from gearmesh.v1.worker_pb2 import WorkerFunction, WorkerHello
@@ -40,7 +40,8 @@ class Worker:
     `app` is an `App`, or a module-level function that returns one. `concurrency` is the number of jobs at a
     time. With `processes`, that many child processes each run `concurrency` jobs. `functions` selects
     functions by name. `stop_timeout` is the time for running jobs after a stop. The cluster gives up on a
-    worker that is silent for three times `heartbeat_interval`.
+    worker that is silent for three times `heartbeat_interval`. A child is replaced after `max_jobs_per_child`
+    jobs, or if it uses `max_mib_per_child` of memory after a job.
     """
 
     def __init__(
@@ -53,10 +54,21 @@ class Worker:
         name: str | None = None,
         stop_timeout: Seconds = 30,
         heartbeat_interval: Seconds = 20,
+        max_jobs_per_child: int | None = None,
+        max_mib_per_child: int | None = None,
     ) -> None:
         self.name = name or f"{socket.gethostname()[:80]}-{os.getpid()}"
         self._processes = whole("processes", processes, 0, 1_000)
         self._slots = whole("concurrency", concurrency, 1, 1_000_000) * max(1, processes)
+        for field, limit in (
+            ("max_jobs_per_child", max_jobs_per_child),
+            ("max_mib_per_child", max_mib_per_child),
+        ):
+            if limit is not None and whole(field, limit, 1, 1_000_000_000) and not processes:
+                raise ValueError(f"{field}: needs child processes; set processes to 1 or more")
+        if max_mib_per_child is not None and os.name != "posix":
+            raise ValueError("max_mib_per_child: is not available on Windows")
+        self._sizes = Sizes(processes, concurrency, max_jobs_per_child, max_mib_per_child)
         self._stop_seconds = seconds("stop_timeout", stop_timeout)
         self._heartbeat_seconds = seconds("heartbeat_interval", heartbeat_interval)
         if not 1 <= self._heartbeat_seconds <= 600:
@@ -74,13 +86,13 @@ class Worker:
         self._offering = threading.Lock()
         self._ready: Future[None] = Future()
         self._ended: Future[None] | None = None
-        self._error: Exception | None = None
+        self._error: BaseException | None = None
         # Signal handlers set plain flags, because they may interrupt the holder of a lock.
         self._stop_requested_at: float | None = None
         self._is_hurried = False
 
     def run(self) -> None:
-        """Works until SIGTERM, SIGINT or `stop`. A second signal returns the running jobs at once."""
+        """Works until SIGTERM, SIGINT or `stop`. A second signal returns the running jobs within 2 s."""
         with self._signals():
             ended = self._begin(None)
             while not wait([ended], 1).done:
@@ -169,7 +181,7 @@ class Worker:
         def live() -> None:
             try:
                 self._work(loop)
-            except Exception as error:
+            except BaseException as error:
                 self._error = self._error or error
             for future in (self._ready, ended):
                 if self._error is None and not future.done():
@@ -187,14 +199,17 @@ class Worker:
             cleanup.callback(transport.close)
             with self._offering:
                 session = self._session = Session(transport, self._hello(transport), self._slots)
+            runner = Runner(self._app._handlers, session, transport, loop, self._slots)
+            session.settles = self._app._handlers.on_settled is not None
             if self._processes:
+                heir = runner if session.settles else None
                 load = self._load or loader_of(self._app)
-                session.executor = pool = Processes(load, session, self._processes, self._fail)
+                session.executor = pool = Processes(load, session, self._sizes, heir, self._fail)
                 cleanup.callback(pool.close)
                 pool.wait_until_started()
             else:
-                session.executor = Runner(self._app._handlers, session, transport, loop)
-                cleanup.callback(session.executor.close)
+                session.executor = runner
+                cleanup.enter_context(runner.serving())
             if self._stop_requested_at is not None:
                 return
             connection = Connection(transport, session, self._heartbeat_seconds)
@@ -230,6 +245,10 @@ class Worker:
             session.interrupt_all()
             if session.running and self._stop_seconds > 0:
                 wait_until_idle(_INTERRUPT_SECONDS)
+            if self._is_hurried or self._stop_seconds == 0:
+                # Interrupted handlers get a moment for their `finally` blocks.
+                session.changed.wait_for(lambda: not session.running, _GOODBYE_SECONDS)
+            session.executor.kill()
             session.release_all()
             # A disconnected worker does not wait: the cluster takes its jobs back after the grace period.
             session.changed.wait_for(
@@ -237,8 +256,6 @@ class Worker:
             )
             connection.say_goodbye()
             session.changed.wait_for(lambda: not connection.is_attached, _GOODBYE_SECONDS)
-            # Interrupted handlers get a moment for their `finally` blocks.
-            session.changed.wait_for(lambda: not session.running, _GOODBYE_SECONDS)
 
     def _hello(self, transport: Transport) -> WorkerHello:
         return WorkerHello(

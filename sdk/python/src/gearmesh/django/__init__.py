@@ -1,5 +1,6 @@
-"""Backend for `django.tasks`, and the Django app with its worker command. Needs Django 6.0 or later."""
+"""Backend for `django.tasks`, and the Django app with its commands. docs/using/django.md is the introduction."""
 
-from gearmesh.django._backend import Backend
+from gearmesh.django._backend import Backend, get_app
+from gearmesh.django._using import using
 
-__all__ = ["Backend"]
+__all__ = ["Backend", "get_app", "using"]

@@ -3,41 +3,36 @@
 # The classes of Django are generic only for type checkers.
 from __future__ import annotations
 
-import re
-from datetime import datetime
-from typing import Any, ParamSpec, TypeVar
+from typing import Any
 
+from asgiref.sync import sync_to_async
 from django.conf import settings
 from django.core.exceptions import ImproperlyConfigured
-from django.tasks import Task, TaskResult, TaskResultStatus
-from django.tasks.backends.base import BaseTaskBackend
-from django.tasks.base import TaskError
-from django.tasks.exceptions import TaskResultDoesNotExist
-from django.tasks.signals import task_enqueued
 from django.utils import timezone
-from django.utils.json import normalize_json
 
 from gearmesh import App, Function, GearmeshError, Options
-from gearmesh._codec import untyped
-from gearmesh._job import STATES, read_job
+from gearmesh._codec import exactly, untyped
+from gearmesh._job import read_job
 from gearmesh._options import Template, merged
+from gearmesh._outbox_row import ULID
 from gearmesh._payloads import download
-from gearmesh._values import to_datetime
+from gearmesh.django import _outbox
+from gearmesh.django._api import (
+    BaseTaskBackend,
+    Task,
+    TaskResult,
+    TaskResultDoesNotExist,
+    TaskResultStatus,
+    normalize_json,
+    signals,
+    task_backends,
+)
+from gearmesh.django._results import PRIORITY, RUN_AFTER, P, R, as_enqueued, history, new_result, update
 from gearmesh.django._tasks import Call, find, function_name
 from gearmesh.v1 import common_pb2, payloads_pb2
 
-P = ParamSpec("P")
-R = TypeVar("R")
-
-_CONNECTION = ("ENDPOINTS", "NAMESPACE", "TOKEN", "TLS", "TIMEOUT")
-_OPTIONS = (*_CONNECTION, "MODULES", "JOB_OPTIONS", "TASK_OPTIONS")
-_STATUSES: dict[str, Any] = {
-    "running": TaskResultStatus.RUNNING,
-    "succeeded": TaskResultStatus.SUCCESSFUL,
-    "failed": TaskResultStatus.FAILED,
-    "cancelled": TaskResultStatus.FAILED,
-    "expired": TaskResultStatus.FAILED,
-}
+_CONNECTION = ("ENDPOINTS", "NAMESPACE", "TOKEN", "TLS", "TIMEOUT", "OUTBOX_TABLE")
+_OPTIONS = (*_CONNECTION, "MODULES", "JOB_OPTIONS", "TASK_OPTIONS", "OUTBOX", "SCHEDULES")
 
 
 class _Shared:
@@ -49,6 +44,10 @@ class _Shared:
                 raise TypeError(f"{name}: unknown option; expected {', '.join(_OPTIONS)}")
         if isinstance(options.get("MODULES"), str):
             raise TypeError("MODULES: expected a list of names")
+        #: Alias of the database with the outbox.
+        self.outbox: str | None = options.get("OUTBOX")
+        if self.outbox is not None and self.outbox not in settings.DATABASES:
+            raise ValueError(f"OUTBOX: expected a key of DATABASES, such as 'default', not {self.outbox!r}")
         self.options = options
         self.app = App(**{name.lower(): options[name] for name in _CONNECTION if name in options})
         self.functions: dict[str, Function[Call, Any]] = {}
@@ -62,6 +61,14 @@ class _Shared:
 
 
 _shared: dict[str, _Shared] = {}
+
+
+def get_app(alias: str = "default") -> App:
+    """Returns the app of an entry of TASKS, also if the settings of a test give it another backend."""
+    backend = task_backends[alias]
+    if isinstance(backend, Backend):
+        return backend.app
+    return (_shared.get(alias) or _shared.setdefault(alias, _Shared({}))).app
 
 
 class Backend(BaseTaskBackend):
@@ -86,42 +93,59 @@ class Backend(BaseTaskBackend):
         """The app behind this backend, for middleware, typed functions and `gearmesh.testing`."""
         return self._shared.app
 
-    def enqueue(self, task: Task[P, R], args: Any, kwargs: Any) -> TaskResult[P, R]:
-        function, call = self._prepare(task, args, kwargs)
-        result = self._result(task, function.submit(call).id, call, enqueued_at=timezone.now())
-        task_enqueued.send(type(self), task_result=result)
+    def enqueue(
+        self, task: Task[P, R], args: Any, kwargs: Any, options: Options | None = None
+    ) -> TaskResult[P, R]:
+        function, call = self._prepare(task, args, kwargs, options)
+        outbox = self._shared.outbox
+        result_id = function.submit(call).id if outbox is None else _outbox.insert(outbox, function, call)
+        result = new_result(task, result_id, call, backend=self.alias, enqueued_at=timezone.now())
+        signals.task_enqueued.send(type(self), task_result=result)
         return result
 
     async def aenqueue(self, task: Task[P, R], args: Any, kwargs: Any) -> TaskResult[P, R]:
-        function, call = self._prepare(task, args, kwargs)
-        result = self._result(task, (await function.asubmit(call)).id, call, enqueued_at=timezone.now())
-        await task_enqueued.asend(type(self), task_result=result)
+        if self._shared.outbox is not None:
+            return await sync_to_async(lambda: self.enqueue(task, args, kwargs))()
+        function, call = self._prepare(task, args, kwargs, None)
+        job = await function.asubmit(call)
+        result = new_result(task, job.id, call, backend=self.alias, enqueued_at=timezone.now())
+        await signals.task_enqueued.asend(type(self), task_result=result)
         return result
 
     def get_result(self, result_id: str) -> TaskResult[..., Any]:
-        if not re.fullmatch(r"[0-9A-Za-z]{26}", str(result_id)):
+        job = self._job(result_id) if ULID.fullmatch(str(result_id)) else None
+        if job is None:
             raise TaskResultDoesNotExist(result_id)
-        try:
-            job = read_job(self.app._transport(), result_id)
-        except GearmeshError as error:
-            if error.reason in ("NOT_FOUND", "INVALID_FIELD"):
-                raise TaskResultDoesNotExist(result_id) from error
-            raise
         queue, _, path = job.function.rpartition("/")
         task = find(path, self.options.get("MODULES", ()))
         if task is None or (self.queues and queue not in self.queues):
             raise TaskResultDoesNotExist(f"{result_id} is a job of {job.function}, which is not a task")
-        task = task.using(queue_name=queue, backend=self.alias)
+        task = as_enqueued(task.using(queue_name=queue, backend=self.alias), job.metadata)
         payload = self._content(job, job.payload, job.payload_blob, payloads_pb2.PAYLOAD_PART_PAYLOAD)
-        call = self._function(task, queue)._definition.input.decode(
-            payload, job.content_type, "the arguments"
-        )
-        result = self._result(task, job.id, call, **_history(job))
+        result = new_result(task, result_id, Call.decode(payload), **history(job))
         if result.status == TaskResultStatus.SUCCESSFUL:
             data = self._content(job, job.result, job.result_blob, payloads_pb2.PAYLOAD_PART_RESULT)
             value = untyped().decode(data, job.result_content_type, "the return value")
-            object.__setattr__(result, "_return_value", value)
+            update(result, _return_value=value)
         return result
+
+    def _job(self, result_id: str) -> common_pb2.Job | None:
+        outbox = self._shared.outbox
+        if outbox is None:
+            return self._read(result_id)
+        # The table comes first, because the relay deletes a row after it has submitted the job.
+        if job := _outbox.waiting(outbox, self.app._outbox_table, result_id) or self._read(result_id):
+            return job
+        renewed = next(self.app.jobs(metadata={_outbox.RESULT_ID: result_id}, newest_first=True), None)
+        return None if renewed is None else self._read(renewed.id)
+
+    def _read(self, job_id: str) -> common_pb2.Job | None:
+        try:
+            return read_job(self.app._transport(), job_id)
+        except GearmeshError as error:
+            if error.reason == "NOT_FOUND":
+                return None
+            raise
 
     def _content(
         self, job: common_pb2.Job, data: bytes, blob: common_pb2.Blob, part: payloads_pb2.PayloadPart
@@ -132,55 +156,33 @@ class Backend(BaseTaskBackend):
         name, shared = function_name(queue, task), self._shared
         if name not in shared.functions:
             options = shared.task_options.get(task.module_path, shared.job_options)
-            shared.functions[name] = self.app.declare(name, Call, Any, **options)
+            function = self.app.declare(name, Call, Any, **options)
+            function._definition.input = exactly(Call)
+            shared.functions[name] = function
         return shared.functions[name]
 
-    def _prepare(self, task: Task[..., Any], args: Any, kwargs: Any) -> tuple[Function[Call, Any], Call]:
+    def _prepare(
+        self, task: Task[..., Any], args: Any, kwargs: Any, options: Options | None
+    ) -> tuple[Function[Call, Any], Call]:
         self.validate_task(task)
-        options: Options = {}
-        if task.priority:
-            options["priority"] = "high" if task.priority > 0 else "low"
-        if task.run_after is not None:
-            is_aware = timezone.is_aware(task.run_after)
-            options["run_at"] = task.run_after if is_aware else timezone.make_aware(task.run_after)
         function = self._function(task, task.queue_name)
-        call = Call(
-            [normalize_json(value) for value in args], {k: normalize_json(v) for k, v in kwargs.items()}
-        )
-        return (function.using(**options) if options else function), call
-
-    def _result(self, task: Task[P, R], job_id: str, call: Call, **known: Any) -> TaskResult[P, R]:
-        fields: dict[str, Any] = {"status": TaskResultStatus.READY, "errors": [], "worker_ids": []}
-        fields |= dict.fromkeys(("enqueued_at", "started_at", "last_attempted_at", "finished_at"))
-        for name, value in known.items():
-            is_converted = isinstance(value, datetime) and timezone.is_aware(value) and not settings.USE_TZ
-            fields[name] = timezone.make_naive(value) if is_converted else value
-        return TaskResult(
-            task=task, id=job_id, args=call.args, kwargs=call.kwargs, backend=self.alias, **fields
-        )
+        if task.priority:
+            metadata = {PRIORITY: str(int(task.priority))}
+            function = function.using(priority="high" if task.priority > 0 else "low", metadata=metadata)
+        if (at := task.run_after) is not None:
+            run_at = at if timezone.is_aware(at) else timezone.make_aware(at)
+            function = function.using(run_at=run_at, metadata={RUN_AFTER: at.isoformat()})
+        return (function.using(**options) if options else function), _normalized(task, Call(args, kwargs))
 
 
-def _history(job: common_pb2.Job) -> dict[str, Any]:
-    status = _STATUSES.get(STATES.get(job.state, ""), TaskResultStatus.READY)
-    errors = [attempt.error for attempt in job.attempts if attempt.error.code]
-    if status == TaskResultStatus.FAILED and (not errors or errors[-1].code != job.error.code):
-        errors.append(job.error)
-    # The cluster keeps only the latest attempts, and Django counts attempts by this list.
-    workers = [attempt.worker for attempt in job.attempts]
-    return {
-        "status": status,
-        "enqueued_at": to_datetime(job.created_at),
-        "started_at": to_datetime(job.attempts[0].started_at if job.attempts else job.started_at),
-        "last_attempted_at": to_datetime(job.started_at),
-        "finished_at": to_datetime(job.finished_at),
-        "errors": [_task_error(error) for error in errors],
-        "worker_ids": [""] * (job.attempt - len(workers)) + workers,
-    }
-
-
-def _task_error(error: common_pb2.JobError) -> TaskError:
-    """The stack of a Python worker ends with the path of the class. Errors of the cluster have none."""
-    path = error.stack.rpartition("\n")[2]
-    if "." in path and " " not in path:
-        return TaskError(exception_class_path=path, traceback=f"{error.stack}: {error.message}\n")
-    return TaskError(exception_class_path="gearmesh.JobFailed", traceback=f"{error.code}: {error.message}\n")
+def _normalized(task: Task[..., Any], call: Call) -> Call:
+    """Adds the name of the argument to the error of Django."""
+    try:
+        return Call([*map(normalize_json, call.args)], {k: normalize_json(v) for k, v in call.kwargs.items()})
+    except (TypeError, ValueError):
+        for name, value in (*enumerate(call.args), *call.kwargs.items()):
+            try:
+                normalize_json(value)
+            except (TypeError, ValueError) as error:
+                raise type(error)(f"argument {name} of {task.module_path}: {error}") from None
+        raise

@@ -7,10 +7,13 @@ import importlib
 import sys
 from collections.abc import Iterable
 from dataclasses import dataclass, field
-from typing import Any
+from typing import Any, cast
 
-from django.tasks import Task
+from django.conf import settings
 from django.utils.module_loading import autodiscover_modules
+
+from gearmesh._codec import JSON, exactly
+from gearmesh.django._api import Task
 
 
 @dataclass
@@ -20,6 +23,10 @@ class Call:
     args: list[Any] = field(default_factory=list)
     kwargs: dict[str, Any] = field(default_factory=dict)
 
+    @staticmethod
+    def decode(payload: bytes) -> Call:
+        return cast(Call, exactly(Call).decode(payload, JSON, "the arguments"))
+
 
 def function_name(queue: str, task: Task[..., Any]) -> str:
     return f"{queue}/{task.module_path}"
@@ -28,7 +35,9 @@ def function_name(queue: str, task: Task[..., Any]) -> str:
 def discover(modules: Iterable[str]) -> dict[str, Task[..., Any]]:
     """Imports `modules` and the module `tasks` of each app. Returns all loaded tasks by their paths."""
     autodiscover_modules("tasks")
-    for name in modules:
+    # The URLs import the views, and so the tasks that the views enqueue.
+    urls = [settings.ROOT_URLCONF] if isinstance(getattr(settings, "ROOT_URLCONF", None), str) else []
+    for name in (*urls, *modules):
         importlib.import_module(name)
     values = (
         v for module in list(sys.modules.values()) for v in list(getattr(module, "__dict__", {}).values())

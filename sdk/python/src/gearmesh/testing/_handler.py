@@ -11,7 +11,7 @@ from typing import Any, Generic, Literal, TypedDict, TypeVar, Unpack, cast
 from gearmesh._codec import untyped
 from gearmesh._context import Context
 from gearmesh._errors import Interrupted, InterruptionReason
-from gearmesh._function import _NONE, Function
+from gearmesh._function import _NONE, Function, takes_arguments
 from gearmesh._job import Progress
 from gearmesh._values import ulids
 from gearmesh._worker.runner import Runner
@@ -64,10 +64,6 @@ class _Attempt:
         self._definition = function._definition
         if self._definition.handler is None:
             raise ValueError(f"the function {function.name} has no handler")
-        if unknown := options.keys() - AttemptOptions.__annotations__.keys():
-            raise TypeError(
-                f"{min(unknown)}: unknown option; set the options of the job with function.using()"
-            )
         self.report: Report[Any] = Report(checkpoint=options.get("checkpoint"))
         self._interrupt: InterruptionReason | None = options.get("interrupt")
         spec = function._spec(input)
@@ -134,6 +130,7 @@ def _input(function: Function[Any, Any], result: Any) -> worker_pb2.Input:
     )
 
 
+@takes_arguments(*AttemptOptions.__annotations__)
 def run_handler(
     function: Function[In, Out], input: In = _NONE, /, **options: Unpack[AttemptOptions]
 ) -> Report[Out]:
@@ -142,9 +139,11 @@ def run_handler(
         return asyncio.run(arun_handler(function, input, **options))
     attempt = _Attempt(function, input, options)
     contextvars.copy_context().run(attempt.runner.run, attempt.ctx)
+    attempt.runner.close()
     return attempt.report
 
 
+@takes_arguments(*AttemptOptions.__annotations__)
 async def arun_handler(
     function: Function[In, Out], input: In = _NONE, /, **options: Unpack[AttemptOptions]
 ) -> Report[Out]:

@@ -42,13 +42,13 @@ class Recording:
 
     def inputs(self, function: Function[In, Any]) -> list[In]:
         """Returns the inputs of the jobs of one function, as its handler would receive them."""
-        codec, subject = function._definition.input, function._definition.input_subject
-        return [
-            codec.decode(j.payload, j.content_type, subject) for j in self.jobs if j.function == function.name
-        ]
+        decode = function._definition.decode
+        return [decode(job.payload, job.content_type) for job in self.jobs if job.function == function.name]
 
 
 class _Recorder(Submitter):
+    is_recorder = True
+
     def __init__(self, recording: Recording) -> None:
         def group(state: group_pb2.GroupState) -> Any:
             return lambda request: group_pb2.Group(id=request.group_id, state=state)

@@ -4,7 +4,7 @@ from typing import Any
 from django.core.management.base import BaseCommand, CommandError, CommandParser
 
 from gearmesh import GearmeshError
-from gearmesh._worker.command import add_flags, worker_of
+from gearmesh._worker.command import add_flags, work
 from gearmesh.django._worker import load
 
 
@@ -16,12 +16,13 @@ class Command(BaseCommand):
             "--backend", default="default", metavar="ALIAS", help="entry of the setting TASKS"
         )
         parser.add_argument(
-            "--queue", action="append", metavar="NAME", help="run only this queue; can be repeated"
+            "--queue", action="append", metavar="NAMES", help="run only these queues, separated by commas"
         )
         add_flags(parser)
 
     def handle(self, *args: Any, **options: Any) -> None:
+        queues = [name for names in options["queue"] or () for name in names.split(",")]
         try:
-            worker_of(partial(load, options["backend"], options["queue"]), options).run()
+            work(partial(load, options["backend"], queues), options)
         except (GearmeshError, RuntimeError, ValueError) as error:
             raise CommandError(error) from error

@@ -1,0 +1,104 @@
+"""Submissions in a transaction, with PostgreSQL and the relay."""
+
+import asyncio
+from datetime import UTC, datetime
+
+import psycopg
+import pytest
+import sqlalchemy
+from conftest import until
+from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
+from sqlalchemy.orm import Session
+
+import gearmesh
+from gearmesh import After, Backoff, Debounce, Unique
+from gearmesh._job import read_job
+
+
+def stored(app, function, count):
+    until(lambda: len([*app.jobs(function=function)]) >= count)
+    return [read_job(app._transport(), job.id) for job in app.jobs(function=function)]
+
+
+def test_only_committed_rows_become_jobs(app, database, relay):
+    note = app.function("note")(lambda library, end: None)
+    address = database.partition(":")[2]
+    engine = sqlalchemy.create_engine(f"postgresql+psycopg:{address}")
+
+    async def with_asyncio(end):
+        pool = create_async_engine(f"postgresql+asyncpg:{address}")
+        async with await psycopg.AsyncConnection.connect(database) as direct, AsyncSession(pool) as session:
+            for number, connection in enumerate((direct, session), 2):
+                with pytest.raises(TypeError, match="use asubmit_in_transaction"):
+                    note.submit_in_transaction(connection, number, end)
+                await note.asubmit_in_transaction(connection, number, end)
+                await getattr(connection, end)()
+        await pool.dispose()
+
+    for end in ("rollback", "commit"):
+        with psycopg.connect(database) as direct, Session(engine) as session:
+            for number, connection in enumerate((direct, session)):
+                note.submit_in_transaction(connection, number, end=end)
+                getattr(connection, end)()
+        asyncio.run(with_asyncio(end))
+    with pytest.raises(TypeError, match="not Engine"):
+        note.submit_in_transaction(engine, 0, "")
+    relay()
+    payloads = [job.payload for job in stored(app, "note", 4)]
+    assert payloads == [b'{"library":%d,"end":"commit"}' % n for n in range(4)]
+
+
+def test_a_row_becomes_the_job_that_submit_creates(app, database, relay):
+    later, first, group = datetime(2099, 1, 1, tzinfo=UTC), app.declare("first").submit(), app.group()
+    group.create()
+    cases = [
+        (None, {}),
+        (b"\xff\0", {"key": 7, "priority": "low", "metadata": {"a": "%s"}, "delay": 900}),
+        (b"{", {"content_type": "application/json", "attempts": 3, "backoff": Backoff(max=9, jitter=0)}),
+        ({"a": "\0é"}, {"run_at": later, "start_deadline": later, "run_timeout": 1.5, "retention": 0}),
+        (1, {"group": group, "after": After(first, "failed"), "unique": "u"}),
+        (2, {"unique": Debounce("d", 900, max_delay=1000)}),
+        (3, {"unique": Unique("w", window=5, from_end=True)}),
+    ]
+    with psycopg.connect(database) as connection:
+        for value, options in cases:
+            app.declare("direct", **options).submit(value)
+            app.declare("relayed", **options).submit_in_transaction(connection, value)
+        assert connection.execute("SELECT * FROM pg_prepared_statements").fetchall() == []
+    relay()
+    direct, relayed = (stored(app, name, len(cases)) for name in ("direct", "relayed"))
+    for job in direct + relayed:
+        for field in ("id", "function", "created_at", "due_at", "revision", "gearman_handle"):
+            job.ClearField(field)
+    assert relayed == direct
+
+
+def test_what_the_cluster_rejects_is_not_inserted(app, database):
+    job, year = app.declare("f").submit(), 366 * 86_400
+    with psycopg.connect(database) as connection:
+        for options in [
+            {"key": "é" * 128},
+            {"content_type": "a\n"},
+            {"metadata": {"": "a"}},
+            {"metadata": {"a": "b" * 8192}},
+            {"traceparent": "00"},
+            {"run_timeout": year},
+            {"backoff": Backoff(initial=2, max=1)},
+            {"after": app.job("17")},
+            {"after": [job] * 101},
+            {"after": job, "unique": Unique("k", scope="waiting")},
+            {"unique": "k" * 1025},
+            {"unique": Debounce("k", 2, max_delay=1)},
+            {"unique": Unique("k", max_delay=1)},
+            {"unique": Unique("k", window=1, replace=True)},
+            {"unique": Unique("k", from_end=True)},
+        ]:
+            function, field = app.declare("f", **options), next(iter(options))
+            with pytest.raises(gearmesh.GearmeshError) as by_cluster:
+                function.submit()
+            with pytest.raises(gearmesh.GearmeshError, match=f"^{field}") as by_sdk:
+                function.submit_in_transaction(connection)
+            assert by_sdk.value.reason == by_cluster.value.reason
+        with pytest.raises(gearmesh.GearmeshError, match="limit of the outbox"):
+            app.declare("f").submit_in_transaction(connection, bytes(16 << 20))
+        assert connection.execute("SELECT * FROM gearmesh_outbox").fetchall() == []

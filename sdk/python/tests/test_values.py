@@ -1,0 +1,203 @@
+"""A value arrives as it was sent, or is rejected with the name of its field."""
+
+import dataclasses
+import enum
+import io
+import math
+import os
+import random
+import re
+from dataclasses import dataclass
+from datetime import UTC, date, datetime, timedelta
+from decimal import Decimal
+from pathlib import Path
+from typing import Annotated, Any, Literal
+from uuid import UUID, uuid4
+from zoneinfo import ZoneInfo
+
+import pydantic
+import pytest
+from pydantic import BaseModel, Field, SecretStr
+
+import gearmesh
+from gearmesh._codec import Codec
+from gearmesh.testing import run_handler
+
+FIRST = int(os.environ.get("TEST_SEED") or os.environ.get("TEST_LONG") or 0)
+Colour = enum.Enum("Colour", "RED BLUE")
+SAMPLES = {
+    int: [0, -1, 2**53 + 1, 10**30],
+    float: [0.1, -0.0, 1e300, math.inf, -math.inf, math.nan],
+    str: ["", "zoë\0", "NaN", "2030-01-02", "😀"],
+    bool: [True, False],
+    Decimal: [Decimal("0.10"), Decimal("1E+30")],
+    date: [date(2030, 1, 2)],
+    datetime: [datetime(2030, 1, 2, 3, 4, 5, 6, UTC), datetime(2030, 1, 2, 3)],
+    timedelta: [timedelta(-1, 2, 3)],
+    UUID: [UUID(int=7)],
+    Path: [Path("a/b")],
+    Colour: [*Colour],
+}
+
+
+def generate(rng, depth, risky):
+    """Returns a type and a value. Only `risky` ones may be impossible to carry."""
+    forms = ["list", "tuple", "set", "dict", "optional", "dataclass", "model"]
+    form = rng.choice(forms + ["union", "any", "secret", "bytes"] * risky) if depth else "leaf"
+    if form in ("leaf", "set"):
+        kind = rng.choice([kind for kind in SAMPLES if form == "leaf" or kind is not float])
+        value = rng.choice(SAMPLES[kind])
+        return (kind, value) if form == "leaf" else (set[kind], {value})
+    (a, x), (b, y) = (generate(rng, rng.randrange(depth), risky) for _ in range(2))
+    if form == "dataclass":
+        kind = dataclasses.make_dataclass(f"D{rng.getrandbits(32)}", [("x", a), ("y", b)])
+        return kind, kind(x, y)
+    if form == "model":
+        alias = {rng.choice(["alias", "serialization_alias", "validation_alias", "title"]): "theX"}
+        kind = pydantic.create_model(
+            f"M{rng.getrandbits(32)}", x=(a | None, Field(None, **alias)), y=(b, ...)
+        )
+        return kind, kind.model_construct(x=x, y=y)
+    key = rng.choice(["k", 7, UUID(int=1), date(2030, 1, 2)])
+    return {
+        "list": (list[a], [x, x]),
+        "tuple": (tuple[a, b], (x, y)),
+        "dict": (dict[type(key), a], {key: x}),
+        "optional": (a | None, rng.choice([x, None])),
+        "union": (a | b, y),
+        "any": (list[Any], [x]),
+        "secret": (SecretStr, SecretStr("hunter2")),
+        "bytes": (list[bytes], [rng.choice([b"text", b"\xff"])]),
+    }[form]
+
+
+def shape(value):
+    """A form in which NaN equals itself, and a tuple equals a list."""
+    if isinstance(value, BaseModel) or dataclasses.is_dataclass(value):
+        return type(value), shape(vars(value))
+    if isinstance(value, dict):
+        return {key: shape(part) for key, part in value.items()}
+    if isinstance(value, list | tuple):
+        return [*map(shape, value)]
+    return ("nan",) if value != value else value
+
+
+@pytest.mark.parametrize("risky", [False, True])
+def test_random_values(risky):
+    for seed in range(FIRST, FIRST + (5_000 if "TEST_LONG" in os.environ else 300)):
+        kind, value = generate(random.Random(seed), 3, risky)
+        adapter = pydantic.TypeAdapter(kind)
+        try:
+            released = adapter.dump_json(value, by_alias=True, round_trip=True, warnings="error")
+            was_intact = shape(adapter.validate_json(released, by_alias=True, by_name=True)) == shape(value)
+        except ValueError:
+            was_intact = False
+        codec = Codec(kind, exact=risky or seed % 2 == 0)
+        try:
+            data, content_type = codec.encode(value, "it")
+        except gearmesh.InvalidPayload as error:
+            assert risky and not was_intact and "hunter2" not in str(error), (seed, kind, value)
+            continue
+        assert shape(codec.decode(data, content_type, "it")) == shape(value), seed
+        assert b"hunter2" not in data and (not was_intact or data == released), seed
+
+
+class Login(BaseModel):
+    token: SecretStr
+
+
+class OpenLogin(BaseModel):
+    token: Annotated[SecretStr, pydantic.PlainSerializer(SecretStr.get_secret_value, return_type=str)]
+
+
+class Patch(BaseModel):
+    kind: Literal["patch"] = "patch"
+    id: UUID = Field(default_factory=uuid4)
+    name: str | None = None
+    note: str | None = None
+    tags: list[str] = []
+    dry_run: bool = Field(False, serialization_alias="dryRun")
+
+
+class Price(BaseModel):
+    cents: Annotated[int, pydantic.AfterValidator(lambda euros: euros * 100)]
+
+
+@dataclass
+class Charge:
+    order: int
+
+
+@dataclass
+class Refund(Charge):
+    pass
+
+
+def echo(kind, result=None):
+    def handler(value: kind) -> result or kind:
+        return value
+
+    return gearmesh.App().function("f")(handler)
+
+
+@pytest.mark.parametrize(
+    ("kind", "value", "message"),
+    [
+        (Login, Login(token="abc"), "token: a secret is not stored"),
+        (list[Charge | Refund], [Refund(1)], "0: Refund would arrive as Charge"),
+        (Charge, Refund(1), "Refund would arrive as Charge"),
+        (Charge, Charge("x"), "order: Input should be a valid integer"),
+        (Price, Price(cents=1), "cents: the value would arrive changed"),
+        (Any, {"at": date(2030, 1, 2)}, "at: date would arrive as str"),
+        (dict, {"ids": {1: 2}}, "ids.1: this key of the type int would be lost"),
+        (dict, {"mean": math.nan}, "mean: JSON has no nan"),
+        (dict, {"rows": iter([1])}, "rows: list_iterator would arrive as list"),
+        (dict, {"file": io.StringIO("a")}, "file: a file cannot be sent"),
+        (dict, {"peer": object()}, "peer: this object cannot be written"),
+        (dict[str, bytes], {"image": b"\xff"}, "image: binary data"),
+    ],
+)
+def test_a_rejection_names_the_field(kind, value, message):
+    with pytest.raises(gearmesh.InvalidPayload, match=re.escape(f"the input of f: {message}")):
+        run_handler(echo(kind), value)
+
+
+def test_values_that_are_carried():
+    for kind, value in (OpenLogin, OpenLogin(token="abc")), (bytes | None, b"\xff"):
+        assert run_handler(echo(kind), value).result == value
+    repeated = datetime(2030, 10, 27, 2, 30, fold=1, tzinfo=ZoneInfo("Europe/Berlin"))
+    assert run_handler(echo(datetime), repeated).result.timestamp() == repeated.timestamp()
+    assert run_handler(echo(Annotated[str, pydantic.AfterValidator(str.lower)]), "A").result == "a"
+
+
+def test_omitted_fields_stay_omitted_for_the_handler():
+    patch = Patch(note=None, dry_run=True)
+    patch.tags.append("late")
+    [received] = Codec(list[Patch], exact=True).convey([patch], "it")[2]
+    assert received == patch and Patch.model_fields.keys() - received.model_fields_set == {"name"}
+    assert Codec(Patch).encode(patch, "it")[0].decode() == patch.model_dump_json(by_alias=True)
+
+
+def test_an_untyped_result_is_plain_json_unless_data_would_be_lost():
+    def result_of(value):
+        return run_handler(gearmesh.App().function("f")(lambda: value)).result
+
+    assert result_of({1: [date(2030, 1, 2), Charge(3), {4}]}) == {"1": ["2030-01-02", {"order": 3}, [4]]}
+    circle = []
+    circle.append(circle)
+    for lossy in ([math.inf], Login(token="abc"), {1: "a", "1": "b"}, circle):
+        with pytest.raises(gearmesh.PermanentError, match="the result of f"):
+            result_of(lossy)
+
+
+def test_checkpoints():
+    @gearmesh.App().function("f")
+    def visit(day: date, ctx) -> set[date]:
+        seen = (ctx.load_checkpoint(set[date]) or set()) | {day}
+        with pytest.raises(gearmesh.InvalidPayload, match="the checkpoint: set would arrive as list"):
+            ctx.save_checkpoint(seen)
+        ctx.save_checkpoint(seen, set[date])
+        return seen
+
+    saved = run_handler(visit, date.min).checkpoint
+    assert run_handler(visit, date.max, checkpoint=saved).result == {date.min, date.max}
