@@ -16,6 +16,7 @@ const RETRY_SOON_MS = 100;
 
 /** Reasons that a later try cannot avoid. */
 const FINAL = new Set(['INVALID_FIELD', 'PAYLOAD_TOO_LARGE', 'NOT_FOUND', 'WRONG_STATE', 'ID_REUSED']);
+const NO_PREDECESSOR = /^NOT_FOUND: after\[\d+\]: job (\w{26}) /;
 /** Reasons that concern all rows. */
 const OUTAGE = new Set(['TIMED_OUT', 'CONNECTION_FAILED', 'CREDENTIALS_FAILED', 'UNAUTHENTICATED']);
 
@@ -29,7 +30,7 @@ export interface Delivered {
 
 interface Host {
   readonly client: Pick<Client, 'submitMany' | 'groups'>;
-  readonly table: Pick<Table, 'renew' | 'firstMembers'>;
+  readonly table: Pick<Table, 'renew' | 'firstMembers' | 'followPredecessors'>;
 }
 
 interface Item {
@@ -49,11 +50,28 @@ export async function deliver(host: Host, rows: readonly Row[]): Promise<Deliver
     else others.push(row);
   }
   await Promise.all([...byFunction.values()].map((own) => new FunctionDelivery(host, delivered).run(own)));
+  await deferSuccessors(host, delivered);
   if (closings.length > 0 && delivered.failure === null)
     await closeGroups(host, closings, delivered).catch((error: Error) => {
       delivered.failure = error;
     });
   return delivered;
+}
+
+/** Defers the rejected rows that wait for the job of an earlier row, because functions are submitted independently. */
+async function deferSuccessors({ table }: Host, delivered: Delivered): Promise<void> {
+  const missing = new Map<Row, string>();
+  for (const { row, error } of delivered.refusals) {
+    const jobId = NO_PREDECESSOR.exec(error)?.[1];
+    if (jobId !== undefined) missing.set(row, jobId);
+  }
+  if (missing.size === 0) return;
+  const waiting = await table.followPredecessors(missing).catch((error: Error) => {
+    delivered.failure ??= error;
+    return missing;
+  });
+  for (const [i, refusal] of delivered.refusals.entries())
+    if (waiting.has(refusal.row)) delivered.refusals[i] = { ...refusal, retryMs: RETRY_SOON_MS };
 }
 
 /** Closes the group of each row, unless the table still has an earlier row of a member. */

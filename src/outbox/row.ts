@@ -1,4 +1,4 @@
-import { ulidFromBytes } from '../base/ulid.js';
+import { ulidFromBytes, ulidToBytes } from '../base/ulid.js';
 import type { JobInput } from '../client/client.js';
 import { JOB_OPTIONS, rejectUnknown } from '../client/common/known-options.js';
 import { JSON_TYPE } from '../client/common/payload.js';
@@ -32,6 +32,12 @@ export function jobIdOf({ seconds, nonce }: Pick<Row, 'seconds' | 'nonce'>): str
   idBytes.writeUIntBE(Math.min(Math.max(Math.floor(seconds * 1_000), 0), 2 ** 48 - 1), 0, 6);
   idBytes.write(nonce.slice(0, 8) + nonce.slice(24), 6, 'hex');
   return ulidFromBytes(idBytes);
+}
+
+/** Returns the digits of the nonce that `jobIdOf` has put into an id. */
+export function nonceDigitsOf(jobId: string): string {
+  ulidToBytes(jobId, idBytes);
+  return idBytes.toString('hex', 6);
 }
 
 type Kind = 'string' | 'number' | 'object' | 'time' | 'any';

@@ -1,6 +1,6 @@
 import { type Database, DatabaseError } from './database.js';
 import { LOCK_CLASS } from './lock.js';
-import type { Row } from './row.js';
+import { jobIdOf, nonceDigitsOf, type Row } from './row.js';
 import { requireAllRows } from './row-security.js';
 import { LAYOUT, LAYOUT_COMMENT, ROW_BYTES } from './schema.js';
 
@@ -9,6 +9,7 @@ export const BATCH_ROWS = 2_000;
 const BATCH_BYTES = 8 << 20;
 const ERROR_CHARS_MAX = 1_000;
 const ERRORS_SHOWN_MAX = 20;
+const RENEWALS_KEPT = 10 * BATCH_ROWS;
 const SECONDS = "date_part('epoch', coalesce(renewed_at, created_at))";
 
 /** A row that the cluster has not accepted. */
@@ -47,6 +48,8 @@ export class Table {
   readonly #database: Database;
   readonly #name: string;
   readonly lockKey: number;
+  /** New job ids of the latest renewed rows, by the digits of their nonces. */
+  readonly #renewals = new Map<string, string>();
 
   private constructor(database: Database, name: string, lockKey: number) {
     this.#database = database;
@@ -179,7 +182,43 @@ export class Table {
     );
     const times = new Map(renewed);
     for (const row of rows) row.seconds = times.get(row.id) ?? row.seconds;
+    for (const jobId of rows.map(jobIdOf)) this.#renewals.set(nonceDigitsOf(jobId), jobId);
+    for (const oldest of this.#renewals.keys()) {
+      if (this.#renewals.size <= RENEWALS_KEPT) break;
+      this.#renewals.delete(oldest);
+    }
     return times.size === rows.length;
+  }
+
+  /**
+   * `missing` has the id of a predecessor that the cluster does not know, for each row. Returns the rows for which another try can
+   * succeed: the predecessor is an earlier row that may be submitted, or it has a new id, which is written into the row.
+   */
+  async followPredecessors(missing: ReadonlyMap<Row, string>): Promise<Set<Row>> {
+    const rows = [...missing.keys()];
+    const jobIds = [...missing.values()];
+    const digits = jobIds.map(nonceDigitsOf);
+    const found = await this.#database.query<[string]>(
+      `UPDATE ${this.#name} r
+       SET options = jsonb_set(options, '{after}', replace((options->'after')::text, u.given, u.latest)::jsonb)
+       FROM unnest($1::bigint[], $2::uuid[], $3::text[], $4::text[], $5::text[]) u (id, nonce, given, latest, digits)
+       WHERE r.id = ANY ($1) AND r.id = u.id AND r.nonce = u.nonce AND strpos(options->>'after', u.given) > 0
+         AND (u.given <> u.latest OR u.digits IN (
+           SELECT left(nonce::text, 8) || right(nonce::text, 12) FROM ${this.#name} p
+           WHERE id < (SELECT max(id) FROM unnest($1) id) AND (error IS NULL OR retry_at IS NOT NULL) AND NOT EXISTS (
+             SELECT FROM ${this.#name}
+             WHERE error IS NOT NULL AND retry_at IS NULL AND function = p.function AND key = p.key AND id < p.id)))
+       RETURNING r.id`,
+      [
+        column(rows, 'id'),
+        column(rows, 'nonce'),
+        jobIds,
+        digits.map((one, i) => this.#renewals.get(one) ?? jobIds[i]!),
+        digits,
+      ],
+    );
+    const ids = new Set(found.flat());
+    return new Set(rows.filter(({ id }) => ids.has(id)));
   }
 
   async status(): Promise<TableStatus> {
