@@ -17,7 +17,9 @@ const PACKAGES: Record<string, (keyof typeof PYTHONS)[]> = {
   'test_values.py': ['oldest', 'newest'],
 };
 const FILES = readdirSync(join(SDK, 'tests')).filter((name) => /^test_.*\.py$/.test(name));
-const RUNS = FILES.flatMap((file) => (PACKAGES[file] ?? ['oldest' as const]).map((packages) => [file, packages] as const));
+const RUNS = FILES.flatMap((file) =>
+  (PACKAGES[file] ?? ['oldest' as const]).map((packages) => [file, packages] as const),
+);
 
 let postgres: Postgres | undefined;
 beforeAll(async () => {

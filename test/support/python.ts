@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { ROOT } from './root.js';
 
-/** Interpreters that sdk/python/tools/install.sh creates: one with the oldest supported packages, and one with Django. */
+/** Interpreters that sdk/python/tools/install.sh creates: one with the oldest supported packages, and one with current ones. */
 export const PYTHONS = {
   oldest: join(ROOT, 'build/python/oldest/bin/python'),
   newest: join(ROOT, 'build/python/newest/bin/python'),

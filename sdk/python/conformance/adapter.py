@@ -108,7 +108,14 @@ def attempt(payload, ctx):
             step, line = json.loads(line), ""
             if step["how"] == "return":
                 return base64.b64decode(step["result"])
-            perform(step, ctx)
+            try:
+                perform(step, ctx)
+            except Exception as error:
+                if step.get("wrap") == "cause":
+                    raise RuntimeError("wrapper") from error
+                if step.get("wrap") == "group":
+                    raise ExceptionGroup("wrapper", [error]) from None
+                raise
 
 
 def perform(step, ctx):
@@ -125,8 +132,8 @@ def perform(step, ctx):
                 emit("saved", token=ctx.lease_token, ok=False)
         case "throw":
             raise ValueError(step["message"])
-        case "panic":
-            raise SystemExit(step["message"])
+        case "panic" | "exit":
+            sys.exit(step.get("message"))
         case "permanent":
             raise gearmesh.PermanentError(step["message"])
         case "retry":
@@ -145,6 +152,10 @@ def in_thread(payload, ctx):
         return end.value
 
 
+async def leave(code):
+    sys.exit(code)
+
+
 async def on_loop(payload, ctx):
     steps = attempt(payload, ctx)
     while True:
@@ -153,6 +164,8 @@ async def on_loop(payload, ctx):
             await asyncio.sleep(0.02)
         except StopIteration as end:
             return end.value
+        except SystemExit as end:
+            await asyncio.gather(leave(end.code))
         except asyncio.CancelledError:
             pass
 
@@ -180,6 +193,7 @@ class Adapter:
     def submit(self, command):
         debounce = gearmesh.Debounce(command["debounce"], 1) if "debounce" in command else None
         function = app.declare(command["function"], bytes, bytes, key=command.get("key"), unique=debounce)
+        function = function.using(at_most_once=command.get("at_most_once"))
         job = self.call(function, "submit", base64.b64decode(command["payload"]))
         emit("done", ref=command["ref"], id=job.id)
 

@@ -132,7 +132,7 @@ def test_the_outbox(tasks, app, relay):
             transaction.set_rollback(True)
         with transaction.atomic():
             old, first = tasks.add.enqueue(1, 1), tasks.add.using(priority=7).enqueue(2, 2)
-            second = using(tasks.total, after=first).enqueue()
+            second = using(tasks.total, after=[old, first]).enqueue()
             rejected = using(tasks.total, after=undone).enqueue()
             app.declare("typed").submit_in_transaction(connection)
         connection.cursor().execute("UPDATE gearmesh_outbox SET created_at = '2020-01-01' WHERE key = '1'")
@@ -142,7 +142,9 @@ def test_the_outbox(tasks, app, relay):
             undone.refresh()
         relay()
         assert "NOT_FOUND" in finished(rejected).errors[0].traceback
-        connection.cursor().execute("DELETE FROM gearmesh_outbox WHERE error IS NOT NULL")
+        connection.cursor().execute(
+            "DELETE FROM gearmesh_outbox WHERE error IS NOT NULL AND retry_at IS NULL"
+        )
         until(lambda: len([*app.jobs()]) == 4)
         assert app.job(first.id).info().key == "2"
         for job in app.jobs(function="default/store.tasks.add"):

@@ -16,12 +16,13 @@ from conftest import GEARMESH, ROOT, WAIT
 
 
 @pytest.mark.parametrize("page", ["python", "django", "from-celery"])
-def test_examples(page, app, start, tmp_path, monkeypatch):
+def test_examples(page, app, database, start, tmp_path, monkeypatch):
     project, tools = tmp_path / "project", tmp_path / "bin"
     project.mkdir(), tools.mkdir()
     (tools / "gearmesh").write_text(f'#!/bin/sh\nexec {shlex.join(GEARMESH)} "$@"\n')
     (tools / "gearmesh").chmod(0o755)
     monkeypatch.setenv("PATH", f"{tools}:{Path(sys.executable).parent}:{os.environ['PATH']}")
+    monkeypatch.setenv("GEARMESH_OUTBOX_URL", database)
     unchecked, workers = set(), []
     for language, block in re.findall(
         r"```(\w+)\n(.*?)```", (ROOT / f"docs/using/{page}.md").read_text(), re.S

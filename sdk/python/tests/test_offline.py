@@ -56,6 +56,7 @@ def test_the_version_is_that_of_the_release():
         ({"run_timeout": float("nan")}, "run_timeout: expected a duration"),
         ({"run_at": datetime(2030, 1, 1)}, "run_at: expected a datetime with a time zone"),
         ({"attempts": 0}, "attempts: expected a whole number from 1"),
+        ({"at_most_once": True, "attempts": 2}, "at_most_once cannot be combined"),
         ({"backoff": 5}, "backoff: expected gearmesh.Backoff"),
         ({"backoff": Backoff(jitter=20)}, "backoff.jitter: expected a number from 0 to 1"),
         ({"priority": 1}, "priority: expected one of high, normal, low"),

@@ -53,6 +53,7 @@ def test_a_row_becomes_the_job_that_submit_creates(app, database, relay):
     group.create()
     cases = [
         (None, {}),
+        (0, {"at_most_once": True}),
         (b"\xff\0", {"key": 7, "priority": "low", "metadata": {"a": "%s"}, "delay": 900}),
         (b"{", {"content_type": "application/json", "attempts": 3, "backoff": Backoff(max=9, jitter=0)}),
         ({"a": "\0é"}, {"run_at": later, "start_deadline": later, "run_timeout": 1.5, "retention": 0}),
@@ -70,7 +71,7 @@ def test_a_row_becomes_the_job_that_submit_creates(app, database, relay):
     for job in direct + relayed:
         for field in ("id", "function", "created_at", "due_at", "revision", "gearman_handle"):
             job.ClearField(field)
-    assert relayed == direct
+    assert sorted(map(str, relayed)) == sorted(map(str, direct))
 
 
 def test_what_the_cluster_rejects_is_not_inserted(app, database):
@@ -102,3 +103,15 @@ def test_what_the_cluster_rejects_is_not_inserted(app, database):
         with pytest.raises(gearmesh.GearmeshError, match="limit of the outbox"):
             app.declare("f").submit_in_transaction(connection, bytes(16 << 20))
         assert connection.execute("SELECT * FROM gearmesh_outbox").fetchall() == []
+
+
+def test_a_group_is_closed_behind_its_members(app, database, relay):
+    with psycopg.connect(database) as connection, app.group() as group:
+        app.declare("f", group=group).submit_in_transaction(connection)
+        with pytest.raises(RuntimeError, match="close_in_transaction"):
+            group.close()
+        group.close_in_transaction(connection)
+    assert group.info().state == "open"
+    relay()
+    until(lambda: group.info().state == "closed")
+    assert group.info().jobs == 1

@@ -183,6 +183,8 @@ class Function(Generic[In, Out]):
             if submitter.is_recorder:
                 submitter.submit(jobs)
             yield None if submitter.is_recorder else row
+        if (group := self._options.get("group")) is not None:
+            group._has_outbox_members = True
 
     def _submit(self, inputs: Iterable[In], atomic: bool) -> list[Submission]:
         jobs = self._submissions(inputs)

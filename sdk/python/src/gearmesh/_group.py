@@ -8,9 +8,11 @@ from dataclasses import dataclass
 from types import TracebackType
 from typing import Any, Literal, Self
 
+from gearmesh import _outbox
 from gearmesh._client import Client
 from gearmesh._errors import GearmeshError, TimedOut
 from gearmesh._job import deadline_of
+from gearmesh._outbox_row import closing_row
 from gearmesh._threads import Stop, in_thread
 from gearmesh._values import Seconds
 from gearmesh.v1 import group_pb2
@@ -41,6 +43,8 @@ class Group:
         self.id = request.group_id
         self._client = client
         self._request = request
+        self._has_outbox_members = False
+        self._is_closed_by_outbox = False
 
     def __repr__(self) -> str:
         return f"<Group {self.id}>"
@@ -51,7 +55,20 @@ class Group:
 
     def close(self) -> GroupInfo:
         """Lets the group end when all its members have ended."""
+        if self._has_outbox_members:
+            raise RuntimeError(f"group {self.id} has members in the outbox: call close_in_transaction")
         return self._call("CloseGroup", group_pb2.CloseGroupRequest(group_id=self.id))
+
+    def close_in_transaction(self, connection: Any) -> None:
+        """Lets the relay close the group, after it has submitted the members that are in the outbox."""
+        if not self._client._submitter().is_recorder:
+            _outbox.insert(connection, self._client._outbox_table, closing_row(self.id), is_async=False)
+        self._is_closed_by_outbox = True
+
+    async def aclose_in_transaction(self, connection: Any) -> None:
+        if not self._client._submitter().is_recorder:
+            await _outbox.insert(connection, self._client._outbox_table, closing_row(self.id), is_async=True)
+        self._is_closed_by_outbox = True
 
     def cancel(self, *, clean_up: bool = False) -> GroupInfo:
         """With `clean_up`, members that wait for a failure or any end still run, as do their successors."""
@@ -99,7 +116,8 @@ class Group:
 
     def __exit__(self, kind: object, error: BaseException | None, traceback: TracebackType | None) -> None:
         if error is None:
-            self.close()
+            if not self._is_closed_by_outbox:
+                self.close()
             return
         # If this call fails too, the group fails after its idle timeout.
         with contextlib.suppress(GearmeshError):

@@ -81,6 +81,7 @@ class Options(TypedDict, total=False):
     run_at: datetime | None
     start_deadline: datetime | None
     attempts: int | None
+    at_most_once: bool | None
     backoff: Backoff | None
     run_timeout: Seconds | None
     retention: Seconds | None
@@ -157,6 +158,8 @@ def merged(defaults: Options, given: Options) -> Options:
     options = defaults.copy()
     if "delay" in given or "run_at" in given:
         options["delay"] = options["run_at"] = None
+    if given.get("at_most_once"):
+        options["attempts"] = None
     options.update(given)
     if (metadata := given.get("metadata")) is not None:
         options["metadata"] = {**(defaults.get("metadata") or {}), **strings("metadata", metadata)}
@@ -191,6 +194,12 @@ class Template:
             elif key is not None:
                 fields[field] = key_text(option, key)
         retry = _retry(options.get("attempts"), options.get("backoff") or Backoff())
+        if not isinstance(once := options.get("at_most_once"), bool | None):
+            raise TypeError(f"at_most_once: expected True or False, not {once!r}")
+        if once:
+            if retry.max_attempts > 1:
+                raise ValueError(f"at_most_once cannot be combined with attempts={retry.max_attempts}")
+            retry.max_attempts = common_pb2.ATTEMPTS_AT_MOST_ONCE
         self._foreground = job_pb2.JobSpec(function=function, retry=retry, **fields)
         self._background = job_pb2.JobSpec(function=function, retry=_for_a_day(retry), **fields)
 

@@ -44,6 +44,11 @@ def row_of(spec: JobSpec) -> Row:
     }
 
 
+def closing_row(group_id: str) -> Row:
+    """Returns the row that closes a group after its earlier rows."""
+    return row_of(JobSpec(group_id=group_id)) | {"function": group_id, "options": '{"closeGroup": true}'}
+
+
 def _json_text(payload: bytes) -> str | None:
     """Returns None for bytes that the column `payload` would reject, which would abort the transaction."""
     try:
@@ -70,6 +75,8 @@ def _options(spec: JobSpec) -> dict[str, Any]:
         "jitter": retry.jitter if retry.HasField("jitter") else None,
     }
     chosen = {name: policy[name] for bit, name in enumerate(policy) if not retry.fallbacks >> bit & 1}
+    if retry.max_attempts == common_pb2.ATTEMPTS_AT_MOST_ONCE:
+        chosen |= {"maxAttempts": None, "atMostOnce": True}
     rules = _present(
         scope="waiting" if unique.scope == UNIQUE_SCOPE_WAITING else "live",
         replace=unique.replace or None,

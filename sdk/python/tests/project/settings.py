@@ -1,4 +1,5 @@
 import os
+import sys
 from urllib.parse import urlsplit
 
 import gearmesh
@@ -8,7 +9,9 @@ ALLOWED_HOSTS = ["127.0.0.1"]
 ROOT_URLCONF = "urls"
 INSTALLED_APPS = ["gearmesh.django", "django.contrib.contenttypes", "store"]
 DATABASES = {"default": {"ENGINE": "django.db.backends.sqlite3", "NAME": os.environ["DATABASE"]}}
-LOGGING = {"version": 1, "loggers": {"gunicorn": {}}}
+if "gearmesh_worker" in sys.argv:
+    # Disables all existing loggers.
+    LOGGING = {"version": 1}
 if (url := urlsplit(os.environ.get("TEST_DATABASE_URL", ""))).port:
     DATABASES["default"] = {
         "ENGINE": "django.db.backends.postgresql",

@@ -73,7 +73,7 @@ class _Attempt:
             job_id=spec.id or ulids(time.time(), 1)[0],
             namespace="default",
             attempt=options.get("attempt", 1),
-            max_attempts=spec.retry.max_attempts,
+            max_attempts=1 if function._options.get("at_most_once") else spec.retry.max_attempts,
             checkpoint=common_pb2.Checkpoint(value=saved, content_type=saved_type),
             **{
                 n: getattr(spec, n)
