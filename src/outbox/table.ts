@@ -205,7 +205,7 @@ export class Table {
        WHERE r.id = ANY ($1) AND r.id = u.id AND r.nonce = u.nonce AND strpos(options->>'after', u.given) > 0
          AND (u.given <> u.latest OR u.digits IN (
            SELECT left(nonce::text, 8) || right(nonce::text, 12) FROM ${this.#name} p
-           WHERE id < (SELECT max(id) FROM unnest($1) id) AND (error IS NULL OR retry_at IS NOT NULL) AND NOT EXISTS (
+           WHERE id < (SELECT max(id) FROM unnest($1::bigint[]) id) AND (error IS NULL OR retry_at IS NOT NULL) AND NOT EXISTS (
              SELECT FROM ${this.#name}
              WHERE error IS NOT NULL AND retry_at IS NULL AND function = p.function AND key = p.key AND id < p.id)))
        RETURNING r.id`,

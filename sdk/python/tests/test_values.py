@@ -92,7 +92,7 @@ def test_random_values(risky):
             was_intact = shape(adapter.validate_json(released, by_alias=True, by_name=True)) == shape(value)
         except ValueError:
             was_intact = False
-        codec = Codec(kind, exact=risky or seed % 2 == 0)
+        codec = Codec(kind, exact=(exact := risky or seed % 2 == 0), is_result=not exact)
         try:
             data, content_type = codec.encode(value, "it")
         except gearmesh.InvalidPayload as error:
@@ -133,8 +133,16 @@ class Refund(Charge):
     pass
 
 
-def echo(kind, result=None):
-    def handler(value: kind) -> result or kind:
+@dataclass
+class Fee:
+    cents: int
+
+    def __post_init__(self):
+        self.cents *= 100
+
+
+def echo(kind):
+    def handler(value: kind) -> kind:
         return value
 
     return gearmesh.App().function("f")(handler)
@@ -148,6 +156,7 @@ def echo(kind, result=None):
         (Charge, Refund(1), "Refund would arrive as Charge"),
         (Charge, Charge("x"), "order: Input should be a valid integer"),
         (Price, Price(cents=1), "cents: the value would arrive changed"),
+        (Fee, Fee(1), "cents: the value would arrive changed"),
         (Any, {"at": date(2030, 1, 2)}, "at: date would arrive as str"),
         (dict, {"ids": {1: 2}}, "ids.1: this key of the type int would be lost"),
         (dict, {"mean": math.nan}, "mean: JSON has no nan"),
@@ -188,6 +197,17 @@ def test_an_untyped_result_is_plain_json_unless_data_would_be_lost():
     for lossy in ([math.inf], Login(token="abc"), {1: "a", "1": "b"}, circle):
         with pytest.raises(gearmesh.PermanentError, match="the result of f"):
             result_of(lossy)
+
+
+def test_a_result_may_have_the_form_that_its_type_asks_for():
+    class View(BaseModel):
+        day: Annotated[date, pydantic.PlainSerializer(lambda day: f"{day:%d.%m.}")]
+        password: SecretStr = Field(exclude=True)
+
+    view = View(day=date(2030, 1, 2), password="abc")
+    assert Codec(View, is_result=True).encode(view, "it")[0] == b'{"day":"02.01."}'
+    with pytest.raises(gearmesh.InvalidPayload, match="password"):
+        Codec(View, exact=True).encode(view, "it")
 
 
 def test_checkpoints():

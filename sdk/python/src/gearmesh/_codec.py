@@ -27,7 +27,8 @@ class Codec:
     decodes with this very type. Other receivers may have a more precise type, and may lack our defaults.
     """
 
-    def __init__(self, annotation: Any, *, exact: bool = False) -> None:
+    def __init__(self, annotation: Any, *, exact: bool = False, is_result: bool = False) -> None:
+        self._is_result = is_result
         self._is_exact = exact
         self._may_be_bytes = get_origin(annotation) in (Union, UnionType) and bytes in get_args(annotation)
         self._type = annotation
@@ -68,7 +69,8 @@ class Codec:
 
     @cached_property
     def _comparison(self) -> Comparison:
-        return Comparison(self._schema.has_untyped and not self._is_exact, not self._is_exact)
+        is_open, schema = not self._is_exact, self._schema
+        return Comparison(is_open and schema.has_untyped, is_open, is_open and schema.has_serializers)
 
     def _dump(self, value: Any, subject: str) -> bytes:
         try:
@@ -82,7 +84,8 @@ class Codec:
         if problem is None:
             # Unlike the serializer, the validator names the field.
             with contextlib.suppress(pydantic_core.PydanticSerializationError):
-                self._checked(value, self._adapter.dump_json(value, by_alias=True, warnings=False), subject)
+                data = self._adapter.dump_json(value, by_alias=True, warnings=False)
+                problem = self._comparison.change(value, self.decode(data, JSON, subject))
         raise InvalidPayload(f"{subject}: {problem or detail}", "INVALID_FIELD")
 
     def _other_forms(self, value: Any) -> Iterator[bytes]:
@@ -96,8 +99,15 @@ class Codec:
             yield pydantic_core.to_json(_with_floats(written, original), inf_nan_mode="strings")
 
     def _checked(self, value: Any, data: bytes, subject: str) -> tuple[bytes, str, Any]:
-        received = self.decode(data, JSON, subject)
-        if problem := self._comparison.change(value, received):
+        try:
+            received = self.decode(data, JSON, subject)
+            problem = self._comparison.change(value, received)
+        except InvalidPayload:
+            if not self._is_result:
+                raise
+            # The work is done, and a reader with another type can use its result. One with this type gets the error.
+            received, problem = value, Comparison(True, True, True).change(value, json.loads(data))
+        if problem:
             raise InvalidPayload(f"{subject}: {problem}", "INVALID_FIELD")
         return data, JSON, received
 

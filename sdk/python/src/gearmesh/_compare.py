@@ -15,6 +15,7 @@ import pydantic_core
 _SECRETS = (pydantic.SecretStr, pydantic.SecretBytes, pydantic.Secret)
 _PLAIN = (str, int, float, bool, list, dict, type(None))
 _SEQUENCES = (list, tuple, deque)
+_CHANGED = "the value would arrive changed; check the validators, serializers and exclusions of the field"
 _DEPTH_MAX = 100
 
 
@@ -61,6 +62,8 @@ class Comparison:
     allows_plain: bool
     #: True if a field with `exclude=True` may be lost.
     allows_excluded: bool
+    #: True if a value may arrive as another of its type, such as a rounded number.
+    allows_formatted: bool
 
     def change(self, sent: Any, got: Any, path: str = "", in_model: bool = False) -> str | None:
         """Describes the first difference between a value and its decoded JSON."""
@@ -79,6 +82,8 @@ class Comparison:
         ours, theirs = parts(sent), parts(got)
         if ours is None or theirs is None:
             problem = _leaf_change(sent, got, is_plain, in_model)
+            if problem == _CHANGED and self.allows_formatted:
+                return None
             return problem and _at(path, problem)
         is_alike = any(isinstance(sent, kind) and isinstance(got, kind) for kind in (Mapping, _SEQUENCES))
         if not (is_alike or is_plain or _class(sent) is _class(got)):
@@ -98,7 +103,7 @@ class Comparison:
             if key not in theirs:
                 kind = "entry" if isinstance(key, str) else f"key of the type {type(key).__name__}"
                 return _at(f"{path}.{name}", f"this {kind} would be lost; declare it in the type")
-            is_validated = in_model or (bool(fields) and not is_plain)
+            is_validated = in_model or (not is_plain and (bool(fields) or _is_computed(sent, name)))
             if problem := self.change(part, theirs[key], f"{path}.{name}", is_validated):
                 return problem
         return None
@@ -118,7 +123,7 @@ def _leaf_change(sent: Any, got: Any, is_plain: bool, in_model: bool) -> str | N
         return None
     if isinstance(sent, datetime | time) and isinstance(got, datetime | time):
         # In a repeated hour, a time never equals one of another zone.
-        return None if sent.isoformat() == got.isoformat() else "the time would arrive changed"
+        return None if sent.isoformat() == got.isoformat() else _CHANGED
     if type(sent) is not type(got):
         return _other_type(sent, got)
     # Outside a model, the validators of the type run for the first time at the receiver.
@@ -126,7 +131,13 @@ def _leaf_change(sent: Any, got: Any, is_plain: bool, in_model: bool) -> str | N
     is_comparable = isinstance(sent, Enum) or any("__eq__" in vars(kind) for kind in type(sent).__mro__[:-1])
     if is_normalized or not is_comparable or (sent != sent and got != got):
         return None
-    return "the value would arrive changed; check the validators, serializers and exclusions of the field"
+    return _CHANGED
+
+
+def _is_computed(value: Any, name: Any) -> bool:
+    """True for a field of a dataclass whose value the receiver may compute again."""
+    field = getattr(value, "__dataclass_fields__", {}).get(name)
+    return field is not None and (not field.init or hasattr(value, "__post_init__"))
 
 
 def _class(value: Any) -> Any:

@@ -121,15 +121,15 @@ class Definition:
     @cached_property
     def input(self) -> Codec:
         is_exact = self._input_type is FROM_HANDLER
-        return self._codec(self._input_type, Signature.input_type, self.input_subject, is_exact)
+        return self._codec(self._input_type, Signature.input_type, self.input_subject, exact=is_exact)
 
     @cached_property
     def result(self) -> Codec:
-        return self._codec(self._result_type, Signature.result_type, self.result_subject, False)
+        return self._codec(self._result_type, Signature.result_type, self.result_subject, is_result=True)
 
-    def _codec(self, declared: Any, read: Callable[[Signature], Any], subject: str, exact: bool) -> Codec:
+    def _codec(self, declared: Any, read: Callable[[Signature], Any], subject: str, **kind: bool) -> Codec:
         try:
-            return Codec(read(self.signature) if declared is FROM_HANDLER else declared, exact=exact)
+            return Codec(read(self.signature) if declared is FROM_HANDLER else declared, **kind)
         except (NameError, pydantic.PydanticUserError) as error:
             reason = str(error).partition(". ")[0]
             raise TypeError(f"{subject} needs a type that can be written as JSON: {reason}") from error

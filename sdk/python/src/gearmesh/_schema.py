@@ -19,6 +19,8 @@ class Schema:
         self._definitions = {node["ref"]: node for node in nodes if "ref" in node}
         self.has_models = any(node["type"] == "model" for node in nodes)
         self.has_untyped = any(node["type"] == "any" for node in nodes)
+        #: True if the application has chosen the JSON form of a part.
+        self.has_serializers = any(map(_has_own_serializer, nodes))
         #: True if a field is written under a name that Pydantic does not read.
         self.has_write_aliases = any(map(_write_alias, nodes))
 
@@ -69,6 +71,14 @@ def omitted(value: Any) -> dict[Any, Any]:
         elif not isinstance(part, str | int | float) and (inner := omitted(part)):
             found[name] = inner
     return found
+
+
+def _has_own_serializer(node: Node) -> bool:
+    function = node.get("serialization", {}).get("function")
+    function = getattr(function, "func", function)
+    return function is not None and not str(getattr(function, "__module__", "")).startswith(
+        ("pydantic", "operator")
+    )
 
 
 def _write_alias(field: Node) -> str | None:
