@@ -71,7 +71,12 @@ async function deferSuccessors({ table }: Host, delivered: Delivered): Promise<v
     return missing;
   });
   for (const [i, refusal] of delivered.refusals.entries())
-    if (waiting.has(refusal.row)) delivered.refusals[i] = { ...refusal, retryMs: RETRY_SOON_MS };
+    if (waiting.has(refusal.row))
+      delivered.refusals[i] = {
+        row: refusal.row,
+        error: 'a predecessor is still in the outbox',
+        retryMs: RETRY_SOON_MS,
+      };
 }
 
 /** Closes the group of each row, unless the table still has an earlier row of a member. */

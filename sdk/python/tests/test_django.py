@@ -74,6 +74,10 @@ def test_results(tasks, start):
     default_task_backend.app.job(deferred.id).cancel()
     assert finished(deferred).errors[0].exception_class is gearmesh.JobFailed
     assert [tasks.disconnect.run(timeout=WAIT) for _ in range(2)] == [None, None]
+    if connection.vendor == "postgresql":
+        session = finished(tasks.keep_connection.enqueue()).return_value
+        connection.cursor().execute("SELECT pg_terminate_backend(%s, 60000)", [session])
+        assert finished(tasks.query.enqueue()).status == "SUCCESSFUL"
     assert finished(using(tasks.hang, run_timeout=0.3).enqueue()).status == "FAILED"
     assert finished(tasks.leave.enqueue()).status == "FAILED"
     assert tasks.add.get_result(deferred.id).task == deferred.task

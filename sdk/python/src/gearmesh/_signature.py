@@ -37,11 +37,20 @@ class Signature:
         self.only = main[0] if main and not self.has_several else None
         self.without_context = inspect.Signature([p for p in parameters if p.name != self.context])
         self._positional = [(p.name, p.default) for p in parameters if p.kind != p.KEYWORD_ONLY]
+        names = [name for name, _ in self._positional]
+        #: True for the usual forms, whose calls need no rearrangement.
+        self._is_in_order = (
+            not self.has_several
+            and self.context in (None, *names[-1:])
+            and all(p.default is p.empty for p in parameters)
+        )
 
     def call(self, handler: Callable[..., Any], arguments: dict[str, Any], ctx: Context) -> Any:
         """Consumes `arguments`. Passes them by position where it can, because decorators may rename them."""
         if self.context is not None:
             arguments[self.context] = ctx
+        if self._is_in_order:
+            return handler(*arguments.values())
         positional = [arguments.pop(name, default) for name, default in self._positional]
         return handler(*positional, **arguments)
 

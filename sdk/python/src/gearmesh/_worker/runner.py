@@ -154,13 +154,15 @@ class Runner:
             held.result()
 
     def _create_tasks(self, contexts: list[Context]) -> None:
-        for ctx in contexts:
-            asyncio.create_task(self.arun(ctx)).add_done_callback(partial(self._task_ended, ctx))
+        tasks = [asyncio.create_task(self.arun(ctx)) for ctx in contexts]
 
-    def _task_ended(self, ctx: Context, task: "asyncio.Task[None]") -> None:
-        """A handler that cancels all tasks can cancel another one before its first step."""
-        if ctx._assignment.lease_token in self._contexts:
-            self._finish(ctx, _unstarted(ctx))
+        def after_first_steps() -> None:
+            """A handler that cancels all tasks can cancel another one before its first step."""
+            for task, ctx in zip(tasks, contexts, strict=True):
+                if task.cancelled() and ctx.lease_token in self._contexts:
+                    self._finish(ctx, _unstarted(ctx))
+
+        asyncio.get_running_loop().call_soon(after_first_steps)
 
     def run(self, ctx: Context) -> None:
         if ctx.interruption is not None:
@@ -208,7 +210,9 @@ class Runner:
         outcome = None
         try:
             with self._wrapped(ctx):
-                outcome = _completed(ctx, definition, await self._scoped(ctx, definition.call(ctx)))
+                call = definition.call(ctx)
+                result = await (self._scoped(ctx, call) if self._handlers.async_scope else call)
+                outcome = _completed(ctx, definition, result)
         except BaseException as error:
             outcome = _raised(ctx, error)
         self._finish(ctx, outcome)

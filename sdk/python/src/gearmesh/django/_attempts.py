@@ -14,7 +14,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from asgiref.sync import async_to_sync
-from django.db import close_old_connections, reset_queries
+from django.db import close_old_connections, connections, reset_queries
 from django.utils import timezone
 
 from gearmesh import Context, GearmeshError, InvalidPayload, PermanentError
@@ -35,6 +35,9 @@ _LEASE_LOST = common_pb2.JobError(code="LEASE_LOST", message="the task has timed
 def fresh_connections() -> Iterator[None]:
     """Treats the database connections of this thread as Django does around a request."""
     reset_queries()
+    # A persistent connection can die between two jobs, and most tasks have only one attempt.
+    for connection in connections.all(initialized_only=True):
+        connection.health_check_enabled = True
     close_old_connections()
     try:
         yield

@@ -84,3 +84,12 @@ async def leave():
         sys.exit(2)
 
     await asyncio.gather(tool())
+
+
+@task
+def keep_connection():
+    """Has the effect of CONN_MAX_AGE = None, and returns the process of the session."""
+    with connection.cursor() as cursor:
+        cursor.execute("SELECT pg_backend_pid()")
+        connection.close_at = None
+        return cursor.fetchone()[0]
