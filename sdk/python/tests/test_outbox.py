@@ -86,6 +86,7 @@ def test_what_the_cluster_rejects_is_not_inserted(app, database):
             {"run_timeout": year},
             {"backoff": Backoff(initial=2, max=1)},
             {"after": app.job("17")},
+            {"after": After(job, "each")},
             {"after": [job] * 101},
             {"after": job, "unique": Unique("k", scope="waiting")},
             {"unique": "k" * 1025},

@@ -142,6 +142,10 @@ def _rules(spec: JobSpec) -> Iterator[tuple[str, object, str]]:
     yield "after", len(spec.after) > _CONDITIONS_MAX, f"has over {_CONDITIONS_MAX} elements: use a group"
     for one in spec.after:
         yield "after", one.job_id and not ULID.fullmatch(one.job_id), "is not a ULID of 26 characters"
+    if lists := [one for one in spec.after if one.on == common_pb2.ON_EACH]:
+        yield "after", len(lists) > 1 or lists[0].group_id, "can have the condition each only once, on a job"
+        yield "after", not spec.group_id, "the condition each needs the option group"
+        yield "unique", spec.unique_key, "cannot be combined with the condition each"
     is_waiting, max_delay = unique.scope == UNIQUE_SCOPE_WAITING, unique.max_delay.ToMilliseconds()
     has_window = ms["unique.window"] > 0
     yield "after", is_waiting and spec.after, "cannot be combined with the unique scope waiting"

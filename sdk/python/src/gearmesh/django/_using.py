@@ -50,7 +50,7 @@ class TaskWithOptions(Generic[P, R]):
             return backend.enqueue(self._task, args, kwargs, self._options)
         for result, on in self._results:
             end = "failed" if result.status == TaskResultStatus.FAILED else "succeeded"
-            if result.is_finished and on not in ("ended", end):
+            if result.is_finished and on.replace("undo", "failed") not in ("ended", end):
                 skipped = failure("SKIPPED", f"task {result.id} has {end}")
                 return new_result(self._task, ulids(time.time(), 1)[0], Call([*args], kwargs), **skipped)
         token = _predecessors.set([result for result, _ in self._results])
@@ -65,6 +65,8 @@ class TaskWithOptions(Generic[P, R]):
     def _condition(self, given: Any) -> Any:
         on: Any
         result, on = (given.predecessor, given.on) if isinstance(given, After) else (given, "succeeded")
+        if on == "each":
+            raise ValueError("after.on: each needs a typed function; a task can enqueue one for each element")
         if not isinstance(result, TaskResult):
             return given
         self._results.append((result, on))
