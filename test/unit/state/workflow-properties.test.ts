@@ -56,7 +56,9 @@ property('without a failure, all steps run except the failure branches', (steps,
   expect([ran, groupState(f, 'w')]).toEqual([mainPath(steps), 'succeeded']);
 });
 
-property('no step runs before the work that it waits for', (steps, seed) => {
+property('no step runs before the work that it waits for', (planned, seed) => {
+  const merge: PlannedStep = { form: 'job', fails: false, after: planned.map((_, at) => [at, 'succeeded']) };
+  const steps: PlannedStep[] = [...planned, merge, { ...merge, after: [[planned.length, 'ended']] }];
   for (const { turns } of endings(steps, seed)) {
     for (const [at, [first = Infinity]] of turns.entries())
       expect(ancestors(steps, at).filter((step) => turns[step]!.at(-1)! >= first)).toEqual([]);
