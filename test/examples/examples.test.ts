@@ -226,6 +226,7 @@ const COMMANDS: Readonly<Record<string, Expected>> = {
     stdout: /^\d+ jobs? cancelled or asked to stop$/,
   },
   [`gearmesh jobs retry ${SHOWN_ID}`]: { before: cancelledJob },
+  'gearmesh jobs retry --state scheduled': { stdout: /^\d+ jobs? queued again/ },
   'gearmesh jobs retry --function reverse --state failed': { stdout: /^\d+ jobs? queued again$/ },
   "gearmesh jobs retry --signature 'Error: connect ECONNREFUSED *' --since 12h --dry-run": {
     stdout: /^0 jobs would be queued again$/,
