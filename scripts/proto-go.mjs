@@ -22,6 +22,7 @@ const PROTOS = [
 const USED = [
   ...['BadRequest', 'ErrorInfo', 'RetryInfo', 'FitnessService', 'PayloadService', 'QueueService.ListKeys'],
   'ScheduleService.ApplySchedules',
+  'QueueService.SetSharedLimit',
   'Attempts',
   ...['Create', 'Close', 'Cancel', 'WindDown', 'Get'].map((verb) => `GroupService.${verb}Group`),
   'GroupService.ListGroups',
@@ -34,8 +35,9 @@ const USED = [
     'UpdateJob',
     'RetryJob',
     'DeleteJob',
+    'SignalJob',
   ].map((name) => `JobService.${name}`),
-  ...['Work', 'SaveCheckpoint', 'ListInputs'].map((name) => `WorkerService.${name}`),
+  ...['Work', 'SaveCheckpoint', 'ListInputs', 'RecordSteps'].map((name) => `WorkerService.${name}`),
 ];
 
 function renamed(text) {

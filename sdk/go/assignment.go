@@ -43,6 +43,7 @@ type Assignment struct {
 	handler  HandlerFunc
 	ctx      context.Context
 	cancel   context.CancelCauseFunc
+	watched  watchedContext
 	deadline time.Time
 	result   Payload
 	// checkpoints numbers the checkpoints, so that a delayed call cannot replace a later value.

@@ -122,7 +122,28 @@ func (a *Assignment) run(ctx context.Context) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	return recovering(a.handler)(ctx, a)
+	a.watched.Context = ctx
+	err := recovering(a.handler)(&a.watched, a)
+	if err == nil && a.watched.observed.Load() && context.Cause(a.ctx) == ErrStopping {
+		return ErrStopping
+	}
+	return err
+}
+
+// watchedContext shows whether its user could have noticed its end. If so, a nil error after that end may mean that it has given up.
+type watchedContext struct {
+	context.Context
+	observed atomic.Bool
+}
+
+func (c *watchedContext) Done() <-chan struct{} {
+	c.observed.Store(true)
+	return c.Context.Done()
+}
+
+func (c *watchedContext) Err() error {
+	c.observed.Store(true)
+	return c.Context.Err()
 }
 
 // completed returns the outcome of a handler that has succeeded. It uploads a large result.

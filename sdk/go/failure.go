@@ -31,7 +31,7 @@ const (
 var ErrRelease = errors.New("gearmesh: the handler has released the job")
 
 // ErrStopping is the cause with which the context of a handler ends after [WorkerConfig.StopTimeout]. The job returns to its queue,
-// unless the handler succeeds within 5 s.
+// unless a handler that has never observed its context succeeds within 5 s.
 var ErrStopping = errors.New("gearmesh: the worker stops")
 
 // CancelledError is the cause with which the context of a handler ends if its job is cancelled.
@@ -72,8 +72,11 @@ func (f *Failure) Error() string {
 
 func (f *Failure) Unwrap() error { return f.Err }
 
-// Permanent marks an error that a retry would not resolve. The job also fails if err is nil.
+// Permanent marks an error that a retry would not resolve. It returns nil for nil.
 func Permanent(err error) error {
+	if err == nil {
+		return nil
+	}
 	return &Failure{Err: err, Permanent: true, stack: callers()}
 }
 

@@ -19,8 +19,8 @@ const depthMax = 1000
 // marshal is json.Marshal, but fails with the path of a field whose data that would drop or replace.
 func marshal(value any) ([]byte, error) {
 	data, err := json.Marshal(value)
-	// Each loss leaves one of these traces, so most values need no search.
-	if err == nil && !bytes.Contains(data, []byte("{}")) && !bytes.Contains(data, []byte(`\ufffd`)) {
+	// Each other loss leaves one of these traces, so most values need no search.
+	if err == nil && !mayHideFields(reflect.TypeOf(value)) && !bytes.Contains(data, []byte("{}")) && !bytes.Contains(data, []byte(`\ufffd`)) {
 		return data, nil
 	}
 	if _, problem := findLoss(reflect.ValueOf(value), 0); problem == "" {
@@ -51,8 +51,11 @@ func writesItself(v reflect.Value) bool {
 
 // findLoss returns the first part of a value that JSON cannot carry. Without one, the problem is empty.
 func findLoss(v reflect.Value, depth int) (path, problem string) {
-	if !v.IsValid() || writesItself(v) {
+	if !v.IsValid() {
 		return "", ""
+	}
+	if writesItself(v) {
+		return findHiddenField(v)
 	}
 	if depth++; depth > depthMax {
 		return "", tooDeep

@@ -2,6 +2,7 @@ package gearmesh
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"errors"
 	"math"
@@ -73,12 +74,60 @@ func TestALossIsReportedWithItsPath(t *testing.T) {
 func TestAFailureNeverBecomesAnotherOutcome(t *testing.T) {
 	for err, retryable := range map[error]bool{
 		RetryAfter(time.Second, nil):                       true,
-		Permanent(nil):                                     false,
 		Permanent(ErrRelease):                              false,
 		errors.Join(Snooze(0), Permanent(errors.New("e"))): false,
 	} {
 		if got := outcomeOf(err, nil, false); got.Kind != pb.OutcomeKind_OUTCOME_KIND_FAIL || got.Retryable != retryable {
 			t.Errorf("%v: %v", err, got)
+		}
+	}
+}
+
+func TestPermanentKeepsASuccess(t *testing.T) {
+	if err := Permanent(nil); err != nil {
+		t.Fatal(err)
+	}
+}
+
+type meeting struct {
+	time.Time
+	Room string
+}
+
+type ownMeeting meeting
+
+func (m ownMeeting) MarshalJSON() ([]byte, error) { return json.Marshal([]any{m.Time, m.Room}) }
+
+type stamped[T any] struct {
+	time.Time
+	Value T
+}
+
+func (s *stamped[T]) MarshalJSON() ([]byte, error) { return json.Marshal([]any{s.Time, s.Value}) }
+
+func TestFieldsBesideAnEmbeddedTime(t *testing.T) {
+	m := meeting{time.Now(), "A"}
+	for path, value := range map[string]any{"Room": m, "[0].Room": []*meeting{&m}, "F.Room": struct{ F any }{struct{ meeting }{m}}} {
+		if _, err := encode(value); err == nil || !strings.HasPrefix(err.Error(), path+": ") {
+			t.Errorf("%s: %v", path, err)
+		}
+	}
+	for _, value := range []any{nil, ownMeeting(m), new(ownMeeting(m)), &stamped[int]{m.Time, 1}, struct{ time.Time }{m.Time}, (*meeting)(nil)} {
+		if _, err := encode(value); err != nil {
+			t.Errorf("%T: %v", value, err)
+		}
+	}
+}
+
+func TestEachLookAtAContextIsObserved(t *testing.T) {
+	for i, look := range []func(context.Context){
+		func(ctx context.Context) { _ = context.Cause(ctx) },
+		func(ctx context.Context) { context.AfterFunc(ctx, func() {}) },
+		func(ctx context.Context) { _, cancel := context.WithTimeout(ctx, time.Hour); cancel() },
+	} {
+		ctx := &watchedContext{Context: t.Context()}
+		if look(ctx); !ctx.observed.Load() {
+			t.Error(i)
 		}
 	}
 }

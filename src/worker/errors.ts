@@ -99,7 +99,7 @@ export class ReleaseJob extends Error {
  * - `cancelled`: the job was cancelled. An outcome still counts if the handler finishes within the cancel grace period.
  * - `timeout`: the run timeout of the job has passed.
  * - `lease-lost`: the job no longer belongs to this worker. Its outcome is ignored.
- * - `stopping`: the worker stops. The job returns to its queue if the handler throws, and succeeds if it returns within 5 s.
+ * - `stopping`: the worker stops. The job returns to its queue, even if the handler then returns a result.
  */
 export class JobAbortedError extends Error {
   override name = 'JobAbortedError';

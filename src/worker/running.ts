@@ -70,6 +70,8 @@ export class Running implements JobContext {
   begun = false;
   /** True once the handler was called. */
   isCalled = false;
+  /** If true, a normal return after an abort may mean that the handler has given up. */
+  hasUsedSignal = false;
   /** Reason with which the signal was aborted. Null: not aborted. */
   aborted: JobAbortedError | null = null;
   /** Null until the handler logs. */
@@ -110,6 +112,11 @@ export class Running implements JobContext {
   }
 
   get signal(): AbortSignal {
+    this.hasUsedSignal = true;
+    return this.#signal();
+  }
+
+  #signal(): AbortSignal {
     this.#abort ??= aborted(this.aborted);
     return this.#abort.signal;
   }
@@ -135,7 +142,7 @@ export class Running implements JobContext {
     // A dropped chunk keeps its number, so that clients notice the gap.
     outbox.data(this.leaseToken, this.#chunks++, typeof chunk === 'string' ? bytes : Buffer.from(bytes));
     this.#host.produced();
-    return outbox.untilRoom(this.signal);
+    return outbox.untilRoom(this.#signal());
   }
 
   /** A getter, so that the function can be passed on as a logger. */

@@ -263,7 +263,7 @@ export class Worker extends EventEmitter<WorkerEvents> {
 
   /**
    * Stops accepting jobs and waits for the running ones. After `timeoutMs` the signals of the remaining jobs are aborted.
-   * A handler that returns within 5 s still succeeds; the other jobs return to their queues. Resolves when the session is closed, or
+   * A handler that never used its signal has 5 s to succeed; other jobs return to their queues. Resolves when the session is closed, or
    * after a few more seconds if no node answers.
    */
   stop(options: StopOptions = {}): Promise<void> {
@@ -401,7 +401,8 @@ export class Worker extends EventEmitter<WorkerEvents> {
       }
       running.isCalled = running.live && running.aborted?.kind !== 'stopping';
       const result = running.isCalled ? await handler(running.job, running) : undefined;
-      if (!running.isCalled) this.#releaseJob(running);
+      const mayHaveGivenUp = running.hasUsedSignal && running.aborted?.kind === 'stopping';
+      if (!running.isCalled || mayHaveGivenUp) this.#releaseJob(running);
       if (running.live) {
         const completed = running.complete(result as PayloadInput | PayloadStream | undefined);
         outcome = completed instanceof Promise ? await completed : completed;

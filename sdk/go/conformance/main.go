@@ -188,6 +188,9 @@ func obey(ctx context.Context, job *gearmesh.Job[[]byte]) ([]byte, error) {
 		"key": job.Key, "metadata": job.Metadata, "schedule_id": job.ScheduleID, "nominal_ms": max(0, job.NominalAt.UnixMilli()),
 		"checkpoint": checkpoint,
 	})
+	if job.Function == "unaware" {
+		ctx = context.Background()
+	}
 	for ended := ctx.Done(); ; {
 		select {
 		case <-ended:

@@ -95,10 +95,10 @@ def attempt(payload, ctx):
         nominal_ms=round(ctx.nominal_at.timestamp() * 1000) if ctx.nominal_at else 0,
         checkpoint=text_of(ctx.checkpoint),
     )
-    is_reported, line = False, ""
+    is_reported, line = ctx.function == "unaware", ""
     with steps_of(token).open() as steps:
         while True:
-            if ctx.interruption is not None and not is_reported:
+            if not is_reported and ctx.interruption is not None:
                 is_reported = True
                 emit("aborted", token=token, why=ctx.interruption.reason)
             line += steps.readline()
@@ -175,7 +175,8 @@ def load(mode, functions):
         if name == "greet":
             greet.handle(greeting)
         else:
-            app.declare(name, bytes, bytes).handle(on_loop if mode == "asyncio" else in_thread)
+            is_async = mode == "asyncio" and name != "unaware"
+            app.declare(name, bytes, bytes).handle(on_loop if is_async else in_thread)
     return app
 
 

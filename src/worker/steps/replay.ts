@@ -111,6 +111,8 @@ class Replay implements Steps {
       try {
         result = await inside.run({ replay: this, name }, action, { id: `${this.#ctx.job.id}/${name}` });
         throwIfOutcome(result);
+        // The action may have given up, and a recorded step never runs again.
+        if (this.#ctx.hasUsedSignal && this.#ctx.aborted !== null) throw this.#ctx.aborted;
       } catch (cause) {
         const { type, retryable, code, message, error } = readThrown(cause);
         const isLast = !retryable || this.#ctx.attempt >= this.#ctx.maxAttempts;

@@ -114,12 +114,17 @@ export const HANDLERS: Record<string, Scenario> = {
   },
 
   async 'late-success'(scene) {
-    const w = await Working.start(scene, { stopMs: 50 });
+    const w = await Working.start(scene, { stopMs: 50, functions: ['f', 'unaware'] });
+    const unaware = await w.job({ function: 'unaware' });
     const token = await w.job();
     w.adapter.send({ do: 'stop' });
     await w.adapter.event('aborted', { token, why: 'stopping' });
+    w.adapter.finish(unaware);
     w.adapter.finish(token);
-    await scene.rule(async () => expect((await w.stream.outcome(token)).kind).toBe(COMPLETE));
+    await scene.rule(async () => {
+      expect((await w.stream.outcome(unaware)).kind).toBe(COMPLETE);
+      expect((await w.stream.outcome(token)).kind).toBe(OutcomeKind.RELEASE);
+    });
     await w.adapter.event('stopped');
   },
 

@@ -11,6 +11,7 @@ import type { ScriptedStream } from '../scripted-stream.js';
 
 interface WorkingOptions extends ScriptOptions {
   readonly concurrency?: number;
+  readonly functions?: string[];
   readonly stopMs?: number;
   readonly environment?: Readonly<Record<string, string>>;
 }
@@ -25,10 +26,10 @@ export class Working {
   ) {}
 
   static async start(scene: Scene, options: WorkingOptions = {}): Promise<Working> {
-    const { concurrency = 4, stopMs = 600_000 } = options;
+    const { concurrency = 4, stopMs = 600_000, functions = ['f'] } = options;
     const nodes = await scene.scripted(options);
     const adapter = await scene.adapter({ ...nodes.environment, ...options.environment });
-    adapter.work(concurrency, { stop_ms: stopMs });
+    adapter.work(concurrency, { stop_ms: stopMs, functions });
     const working = new Working(scene, nodes, adapter, await nodes.next());
     await working.credit(concurrency);
     return working;

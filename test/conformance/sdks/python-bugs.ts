@@ -45,7 +45,7 @@ export const PYTHON_BUGS: Record<string, readonly Edit[]> = {
   errors: [outcomes('retryable = permanent is None', 'retryable = True')],
   'wrapped-errors': [edit('_errors')(', error.__cause__]', ']')],
   exit: [outcomes('retryable = permanent is None', 'retryable = isinstance(error, Exception)')],
-  'late-success': [edit('_worker/runner')('if outcome is None and ctx.interruption', 'if ctx.interruption')],
+  'late-success': [edit('_worker/runner')('if outcome is None and ctx._ending', 'if ctx._ending')],
   'not-started': [outcomes('"" if has_started else "NOT_STARTED"', '"NOT_STARTED"')],
   'at-most-once': [edit('_options')('common_pb2.ATTEMPTS_AT_MOST_ONCE', '1')],
   delays: [outcomes('if control.pause_key and job.key:', 'if False:')],

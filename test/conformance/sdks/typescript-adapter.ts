@@ -37,7 +37,8 @@ const handler: Handler = async (job, ctx) => {
     nominal_ms: job.nominalAt?.getTime(),
     checkpoint: job.checkpoint === undefined ? undefined : base64(job.checkpoint as Uint8Array),
   });
-  ctx.signal.addEventListener('abort', () => print({ is: 'aborted', token, why: ctx.signal.reason.kind }));
+  if (job.function !== 'unaware')
+    ctx.signal.addEventListener('abort', () => print({ is: 'aborted', token, why: ctx.signal.reason.kind }));
   for await (const [step] of instructions) {
     switch (step.how) {
       case 'progress':

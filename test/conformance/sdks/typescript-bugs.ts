@@ -47,7 +47,7 @@ export const TYPESCRIPT_BUGS: Sdk['bugs'] = {
   errors: [inWorker('running', 'retryable: retryable && !cancelled,', 'retryable: false,')],
   'wrapped-errors': [inWorker('errors', "'cause', 'errors',", "'cause',")],
   exit: [inWorker('thrown', 'retryable: !(tooLarge', 'retryable: !(!thrown || tooLarge')],
-  'late-success': [inWorker('worker', 'if (!running.isCalled)', 'if (running.aborted)')],
+  'late-success': [inWorker('worker', '|| mayHaveGivenUp')],
   'not-started': [inWorker('worker', 'running.isCalled ? STOPS : NOT_STARTED', 'NOT_STARTED')],
   'at-most-once': [['src/client/jobs/convert.ts', 'atMostOnce ? Attempts.AT_MOST_ONCE', 'atMostOnce ? 1']],
   delays: [inWorker('running', "pausesKey && this.job.key !== '' ? retryAfter : undefined", 'undefined')],

@@ -96,3 +96,18 @@ it.each<[string, (step: Steps) => Promise<unknown>]>([
     error: { message: expect.stringContaining(`step "a": ${text}`) },
   });
 });
+
+it('does not record a step that may have given up after an abort', async () => {
+  const cancel = new AbortController();
+  const report = await runSteps(
+    order,
+    (_, step, ctx) =>
+      step.run('charge', () => {
+        cancel.abort();
+        return ctx.signal.aborted ? undefined : 'charged';
+      }),
+    undefined,
+    { signal: cancel.signal },
+  );
+  expect(report).toMatchObject({ outcome: 'failed', steps: [] });
+});

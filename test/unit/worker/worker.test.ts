@@ -562,15 +562,15 @@ describe('stop', () => {
     await endSession(node, stopped);
   });
 
-  test('completes an aborted job whose handler still returns', async () => {
+  test('returns an aborted job only when its handler has ended, whatever it returns', async () => {
     const { stopped, node, ctx, hold } = await stopping(1);
     if (!ctx.signal.aborted) await new Promise((resolve) => ctx.signal.addEventListener('abort', resolve));
     ctx.progress(1, 2);
     let frame = await node.next();
     while (frame.progress.length + frame.outcomes.length === 0) frame = await node.next();
     expect(frame.outcomes).toEqual([]);
-    hold.open('the result');
-    expect((await node.next()).outcomes[0]).toMatchObject({ leaseToken: 1, kind: OutcomeKind.COMPLETE });
+    hold.open('a part of the result');
+    expect((await node.next()).outcomes[0]).toMatchObject({ leaseToken: 1, kind: OutcomeKind.RELEASE });
     node.send({ outcomeResults: [result(1)] });
     await endSession(node, stopped);
   });

@@ -1942,6 +1942,158 @@ func (x *UpdateJobResponse) GetRevision() string {
 	return ""
 }
 
+type SignalJobRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Namespace     string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	JobId         string                 `protobuf:"bytes,2,opt,name=job_id,json=jobId,proto3" json:"job_id,omitempty"`
+	Function      string                 `protobuf:"bytes,3,opt,name=function,proto3" json:"function,omitempty"`
+	UniqueKey     string                 `protobuf:"bytes,4,opt,name=unique_key,json=uniqueKey,proto3" json:"unique_key,omitempty"`
+	Name          string                 `protobuf:"bytes,5,opt,name=name,proto3" json:"name,omitempty"`
+	Value         []byte                 `protobuf:"bytes,6,opt,name=value,proto3" json:"value,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SignalJobRequest) Reset() {
+	*x = SignalJobRequest{}
+	mi := &file_gearmesh_sdk_job_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SignalJobRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SignalJobRequest) ProtoMessage() {}
+
+func (x *SignalJobRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_gearmesh_sdk_job_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SignalJobRequest.ProtoReflect.Descriptor instead.
+func (*SignalJobRequest) Descriptor() ([]byte, []int) {
+	return file_gearmesh_sdk_job_proto_rawDescGZIP(), []int{20}
+}
+
+func (x *SignalJobRequest) GetNamespace() string {
+	if x != nil {
+		return x.Namespace
+	}
+	return ""
+}
+
+func (x *SignalJobRequest) GetJobId() string {
+	if x != nil {
+		return x.JobId
+	}
+	return ""
+}
+
+func (x *SignalJobRequest) GetFunction() string {
+	if x != nil {
+		return x.Function
+	}
+	return ""
+}
+
+func (x *SignalJobRequest) GetUniqueKey() string {
+	if x != nil {
+		return x.UniqueKey
+	}
+	return ""
+}
+
+func (x *SignalJobRequest) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *SignalJobRequest) GetValue() []byte {
+	if x != nil {
+		return x.Value
+	}
+	return nil
+}
+
+type SignalJobResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	JobId         string                 `protobuf:"bytes,1,opt,name=job_id,json=jobId,proto3" json:"job_id,omitempty"`
+	Step          string                 `protobuf:"bytes,2,opt,name=step,proto3" json:"step,omitempty"`
+	Duplicate     bool                   `protobuf:"varint,3,opt,name=duplicate,proto3" json:"duplicate,omitempty"`
+	Revision      string                 `protobuf:"bytes,4,opt,name=revision,proto3" json:"revision,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SignalJobResponse) Reset() {
+	*x = SignalJobResponse{}
+	mi := &file_gearmesh_sdk_job_proto_msgTypes[21]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SignalJobResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SignalJobResponse) ProtoMessage() {}
+
+func (x *SignalJobResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_gearmesh_sdk_job_proto_msgTypes[21]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SignalJobResponse.ProtoReflect.Descriptor instead.
+func (*SignalJobResponse) Descriptor() ([]byte, []int) {
+	return file_gearmesh_sdk_job_proto_rawDescGZIP(), []int{21}
+}
+
+func (x *SignalJobResponse) GetJobId() string {
+	if x != nil {
+		return x.JobId
+	}
+	return ""
+}
+
+func (x *SignalJobResponse) GetStep() string {
+	if x != nil {
+		return x.Step
+	}
+	return ""
+}
+
+func (x *SignalJobResponse) GetDuplicate() bool {
+	if x != nil {
+		return x.Duplicate
+	}
+	return false
+}
+
+func (x *SignalJobResponse) GetRevision() string {
+	if x != nil {
+		return x.Revision
+	}
+	return ""
+}
+
 var File_gearmesh_sdk_job_proto protoreflect.FileDescriptor
 
 const file_gearmesh_sdk_job_proto_rawDesc = "" +
@@ -2127,7 +2279,20 @@ const file_gearmesh_sdk_job_proto_rawDesc = "" +
 	"\b_payloadB\x0f\n" +
 	"\r_content_type\"/\n" +
 	"\x11UpdateJobResponse\x12\x1a\n" +
-	"\brevision\x18\x01 \x01(\tR\brevision*\\\n" +
+	"\brevision\x18\x01 \x01(\tR\brevision\"\xac\x01\n" +
+	"\x10SignalJobRequest\x12\x1c\n" +
+	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x15\n" +
+	"\x06job_id\x18\x02 \x01(\tR\x05jobId\x12\x1a\n" +
+	"\bfunction\x18\x03 \x01(\tR\bfunction\x12\x1d\n" +
+	"\n" +
+	"unique_key\x18\x04 \x01(\tR\tuniqueKey\x12\x12\n" +
+	"\x04name\x18\x05 \x01(\tR\x04name\x12\x14\n" +
+	"\x05value\x18\x06 \x01(\fR\x05value\"x\n" +
+	"\x11SignalJobResponse\x12\x15\n" +
+	"\x06job_id\x18\x01 \x01(\tR\x05jobId\x12\x12\n" +
+	"\x04step\x18\x02 \x01(\tR\x04step\x12\x1c\n" +
+	"\tduplicate\x18\x03 \x01(\bR\tduplicate\x12\x1a\n" +
+	"\brevision\x18\x04 \x01(\tR\brevision*\\\n" +
 	"\vUniqueScope\x12\x1c\n" +
 	"\x18UNIQUE_SCOPE_UNSPECIFIED\x10\x00\x12\x15\n" +
 	"\x11UNIQUE_SCOPE_LIVE\x10\x01\x12\x18\n" +
@@ -2152,7 +2317,7 @@ const file_gearmesh_sdk_job_proto_rawDesc = "" +
 	"\bJobOrder\x12\x19\n" +
 	"\x15JOB_ORDER_UNSPECIFIED\x10\x00\x12\x1a\n" +
 	"\x16JOB_ORDER_OLDEST_FIRST\x10\x01\x12\x1a\n" +
-	"\x16JOB_ORDER_NEWEST_FIRST\x10\x022\xdb\x04\n" +
+	"\x16JOB_ORDER_NEWEST_FIRST\x10\x022\xa9\x05\n" +
 	"\n" +
 	"JobService\x12N\n" +
 	"\fSubmitStream\x12\x19.gearmesh.sdk.SubmitFrame\x1a\x1f.gearmesh.sdk.SubmitFrameResult(\x010\x01\x12C\n" +
@@ -2161,6 +2326,7 @@ const file_gearmesh_sdk_job_proto_rawDesc = "" +
 	"\bListJobs\x12\x1d.gearmesh.sdk.ListJobsRequest\x1a\x1e.gearmesh.sdk.ListJobsResponse\x12L\n" +
 	"\tCancelJob\x12\x1e.gearmesh.sdk.CancelJobRequest\x1a\x1f.gearmesh.sdk.CancelJobResponse\x12I\n" +
 	"\bRetryJob\x12\x1d.gearmesh.sdk.RetryJobRequest\x1a\x1e.gearmesh.sdk.RetryJobResponse\x12L\n" +
+	"\tSignalJob\x12\x1e.gearmesh.sdk.SignalJobRequest\x1a\x1f.gearmesh.sdk.SignalJobResponse\x12L\n" +
 	"\tDeleteJob\x12\x1e.gearmesh.sdk.DeleteJobRequest\x1a\x1f.gearmesh.sdk.DeleteJobResponse\x12L\n" +
 	"\tUpdateJob\x12\x1e.gearmesh.sdk.UpdateJobRequest\x1a\x1f.gearmesh.sdk.UpdateJobResponseB\\B\bJobProtoP\x01Z#gearmesh.invalid/sdk/go/internal/pb\xaa\x02\vGearmesh.V1\xca\x02\vGearmesh\\V1\xea\x02\fGearmesh::V1b\x06proto3"
 
@@ -2177,7 +2343,7 @@ func file_gearmesh_sdk_job_proto_rawDescGZIP() []byte {
 }
 
 var file_gearmesh_sdk_job_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_gearmesh_sdk_job_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
+var file_gearmesh_sdk_job_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
 var file_gearmesh_sdk_job_proto_goTypes = []any{
 	(UniqueScope)(0),              // 0: gearmesh.sdk.UniqueScope
 	(Disposition)(0),              // 1: gearmesh.sdk.Disposition
@@ -2203,91 +2369,95 @@ var file_gearmesh_sdk_job_proto_goTypes = []any{
 	(*DeleteJobResponse)(nil),     // 21: gearmesh.sdk.DeleteJobResponse
 	(*UpdateJobRequest)(nil),      // 22: gearmesh.sdk.UpdateJobRequest
 	(*UpdateJobResponse)(nil),     // 23: gearmesh.sdk.UpdateJobResponse
-	nil,                           // 24: gearmesh.sdk.JobSpec.MetadataEntry
-	nil,                           // 25: gearmesh.sdk.JobFilter.MetadataEntry
-	(Priority)(0),                 // 26: gearmesh.sdk.Priority
-	(*timestamppb.Timestamp)(nil), // 27: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),   // 28: google.protobuf.Duration
-	(*RetryPolicy)(nil),           // 29: gearmesh.sdk.RetryPolicy
-	(*Blob)(nil),                  // 30: gearmesh.sdk.Blob
-	(*After)(nil),                 // 31: gearmesh.sdk.After
-	(JobState)(0),                 // 32: gearmesh.sdk.JobState
-	(*Status)(nil),                // 33: gearmesh.sdk.Status
-	(Consistency)(0),              // 34: gearmesh.sdk.Consistency
-	(*Progress)(nil),              // 35: gearmesh.sdk.Progress
-	(*JobError)(nil),              // 36: gearmesh.sdk.JobError
-	(JobView)(0),                  // 37: gearmesh.sdk.JobView
-	(*Job)(nil),                   // 38: gearmesh.sdk.Job
+	(*SignalJobRequest)(nil),      // 24: gearmesh.sdk.SignalJobRequest
+	(*SignalJobResponse)(nil),     // 25: gearmesh.sdk.SignalJobResponse
+	nil,                           // 26: gearmesh.sdk.JobSpec.MetadataEntry
+	nil,                           // 27: gearmesh.sdk.JobFilter.MetadataEntry
+	(Priority)(0),                 // 28: gearmesh.sdk.Priority
+	(*timestamppb.Timestamp)(nil), // 29: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),   // 30: google.protobuf.Duration
+	(*RetryPolicy)(nil),           // 31: gearmesh.sdk.RetryPolicy
+	(*Blob)(nil),                  // 32: gearmesh.sdk.Blob
+	(*After)(nil),                 // 33: gearmesh.sdk.After
+	(JobState)(0),                 // 34: gearmesh.sdk.JobState
+	(*Status)(nil),                // 35: gearmesh.sdk.Status
+	(Consistency)(0),              // 36: gearmesh.sdk.Consistency
+	(*Progress)(nil),              // 37: gearmesh.sdk.Progress
+	(*JobError)(nil),              // 38: gearmesh.sdk.JobError
+	(JobView)(0),                  // 39: gearmesh.sdk.JobView
+	(*Job)(nil),                   // 40: gearmesh.sdk.Job
 }
 var file_gearmesh_sdk_job_proto_depIdxs = []int32{
-	24, // 0: gearmesh.sdk.JobSpec.metadata:type_name -> gearmesh.sdk.JobSpec.MetadataEntry
-	26, // 1: gearmesh.sdk.JobSpec.priority:type_name -> gearmesh.sdk.Priority
-	27, // 2: gearmesh.sdk.JobSpec.run_at:type_name -> google.protobuf.Timestamp
-	28, // 3: gearmesh.sdk.JobSpec.delay:type_name -> google.protobuf.Duration
-	29, // 4: gearmesh.sdk.JobSpec.retry:type_name -> gearmesh.sdk.RetryPolicy
-	28, // 5: gearmesh.sdk.JobSpec.run_timeout:type_name -> google.protobuf.Duration
-	27, // 6: gearmesh.sdk.JobSpec.start_deadline:type_name -> google.protobuf.Timestamp
-	28, // 7: gearmesh.sdk.JobSpec.result_retention:type_name -> google.protobuf.Duration
-	30, // 8: gearmesh.sdk.JobSpec.payload_blob:type_name -> gearmesh.sdk.Blob
-	31, // 9: gearmesh.sdk.JobSpec.after:type_name -> gearmesh.sdk.After
+	26, // 0: gearmesh.sdk.JobSpec.metadata:type_name -> gearmesh.sdk.JobSpec.MetadataEntry
+	28, // 1: gearmesh.sdk.JobSpec.priority:type_name -> gearmesh.sdk.Priority
+	29, // 2: gearmesh.sdk.JobSpec.run_at:type_name -> google.protobuf.Timestamp
+	30, // 3: gearmesh.sdk.JobSpec.delay:type_name -> google.protobuf.Duration
+	31, // 4: gearmesh.sdk.JobSpec.retry:type_name -> gearmesh.sdk.RetryPolicy
+	30, // 5: gearmesh.sdk.JobSpec.run_timeout:type_name -> google.protobuf.Duration
+	29, // 6: gearmesh.sdk.JobSpec.start_deadline:type_name -> google.protobuf.Timestamp
+	30, // 7: gearmesh.sdk.JobSpec.result_retention:type_name -> google.protobuf.Duration
+	32, // 8: gearmesh.sdk.JobSpec.payload_blob:type_name -> gearmesh.sdk.Blob
+	33, // 9: gearmesh.sdk.JobSpec.after:type_name -> gearmesh.sdk.After
 	5,  // 10: gearmesh.sdk.JobSpec.unique:type_name -> gearmesh.sdk.Unique
 	0,  // 11: gearmesh.sdk.Unique.scope:type_name -> gearmesh.sdk.UniqueScope
-	28, // 12: gearmesh.sdk.Unique.max_delay:type_name -> google.protobuf.Duration
-	28, // 13: gearmesh.sdk.Unique.window:type_name -> google.protobuf.Duration
+	30, // 12: gearmesh.sdk.Unique.max_delay:type_name -> google.protobuf.Duration
+	30, // 13: gearmesh.sdk.Unique.window:type_name -> google.protobuf.Duration
 	1,  // 14: gearmesh.sdk.SubmitResult.disposition:type_name -> gearmesh.sdk.Disposition
-	32, // 15: gearmesh.sdk.SubmitResult.state:type_name -> gearmesh.sdk.JobState
-	27, // 16: gearmesh.sdk.SubmitResult.server_time:type_name -> google.protobuf.Timestamp
-	33, // 17: gearmesh.sdk.SubmitResult.error:type_name -> gearmesh.sdk.Status
+	34, // 15: gearmesh.sdk.SubmitResult.state:type_name -> gearmesh.sdk.JobState
+	29, // 16: gearmesh.sdk.SubmitResult.server_time:type_name -> google.protobuf.Timestamp
+	35, // 17: gearmesh.sdk.SubmitResult.error:type_name -> gearmesh.sdk.Status
 	4,  // 18: gearmesh.sdk.SubmitFrame.jobs:type_name -> gearmesh.sdk.JobSpec
 	6,  // 19: gearmesh.sdk.SubmitFrameResult.results:type_name -> gearmesh.sdk.SubmitResult
-	27, // 20: gearmesh.sdk.SubmitFrameResult.server_time:type_name -> google.protobuf.Timestamp
-	33, // 21: gearmesh.sdk.SubmitFrameResult.error:type_name -> gearmesh.sdk.Status
+	29, // 20: gearmesh.sdk.SubmitFrameResult.server_time:type_name -> google.protobuf.Timestamp
+	35, // 21: gearmesh.sdk.SubmitFrameResult.error:type_name -> gearmesh.sdk.Status
 	9,  // 22: gearmesh.sdk.SubmitFrameResult.events:type_name -> gearmesh.sdk.FollowedEvent
 	11, // 23: gearmesh.sdk.FollowedEvent.event:type_name -> gearmesh.sdk.JobEvent
-	33, // 24: gearmesh.sdk.FollowedEvent.error:type_name -> gearmesh.sdk.Status
-	34, // 25: gearmesh.sdk.WatchJobRequest.consistency:type_name -> gearmesh.sdk.Consistency
+	35, // 24: gearmesh.sdk.FollowedEvent.error:type_name -> gearmesh.sdk.Status
+	36, // 25: gearmesh.sdk.WatchJobRequest.consistency:type_name -> gearmesh.sdk.Consistency
 	2,  // 26: gearmesh.sdk.JobEvent.kind:type_name -> gearmesh.sdk.JobEventKind
-	32, // 27: gearmesh.sdk.JobEvent.state:type_name -> gearmesh.sdk.JobState
-	35, // 28: gearmesh.sdk.JobEvent.progress:type_name -> gearmesh.sdk.Progress
-	36, // 29: gearmesh.sdk.JobEvent.error:type_name -> gearmesh.sdk.JobError
-	27, // 30: gearmesh.sdk.JobEvent.retry_at:type_name -> google.protobuf.Timestamp
+	34, // 27: gearmesh.sdk.JobEvent.state:type_name -> gearmesh.sdk.JobState
+	37, // 28: gearmesh.sdk.JobEvent.progress:type_name -> gearmesh.sdk.Progress
+	38, // 29: gearmesh.sdk.JobEvent.error:type_name -> gearmesh.sdk.JobError
+	29, // 30: gearmesh.sdk.JobEvent.retry_at:type_name -> google.protobuf.Timestamp
 	1,  // 31: gearmesh.sdk.JobEvent.disposition:type_name -> gearmesh.sdk.Disposition
-	27, // 32: gearmesh.sdk.JobEvent.server_time:type_name -> google.protobuf.Timestamp
-	30, // 33: gearmesh.sdk.JobEvent.result_blob:type_name -> gearmesh.sdk.Blob
-	37, // 34: gearmesh.sdk.GetJobRequest.view:type_name -> gearmesh.sdk.JobView
-	34, // 35: gearmesh.sdk.GetJobRequest.consistency:type_name -> gearmesh.sdk.Consistency
-	32, // 36: gearmesh.sdk.JobFilter.states:type_name -> gearmesh.sdk.JobState
-	25, // 37: gearmesh.sdk.JobFilter.metadata:type_name -> gearmesh.sdk.JobFilter.MetadataEntry
-	27, // 38: gearmesh.sdk.JobFilter.since:type_name -> google.protobuf.Timestamp
-	27, // 39: gearmesh.sdk.JobFilter.until:type_name -> google.protobuf.Timestamp
-	32, // 40: gearmesh.sdk.ListJobsRequest.states:type_name -> gearmesh.sdk.JobState
-	37, // 41: gearmesh.sdk.ListJobsRequest.view:type_name -> gearmesh.sdk.JobView
-	34, // 42: gearmesh.sdk.ListJobsRequest.consistency:type_name -> gearmesh.sdk.Consistency
+	29, // 32: gearmesh.sdk.JobEvent.server_time:type_name -> google.protobuf.Timestamp
+	32, // 33: gearmesh.sdk.JobEvent.result_blob:type_name -> gearmesh.sdk.Blob
+	39, // 34: gearmesh.sdk.GetJobRequest.view:type_name -> gearmesh.sdk.JobView
+	36, // 35: gearmesh.sdk.GetJobRequest.consistency:type_name -> gearmesh.sdk.Consistency
+	34, // 36: gearmesh.sdk.JobFilter.states:type_name -> gearmesh.sdk.JobState
+	27, // 37: gearmesh.sdk.JobFilter.metadata:type_name -> gearmesh.sdk.JobFilter.MetadataEntry
+	29, // 38: gearmesh.sdk.JobFilter.since:type_name -> google.protobuf.Timestamp
+	29, // 39: gearmesh.sdk.JobFilter.until:type_name -> google.protobuf.Timestamp
+	34, // 40: gearmesh.sdk.ListJobsRequest.states:type_name -> gearmesh.sdk.JobState
+	39, // 41: gearmesh.sdk.ListJobsRequest.view:type_name -> gearmesh.sdk.JobView
+	36, // 42: gearmesh.sdk.ListJobsRequest.consistency:type_name -> gearmesh.sdk.Consistency
 	3,  // 43: gearmesh.sdk.ListJobsRequest.order:type_name -> gearmesh.sdk.JobOrder
 	13, // 44: gearmesh.sdk.ListJobsRequest.filter:type_name -> gearmesh.sdk.JobFilter
-	38, // 45: gearmesh.sdk.ListJobsResponse.jobs:type_name -> gearmesh.sdk.Job
-	28, // 46: gearmesh.sdk.CancelJobRequest.grace:type_name -> google.protobuf.Duration
-	26, // 47: gearmesh.sdk.UpdateJobRequest.priority:type_name -> gearmesh.sdk.Priority
-	27, // 48: gearmesh.sdk.UpdateJobRequest.run_at:type_name -> google.protobuf.Timestamp
-	28, // 49: gearmesh.sdk.UpdateJobRequest.delay:type_name -> google.protobuf.Duration
+	40, // 45: gearmesh.sdk.ListJobsResponse.jobs:type_name -> gearmesh.sdk.Job
+	30, // 46: gearmesh.sdk.CancelJobRequest.grace:type_name -> google.protobuf.Duration
+	28, // 47: gearmesh.sdk.UpdateJobRequest.priority:type_name -> gearmesh.sdk.Priority
+	29, // 48: gearmesh.sdk.UpdateJobRequest.run_at:type_name -> google.protobuf.Timestamp
+	30, // 49: gearmesh.sdk.UpdateJobRequest.delay:type_name -> google.protobuf.Duration
 	7,  // 50: gearmesh.sdk.JobService.SubmitStream:input_type -> gearmesh.sdk.SubmitFrame
 	10, // 51: gearmesh.sdk.JobService.WatchJob:input_type -> gearmesh.sdk.WatchJobRequest
 	12, // 52: gearmesh.sdk.JobService.GetJob:input_type -> gearmesh.sdk.GetJobRequest
 	14, // 53: gearmesh.sdk.JobService.ListJobs:input_type -> gearmesh.sdk.ListJobsRequest
 	16, // 54: gearmesh.sdk.JobService.CancelJob:input_type -> gearmesh.sdk.CancelJobRequest
 	18, // 55: gearmesh.sdk.JobService.RetryJob:input_type -> gearmesh.sdk.RetryJobRequest
-	20, // 56: gearmesh.sdk.JobService.DeleteJob:input_type -> gearmesh.sdk.DeleteJobRequest
-	22, // 57: gearmesh.sdk.JobService.UpdateJob:input_type -> gearmesh.sdk.UpdateJobRequest
-	8,  // 58: gearmesh.sdk.JobService.SubmitStream:output_type -> gearmesh.sdk.SubmitFrameResult
-	11, // 59: gearmesh.sdk.JobService.WatchJob:output_type -> gearmesh.sdk.JobEvent
-	38, // 60: gearmesh.sdk.JobService.GetJob:output_type -> gearmesh.sdk.Job
-	15, // 61: gearmesh.sdk.JobService.ListJobs:output_type -> gearmesh.sdk.ListJobsResponse
-	17, // 62: gearmesh.sdk.JobService.CancelJob:output_type -> gearmesh.sdk.CancelJobResponse
-	19, // 63: gearmesh.sdk.JobService.RetryJob:output_type -> gearmesh.sdk.RetryJobResponse
-	21, // 64: gearmesh.sdk.JobService.DeleteJob:output_type -> gearmesh.sdk.DeleteJobResponse
-	23, // 65: gearmesh.sdk.JobService.UpdateJob:output_type -> gearmesh.sdk.UpdateJobResponse
-	58, // [58:66] is the sub-list for method output_type
-	50, // [50:58] is the sub-list for method input_type
+	24, // 56: gearmesh.sdk.JobService.SignalJob:input_type -> gearmesh.sdk.SignalJobRequest
+	20, // 57: gearmesh.sdk.JobService.DeleteJob:input_type -> gearmesh.sdk.DeleteJobRequest
+	22, // 58: gearmesh.sdk.JobService.UpdateJob:input_type -> gearmesh.sdk.UpdateJobRequest
+	8,  // 59: gearmesh.sdk.JobService.SubmitStream:output_type -> gearmesh.sdk.SubmitFrameResult
+	11, // 60: gearmesh.sdk.JobService.WatchJob:output_type -> gearmesh.sdk.JobEvent
+	40, // 61: gearmesh.sdk.JobService.GetJob:output_type -> gearmesh.sdk.Job
+	15, // 62: gearmesh.sdk.JobService.ListJobs:output_type -> gearmesh.sdk.ListJobsResponse
+	17, // 63: gearmesh.sdk.JobService.CancelJob:output_type -> gearmesh.sdk.CancelJobResponse
+	19, // 64: gearmesh.sdk.JobService.RetryJob:output_type -> gearmesh.sdk.RetryJobResponse
+	25, // 65: gearmesh.sdk.JobService.SignalJob:output_type -> gearmesh.sdk.SignalJobResponse
+	21, // 66: gearmesh.sdk.JobService.DeleteJob:output_type -> gearmesh.sdk.DeleteJobResponse
+	23, // 67: gearmesh.sdk.JobService.UpdateJob:output_type -> gearmesh.sdk.UpdateJobResponse
+	59, // [59:68] is the sub-list for method output_type
+	50, // [50:59] is the sub-list for method input_type
 	50, // [50:50] is the sub-list for extension type_name
 	50, // [50:50] is the sub-list for extension extendee
 	0,  // [0:50] is the sub-list for field type_name
@@ -2310,7 +2480,7 @@ func file_gearmesh_sdk_job_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_gearmesh_sdk_job_proto_rawDesc), len(file_gearmesh_sdk_job_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   22,
+			NumMessages:   24,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

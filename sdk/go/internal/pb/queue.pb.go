@@ -243,6 +243,158 @@ func (x *Key) GetHeld() *Held {
 	return nil
 }
 
+type SetSharedLimitRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Namespace     string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	Functions     []string               `protobuf:"bytes,3,rep,name=functions,proto3" json:"functions,omitempty"`
+	RunningMax    *uint32                `protobuf:"varint,4,opt,name=running_max,json=runningMax,proto3,oneof" json:"running_max,omitempty"`
+	StartsMax     *uint32                `protobuf:"varint,5,opt,name=starts_max,json=startsMax,proto3,oneof" json:"starts_max,omitempty"`
+	CostMax       *uint32                `protobuf:"varint,6,opt,name=cost_max,json=costMax,proto3,oneof" json:"cost_max,omitempty"`
+	Per           *durationpb.Duration   `protobuf:"bytes,7,opt,name=per,proto3" json:"per,omitempty"`
+	DefaultCost   *uint32                `protobuf:"varint,8,opt,name=default_cost,json=defaultCost,proto3,oneof" json:"default_cost,omitempty"`
+	Pause         *durationpb.Duration   `protobuf:"bytes,9,opt,name=pause,proto3" json:"pause,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetSharedLimitRequest) Reset() {
+	*x = SetSharedLimitRequest{}
+	mi := &file_gearmesh_sdk_queue_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetSharedLimitRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetSharedLimitRequest) ProtoMessage() {}
+
+func (x *SetSharedLimitRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_gearmesh_sdk_queue_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetSharedLimitRequest.ProtoReflect.Descriptor instead.
+func (*SetSharedLimitRequest) Descriptor() ([]byte, []int) {
+	return file_gearmesh_sdk_queue_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *SetSharedLimitRequest) GetNamespace() string {
+	if x != nil {
+		return x.Namespace
+	}
+	return ""
+}
+
+func (x *SetSharedLimitRequest) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *SetSharedLimitRequest) GetFunctions() []string {
+	if x != nil {
+		return x.Functions
+	}
+	return nil
+}
+
+func (x *SetSharedLimitRequest) GetRunningMax() uint32 {
+	if x != nil && x.RunningMax != nil {
+		return *x.RunningMax
+	}
+	return 0
+}
+
+func (x *SetSharedLimitRequest) GetStartsMax() uint32 {
+	if x != nil && x.StartsMax != nil {
+		return *x.StartsMax
+	}
+	return 0
+}
+
+func (x *SetSharedLimitRequest) GetCostMax() uint32 {
+	if x != nil && x.CostMax != nil {
+		return *x.CostMax
+	}
+	return 0
+}
+
+func (x *SetSharedLimitRequest) GetPer() *durationpb.Duration {
+	if x != nil {
+		return x.Per
+	}
+	return nil
+}
+
+func (x *SetSharedLimitRequest) GetDefaultCost() uint32 {
+	if x != nil && x.DefaultCost != nil {
+		return *x.DefaultCost
+	}
+	return 0
+}
+
+func (x *SetSharedLimitRequest) GetPause() *durationpb.Duration {
+	if x != nil {
+		return x.Pause
+	}
+	return nil
+}
+
+type SetSharedLimitResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Revision      string                 `protobuf:"bytes,1,opt,name=revision,proto3" json:"revision,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetSharedLimitResponse) Reset() {
+	*x = SetSharedLimitResponse{}
+	mi := &file_gearmesh_sdk_queue_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetSharedLimitResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetSharedLimitResponse) ProtoMessage() {}
+
+func (x *SetSharedLimitResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_gearmesh_sdk_queue_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetSharedLimitResponse.ProtoReflect.Descriptor instead.
+func (*SetSharedLimitResponse) Descriptor() ([]byte, []int) {
+	return file_gearmesh_sdk_queue_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *SetSharedLimitResponse) GetRevision() string {
+	if x != nil {
+		return x.Revision
+	}
+	return ""
+}
+
 type ListKeysRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Namespace     string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
@@ -259,7 +411,7 @@ type ListKeysRequest struct {
 
 func (x *ListKeysRequest) Reset() {
 	*x = ListKeysRequest{}
-	mi := &file_gearmesh_sdk_queue_proto_msgTypes[2]
+	mi := &file_gearmesh_sdk_queue_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -271,7 +423,7 @@ func (x *ListKeysRequest) String() string {
 func (*ListKeysRequest) ProtoMessage() {}
 
 func (x *ListKeysRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gearmesh_sdk_queue_proto_msgTypes[2]
+	mi := &file_gearmesh_sdk_queue_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -284,7 +436,7 @@ func (x *ListKeysRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKeysRequest.ProtoReflect.Descriptor instead.
 func (*ListKeysRequest) Descriptor() ([]byte, []int) {
-	return file_gearmesh_sdk_queue_proto_rawDescGZIP(), []int{2}
+	return file_gearmesh_sdk_queue_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *ListKeysRequest) GetNamespace() string {
@@ -353,7 +505,7 @@ type ListKeysResponse struct {
 
 func (x *ListKeysResponse) Reset() {
 	*x = ListKeysResponse{}
-	mi := &file_gearmesh_sdk_queue_proto_msgTypes[3]
+	mi := &file_gearmesh_sdk_queue_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -365,7 +517,7 @@ func (x *ListKeysResponse) String() string {
 func (*ListKeysResponse) ProtoMessage() {}
 
 func (x *ListKeysResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gearmesh_sdk_queue_proto_msgTypes[3]
+	mi := &file_gearmesh_sdk_queue_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -378,7 +530,7 @@ func (x *ListKeysResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKeysResponse.ProtoReflect.Descriptor instead.
 func (*ListKeysResponse) Descriptor() ([]byte, []int) {
-	return file_gearmesh_sdk_queue_proto_rawDescGZIP(), []int{3}
+	return file_gearmesh_sdk_queue_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *ListKeysResponse) GetKeys() []*Key {
@@ -417,7 +569,25 @@ const file_gearmesh_sdk_queue_proto_rawDesc = "" +
 	"\x05limit\x18\x06 \x01(\v2\x13.gearmesh.sdk.LimitR\x05limit\x12\x16\n" +
 	"\x06weight\x18\a \x01(\rR\x06weight\x12=\n" +
 	"\fpaused_until\x18\b \x01(\v2\x1a.google.protobuf.TimestampR\vpausedUntil\x12&\n" +
-	"\x04held\x18\t \x01(\v2\x12.gearmesh.sdk.HeldR\x04held\"\xa7\x02\n" +
+	"\x04held\x18\t \x01(\v2\x12.gearmesh.sdk.HeldR\x04held\"\x94\x03\n" +
+	"\x15SetSharedLimitRequest\x12\x1c\n" +
+	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1c\n" +
+	"\tfunctions\x18\x03 \x03(\tR\tfunctions\x12$\n" +
+	"\vrunning_max\x18\x04 \x01(\rH\x00R\n" +
+	"runningMax\x88\x01\x01\x12\"\n" +
+	"\n" +
+	"starts_max\x18\x05 \x01(\rH\x01R\tstartsMax\x88\x01\x01\x12\x1e\n" +
+	"\bcost_max\x18\x06 \x01(\rH\x02R\acostMax\x88\x01\x01\x12+\n" +
+	"\x03per\x18\a \x01(\v2\x19.google.protobuf.DurationR\x03per\x12&\n" +
+	"\fdefault_cost\x18\b \x01(\rH\x03R\vdefaultCost\x88\x01\x01\x12/\n" +
+	"\x05pause\x18\t \x01(\v2\x19.google.protobuf.DurationR\x05pauseB\x0e\n" +
+	"\f_running_maxB\r\n" +
+	"\v_starts_maxB\v\n" +
+	"\t_cost_maxB\x0f\n" +
+	"\r_default_cost\"4\n" +
+	"\x16SetSharedLimitResponse\x12\x1a\n" +
+	"\brevision\x18\x01 \x01(\tR\brevision\"\xa7\x02\n" +
 	"\x0fListKeysRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x1a\n" +
 	"\bfunction\x18\x02 \x01(\tR\bfunction\x12\x10\n" +
@@ -435,8 +605,9 @@ const file_gearmesh_sdk_queue_proto_rawDesc = "" +
 	"\x15KEY_ORDER_UNSPECIFIED\x10\x00\x12\x15\n" +
 	"\x11KEY_ORDER_WAITING\x10\x01\x12\x15\n" +
 	"\x11KEY_ORDER_RUNNING\x10\x02\x12\x14\n" +
-	"\x10KEY_ORDER_OLDEST\x10\x032Y\n" +
-	"\fQueueService\x12I\n" +
+	"\x10KEY_ORDER_OLDEST\x10\x032\xb6\x01\n" +
+	"\fQueueService\x12[\n" +
+	"\x0eSetSharedLimit\x12#.gearmesh.sdk.SetSharedLimitRequest\x1a$.gearmesh.sdk.SetSharedLimitResponse\x12I\n" +
 	"\bListKeys\x12\x1d.gearmesh.sdk.ListKeysRequest\x1a\x1e.gearmesh.sdk.ListKeysResponseB^B\n" +
 	"QueueProtoP\x01Z#gearmesh.invalid/sdk/go/internal/pb\xaa\x02\vGearmesh.V1\xca\x02\vGearmesh\\V1\xea\x02\fGearmesh::V1b\x06proto3"
 
@@ -453,34 +624,40 @@ func file_gearmesh_sdk_queue_proto_rawDescGZIP() []byte {
 }
 
 var file_gearmesh_sdk_queue_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_gearmesh_sdk_queue_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
+var file_gearmesh_sdk_queue_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
 var file_gearmesh_sdk_queue_proto_goTypes = []any{
-	(KeyOrder)(0),                 // 0: gearmesh.sdk.KeyOrder
-	(*Limit)(nil),                 // 1: gearmesh.sdk.Limit
-	(*Key)(nil),                   // 2: gearmesh.sdk.Key
-	(*ListKeysRequest)(nil),       // 3: gearmesh.sdk.ListKeysRequest
-	(*ListKeysResponse)(nil),      // 4: gearmesh.sdk.ListKeysResponse
-	(*durationpb.Duration)(nil),   // 5: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil), // 6: google.protobuf.Timestamp
-	(*Held)(nil),                  // 7: gearmesh.sdk.Held
-	(Consistency)(0),              // 8: gearmesh.sdk.Consistency
+	(KeyOrder)(0),                  // 0: gearmesh.sdk.KeyOrder
+	(*Limit)(nil),                  // 1: gearmesh.sdk.Limit
+	(*Key)(nil),                    // 2: gearmesh.sdk.Key
+	(*SetSharedLimitRequest)(nil),  // 3: gearmesh.sdk.SetSharedLimitRequest
+	(*SetSharedLimitResponse)(nil), // 4: gearmesh.sdk.SetSharedLimitResponse
+	(*ListKeysRequest)(nil),        // 5: gearmesh.sdk.ListKeysRequest
+	(*ListKeysResponse)(nil),       // 6: gearmesh.sdk.ListKeysResponse
+	(*durationpb.Duration)(nil),    // 7: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil),  // 8: google.protobuf.Timestamp
+	(*Held)(nil),                   // 9: gearmesh.sdk.Held
+	(Consistency)(0),               // 10: gearmesh.sdk.Consistency
 }
 var file_gearmesh_sdk_queue_proto_depIdxs = []int32{
-	5, // 0: gearmesh.sdk.Limit.per:type_name -> google.protobuf.Duration
-	6, // 1: gearmesh.sdk.Key.oldest_waiting_since:type_name -> google.protobuf.Timestamp
-	1, // 2: gearmesh.sdk.Key.limit:type_name -> gearmesh.sdk.Limit
-	6, // 3: gearmesh.sdk.Key.paused_until:type_name -> google.protobuf.Timestamp
-	7, // 4: gearmesh.sdk.Key.held:type_name -> gearmesh.sdk.Held
-	0, // 5: gearmesh.sdk.ListKeysRequest.order:type_name -> gearmesh.sdk.KeyOrder
-	8, // 6: gearmesh.sdk.ListKeysRequest.consistency:type_name -> gearmesh.sdk.Consistency
-	2, // 7: gearmesh.sdk.ListKeysResponse.keys:type_name -> gearmesh.sdk.Key
-	3, // 8: gearmesh.sdk.QueueService.ListKeys:input_type -> gearmesh.sdk.ListKeysRequest
-	4, // 9: gearmesh.sdk.QueueService.ListKeys:output_type -> gearmesh.sdk.ListKeysResponse
-	9, // [9:10] is the sub-list for method output_type
-	8, // [8:9] is the sub-list for method input_type
-	8, // [8:8] is the sub-list for extension type_name
-	8, // [8:8] is the sub-list for extension extendee
-	0, // [0:8] is the sub-list for field type_name
+	7,  // 0: gearmesh.sdk.Limit.per:type_name -> google.protobuf.Duration
+	8,  // 1: gearmesh.sdk.Key.oldest_waiting_since:type_name -> google.protobuf.Timestamp
+	1,  // 2: gearmesh.sdk.Key.limit:type_name -> gearmesh.sdk.Limit
+	8,  // 3: gearmesh.sdk.Key.paused_until:type_name -> google.protobuf.Timestamp
+	9,  // 4: gearmesh.sdk.Key.held:type_name -> gearmesh.sdk.Held
+	7,  // 5: gearmesh.sdk.SetSharedLimitRequest.per:type_name -> google.protobuf.Duration
+	7,  // 6: gearmesh.sdk.SetSharedLimitRequest.pause:type_name -> google.protobuf.Duration
+	0,  // 7: gearmesh.sdk.ListKeysRequest.order:type_name -> gearmesh.sdk.KeyOrder
+	10, // 8: gearmesh.sdk.ListKeysRequest.consistency:type_name -> gearmesh.sdk.Consistency
+	2,  // 9: gearmesh.sdk.ListKeysResponse.keys:type_name -> gearmesh.sdk.Key
+	3,  // 10: gearmesh.sdk.QueueService.SetSharedLimit:input_type -> gearmesh.sdk.SetSharedLimitRequest
+	5,  // 11: gearmesh.sdk.QueueService.ListKeys:input_type -> gearmesh.sdk.ListKeysRequest
+	4,  // 12: gearmesh.sdk.QueueService.SetSharedLimit:output_type -> gearmesh.sdk.SetSharedLimitResponse
+	6,  // 13: gearmesh.sdk.QueueService.ListKeys:output_type -> gearmesh.sdk.ListKeysResponse
+	12, // [12:14] is the sub-list for method output_type
+	10, // [10:12] is the sub-list for method input_type
+	10, // [10:10] is the sub-list for extension type_name
+	10, // [10:10] is the sub-list for extension extendee
+	0,  // [0:10] is the sub-list for field type_name
 }
 
 func init() { file_gearmesh_sdk_queue_proto_init() }
@@ -490,13 +667,14 @@ func file_gearmesh_sdk_queue_proto_init() {
 	}
 	file_gearmesh_sdk_common_proto_init()
 	file_gearmesh_sdk_queue_proto_msgTypes[0].OneofWrappers = []any{}
+	file_gearmesh_sdk_queue_proto_msgTypes[2].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_gearmesh_sdk_queue_proto_rawDesc), len(file_gearmesh_sdk_queue_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   4,
+			NumMessages:   6,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -2015,6 +2015,246 @@ func (x *Suspension) GetSteps() []string {
 	return nil
 }
 
+type RecordStepsRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Steps         []*StepRecord          `protobuf:"bytes,1,rep,name=steps,proto3" json:"steps,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RecordStepsRequest) Reset() {
+	*x = RecordStepsRequest{}
+	mi := &file_gearmesh_sdk_worker_proto_msgTypes[25]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RecordStepsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RecordStepsRequest) ProtoMessage() {}
+
+func (x *RecordStepsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_gearmesh_sdk_worker_proto_msgTypes[25]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RecordStepsRequest.ProtoReflect.Descriptor instead.
+func (*RecordStepsRequest) Descriptor() ([]byte, []int) {
+	return file_gearmesh_sdk_worker_proto_rawDescGZIP(), []int{25}
+}
+
+func (x *RecordStepsRequest) GetSteps() []*StepRecord {
+	if x != nil {
+		return x.Steps
+	}
+	return nil
+}
+
+type StepRecord struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	LeaseToken    uint64                 `protobuf:"varint,1,opt,name=lease_token,json=leaseToken,proto3" json:"lease_token,omitempty"`
+	Kind          EntryKind              `protobuf:"varint,2,opt,name=kind,proto3,enum=gearmesh.sdk.EntryKind" json:"kind,omitempty"`
+	Name          string                 `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
+	Value         []byte                 `protobuf:"bytes,4,opt,name=value,proto3" json:"value,omitempty"`
+	Duration      *durationpb.Duration   `protobuf:"bytes,5,opt,name=duration,proto3" json:"duration,omitempty"`
+	Signals       []string               `protobuf:"bytes,6,rep,name=signals,proto3" json:"signals,omitempty"`
+	ErrorCode     string                 `protobuf:"bytes,7,opt,name=error_code,json=errorCode,proto3" json:"error_code,omitempty"`
+	ErrorMessage  string                 `protobuf:"bytes,8,opt,name=error_message,json=errorMessage,proto3" json:"error_message,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StepRecord) Reset() {
+	*x = StepRecord{}
+	mi := &file_gearmesh_sdk_worker_proto_msgTypes[26]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StepRecord) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StepRecord) ProtoMessage() {}
+
+func (x *StepRecord) ProtoReflect() protoreflect.Message {
+	mi := &file_gearmesh_sdk_worker_proto_msgTypes[26]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StepRecord.ProtoReflect.Descriptor instead.
+func (*StepRecord) Descriptor() ([]byte, []int) {
+	return file_gearmesh_sdk_worker_proto_rawDescGZIP(), []int{26}
+}
+
+func (x *StepRecord) GetLeaseToken() uint64 {
+	if x != nil {
+		return x.LeaseToken
+	}
+	return 0
+}
+
+func (x *StepRecord) GetKind() EntryKind {
+	if x != nil {
+		return x.Kind
+	}
+	return EntryKind_ENTRY_KIND_UNSPECIFIED
+}
+
+func (x *StepRecord) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *StepRecord) GetValue() []byte {
+	if x != nil {
+		return x.Value
+	}
+	return nil
+}
+
+func (x *StepRecord) GetDuration() *durationpb.Duration {
+	if x != nil {
+		return x.Duration
+	}
+	return nil
+}
+
+func (x *StepRecord) GetSignals() []string {
+	if x != nil {
+		return x.Signals
+	}
+	return nil
+}
+
+func (x *StepRecord) GetErrorCode() string {
+	if x != nil {
+		return x.ErrorCode
+	}
+	return ""
+}
+
+func (x *StepRecord) GetErrorMessage() string {
+	if x != nil {
+		return x.ErrorMessage
+	}
+	return ""
+}
+
+type RecordStepsResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Results       []*StepResult          `protobuf:"bytes,1,rep,name=results,proto3" json:"results,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RecordStepsResponse) Reset() {
+	*x = RecordStepsResponse{}
+	mi := &file_gearmesh_sdk_worker_proto_msgTypes[27]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RecordStepsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RecordStepsResponse) ProtoMessage() {}
+
+func (x *RecordStepsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_gearmesh_sdk_worker_proto_msgTypes[27]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RecordStepsResponse.ProtoReflect.Descriptor instead.
+func (*RecordStepsResponse) Descriptor() ([]byte, []int) {
+	return file_gearmesh_sdk_worker_proto_rawDescGZIP(), []int{27}
+}
+
+func (x *RecordStepsResponse) GetResults() []*StepResult {
+	if x != nil {
+		return x.Results
+	}
+	return nil
+}
+
+type StepResult struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Entry         *JournalEntry          `protobuf:"bytes,1,opt,name=entry,proto3" json:"entry,omitempty"`
+	Error         *Status                `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StepResult) Reset() {
+	*x = StepResult{}
+	mi := &file_gearmesh_sdk_worker_proto_msgTypes[28]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StepResult) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StepResult) ProtoMessage() {}
+
+func (x *StepResult) ProtoReflect() protoreflect.Message {
+	mi := &file_gearmesh_sdk_worker_proto_msgTypes[28]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StepResult.ProtoReflect.Descriptor instead.
+func (*StepResult) Descriptor() ([]byte, []int) {
+	return file_gearmesh_sdk_worker_proto_rawDescGZIP(), []int{28}
+}
+
+func (x *StepResult) GetEntry() *JournalEntry {
+	if x != nil {
+		return x.Entry
+	}
+	return nil
+}
+
+func (x *StepResult) GetError() *Status {
+	if x != nil {
+		return x.Error
+	}
+	return nil
+}
+
 var File_gearmesh_sdk_worker_proto protoreflect.FileDescriptor
 
 const file_gearmesh_sdk_worker_proto_rawDesc = "" +
@@ -2222,7 +2462,27 @@ const file_gearmesh_sdk_worker_proto_rawDesc = "" +
 	"\a_offset\"\"\n" +
 	"\n" +
 	"Suspension\x12\x14\n" +
-	"\x05steps\x18\x01 \x03(\tR\x05steps*\x90\x01\n" +
+	"\x05steps\x18\x01 \x03(\tR\x05steps\"D\n" +
+	"\x12RecordStepsRequest\x12.\n" +
+	"\x05steps\x18\x01 \x03(\v2\x18.gearmesh.sdk.StepRecordR\x05steps\"\x99\x02\n" +
+	"\n" +
+	"StepRecord\x12\x1f\n" +
+	"\vlease_token\x18\x01 \x01(\x04R\n" +
+	"leaseToken\x12+\n" +
+	"\x04kind\x18\x02 \x01(\x0e2\x17.gearmesh.sdk.EntryKindR\x04kind\x12\x12\n" +
+	"\x04name\x18\x03 \x01(\tR\x04name\x12\x14\n" +
+	"\x05value\x18\x04 \x01(\fR\x05value\x125\n" +
+	"\bduration\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\bduration\x12\x18\n" +
+	"\asignals\x18\x06 \x03(\tR\asignals\x12\x1d\n" +
+	"\n" +
+	"error_code\x18\a \x01(\tR\terrorCode\x12#\n" +
+	"\rerror_message\x18\b \x01(\tR\ferrorMessage\"I\n" +
+	"\x13RecordStepsResponse\x122\n" +
+	"\aresults\x18\x01 \x03(\v2\x18.gearmesh.sdk.StepResultR\aresults\"j\n" +
+	"\n" +
+	"StepResult\x120\n" +
+	"\x05entry\x18\x01 \x01(\v2\x1a.gearmesh.sdk.JournalEntryR\x05entry\x12*\n" +
+	"\x05error\x18\x02 \x01(\v2\x14.gearmesh.sdk.StatusR\x05error*\x90\x01\n" +
 	"\vOutcomeKind\x12\x1c\n" +
 	"\x18OUTCOME_KIND_UNSPECIFIED\x10\x00\x12\x19\n" +
 	"\x15OUTCOME_KIND_COMPLETE\x10\x01\x12\x15\n" +
@@ -2236,10 +2496,11 @@ const file_gearmesh_sdk_worker_proto_rawDesc = "" +
 	"\x1aLEASE_LOST_REASON_DETACHED\x10\x03\x12\x1e\n" +
 	"\x1aLEASE_LOST_REASON_RELEASED\x10\x04\x12$\n" +
 	" LEASE_LOST_REASON_UNACKNOWLEDGED\x10\x05\x12\x1d\n" +
-	"\x19LEASE_LOST_REASON_DELETED\x10\x062\xfc\x01\n" +
+	"\x19LEASE_LOST_REASON_DELETED\x10\x062\xd0\x02\n" +
 	"\rWorkerService\x12=\n" +
 	"\x04Work\x12\x17.gearmesh.sdk.WorkFrame\x1a\x18.gearmesh.sdk.ServeFrame(\x010\x01\x12[\n" +
-	"\x0eSaveCheckpoint\x12#.gearmesh.sdk.SaveCheckpointRequest\x1a$.gearmesh.sdk.SaveCheckpointResponse\x12O\n" +
+	"\x0eSaveCheckpoint\x12#.gearmesh.sdk.SaveCheckpointRequest\x1a$.gearmesh.sdk.SaveCheckpointResponse\x12R\n" +
+	"\vRecordSteps\x12 .gearmesh.sdk.RecordStepsRequest\x1a!.gearmesh.sdk.RecordStepsResponse\x12O\n" +
 	"\n" +
 	"ListInputs\x12\x1f.gearmesh.sdk.ListInputsRequest\x1a .gearmesh.sdk.ListInputsResponseB_B\vWorkerProtoP\x01Z#gearmesh.invalid/sdk/go/internal/pb\xaa\x02\vGearmesh.V1\xca\x02\vGearmesh\\V1\xea\x02\fGearmesh::V1b\x06proto3"
 
@@ -2256,7 +2517,7 @@ func file_gearmesh_sdk_worker_proto_rawDescGZIP() []byte {
 }
 
 var file_gearmesh_sdk_worker_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_gearmesh_sdk_worker_proto_msgTypes = make([]protoimpl.MessageInfo, 27)
+var file_gearmesh_sdk_worker_proto_msgTypes = make([]protoimpl.MessageInfo, 31)
 var file_gearmesh_sdk_worker_proto_goTypes = []any{
 	(OutcomeKind)(0),               // 0: gearmesh.sdk.OutcomeKind
 	(LeaseLostReason)(0),           // 1: gearmesh.sdk.LeaseLostReason
@@ -2285,18 +2546,24 @@ var file_gearmesh_sdk_worker_proto_goTypes = []any{
 	(*SaveCheckpointResponse)(nil), // 24: gearmesh.sdk.SaveCheckpointResponse
 	(*AppendLogRequest)(nil),       // 25: gearmesh.sdk.AppendLogRequest
 	(*Suspension)(nil),             // 26: gearmesh.sdk.Suspension
-	nil,                            // 27: gearmesh.sdk.Assignment.MetadataEntry
-	nil,                            // 28: gearmesh.sdk.Input.MetadataEntry
-	(*durationpb.Duration)(nil),    // 29: google.protobuf.Duration
-	(*Progress)(nil),               // 30: gearmesh.sdk.Progress
-	(*JobError)(nil),               // 31: gearmesh.sdk.JobError
-	(*Blob)(nil),                   // 32: gearmesh.sdk.Blob
-	(*timestamppb.Timestamp)(nil),  // 33: google.protobuf.Timestamp
-	(Priority)(0),                  // 34: gearmesh.sdk.Priority
-	(*Checkpoint)(nil),             // 35: gearmesh.sdk.Checkpoint
-	(*Journal)(nil),                // 36: gearmesh.sdk.Journal
-	(JobState)(0),                  // 37: gearmesh.sdk.JobState
-	(*Status)(nil),                 // 38: gearmesh.sdk.Status
+	(*RecordStepsRequest)(nil),     // 27: gearmesh.sdk.RecordStepsRequest
+	(*StepRecord)(nil),             // 28: gearmesh.sdk.StepRecord
+	(*RecordStepsResponse)(nil),    // 29: gearmesh.sdk.RecordStepsResponse
+	(*StepResult)(nil),             // 30: gearmesh.sdk.StepResult
+	nil,                            // 31: gearmesh.sdk.Assignment.MetadataEntry
+	nil,                            // 32: gearmesh.sdk.Input.MetadataEntry
+	(*durationpb.Duration)(nil),    // 33: google.protobuf.Duration
+	(*Progress)(nil),               // 34: gearmesh.sdk.Progress
+	(*JobError)(nil),               // 35: gearmesh.sdk.JobError
+	(*Blob)(nil),                   // 36: gearmesh.sdk.Blob
+	(*timestamppb.Timestamp)(nil),  // 37: google.protobuf.Timestamp
+	(Priority)(0),                  // 38: gearmesh.sdk.Priority
+	(*Checkpoint)(nil),             // 39: gearmesh.sdk.Checkpoint
+	(*Journal)(nil),                // 40: gearmesh.sdk.Journal
+	(JobState)(0),                  // 41: gearmesh.sdk.JobState
+	(*Status)(nil),                 // 42: gearmesh.sdk.Status
+	(EntryKind)(0),                 // 43: gearmesh.sdk.EntryKind
+	(*JournalEntry)(nil),           // 44: gearmesh.sdk.JournalEntry
 }
 var file_gearmesh_sdk_worker_proto_depIdxs = []int32{
 	3,  // 0: gearmesh.sdk.WorkFrame.hello:type_name -> gearmesh.sdk.WorkerHello
@@ -2308,15 +2575,15 @@ var file_gearmesh_sdk_worker_proto_depIdxs = []int32{
 	25, // 6: gearmesh.sdk.WorkFrame.logs:type_name -> gearmesh.sdk.AppendLogRequest
 	4,  // 7: gearmesh.sdk.WorkerHello.functions:type_name -> gearmesh.sdk.WorkerFunction
 	5,  // 8: gearmesh.sdk.WorkerHello.resume:type_name -> gearmesh.sdk.ResumeSession
-	29, // 9: gearmesh.sdk.WorkerHello.heartbeat_interval:type_name -> google.protobuf.Duration
-	29, // 10: gearmesh.sdk.WorkerFunction.run_timeout:type_name -> google.protobuf.Duration
-	30, // 11: gearmesh.sdk.LeaseProgress.progress:type_name -> gearmesh.sdk.Progress
+	33, // 9: gearmesh.sdk.WorkerHello.heartbeat_interval:type_name -> google.protobuf.Duration
+	33, // 10: gearmesh.sdk.WorkerFunction.run_timeout:type_name -> google.protobuf.Duration
+	34, // 11: gearmesh.sdk.LeaseProgress.progress:type_name -> gearmesh.sdk.Progress
 	0,  // 12: gearmesh.sdk.JobOutcome.kind:type_name -> gearmesh.sdk.OutcomeKind
-	31, // 13: gearmesh.sdk.JobOutcome.error:type_name -> gearmesh.sdk.JobError
-	29, // 14: gearmesh.sdk.JobOutcome.retry_after:type_name -> google.protobuf.Duration
-	32, // 15: gearmesh.sdk.JobOutcome.result_blob:type_name -> gearmesh.sdk.Blob
-	29, // 16: gearmesh.sdk.JobOutcome.pause_key:type_name -> google.protobuf.Duration
-	29, // 17: gearmesh.sdk.JobOutcome.pause_limit:type_name -> google.protobuf.Duration
+	35, // 13: gearmesh.sdk.JobOutcome.error:type_name -> gearmesh.sdk.JobError
+	33, // 14: gearmesh.sdk.JobOutcome.retry_after:type_name -> google.protobuf.Duration
+	36, // 15: gearmesh.sdk.JobOutcome.result_blob:type_name -> gearmesh.sdk.Blob
+	33, // 16: gearmesh.sdk.JobOutcome.pause_key:type_name -> google.protobuf.Duration
+	33, // 17: gearmesh.sdk.JobOutcome.pause_limit:type_name -> google.protobuf.Duration
 	26, // 18: gearmesh.sdk.JobOutcome.suspension:type_name -> gearmesh.sdk.Suspension
 	4,  // 19: gearmesh.sdk.FunctionsChanged.functions:type_name -> gearmesh.sdk.WorkerFunction
 	12, // 20: gearmesh.sdk.ServeFrame.welcome:type_name -> gearmesh.sdk.Welcome
@@ -2326,38 +2593,46 @@ var file_gearmesh_sdk_worker_proto_depIdxs = []int32{
 	20, // 24: gearmesh.sdk.ServeFrame.cancels:type_name -> gearmesh.sdk.CancelRequest
 	21, // 25: gearmesh.sdk.ServeFrame.drain:type_name -> gearmesh.sdk.Drain
 	22, // 26: gearmesh.sdk.ServeFrame.redirect:type_name -> gearmesh.sdk.Redirect
-	29, // 27: gearmesh.sdk.Welcome.heartbeat_interval:type_name -> google.protobuf.Duration
-	29, // 28: gearmesh.sdk.Welcome.session_grace:type_name -> google.protobuf.Duration
+	33, // 27: gearmesh.sdk.Welcome.heartbeat_interval:type_name -> google.protobuf.Duration
+	33, // 28: gearmesh.sdk.Welcome.session_grace:type_name -> google.protobuf.Duration
 	13, // 29: gearmesh.sdk.Welcome.limits:type_name -> gearmesh.sdk.WorkerLimits
-	33, // 30: gearmesh.sdk.Welcome.server_time:type_name -> google.protobuf.Timestamp
-	27, // 31: gearmesh.sdk.Assignment.metadata:type_name -> gearmesh.sdk.Assignment.MetadataEntry
-	33, // 32: gearmesh.sdk.Assignment.deadline:type_name -> google.protobuf.Timestamp
-	34, // 33: gearmesh.sdk.Assignment.priority:type_name -> gearmesh.sdk.Priority
-	33, // 34: gearmesh.sdk.Assignment.created_at:type_name -> google.protobuf.Timestamp
-	32, // 35: gearmesh.sdk.Assignment.payload_blob:type_name -> gearmesh.sdk.Blob
-	33, // 36: gearmesh.sdk.Assignment.nominal_at:type_name -> google.protobuf.Timestamp
-	35, // 37: gearmesh.sdk.Assignment.checkpoint:type_name -> gearmesh.sdk.Checkpoint
-	36, // 38: gearmesh.sdk.Assignment.journal:type_name -> gearmesh.sdk.Journal
+	37, // 30: gearmesh.sdk.Welcome.server_time:type_name -> google.protobuf.Timestamp
+	31, // 31: gearmesh.sdk.Assignment.metadata:type_name -> gearmesh.sdk.Assignment.MetadataEntry
+	37, // 32: gearmesh.sdk.Assignment.deadline:type_name -> google.protobuf.Timestamp
+	38, // 33: gearmesh.sdk.Assignment.priority:type_name -> gearmesh.sdk.Priority
+	37, // 34: gearmesh.sdk.Assignment.created_at:type_name -> google.protobuf.Timestamp
+	36, // 35: gearmesh.sdk.Assignment.payload_blob:type_name -> gearmesh.sdk.Blob
+	37, // 36: gearmesh.sdk.Assignment.nominal_at:type_name -> google.protobuf.Timestamp
+	39, // 37: gearmesh.sdk.Assignment.checkpoint:type_name -> gearmesh.sdk.Checkpoint
+	40, // 38: gearmesh.sdk.Assignment.journal:type_name -> gearmesh.sdk.Journal
 	17, // 39: gearmesh.sdk.ListInputsResponse.inputs:type_name -> gearmesh.sdk.Input
-	37, // 40: gearmesh.sdk.Input.state:type_name -> gearmesh.sdk.JobState
-	28, // 41: gearmesh.sdk.Input.metadata:type_name -> gearmesh.sdk.Input.MetadataEntry
-	32, // 42: gearmesh.sdk.Input.result_blob:type_name -> gearmesh.sdk.Blob
-	31, // 43: gearmesh.sdk.Input.error:type_name -> gearmesh.sdk.JobError
-	38, // 44: gearmesh.sdk.OutcomeResult.error:type_name -> gearmesh.sdk.Status
+	41, // 40: gearmesh.sdk.Input.state:type_name -> gearmesh.sdk.JobState
+	32, // 41: gearmesh.sdk.Input.metadata:type_name -> gearmesh.sdk.Input.MetadataEntry
+	36, // 42: gearmesh.sdk.Input.result_blob:type_name -> gearmesh.sdk.Blob
+	35, // 43: gearmesh.sdk.Input.error:type_name -> gearmesh.sdk.JobError
+	42, // 44: gearmesh.sdk.OutcomeResult.error:type_name -> gearmesh.sdk.Status
 	1,  // 45: gearmesh.sdk.LeaseLost.reason:type_name -> gearmesh.sdk.LeaseLostReason
-	29, // 46: gearmesh.sdk.CancelRequest.grace:type_name -> google.protobuf.Duration
-	35, // 47: gearmesh.sdk.SaveCheckpointRequest.checkpoint:type_name -> gearmesh.sdk.Checkpoint
-	2,  // 48: gearmesh.sdk.WorkerService.Work:input_type -> gearmesh.sdk.WorkFrame
-	23, // 49: gearmesh.sdk.WorkerService.SaveCheckpoint:input_type -> gearmesh.sdk.SaveCheckpointRequest
-	15, // 50: gearmesh.sdk.WorkerService.ListInputs:input_type -> gearmesh.sdk.ListInputsRequest
-	11, // 51: gearmesh.sdk.WorkerService.Work:output_type -> gearmesh.sdk.ServeFrame
-	24, // 52: gearmesh.sdk.WorkerService.SaveCheckpoint:output_type -> gearmesh.sdk.SaveCheckpointResponse
-	16, // 53: gearmesh.sdk.WorkerService.ListInputs:output_type -> gearmesh.sdk.ListInputsResponse
-	51, // [51:54] is the sub-list for method output_type
-	48, // [48:51] is the sub-list for method input_type
-	48, // [48:48] is the sub-list for extension type_name
-	48, // [48:48] is the sub-list for extension extendee
-	0,  // [0:48] is the sub-list for field type_name
+	33, // 46: gearmesh.sdk.CancelRequest.grace:type_name -> google.protobuf.Duration
+	39, // 47: gearmesh.sdk.SaveCheckpointRequest.checkpoint:type_name -> gearmesh.sdk.Checkpoint
+	28, // 48: gearmesh.sdk.RecordStepsRequest.steps:type_name -> gearmesh.sdk.StepRecord
+	43, // 49: gearmesh.sdk.StepRecord.kind:type_name -> gearmesh.sdk.EntryKind
+	33, // 50: gearmesh.sdk.StepRecord.duration:type_name -> google.protobuf.Duration
+	30, // 51: gearmesh.sdk.RecordStepsResponse.results:type_name -> gearmesh.sdk.StepResult
+	44, // 52: gearmesh.sdk.StepResult.entry:type_name -> gearmesh.sdk.JournalEntry
+	42, // 53: gearmesh.sdk.StepResult.error:type_name -> gearmesh.sdk.Status
+	2,  // 54: gearmesh.sdk.WorkerService.Work:input_type -> gearmesh.sdk.WorkFrame
+	23, // 55: gearmesh.sdk.WorkerService.SaveCheckpoint:input_type -> gearmesh.sdk.SaveCheckpointRequest
+	27, // 56: gearmesh.sdk.WorkerService.RecordSteps:input_type -> gearmesh.sdk.RecordStepsRequest
+	15, // 57: gearmesh.sdk.WorkerService.ListInputs:input_type -> gearmesh.sdk.ListInputsRequest
+	11, // 58: gearmesh.sdk.WorkerService.Work:output_type -> gearmesh.sdk.ServeFrame
+	24, // 59: gearmesh.sdk.WorkerService.SaveCheckpoint:output_type -> gearmesh.sdk.SaveCheckpointResponse
+	29, // 60: gearmesh.sdk.WorkerService.RecordSteps:output_type -> gearmesh.sdk.RecordStepsResponse
+	16, // 61: gearmesh.sdk.WorkerService.ListInputs:output_type -> gearmesh.sdk.ListInputsResponse
+	58, // [58:62] is the sub-list for method output_type
+	54, // [54:58] is the sub-list for method input_type
+	54, // [54:54] is the sub-list for extension type_name
+	54, // [54:54] is the sub-list for extension extendee
+	0,  // [0:54] is the sub-list for field type_name
 }
 
 func init() { file_gearmesh_sdk_worker_proto_init() }
@@ -2379,7 +2654,7 @@ func file_gearmesh_sdk_worker_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_gearmesh_sdk_worker_proto_rawDesc), len(file_gearmesh_sdk_worker_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   27,
+			NumMessages:   31,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

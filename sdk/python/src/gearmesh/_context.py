@@ -71,11 +71,12 @@ class Input(Generic[T]):
 class Context:
     """The running attempt of a job. Its methods may be called from any thread."""
 
-    __slots__ = ("interruption", "_assignment", "_host", "_transport", "_event", "_saves", "_task")
+    __slots__ = ("_ending", "_is_aware", "_assignment", "_host", "_transport", "_event", "_saves", "_task")
 
     def __init__(self, assignment: worker_pb2.Assignment, host: Host, transport: Transport) -> None:
-        #: Set when the handler should end. An `async` handler is also cancelled.
-        self.interruption: Interrupted | None = None
+        self._ending: Interrupted | None = None
+        #: True if the handler could have noticed an interruption, so that a return may mean it has given up.
+        self._is_aware = False
         self._assignment = assignment
         self._host = host
         self._transport = transport
@@ -83,6 +84,16 @@ class Context:
         self._event: threading.Event | None = None
         self._saves = 0
         self._task: Any = None
+
+    @property
+    def interruption(self) -> Interrupted | None:
+        """Set when the handler should end. An `async` handler is also cancelled."""
+        self._is_aware = True
+        return self._ending
+
+    @interruption.setter
+    def interruption(self, interruption: Interrupted | None) -> None:
+        self._ending = interruption
 
     @property
     def job_id(self) -> str:
@@ -259,17 +270,22 @@ class Context:
                 raise
             raise self.interruption or Interrupted("lease-lost", "the lease has ended") from error
 
+    def _check_return(self) -> None:
+        """Raises Interrupted if a handler that has returned may have given up because its worker stops."""
+        if self._is_aware and self._ending is not None and self._ending.reason == "stopping":
+            raise self._ending
+
     def _interrupted(self) -> threading.Event:
         with _lock:
             if self._event is None:
                 self._event = threading.Event()
-                if self.interruption is not None:
+                if self._ending is not None:
                     self._event.set()
             return self._event
 
     def _interrupt(self, interruption: Interrupted) -> None:
         with _lock:
-            self.interruption = self.interruption or interruption
+            self._ending = self._ending or interruption
             if self._event is not None:
                 self._event.set()
 

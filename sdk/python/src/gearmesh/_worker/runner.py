@@ -90,7 +90,7 @@ class Runner:
 
     def interrupt(self, token: int, interruption: Interrupted) -> None:
         ctx = self._contexts.get(token)
-        if ctx is not None and ctx.interruption is None:
+        if ctx is not None and ctx._ending is None:
             ctx._interrupt(interruption)
             if (task := ctx._task) is not None:
                 # The loop of a Django task closes with its task.
@@ -165,7 +165,7 @@ class Runner:
         asyncio.get_running_loop().call_soon(after_first_steps)
 
     def run(self, ctx: Context) -> None:
-        if ctx.interruption is not None:
+        if ctx._ending is not None:
             return self._finish(ctx, _unstarted(ctx))
         current.set(ctx)
         try:
@@ -203,7 +203,7 @@ class Runner:
     async def arun(self, ctx: Context) -> None:
         # The task is set first: `interrupt` sets the interruption, and then reads the task.
         ctx._task = asyncio.current_task()
-        if ctx.interruption is not None:
+        if ctx._ending is not None:
             return self._finish(ctx, _unstarted(ctx))
         definition = self._definitions[ctx._assignment.function]
         current.set(ctx)
@@ -228,23 +228,24 @@ class Runner:
         job = ctx._assignment
         del self._contexts[job.lease_token]
         ctx._task = None
-        if outcome is None and ctx.interruption is not None:
-            outcome = outcomes.raised(job, ctx.interruption, ctx.interruption)
+        if outcome is None and ctx._ending is not None:
+            outcome = outcomes.raised(job, ctx._ending, ctx._ending)
         elif outcome is None:
             outcome = JobOutcome(lease_token=job.lease_token, job_id=job.job_id, kind=OUTCOME_KIND_COMPLETE)
         self._host.finish(outcome)
 
 
 def _unstarted(ctx: Context) -> JobOutcome:
-    if ctx.interruption is None or ctx.interruption.reason == "stopping":
+    if ctx._ending is None or ctx._ending.reason == "stopping":
         return outcomes.released(ctx._assignment, has_started=False)
-    return outcomes.raised(ctx._assignment, ctx.interruption, ctx.interruption)
+    return outcomes.raised(ctx._assignment, ctx._ending, ctx._ending)
 
 
 def _completed(ctx: Context, definition: Definition, result: object) -> JobOutcome:
     # A handler that returns such an exception has forgotten `raise`.
     if isinstance(result, Exception) and control_of(result)[0]:
         raise result
+    ctx._check_return()
     try:
         data, content_type, _ = definition.result.convey(result, definition.result_subject)
     except InvalidPayload as error:
@@ -263,7 +264,7 @@ def _raised(ctx: Context, error: BaseException) -> JobOutcome:
     """Never raises, whatever the exception or a log handler does: the job would keep its slot forever."""
     current.set(None)
     try:
-        outcome = outcomes.raised(ctx._assignment, error, ctx.interruption)
+        outcome = outcomes.raised(ctx._assignment, error, ctx._ending)
     except BaseException:
         outcome = outcomes.failed(ctx._assignment, type(error).__name__, "<unprintable>", retryable=True)
     if outcome.kind == OUTCOME_KIND_FAIL and outcome.error.code != "CANCELLED":
@@ -282,6 +283,7 @@ def _raised(ctx: Context, error: BaseException) -> JobOutcome:
 def _cancel(ctx: Context, interruption: Interrupted) -> None:
     """Repeats itself, because a handler or a library can swallow a cancellation."""
     if ctx._task is not None and ctx._task.cancel(str(interruption)):
+        ctx._is_aware = True
         pause = max(interruption.grace, _CLEANUP_SECONDS)
         asyncio.get_running_loop().call_later(pause, _cancel, ctx, interruption)
 
