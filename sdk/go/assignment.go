@@ -21,7 +21,7 @@ type Assignment struct {
 	Function  string
 	// Payload is the input before it is decoded.
 	Payload Payload
-	// Attempt counts from 1.
+	// Attempt counts from 1. It keeps its value, although the cluster counts from 1 again after each new durable step.
 	Attempt     int
 	MaxAttempts int
 	Snoozes     int
@@ -48,6 +48,8 @@ type Assignment struct {
 	result   Payload
 	// checkpoints numbers the checkpoints, so that a delayed call cannot replace a later value.
 	checkpoints atomic.Uint64
+	// hasStepped is true once the attempt has recorded a durable step, which makes it the first attempt.
+	hasStepped atomic.Bool
 
 	// The mutex of the worker guards the following fields.
 
@@ -59,6 +61,7 @@ type Assignment struct {
 	endLease context.CancelFunc
 	chunks   uint64
 	log      *jobLog
+	cost     *uint32
 }
 
 func newAssignment(w *Worker, m *pb.Assignment) *Assignment {
@@ -87,6 +90,10 @@ func newAssignment(w *Worker, m *pb.Assignment) *Assignment {
 
 func (a *Assignment) logAttributes(more ...any) []any {
 	return append([]any{"function", a.wire.Function, "job", a.wire.JobId, "attempt", a.wire.Attempt}, more...)
+}
+
+func (a *Assignment) isLastAttempt() bool {
+	return a.wire.MaxAttempts <= 1 || a.wire.Attempt >= a.wire.MaxAttempts && !a.hasStepped.Load()
 }
 
 func leaseEnded() *Error { return newError(ErrLeaseLost, "the lease of this attempt has ended") }
@@ -208,10 +215,15 @@ type Predecessor struct {
 // Predecessors yields the jobs for which this job has waited, in the order of its conditions. For a group, which needs
 // [GroupConfig.Keep], it yields the members in the order of their acceptance. After an error, the iteration ends.
 func (a *Assignment) Predecessors(ctx context.Context) iter.Seq2[*Predecessor, error] {
+	return a.inputs(ctx, nil)
+}
+
+// inputs yields the predecessors, or the children of a step.
+func (a *Assignment) inputs(ctx context.Context, step *string) iter.Seq2[*Predecessor, error] {
 	return func(yield func(*Predecessor, error) bool) {
 		ctx, cancel := a.whileLeased(ctx)
 		defer cancel()
-		request := &pb.ListInputsRequest{LeaseToken: a.wire.LeaseToken}
+		request := &pb.ListInputsRequest{LeaseToken: a.wire.LeaseToken, Step: step}
 		for {
 			page := new(pb.ListInputsResponse)
 			if err := a.worker.client.call(ctx, "WorkerService/ListInputs", request, page, needsLevel5); err != nil {
@@ -236,16 +248,24 @@ func (p *Predecessor) Result(ctx context.Context, target any) error {
 	if p.wire.State != pb.JobState_JOB_STATE_SUCCEEDED {
 		return newError(ErrWrongState, "job %s of %s has no result: its state is %s", p.ID, p.Function, p.State)
 	}
-	content := Payload{p.wire.Result, p.wire.ResultContentType}
-	if p.wire.ResultBlob != nil {
-		request := &pb.DownloadPayloadRequest{JobId: p.wire.JobId, Part: pb.PayloadPart_PAYLOAD_PART_INPUT, LeaseToken: p.of.wire.LeaseToken}
-		var err *Error
-		if content.Data, err = p.of.worker.client.pool.download(ctx, request, p.wire.ResultBlob); err != nil {
-			return p.of.leaseError(err)
-		}
+	content, err := p.content(ctx)
+	if err != nil {
+		return err
 	}
 	if err := decode(content, target); err != nil {
 		return fmt.Errorf("gearmesh: result of job %s: %w", p.ID, err)
 	}
 	return nil
+}
+
+func (p *Predecessor) content(ctx context.Context) (Payload, error) {
+	content := Payload{p.wire.Result, p.wire.ResultContentType}
+	if p.wire.ResultBlob != nil {
+		request := &pb.DownloadPayloadRequest{JobId: p.wire.JobId, Part: pb.PayloadPart_PAYLOAD_PART_INPUT, LeaseToken: p.of.wire.LeaseToken}
+		var err *Error
+		if content.Data, err = p.of.worker.client.pool.download(ctx, request, p.wire.ResultBlob); err != nil {
+			return content, p.of.leaseError(err)
+		}
+	}
+	return content, nil
 }

@@ -176,7 +176,7 @@ func (w *Worker) failed(ctx context.Context, a *Assignment, err error) *pb.JobOu
 		if uint64(len(failure.Details)+messageTextMax) > inlineBytes {
 			failure.Details = nil
 		}
-		final := !message.Retryable || a.wire.Attempt >= a.wire.MaxAttempts
+		final := !message.Retryable || a.isLastAttempt()
 		attributes := a.logAttributes("code", failure.Code, "final", final, "error", err)
 		if failure.Code == codePanic {
 			w.log.ErrorContext(ctx, "gearmesh: a handler has panicked", append(attributes, "stack", failure.Stack)...)

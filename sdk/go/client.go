@@ -305,7 +305,10 @@ func (c *Client) require(ctx context.Context, spec *pb.JobSpec) *Error {
 	return nil
 }
 
-const needsLevel5 = "this call needs feature level 5"
+const (
+	needsLevel5 = "this call needs feature level 5"
+	needsLevel6 = "this call needs feature level 6"
+)
 
 // call sends a unary call. need explains the error of a node whose release lacks the method.
 func (c *Client) call(ctx context.Context, method string, request, response proto.Message, need string) *Error {

@@ -57,6 +57,8 @@ type Failure struct {
 	RetryAfter time.Duration
 	// PauseKey also keeps the other jobs with the key of this job from starting during RetryAfter.
 	PauseKey bool
+	// PauseLimit does the same for all jobs of the [SharedLimit] of the function.
+	PauseLimit bool
 	// Details are stored with the error, unless they exceed the cluster's limit for payloads in messages.
 	Details []byte
 
@@ -93,6 +95,8 @@ type SnoozeError struct {
 	Delay time.Duration
 	// PauseKey also keeps the other jobs with the key of this job from starting during the delay.
 	PauseKey bool
+	// PauseLimit does the same for all jobs of the [SharedLimit] of the function.
+	PauseLimit bool
 }
 
 func (e *SnoozeError) Error() string { return fmt.Sprintf("gearmesh: snooze for %v", e.Delay) }
@@ -145,15 +149,21 @@ func outcomeOf(err, ended error, hasKey bool) *pb.JobOutcome {
 		return &pb.JobOutcome{Kind: pb.OutcomeKind_OUTCOME_KIND_RELEASE, Reason: fitText(err.Error(), messageTextMax)}
 	}
 	outcome := &pb.JobOutcome{Kind: pb.OutcomeKind_OUTCOME_KIND_FAIL}
-	postpone := func(delay time.Duration, pauseKey bool) {
+	postpone := func(delay time.Duration, pauseKey, pauseLimit bool) {
 		outcome.RetryAfter = durationpb.New(min(max(delay, 0), delayMax))
+		if pauseLimit {
+			outcome.PauseLimit = outcome.RetryAfter
+		}
 		if pauseKey && hasKey {
 			outcome.PauseKey = outcome.RetryAfter
 		}
 	}
 	if snooze, ok := errors.AsType[*SnoozeError](err); ok && !failure.Permanent {
 		outcome.Kind = pb.OutcomeKind_OUTCOME_KIND_SNOOZE
-		postpone(snooze.Delay, snooze.PauseKey)
+		postpone(snooze.Delay, snooze.PauseKey, snooze.PauseLimit)
+		if waits, ok := errors.AsType[*suspension](err); ok {
+			outcome.Suspension = &pb.Suspension{Steps: waits.steps}
+		}
 		return outcome
 	}
 	if _, ok := ended.(*CancelledError); ok {
@@ -162,7 +172,7 @@ func outcomeOf(err, ended error, hasKey bool) *pb.JobOutcome {
 		failure.Code = "TIMEOUT"
 	}
 	if failure.RetryAfter != 0 {
-		postpone(failure.RetryAfter, failure.PauseKey)
+		postpone(failure.RetryAfter, failure.PauseKey, failure.PauseLimit)
 	}
 	code := strings.Map(func(r rune) rune {
 		if unicode.IsControl(r) {
@@ -196,7 +206,7 @@ func describe(err error) (merged Failure, stack string) {
 			merged.Code, merged.stack = cmp.Or(merged.Code, link.Code), cmp.Or(link.stack, merged.stack)
 			merged.Permanent = merged.Permanent || link.Permanent
 			if merged.RetryAfter == 0 {
-				merged.RetryAfter, merged.PauseKey = link.RetryAfter, link.PauseKey
+				merged.RetryAfter, merged.PauseKey, merged.PauseLimit = link.RetryAfter, link.PauseKey, link.PauseLimit
 			}
 			if merged.Details == nil {
 				merged.Details = link.Details

@@ -97,7 +97,7 @@ func (c *Client) CancelGroup(ctx context.Context, id string) (*GroupInfo, error)
 // end within the group, and the members after those.
 func (c *Client) CancelGroupAndCleanUp(ctx context.Context, id string) (*GroupInfo, error) {
 	request, group := &pb.WindDownGroupRequest{Namespace: c.pool.namespace, GroupId: id}, new(pb.Group)
-	if err := c.call(ctx, "GroupService/WindDownGroup", request, group, "this call needs feature level 6"); err != nil {
+	if err := c.call(ctx, "GroupService/WindDownGroup", request, group, needsLevel6); err != nil {
 		return nil, err
 	}
 	return groupOf(group), nil

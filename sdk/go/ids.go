@@ -43,6 +43,10 @@ func (s *ids) next() string {
 	}
 	high, low := s.high, s.low
 	s.mu.Unlock()
+	return ulid(high, low)
+}
+
+func ulid(high, low uint64) string {
 	var text [26]byte
 	for i := len(text) - 1; i >= 0; i-- {
 		text[i] = "0123456789ABCDEFGHJKMNPQRSTVWXYZ"[low&31]

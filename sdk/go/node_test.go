@@ -34,6 +34,8 @@ func TestNode(t *testing.T) {
 	node := gearmeshtest.StartNode(t, "--limits-payload-bytes-max", "100000", "--workers-ack-timeout-ms", "120000")
 	for name, test := range map[string]func(*testing.T, place){
 		"manage":      testManage,
+		"steps":       testSteps,
+		"limit":       testSharedLimit,
 		"rows":        testRowChecks,
 		"options":     testOptions,
 		"events":      testEvents,
@@ -449,4 +451,7 @@ func TestRelease(t *testing.T) {
 	is(t, err, gearmesh.ErrWrongState)
 	_, err = client.ApplySchedules(ctx, gearmesh.ScheduleSet{Name: "shop", AllowEmpty: true})
 	is(t, err, gearmesh.ErrWrongState)
+	durable := gearmesh.NewWorker(client, gearmesh.WorkerConfig{Logger: logger(t)})
+	count.Handle(durable, double, gearmesh.HandleDurable())
+	contains(t, durable.Run(ctx), "durable steps need feature level 6")
 }

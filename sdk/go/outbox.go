@@ -107,8 +107,11 @@ func (w *Worker) nextFrame() *pb.WorkFrame {
 	}
 	o.data, o.logs = nil, nil
 	for i, outcome := range o.outcomes {
-		err := outcome.Error
-		if !fits(len(outcome.Result) + len(err.GetMessage()) + len(err.GetStack()) + len(err.GetDetails()) + overheadBytes) {
+		err, names := outcome.Error, 0
+		for _, name := range outcome.Suspension.GetSteps() {
+			names += len(name) + 3
+		}
+		if !fits(len(outcome.Result) + len(err.GetMessage()) + len(err.GetStack()) + len(err.GetDetails()) + names + overheadBytes) {
 			frame.Outcomes, o.outcomes = o.outcomes[:i:i], o.outcomes[i:]
 			return frame
 		}

@@ -34,6 +34,7 @@ func (a *Assignment) release() *pb.JobOutcome {
 // report sends an outcome, and keeps it until its answer. It needs the mutex.
 func (w *Worker) report(a *Assignment, message *pb.JobOutcome) {
 	message.LeaseToken, message.JobId, message.DataCount = a.wire.LeaseToken, a.wire.JobId, a.chunks
+	message.Cost = a.cost
 	w.unanswered[message.LeaseToken] = &outcome{job: a, message: message}
 	w.flushLog(a.log)
 	w.outbox.outcomes = append(w.outbox.outcomes, message)
@@ -89,7 +90,7 @@ func (w *Worker) replace(o *outcome, err *Error) {
 		o.uploading = true
 		go w.uploadAgain(o, proto.CloneOf(o.message))
 		return
-	case o.message.Kind == pb.OutcomeKind_OUTCOME_KIND_SNOOZE:
+	case o.message.Kind == pb.OutcomeKind_OUTCOME_KIND_SNOOZE && o.message.Suspension == nil:
 		next = failureInstead(o.message, "SNOOZE_UNSUPPORTED", "a snooze needs feature level 5, so this attempt counts: upgrade the cluster")
 		next.Retryable, next.RetryAfter, next.PauseKey = true, o.message.RetryAfter, o.message.PauseKey
 	case o.message.PauseKey != nil && err.Reason == ErrWrongState:
@@ -128,6 +129,7 @@ func failureInstead(rejected *pb.JobOutcome, code, message string) *pb.JobOutcom
 		LeaseToken: rejected.LeaseToken,
 		JobId:      rejected.JobId,
 		DataCount:  rejected.DataCount,
+		Cost:       rejected.Cost,
 		Kind:       pb.OutcomeKind_OUTCOME_KIND_FAIL,
 		Error:      &pb.JobError{Code: cmp.Or(code, codeError), Message: fitText(message, messageTextMax)},
 	}

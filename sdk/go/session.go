@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"runtime"
+	"slices"
 	"sync"
 	"time"
 
@@ -112,7 +113,9 @@ func (w *Worker) serve(s *stream) (attachedAt time.Time, err *Error) {
 	silenceMax := welcomeTimeout
 	silence := time.AfterFunc(silenceMax, func() { s.abort(connectionLost("%s has sent nothing for too long", s.conn.node.address)) })
 	defer silence.Stop()
-	s.send(w.hello())
+	first := w.hello()
+	needsSteps := first.Hello.Resume == nil && slices.ContainsFunc(first.Hello.Functions, (*pb.WorkerFunction).GetSteps)
+	s.send(first)
 	renewing := false
 	for {
 		frame := new(pb.ServeFrame)
@@ -122,6 +125,9 @@ func (w *Worker) serve(s *stream) (attachedAt time.Time, err *Error) {
 		receivedAt = time.Now()
 		welcomed := frame.Welcome != nil && attachedAt.IsZero()
 		if welcomed {
+			if needsSteps && frame.Welcome.Limits.GetJournalBytesMax() == 0 {
+				return attachedAt, stepsUnsupported()
+			}
 			attachedAt = receivedAt
 			w.attach(frame.Welcome, s.conn.node.address)
 		}

@@ -89,6 +89,7 @@ type Worker struct {
 	// launching counts the launched jobs that have not begun to run. The last one wakes launched.
 	launching atomic.Int32
 	launched  chan struct{}
+	journal   journalWriter
 
 	mu        sync.Mutex
 	phase     phase
@@ -136,6 +137,9 @@ func (w *Worker) handle(name string, options []HandleOption, run HandlerFunc) {
 	}
 	if h.fields.err != nil {
 		panic(fmt.Sprintf("gearmesh: the handler of %q: %v", name, h.fields.err))
+	}
+	if h.offer.GetSteps() {
+		h.run = durable(h.run)
 	}
 	for _, wrap := range slices.Backward(w.config.Middleware) {
 		h.run = wrap(h.run)

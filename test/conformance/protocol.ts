@@ -13,21 +13,30 @@ export type Request =
       key?: string;
       debounce?: string;
       at_most_once?: true;
+      cost?: number;
       fork?: true;
     }
   | { do: 'run'; function: string; payload: string }
+  | { do: 'signal'; id: string; name: string; text: string }
   | { do: 'call'; input: Greeting };
+
+/** An element of the input of the durable function. */
+export type Planned =
+  | { kind: 'run' | 'fail'; name: string }
+  | { kind: 'sleep' | 'wait'; name: string; ms: number }
+  | { kind: 'map'; name: string; inputs: number[] };
 
 export type Wrap = 'cause' | 'group';
 
 export type Step =
   | { how: 'progress'; done: number; total: number }
+  | { how: 'cost'; cost: number }
   | { how: 'log'; text: string }
   | { how: 'checkpoint'; value: string }
   | { how: 'return'; result: string }
   | { how: 'throw' | 'panic' | 'permanent'; message: string; wrap?: Wrap }
-  | { how: 'retry'; ms: number; pause_key: boolean; wrap?: Wrap }
-  | { how: 'snooze'; ms: number; wrap?: Wrap }
+  | { how: 'retry'; ms: number; pause_key: boolean; pause_limit?: boolean; wrap?: Wrap }
+  | { how: 'snooze'; ms: number; pause_limit?: boolean; wrap?: Wrap }
   | { how: 'exit' };
 
 export type Command =
@@ -44,6 +53,7 @@ export type Answer =
 export type Event =
   | Answer
   | { is: 'ready' }
+  | { is: 'ran'; name: string }
   | { is: 'stopped' }
   | {
       is: 'job';

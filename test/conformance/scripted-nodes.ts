@@ -72,6 +72,7 @@ const LIMITS = {
   functionsMax: 10_000,
   frameBytesMax: 4 << 20,
   blobBytesMax: 64 << 20,
+  journalBytesMax: 256 << 10,
 };
 
 /** Announced interval of the reports of fitness. They are sent more often, so that a busy machine does not make them late. */

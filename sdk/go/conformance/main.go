@@ -37,6 +37,9 @@ type command struct {
 	Message     string
 	Ms          int
 	PauseKey    bool `json:"pause_key"`
+	PauseLimit  bool `json:"pause_limit"`
+	Cost        int
+	ID, Name    string
 }
 
 type event map[string]any
@@ -134,6 +137,9 @@ func call(client *gearmesh.Client, c command) (field string, value any, err erro
 	case "run":
 		result, err := function.Run(ctx, client, c.Payload)
 		return "result", result, err
+	case "signal":
+		_, err := client.Signal(ctx, c.ID, c.Name, c.Text)
+		return "id", c.ID, err
 	case "call":
 		output, err := greet.Run(ctx, client, c.Input)
 		return "output", output, err
@@ -141,6 +147,9 @@ func call(client *gearmesh.Client, c command) (field string, value any, err erro
 	options := []gearmesh.Option{gearmesh.Key(c.Key)}
 	if c.AtMostOnce {
 		options = append(options, gearmesh.AtMostOnce())
+	}
+	if c.Cost != 0 {
+		options = append(options, gearmesh.Cost(c.Cost))
 	}
 	if c.Debounce != "" {
 		options = append(options, gearmesh.Debounce(c.Debounce, time.Second, 0))
@@ -153,6 +162,10 @@ func call(client *gearmesh.Client, c command) (field string, value any, err erro
 }
 
 func offer(worker *gearmesh.Worker, name string) {
+	if name == "durable" {
+		gearmesh.Function[[]planned, []any](name).Handle(worker, follow, gearmesh.HandleDurable())
+		return
+	}
 	if name != greet.Name() {
 		gearmesh.Function[[]byte, []byte](name).Handle(worker, obey)
 		return
@@ -201,6 +214,8 @@ func obey(ctx context.Context, job *gearmesh.Job[[]byte]) ([]byte, error) {
 			switch c.How {
 			case "progress":
 				job.Progress(c.Done, c.Total, "")
+			case "cost":
+				job.SetCost(c.Cost)
 			case "log":
 				job.Logf("%s", c.Text)
 			case "checkpoint":
@@ -215,9 +230,9 @@ func obey(ctx context.Context, job *gearmesh.Job[[]byte]) ([]byte, error) {
 			case "permanent":
 				return nil, c.wrapped(gearmesh.Permanent(errors.New(c.Message)))
 			case "retry":
-				return nil, c.wrapped(&gearmesh.Failure{Err: errors.New("later"), RetryAfter: delay, PauseKey: c.PauseKey})
+				return nil, c.wrapped(&gearmesh.Failure{Err: errors.New("later"), RetryAfter: delay, PauseKey: c.PauseKey, PauseLimit: c.PauseLimit})
 			case "snooze":
-				return nil, c.wrapped(gearmesh.Snooze(delay))
+				return nil, c.wrapped(&gearmesh.SnoozeError{Delay: delay, PauseLimit: c.PauseLimit})
 			case "exit":
 				runtime.Goexit()
 			}
@@ -248,4 +263,39 @@ func why(cause error) string {
 		return "cancelled"
 	}
 	return cause.Error()
+}
+
+type planned struct {
+	Kind, Name string
+	Ms         int
+	Inputs     []int
+}
+
+// follow is the durable handler.
+func follow(ctx context.Context, job *gearmesh.Job[[]planned]) ([]any, error) {
+	values := make([]any, len(job.Input))
+	for i, step := range job.Input {
+		var err error
+		switch duration := time.Duration(step.Ms) * time.Millisecond; step.Kind {
+		case "sleep":
+			err = gearmesh.Sleep(ctx, step.Name, duration)
+		case "wait":
+			_, err = gearmesh.WaitSignal(ctx, step.Name, duration, &values[i])
+		case "map":
+			values[i], err = gearmesh.Function[int, int]("child").Map(ctx, step.Name, step.Inputs)
+		default:
+			values[i], err = gearmesh.RunStep(ctx, step.Name, func(_ context.Context, id string) (string, error) {
+				if emit(event{"is": "ran", "name": step.Name}); step.Kind == "fail" {
+					return "", &gearmesh.Failure{Code: "REFUSED", Permanent: true}
+				}
+				return id, nil
+			})
+		}
+		if failed, ok := errors.AsType[*gearmesh.StepError](err); ok {
+			values[i] = failed.Code
+		} else if err != nil {
+			return nil, err
+		}
+	}
+	return values, nil
 }

@@ -63,15 +63,21 @@ type Report[Out any] struct {
 	// Permanent is true for a failure that prevents further attempts.
 	Permanent bool
 	// Delay is that of a snooze, or of gearmesh.RetryAfter.
-	Delay    time.Duration
-	PauseKey bool
+	Delay                time.Duration
+	PauseKey, PauseLimit bool
+	// Cost is nil unless the handler has called SetCost.
+	Cost *int
 	// Progress is the last one.
 	Progress gearmesh.Progress
 	Log      string
 	Data     [][]byte
+	// [RunSteps] sets Steps to the names of the recorded steps, and Elapsed to the time that the job has waited, without backoffs.
+	Steps   []string
+	Elapsed time.Duration
 
 	t          testing.TB
 	checkpoint *pb.Checkpoint
+	outcome    *pb.JobOutcome
 }
 
 // Checkpoint decodes the last checkpoint that the handler has saved into the value to which target points. It returns false if
@@ -92,11 +98,21 @@ func RunHandler[In, Out any](
 	attempt Attempt[In],
 ) *Report[Out] {
 	t.Helper()
-	recorder, report := NewRecorder(t), &Report[Out]{t: t}
+	recorder, assignment := prepare(t, function, attempt)
+	return run[Out](t, recorder, assignment, attempt, func(worker *gearmesh.Worker) { function.Handle(worker, handler) })
+}
+
+func prepare[In, Out any](t testing.TB, function *gearmesh.Definition[In, Out], attempt Attempt[In]) (*Recorder, *pb.Assignment) {
+	t.Helper()
+	recorder := NewRecorder(t)
 	_, err := function.Submit(t.Context(), recorder.Client, attempt.Input, attempt.Options...)
 	check(t, "job", err)
-	assignment := attempt.assignment(t, &recorder.cluster)
+	return recorder, attempt.assignment(t, &recorder.cluster)
+}
 
+func run[Out, In any](t testing.TB, recorder *Recorder, assignment *pb.Assignment, attempt Attempt[In], handle func(*gearmesh.Worker)) *Report[Out] {
+	t.Helper()
+	report := &Report[Out]{t: t}
 	keepError := func(next gearmesh.HandlerFunc) gearmesh.HandlerFunc {
 		return func(ctx context.Context, job *gearmesh.Assignment) error {
 			report.Err = next(ctx, job)
@@ -107,7 +123,7 @@ func RunHandler[In, Out any](
 		Logger:     slog.New(slog.NewTextHandler(t.Output(), nil)),
 		Middleware: append([]gearmesh.HandlerMiddleware{keepError}, attempt.Middleware...),
 	})
-	function.Handle(worker, handler)
+	handle(worker)
 	for _, frame := range standin.Attempt(cmp.Or(attempt.Context, t.Context()), worker, assignment) {
 		report.add(frame)
 	}
@@ -185,6 +201,10 @@ func (r *Report[Out]) add(frame *pb.WorkFrame) {
 	}
 	for _, m := range frame.Outcomes {
 		r.Outcome, r.Code, r.Delay, r.PauseKey = outcomes[m.Kind], m.Error.GetCode(), m.RetryAfter.AsDuration(), m.PauseKey != nil
+		r.outcome, r.PauseLimit = m, m.PauseLimit != nil
+		if m.Cost != nil {
+			r.Cost = new(int(*m.Cost))
+		}
 		switch r.Outcome {
 		case Succeeded:
 			check(r.t, "result", standin.Decode(m.Result, m.ResultContentType, &r.Result))

@@ -1,4 +1,4 @@
-// Package gearmeshtest has three tools for the tests of applications: [RunHandler] calls a handler without a cluster,
+// Package gearmeshtest has tools for the tests of applications: [RunHandler] and [RunSteps] call a handler without a cluster,
 // a [Recorder] shows which jobs the code under test submits, and [StartNode] starts a real node.
 package gearmeshtest
 
@@ -16,8 +16,8 @@ import (
 
 // Recorder records submissions instead of sending them. It runs no jobs, and applies no unique keys or limits.
 type Recorder struct {
-	// Client is passed to the code under test. It can submit and cancel jobs, change groups and apply schedules. Calls that read
-	// a job or wait for it fail.
+	// Client is passed to the code under test. It can submit, signal and cancel jobs, and change groups, schedules and limits.
+	// Calls that read a job or wait for it fail.
 	Client *gearmesh.Client
 
 	t       testing.TB
@@ -76,6 +76,16 @@ func (r *Recorder) Cancelled() []string {
 	return slices.Clone(r.cluster.cancelled)
 }
 
+// SentSignal is a recorded signal. It has either a JobID, or a Function and a UniqueKey. Value is JSON, or empty.
+type SentSignal struct{ JobID, Function, UniqueKey, Name, Value string }
+
+// Signals returns the signals that the client has sent.
+func (r *Recorder) Signals() []SentSignal {
+	r.cluster.mu.Lock()
+	defer r.cluster.mu.Unlock()
+	return slices.Clone(r.cluster.signals)
+}
+
 // cluster answers the calls of a recorder, and those of the attempt of RunHandler.
 type cluster struct {
 	mu          sync.Mutex
@@ -83,6 +93,8 @@ type cluster struct {
 	cancelled   []string
 	checkpoint  *pb.Checkpoint
 	inputs      []*pb.Input
+	journal     journal
+	signals     []SentSignal
 }
 
 func (c *cluster) Submit(submission any, id string) {
@@ -114,7 +126,18 @@ func (c *cluster) Call(request, response proto.Message) bool {
 	case *pb.SaveCheckpointRequest:
 		c.checkpoint = proto.CloneOf(request.Checkpoint)
 	case *pb.ListInputsRequest:
-		proto.Merge(response, &pb.ListInputsResponse{Inputs: c.inputs})
+		inputs := c.inputs
+		if request.Step != nil {
+			inputs = c.journal.members[*request.Step]
+		}
+		proto.Merge(response, &pb.ListInputsResponse{Inputs: inputs})
+	case *pb.RecordStepsRequest:
+		for _, record := range request.Steps {
+			proto.Merge(response, &pb.RecordStepsResponse{Results: []*pb.StepResult{c.journal.record(record)}})
+		}
+	case *pb.SignalJobRequest:
+		c.signals = append(c.signals, SentSignal{request.JobId, request.Function, request.UniqueKey, request.Name, string(request.Value)})
+	case *pb.SetSharedLimitRequest:
 	default:
 		return false
 	}

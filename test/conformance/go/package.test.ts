@@ -80,7 +80,7 @@ describe.skipIf(!REQUIRED && !hasGo()).concurrent('the Go SDK', () => {
     }
 
     // One test binary runs the further examples and the tests of the page.
-    const tests = blocks.filter((block) => block.startsWith('func '));
+    const tests = blocks.filter((block) => /^(func|var) /.test(block));
     const steps = blocks.filter((block) => !tests.includes(block)).map((block) => `{\n${block}\n}`);
     const more = `func more(ctx context.Context, client *gearmesh.Client, worker *gearmesh.Worker) {\n${steps.join('\n')}\n}`;
     writeFileSync(join(project, 'main.go'), main.replace('\t}()', '\t\tmore(ctx, client, worker)\n$&'));
@@ -95,6 +95,6 @@ describe.skipIf(!REQUIRED && !hasGo()).concurrent('the Go SDK', () => {
     const expected = printedBy(main + more);
     expect(expected.length).toBeGreaterThanOrEqual(steps.length);
     expect(lines.filter((line) => expected.includes(line))).toEqual(expected);
-    expect(lines.filter((line) => line.startsWith('--- PASS'))).toHaveLength(4);
+    expect(lines.filter((line) => line.startsWith('--- PASS'))).toHaveLength(5);
   });
 });

@@ -142,6 +142,30 @@ export const HANDLERS: Record<string, Scenario> = {
     });
   },
 
+  async cost(scene) {
+    const w = await Working.start(scene);
+    await w.adapter.submit({ cost: 1_200 });
+    const jobs = await scene.jobs();
+    const token = await w.job();
+    w.adapter.step(token, { how: 'cost', cost: 0 });
+    w.adapter.finish(token);
+    const outcomes = [
+      await w.stream.outcome(token),
+      await outcomeOf(w, { how: 'snooze', ms: DELAY_MS, pause_limit: true }),
+      await outcomeOf(w, { how: 'retry', ms: DELAY_MS, pause_key: false, pause_limit: true }),
+      await outcomeOf(w, { how: 'snooze', ms: DELAY_MS }),
+    ];
+    await scene.rule(() => {
+      expect(jobs).toMatchObject([{ metadata: { 'gearmesh-cost': '1200' } }]);
+      expect(outcomes).toMatchObject([
+        { kind: COMPLETE, cost: 0 },
+        { kind: SNOOZE, cost: undefined, pauseLimit: DELAY },
+        { kind: FAIL, pauseLimit: DELAY },
+        { kind: SNOOZE, pauseLimit: undefined },
+      ]);
+    });
+  },
+
   async delays(scene) {
     const w = await Working.start(scene);
     const retry = { kind: FAIL, retryable: true, retryAfter: DELAY };

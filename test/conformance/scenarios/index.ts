@@ -7,6 +7,7 @@ import { HANDLERS } from './handlers.js';
 import { OUTCOMES } from './outcomes.js';
 import { PAYLOADS } from './payloads.js';
 import { SESSION } from './session.js';
+import { STEPS } from './steps.js';
 
 /** The scenarios by the names of their rules. Those that wait longest begin first. */
 export const SCENARIOS: Readonly<Record<string, Scenario>> = {
@@ -16,6 +17,7 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
   ...OUTCOMES,
   ...CONNECTING,
   ...HANDLERS,
+  ...STEPS,
   ...CLIENT,
   ...PAYLOADS,
 };

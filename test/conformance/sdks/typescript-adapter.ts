@@ -4,8 +4,15 @@ import { readFileSync } from 'node:fs';
 import { createInterface } from 'node:readline';
 import * as v from 'valibot';
 import { Client, defineJob, type GearmeshError, JobEndedError } from '../../../src/client/index.js';
-import { type Handler, NonRetryableError, Snooze, Worker } from '../../../src/worker/index.js';
-import type { Command, Event, Request, Step, Wrap } from '../protocol.js';
+import {
+  type Handler,
+  NonRetryableError,
+  Snooze,
+  type StepError,
+  type Steps,
+  Worker,
+} from '../../../src/worker/index.js';
+import type { Command, Event, Planned, Request, Step, Wrap } from '../protocol.js';
 
 const greet = defineJob('greet', { input: v.object({ name: v.string(), numbers: v.array(v.number()) }) });
 
@@ -44,6 +51,9 @@ const handler: Handler = async (job, ctx) => {
       case 'progress':
         ctx.progress(step.done, step.total);
         break;
+      case 'cost':
+        ctx.cost = step.cost;
+        break;
       case 'log':
         ctx.log(step.text);
         break;
@@ -57,9 +67,12 @@ const handler: Handler = async (job, ctx) => {
       case 'permanent':
         throw wrapped(new NonRetryableError(step.message), step.wrap);
       case 'retry':
-        throw wrapped(ctx.later({ afterMs: step.ms, pauseKey: step.pause_key }), step.wrap);
+        throw wrapped(
+          ctx.later({ afterMs: step.ms, pauseKey: step.pause_key, pauseLimit: step.pause_limit }),
+          step.wrap,
+        );
       case 'snooze':
-        throw wrapped(new Snooze(step.ms), step.wrap);
+        throw wrapped(new Snooze(step.ms, { pauseLimit: step.pause_limit }), step.wrap);
       case 'exit':
         return Promise.reject();
       default:
@@ -74,8 +87,27 @@ function wrapped(cause: Error, wrap?: Wrap): Error {
   return wrap === 'cause' ? new Error('wrapper', { cause }) : new AggregateError([cause]);
 }
 
+async function take(step: Steps, planned: Planned): Promise<unknown> {
+  const { kind, name } = planned;
+  if (kind === 'sleep') return step.sleep(name, planned.ms);
+  if (kind === 'wait') return (await step.wait(name, { timeoutMs: planned.ms })).value;
+  if (kind === 'map') return step.map(name, defineJob<number, number>('child'), planned.inputs);
+  return step.run(name, ({ id }) => {
+    print({ is: 'ran', name });
+    if (kind === 'fail') throw new NonRetryableError('refused', { code: 'REFUSED' });
+    return id;
+  });
+}
+
 function offer(name: string): void {
-  if (name !== greet.name) worker.handle(name, handler);
+  if (name === 'durable')
+    worker.durable(defineJob<Planned[], unknown[]>(name), async ({ input }, step) => {
+      const values: unknown[] = [];
+      for (const planned of input)
+        values.push((await take(step, planned).catch(({ code }: StepError) => code)) ?? null);
+      return values;
+    });
+  else if (name !== greet.name) worker.handle(name, handler);
   else
     worker.handle(greet, ({ input: { name, numbers } }) => ({
       text: `Hello ${name}`,
@@ -88,13 +120,22 @@ async function answer(request: Request): Promise<object> {
   client ??= new Client({ timeoutMs });
   const signal = timeoutMs === undefined ? undefined : AbortSignal.timeout(timeoutMs);
   if (request.do === 'call') return { output: await client.run(greet, request.input, { signal }).result };
+  if (request.do === 'signal')
+    return { id: (await client.signal(request.id, request.name, request.text)).jobId };
   const payload = bytes(request.payload);
   if (request.do === 'run')
     return { result: base64(await (await client.run(request.function, payload).result).bytes()) };
   const debounce = request.debounce === undefined ? undefined : { key: request.debounce, ms: 1_000 };
   const retry = request.at_most_once && { atMostOnce: true };
   return {
-    id: (await client.submit(request.function, payload, { key: request.key, debounce, retry })).jobId,
+    id: (
+      await client.submit(request.function, payload, {
+        key: request.key,
+        cost: request.cost,
+        debounce,
+        retry,
+      })
+    ).jobId,
   };
 }
 

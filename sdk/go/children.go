@@ -1,0 +1,126 @@
+package gearmesh
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"strconv"
+
+	"gearmesh.invalid/sdk/go/internal/pb"
+)
+
+// Call is a step of a durable handler: it submits a child job, and waits for its result without holding a worker. The error is a
+// [*StepError] if the child does not succeed. A child cannot have an id, a unique key, a group or conditions.
+func (d *Definition[In, Out]) Call(ctx context.Context, name string, input In, options ...Option) (Out, error) {
+	results, err := d.Map(ctx, name, []In{input}, options...)
+	if err != nil {
+		return *new(Out), err
+	}
+	return results[0], nil
+}
+
+// Map is like [Definition.Call], with one child for each input. It waits for the end of all, and keeps the order of the inputs.
+func (d *Definition[In, Out]) Map(ctx context.Context, name string, inputs []In, options ...Option) ([]Out, error) {
+	results := make([]Out, len(inputs))
+	err := takeStep(ctx, pb.EntryKind_ENTRY_KIND_CALL, name, func(s *step) error {
+		s.record.Value = []byte(strconv.Itoa(len(inputs)))
+		if s.entry != nil && string(s.entry.Value) != string(s.record.Value) {
+			return changedStep("it began with %s inputs, and now has %d", s.entry.Value, len(inputs))
+		}
+		if s.entry == nil || s.entry.State == pb.EntryState_ENTRY_STATE_OPEN {
+			jobs := make([]*Submission, len(inputs))
+			for i, input := range inputs {
+				jobs[i] = d.Submission(input, options...)
+			}
+			if err := s.submitChildren(ctx, jobs); err != nil {
+				return err
+			}
+		}
+		children, err := s.succeededChildren(len(inputs))
+		for i, child := range children {
+			content, err := child.content(s.leased)
+			if err != nil {
+				return err
+			}
+			if err := decodeValid(content, &results[i]); err != nil {
+				return invalidStep("result of job %s: %w", child.ID, err)
+			}
+		}
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	return results, nil
+}
+
+// childID follows StepRecord in worker.proto. Every SDK and every release must compute the same.
+func (s *step) childID(index int) string {
+	sum := sha256.Sum256(fmt.Appendf(nil, "%s/%d", s.entry.GroupId, index))
+	ms := uint64(s.entry.StartedAt.AsTime().UnixMilli())
+	return ulid(ms<<16|uint64(binary.BigEndian.Uint16(sum[6:])), binary.BigEndian.Uint64(sum[8:]))
+}
+
+// submitChildren records the step only if all jobs are valid. Middleware gets the values of ctx.
+func (s *step) submitChildren(ctx context.Context, jobs []*Submission) error {
+	for i, job := range jobs {
+		if _, err := job.spec(); err != nil {
+			return invalidStep("index %d: %s", i, err.Message)
+		}
+		if job.ID+job.Unique.Key+job.GroupID != "" || len(job.After) > 0 {
+			return invalidStep("a child cannot have an id, a unique key, a group or conditions")
+		}
+	}
+	if err := s.store(); err != nil || s.entry.State != pb.EntryState_ENTRY_STATE_OPEN {
+		return err
+	}
+	for i, job := range jobs {
+		job.ID, job.GroupID, job.Traceparent = s.childID(i), s.entry.GroupId, cmp.Or(job.Traceparent, s.job.wire.Traceparent)
+		job.SetMetadata("index", strconv.Itoa(i))
+	}
+	ctx, cancel := s.job.whileLeased(context.WithoutCancel(ctx))
+	defer cancel()
+	client := s.job.worker.client
+	results, err := client.submit(ctx, jobs, false)
+	for _, result := range results {
+		// The child of an earlier attempt stays, even if a deploy has changed its input.
+		if result.Err != nil && !errors.Is(result.Err, ErrIDReused) {
+			return stepRejection(result.Err)
+		}
+	}
+	if err == nil || errors.Is(err, ErrIDReused) {
+		_, err = client.CloseGroup(ctx, s.entry.GroupId)
+	}
+	return stepRejection(err)
+}
+
+// succeededChildren returns all children in their order, or an error.
+func (s *step) succeededChildren(count int) ([]*Predecessor, error) {
+	if s.entry.State != pb.EntryState_ENTRY_STATE_ENDED {
+		return nil, errWaiting
+	}
+	byID := map[string]*Predecessor{}
+	for member, err := range s.job.inputs(s.leased, &s.record.Name) {
+		if err != nil {
+			return nil, stepRejection(err)
+		}
+		// A child runs again, or the node lags behind.
+		if member.State == Scheduled || member.State == Queued || member.State == Running {
+			return nil, errWaiting
+		}
+		byID[member.ID] = member
+	}
+	children := make([]*Predecessor, count)
+	for i := range children {
+		child := cmp.Or(byID[s.childID(i)], new(Predecessor))
+		if children[i] = child; child.State != Succeeded {
+			cause := cmp.Or(child.Err, &JobError{Code: "NOT_FOUND", Message: "it was deleted, or its group ended before its submission"})
+			message := fmt.Sprintf("job %s (index %d) has no result: %s", s.childID(i), i, cause.Message)
+			return nil, s.failed(&pb.JobError{Code: cause.Code, Message: message})
+		}
+	}
+	return children, nil
+}

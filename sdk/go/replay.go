@@ -1,0 +1,312 @@
+package gearmesh
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+	"time"
+	"unicode"
+	"unicode/utf8"
+
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	"gearmesh.invalid/sdk/go/internal/pb"
+)
+
+const (
+	journalBytesMax = 256 << 10
+	nameRule        = "of 1 to 200 bytes without control characters"
+)
+
+var errWaiting = errors.New("gearmesh: the job waits for a step")
+
+// suspension ends an attempt whose steps wait. Middleware sees a snooze.
+type suspension struct{ steps []string }
+
+func (s *suspension) Error() string { return fmt.Sprintf("gearmesh: the job waits for %q", s.steps) }
+func (s *suspension) Unwrap() error { return new(SnoozeError) }
+
+// scopeKey leads from a context to its *branch, or to the *step whose action runs.
+type scopeKey struct{}
+
+// replay is one attempt of a durable handler.
+type replay struct {
+	job *Assignment
+	// leased ends only with the lease, so that finished work is still recorded after a cancellation.
+	leased          context.Context
+	stored, signals map[string]*pb.JournalEntry
+	running         sync.WaitGroup
+	// storing keeps steps from starting while earlier failures are being recorded.
+	storing sync.Mutex
+
+	// mu also guards the branches.
+	mu sync.Mutex
+	// active has the name of each step that has begun, with true until it has returned.
+	active map[string]bool
+	// end replaces the result of the handler. Once it is set, no step begins.
+	end error
+}
+
+// branch is the handler, or one function of Parallel.
+type branch struct {
+	*replay
+	parent    *branch
+	hasJoined bool
+	waiting   []string
+	// failures are recorded only if the branch continues, so that a retry by hand repeats a step whose error has failed the job.
+	failures []*pb.StepRecord
+}
+
+type step struct {
+	*branch
+	record *pb.StepRecord
+	// entry is nil until the step is recorded.
+	entry *pb.JournalEntry
+	// isNesting is true if a step inside the action was refused, so that its result is incomplete.
+	isNesting bool
+}
+
+func stepsUnsupported() *Error {
+	return newError(ErrWrongState, "durable steps need feature level 6: upgrade the cluster, and start the worker again")
+}
+
+func durable(next HandlerFunc) HandlerFunc {
+	return func(ctx context.Context, a *Assignment) error {
+		a.worker.mu.Lock()
+		welcome := a.worker.session.welcome
+		a.worker.mu.Unlock()
+		if welcome != nil && welcome.Limits.GetJournalBytesMax() == 0 {
+			return stepsUnsupported()
+		}
+		leased, cancel := a.whileLeased(context.WithoutCancel(ctx))
+		defer cancel()
+		r := &replay{job: a, leased: leased, active: map[string]bool{}}
+		r.stored, r.signals = map[string]*pb.JournalEntry{}, map[string]*pb.JournalEntry{}
+		for _, entry := range a.wire.Journal.GetEntries() {
+			if entry.Kind == pb.EntryKind_ENTRY_KIND_SIGNAL {
+				r.signals[entry.Name] = entry
+			} else {
+				r.stored[entry.Name] = entry
+			}
+		}
+		root := &branch{replay: r}
+		return root.finish(next(context.WithValue(ctx, scopeKey{}, root), a))
+	}
+}
+
+// finish returns the end of the attempt, given the error of the handler.
+func (b *branch) finish(err error) error {
+	b.mu.Lock()
+	b.hasJoined = true
+	for name, isActive := range b.active {
+		if isActive && err == nil && b.refusal() == nil {
+			b.end = inStep(name, invalidStep("the handler has returned before its end: use Parallel"))
+		}
+	}
+	isIgnored := b.waiting != nil
+	b.mu.Unlock()
+	b.running.Wait()
+	if end := b.stop(nil); end != nil || err != nil && !isIgnored {
+		return cmp.Or(end, err)
+	}
+	if err := b.storeFailures(); err != nil || b.waiting == nil {
+		return err
+	}
+	return &suspension{b.waiting}
+}
+
+// stop sets the end of the attempt, unless it has one. It returns that end.
+func (r *replay) stop(err error) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.end = cmp.Or(r.end, err)
+	return r.end
+}
+
+// guard ends the attempt if the function panics or calls runtime.Goexit.
+func (r *replay) guard(function func()) {
+	returned := false
+	defer func() {
+		if !returned {
+			r.stop(panicFailure(recover()))
+		}
+	}()
+	function()
+	returned = true
+}
+
+// refusal returns the reason why the branch cannot continue, or nil. It needs the mutex.
+func (b *branch) refusal() error {
+	for outer := b; outer != nil && b.end == nil; outer = outer.parent {
+		if outer.waiting != nil {
+			return errWaiting
+		}
+	}
+	return b.end
+}
+
+func branchOf(ctx context.Context, name string) (*branch, error) {
+	switch scope := ctx.Value(scopeKey{}).(type) {
+	case *branch:
+		return scope, nil
+	case *step:
+		err := scope.stop(inStep(name, invalidStep("it is inside the step %q: call it from the handler", scope.record.Name)))
+		scope.mu.Lock()
+		defer scope.mu.Unlock()
+		scope.isNesting = true
+		return nil, err
+	}
+	return nil, inStep(name, invalidStep("expected the context of a handler with the option HandleDurable"))
+}
+
+// takeStep calls act unless the step is refused or has a recorded failure. act returns errWaiting, a *StepError for the handler, or
+// an error that ends the attempt.
+func takeStep(ctx context.Context, kind pb.EntryKind, name string, act func(*step) error) error {
+	b, err := branchOf(ctx, name)
+	if err != nil {
+		return err
+	}
+	s := &step{branch: b, record: &pb.StepRecord{Kind: kind, Name: name}, entry: b.stored[name]}
+	if err := s.begin(); err != nil {
+		return err
+	}
+	defer b.running.Done()
+	hasFailed := s.entry.GetErrorCode() != ""
+	if hasFailed {
+		err = &StepError{Step: name, Code: s.entry.ErrorCode, Message: s.entry.ErrorMessage}
+	} else if b.storeFailures() == nil {
+		b.guard(func() { err = act(s) })
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.active[name] = false
+	switch failure, isFinal := err.(*StepError); {
+	case err == errWaiting:
+		if s.entry != nil {
+			b.waiting = append(b.waiting, name)
+		}
+	case isFinal:
+		if !hasFailed && b.refusal() == nil {
+			record := &pb.StepRecord{Kind: kind, Name: name, Duration: s.record.Duration, ErrorCode: failure.Code, ErrorMessage: failure.Message}
+			b.failures = append(b.failures, record)
+		}
+	case err != nil:
+		b.end = cmp.Or(b.end, inStep(name, err))
+	}
+	return cmp.Or(b.refusal(), err)
+}
+
+func (s *step) begin() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if err := s.refusal(); err != nil {
+		return err
+	}
+	name, err := s.record.Name, context.Cause(s.job.watched.Context)
+	switch _, isRepeated := s.active[name]; {
+	case isBadName(name):
+		err = invalidStep("expected a name %s", nameRule)
+	case isRepeated:
+		err = invalidStep("the name occurs twice: in a loop, put the index into the name")
+	case s.entry != nil && s.entry.Kind != s.record.Kind:
+		err = changedStep("it is stored as a %s: give it a new name", strings.ToLower(strings.TrimPrefix(s.entry.Kind.String(), "ENTRY_KIND_")))
+	}
+	for b := s.branch; b != nil; b = b.parent {
+		if b.hasJoined {
+			return inStep(name, invalidStep("the function to which its context belongs has returned"))
+		}
+	}
+	if err != nil {
+		s.end = inStep(name, err)
+		return s.end
+	}
+	s.active[name] = true
+	s.running.Add(1)
+	return nil
+}
+
+// storeFailures records the failures after which the branch continues. It returns the end of the attempt, if there is one.
+func (b *branch) storeFailures() error {
+	b.storing.Lock()
+	defer b.storing.Unlock()
+	var failures []*pb.StepRecord
+	b.mu.Lock()
+	for outer := b; outer != nil; outer = outer.parent {
+		failures, outer.failures = append(failures, outer.failures...), nil
+	}
+	b.mu.Unlock()
+	for _, failure := range failures {
+		if _, err := b.job.recordStep(b.leased, failure); err != nil {
+			return b.stop(inStep(failure.Name, err))
+		}
+	}
+	return b.stop(nil)
+}
+
+// judge returns nil if the result of an action may be recorded, given its context and its error.
+func (s *step) judge(ctx *watchedContext, err error) error {
+	// An action that could have noticed the end of its context may have given up without an error.
+	if ended := context.Cause(s.job.watched.Context); ended != nil && (err != nil || s.job.watched.observed.Load()) {
+		return cmp.Or(err, ended)
+	}
+	s.mu.Lock()
+	refusal, isNesting := s.refusal(), s.isNesting
+	s.mu.Unlock()
+	// An errgroup ends the context when another step waits.
+	if isNesting || refusal != nil && ctx.observed.Load() && ctx.Err() != nil {
+		return refusal
+	}
+	if err == nil {
+		return nil
+	}
+	outcome := outcomeOf(err, nil, false)
+	if outcome.Error == nil || outcome.Retryable && !s.job.isLastAttempt() {
+		return err
+	}
+	return s.failed(outcome.Error)
+}
+
+func (s *step) failed(cause *pb.JobError) error {
+	code := cause.Code
+	if isBadName(code) {
+		code = codeError
+	}
+	return &StepError{s.record.Name, code, fitText(cause.Message, 1<<10), cause.Stack}
+}
+
+// store records the step, unless an earlier attempt has done so.
+func (s *step) store() (err error) {
+	if s.entry == nil {
+		s.entry, err = s.job.recordStep(s.leased, s.record)
+	}
+	return err
+}
+
+// wait treats a time in the past as now.
+func (s *step) wait(duration time.Duration) error {
+	if duration > delayMax && s.entry == nil {
+		return invalidStep("expected up to 365 days, not %v", duration)
+	}
+	s.record.Duration = durationpb.New(max(duration, 0))
+	if err := s.store(); err != nil || s.entry.State == pb.EntryState_ENTRY_STATE_ENDED {
+		return err
+	}
+	return errWaiting
+}
+
+func isBadName(name string) bool {
+	return name == "" || len(name) > 200 || !utf8.ValidString(name) || strings.ContainsFunc(name, unicode.IsControl)
+}
+
+func inStep(name string, err error) error { return fmt.Errorf("step %.400q: %w", name, err) }
+
+func invalidStep(format string, args ...any) error {
+	return &Failure{Code: "INVALID_STEP", Permanent: true, Err: fmt.Errorf(format, args...), stack: callers()}
+}
+
+func changedStep(format string, args ...any) error {
+	return &Failure{Code: "STEP_CHANGED", Err: invalidStep(format, args...)}
+}

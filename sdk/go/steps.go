@@ -1,0 +1,175 @@
+package gearmesh
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"reflect"
+	"slices"
+	"sync"
+	"time"
+
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	"gearmesh.invalid/sdk/go/internal/pb"
+)
+
+// HandleDurable makes a handler durable: it can pass its context to [RunStep], [Sleep], [WaitSignal], [Definition.Call],
+// [Definition.Map] and [Parallel]. It needs feature level 6.
+//
+// After a wait or a failure, the handler starts again, and each recorded step returns its stored value. I/O, time and randomness
+// therefore belong inside steps. Each step needs a name of its own, of up to 200 bytes.
+//
+// The handler can continue after a [*StepError]. Any other error of a step means that the job waits, or that the attempt has
+// failed. Return it: further steps are refused, and the result of the handler is ignored.
+func HandleDurable() HandleOption { return func(h *handler) { h.offer.Steps = new(true) } }
+
+// StepError means that a step has failed for good. If the handler continues, every later attempt gets the same error. If it returns
+// the error, the job fails, and a retry by hand repeats the step.
+type StepError struct {
+	Step, Code, Message string
+
+	stack string
+}
+
+func (e *StepError) Error() string { return fmt.Sprintf("step %q: %s", e.Step, e.Message) }
+
+// Unwrap returns a permanent [Failure]. The error of the action is not available, because a replay could not return it.
+func (e *StepError) Unwrap() error { return &Failure{Code: e.Code, Permanent: true, stack: e.stack} }
+
+// RunStep runs an action, records its result as JSON, and returns the decoded result. Until then the action can run again; id stays
+// the same, as an idempotency key.
+//
+// An error of the action ends the attempt as the error of a handler does. Each step gets all attempts of the job. After the last
+// one, or after a [Permanent] error, RunStep returns a [*StepError].
+func RunStep[T any](ctx context.Context, name string, action func(ctx context.Context, id string) (T, error)) (T, error) {
+	var out T
+	err := takeStep(ctx, pb.EntryKind_ENTRY_KIND_RUN, name, func(s *step) error {
+		if s.entry != nil {
+			return readValue(s.entry.Value, &out)
+		}
+		var result T
+		begin, inner := time.Now(), &watchedContext{Context: context.WithValue(ctx, scopeKey{}, s)}
+		err := recovering(func(ctx context.Context, job *Assignment) (err error) {
+			result, err = action(ctx, job.wire.JobId+"/"+name)
+			return err
+		})(inner, s.job)
+		s.record.Duration = durationpb.New(time.Since(begin))
+		if err := s.judge(inner, err); err != nil {
+			return err
+		}
+		if s.record.Value, err = marshal(result); err != nil {
+			return invalidStep("the result cannot be stored: %w", err)
+		}
+		if size := len(s.record.Value); size > journalBytesMax {
+			return invalidStep("the result has %d bytes, and all steps of a job may have %d: use Call", size, journalBytesMax)
+		}
+		if err := readValue(s.record.Value, &out); err != nil {
+			return err
+		}
+		return s.store()
+	})
+	if err != nil {
+		return *new(T), err
+	}
+	return out, nil
+}
+
+// Sleep is a step that waits for up to 365 days, counted from its first call. Meanwhile the job holds no worker.
+func Sleep(ctx context.Context, name string, duration time.Duration) error {
+	return takeStep(ctx, pb.EntryKind_ENTRY_KIND_SLEEP, name, func(s *step) error { return s.wait(duration) })
+}
+
+// WaitSignal is a step that waits for the earliest of the signals, by default for the one with the name of the step. A signal that
+// came before the wait counts. It returns the name of the signal, or "" after the timeout. Unless target is nil, it decodes the
+// value of the signal into the value to which target points.
+func WaitSignal(ctx context.Context, name string, timeout time.Duration, target any, signals ...string) (signal string, err error) {
+	err = takeStep(ctx, pb.EntryKind_ENTRY_KIND_WAIT, name, func(s *step) error {
+		if v := reflect.ValueOf(target); target != nil && (v.Kind() != reflect.Pointer || v.IsNil()) {
+			return invalidStep("target: expected nil or a pointer to a value, not %#v", target)
+		}
+		if len(signals) > 16 || slices.ContainsFunc(signals, isBadName) {
+			return invalidStep("signals: expected up to 16 names %s", nameRule)
+		}
+		s.record.Signals = slices.Clone(signals)
+		if err := s.wait(timeout); err != nil {
+			return err
+		}
+		if signal = s.entry.Signal; signal == "" || target == nil {
+			return nil
+		}
+		return readValue(cmp.Or(s.signals[signal], s.entry).Value, target)
+	})
+	return signal, err
+}
+
+// Parallel runs each function in a goroutine, and returns when all have returned. A wait stops only the steps of its own function,
+// whereas it would stop those of all plain goroutines. The job waits if one of the functions does, unless another one has failed:
+// Parallel then returns the error of the first such function.
+func Parallel(ctx context.Context, functions ...func(ctx context.Context) error) error {
+	parent, err := branchOf(ctx, "Parallel")
+	if err != nil {
+		return err
+	}
+	branches, errs := make([]*branch, len(functions)), make([]error, len(functions))
+	var running sync.WaitGroup
+	for i, function := range functions {
+		branches[i] = &branch{replay: parent.replay, parent: parent}
+		running.Go(func() {
+			parent.guard(func() { errs[i] = function(context.WithValue(ctx, scopeKey{}, branches[i])) })
+		})
+	}
+	running.Wait()
+	parent.mu.Lock()
+	defer parent.mu.Unlock()
+	var waiting []string
+	for i, b := range branches {
+		parent.failures, waiting = append(parent.failures, b.failures...), append(waiting, b.waiting...)
+		if b.hasJoined = true; b.waiting == nil {
+			err = cmp.Or(err, errs[i])
+		}
+	}
+	if err == nil {
+		parent.waiting = append(parent.waiting, waiting...)
+	}
+	return cmp.Or(parent.refusal(), err)
+}
+
+// Signal sends a signal with a JSON value, or with nil for none. A durable handler waits for it now or later. Signal returns the name
+// of the wait that it has ended, or "" if it is early or too late.
+//
+// A job takes each name once: another value gets [ErrIDReused]. After the end of the job, the error is [ErrWrongState] or [ErrNotFound].
+func (c *Client) Signal(ctx context.Context, jobID, name string, value any) (step string, err error) {
+	return c.signal(ctx, &pb.SignalJobRequest{JobId: jobID, Name: name}, value)
+}
+
+// Signal is like [Client.Signal], for the unfinished job of the function that has this [UniqueKey].
+func (d *Definition[In, Out]) Signal(ctx context.Context, client *Client, uniqueKey, name string, value any) (step string, err error) {
+	return client.signal(ctx, &pb.SignalJobRequest{Function: d.name, UniqueKey: uniqueKey, Name: name}, value)
+}
+
+func (c *Client) signal(ctx context.Context, request *pb.SignalJobRequest, value any) (string, error) {
+	err := errors.Join(checkText("jobID", request.JobId), checkText("uniqueKey", request.UniqueKey), checkText("name", request.Name))
+	if err == nil && value != nil {
+		request.Value, err = marshal(value)
+	}
+	if err != nil {
+		return "", newError(ErrInvalidField, "signal %q: %w", request.Name, err)
+	}
+	request.Namespace = c.pool.namespace
+	response := new(pb.SignalJobResponse)
+	err = plain(c.call(ctx, "JobService/SignalJob", request, response, needsLevel6))
+	return response.Step, err
+}
+
+// readValue leaves the target unchanged if there is no value.
+func readValue(data []byte, target any) error {
+	if len(data) == 0 {
+		return nil
+	}
+	if err := unmarshal(data, target); err != nil {
+		return invalidStep("the value cannot be read: %w", err)
+	}
+	return nil
+}
