@@ -105,8 +105,8 @@ func WaitSignal(ctx context.Context, name string, timeout time.Duration, target 
 }
 
 // Parallel runs each function in a goroutine, and returns when all have returned. A wait stops only the steps of its own function,
-// whereas it would stop those of all plain goroutines. The job waits if one of the functions does, unless another one has failed:
-// Parallel then returns the error of the first such function.
+// whereas it would stop those of all plain goroutines. The job waits as long as one of the functions does, so none continues after
+// an undo. A step whose error a function has returned can run again meanwhile. Parallel then returns the first error in their order.
 func Parallel(ctx context.Context, functions ...func(ctx context.Context) error) error {
 	parent, err := branchOf(ctx, "Parallel")
 	if err != nil {
@@ -123,17 +123,16 @@ func Parallel(ctx context.Context, functions ...func(ctx context.Context) error)
 	running.Wait()
 	parent.mu.Lock()
 	defer parent.mu.Unlock()
-	var waiting []string
+	for _, b := range branches {
+		b.hasJoined, parent.waiting = true, append(parent.waiting, b.waiting...)
+	}
 	for i, b := range branches {
-		parent.failures, waiting = append(parent.failures, b.failures...), append(waiting, b.waiting...)
-		if b.hasJoined = true; b.waiting == nil {
-			err = cmp.Or(err, errs[i])
+		// While the job waits, the handler has not got the error of a function, so that failure must not be recorded.
+		if parent.waiting == nil || errs[i] == nil {
+			parent.failures = append(parent.failures, b.failures...)
 		}
 	}
-	if err == nil {
-		parent.waiting = append(parent.waiting, waiting...)
-	}
-	return cmp.Or(parent.refusal(), err)
+	return cmp.Or(parent.refusal(), cmp.Or(errs...))
 }
 
 // Signal sends a signal with a JSON value, or with nil for none. A durable handler waits for it now or later. Signal returns the name

@@ -83,7 +83,7 @@ func TestStepsInParallel(t *testing.T) {
 	report = runSteps(t, func(ctx context.Context) error {
 		return gearmesh.Parallel(ctx, naps("a", day, day), func(ctx context.Context) error { return do(ctx, "b", soldOut) })
 	})
-	equal(t, []any{report.Code, report.Steps}, []any{"SOLD_OUT", []string{"a1"}})
+	equal(t, []any{report.Code, report.Steps}, []any{"SOLD_OUT", []string{"a1", "a2"}})
 }
 
 func TestStepsThatGiveUpAreNotRecorded(t *testing.T) {

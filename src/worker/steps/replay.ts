@@ -34,7 +34,11 @@ type Named = Pick<StepRecord, 'kind' | 'name'>;
 type Turn = { readonly value: unknown } | { readonly failure: StepError } | null;
 
 /** The step whose action is running. */
-const inside = new AsyncLocalStorage<{ readonly replay: Replay; readonly name: string }>();
+const inside = new AsyncLocalStorage<{
+  readonly replay: Replay;
+  readonly name: string;
+  mistake: StepError | null;
+}>();
 
 /** `await` calls `then` of a subclass, which shows whether the handler has seen a failure. */
 class StepPromise<T> extends Promise<T> {
@@ -107,10 +111,13 @@ class Replay implements Steps {
         name,
         duration: toDuration(Math.round(performance.now() - started)),
       });
+      const scope = { replay: this, name, mistake: null };
       let result: unknown;
       try {
-        result = await inside.run({ replay: this, name }, action, { id: `${this.#ctx.job.id}/${name}` });
+        result = await inside.run(scope, action, { id: `${this.#ctx.job.id}/${name}` });
         throwIfOutcome(result);
+        // Without its inner step, the result is incomplete.
+        if (scope.mistake !== null) throw scope.mistake;
         // The action may have given up, and a recorded step never runs again.
         if (this.#ctx.hasUsedSignal && this.#ctx.aborted !== null) throw this.#ctx.aborted;
       } catch (cause) {
@@ -207,7 +214,10 @@ class Replay implements Steps {
     else if (this.#ctx.aborted !== null) this.#stop({ error: this.#ctx.aborted });
     const promise: StepPromise<T> = new StepPromise<T>((resolve, reject) => {
       // The enclosing action must end, because the attempt waits for it.
-      if (outer?.replay === this) reject(mistake);
+      if (outer?.replay === this) {
+        outer.mistake = mistake;
+        reject(mistake);
+      }
       if (this.#end !== null) return;
       const stored = this.#stored.get(name);
       this.#called.add(name);

@@ -111,3 +111,8 @@ it('does not record a step that may have given up after an abort', async () => {
   );
   expect(report).toMatchObject({ outcome: 'failed', steps: [] });
 });
+
+it('does not record a step that has caught the refusal of a step inside it', async () => {
+  const report = await run((step) => step.run('outer', () => step.run('inner', () => 1).catch(() => 0)));
+  expect(report).toMatchObject({ error: { code: 'INVALID_STEP' }, steps: [] });
+});
