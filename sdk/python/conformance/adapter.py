@@ -119,9 +119,12 @@ def attempt(payload, ctx):
 
 
 def perform(step, ctx):
+    pauses = {name: step[name] for name in ("pause_key", "pause_limit") if name in step}
     match step["how"]:
         case "progress":
             ctx.progress(step["done"], step["total"])
+        case "cost":
+            ctx.cost = step["cost"]
         case "log":
             ctx.log(step["text"])
         case "checkpoint":
@@ -137,9 +140,9 @@ def perform(step, ctx):
         case "permanent":
             raise gearmesh.PermanentError(step["message"])
         case "retry":
-            raise gearmesh.RetryLater(step["ms"] / 1000, pause_key=step.get("pause_key", False))
+            raise gearmesh.RetryLater(step["ms"] / 1000, **pauses)
         case "snooze":
-            raise gearmesh.Snooze(step["ms"] / 1000)
+            raise gearmesh.Snooze(step["ms"] / 1000, **pauses)
 
 
 def in_thread(payload, ctx):
@@ -170,10 +173,48 @@ async def on_loop(payload, ctx):
             pass
 
 
+def act(kind, name, id):
+    emit("ran", name=name)
+    if kind == "fail":
+        raise gearmesh.PermanentError("refused", code="REFUSED")
+    return id
+
+
+def take(step, planned, run, sleep, wait, map):
+    kind, name = planned["kind"], planned["name"]
+    if kind == "map":
+        return map(name, app.declare("child", int, int), planned["inputs"])
+    if kind in ("sleep", "wait"):
+        return (sleep if kind == "sleep" else wait)(name, planned["ms"] / 1000)
+    return run(name, act, kind, name, step.id(name))
+
+
+def durable(plan, step: gearmesh.Steps):
+    values = []
+    for planned in plan:
+        try:
+            values.append(take(step, planned, step.run, step.sleep, step.wait, step.map))
+        except gearmesh.StepError as error:
+            values.append(error.code)
+    return [getattr(one, "value", one) for one in values]
+
+
+async def durable_on_loop(plan, step: gearmesh.Steps):
+    values = []
+    for planned in plan:
+        try:
+            values.append(await take(step, planned, step.arun, step.asleep, step.await_signal, step.amap))
+        except gearmesh.StepError as error:
+            values.append(error.code)
+    return [getattr(one, "value", one) for one in values]
+
+
 def load(mode, functions):
     for name in {*functions, "g"}:
         if name == "greet":
             greet.handle(greeting)
+        elif name == "durable":
+            app.function(name)(durable_on_loop if mode == "asyncio" else durable)
         else:
             is_async = mode == "asyncio" and name != "unaware"
             app.declare(name, bytes, bytes).handle(on_loop if is_async else in_thread)
@@ -194,7 +235,7 @@ class Adapter:
     def submit(self, command):
         debounce = gearmesh.Debounce(command["debounce"], 1) if "debounce" in command else None
         function = app.declare(command["function"], bytes, bytes, key=command.get("key"), unique=debounce)
-        function = function.using(at_most_once=command.get("at_most_once"))
+        function = function.using(at_most_once=command.get("at_most_once"), cost=command.get("cost"))
         job = self.call(function, "submit", base64.b64decode(command["payload"]))
         emit("done", ref=command["ref"], id=job.id)
 
@@ -202,6 +243,10 @@ class Adapter:
         function = app.declare(command["function"], bytes, bytes)
         result = self.call(function, "run", base64.b64decode(command["payload"]))
         emit("done", ref=command["ref"], result=text_of(result))
+
+    def signal(self, command):
+        app.job(command["id"]).signal(command["name"], command["text"])
+        emit("done", ref=command["ref"])
 
     def typed(self, command):
         output = self.call(greet, "run", Visitor(**command["input"]), timeout=TIMEOUT)
@@ -237,9 +282,7 @@ class Adapter:
                 answer(self.submit, command)
                 os._exit(0)
         else:
-            action = {"submit": self.submit, "run": self.run, "call": self.typed, "stop": self.stop}[
-                command["do"]
-            ]
+            action = self.typed if command["do"] == "call" else getattr(self, command["do"])
             threading.Thread(target=answer, args=(action, command), daemon=True).start()
 
 

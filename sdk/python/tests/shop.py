@@ -1,5 +1,6 @@
 """An application for the tests that start other processes."""
 
+import asyncio
 import ctypes
 import logging
 import os
@@ -52,6 +53,16 @@ def convert(folder: Path, ctx: gearmesh.Context) -> None:
     command = subprocess.Popen(["sleep", "1000"])
     (folder / f"{ctx.job_id}-{command.pid}").touch()
     hold(1000)
+
+
+@app.function("publish")
+async def publish(pages: int, step: gearmesh.Steps) -> list:
+    first = await step.arun("begin", os.getpid)
+    scans = [bytes(300_000 * page) for page in range(pages)]
+    copies, approval = await asyncio.gather(
+        step.amap("copy", echo, scans), step.await_signal("approval", 600)
+    )
+    return [first, os.getpid(), list(map(len, copies)), approval.value]
 
 
 leaked = []

@@ -109,8 +109,9 @@ def test_what_the_cluster_rejects_is_not_inserted(app, database):
 def test_a_group_is_closed_behind_its_members(app, database, relay):
     with psycopg.connect(database) as connection, app.group() as group:
         app.declare("f", group=group).submit_in_transaction(connection)
-        with pytest.raises(RuntimeError, match="close_in_transaction"):
-            group.close()
+        for same in group, app.group(group.id):
+            with pytest.raises(RuntimeError, match="close_in_transaction"):
+                same.close()
         group.close_in_transaction(connection)
     assert group.info().state == "open"
     relay()

@@ -40,7 +40,19 @@ def add(x: int, y: int = 1) -> int:
     return x + y
 
 
+@app.function("invite")
+async def invite(mail: Mail, step: gearmesh.Steps) -> int:
+    async def look_up(to: str) -> bool:
+        return bool(to)
+
+    assert_type(await step.arun("look-up", look_up, mail.to), bool)
+    assert_type(step.run("upper", mail.to.upper), str)
+    assert_type(await step.amap("all", send, [mail]), list[int])
+    return await step.acall("one", send, mail)
+
+
 async def cases() -> None:
+    assert_type(invite, Function[Mail, int])
     assert_type(add.using(delay=1).submit(1, y=2), Job[int])
     assert_type(send.using(key="acme").submit(Mail("ada")), Job[int])
     assert_type(await fetch.arun("url"), bytes)

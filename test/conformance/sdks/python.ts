@@ -13,7 +13,6 @@ function python(name: string, interpreter: string, mode: 'threads' | 'asyncio' |
       command: [interpreter, join(root, 'sdk/python/conformance/adapter.py'), mode, out],
       environment: { ...KEEP_BYTECODE, PYTHONPATH: join(root, 'sdk/python/src') },
     }),
-    skips: { cost: 'not built', steps: 'not built', replay: 'not built', children: 'not built' },
     bugs: {},
     bugsInCi: [],
   };

@@ -13,6 +13,7 @@ from gearmesh._errors import (
     Release,
     RetryLater,
     Snooze,
+    StepError,
     TimedOut,
 )
 from gearmesh._function import Function
@@ -21,6 +22,7 @@ from gearmesh._job import Attempt, Event, Job, JobInfo, Progress
 from gearmesh._options import After, Backoff, Debounce, Options, Unique
 from gearmesh._schedules import Schedule, ScheduleChanges
 from gearmesh._settings import TLS
+from gearmesh._steps.steps import Signal, Steps
 from gearmesh._submit import Submission
 from gearmesh._version import __version__
 from gearmesh._worker.worker import Worker
@@ -54,7 +56,10 @@ __all__ = [
     "RetryLater",
     "Schedule",
     "ScheduleChanges",
+    "Signal",
     "Snooze",
+    "StepError",
+    "Steps",
     "Submission",
     "TimedOut",
     "Unique",

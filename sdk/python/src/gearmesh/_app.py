@@ -16,11 +16,13 @@ from gearmesh._function import Function, FunctionOfArguments
 from gearmesh._group import Group
 from gearmesh._handler import Definition, Handlers
 from gearmesh._job import Job, JobInfo
+from gearmesh._limits import Limit, set_limit
 from gearmesh._listing import Filter, pages
 from gearmesh._options import Options, merged
 from gearmesh._outbox import TABLE, table_name
 from gearmesh._schedules import Schedule, ScheduleChanges
 from gearmesh._settings import TLS, Token, resolve
+from gearmesh._steps.steps import Steps
 from gearmesh._submit import Submission
 from gearmesh._threads import in_thread
 from gearmesh._values import Seconds, optional_duration, seconds, text, whole
@@ -43,6 +45,10 @@ class Decorator(Protocol):
     def __call__(self, handler: Callable[[In, Context], Async[Out]], /) -> Function[In, Out]: ...
     @overload
     def __call__(self, handler: Callable[[In, Context], Out], /) -> Function[In, Out]: ...
+    @overload
+    def __call__(self, handler: Callable[[In, Steps], Async[Out]], /) -> Function[In, Out]: ...
+    @overload
+    def __call__(self, handler: Callable[[In, Steps], Out], /) -> Function[In, Out]: ...
     @overload
     def __call__(
         self, handler: Callable[Concatenate[In, Second, P], Async[Out]], /
@@ -194,6 +200,13 @@ class App(Client):
         return await in_thread(
             partial(_schedules.apply, self._transport(), name, schedules, dry_run, allow_empty)
         )
+
+    def set_limit(self, name: str, **changes: Unpack[Limit]) -> None:
+        """Creates or changes a shared limit. Its counts stay, so each process may repeat the call."""
+        set_limit(self._transport(), name, changes)
+
+    async def aset_limit(self, name: str, **changes: Unpack[Limit]) -> None:
+        await in_thread(lambda: self.set_limit(name, **changes))
 
     def around_submit(self, middleware: AroundSubmit) -> AroundSubmit:
         """Decorator for a generator that yields once, during a submission. The first is the outermost."""

@@ -1,6 +1,7 @@
 """The connection of an application to its cluster."""
 
 import os
+from collections import deque
 from collections.abc import Callable
 
 from gearmesh._outbox import TABLE
@@ -15,6 +16,8 @@ class Client:
     def __init__(self, settings: Callable[[], Settings]) -> None:
         self._settings = settings
         self._outbox_table = TABLE
+        #: Ids of the latest groups that got members through the outbox. A group can have several `Group` objects.
+        self._outbox_groups: deque[str] = deque(maxlen=1_000)
         self._submit_middleware: list[Middleware] = []
         #: By process id. A forked process must neither use nor close the connections of its parent.
         self._submitters: dict[int, Submitter] = {}

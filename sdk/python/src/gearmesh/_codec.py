@@ -39,6 +39,13 @@ class Codec:
         """Returns the bytes and their media type. `subject` names the value in errors."""
         return self.convey(value, subject)[:2]
 
+    def json(self, value: Any, subject: str) -> bytes:
+        """Like `encode`, for a place that has no media type."""
+        data, content_type = self.encode(value, subject)
+        if content_type == _BYTES:
+            raise InvalidPayload(f"{subject}: bytes without their type are not JSON", "INVALID_FIELD")
+        return data
+
     def convey(self, value: Any, subject: str) -> tuple[bytes, str, Any]:
         """Like `encode`, and also returns the decoded value."""
         if value is None and (self._is_none or self._type is Any):
@@ -144,6 +151,13 @@ def _with_floats(written: Any, original: Any) -> Any:
     if isinstance(written, list) and isinstance(original, list | tuple | set | frozenset):
         return [_with_floats(*pair) for pair in zip(written, original, strict=True)]
     return original if written is None and isinstance(original, float) else written
+
+
+def in_json(annotation: Any) -> Any:
+    """Returns the type with which a value travels where only JSON can."""
+    if annotation in (bytes, bytes | None):
+        return pydantic.Base64Bytes if annotation is bytes else pydantic.Base64Bytes | None
+    return annotation
 
 
 @lru_cache

@@ -3,7 +3,7 @@
 import logging
 import math
 import threading
-from collections.abc import AsyncIterator, Iterator, Mapping
+from collections.abc import AsyncIterator, Iterator, Mapping, Sequence
 from contextvars import ContextVar
 from datetime import datetime
 from typing import Any, Generic, Protocol, TypeVar, cast, overload
@@ -14,10 +14,11 @@ from gearmesh._codec import Codec, exactly, untyped
 from gearmesh._errors import GearmeshError, Interrupted, InvalidPayload
 from gearmesh._job import STATES, Job, State, failure_of
 from gearmesh._payloads import download
+from gearmesh._submit import Submission, Submitter
 from gearmesh._threads import Stop, in_thread
 from gearmesh._transport import Transport, Tries
 from gearmesh._values import Seconds, cut, remaining, to_datetime
-from gearmesh.v1 import common_pb2, payloads_pb2, worker_pb2
+from gearmesh.v1 import common_pb2, group_pb2, payloads_pb2, worker_pb2
 
 T = TypeVar("T")
 Out = TypeVar("Out", covariant=True)
@@ -71,12 +72,24 @@ class Input(Generic[T]):
 class Context:
     """The running attempt of a job. Its methods may be called from any thread."""
 
-    __slots__ = ("_ending", "_is_aware", "_assignment", "_host", "_transport", "_event", "_saves", "_task")
+    __slots__ = (
+        "cost",
+        "_ending",
+        "_is_aware",
+        "_assignment",
+        "_host",
+        "_transport",
+        "_event",
+        "_saves",
+        "_task",
+    )
 
     def __init__(self, assignment: worker_pb2.Assignment, host: Host, transport: Transport) -> None:
         self._ending: Interrupted | None = None
         #: True if the handler could have noticed an interruption, so that a return may mean it has given up.
         self._is_aware = False
+        #: Set it to the true cost of this attempt, which replaces the estimate in the shared limit.
+        self.cost: float | None = None
         self._assignment = assignment
         self._host = host
         self._transport = transport
@@ -234,12 +247,16 @@ class Context:
     def inputs(self, function: Producer[Any] | None = None) -> Iterator[Input[Any]]:
         """Yields the jobs for which this job has waited, or only those of `function`."""
         codec = untyped() if function is None else function._result_codec
-        request = worker_pb2.ListInputsRequest(lease_token=self.lease_token)
+        for wire in self._listed():
+            if function is None or wire.function == function.name:
+                yield Input(wire, self._result_of(wire), codec)
+
+    def _listed(self, step: str | None = None) -> Iterator[worker_pb2.Input]:
+        """Yields the predecessors, or the children of a step."""
+        request = worker_pb2.ListInputsRequest(lease_token=self.lease_token, step=step)
         while True:
             page = self._call("ListInputs", request, worker_pb2.ListInputsResponse)
-            for wire in page.inputs:
-                if function is None or wire.function == function.name:
-                    yield Input(wire, self._result_of(wire), codec)
+            yield from page.inputs
             if not page.next_page_token:
                 return
             request.page_token = page.next_page_token
@@ -252,6 +269,16 @@ class Context:
         inputs = self.inputs(function)
         while (found := await in_thread(lambda: next(inputs, None))) is not None:
             yield found
+
+    def _fill(self, group_id: str, jobs: Sequence[Submission]) -> None:
+        """Submits the children of a step, and closes their group."""
+        Submitter(self._transport, level=6).submit(jobs)
+        for job in jobs:
+            # The child of an earlier attempt stays, even if a deploy has changed its input.
+            if job._error is not None and job._error.reason != "ID_REUSED":
+                raise job._error
+        request = group_pb2.CloseGroupRequest(namespace=self.namespace, group_id=group_id)
+        self._transport.call("GroupService/CloseGroup", request, group_pb2.Group)
 
     def _result_of(self, wire: worker_pb2.Input) -> bytes:
         if not wire.HasField("result_blob"):

@@ -72,9 +72,24 @@ class PermanentError(Exception):
         self.details = bytes(details)
 
 
+class StepError(PermanentError):
+    """A step has failed for good. If the handler continues, later attempts get the same code and message."""
+
+    code: str
+
+    def __init__(self, step: str, code: str, message: str) -> None:
+        super().__init__(code=code)
+        self.args = step, code, message
+        self.step = step
+
+    def __str__(self) -> str:
+        return f'step "{self.step}": {self.args[2]}'
+
+
 class _Delay(Exception):
     delay = timedelta()
     pause_key = False
+    pause_limit = False
 
     def __reduce__(self) -> tuple[Any, ...]:
         """A pool of processes pickles exceptions, and `args` are not those of the constructor."""
@@ -85,21 +100,35 @@ class RetryLater(_Delay):
     """Raised by a handler to fail the attempt and to set the delay before the next one.
 
     With `pause_key`, no job of the function with the same key starts during the delay.
+    With `pause_limit`, no job of its shared limit does.
     """
 
-    def __init__(self, delay: Seconds, message: str = "", *, pause_key: bool = False) -> None:
+    def __init__(
+        self, delay: Seconds, message: str = "", *, pause_key: bool = False, pause_limit: bool = False
+    ) -> None:
         self.delay = timedelta(seconds=remaining("delay", delay))
         self.pause_key = pause_key
+        self.pause_limit = pause_limit
         super().__init__(message or f"retry after {self.delay.total_seconds():g} s")
 
 
 class Snooze(_Delay):
     """Raised by a handler to run the job again after a delay. The attempt does not count."""
 
-    def __init__(self, delay: Seconds, *, pause_key: bool = False) -> None:
+    def __init__(self, delay: Seconds, *, pause_key: bool = False, pause_limit: bool = False) -> None:
         self.delay = timedelta(seconds=remaining("delay", delay))
         self.pause_key = pause_key
+        self.pause_limit = pause_limit
         super().__init__(f"snooze for {self.delay.total_seconds():g} s")
+
+
+class Suspension(Snooze):
+    """Ends an attempt whose steps wait. Middleware sees it as a snooze."""
+
+    def __init__(self, steps: Sequence[str]) -> None:
+        super().__init__(0)
+        self.steps = steps
+        self.args = (f"waiting for the steps {', '.join(steps)}",)
 
 
 class Release(Exception):
@@ -123,6 +152,24 @@ def control_of(error: BaseException | None, outer: tuple[int, ...] = ()) -> tupl
     inner = [*(error.exceptions if isinstance(error, BaseExceptionGroup) else ()), error.__cause__]
     found = [control_of(one, (*outer, id(error))) for one in inner]
     return min(found, key=lambda control: (*_CONTROLS, "").index(control[0]))
+
+
+#: Attribute of an exception, with the name of the step in which it has ended the attempt.
+STEP = "_gearmesh_step"
+
+
+def described(error: BaseException) -> tuple[str, str]:
+    """Returns the code and the message that the cluster stores."""
+    kind, control = control_of(error)
+    # The message of a group only counts its members.
+    named = control if control is not None and isinstance(error, BaseExceptionGroup) else error
+    code = type(named).__name__
+    try:
+        message = str(named)
+    except Exception:
+        message = f"<unprintable {code}>"
+    # A subclass may not have called the constructor.
+    return str((kind == "PermanentError" and getattr(control, "code", None)) or code), message
 
 
 InterruptionReason = Literal["cancelled", "timeout", "lease-lost", "stopping"]

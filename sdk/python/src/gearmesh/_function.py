@@ -14,13 +14,14 @@ from gearmesh._context import Context, current
 from gearmesh._detached import Detached, made_current
 from gearmesh._errors import BatchError, GearmeshError, JobFailed
 from gearmesh._handler import Arguments, Definition, Handlers
-from gearmesh._job import Job, deadline_of, result_of
+from gearmesh._job import Job, deadline_of, result_of, send_signal
 from gearmesh._options import Options, Template, merged
 from gearmesh._outbox_row import Row, row_of
 from gearmesh._schedules import Schedule, Timing
+from gearmesh._steps.steps import Steps
 from gearmesh._submit import Submission, wrapped
 from gearmesh._threads import Stop, in_thread
-from gearmesh._values import Seconds, text
+from gearmesh._values import Seconds, key_text, text
 from gearmesh.v1.job_pb2 import JobSpec
 
 In = TypeVar("In")
@@ -87,6 +88,8 @@ class Function(Generic[In, Out]):
         if handler is None:
             raise TypeError(f"{self.name} has no handler in this program: use submit or run")
         signature, ctx = definition.signature, current.get() or Detached(self.name)
+        if signature.steps and not any(isinstance(one, Steps) for one in (*args, *kwargs.values())):
+            raise TypeError(f"{self.name} has steps: use submit, run or gearmesh.testing.run_steps")
         is_given = signature.context in kwargs or any(isinstance(one, Context) for one in args)
         if signature.context is None or is_given or len(args) > len(signature.without_context.parameters):
             call = functools.partial(handler, *args, **kwargs)
@@ -161,10 +164,22 @@ class Function(Generic[In, Out]):
         """Returns the job of an earlier submission. Makes no call."""
         return Job(self._client, text("id", id), self._result_codec)
 
+    def signal(self, name: str, value: Any = None, *, unique: str | int) -> str:
+        """Like `Job.signal`, for the unfinished job with this unique key. Raises NOT_FOUND."""
+        key = key_text("unique", unique)
+        return send_signal(self._client._transport(), name, value, function=self.name, unique_key=key)
+
+    async def asignal(self, name: str, value: Any = None, *, unique: str | int) -> str:
+        return await in_thread(lambda: self.signal(name, value, unique=unique))
+
     @takes_arguments("paused", *Timing.__annotations__)
     def schedule(self, input: In = _NONE, /, *, paused: bool = False, **timing: Unpack[Timing]) -> Schedule:
         """Declares a recurring job for `App.apply_schedules`. Makes no call."""
         return Schedule(self._spec(input), timing, paused)
+
+    @takes_arguments()
+    def _input(self, input: In = _NONE, /) -> In:
+        return input
 
     def _spec(self, input: In, *, foreground: bool = False) -> JobSpec:
         payload, content_type, received = self._definition.encode(input)
@@ -182,9 +197,9 @@ class Function(Generic[In, Out]):
             row = row_of(jobs[0]._spec)
             if submitter.is_recorder:
                 submitter.submit(jobs)
+            if (group := self._options.get("group")) is not None:
+                group._expect_row()
             yield None if submitter.is_recorder else row
-        if (group := self._options.get("group")) is not None:
-            group._has_outbox_members = True
 
     def _submit(self, inputs: Iterable[In], atomic: bool) -> list[Submission]:
         jobs = self._submissions(inputs)

@@ -55,7 +55,7 @@ class Group:
 
     def close(self) -> GroupInfo:
         """Lets the group end when all its members have ended."""
-        if self._has_outbox_members:
+        if self._has_outbox_members or self.id in self._client._outbox_groups:
             raise RuntimeError(f"group {self.id} has members in the outbox: call close_in_transaction")
         return self._call("CloseGroup", group_pb2.CloseGroupRequest(group_id=self.id))
 
@@ -130,6 +130,12 @@ class Group:
         self, kind: object, error: BaseException | None, traceback: TracebackType | None
     ) -> None:
         await in_thread(lambda: self.__exit__(kind, error, traceback))
+
+    def _expect_row(self) -> None:
+        if not self._has_outbox_members and not self._client._submitter().is_recorder:
+            self._client._outbox_groups.append(self.id)
+        # A closing row covers only the rows before it.
+        self._has_outbox_members, self._is_closed_by_outbox = True, False
 
     def _wait(self, deadline: float | None, stop: Stop) -> GroupInfo:
         return deque(self._watch(deadline, stop), maxlen=1)[0]

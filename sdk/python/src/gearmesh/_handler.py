@@ -4,7 +4,7 @@ import contextlib
 import inspect
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
-from functools import cached_property
+from functools import cached_property, partial
 from typing import Any
 
 import pydantic
@@ -13,6 +13,8 @@ from gearmesh._codec import JSON, Codec
 from gearmesh._context import Context
 from gearmesh._errors import InvalidPayload, PermanentError
 from gearmesh._signature import Signature
+from gearmesh._steps.replay import Replay
+from gearmesh._steps.steps import Steps
 from gearmesh.v1.worker_pb2 import Assignment, JobOutcome
 
 #: Stands for a type that the annotations of the handler provide.
@@ -73,6 +75,9 @@ class Definition:
                 arguments = self.decode(job.payload, job.content_type)
         except InvalidPayload as error:
             raise PermanentError(str(error), code="INVALID_INPUT") from None
+        if self.signature.steps is not None:
+            arguments[self.signature.steps] = Steps(replay := Replay(ctx))
+            return replay.through(partial(self.signature.call, self.handler, arguments, ctx))
         return self.signature.call(self.handler, arguments, ctx)
 
     def decode(self, payload: bytes, content_type: str) -> Any:

@@ -16,7 +16,7 @@ from gearmesh._status import connection_lost
 from gearmesh._submit import Disposition
 from gearmesh._threads import Stop, in_thread
 from gearmesh._transport import Transport, Tries
-from gearmesh._values import Seconds, optional_duration, remaining, to_datetime
+from gearmesh._values import Seconds, optional_duration, remaining, text, to_datetime
 from gearmesh.v1 import common_pb2, job_pb2, payloads_pb2
 from gearmesh.v1.job_pb2 import JobEvent
 
@@ -156,6 +156,16 @@ class Job(Generic[Out]):
     async def acancel(self, reason: str = "", *, grace: Seconds | None = None) -> None:
         await in_thread(lambda: self.cancel(reason, grace=grace))
 
+    def signal(self, name: str, value: Any = None) -> str:
+        """Sends a signal to a durable handler. Returns the name of the wait that it has ended, or "".
+
+        A job takes each name once: another value raises ID_REUSED. Raises WRONG_STATE if the job has ended.
+        """
+        return send_signal(self._client._transport(), name, value, job_id=self.id)
+
+    async def asignal(self, name: str, value: Any = None) -> str:
+        return await in_thread(lambda: self.signal(name, value))
+
     def retry(self) -> None:
         """Queues a failed, cancelled or expired job again, with all its attempts. Raises WRONG_STATE."""
         transport = self._client._transport()
@@ -188,6 +198,12 @@ class _Once(Tries):
         if error.in_doubt:
             raise error
         super().failed(error)
+
+
+def send_signal(transport: Transport, name: str, value: Any, **target: str) -> str:
+    data, namespace = untyped().json(value, f"the signal {name}"), transport.settings.namespace
+    request = job_pb2.SignalJobRequest(namespace=namespace, name=text("name", name), value=data, **target)
+    return transport.call("JobService/SignalJob", request, job_pb2.SignalJobResponse).step
 
 
 def info_of(job: common_pb2.Job) -> JobInfo:

@@ -1,6 +1,7 @@
 """Options of jobs, and their conversion to a `JobSpec`."""
 
 import difflib
+import math
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass
 from datetime import datetime
@@ -76,6 +77,7 @@ class Options(TypedDict, total=False):
     """Options of a job. Durations are seconds or a `timedelta`. `None` removes an option."""
 
     key: Key | None
+    cost: float | Callable[[Any], float] | None
     priority: Literal["high", "normal", "low"] | None
     delay: Seconds | None
     run_at: datetime | None
@@ -94,6 +96,7 @@ class Options(TypedDict, total=False):
     id: str | None
 
 
+_COST = "gearmesh-cost"
 _PRIORITIES = {
     "high": common_pb2.PRIORITY_HIGH,
     "normal": common_pb2.PRIORITY_NORMAL,
@@ -193,6 +196,10 @@ class Template:
                 self._keys.append((option, field, key))
             elif key is not None:
                 fields[field] = key_text(option, key)
+        cost = options.get("cost")
+        self._cost = cost if callable(cost) else None
+        if cost is not None and not callable(cost):
+            fields.setdefault("metadata", {})[_COST] = _cost(cost)
         retry = _retry(options.get("attempts"), options.get("backoff") or Backoff())
         if not isinstance(once := options.get("at_most_once"), bool | None):
             raise TypeError(f"at_most_once: expected True or False, not {once!r}")
@@ -208,7 +215,15 @@ class Template:
         spec.MergeFrom(self._foreground if foreground else self._background)
         for option, field, compute in self._keys:
             setattr(spec, field, key_text(option, compute(value)))
+        if self._cost is not None:
+            spec.metadata[_COST] = _cost(self._cost(value))
         return spec
+
+
+def _cost(value: object) -> str:
+    if isinstance(value, bool) or not isinstance(value, int | float) or not 0 <= value <= 999_999_999:
+        raise ValueError(f"cost: expected a number from 0 to 999,999,999, not {value!r}")
+    return str(math.ceil(value))
 
 
 def _unique(unique: Unique) -> job_pb2.Unique:

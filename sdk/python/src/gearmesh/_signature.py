@@ -3,21 +3,22 @@
 import inspect
 import typing
 from collections.abc import Callable
-from functools import partial
-from types import SimpleNamespace
 from typing import Any, NotRequired
 
 import pydantic
 from typing_extensions import TypedDict
 
+from gearmesh._annotations import annotated, resolved
+from gearmesh._codec import in_json
 from gearmesh._context import Context
+from gearmesh._steps.steps import Steps
 
 _VARIADIC = (inspect.Parameter.VAR_POSITIONAL, inspect.Parameter.VAR_KEYWORD)
 
 
 class Signature:
     def __init__(self, name: str, handler: Callable[..., Any]) -> None:
-        self._function = _annotated(handler)
+        self._function = annotated(handler)
         self._full = _signature(handler)
         parameters = list(self._full.parameters.values())
         if any(p.kind in _VARIADIC for p in parameters):
@@ -27,8 +28,10 @@ class Signature:
             )
         #: Name of the parameter for the context.
         self.context = next((p.name for p in reversed(parameters) if self._is_context(p)), None)
+        #: Name of the parameter for the steps of a durable handler.
+        self.steps = next((p.name for p in parameters if self._names(p.annotation, Steps)), None)
         bound = getattr(handler, "keywords", ())
-        inputs = [p for p in parameters if p.name != self.context and p.name not in bound]
+        inputs = [p for p in parameters if p.name not in (self.context, self.steps, *bound)]
         # Beside one input, optional keywords are not part of the job.
         main = [p for p in inputs if p.kind != p.KEYWORD_ONLY or p.default is p.empty]
         #: True if the input of a job is an object with the arguments by name.
@@ -41,6 +44,7 @@ class Signature:
         #: True for the usual forms, whose calls need no rearrangement.
         self._is_in_order = (
             not self.has_several
+            and self.steps is None
             and self.context in (None, *names[-1:])
             and all(p.default is p.empty for p in parameters)
         )
@@ -56,39 +60,31 @@ class Signature:
 
     def input_type(self) -> Any:
         if not self.has_several:
-            return None if self.only is None else self._resolved(self.only.annotation)
+            return None if self.only is None else resolved(self._function, self.only.annotation)
         fields: dict[str, Any] = {}
         for p in self.inputs.parameters.values():
-            kind = self._resolved(p.annotation)
-            if kind in (bytes, bytes | None):
-                kind = pydantic.Base64Bytes if kind is bytes else pydantic.Base64Bytes | None
+            kind = in_json(resolved(self._function, p.annotation))
             fields[p.name] = kind if p.default is p.empty else NotRequired[kind]
         arguments = typing.cast(Any, TypedDict)("Arguments", fields)
         config = pydantic.ConfigDict(extra="forbid")
         return pydantic.with_config(config)(arguments)
 
     def result_type(self) -> Any:
-        return self._resolved(self._full.return_annotation)
-
-    def _resolved(self, annotation: Any) -> Any:
-        """Resolves one annotation. The others may name classes that only type checkers import."""
-        if annotation is inspect.Parameter.empty:
-            return Any
-        holder = SimpleNamespace(__annotations__={"value": annotation})
-        names = getattr(self._function, "__globals__", {})
-        generics = {p.__name__: p for p in getattr(self._function, "__type_params__", ())}
-        return typing.get_type_hints(holder, names, generics, include_extras=True)["value"]
+        return resolved(self._function, self._full.return_annotation)
 
     def _is_context(self, parameter: inspect.Parameter) -> bool:
         annotation = parameter.annotation
         if annotation is parameter.empty:
             is_setting = parameter.kind == parameter.KEYWORD_ONLY and parameter.default is not parameter.empty
             return parameter.name in ("ctx", "context") and not is_setting
+        return self._names(annotation, Context)
+
+    def _names(self, annotation: Any, kind: type) -> bool:
         if not isinstance(annotation, str):
-            return annotation is Context
+            return annotation is kind
         # The application can have its own class of that name, or import ours only for type checkers.
-        known = getattr(self._function, "__globals__", {}).get(annotation, Context)
-        return known is Context and annotation.rpartition(".")[2] == "Context"
+        known = getattr(self._function, "__globals__", {}).get(annotation, kind)
+        return known is kind and annotation.rpartition(".")[2] == kind.__name__
 
 
 def _signature(handler: Callable[..., Any]) -> inspect.Signature:
@@ -101,11 +97,3 @@ def _signature(handler: Callable[..., Any]) -> inspect.Signature:
             return outer
         handler = handler.__wrapped__
     return inner
-
-
-def _annotated(handler: Any) -> Any:
-    """Returns the function that has the annotations of a partial or of a callable object."""
-    while isinstance(handler, partial):
-        handler = handler.func
-    handler = inspect.unwrap(handler)
-    return handler if inspect.isroutine(handler) else type(handler).__call__

@@ -76,10 +76,10 @@ class Submitter:
     #: True if it also takes the jobs that are meant for the outbox.
     is_recorder = False
 
-    def __init__(self, transport: Transport) -> None:
+    def __init__(self, transport: Transport, level: int = 1) -> None:
         self.transport = transport
         #: Feature level that the cluster is known to have.
-        self._level = 1
+        self._level = level
         self._queued: deque[tuple[Sequence[Submission], Future[None]]] = deque()
         self._changed = threading.Condition()
         self._has_thread = False

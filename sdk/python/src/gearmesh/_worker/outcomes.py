@@ -4,7 +4,7 @@ import re
 import traceback
 from pathlib import Path
 
-from gearmesh._errors import Interrupted, control_of
+from gearmesh._errors import STEP, Interrupted, Suspension, control_of, described
 from gearmesh._values import cut, duration
 from gearmesh.v1 import worker_pb2
 from gearmesh.v1.common_pb2 import JobError
@@ -42,12 +42,16 @@ def raised(job: Assignment, error: BaseException, interruption: Interrupted | No
         )
     else:
         outcome = _failure(job, error, kind, control, interruption)
+    if isinstance(control, Suspension):
+        outcome.suspension.steps.extend(control.steps)
     if kind in ("Snooze", "RetryLater"):
         outcome.retry_after.CopyFrom(
             duration("delay", min(control.delay.total_seconds(), _DELAY_SECONDS_MAX))
         )
         if control.pause_key and job.key:
             outcome.pause_key.CopyFrom(outcome.retry_after)
+        if getattr(control, "pause_limit", False):
+            outcome.pause_limit.CopyFrom(outcome.retry_after)
     return outcome
 
 
@@ -58,33 +62,27 @@ def _failure(
     control: BaseException | None,
     interruption: Interrupted | None,
 ) -> JobOutcome:
-    described = traceback.TracebackException.from_exception(error)
-    # The message of a group only counts its members.
-    named = control if control is not None and isinstance(error, BaseExceptionGroup) else error
-    code = type(named).__name__
-    try:
-        message = str(named)
-    except Exception:
-        message = f"<unprintable {code}>"
+    trace = traceback.TracebackException.from_exception(error)
+    code, message = described(error)
+    if step := vars(error).get(STEP):
+        message = f'step "{step}": {message}'
     permanent = control if kind == "PermanentError" else None
-    # A subclass may not have called the constructor.
-    code = str(getattr(permanent, "code", None) or code)
     retryable = permanent is None
     if interruption is not None and interruption.reason in ("cancelled", "timeout"):
         code, message = interruption.reason.upper(), message or interruption.message
         retryable = retryable and interruption.reason == "timeout"
-    outcome = failed(job, code, message, retryable=retryable, stack=_stack(described, type(error)))
+    outcome = failed(job, code, message, retryable=retryable, stack=_stack(trace, type(error)))
     if isinstance(details := getattr(permanent, "details", b""), bytes):
         outcome.error.details = details
     return outcome
 
 
-def _stack(described: traceback.TracebackException, kind: type) -> str:
+def _stack(trace: traceback.TracebackException, kind: type) -> str:
     """Ends with the full name of the class. Omits the message, so that equal stacks share their storage."""
-    described.stack[:] = [frame for frame in described.stack if not frame.filename.startswith(_PACKAGE)]
-    text = "".join(described.format())
+    trace.stack[:] = [frame for frame in trace.stack if not frame.filename.startswith(_PACKAGE)]
+    text = "".join(trace.format())
     if issubclass(kind, BaseExceptionGroup):
         text += "\n"
     else:
-        text = text.removesuffix("".join(described.format_exception_only()))
+        text = text.removesuffix("".join(trace.format_exception_only()))
     return f"{text}{kind.__module__}.{kind.__qualname__}"

@@ -232,6 +232,10 @@ class Runner:
             outcome = outcomes.raised(job, ctx._ending, ctx._ending)
         elif outcome is None:
             outcome = JobOutcome(lease_token=job.lease_token, job_id=job.job_id, kind=OUTCOME_KIND_COMPLETE)
+        if ctx.cost is not None:
+            # The work is done, so an unusable cost only leaves the estimate in place.
+            with contextlib.suppress(Exception):
+                outcome.cost = math.ceil(min(ctx.cost, 2**32 - 1))
         self._host.finish(outcome)
 
 

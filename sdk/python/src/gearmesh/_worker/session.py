@@ -97,6 +97,11 @@ class Session:
         outbox.take(frame)
         return frame
 
+    def check_level(self, welcome: Welcome) -> None:
+        """Without a journal, the first step would run in every attempt."""
+        if not welcome.limits.journal_bytes_max and any(one.steps for one in self._functions.values()):
+            raise GearmeshError("durable steps need feature level 6: upgrade the cluster", "WRONG_STATE")
+
     def welcomed(self, welcome: Welcome) -> None:
         self.welcome = welcome
         self._inline_bytes = welcome.limits.payload_bytes_max or INLINE_BYTES
@@ -333,7 +338,7 @@ class Session:
             self.running[lease.token] = lease
             self._begin_upload(lease, outcome)
             return
-        if outcome.kind == worker_pb2.OUTCOME_KIND_SNOOZE:
+        if outcome.kind == worker_pb2.OUTCOME_KIND_SNOOZE and not outcome.HasField("suspension"):
             outcome.MergeFrom(outcomes.failed(job, "SNOOZE_UNSUPPORTED", _SNOOZE_UNSUPPORTED, retryable=True))
         elif outcome.HasField("pause_key"):
             outcome.ClearField("pause_key")

@@ -10,7 +10,7 @@ import threading
 import time
 from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import Future, wait
-from typing import Self
+from typing import Any, Self
 
 from gearmesh._app import App
 from gearmesh._handler import Definition
@@ -277,5 +277,6 @@ def _selected(definitions: dict[str, Definition], names: Iterable[str] | None) -
             raise ValueError(f"functions: {name!r} has no handler; the app has {', '.join(definitions)}")
         # Unusable annotations fail now, and not in each job.
         _ = definitions[name].input, definitions[name].result
-        selected.append(WorkerFunction(name=name, concurrency=definitions[name].concurrency))
+        steps: Any = True if definitions[name].signature.steps else None
+        selected.append(WorkerFunction(name=name, concurrency=definitions[name].concurrency, steps=steps))
     return selected

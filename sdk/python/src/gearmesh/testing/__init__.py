@@ -3,5 +3,16 @@
 from gearmesh.testing._handler import Report, arun_handler, run_handler
 from gearmesh.testing._node import local_node
 from gearmesh.testing._record import RecordedJob, Recording, record
+from gearmesh.testing._steps import arun_steps, run_steps
 
-__all__ = ["RecordedJob", "Recording", "Report", "arun_handler", "local_node", "record", "run_handler"]
+__all__ = [
+    "RecordedJob",
+    "Recording",
+    "Report",
+    "arun_handler",
+    "arun_steps",
+    "local_node",
+    "record",
+    "run_handler",
+    "run_steps",
+]

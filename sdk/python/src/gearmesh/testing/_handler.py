@@ -6,6 +6,7 @@ import contextvars
 import time
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
+from datetime import timedelta
 from typing import Any, Generic, Literal, TypedDict, TypeVar, Unpack, cast
 
 from gearmesh._codec import untyped
@@ -49,6 +50,11 @@ class Report(Generic[Out]):
     data: list[bytes] = field(default_factory=list)
     #: Latest saved value.
     checkpoint: Any = None
+    #: What the handler has set as `Context.cost`.
+    cost: int | None = None
+    #: After `run_steps`: the names of the recorded steps, and the skipped time.
+    steps: list[str] = field(default_factory=list)
+    elapsed: timedelta = timedelta()
     _result: Any = field(default=None, repr=False)
 
     @property
@@ -60,10 +66,14 @@ class Report(Generic[Out]):
 
 
 class _Attempt:
-    def __init__(self, function: Function[Any, Any], input: Any, options: Mapping[str, Any]) -> None:
+    def __init__(
+        self, function: Function[Any, Any], input: Any, options: Mapping[str, Any], has_journal: bool = False
+    ) -> None:
         self._definition = function._definition
         if self._definition.handler is None:
             raise ValueError(f"the function {function.name} has no handler")
+        if self._definition.signature.steps and not has_journal:
+            raise TypeError(f"{function.name} has steps: use run_steps")
         self.report: Report[Any] = Report(checkpoint=options.get("checkpoint"))
         self._interrupt: InterruptionReason | None = options.get("interrupt")
         spec = function._spec(input)
@@ -113,6 +123,8 @@ class _Attempt:
         self.report.data.append(chunk)
 
     def finish(self, outcome: JobOutcome) -> None:
+        self.sent = outcome
+        self.report.cost = outcome.cost if outcome.HasField("cost") else None
         self.report.outcome, self.report.retryable = _OUTCOMES[outcome.kind], outcome.retryable
         if self.report.error is None:
             codec, subject = self._definition.result, self._definition.result_subject

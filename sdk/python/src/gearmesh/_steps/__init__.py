@@ -1,0 +1,1 @@
+"""Durable steps. docs/using/steps.md has their rules."""

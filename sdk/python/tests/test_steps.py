@@ -1,0 +1,238 @@
+"""Durable steps and shared limits. The conformance suite checks their messages."""
+
+import asyncio
+import contextlib
+import os
+import threading
+from dataclasses import dataclass
+from datetime import date, timedelta
+
+import pytest
+import shop
+from conftest import WAIT, until
+
+import gearmesh
+from gearmesh import PermanentError, StepError, Steps
+from gearmesh.testing import run_handler, run_steps
+
+DAY = timedelta(days=1)
+child = gearmesh.App().declare("child", int, int)
+
+
+@dataclass
+class Charge:
+    day: date
+
+
+def durable(handler, **options):
+    return gearmesh.App().function("f", **options)(handler)
+
+
+def refuse():
+    raise PermanentError("sold out", code="SOLD_OUT")
+
+
+def test_steps_run_once_and_keep_their_types():
+    ran = []
+
+    def charge(day: int) -> Charge:
+        ran.append("charge")
+        return Charge(date(2030, 1, day))
+
+    def handler(day: int, step: Steps, count: int):
+        assert step.run("charge", charge, day) == Charge(date(2030, 1, 2))
+        assert step.run("scan", lambda: b"\xff", type=bytes) == b"\xff"
+        assert step.wait("day-1", DAY, signals=["yes", "no"]) is None
+        answer = step.wait("day-3", 2 * DAY, signals=["yes", "no"], type=date)
+        return [
+            answer.name,
+            answer.value.year,
+            step.map("all", child, range(count)),
+            step.call("one", child, 7),
+        ]
+
+    signals, delays = {"yes": None, "no": date(2031, 1, 1)}, {"yes": 2.5 * DAY, "no": 2 * DAY}
+    children = {child: lambda n: -n}
+    report = run_steps(
+        durable(handler, attempts=1), 2, count=2, signals=signals, signal_delays=delays, children=children
+    )
+    assert (report.result, report.elapsed, ran) == (["no", 2031, [0, -1], -7], 2 * DAY, ["charge"])
+
+
+def test_a_caught_wait_still_waits():
+    def handler(step: Steps):
+        try:
+            step.sleep("night", DAY)
+        except BaseException:
+            with contextlib.suppress(BaseException):
+                step.run("undo", list)
+            return "caught"
+        return "slept"
+
+    report = run_steps(durable(handler))
+    assert (report.result, report.steps) == ("slept", ["night"])
+
+
+def test_each_step_gets_all_attempts_and_a_caught_failure_is_replayed():
+    attempts = []
+
+    def handler(step: Steps, ctx: gearmesh.Context):
+        step.run("flaky", lambda: 1 / (ctx.attempt - 1))
+        try:
+            step.run("broken", lambda: attempts.append(ctx.attempt) or 1 / 0)
+        except StepError as error:
+            step.sleep("night", DAY)
+            return [error.step, error.code]
+
+    assert run_steps(durable(handler, attempts=2)).result == ["broken", "ZeroDivisionError"]
+    assert attempts == [1, 2]
+
+
+async def in_group(*steps):
+    async with asyncio.TaskGroup() as group:
+        tasks = [group.create_task(one) for one in steps]
+    return [task.result() for task in tasks]
+
+
+@pytest.mark.parametrize("together", [asyncio.gather, in_group])
+def test_parallel_steps_are_stored_before_a_wait_or_a_failure(together):
+    ran, divisors = [], [1, 0]
+
+    async def slow(name):
+        ran.append(name)
+        return await asyncio.sleep(0.02, name)
+
+    async def handler(step: Steps):
+        async def branch():
+            await together(step.arun("a", slow, "a"), step.arun("flaky", lambda: 1 / divisors.pop()))
+            await step.asleep("short", DAY)
+            return await step.arun("b", slow, "b")
+
+        results = await together(step.asleep("long", 3 * DAY), branch())
+        with contextlib.suppress(StepError, ExceptionGroup):
+            await together(step.arun("c", slow, "c"), step.arun("refused", refuse))
+        return results
+
+    report = run_steps(durable(handler))
+    assert (report.result, report.elapsed, ran) == ([None, "b"], 3 * DAY, ["a", "b", "c"])
+    assert {"c", "refused"} < set(report.steps)
+
+
+async def unawaited(step):
+    step.arun("x", list).close()
+
+
+async def blocking(step):
+    step.run("x", list)
+
+
+async def raced(step):
+    with contextlib.suppress(TimeoutError):
+        async with asyncio.timeout(0):
+            await step.arun("x", asyncio.sleep, 0.01)
+
+
+@pytest.mark.parametrize(
+    "message, mistake",
+    {
+        "occurs twice": lambda step: [step.run("x", list) for _ in range(2)],
+        'inside the step "a"': lambda step: step.run("a", lambda: step.sleep("x", 1)),
+        'inside the step "b"': lambda step: step.arun("b", lambda: step.asleep("x", 1)),
+        "date would arrive as str": lambda step: step.run("x", lambda: date.today()),
+        "not JSON": lambda step: step.run("x", lambda: b"1"),
+        "use step.call": lambda step: step.run("x", lambda: "x" * 300_000),
+        "expected a function": lambda step: step.run("x", 3),
+        "needs arun": lambda step: step.run("x", asyncio.sleep, 0),
+        "timeout: expected": lambda step: step.wait("x", None),
+        "signals: expected": lambda step: step.wait("x", 1, signals="yes"),
+        "unique: a child": lambda step: step.call("x", child.using(unique="u"), 1),
+        "the input of child": lambda step: step.map("x", child, ["one"]),
+        "await each step": unawaited,
+        "must use arun": blocking,
+        "without a race": raced,
+    }.items(),
+)
+def test_a_mistake_names_its_step(message, mistake):
+    def handler(step: Steps):
+        with contextlib.suppress(Exception):
+            return mistake(step)
+
+    with pytest.raises(StepError, match=f'^step "x": .*{message}') as raised:
+        _ = run_steps(durable(handler)).result
+    assert raised.value.code == "INVALID_STEP"
+
+
+def test_steps_need_a_journal():
+    for call in shop.publish, lambda pages: run_handler(shop.publish, pages):
+        with pytest.raises(TypeError, match="run_steps"):
+            call(1)
+
+
+def test_a_job_continues_in_other_processes(app, start):
+    publish = app.declare("publish")
+    job = publish.using(unique="book").submit(2)
+    assert publish.signal("approval", "early", unique="book") == ""
+    with pytest.raises(gearmesh.GearmeshError) as raised:
+        job.signal("approval", "another")
+    assert raised.value.reason == "ID_REUSED"
+    start("-m", "gearmesh", "work", "shop:app", "--processes", 1, "--max-jobs-per-child", 3)
+    first, last, *values = job.result(WAIT)
+    assert len({first, last, os.getpid()}) == 3 and values == [[0, 300_000], "early"]
+
+
+def test_a_retry_repeats_only_the_failed_step(app):
+    ran, divisors = [], [1, 0, 0]
+
+    @app.function("f", attempts=2, backoff=gearmesh.Backoff(initial=0.001))
+    def handler(step: Steps):
+        step.run("charge", ran.append, 1)
+        return step.run("ship", lambda: 1 / divisors.pop())
+
+    with gearmesh.Worker(app):
+        job = handler.submit()
+        with pytest.raises(gearmesh.JobFailed):
+            job.result(WAIT)
+        failures = [(one.failure.code, one.failure.message) for one in job.info().attempts]
+        assert failures == [("ZeroDivisionError", 'step "ship": division by zero')] * 2
+        job.retry()
+        assert (job.result(WAIT), ran) == (1, [1])
+
+
+def test_an_action_that_gives_up_is_not_recorded(app):
+    started = threading.Event()
+
+    async def copy():
+        if started.is_set():
+            return "all"
+        with contextlib.suppress(asyncio.CancelledError):
+            started.set()
+            await asyncio.sleep(WAIT)
+        return "half"
+
+    @app.function("f")
+    async def handler(step: Steps):
+        return await step.arun("copy", copy)
+
+    with gearmesh.Worker(app):
+        job = handler.submit()
+        started.wait(WAIT)
+        job.cancel()
+        until(lambda: job.info().state == "cancelled")
+        job.retry()
+        assert job.result(WAIT) == "all"
+
+
+def test_a_correction_frees_the_shared_budget(app):
+    @app.function("ask", cost=lambda tokens: tokens)
+    def ask(tokens: int, ctx: gearmesh.Context) -> None:
+        ctx.cost = 0.5
+
+    app.set_limit("llm", functions=[ask, "other"], cost=100, per=DAY)
+    with pytest.raises(gearmesh.GearmeshError) as raised:
+        ask.submit(101)
+    assert raised.value.reason == "LIMIT_REACHED"
+    with gearmesh.Worker(app):
+        ask.run(100, timeout=WAIT), ask.run(99, timeout=WAIT)
+    for changes in {"costs": 1}, {"functions": "ask"}, {"running": -1}:
+        with pytest.raises((TypeError, ValueError), match=f"^{min(changes)}: "):
+            app.set_limit("llm", **changes)
