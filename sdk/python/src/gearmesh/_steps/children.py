@@ -2,10 +2,12 @@
 
 import hashlib
 from collections.abc import Iterable, Mapping
-from typing import TYPE_CHECKING, Any
+from typing import Any, Protocol, TypeVar
 
-from gearmesh._context import Context, Input
+from gearmesh._client import Client
+from gearmesh._context import Context, Input, Producer
 from gearmesh._errors import Failure, StepError
+from gearmesh._options import Options
 from gearmesh._steps.replay import Done, Replay, Turn
 from gearmesh._submit import Submission, wrapped
 from gearmesh._values import base32
@@ -13,19 +15,29 @@ from gearmesh.v1.common_pb2 import ENTRY_KIND_CALL, ENTRY_STATE_ENDED, ENTRY_STA
 from gearmesh.v1.job_pb2 import JobSpec
 from gearmesh.v1.worker_pb2 import StepRecord
 
-if TYPE_CHECKING:
-    from gearmesh._function import Function
+In = TypeVar("In", contravariant=True)
+Out = TypeVar("Out", covariant=True)
 
 _MISSING = Failure("NOT_FOUND", "it was deleted, or its group ended before its submission")
 
 
-def one(replay: Replay, name: str, function: "Function[Any, Any]", args: Any, kwargs: Any) -> Turn:
+class Child(Producer[Out], Protocol[In, Out]):
+    """A `Function`, as far as a step needs it."""
+
+    _client: Client
+    _options: Options
+
+    def _input(self, *args: Any, **kwargs: Any) -> Any: ...
+    def _spec(self, input: In) -> JobSpec: ...
+
+
+def one(replay: Replay, name: str, function: Child[Any, Any], args: Any, kwargs: Any) -> Turn:
     _check(function)
     turn = many(replay, name, function, [function._input(*args, **kwargs)])
     return Done(turn.value[0]) if isinstance(turn, Done) else turn
 
 
-def many(replay: Replay, name: str, function: "Function[Any, Any]", given: Iterable[Any]) -> Turn:
+def many(replay: Replay, name: str, function: Child[Any, Any], given: Iterable[Any]) -> Turn:
     _check(function)
     if isinstance(given, str | bytes | set | frozenset | Mapping):
         raise TypeError(f"inputs: expected a list, not a {type(given).__name__}")
@@ -40,8 +52,8 @@ def many(replay: Replay, name: str, function: "Function[Any, Any]", given: Itera
     return _results(replay, entry, function) if entry.state == ENTRY_STATE_ENDED else None
 
 
-def _check(function: "Function[Any, Any]") -> None:
-    if not hasattr(function, "_template"):
+def _check(function: Child[Any, Any]) -> None:
+    if not hasattr(function, "_spec"):
         raise TypeError(f"function: expected the result of app.function or app.declare, not {function!r}")
     for option in ("id", "unique", "group", "after"):
         if function._options.get(option) is not None:
@@ -54,7 +66,7 @@ def _child_id(entry: JournalEntry, index: int) -> str:
     return base32(entry.started_at.ToMilliseconds() << 80 | int.from_bytes(digest[6:16]), 26)
 
 
-def _submit(ctx: Context, entry: JournalEntry, function: "Function[Any, Any]", specs: list[JobSpec]) -> None:
+def _submit(ctx: Context, entry: JournalEntry, function: Child[Any, Any], specs: list[JobSpec]) -> None:
     for index, spec in enumerate(specs):
         spec.id, spec.group_id, spec.metadata["index"] = _child_id(entry, index), entry.group_id, str(index)
     jobs = [Submission(ctx.namespace, spec) for spec in specs]
@@ -64,7 +76,7 @@ def _submit(ctx: Context, entry: JournalEntry, function: "Function[Any, Any]", s
         ctx._fill(entry.group_id, jobs)
 
 
-def _results(replay: Replay, entry: JournalEntry, function: "Function[Any, Any]") -> Turn:
+def _results(replay: Replay, entry: JournalEntry, function: Child[Any, Any]) -> Turn:
     ctx = replay.ctx
     members = {wire.job_id: wire for wire in ctx._listed(entry.name)}
     ids = [_child_id(entry, index) for index in range(int(entry.value))]

@@ -2,11 +2,12 @@
 
 from collections.abc import Awaitable, Callable, Coroutine, Iterable, Sequence
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, TypeVar, TypeVarTuple, cast, overload
+from typing import Any, TypeVar, TypeVarTuple, cast, overload
 
 from gearmesh._codec import JSON, exactly, in_json
 from gearmesh._steps import children
 from gearmesh._steps.action import Action
+from gearmesh._steps.children import Child
 from gearmesh._steps.replay import Done, Replay, Turn, is_name
 from gearmesh._threads import in_thread
 from gearmesh._values import Seconds, duration, remaining
@@ -19,9 +20,6 @@ from gearmesh.v1.common_pb2 import (
     EntryKind,
 )
 from gearmesh.v1.worker_pb2 import StepRecord
-
-if TYPE_CHECKING:
-    from gearmesh._function import Function
 
 In = TypeVar("In")
 T = TypeVar("T")
@@ -94,24 +92,24 @@ class Steps:
         """`wait` for asyncio."""
         return self._later(ENTRY_KIND_WAIT, name, lambda: self._wait(name, timeout, signals, type))
 
-    def call(self, name: str, function: "Function[Any, T]", /, *args: Any, **kwargs: Any) -> T:
+    def call(self, name: str, function: Child[Any, T], /, *args: Any, **kwargs: Any) -> T:
         """Submits a job, and returns its result. Raises StepError if it does not succeed."""
         replay = self._replay
         return cast(
             T, replay.take(ENTRY_KIND_CALL, name, lambda: children.one(replay, name, function, args, kwargs))
         )
 
-    def acall(self, name: str, function: "Function[Any, T]", /, *args: Any, **kwargs: Any) -> Async[T]:
+    def acall(self, name: str, function: Child[Any, T], /, *args: Any, **kwargs: Any) -> Async[T]:
         return self._later(
             ENTRY_KIND_CALL, name, lambda: children.one(self._replay, name, function, args, kwargs)
         )
 
-    def map(self, name: str, function: "Function[In, T]", inputs: Iterable[In]) -> list[T]:
+    def map(self, name: str, function: Child[In, T], inputs: Iterable[In]) -> list[T]:
         """Like `call`, with one job for each input. Waits for all of them, and keeps their order."""
         replay = self._replay
         return list(replay.take(ENTRY_KIND_CALL, name, lambda: children.many(replay, name, function, inputs)))
 
-    def amap(self, name: str, function: "Function[In, T]", inputs: Iterable[In]) -> Async[list[T]]:
+    def amap(self, name: str, function: Child[In, T], inputs: Iterable[In]) -> Async[list[T]]:
         return self._later(ENTRY_KIND_CALL, name, lambda: children.many(self._replay, name, function, inputs))
 
     def _later(self, kind: EntryKind, name: str, act: Callable[[], Turn]) -> Async[Any]:
