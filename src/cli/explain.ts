@@ -1,4 +1,5 @@
 import type { JobInfo, QueueInfo } from '../client/index.js';
+import { awaitedSteps, entryText } from '../live/journal-text.js';
 import { type WaitReason, type Wording, waitReasons } from '../live/waiting.js';
 import { endByRule } from './condition-text.js';
 import type { Formats } from './formats.js';
@@ -13,6 +14,7 @@ export interface Reason {
     | 'NOT_DUE'
     | 'BACKOFF'
     | 'SNOOZED'
+    | 'STEP'
     | 'START_DEADLINE'
     | 'RUNNING'
     | 'CANCEL_REQUESTED'
@@ -110,6 +112,15 @@ function ownReasons(job: JobInfo, { time, command }: Formats): Reason[] {
     case 'queued':
       return [];
     case 'scheduled': {
+      const steps = awaitedSteps(job).map((step): Reason => {
+        const [name] = step.signals;
+        const send = name ? `; to send it: ${command({ name: 'jobs signal', args: [job.id, name] })}` : '';
+        return {
+          code: 'STEP',
+          text: `the step "${step.name}" ${entryText(step, `until ${time(step.dueAt)}`)}${send}`,
+        };
+      });
+      if (steps.length > 0) return steps;
       // A job that waits for its conditions has no time yet.
       if (job.dueAt === undefined && job.after.length > 0) return [];
       const due = `${time(job.dueAt)}; to run it now: ${command({ name: 'jobs update', args: [job.id], flags: { now: true } })}`;

@@ -5,6 +5,7 @@ import { showMs } from '../base/durations.js';
 import { printable } from '../base/printable.js';
 import type { AttemptInfo, BlobInfo, JobInfo } from '../client/index.js';
 import { contentJson } from '../client/json-shapes.js';
+import { awaitedSteps, entryText } from '../live/journal-text.js';
 import { conditionText, endByRule } from './condition-text.js';
 import { fieldsText, indented, table } from './context.js';
 import type { Formats } from './formats.js';
@@ -38,6 +39,7 @@ export function jobText(job: JobInfo, formats: Formats): string {
     content('payload', job.payload, job.contentType, job.payloadBlob),
     content('result', job.result, job.resultContentType, job.resultBlob),
     checkpoint && (content('checkpoint', checkpoint.value, checkpoint.contentType) || 'checkpoint (empty)'),
+    section('steps', stepTable(job, formats)),
     section('earlier attempts, before a retry by hand', attemptTable(job.earlierAttempts, formats)),
     section('attempts', attemptTable(job.attempts, formats)),
     isMessageCut && !error.stack.includes(error.message) && section('error message', error.message),
@@ -111,6 +113,24 @@ function content(name: string, bytes: Uint8Array, type: string, blob?: BlobInfo)
   return section(title, cutText(contentJson('text', bytes).text ?? '', CONTENT_BYTES_MAX)) || title;
 }
 
+function stepTable({ journal, finishedAt }: JobInfo, { time }: Formats): string {
+  if (journal === undefined) return '';
+  const rows = journal.map((entry) => {
+    const { kind, startedAt, endedAt } = entry;
+    const value = kind === 'call' ? '' : errorLine({ code: '', message: entry.value });
+    return [
+      time(startedAt),
+      endedAt && kind !== 'signal' ? roughDuration(endedAt.getTime() - startedAt.getTime()) : '',
+      kind,
+      entry.name,
+      [entryText(entry, finishedAt ? null : `until ${time(entry.dueAt)}`), errorLine(entry.error) || value]
+        .filter(Boolean)
+        .join(': '),
+    ];
+  });
+  return table(['started', 'took', 'kind', 'name', 'outcome'], rows);
+}
+
 function attemptTable(attempts: readonly AttemptInfo[], { time }: Formats): string {
   if (attempts.length === 0) return '';
   const rows = attempts.map(({ number, startedAt, endedAt, worker, node, error }) => [
@@ -141,7 +161,7 @@ function nextSteps(job: JobInfo, { command }: Formats): string {
   const { state } = job;
   const on = (name: string, flags?: Command['flags']): string =>
     command({ name: `jobs ${name}`, args: [job.id], flags });
-  const isBlocked = job.after.some((one) => one.state === 'open');
+  const isBlocked = job.after.some((one) => one.state === 'open') || awaitedSteps(job).length > 0;
   const end = endByRule(state, job.error?.code);
   const steps = {
     'whole payload': isShortened(job.payload, job.payloadSize) && on('get', { payload: true }),

@@ -1,5 +1,5 @@
 import type { Exhaustive } from '../base/fields.js';
-import type { JournalEntry } from './common/step-types.js';
+import type { JournalEntry, SignalResult } from './common/step-types.js';
 import type {
   AfterInfo,
   AppliedSchedules,
@@ -168,7 +168,11 @@ export function jobJson(job: JobInfo, full: boolean): object {
   return json;
 }
 
-function entryJson(entry: JournalEntry, full: boolean): object {
+export function signalJson({ jobId, step, duplicate, revision }: SignalResult): object {
+  return { job_id: jobId, step, duplicate, revision };
+}
+
+export function entryJson(entry: JournalEntry, full: boolean): object {
   const { kind, name, state, value, error = null, signals, signal } = entry;
   const times = { started_at: iso(entry.startedAt), due_at: iso(entry.dueAt), ended_at: iso(entry.endedAt) };
   return {

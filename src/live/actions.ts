@@ -4,9 +4,11 @@ import type { CallOptions, NodeApi, ReadOptions } from '../node/contract/interfa
 import { GearmeshError } from '../state/errors.js';
 import { type BlobRef, DEFAULT_NAMES, type JobView, type PriorityRank } from '../state/types.js';
 import { changeMany } from './bulk-actions.js';
+import { signalText } from './journal-text.js';
 import { type Ask, type Done, LIMITS } from './protocol.js';
 import { invalid } from './requests.js';
 import { type FunctionAction, PRIORITIES } from './view-types.js';
+import { sentence } from './views/holds.js';
 
 const LOCAL: ReadOptions = { consistency: 'eventual', minRevision: 0 };
 
@@ -26,6 +28,7 @@ export async function perform(api: NodeApi, clock: Clock, ask: Ask, call: CallOp
     case 'run-now':
     case 'update':
     case 'update-payload':
+    case 'signal':
       return { text: await changeJob(api, ask, call) };
     case 'end-backoff':
     case 'retry-failures':
@@ -86,6 +89,15 @@ async function changeJob(api: NodeApi, ask: JobAsk, call: CallOptions): Promise<
         call,
       );
       return 'The job is changed.';
+    }
+    case 'signal': {
+      const { namespace, job: id, name, text } = ask;
+      const { step, value } = await api.change(
+        'signalJob',
+        { namespace, id, fn: '', uniqueKey: '', name, value: Buffer.from(text) },
+        call,
+      );
+      return sentence(signalText({ step, duplicate: value === 0 }));
     }
     case 'update-payload': {
       const payload = { value: Buffer.from(ask.text), contentType: undefined };

@@ -110,6 +110,8 @@ export type Ask =
   | { readonly do: JobAction; readonly namespace: string; readonly job: string }
   | (Update & { readonly do: 'update'; readonly priority?: JobDetail['priority']; readonly runAt?: number })
   | (Update & { readonly do: 'update-payload'; readonly text: string })
+  /** `text`: JSON, or ''. */
+  | (Omit<Update, 'revision'> & { readonly do: 'signal'; readonly name: string; readonly text: string })
   | BulkAsk
   | { readonly do: 'cancel-group' | 'wind-down-group'; readonly namespace: string; readonly group: string }
   /** Null removes a default. Absent ones stay. */
@@ -190,3 +192,12 @@ export type NodeMessage =
   | { readonly id: number; readonly done: Done }
   /** An `ask` has failed, or a view has no content at present. Content may follow. */
   | { readonly id: number; readonly error: Failure };
+
+export function isJson(text: string): boolean {
+  try {
+    JSON.parse(text);
+    return true;
+  } catch {
+    return false;
+  }
+}

@@ -1,8 +1,14 @@
 import { isUlid } from '../base/ulid.js';
 import { GearmeshError } from '../state/errors.js';
 import { SETTING_BOUNDS } from '../state/setting-bounds.js';
-import { DEFAULT_NAMES, type DefaultName, GROUP_STATES, JOB_STATES } from '../state/types.js';
-import { type Ask, LIMITS } from './protocol.js';
+import {
+  DEFAULT_NAMES,
+  type DefaultName,
+  GROUP_STATES,
+  JOB_STATES,
+  STEP_NAME_BYTES_MAX,
+} from '../state/types.js';
+import { type Ask, isJson, LIMITS } from './protocol.js';
 import { FUNCTION_SORTS, PRIORITIES, type Query, type ViewName } from './view-types.js';
 
 /* Checks what a browser sends. Each function throws INVALID_FIELD with the name of the field and what was expected. */
@@ -116,6 +122,14 @@ const ASKS: Readonly<Record<Ask['do'], Shape>> = {
   'run-now': JOB,
   update: { ...JOB, revision: COUNT, ...optional({ priority: oneOf(PRIORITIES), runAt: TIME }) },
   'update-payload': { ...JOB, revision: COUNT, text: text('a text', () => true) },
+  signal: {
+    ...JOB,
+    name: text(
+      'the name of a signal',
+      (name) => /^\P{Cc}+$/u.test(name) && Buffer.byteLength(name) <= STEP_NAME_BYTES_MAX,
+    ),
+    text: text('JSON', (value) => value === '' || isJson(value)),
+  },
   'retry-failures': FAILURES,
   'acknowledge-failures': FAILURES,
   'delete-failures': FAILURES,

@@ -10,7 +10,7 @@ export type { DefaultName, JobStateName, QueueDefaults };
 
 export type JobAction = 'retry' | 'cancel' | 'delete' | 'acknowledge' | 'run-now';
 /** Actions for which the user enters values. */
-export type JobEdit = 'update' | 'update-payload';
+export type JobEdit = 'update' | 'update-payload' | 'signal';
 export type FailureAction = 'retry-failures' | 'acknowledge-failures' | 'delete-failures';
 /** From the highest to the lowest. */
 export const PRIORITIES = ['high', 'normal', 'low'] as const;
@@ -369,6 +369,15 @@ export interface JobDetail extends JobRow {
   /** Null unless the job has succeeded. */
   readonly result: Content | null;
   readonly checkpoint: Content | null;
+  /** The newest durable steps and signals, and the names of the signals for which the job waits. */
+  readonly journal: List<JournalRow> & { readonly signals: readonly string[] };
+}
+
+interface JournalRow extends Pick<AttemptRow, 'startedAt' | 'endedAt' | 'error'> {
+  readonly title: string;
+  readonly text: string;
+  readonly hasEnded: boolean;
+  readonly groupId: string;
 }
 
 export interface WorkerRow {

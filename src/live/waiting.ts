@@ -21,7 +21,11 @@ export interface Wording {
 type Owner = Pick<JobView, 'function' | 'key'>;
 /** `other`: the reason of a newer server. */
 type Hold = Omit<Held, 'reason'> & { readonly reason: Held['reason'] | 'other' };
-type WaitingJob = Owner & Pick<JobView, 'state'> & { readonly held?: Hold };
+type WaitingJob = Owner &
+  Pick<JobView, 'state'> & {
+    readonly held?: Hold;
+    readonly journal?: readonly { kind: string; name: string }[];
+  };
 /** `jobsMax` is the limit for the priority of the job. */
 type Queue = Pick<QueueView, 'paused' | 'pausedByRestore' | 'workers' | 'credits' | 'running' | 'scheduled'> &
   Record<'queued' | 'jobsMax', number>;
@@ -80,8 +84,10 @@ function* queueReasons(job: WaitingJob, queue: Queue, { counted, advice }: Wordi
     };
   } else if (paused)
     yield { code: 'QUEUE_PAUSED', text: `the queue is paused${advice?.['queue-paused'] ?? ''}` };
+  const step = job.journal?.findLast(({ kind }) => kind !== 'signal');
+  const durable = step ? ` with a durable handler, which must continue after the step "${step.name}"` : '';
   // A worker that leases jobs with single calls is not connected while it works.
-  if (workers === 0 && running === 0) yield { code: 'NO_WORKER', text: `no worker offers ${fn}` };
+  if (workers === 0 && running === 0) yield { code: 'NO_WORKER', text: `no worker offers ${fn}${durable}` };
   else if (credits === 0) {
     const count = workers === 0 ? '' : ` (workers: ${workers})`;
     const text = `no worker that offers ${fn} has free capacity${count}; ${counted(running, 'job is', 'jobs are')} running, ${counted(queued, 'is', 'are')} queued`;

@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import type { Handler } from '../../src/worker/index.js';
-import { Snooze } from '../../src/worker/index.js';
+import { Snooze, Worker } from '../../src/worker/index.js';
 import { freePorts } from '../support/ports.js';
 import { RealCluster, until, WAIT_MS } from '../support/real-cluster.js';
 import { NO_CHROMIUM } from './chromium.js';
@@ -199,5 +199,25 @@ describe.skipIf(NO_CHROMIUM)('a night without the mail server', () => {
     await tab.shows(/^(?!.*reading).*row 2000 is done/s, '.report');
     await tab.button('Show all').click();
     await tab.shows(/^reading right\.csv.*row 2000 is done/s, '.report');
+  });
+
+  test('shows the steps of a job, and sends the signal for which it waits', async () => {
+    const { tab, shop } = stage;
+    const worker = new Worker({ endpoints: stage.cluster.endpoints }).durable('contract', async (_, step) => {
+      await step.run('draft', () => 1);
+      return (await step.wait<number>('review', { signals: ['yes', 'no'], timeoutMs: 86_400_000 })).value;
+    });
+    onTestFinished(() => worker.stop());
+    await worker.start();
+    const { jobId } = await shop.client.submit('contract');
+    await tab.go('job', { id: jobId });
+    await tab.shows(/The step "review" waits for the signal "yes" or "no".*draft.*Succeeded/);
+    await tab.inspect('night-steps');
+    await tab.button('Send signal').click();
+    await tab.page.getByLabel('Signal', { exact: true }).selectOption('no');
+    await tab.page.getByLabel('Value as JSON').fill('7');
+    await tab.button('Save').click();
+    await tab.shows('Got the signal "no"');
+    expect(await (await shop.client.watch(jobId).result).json()).toBe(7);
   });
 });

@@ -110,6 +110,10 @@ const ASKS: Record<Ask['do'], readonly [readonly Admitted[], Subject]> = {
   'run-now': [OWNERS, queuedJob],
   update: [OWNERS, waitingJob],
   'update-payload': [['submitter', 'administrator'], waitingJob],
+  signal: [
+    ['submitter', 'administrator'],
+    async (...target) => ({ ...(await queuedJob(...target)), name: 's', text: '' }),
+  ],
   acknowledge: [OPERATORS, endedJob('fail')],
   'retry-failures': [OPERATORS, failures],
   'end-backoff': [OPERATORS, failures],

@@ -801,7 +801,17 @@ describe('access', () => {
   const OUTCOMES = ['done', 'fail', 'release', 'snooze'];
   const SERVED = {
     viewer: READS,
-    submitter: [...READS, ...CANCELS, 'run', 'submit', 'payload', 'groups', 'groups/GROUP/close'],
+    submitter: [
+      ...READS,
+      ...CANCELS,
+      'run',
+      'submit',
+      'payload',
+      'signal',
+      'signal',
+      'groups',
+      'groups/GROUP/close',
+    ],
     worker: [
       ...OUTCOMES,
       'GET payload',
@@ -811,6 +821,8 @@ describe('access', () => {
       'log',
       'checkpoint',
       'GET checkpoint',
+      'steps',
+      'GET steps',
       'GET inputs',
       'GET input',
     ],
@@ -828,8 +840,8 @@ describe('access', () => {
       if (isOfGroup) await client.groups.create({ id: fn, name: fn });
       const input = action === 'input' ? await http.submit(fn) : '';
       if (input !== '') await http.call((await http.lease(fn)).to('done'));
-      await http.submit(isOfGroup ? `${fn}?group=${fn}` : input ? `${fn}?after=${input}` : fn);
-      const { id, to } = await http.lease(fn);
+      await http.submit(isOfGroup ? `${fn}?group=${fn}` : input ? `${fn}?after=${input}` : `${fn}?unique=u`);
+      const { id, to } = await http.lease(`${fn}&steps=true`);
       if (action === 'groups/GROUP/delete') await client.groups.close(fn);
       if (action === 'result' || action === 'groups/GROUP/delete') await http.call(to('done'));
       if (action === 'failures' || REPAIRS.includes(name)) await http.call(`${to('fail')}&retry=false`);
@@ -838,13 +850,14 @@ describe('access', () => {
       const query =
         {
           run: 'wait=0',
+          signal: options.includes('unique') ? 'name=s&unique=u' : 'name=s',
           update: 'delay=0',
           defaults: 'attempts=2',
           groups: `parent=${fn}`,
           'GET groups': `name=${fn}`,
         }[name] ?? ofFunction;
       const call = options.includes('lease')
-        ? to(action).replace('POST', method) + (input && `&job=${input}`)
+        ? to(action).replace('POST', method) + (name === 'steps' ? '&name=s' : input && `&job=${input}`)
         : `${method} ${path
             .slice('/v1/'.length)
             .replace('ID', id)

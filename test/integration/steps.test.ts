@@ -104,6 +104,17 @@ it('names the step that exceeds the journal, and keeps the earlier ones', async 
   expect(await client.get(jobId)).toMatchObject({ attempt: 1, journal: [{ name: 'a' }, { name: 'b' }] });
 });
 
+it('rejects a child that would wait behind its parent in an ordered key', async () => {
+  await client.queues.limit('account', { ordered: true });
+  await newWorker()
+    .durable('account', async (_, step) => void (await step.call('outer', 'between')))
+    .durable('between', async (_, step) => void (await step.call('inner', 'account', 1, { key: 'k' })))
+    .start();
+  await expect(client.run('account', 0, { key: 'k' }).result).rejects.toThrow(
+    'step "inner": key: is ordered',
+  );
+});
+
 it('refuses to start below feature level 6', async () => {
   const old = await RealCluster.start({ nodes: 1, flags: ['--feature-level-max', '5'] });
   onTestFinished(() => old.remove());

@@ -17,6 +17,7 @@ import { oneOf, wholeNumber } from '../values.js';
 import { acknowledgeCommand, cancelCommand, deleteCommand, retryCommand } from './job-changes.js';
 import { explainCommand } from './job-explain.js';
 import { failuresCommand } from './job-failures.js';
+import { signalCommand } from './job-signal.js';
 import { updateCommand } from './job-update.js';
 
 export function jobsCommand(context: CliContext): CliCommand {
@@ -29,6 +30,7 @@ export function jobsCommand(context: CliContext): CliCommand {
   jobs.addCommand(watchCommand(context).onEmpty('warn'));
   jobs.addCommand(failuresCommand(context));
   jobs.addCommand(updateCommand(context));
+  jobs.addCommand(signalCommand(context));
   jobs.addCommand(cancelCommand(context));
   jobs.addCommand(retryCommand(context));
   jobs.addCommand(acknowledgeCommand(context));

@@ -323,7 +323,7 @@ export function fromAfter({ jobId, groupId, on, state }: WireAfter): AfterInfo {
   };
 }
 
-function fromEntry({ errorCode: code, errorMessage: message, ...entry }: WireEntry): JournalEntry {
+export function fromEntry({ errorCode: code, errorMessage: message, ...entry }: WireEntry): JournalEntry {
   return {
     ...entry,
     kind: (['run', 'sleep', 'wait', 'call', 'signal'] as const)[entry.kind - 1]!,

@@ -2,7 +2,7 @@
 
 import { parseMs, showMs } from '../../base/durations.js';
 import { labelOf, roughly } from '../../base/phrases.js';
-import { LIMITS } from '../../live/protocol.js';
+import { isJson, LIMITS } from '../../live/protocol.js';
 import {
   type DefaultName,
   type FunctionDetail,
@@ -88,16 +88,26 @@ export function jobEdits(job: JobDetail): Edit[] {
       return { ask, command: { name: 'jobs update', args: [id], flags: { file: 'payload.txt', namespace } } };
     },
   };
-  return job.edits.map((edit) => (edit === 'update' ? update : payload));
-}
-
-function isJson(text: string): boolean {
-  try {
-    JSON.parse(text);
-    return true;
-  } catch {
-    return false;
-  }
+  const signal: Edit = {
+    label: 'Send signal',
+    title: `Send a signal to ${name}`,
+    description: 'The job continues with this value. A signal cannot be changed or withdrawn.',
+    check,
+    fields: async () => [
+      { name: 'chosen', label: 'Signal', kind: ['', ...job.journal.signals], value: '' },
+      { name: 'text', label: 'Value as JSON', kind: 'lines', value: '' },
+    ],
+    change({ chosen, text = '' }) {
+      if (chosen === undefined) throw new Error('Signal: choose one.');
+      if (text !== '' && !(isJson(text) && new Blob([JSON.stringify(text)]).size <= PAYLOAD_MAX))
+        throw new Error(`Value: enter valid JSON of up to ${bytes(PAYLOAD_MAX)}, or nothing.`);
+      return {
+        ask: { do: 'signal', namespace, job: id, name: chosen, text },
+        command: { name: 'jobs signal', args: [id, chosen, text].filter(Boolean), flags: { namespace } },
+      };
+    },
+  };
+  return job.edits.map((edit) => ({ update, 'update-payload': payload, signal })[edit]);
 }
 
 /** How the values of a default are written. `parse` returns undefined for other text. */

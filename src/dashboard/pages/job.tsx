@@ -45,6 +45,7 @@ export function JobPage({ params: { id = '', namespace } }: { params: Params }):
         {job.state === 'failed' && <SameFailures job={job} />}
       </Card>
       {job.after.length > 0 && <Conditions of={job} />}
+      {job.journal.total > 0 && <Journal of={job} />}
       {job.state !== 'succeeded' && job.state !== 'running' && (
         <ReportCard key={`stack ${job.startedAt}`} job={job} kind="stack" />
       )}
@@ -83,6 +84,7 @@ function reasonOf({ cancelReason, after }: JobDetail): string {
 
 /** Tells how the job has ended, or what it waits for. */
 function sentencesOf(job: JobDetail): readonly string[] {
+  if (job.state === 'scheduled' && job.why.length > 0) return job.why;
   if (isPending(job)) {
     const open = job.after.filter(({ state }) => state === 'open').length;
     return [
@@ -96,7 +98,6 @@ function sentencesOf(job: JobDetail): readonly string[] {
         ...(job.snoozes > 0
           ? [`Its handler has snoozed it ${job.snoozes === 1 ? 'once' : counted(job.snoozes, 'time')}.`]
           : []),
-        ...job.why,
       ];
     case 'queued':
       return job.why.length > 0 ? job.why : ['The job waits for its turn.'];
@@ -132,6 +133,7 @@ type Elsewhere =
   | 'stack'
   | 'log'
   | 'checkpoint'
+  | 'journal'
   | 'revision'
   | 'edits'
   | 'progress'
@@ -206,7 +208,8 @@ function Attempts({ job, isEarlier }: { job: JobDetail; isEarlier: boolean }): V
           endedAt > 0 && `ran ${duration(endedAt - startedAt)}`,
         ];
         return [
-          before !== previous && <Step key={`retry ${index}`} {...RETRIED} />,
+          // Each durable step also counts its attempts from 1.
+          before !== previous && job.journal.total === 0 && <Step key={`retry ${index}`} {...RETRIED} />,
           missing > 0 && (
             <Step
               key={`before ${index}`}
@@ -268,6 +271,33 @@ function History({ of: job }: { of: JobDetail }): VNode {
         />
       )}
     </ol>
+  );
+}
+
+function Journal({ of: { journal, namespace } }: { of: JobDetail }): VNode {
+  const hidden = journal.total - journal.rows.length;
+  return (
+    <Card title="Steps">
+      <ol class="card-body">
+        {hidden > 0 && (
+          <Step tone="muted" title={`${counted(hidden, 'earlier step')}: see gearmesh jobs get`} at={0} />
+        )}
+        {journal.rows.map(({ title, text, hasEnded, groupId, startedAt, endedAt, error }, index) => (
+          <Step
+            key={hidden + index}
+            tone={error ? 'bad' : !hasEnded ? 'accent' : 'muted'}
+            title={title}
+            at={startedAt}
+            error={error}
+          >
+            <small>
+              {groupId === '' ? text : <a href={groupHref(groupId, namespace)}>{text}</a>}
+              {endedAt > startedAt && ` Took ${duration(endedAt - startedAt)}.`}
+            </small>
+          </Step>
+        ))}
+      </ol>
+    </Card>
   );
 }
 

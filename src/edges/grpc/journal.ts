@@ -77,7 +77,7 @@ function checkValue(checker: Checker, value: Uint8Array, bytesMax: number): Uint
 }
 
 /** Resolves with the stored entry; undefined for a new RUN. */
-async function recordStep(
+export async function recordStep(
   api: NodeApi,
   checker: Checker,
   input: StepRecord,

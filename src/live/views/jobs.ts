@@ -10,6 +10,7 @@ import {
   REPAIR_LEVEL,
   STACK_BYTES_MAX,
 } from '../../state/types.js';
+import { awaitedSteps, entryText } from '../journal-text.js';
 import {
   type AttemptRow,
   type ErrorText,
@@ -95,6 +96,9 @@ function canUpdate({ core }: ViewContext, job: JobView): boolean {
   );
 }
 
+const STEPS_SHOWN = 100;
+const SIGNALS_SHOWN = 32;
+
 function actionsOf(context: ViewContext, job: JobView): JobAction[] {
   const { audience, core } = context;
   if (job.state === 'succeeded') return audience.offer('operate', job, 'delete');
@@ -103,16 +107,25 @@ function actionsOf(context: ViewContext, job: JobView): JobAction[] {
     return audience.offer('operate', job, ...retry, 'acknowledge', 'delete');
   if (job.finishedWall !== 0) return audience.offer('operate', job, ...retry, 'delete');
   if (job.cancelRequested) return [];
-  const isDelayed = job.state === 'scheduled' && job.dueWall !== 0 && canUpdate(context, job);
+  const isDelayed =
+    job.state === 'scheduled' &&
+    job.dueWall !== 0 &&
+    awaitedSteps(job).length === 0 &&
+    canUpdate(context, job);
   return [
     ...(isDelayed ? audience.offer('updateJobs', job, 'run-now') : []),
     ...audience.offer('cancel', job, 'cancel'),
   ];
 }
 
+function signalsOf(job: JobView): string[] {
+  return [...new Set(awaitedSteps(job).flatMap(({ signals }) => signals))].slice(0, SIGNALS_SHOWN);
+}
+
 function editsOf(context: ViewContext, job: JobView): JobEdit[] {
   const { audience, payloads } = context;
-  if (!canUpdate(context, job)) return [];
+  if (signalsOf(job).length > 0) return audience.offer('submit', job, 'signal');
+  if (!canUpdate(context, job) || job.journal !== undefined) return [];
   return [
     ...audience.offer('updateJobs', job, 'update'),
     ...(payloads ? audience.offer('submit', job, 'update-payload') : []),
@@ -144,7 +157,6 @@ function jobRow(context: ViewContext, job: JobView): JobRow {
 type Reshaped = 'payloadBlob' | 'contentType' | 'resultBlob' | 'resultContentType' | 'finishedWall' | 'held';
 type Internal = 'seq' | 'token' | 'session' | 'waiters' | 'createdUs' | 'startedUs';
 type LeftOut =
-  | 'journal'
   | 'scheduleId'
   | 'foreground'
   | 'retry'
@@ -182,7 +194,10 @@ function lastLines(log: Uint8Array, most: number): Uint8Array {
 
 /** `share` scales the lengths of messages, stack and log. */
 function detailOf(context: ViewContext, job: JobView, share: number): JobDetail {
-  const { progress, checkpoint, earlierAttempts = [] } = job;
+  const { progress, checkpoint, earlierAttempts = [], journal = [] } = job;
+  const { when } = wordingAt(context.board.now);
+  const textOf = (entry: (typeof journal)[number]) =>
+    entryText(entry, job.finishedWall === 0 ? when('until', entry.dueWall) : null);
   const length = Math.ceil((share * MESSAGES_LENGTH) / (earlierAttempts.length + job.attempts.length + 1));
   const attemptRow = ({ number, worker, node, startedWall, endedWall, error, log }: Attempt): AttemptRow => ({
     number,
@@ -207,7 +222,25 @@ function detailOf(context: ViewContext, job: JobView, share: number): JobDetail 
     traceparent: job.traceparent,
     groupId: job.groupId ?? '',
     after: (job.after ?? []).map((after) => conditionRow(context, job.namespace, after)),
-    why: job.state === 'queued' ? whyWaiting(context, job) : [],
+    why:
+      job.state === 'queued'
+        ? whyWaiting(context, job)
+        : awaitedSteps(job)
+            .slice(0, 3)
+            .map((step) => `The step "${step.name}" ${textOf(step)}.`),
+    journal: {
+      total: journal.length,
+      signals: signalsOf(job),
+      rows: journal.slice(-Math.ceil(share * STEPS_SHOWN)).map((entry) => ({
+        title: entry.kind === 'signal' ? `Signal ${entry.name}` : entry.name,
+        text: sentence(textOf(entry)),
+        hasEnded: entry.state === 'ended',
+        groupId: entry.groupId,
+        startedAt: entry.startedWall,
+        endedAt: entry.endedWall,
+        error: entry.error && { code: entry.error.code, message: cut(entry.error.message, length) },
+      })),
+    },
     earlierAttempts: earlierAttempts.map(attemptRow),
     attempts: job.attempts.map(attemptRow),
     stack: excerpt(job.error?.stack, (stack) => cutBytes(stack, share * STACK_BYTES_MAX)),

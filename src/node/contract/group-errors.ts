@@ -28,6 +28,12 @@ export function joinError(
       field,
       `the unique key belongs to a job outside group ${id}, for which the group cannot wait: add the id of the group to the key`,
     );
+  if (objection === 'locked')
+    return errorIn(
+      'INVALID_FIELD',
+      'key',
+      'is ordered, and its turn belongs to a job that waits for this child',
+    );
   if (objection !== 'group') return null;
   return refusal === 'NOT_FOUND'
     ? errorIn(refusal, field, `group ${id} not found`)

@@ -12,6 +12,7 @@ import { recordOf } from '../jobs/record.js';
 import { recordSubmitter } from '../jobs/waiters.js';
 import { repeats, repetitionDigestOfJob } from '../repetition.js';
 import type { State } from '../state.js';
+import { isLockedByOwner } from '../steps/suspension.js';
 import type { FunctionName } from '../tables/function-order.js';
 import { type JobId, mixId } from '../tables/hash.js';
 import { GROUP_LEVEL, type PriorityRank, type Refusal } from '../types.js';
@@ -130,6 +131,12 @@ export function checkRoom(
     refuseByLimit(into, 'payloadBytesMax', settings.payloadBytesMax);
   } else if (shared?.settings.costMax && costIn(shared, spec.body) > shared.settings.costMax) {
     refuseByLimit(into, 'sharedCostMax', shared.settings.costMax);
+  } else if (
+    fn !== null &&
+    spec.relations !== null &&
+    isLockedByOwner(state, fn, spec.key, spec.relations.groupId)
+  ) {
+    Object.assign(into, { refusal: 'INVALID_FIELD', limit: 'locked' });
   } else if (!state.dedupe.makeRoom(state.wall, settings, 1)) {
     refuseByLimit(into, 'dedupeEntriesMax', settings.dedupeEntriesMax);
   } else {

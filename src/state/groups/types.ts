@@ -90,6 +90,7 @@ export type Objection =
   | 'nested'
   | 'template'
   | 'outsider'
+  | 'locked'
   | 'undone'
   | 'superseded';
 

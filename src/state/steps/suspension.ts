@@ -1,7 +1,9 @@
 /** A *suspended* job is scheduled until one of its awaited steps has ended. */
+
+import type { FunctionState } from '../functions.js';
 import { setTimer } from '../jobs/due.js';
 import { SCHEDULED } from '../jobs/fields.js';
-import type { JobRecord } from '../jobs/record.js';
+import { findRecord, type JobRecord } from '../jobs/record.js';
 import type { State } from '../state.js';
 import { journalView } from './journal.js';
 
@@ -21,4 +23,14 @@ export function wakeIfReady(state: State, job: JobRecord | null): void {
   state.pages.touch(job.page);
   job.runAtWall = state.wall;
   setTimer(state, job);
+}
+
+/** True if a member of this group could never start, because a job that waits for the group has the turn in its ordered key. */
+export function isLockedByOwner(state: State, fn: FunctionState, key: string, groupId: string): boolean {
+  const lock = key === '' ? 0 : (state.keys.find(fn.id, key)?.lock ?? 0);
+  let group = lock === 0 ? null : state.groups.find(fn.namespace, groupId);
+  // An owner is older than its group, so the seqs fall.
+  while (group !== null && group.path[0]!.ownerSeq > lock)
+    group = state.groups.get(findRecord(state, group.path[0]!.ownerSeq)?.ties?.groupSeq ?? 0);
+  return group?.path[0]?.ownerSeq === lock;
 }

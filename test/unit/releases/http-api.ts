@@ -62,7 +62,11 @@ class Responses {
 
   /** Leases the next job of a function. Returns the job's id, and the query that names the lease. */
   async lease(fn: string): Promise<[id: string, lease: string]> {
-    const headers = await this.call('POST /v1/lease', '', `function=${fn}&wait=30s&for=5m&worker=w`);
+    const headers = await this.call(
+      'POST /v1/lease',
+      '',
+      `function=${fn}&wait=30s&for=5m&worker=w&steps=true`,
+    );
     return [headers.get('gearmesh-job')!, `lease=${headers.get('gearmesh-lease')}`];
   }
 
@@ -141,6 +145,13 @@ async function repairOfJob(api: Responses): Promise<void> {
   await api.call('POST /v1/defaults/FUNCTION', fn, 'attempts=1&backoff=1s');
   await api.call('GET /v1/defaults/FUNCTION', fn);
   await api.call('GET /v1/demand', '', `function=${fn}`);
+  await api.call('POST /v1/submit/FUNCTION', 'durable', 'unique=u');
+  const [durable, lease] = await api.lease('durable');
+  await api.call('POST /v1/signal/FUNCTION', 'durable', 'unique=u&name=yes');
+  await api.call('POST /v1/jobs/ID/signal', durable, 'name=no', '1');
+  for (const step of ['name=a', 'name=no&kind=wait&duration=1h'])
+    await api.call('POST /v1/jobs/ID/steps', durable, `${lease}&${step}`);
+  await api.call('GET /v1/jobs/ID/steps', durable, lease);
   await api.call('POST /v1/submit/FUNCTION', fn, 'backoff-jitter=0', 'text');
   const [id, first] = await api.lease(fn);
   const post = (action: string, query = '', body?: string): Promise<Headers> =>

@@ -454,6 +454,7 @@ export const ROOMS: Readonly<Record<string, Room>> = {
       'health',
       'live/view-types',
       'live/waiting',
+      'live/journal-text',
       'agent/launcher',
       'agent/process',
       'config',

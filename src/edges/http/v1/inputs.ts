@@ -35,7 +35,7 @@ export async function listInputs(call: Call): Promise<Reply> {
   const inputs: object[] = [];
   let bytesLeft = DEFAULT_API_LIMITS.pageBytes;
   for (let reads = 1; ; reads++) {
-    const request = { leaseToken, pageToken };
+    const request = { leaseToken, pageToken, step: options.read('step') };
     const page = await exchange.step((step) => listPage(api, options, request, bytesLeft, step));
     for (const input of page.inputs) {
       inputs.push(toInputJson(input));

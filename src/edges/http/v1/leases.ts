@@ -42,7 +42,10 @@ export function readToken({ options }: Call): number {
 
 function readLeaseRequest(call: Call): LeaseRequest {
   const { options, api, namespace, exchange } = call;
-  const wanted = options.readAll('function').map((name) => ({ name, concurrency: 0, runTimeout: undefined }));
+  const steps = options.readFlag('steps');
+  const wanted = options
+    .readAll('function')
+    .map((name) => ({ name, concurrency: 0, runTimeout: undefined, steps }));
   if (wanted.length === 0) options.add('function', 'is required');
   const request = {
     namespace,
@@ -160,6 +163,7 @@ export async function release(call: Call): Promise<Reply> {
 export function snooze(call: Call): Promise<Reply> {
   const outcome = toOutcome(call, {
     kind: OutcomeKind.SNOOZE,
+    suspension: call.options.has('step') ? { steps: [...call.options.readAll('step')] } : undefined,
     retryAfter: call.options.readDuration('after'),
     pauseKey: call.options.readDuration('pause-key'),
     leaseToken: readToken(call),

@@ -38,6 +38,8 @@ const OPTION_OF_FIELD: ReadonlyMap<string, string> = new Map([
   ['run_at', 'at'],
   ['run_timeout', 'run-timeout'],
   ['schedule_id', 'schedule'],
+  ['signals', 'signal'],
+  ['suspension.steps', 'step'],
   ['start_deadline', 'start-before'],
   ['unique_key', 'unique'],
 ]);

@@ -32,6 +32,7 @@ import {
 } from './leases.js';
 import { listFailures, listJobs } from './lists.js';
 import { APPLY_OPTIONS, applySet } from './schedules.js';
+import { addStep, getSteps, signal } from './steps.js';
 import { run, submit } from './submissions.js';
 
 export interface Route {
@@ -64,6 +65,8 @@ export const ROUTES: readonly Route[] = [
   get('/v1/jobs/ID/result', 'readJobs', getResult, ['wait']),
   get('/v1/jobs/ID/payload', 'readPayload', getPayload, []),
   post('/v1/jobs/ID/cancel', 'cancel', cancel, ['grace']),
+  post('/v1/jobs/ID/signal', 'submit', signal('jobId'), ['name']),
+  post('/v1/signal/FUNCTION', 'submit', signal('function'), ['unique', 'name']),
   postEmpty('/v1/jobs/ID/retry', 'operate', changeJob('retry'), []),
   postEmpty('/v1/jobs/ID/acknowledge', 'operate', changeJob('acknowledge'), []),
   postEmpty('/v1/jobs/ID/delete', 'operate', changeJob('delete'), []),
@@ -86,7 +89,7 @@ export const ROUTES: readonly Route[] = [
   get('/v1/defaults/FUNCTION', 'readQueues', getDefaults, []),
   postEmpty('/v1/defaults/FUNCTION', 'operate', setDefaults, DEFAULTS_OPTIONS),
   post('/v1/schedules/apply', 'submit', applySet, APPLY_OPTIONS),
-  postEmpty('/v1/lease', 'work', lease, ['function', 'wait', 'for', 'once', 'worker']),
+  postEmpty('/v1/lease', 'work', lease, ['function', 'wait', 'for', 'once', 'worker', 'steps']),
   post('/v1/jobs/ID/done', 'work', done, ['lease', 'cost']),
   post('/v1/jobs/ID/fail', 'work', fail, [
     'lease',
@@ -100,12 +103,29 @@ export const ROUTES: readonly Route[] = [
     'cost',
   ]),
   post('/v1/jobs/ID/release', 'work', release, ['lease', 'pause-key']),
-  postEmpty('/v1/jobs/ID/snooze', 'work', snooze, ['lease', 'after', 'pause-key', 'pause-limit', 'cost']),
+  postEmpty('/v1/jobs/ID/snooze', 'work', snooze, [
+    'lease',
+    'after',
+    'step',
+    'pause-key',
+    'pause-limit',
+    'cost',
+  ]),
   postEmpty('/v1/jobs/ID/extend', 'work', extend, ['lease', 'for']),
   post('/v1/jobs/ID/progress', 'work', progress, ['lease', 'done', 'of']),
   post('/v1/jobs/ID/log', 'work', log, ['lease']),
   post('/v1/jobs/ID/checkpoint', 'work', saveCheckpoint, ['lease', 'number']),
   get('/v1/jobs/ID/checkpoint', 'work', getCheckpoint, ['lease']),
-  get('/v1/jobs/ID/inputs', 'work', listInputs, ['lease', 'page']),
+  post('/v1/jobs/ID/steps', 'work', addStep, [
+    'lease',
+    'name',
+    'kind',
+    'duration',
+    'signal',
+    'error',
+    'message',
+  ]),
+  get('/v1/jobs/ID/steps', 'work', getSteps, ['lease']),
+  get('/v1/jobs/ID/inputs', 'work', listInputs, ['lease', 'page', 'step']),
   get('/v1/jobs/ID/input', 'work', getInput, ['lease', 'job']),
 ];
