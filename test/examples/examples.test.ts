@@ -132,6 +132,8 @@ const schedule = async (): Promise<string> => {
 };
 /** Creates an open group, or returns the existing one. */
 const album = async (): Promise<undefined> => void (await client.groups.create({ id: 'album-7' }));
+const sharedLimit = async (): Promise<undefined> =>
+  void (await client.limits.set('llm', { functions: ['summarise'], running: 20 }));
 /** Ends the group, and cancels the jobs that wait for it. */
 const endedAlbum = async (): Promise<undefined> => {
   await album();
@@ -235,6 +237,7 @@ const COMMANDS: Readonly<Record<string, Expected>> = {
   'gearmesh jobs failures': { before: failedJob, stdout: /^failing: Error: no route\n +jobs +1 / },
   [`gearmesh jobs update ${SHOWN_ID} --now`]: { before: waitingJob, stdout: ULID },
   [`gearmesh jobs update ${SHOWN_ID} 'corrected' --priority high`]: { before: waitingJob, stdout: ULID },
+  [`gearmesh jobs signal ${SHOWN_ID} approval true`]: { before: waitingJob },
   [`gearmesh jobs acknowledge ${SHOWN_ID}`]: { before: failedJob, stdout: ULID },
   'gearmesh jobs acknowledge --state failed': { before: failedJob, stdout: /^[1-9] jobs? acknowledged$/ },
   [`gearmesh jobs delete ${SHOWN_ID}`]: { before: endedJob },
@@ -273,6 +276,9 @@ const COMMANDS: Readonly<Record<string, Expected>> = {
   'gearmesh queues key sync acme --weight 3 --pause 10m': { stdout: /weight +3\npause ends / },
   'gearmesh queues list --all-namespaces --json': { stdout: /^\{"queues":\[\{.*"function":"reverse"/ },
   'gearmesh queues resume reverse': {},
+  'gearmesh limits list': { before: sharedLimit, stdout: /^llm /m },
+  'gearmesh limits set llm summarise translate --cost 190000 --per 1m': { stdout: /190,?000/ },
+  'gearmesh limits delete llm': { before: sharedLimit },
   'gearmesh queues resume --restored': { stdout: /^0 queues resumed$/ },
   'gearmesh queues purge reverse': { before: delayedJob, stdout: /^reverse: [1-9]\d* jobs? deleted$/ },
   'gearmesh queues purge reverse --state failed': { stdout: /0/ },
