@@ -14,11 +14,12 @@ from conftest import WAIT, until
 from django.core.exceptions import ImproperlyConfigured
 from django.core.management import CommandError, call_command
 from django.db import connection, transaction
-from django.test import override_settings
+from django.test import TestCase, override_settings
 from project.api import default_task_backend, exceptions
 
 import gearmesh
 from gearmesh.django import Backend, get_app, using
+from gearmesh.testing import record, run_steps
 
 PROJECT = Path(__file__).parent / "project"
 
@@ -154,6 +155,34 @@ def test_the_outbox(tasks, app, relay):
         for job in app.jobs(function="default/store.tasks.add"):
             app.job(job.id).cancel()
         assert [finished(result).status for result in (old, first, second)] == ["FAILED"] * 3
+
+
+def test_a_step_cannot_be_inside_a_transaction(tasks, app):
+    @app.function("f")
+    def handler(step: gearmesh.Steps):
+        step.run("around", transaction.atomic(lambda: None))
+        with transaction.atomic():
+            step.run("within", list)
+
+    atomics = TestCase._enter_atomics()
+    report = run_steps(handler)
+    TestCase._rollback_atomics(atomics)
+    assert report.steps == ["around"] and '"within": it is inside a transaction' in str(report.error)
+
+
+@pytest.mark.filterwarnings("error:the job of")
+def test_a_typed_function_warns_of_ignored_settings(tasks):
+    with configured(OUTBOX="default"), get_app() as app:
+        typed = app.declare("typed")
+        typed.submit()
+        with transaction.atomic(), pytest.warns(RuntimeWarning, match="submit_in_transaction") as seen:
+            typed.submit()
+        assert seen[0].filename == __file__
+    with configured(f"{exceptions.__package__}.backends.immediate.ImmediateBackend"):
+        with pytest.raises(RuntimeWarning, match="not to ImmediateBackend"):
+            typed.submit()
+        with record(app):
+            typed.submit()
 
 
 def test_wrong_arguments_are_named(tasks):

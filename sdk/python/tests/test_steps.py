@@ -138,7 +138,7 @@ async def raced(step):
         "occurs twice": lambda step: [step.run("x", list) for _ in range(2)],
         'inside the step "a"': lambda step: step.run("a", lambda: step.sleep("x", 1)),
         'inside the step "b"': lambda step: step.arun("b", lambda: step.asleep("x", 1)),
-        "date would arrive as str": lambda step: step.run("x", lambda: date.today()),
+        "date would arrive as str.*the option type": lambda step: step.run("x", lambda: date.today()),
         "not JSON": lambda step: step.run("x", lambda: b"1"),
         "use step.call": lambda step: step.run("x", lambda: "x" * 300_000),
         "expected a function": lambda step: step.run("x", 3),
@@ -160,6 +160,53 @@ def test_a_mistake_names_its_step(message, mistake):
     with pytest.raises(StepError, match=f'^step "x": .*{message}') as raised:
         _ = run_steps(durable(handler)).result
     assert raised.value.code == "INVALID_STEP"
+
+
+def test_a_child_in_a_test_takes_its_own_parameters():
+    async def add(x: int, y: int = 1) -> int:
+        return x + y
+
+    several, none = durable(add), gearmesh.App().function("none")(lambda: 5)
+
+    def handler(step: Steps):
+        return step.call("sum", several, step.call("five", none))
+
+    assert run_steps(durable(handler), children={several: several, none: none}).result == 6
+
+
+def test_inputs_of_children_may_change_but_not_move(app):
+    echo = app.function("echo")(lambda n: n)
+    first = []
+
+    @app.function("f")
+    def handler(later: list[int], step: Steps):
+        return step.map("all", echo, first.pop() if first else later)
+
+    with gearmesh.Worker(app):
+        first.append([1, 1, 2])
+        assert handler.run([1, 1, 3], timeout=WAIT) == [1, 1, 2]
+        first.append([1, 2])
+        with pytest.raises(gearmesh.JobFailed, match='STEP_CHANGED: step "all": input 1 is now input 0'):
+            handler.run([2, 1], timeout=WAIT)
+
+
+def test_a_job_shows_its_steps(app):
+    @app.function("f")
+    def handler(step: Steps):
+        step.run("count", lambda: [1])
+        with contextlib.suppress(StepError):
+            step.run("reserve", refuse)
+        step.wait("approval", DAY, signals=["yes"])
+
+    with gearmesh.Worker(app):
+        job = handler.submit()
+        until(lambda: job.info().state == "scheduled")
+    count, reserve, wait = job.info().steps
+    assert (count.value, count.has_ended, reserve.failure.code) == ([1], True, "SOLD_OUT")
+    assert (wait.kind, wait.has_ended, wait.signals, wait.value) == ("wait", False, ("yes",), None)
+    job.cancel()
+    with pytest.raises(gearmesh.JobFailed, match=r"CANCELLED$"):
+        job.result(WAIT)
 
 
 def test_steps_need_a_journal():
@@ -233,6 +280,10 @@ def test_a_correction_frees_the_shared_budget(app):
     assert raised.value.reason == "LIMIT_REACHED"
     with gearmesh.Worker(app):
         ask.run(100, timeout=WAIT), ask.run(99, timeout=WAIT)
+    [limit] = app.limits()
+    assert (limit.functions, limit.cost, limit.per, limit.used["cost"]) == (["ask", "other"], 100, 86_400, 2)
+    app.delete_limit("llm")
+    assert app.limits() == []
     for changes in {"costs": 1}, {"functions": "ask"}, {"running": -1}:
         with pytest.raises((TypeError, ValueError), match=f"^{min(changes)}: "):
             app.set_limit("llm", **changes)

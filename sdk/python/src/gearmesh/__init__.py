@@ -18,7 +18,8 @@ from gearmesh._errors import (
 )
 from gearmesh._function import Function
 from gearmesh._group import Group, GroupInfo
-from gearmesh._job import Attempt, Event, Job, JobInfo, Progress
+from gearmesh._job import Attempt, Event, Job, JobInfo, Progress, StepInfo
+from gearmesh._limits import LimitInfo
 from gearmesh._options import After, Backoff, Debounce, Options, Unique
 from gearmesh._schedules import Schedule, ScheduleChanges
 from gearmesh._settings import TLS
@@ -49,6 +50,7 @@ __all__ = [
     "JobFailed",
     "JobInfo",
     "JobLogHandler",
+    "LimitInfo",
     "Options",
     "PermanentError",
     "Progress",
@@ -59,6 +61,7 @@ __all__ = [
     "Signal",
     "Snooze",
     "StepError",
+    "StepInfo",
     "Steps",
     "Submission",
     "TimedOut",

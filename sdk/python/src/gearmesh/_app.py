@@ -16,7 +16,7 @@ from gearmesh._function import Function, FunctionOfArguments
 from gearmesh._group import Group
 from gearmesh._handler import Definition, Handlers
 from gearmesh._job import Job, JobInfo
-from gearmesh._limits import Limit, set_limit
+from gearmesh._limits import Limit, LimitInfo, delete_limit, list_limits, set_limit
 from gearmesh._listing import Filter, pages
 from gearmesh._options import Options, merged
 from gearmesh._outbox import TABLE, table_name
@@ -145,7 +145,7 @@ class App(Client):
         return Job(self, text("id", id), None)
 
     def jobs(self, *, newest_first: bool = False, **filter: Unpack[Filter]) -> Iterator[JobInfo]:
-        """Yields the jobs that match, and reads them page by page. `job(id).info()` adds attempts and logs."""
+        """Yields the jobs that match, page by page. `job(id).info()` adds attempts, steps and logs."""
         for page in pages(self._transport(), filter, newest_first):
             yield from page
 
@@ -207,6 +207,20 @@ class App(Client):
 
     async def aset_limit(self, name: str, **changes: Unpack[Limit]) -> None:
         await in_thread(lambda: self.set_limit(name, **changes))
+
+    def limits(self) -> list[LimitInfo]:
+        """Returns the shared limits with their current use, sorted by name."""
+        return list_limits(self._transport())
+
+    async def alimits(self) -> list[LimitInfo]:
+        return await in_thread(self.limits)
+
+    def delete_limit(self, name: str) -> None:
+        """Deletes a shared limit. Its functions keep their own limits."""
+        delete_limit(self._transport(), name)
+
+    async def adelete_limit(self, name: str) -> None:
+        await in_thread(lambda: self.delete_limit(name))
 
     def around_submit(self, middleware: AroundSubmit) -> AroundSubmit:
         """Decorator for a generator that yields once, during a submission. The first is the outermost."""

@@ -28,6 +28,9 @@ class Client:
         if submitter is not None:
             submitter.transport.close()
 
+    def _before_submit(self, function: str) -> None:
+        """Precedes each submission that does not use the outbox."""
+
     def _submitter(self) -> Submitter:
         """Uses no lock, which a fork could copy while it is held. A surplus transport has no channels."""
         pid = os.getpid()

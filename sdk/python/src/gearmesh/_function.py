@@ -202,12 +202,14 @@ class Function(Generic[In, Out]):
             yield None if submitter.is_recorder else row
 
     def _submit(self, inputs: Iterable[In], atomic: bool) -> list[Submission]:
+        self._client._before_submit(self.name)
         jobs = self._submissions(inputs)
         with wrapped(jobs, self._client._submit_middleware):
             self._client._submitter().submit(jobs, atomic=atomic)
         return jobs
 
     async def _asubmit(self, inputs: Iterable[In], atomic: bool) -> list[Submission]:
+        self._client._before_submit(self.name)
         jobs, submitter = self._submissions(inputs), self._client._submitter()
         with wrapped(jobs, self._client._submit_middleware):
             if atomic:
@@ -217,6 +219,7 @@ class Function(Generic[In, Out]):
         return jobs
 
     def _run(self, spec: JobSpec, deadline: float | None, stop: Stop) -> Out:
+        self._client._before_submit(self.name)
         submitter = self._client._submitter()
         job = Submission(submitter.transport.settings.namespace, spec)
         with wrapped([job], self._client._submit_middleware):

@@ -9,8 +9,8 @@ from datetime import datetime
 from typing import Any, Generic, Literal, TypeVar, cast
 
 from gearmesh._client import Client
-from gearmesh._codec import Codec, untyped
-from gearmesh._errors import Failure, GearmeshError, JobFailed, TimedOut
+from gearmesh._codec import JSON, Codec, untyped
+from gearmesh._errors import Failure, GearmeshError, InvalidPayload, JobFailed, TimedOut
 from gearmesh._payloads import download
 from gearmesh._status import connection_lost
 from gearmesh._submit import Disposition
@@ -37,6 +37,7 @@ STATES: dict[int, State] = {
     6: "cancelled",
     7: "expired",
 }
+_STEP_KINDS = {1: "run", 2: "sleep", 3: "wait", 4: "call", 5: "signal"}
 _KINDS: dict[int, EventKind] = {
     2: "queued",
     3: "started",
@@ -80,6 +81,25 @@ class Attempt:
 
 
 @dataclass(frozen=True, slots=True)
+class StepInfo:
+    """A durable step, or a signal that has arrived."""
+
+    name: str
+    #: "run", "sleep", "wait", "call" or "signal".
+    kind: str
+    has_ended: bool
+    #: Plain JSON: the result of a run, the value of a signal, or the number of children.
+    value: Any
+    #: A failure that the handler has caught.
+    failure: Failure | None
+    #: The signals of a wait, and the one that has ended it.
+    signals: tuple[str, ...]
+    signal: str
+    started_at: datetime | None
+    due_at: datetime | None
+
+
+@dataclass(frozen=True, slots=True)
 class JobInfo:
     """State of a job at the time of the call."""
 
@@ -97,6 +117,7 @@ class JobInfo:
     created_at: datetime | None
     due_at: datetime | None
     finished_at: datetime | None
+    steps: tuple[StepInfo, ...] = ()
 
 
 class Job(Generic[Out]):
@@ -221,6 +242,25 @@ def info_of(job: common_pb2.Job) -> JobInfo:
         created_at=to_datetime(job.created_at),
         due_at=to_datetime(job.due_at),
         finished_at=to_datetime(job.finished_at),
+        steps=tuple(map(_step, job.journal.entries)),
+    )
+
+
+def _step(entry: common_pb2.JournalEntry) -> StepInfo:
+    value: Any = entry.value
+    # A worker without an SDK can store any bytes.
+    with contextlib.suppress(InvalidPayload):
+        value = untyped().decode(value, JSON, "the value")
+    return StepInfo(
+        name=entry.name,
+        kind=_STEP_KINDS.get(entry.kind, "unknown"),
+        has_ended=entry.state == common_pb2.ENTRY_STATE_ENDED,
+        value=value,
+        failure=Failure(entry.error_code, entry.error_message) if entry.error_code else None,
+        signals=tuple(entry.signals),
+        signal=entry.signal,
+        started_at=to_datetime(entry.started_at),
+        due_at=to_datetime(entry.due_at),
     )
 
 
@@ -291,7 +331,8 @@ def result_of(transport: Transport, events: Iterator[JobEvent], codec: Codec | N
         failure = failure_of(end.error) or Failure(state.upper(), "")
         verb = "was cancelled" if state == "cancelled" else state
         error = JobFailed(
-            f"job {end.job_id} {verb}: {failure.code}: {failure.message}", f"JOB_{state.upper()}"
+            f"job {end.job_id} {verb}: {failure.code}: {failure.message}".removesuffix(": "),
+            f"JOB_{state.upper()}",
         )
         error.job_id, error.failure = end.job_id, failure
         if failure.stack:

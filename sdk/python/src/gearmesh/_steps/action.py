@@ -7,7 +7,7 @@ from typing import Any
 
 from gearmesh._annotations import annotated, resolved
 from gearmesh._codec import JSON, Codec, exactly, in_json
-from gearmesh._errors import control_of, described
+from gearmesh._errors import InvalidPayload, control_of, described
 from gearmesh._steps.replay import Done, Replay, Turn, inside
 from gearmesh._threads import in_thread
 from gearmesh.v1.common_pb2 import ENTRY_KIND_RUN
@@ -68,7 +68,12 @@ class Action:
         # An action that has noticed an interruption may have done only a part of its work.
         if self._replay.ctx._is_aware:
             self._replay.ctx.check()
-        value = self._step.value = self._codec.json(result, "the result")
+        try:
+            value = self._step.value = self._codec.json(result, "the result")
+        except InvalidPayload as error:
+            raise ValueError(
+                f"{error} (the option type or the annotation of the action sets the type)"
+            ) from None
         if len(value) > _VALUE_BYTES_MAX:
             raise ValueError(
                 f"the result has {len(value)} bytes, and all steps of a job may have {_VALUE_BYTES_MAX}: "

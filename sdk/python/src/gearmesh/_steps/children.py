@@ -18,6 +18,8 @@ from gearmesh.v1.worker_pb2 import StepRecord
 In = TypeVar("In", contravariant=True)
 Out = TypeVar("Out", covariant=True)
 
+#: Key in the metadata of a child for a hash of its input.
+_HASH = "input-hash"
 _MISSING = Failure("NOT_FOUND", "it was deleted, or its group ended before its submission")
 
 
@@ -49,7 +51,7 @@ def many(replay: Replay, name: str, function: Child[Any, Any], given: Iterable[A
         raise StepError(name, "STEP_CHANGED", f"it began with {count} inputs, and now has {len(inputs)}")
     if entry.state == ENTRY_STATE_OPEN:
         _submit(replay.ctx, entry, function, specs)
-    return _results(replay, entry, function) if entry.state == ENTRY_STATE_ENDED else None
+    return _results(replay, entry, function, inputs) if entry.state == ENTRY_STATE_ENDED else None
 
 
 def _check(function: Child[Any, Any]) -> None:
@@ -69,6 +71,8 @@ def _child_id(entry: JournalEntry, index: int) -> str:
 def _submit(ctx: Context, entry: JournalEntry, function: Child[Any, Any], specs: list[JobSpec]) -> None:
     for index, spec in enumerate(specs):
         spec.id, spec.group_id, spec.metadata["index"] = _child_id(entry, index), entry.group_id, str(index)
+        if len(specs) > 1:
+            spec.metadata[_HASH] = _hash(spec)
     jobs = [Submission(ctx.namespace, spec) for spec in specs]
     with wrapped(jobs, function._client._submit_middleware):
         for job in jobs:
@@ -76,10 +80,26 @@ def _submit(ctx: Context, entry: JournalEntry, function: Child[Any, Any], specs:
         ctx._fill(entry.group_id, jobs)
 
 
-def _results(replay: Replay, entry: JournalEntry, function: Child[Any, Any]) -> Turn:
+def _hash(spec: JobSpec) -> str:
+    return hashlib.sha256(spec.payload).hexdigest()[:16]
+
+
+def _check_order(name: str, before: list[str | None], now: list[str]) -> None:
+    """A deploy may change an input. An input that has moved would get the result of another."""
+    places = {digest: index for index, digest in enumerate(before)}
+    for index, digest in enumerate(now):
+        if before[index] not in (None, digest) and digest in places:
+            text = f"input {places[digest]} is now input {index}: compute the list in a step"
+            raise StepError(name, "STEP_CHANGED", text)
+
+
+def _results(replay: Replay, entry: JournalEntry, function: Child[Any, Any], inputs: list[Any]) -> Turn:
     ctx = replay.ctx
     members = {wire.job_id: wire for wire in ctx._listed(entry.name)}
     ids = [_child_id(entry, index) for index in range(int(entry.value))]
+    hashes = [members[id].metadata.get(_HASH) if id in members else None for id in ids]
+    if any(hashes):
+        _check_order(entry.name, hashes, [_hash(function._spec(one)) for one in inputs])
     children: dict[str, Input[Any]] = {
         id: Input(members[id], ctx._result_of(members[id]), function._result_codec)
         for id in ids

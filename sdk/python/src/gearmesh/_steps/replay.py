@@ -25,6 +25,8 @@ _QUIET_TURNS = 50
 
 #: The step whose action is running.
 inside: ContextVar["tuple[Replay, str] | None"] = ContextVar("gearmesh_step", default=None)
+#: Each returns true if this thread is in a transaction, whose rollback would undo a recorded step.
+transaction_checks: list[Callable[[], bool]] = []
 
 
 class AttemptEnded(BaseException):
@@ -214,6 +216,8 @@ class Replay:
             text = "expected a name of 1 to 200 bytes without control characters"
         elif outer := self._outer():
             text = f'it is inside the step "{outer}": call it from the handler'
+        elif any(check() for check in transaction_checks):
+            text = "it is inside a transaction, which a wait or failure rolls back: open that in the action"
         elif name in self._called:
             text = "the name occurs twice: in a loop, put the index into the name"
         elif name in self.stored and self.stored[name].kind != kind:

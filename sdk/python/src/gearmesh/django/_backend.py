@@ -3,11 +3,13 @@
 # The classes of Django are generic only for type checkers.
 from __future__ import annotations
 
+import warnings
 from typing import Any
 
 from asgiref.sync import sync_to_async
 from django.conf import settings
 from django.core.exceptions import ImproperlyConfigured
+from django.db import connections
 from django.utils import timezone
 
 from gearmesh import App, Function, GearmeshError, Options
@@ -16,6 +18,7 @@ from gearmesh._job import read_job
 from gearmesh._options import Template, merged
 from gearmesh._outbox_row import ULID
 from gearmesh._payloads import download
+from gearmesh._steps.replay import transaction_checks
 from gearmesh.django import _outbox
 from gearmesh.django._api import (
     BaseTaskBackend,
@@ -35,10 +38,42 @@ _CONNECTION = ("ENDPOINTS", "NAMESPACE", "TOKEN", "TLS", "TIMEOUT", "OUTBOX_TABL
 _OPTIONS = (*_CONNECTION, "MODULES", "JOB_OPTIONS", "TASK_OPTIONS", "OUTBOX", "SCHEDULES")
 
 
+def _is_atomic(connection: Any) -> bool:
+    """Ignores the transaction around a test, as `atomic(durable=True)` does."""
+    return any(not block._from_testcase for block in connection.atomic_blocks)
+
+
+transaction_checks.append(
+    lambda: settings.configured and any(map(_is_atomic, connections.all(initialized_only=True)))
+)
+
+
+class _App(App):
+    """Warns where a typed function ignores a setting that applies to tasks."""
+
+    def __init__(self, alias: str, options: dict[str, Any]) -> None:
+        super().__init__(**{name.lower(): options[name] for name in _CONNECTION if name in options})
+        self._alias = alias
+        #: `record` and `local_node` replace the settings.
+        self._configured = self._settings
+
+    def _before_submit(self, function: str) -> None:
+        if self._settings is not self._configured or self._alias not in task_backends:
+            return
+        backend = task_backends[self._alias]
+        if not isinstance(backend, Backend):
+            text = f"goes to the cluster, not to {type(backend).__name__}: use gearmesh.testing.record"
+        elif backend._shared.outbox and _is_atomic(connections[backend._shared.outbox]):
+            text = "runs even if the transaction rolls back: use submit_in_transaction"
+        else:
+            return
+        warnings.warn(f"the job of {function} {text}", RuntimeWarning, stacklevel=5)
+
+
 class _Shared:
     """State of one entry of the setting TASKS. Django creates a backend for each thread, and all share it."""
 
-    def __init__(self, options: dict[str, Any]) -> None:
+    def __init__(self, alias: str, options: dict[str, Any]) -> None:
         for name in options:
             if name not in _OPTIONS:
                 raise TypeError(f"{name}: unknown option; expected {', '.join(_OPTIONS)}")
@@ -49,7 +84,7 @@ class _Shared:
         if self.outbox is not None and self.outbox not in settings.DATABASES:
             raise ValueError(f"OUTBOX: expected a key of DATABASES, such as 'default', not {self.outbox!r}")
         self.options = options
-        self.app = App(**{name.lower(): options[name] for name in _CONNECTION if name in options})
+        self.app = _App(alias, options)
         self.functions: dict[str, Function[Call, Any]] = {}
         # Django's own backends run a task once.
         self.job_options = merged({"attempts": 1}, options.get("JOB_OPTIONS", {}))
@@ -68,7 +103,7 @@ def get_app(alias: str = "default") -> App:
     backend = task_backends[alias]
     if isinstance(backend, Backend):
         return backend.app
-    return (_shared.get(alias) or _shared.setdefault(alias, _Shared({}))).app
+    return (_shared.get(alias) or _shared.setdefault(alias, _Shared(alias, {}))).app
 
 
 class Backend(BaseTaskBackend):
@@ -83,7 +118,7 @@ class Backend(BaseTaskBackend):
         super().__init__(alias, params)
         if alias not in _shared or _shared[alias].options != self.options:
             try:
-                _shared[alias] = _Shared(self.options)
+                _shared[alias] = _Shared(alias, self.options)
             except (TypeError, ValueError) as error:
                 raise ImproperlyConfigured(f"TASKS[{alias!r}]['OPTIONS']: {error}") from error
         self._shared = _shared[alias]

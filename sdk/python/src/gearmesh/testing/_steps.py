@@ -12,11 +12,13 @@ from gearmesh._codec import untyped
 from gearmesh._context import Context, M
 from gearmesh._errors import GearmeshError, described
 from gearmesh._function import _NONE, Function, takes_arguments
+from gearmesh._handler import Definition
 from gearmesh._submit import Submission
 from gearmesh._values import Seconds, duration
 from gearmesh.testing._handler import Report, _Attempt, _input
 from gearmesh.v1 import common_pb2, worker_pb2
 from gearmesh.v1.common_pb2 import ENTRY_STATE_ENDED, ENTRY_STATE_WAITING, JournalEntry
+from gearmesh.v1.job_pb2 import JobSpec
 
 In = TypeVar("In")
 Out = TypeVar("Out")
@@ -29,8 +31,8 @@ class StepOptions(TypedDict, total=False):
     signals: Mapping[str, Any]
     #: Time from the start until a signal arrives. Default 0.
     signal_delays: Mapping[str, Seconds]
-    #: For each function of children, a plain function from the input to the result.
-    children: Mapping[Function[Any, Any], Callable[[Any], Any]]
+    #: For each function of children, a plain function with its parameters, or the function itself.
+    children: Mapping[Function[Any, Any], Callable[..., Any]]
 
 
 class _Journal:
@@ -81,12 +83,21 @@ class _Journal:
             raise TypeError(f"children: expected an entry for the function {job.function}")
         (function, answer), spec = self._children[job.function], job._spec
         try:
-            child = _input(function, answer(function._definition.decode(spec.payload, spec.content_type)))
+            result = _called(answer, function._definition, spec)
+            child = _input(function, asyncio.run(result) if asyncio.iscoroutine(result) else result)
         except Exception as error:
             child = worker_pb2.Input(state=common_pb2.JOB_STATE_FAILED)
             child.error.code, child.error.message = described(error)
         child.job_id = job.job_id = spec.id
+        child.metadata.update(spec.metadata)
         return child
+
+
+def _called(answer: Callable[..., Any], definition: Definition, spec: JobSpec) -> Any:
+    input = definition.decode(spec.payload, spec.content_type)
+    if definition.has_several:
+        return answer(**input)
+    return answer() if definition.handler and definition.signature.only is None else answer(input)
 
 
 class _Context(Context):
