@@ -268,6 +268,7 @@ export class GearmeshNode extends NodeCalls {
     if (running === null || this.isRemoved) return;
     const { engine } = running;
     this.#peers.connectMembers();
+    for (const { leaving, diskId } of engine.members) if (leaving) this.#peers.joinRequests.forget(diskId);
     // A link can be older than the engine, or than the entry that names its node.
     for (const name of engine.cluster.peerNames) {
       if (options.transport.isConnected(name) && engine.board.reachableSince(name) === 0)

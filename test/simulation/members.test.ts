@@ -96,3 +96,18 @@ describe('a member that was down during several changes', () => {
     await f.expectMembers(f.cluster.nodes.map(({ name }) => name).join(' '));
   });
 });
+
+it('adds a node again at once after its removal, with its new disk', async () => {
+  const f = await MembersFixture.started(11);
+  const nodes = f.waiting(1);
+  await f.change('add', nodes);
+  await f.change('remove', nodes);
+  const node = nodes[0]!;
+  if (node.started) node.kill();
+  node.wipe();
+  const added = f.request('add', nodes);
+  await f.pass(100);
+  node.boot();
+  expect(await f.settled(added, 60_000)).toBe('done');
+  await f.expectMembers('n1 n2 n3 n4?');
+});

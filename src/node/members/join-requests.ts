@@ -22,6 +22,11 @@ export class JoinRequests {
     this.#received.set(key, { theirs, atMs: this.#clock.monotonicMs() });
   }
 
+  /** Drops the request of a member that leaves. Otherwise an addition just after the removal would take the removed disk. */
+  forget(diskId: string): void {
+    for (const [key, { theirs }] of this.#received) if (theirs.diskId === diskId) this.#received.delete(key);
+  }
+
   /** Ascending by name. */
   all(): Announcement[] {
     const sinceMs = this.#clock.monotonicMs() - RECENT_MS;
