@@ -9,7 +9,7 @@ import type { Scribe } from './journal.js';
 /** Records the settings of the only shared limit, and the leases and outcomes of its functions. */
 export class SharedScribe implements Scribe<SharedEvent> {
   readonly entries: JournalEntry<SharedEvent>[] = [];
-  #leases: { readonly token: number; readonly fn: string }[] = [];
+  #leases: { readonly token: number; readonly seq: number; readonly fn: string }[] = [];
   #members: readonly string[] = [];
   #settings = '';
 
@@ -28,7 +28,10 @@ export class SharedScribe implements Scribe<SharedEvent> {
       },
       assigned: (_session, _epoch, seq, token) => {
         const { function: fn, metadata } = core.assignedJob(seq)!;
-        this.#leases = [...this.#leases.filter((one) => core.seqOfToken(one.token) !== 0), { token, fn }];
+        this.#leases = [
+          ...this.#leases.filter((one) => core.seqOfToken(one.token) !== 0),
+          { token, seq, fn },
+        ];
         const leases = this.#leases.filter((one) => this.#members.includes(one.fn)).length;
         if (this.#members.includes(fn))
           events.push({ type: 'lease', token, leases, cost: Number(new Map(metadata).get(COST_KEY) ?? 1) });
@@ -37,7 +40,9 @@ export class SharedScribe implements Scribe<SharedEvent> {
         reported = token;
       },
       job: (seq, kind) => {
-        if (kind === 'ended' && core.stateOf(seq) === 'succeeded')
+        // The placeholder of a map succeeds without an outcome.
+        const isReported = this.#leases.some((one) => one.token === reported && one.seq === seq);
+        if (isReported && kind === 'ended' && core.stateOf(seq) === 'succeeded')
           events.push({ type: 'outcome', token: reported, ...limitUseOf(reported) });
       },
     };
