@@ -1,4 +1,4 @@
-/** Metrics of demand, limits and keys. No label contains a key, because the number of keys is too large. */
+/** Metrics of demand, steps, limits and keys. No label contains a key, because the number of keys is too large. */
 import { type FlowView, HELD_REASONS, type SharedView } from '../state/types.js';
 import type { Sample } from './instruments.js';
 import { metric, plain, type ScrapedMetric } from './scraped-metric.js';
@@ -55,6 +55,13 @@ export const FLOW_METRICS: readonly ScrapedMetric[] = [
       source.phase() === 'ready' && state?.raft.leader
         ? functions.map(({ labels, demand }) => ({ labels, value: demand }))
         : [],
+  ),
+  metric(
+    'gearmesh_queue_jobs_with_steps',
+    'Unfinished jobs that have recorded steps, and so need a worker with a durable handler. Absent for functions without such jobs.',
+    ['namespace', 'function'],
+    ({ functions }) =>
+      functions.flatMap(({ labels, jobsWithSteps: value }) => (value ? { labels, value } : [])),
   ),
   perFlow(
     'gearmesh_queue_held_jobs',

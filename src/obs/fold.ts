@@ -4,7 +4,10 @@ import { OTHER } from './instruments.js';
 
 /** Values of the series of a function, or of all functions that are summed under `(other)`. */
 export interface FunctionReading
-  extends Pick<QueueView, JobFigure | 'workers' | 'credits' | 'demand' | 'jobsMax' | 'flow'> {
+  extends Pick<
+    QueueView,
+    JobFigure | 'workers' | 'credits' | 'demand' | 'jobsMax' | 'flow' | 'jobsWithSteps'
+  > {
   readonly labels: { readonly namespace: string; readonly function: string };
   /** Number of paused queues: 0 or 1 for a single function. */
   readonly paused: number;

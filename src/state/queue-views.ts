@@ -22,12 +22,13 @@ export function queueView(state: State, fn: FunctionState): QueueView {
 
 function detailsOf(state: State, fn: FunctionState): QueueDetails | null {
   const flow = flowView(state, fn);
-  const { defaults, pausedByRestore } = fn;
-  if (flow === null && defaults === null && !pausedByRestore) return null;
+  const { defaults, pausedByRestore, jobsWithSteps } = fn;
+  if (flow === null && defaults === null && !pausedByRestore && jobsWithSteps === 0) return null;
   return {
     ...(flow && { flow }),
     ...(defaults && { defaults }),
     ...(pausedByRestore && { pausedByRestore }),
+    ...(jobsWithSteps !== 0 && { jobsWithSteps }),
   };
 }
 

@@ -291,6 +291,8 @@ export interface QueueView {
   readonly scheduled: number;
   /** Those of `scheduled` that wait for their next attempt after a failed one. */
   readonly inBackoff: number;
+  /** Unfinished jobs that have recorded steps; absent if there is none. */
+  readonly jobsWithSteps?: number;
   readonly running: number;
   readonly succeeded: number;
   readonly failed: number;

@@ -88,6 +88,8 @@ it('keeps workers without steps away until the last job with steps has ended, an
     .start();
   const plain = await client.submit('report');
   expect(await client.queues.get('report')).toMatchObject({ workers: 0, running: 0 });
+  const metrics = await fetch(`http://${cluster.node('n1').http}/metrics`);
+  expect(await metrics.text()).toContain('jobs_with_steps{namespace="default",function="report"} 1\n');
   await client.cancel(jobId);
   expect(await resultOf(plain.jobId)).toBe(1);
   expect(await client.groups.wait(`${jobId}/part`)).toMatchObject({ state: 'cancelled' });
