@@ -94,6 +94,15 @@ export const LIMITS: Readonly<Record<string, readonly Limit[]>> = {
   ],
   W27: ['acceptPause', 'startPause'].map((figure) => ({ figure, unit: ' ms', most: 2_000 })),
   W33: [{ figure: 'ratio', unit: ' × in order', most: 2 }],
+  W34: [{ figure: 'cycleCpu', unit: ' × plain job', most: 1.2 }],
+  W35: [
+    { figure: 'ratio', unit: ' × DBOS', least: 3 },
+    { figure: 'stepCpu', unit: ' × plain job', most: 1 },
+  ],
+  W36: [
+    { figure: 'peakMiB', unit: ' MiB', most: 1_024 },
+    { figure: 'ratio', unit: ' × without them', most: 2 },
+  ],
 };
 
 /** Returns whether the figures are within the limit, and the value of the limit. */

@@ -17,7 +17,7 @@ import { commandRoundTrips } from './workloads/commands.js';
 import { bareCommit } from './workloads/commit.js';
 import { deep, deepest } from './workloads/deep.js';
 import { frozen, killed, stopped } from './workloads/failover.js';
-import { keysCost, membersCost, windowsMemory } from './workloads/features.js';
+import { keysCost, membersCost, sharedLimitCost, windowsMemory } from './workloads/features.js';
 import { floor } from './workloads/floor.js';
 import { PARTS } from './workloads/gearman.js';
 import { startsByTurns } from './workloads/gearman-starts.js';
@@ -32,6 +32,7 @@ import { sdkWorkers } from './workloads/sdks.js';
 import { secureCost } from './workloads/secure.js';
 import { sickNode } from './workloads/sick.js';
 import { startup } from './workloads/startup.js';
+import { sleepers, tenSteps } from './workloads/steps.js';
 import { viewed } from './workloads/viewed.js';
 import { watched } from './workloads/watched.js';
 
@@ -64,6 +65,9 @@ const ONCE: readonly (readonly [readonly string[], (context: Context) => Promise
   [['W25'], idle],
   [['W26'], sdkWorkers],
   [['W33'], dueFromDisk],
+  [['W34'], sharedLimitCost],
+  [['W35'], tenSteps],
+  [['W36'], sleepers],
 ];
 /** Workloads that the function `turns` runs on one shared cluster. */
 const IN_TURNS: readonly string[] = [...TURN, 'W3f', ...PARTS.map((part) => `W10${part}`), 'syncs'];

@@ -93,7 +93,7 @@ async function submit(client: Client, jobs: number, dueWall: (i: number) => numb
 }
 
 /** Submits at a constant rate, however long the replies take. Returns their times in ascending order. */
-async function otherWaits(client: Client, ms: number): Promise<number[]> {
+export async function otherWaits(client: Client, ms: number): Promise<number[]> {
   const waits: Promise<number>[] = [];
   for (const end = performance.now() + ms; performance.now() < end; await sleep(OTHER_MS)) {
     const began = performance.now();

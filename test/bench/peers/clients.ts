@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import { PEERS_FOLDER } from './programs.js';
 
 interface Clients {
+  readonly '@dbos-inc/dbos-sdk': { readonly DBOS: Dbos };
   readonly '@nats-io/jetstream': JetStreamPackage;
   readonly '@nats-io/transport-node': NatsPackage;
   readonly amqplib: AmqpPackage;
@@ -35,6 +36,14 @@ export function clientMissing(...names: readonly (keyof Clients)[]): string | nu
 
 interface Closeable {
   close(): Promise<void>;
+}
+
+interface Dbos {
+  setConfig(config: object): void;
+  registerWorkflow(workflow: () => Promise<void>, config: { readonly name: string }): () => Promise<void>;
+  runStep<T>(action: () => Promise<T>, config: { readonly name: string }): Promise<T>;
+  launch(): Promise<void>;
+  shutdown(): Promise<void>;
 }
 
 interface AmqpPackage {

@@ -44,6 +44,21 @@ const members: Fill = async (cluster, client, jobs) => {
   if (counts.live !== jobs) throw new Error(`the group has ${counts.live} of ${jobs} members`);
 };
 
+/** The limit counts each job, and holds none back. */
+const costedJobs: Fill = async (cluster, client, jobs) => {
+  await client.limits.set('api', {
+    functions: [FUNCTION, 'other'],
+    running: 1_000,
+    starts: JOBS,
+    cost: 1_000 * JOBS,
+    perMs: 1_000,
+  });
+  await fillQueue(cluster, FUNCTION, jobs, () => ({ cost: randomInt(1_000) }));
+};
+
+export const sharedLimitCost = (context: Context): Promise<void> =>
+  cpuBesidePlain(context, 'W34', 'under a shared limit', costedJobs);
+
 export const keysCost = (context: Context): Promise<void> =>
   cpuBesidePlain(context, 'W16', 'with 100,000 keys', keyedJobs);
 
