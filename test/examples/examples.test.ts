@@ -576,6 +576,20 @@ describe('examples/', () => {
     expect(stdout).toMatch(/session closed/);
   });
 
+  it('contains a document pipeline that continues after a restart of its worker', async () => {
+    const line = 'REMINDER_MS=1 node dist/examples/documents.js';
+    const first = await start(line);
+    const submit = /gearmesh submit .*/.exec(readFileSync(join(ROOT, 'examples/documents.ts'), 'utf8'))![0];
+    const id = (await (await start(submit)).ended).stdout.trim();
+    await first.printed(/reminder: "Sales rose." still waits/);
+    const approve = /gearmesh jobs signal .*/.exec((await first.stop()).stdout)![0];
+    expect((await (await start(approve)).ended).code).toBe(0);
+    const second = await start(line);
+    expect(await (await client.watch(id).result).json()).toBe('published');
+    expect((await second.stop()).stdout).toBe('published: Sales rose. We hire.\n');
+    expect((await client.queues.get('page.summarise')).totals.started).toBe(2);
+  });
+
   it('contains a shell worker that counts words', async () => {
     const serving = await start('gearmesh work words --concurrency 2 -- sh examples/shell/words.sh');
     await serving.printed(/session opened/);
