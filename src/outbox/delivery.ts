@@ -4,7 +4,7 @@ import { GearmeshError } from '../client/common/errors.js';
 import { isRetryable } from '../client/connection/status.js';
 import { CLOSE_GROUP } from '../client/submission/outbox.js';
 import { jobIdOf, parseOptions, type Row, toJob } from './row.js';
-import type { Refusal, Table } from './table.js';
+import { DUPLICATE_MEMBER, type Refusal, type Table } from './table.js';
 
 /** Limits of an all-or-nothing list, which must fit into one log entry. */
 const LIST_JOBS_MAX = 1_000;
@@ -262,7 +262,8 @@ class FunctionDelivery {
   }
 
   #reject(row: Row, error: string): void {
-    if (row.key !== '' && !this.#isBlocked(row)) this.#blocked.set(row.key, BigInt(row.id));
+    if (row.key !== '' && !this.#isBlocked(row) && !error.startsWith(DUPLICATE_MEMBER))
+      this.#blocked.set(row.key, BigInt(row.id));
     this.#delivered.refusals.push({ row, error, retryMs: null });
   }
 

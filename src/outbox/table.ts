@@ -12,6 +12,14 @@ const ERRORS_SHOWN_MAX = 20;
 const RENEWALS_KEPT = 10 * BATCH_ROWS;
 const SECONDS = "date_part('epoch', coalesce(renewed_at, created_at))";
 
+/**
+ * Start of the error of a member whose unique key belongs to another job. That earlier job does its work, so the later rows of its
+ * key need not wait. Another try after the end of that job would repeat the work.
+ */
+export const DUPLICATE_MEMBER = 'WRONG_STATE: group_id: the unique key belongs to a job outside';
+/** SQL condition for a row behind which the later rows of its function and key wait. */
+const BLOCKS = `error IS NOT NULL AND retry_at IS NULL AND NOT starts_with(error, '${DUPLICATE_MEMBER}')`;
+
 /** A row that the cluster has not accepted. */
 export interface Refusal {
   readonly row: Row;
@@ -127,7 +135,7 @@ export class Table {
            WHERE (error IS NULL OR retry_at IS NOT NULL) AND function <> ALL ($1::text[]) AND nonce <> ALL ($2::uuid[])
              AND (coalesce(key, '') = '' OR NOT EXISTS (
                SELECT FROM ${this.#name}
-               WHERE error IS NOT NULL AND retry_at IS NULL AND function = r.function AND key = r.key AND id < r.id))
+               WHERE ${BLOCKS} AND function = r.function AND key = r.key AND id < r.id))
            ORDER BY id LIMIT ${BATCH_ROWS}) r) r
        WHERE coalesce(ahead, 0) < ${BATCH_BYTES} ORDER BY id`,
       [held, column(skipped, 'nonce')],
@@ -207,7 +215,7 @@ export class Table {
            SELECT left(nonce::text, 8) || right(nonce::text, 12) FROM ${this.#name} p
            WHERE id < (SELECT max(id) FROM unnest($1::bigint[]) id) AND (error IS NULL OR retry_at IS NOT NULL) AND NOT EXISTS (
              SELECT FROM ${this.#name}
-             WHERE error IS NOT NULL AND retry_at IS NULL AND function = p.function AND key = p.key AND id < p.id)))
+             WHERE ${BLOCKS} AND function = p.function AND key = p.key AND id < p.id)))
        RETURNING r.id`,
       [
         column(rows, 'id'),
