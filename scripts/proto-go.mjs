@@ -22,7 +22,7 @@ const PROTOS = [
 const USED = [
   ...['BadRequest', 'ErrorInfo', 'RetryInfo', 'FitnessService', 'PayloadService', 'QueueService.ListKeys'],
   'ScheduleService.ApplySchedules',
-  'QueueService.SetSharedLimit',
+  ...['SetSharedLimit', 'DeleteSharedLimit', 'ListQueues'].map((name) => `QueueService.${name}`),
   'Attempts',
   ...['Create', 'Close', 'Cancel', 'WindDown', 'Get'].map((verb) => `GroupService.${verb}Group`),
   'GroupService.ListGroups',

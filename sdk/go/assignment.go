@@ -21,7 +21,8 @@ type Assignment struct {
 	Function  string
 	// Payload is the input before it is decoded.
 	Payload Payload
-	// Attempt counts from 1. It keeps its value, although the cluster counts from 1 again after each new durable step.
+	// Attempt counts from 1. It keeps its value, although the cluster counts from 1 again after each new durable step:
+	// see [Assignment.IsLastAttempt].
 	Attempt     int
 	MaxAttempts int
 	Snoozes     int
@@ -50,6 +51,8 @@ type Assignment struct {
 	checkpoints atomic.Uint64
 	// hasStepped is true once the attempt has recorded a durable step, which makes it the first attempt.
 	hasStepped atomic.Bool
+	// refusedStep is the error of a step in a plain handler. It fails the job even if the handler ignores it.
+	refusedStep atomic.Pointer[error]
 
 	// The mutex of the worker guards the following fields.
 
@@ -92,7 +95,8 @@ func (a *Assignment) logAttributes(more ...any) []any {
 	return append([]any{"function", a.wire.Function, "job", a.wire.JobId, "attempt", a.wire.Attempt}, more...)
 }
 
-func (a *Assignment) isLastAttempt() bool {
+// IsLastAttempt reports whether an error would now be final. In a durable handler, each new step gets all attempts of the job.
+func (a *Assignment) IsLastAttempt() bool {
 	return a.wire.MaxAttempts <= 1 || a.wire.Attempt >= a.wire.MaxAttempts && !a.hasStepped.Load()
 }
 

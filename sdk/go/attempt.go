@@ -122,8 +122,11 @@ func (a *Assignment) run(ctx context.Context) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	a.watched.Context = ctx
+	a.watched.Context, a.watched.scope = ctx, a
 	err := recovering(a.handler)(&a.watched, a)
+	if refused := a.refusedStep.Load(); err == nil && refused != nil {
+		return *refused
+	}
 	if err == nil && a.watched.observed.Load() && context.Cause(a.ctx) == ErrStopping {
 		return ErrStopping
 	}
@@ -134,6 +137,15 @@ func (a *Assignment) run(ctx context.Context) error {
 type watchedContext struct {
 	context.Context
 	observed atomic.Bool
+	// scope is the value of scopeKey.
+	scope any
+}
+
+func (c *watchedContext) Value(key any) any {
+	if key == (scopeKey{}) {
+		return c.scope
+	}
+	return c.Context.Value(key)
 }
 
 func (c *watchedContext) Done() <-chan struct{} {
@@ -176,7 +188,7 @@ func (w *Worker) failed(ctx context.Context, a *Assignment, err error) *pb.JobOu
 		if uint64(len(failure.Details)+messageTextMax) > inlineBytes {
 			failure.Details = nil
 		}
-		final := !message.Retryable || a.isLastAttempt()
+		final := !message.Retryable || a.IsLastAttempt()
 		attributes := a.logAttributes("code", failure.Code, "final", final, "error", err)
 		if failure.Code == codePanic {
 			w.log.ErrorContext(ctx, "gearmesh: a handler has panicked", append(attributes, "stack", failure.Stack)...)

@@ -12,6 +12,9 @@ import (
 	"gearmesh.invalid/sdk/go/internal/pb"
 )
 
+// inputDigestKey is the metadata with which a replay finds the child of an input.
+const inputDigestKey = "input-hash"
+
 // Call is a step of a durable handler: it submits a child job, and waits for its result without holding a worker. The error is a
 // [*StepError] if the child does not succeed. A child cannot have an id, a unique key, a group or conditions.
 func (d *Definition[In, Out]) Call(ctx context.Context, name string, input In, options ...Option) (Out, error) {
@@ -23,6 +26,7 @@ func (d *Definition[In, Out]) Call(ctx context.Context, name string, input In, o
 }
 
 // Map is like [Definition.Call], with one child for each input. It waits for the end of all, and keeps the order of the inputs.
+// That order should be the same in each attempt, so sort the keys of a map.
 func (d *Definition[In, Out]) Map(ctx context.Context, name string, inputs []In, options ...Option) ([]Out, error) {
 	results := make([]Out, len(inputs))
 	err := takeStep(ctx, pb.EntryKind_ENTRY_KIND_CALL, name, func(s *step) error {
@@ -34,12 +38,18 @@ func (d *Definition[In, Out]) Map(ctx context.Context, name string, inputs []In,
 			jobs := make([]*Submission, len(inputs))
 			for i, input := range inputs {
 				jobs[i] = d.Submission(input, options...)
+				if len(inputs) > 1 {
+					jobs[i].SetMetadata(inputDigestKey, digestOf(jobs[i].Payload))
+				}
 			}
 			if err := s.submitChildren(ctx, jobs); err != nil {
 				return err
 			}
 		}
 		children, err := s.succeededChildren(len(inputs))
+		if len(children) > 1 {
+			children, err = inOrderOf(inputs, children)
+		}
 		for i, child := range children {
 			content, err := child.content(s.leased)
 			if err != nil {
@@ -55,6 +65,38 @@ func (d *Definition[In, Out]) Map(ctx context.Context, name string, inputs []In,
 		return nil, err
 	}
 	return results, nil
+}
+
+func digestOf(input Payload) string {
+	sum := sha256.Sum256(input.Data)
+	return fmt.Sprintf("%x", sum[:8])
+}
+
+// inOrderOf returns the child of each input, also if the inputs have another order than at the submission. An input that has
+// changed, for example by a deploy, keeps the child at its index.
+func inOrderOf[In any](inputs []In, children []*Predecessor) ([]*Predecessor, error) {
+	unused := map[string][]*Predecessor{}
+	for _, child := range children {
+		digest := child.Metadata[inputDigestKey]
+		unused[digest] = append(unused[digest], child)
+	}
+	var sorted []*Predecessor
+	hasMoved := false
+	for i, input := range inputs {
+		// An input that cannot be encoded counts as changed.
+		payload, _ := encodeValid(input)
+		if digest := digestOf(payload); len(unused[digest]) > 0 {
+			sorted, unused[digest] = append(sorted, unused[digest][0]), unused[digest][1:]
+			hasMoved = hasMoved || digest != children[i].Metadata[inputDigestKey]
+		}
+	}
+	if !hasMoved {
+		return children, nil
+	}
+	if len(sorted) < len(children) {
+		return nil, changedStep("its children have other inputs, in another order: compute the inputs in a step")
+	}
+	return sorted, nil
 }
 
 // childID follows StepRecord in worker.proto. Every SDK and every release must compute the same.

@@ -2,6 +2,8 @@ package gearmesh
 
 import (
 	"context"
+	"encoding/json"
+	"fmt"
 	"iter"
 	"strings"
 	"time"
@@ -77,16 +79,77 @@ type JobInfo struct {
 	Err *JobError
 	// DueAt is set while the job is scheduled for a time. The other times are zero until their event.
 	CreatedAt, DueAt, StartedAt, FinishedAt time.Time
+	// Steps has the durable steps and the signals, in the order in which they were recorded.
+	Steps []StepInfo
+}
+
+// StepInfo is a recorded step of a durable handler, or a signal to its job.
+type StepInfo struct {
+	// Kind is "run", "sleep", "wait", "call" or "signal".
+	Kind, Name string
+	Waiting    bool
+	// Value is the result of a run, the number of children of a call, or the value of a signal. [Client.Jobs] omits it.
+	Value json.RawMessage
+	// Signal is the name of the signal that has ended a wait, and GroupID the group of the children of a call.
+	Signal, GroupID string
+	Err             *StepError
+	// DueAt is the end of a sleep, or the timeout of a wait.
+	StartedAt, DueAt time.Time
+}
+
+func kindOf(entry *pb.JournalEntry) string {
+	return strings.ToLower(strings.TrimPrefix(entry.Kind.String(), "ENTRY_KIND_"))
+}
+
+func stepInfos(journal *pb.Journal) (steps []StepInfo) {
+	for _, e := range journal.GetEntries() {
+		info := StepInfo{
+			Kind: kindOf(e), Name: e.Name, Waiting: e.State != pb.EntryState_ENTRY_STATE_ENDED, Value: e.Value,
+			Signal: e.Signal, GroupID: e.GroupId, StartedAt: timeOf(e.StartedAt), DueAt: timeOf(e.DueAt),
+		}
+		if e.ErrorCode != "" {
+			info.Err = &StepError{Step: e.Name, Code: e.ErrorCode, Message: e.ErrorMessage}
+		}
+		steps = append(steps, info)
+	}
+	return steps
 }
 
 // Job reads a job without waiting for its end.
 func (c *Client) Job(ctx context.Context, id string) (*JobInfo, error) {
-	job := new(pb.Job)
-	request := &pb.GetJobRequest{Namespace: c.pool.namespace, JobId: id, View: pb.JobView_JOB_VIEW_FULL}
-	if err := c.read(ctx, "JobService/GetJob", request, job, ""); err != nil {
+	job, err := c.fullJob(ctx, id)
+	if err != nil {
 		return nil, err
 	}
 	return jobInfo(job), nil
+}
+
+func (c *Client) fullJob(ctx context.Context, id string) (*pb.Job, error) {
+	job := new(pb.Job)
+	request := &pb.GetJobRequest{Namespace: c.pool.namespace, JobId: id, View: pb.JobView_JOB_VIEW_FULL}
+	return job, c.read(ctx, "JobService/GetJob", request, job, "")
+}
+
+// Input reads the input of a job of the function. It does not call Validate, so it also returns an input that has failed its job.
+func (d *Definition[In, Out]) Input(ctx context.Context, client *Client, id string) (input In, err error) {
+	job, err := client.fullJob(ctx, id)
+	if err != nil {
+		return input, err
+	}
+	if job.Function != d.name {
+		return input, newError(ErrInvalidField, "id: expected a job of %s, not of %s", d.name, job.Function)
+	}
+	if job.PayloadBlob != nil {
+		request := &pb.DownloadPayloadRequest{JobId: id, Part: pb.PayloadPart_PAYLOAD_PART_PAYLOAD}
+		var err *Error
+		if job.Payload, err = client.pool.download(ctx, request, job.PayloadBlob); err != nil {
+			return input, err
+		}
+	}
+	if err := decode(Payload{job.Payload, job.ContentType}, &input); err != nil {
+		return input, fmt.Errorf("gearmesh: the input of job %s is not a %T: %w", id, input, err)
+	}
+	return input, nil
 }
 
 func jobInfo(job *pb.Job) *JobInfo {
@@ -109,6 +172,7 @@ func jobInfo(job *pb.Job) *JobInfo {
 		DueAt:       timeOf(job.DueAt),
 		StartedAt:   timeOf(job.StartedAt),
 		FinishedAt:  timeOf(job.FinishedAt),
+		Steps:       stepInfos(job.Journal),
 	}
 }
 

@@ -109,6 +109,9 @@ func findLossInFields(v reflect.Value, depth int) (path, problem string) {
 		}
 	}
 	if hasHidden && !hasExported {
+		if writesItself(reflect.New(v.Type())) {
+			return "", fmt.Sprintf("the content of %v would be lost here; use *%[1]v", v.Type())
+		}
 		return "", fmt.Sprintf("%v has no exported fields, so its content would be lost; export them, or tag the field with `json:\"-\"`", v.Type())
 	}
 	return "", ""

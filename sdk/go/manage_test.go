@@ -24,6 +24,11 @@ func testManage(t *testing.T, p place) {
 	id := must(send.Submit(ctx, p.client, ada, gearmesh.Key("acme"))).ID
 	equal(t, len(list(gearmesh.JobFilter{Function: "count"})), 150)
 	equal(t, list(gearmesh.JobFilter{Key: "acme"}), []string{id})
+	equal(t, must(send.Input(ctx, p.client, id)), ada)
+	_, err := echo.Input(ctx, p.client, id)
+	is(t, err, gearmesh.ErrInvalidField)
+	large := make([]byte, 300_000)
+	equal(t, must(echo.Input(ctx, p.client, must(echo.Submit(ctx, p.client, large)).ID)), large)
 	is(t, p.client.Delete(ctx, id), gearmesh.ErrWrongState)
 	cancelled := gearmesh.JobFilter{States: []gearmesh.State{gearmesh.Cancelled}}
 	for _, change := range []func(context.Context, string) error{p.client.Retry, p.client.Delete} {

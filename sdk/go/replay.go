@@ -29,7 +29,7 @@ type suspension struct{ steps []string }
 func (s *suspension) Error() string { return fmt.Sprintf("gearmesh: the job waits for %q", s.steps) }
 func (s *suspension) Unwrap() error { return new(SnoozeError) }
 
-// scopeKey leads from a context to its *branch, or to the *step whose action runs.
+// scopeKey leads from a context to its *branch, to the *step whose action runs, or to the *Assignment outside a durable handler.
 type scopeKey struct{}
 
 // replay is one attempt of a durable handler.
@@ -57,6 +57,7 @@ type branch struct {
 	hasJoined bool
 	waiting   []string
 	// failures are recorded only if the branch continues, so that a retry by hand repeats a step whose error has failed the job.
+	// That of an action is also recorded before a wait, because the continuation would run the action again.
 	failures []*pb.StepRecord
 }
 
@@ -159,7 +160,11 @@ func branchOf(ctx context.Context, name string) (*branch, error) {
 		scope.isNesting = true
 		return nil, err
 	}
-	return nil, inStep(name, invalidStep("expected the context of a handler with the option HandleDurable"))
+	err := inStep(name, invalidStep("expected the context of a handler with the option HandleDurable"))
+	if job, ok := ctx.Value(scopeKey{}).(*Assignment); ok {
+		job.refusedStep.CompareAndSwap(nil, &err)
+	}
+	return nil, err
 }
 
 // takeStep calls act unless the step is refused or has a recorded failure. act returns errWaiting, a *StepError for the handler, or
@@ -189,7 +194,7 @@ func takeStep(ctx context.Context, kind pb.EntryKind, name string, act func(*ste
 			b.waiting = append(b.waiting, name)
 		}
 	case isFinal:
-		if !hasFailed && b.refusal() == nil {
+		if !hasFailed && (b.refusal() == nil || isRun(s.record)) {
 			record := &pb.StepRecord{Kind: kind, Name: name, Duration: s.record.Duration, ErrorCode: failure.Code, ErrorMessage: failure.Message}
 			b.failures = append(b.failures, record)
 		}
@@ -212,7 +217,7 @@ func (s *step) begin() error {
 	case isRepeated:
 		err = invalidStep("the name occurs twice: in a loop, put the index into the name")
 	case s.entry != nil && s.entry.Kind != s.record.Kind:
-		err = changedStep("it is stored as a %s: give it a new name", strings.ToLower(strings.TrimPrefix(s.entry.Kind.String(), "ENTRY_KIND_")))
+		err = changedStep("it is stored as a %s: give it a new name", kindOf(s.entry))
 	}
 	for b := s.branch; b != nil; b = b.parent {
 		if b.hasJoined {
@@ -256,14 +261,18 @@ func (s *step) judge(ctx *watchedContext, err error) error {
 	refusal, isNesting := s.refusal(), s.isNesting
 	s.mu.Unlock()
 	// An errgroup ends the context when another step waits.
-	if isNesting || refusal != nil && ctx.observed.Load() && ctx.Err() != nil {
+	if isNesting || refusal != nil && (err != nil || ctx.observed.Load()) && ctx.Err() != nil {
 		return refusal
 	}
 	if err == nil {
 		return nil
 	}
+	// A wait with the context of the handler looks like that of another goroutine, until the action returns its error.
+	if errors.Is(err, errWaiting) {
+		return invalidStep("its action contains a step that waits: call that from the handler")
+	}
 	outcome := outcomeOf(err, nil, false)
-	if outcome.Error == nil || outcome.Retryable && !s.job.isLastAttempt() {
+	if outcome.Error == nil || outcome.Retryable && !s.job.IsLastAttempt() {
 		return err
 	}
 	return s.failed(outcome.Error)
@@ -296,6 +305,8 @@ func (s *step) wait(duration time.Duration) error {
 	}
 	return errWaiting
 }
+
+func isRun(record *pb.StepRecord) bool { return record.Kind == pb.EntryKind_ENTRY_KIND_RUN }
 
 func isBadName(name string) bool {
 	return name == "" || len(name) > 200 || !utf8.ValidString(name) || strings.ContainsFunc(name, unicode.IsControl)

@@ -50,7 +50,7 @@ func RunStep[T any](ctx context.Context, name string, action func(ctx context.Co
 			return readValue(s.entry.Value, &out)
 		}
 		var result T
-		begin, inner := time.Now(), &watchedContext{Context: context.WithValue(ctx, scopeKey{}, s)}
+		begin, inner := time.Now(), &watchedContext{Context: ctx, scope: s}
 		err := recovering(func(ctx context.Context, job *Assignment) (err error) {
 			result, err = action(ctx, job.wire.JobId+"/"+name)
 			return err
@@ -106,7 +106,8 @@ func WaitSignal(ctx context.Context, name string, timeout time.Duration, target 
 
 // Parallel runs each function in a goroutine, and returns when all have returned. A wait stops only the steps of its own function,
 // whereas it would stop those of all plain goroutines. The job waits as long as one of the functions does, so none continues after
-// an undo. A step whose error a function has returned can run again meanwhile. Parallel then returns the first error in their order.
+// an undo. Parallel then returns the first error in their order. A [RunStep] that has failed for good before such a wait never runs
+// again, not even after a retry by hand.
 func Parallel(ctx context.Context, functions ...func(ctx context.Context) error) error {
 	parent, err := branchOf(ctx, "Parallel")
 	if err != nil {
@@ -127,9 +128,10 @@ func Parallel(ctx context.Context, functions ...func(ctx context.Context) error)
 		b.hasJoined, parent.waiting = true, append(parent.waiting, b.waiting...)
 	}
 	for i, b := range branches {
-		// While the job waits, the handler has not got the error of a function, so that failure must not be recorded.
-		if parent.waiting == nil || errs[i] == nil {
-			parent.failures = append(parent.failures, b.failures...)
+		for _, failure := range b.failures {
+			if parent.waiting == nil || errs[i] == nil || isRun(failure) {
+				parent.failures = append(parent.failures, failure)
+			}
 		}
 	}
 	return cmp.Or(parent.refusal(), cmp.Or(errs...))

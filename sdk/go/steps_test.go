@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -83,7 +84,34 @@ func TestStepsInParallel(t *testing.T) {
 	report = runSteps(t, func(ctx context.Context) error {
 		return gearmesh.Parallel(ctx, naps("a", day, day), func(ctx context.Context) error { return do(ctx, "b", soldOut) })
 	})
-	equal(t, []any{report.Code, report.Steps}, []any{"SOLD_OUT", []string{"a1", "a2"}})
+	equal(t, []any{report.Code, report.Steps}, []any{"SOLD_OUT", []string{"a1", "b", "a2"}})
+}
+
+func TestStepsThatFailBesideAWaitRunOnce(t *testing.T) {
+	runs := 0
+	report := runSteps(t, func(ctx context.Context) error {
+		return do(ctx, "charge", func(context.Context) error {
+			runs++
+			var other sync.WaitGroup
+			other.Go(func() { gearmesh.Sleep(ctx, "pause", day) })
+			other.Wait()
+			return soldOut(ctx)
+		})
+	})
+	equal(t, []any{report.Code, runs}, []any{"SOLD_OUT", 1})
+}
+
+func TestStepsWithOtherInputsInAReplay(t *testing.T) {
+	for want, later := range map[string][]int{"[-3 -1 -2 -1]": {3, 1, 2, 1}, "[-1 -1 -2 -3]": {9, 1, 2, 3}, "[]STEP_CHANGED": {3, 1, 2, 9}} {
+		var results []int
+		inputs := []int{1, 1, 2, 3}
+		report := runSteps(t, func(ctx context.Context) (err error) {
+			results, err = count.Map(ctx, "all", inputs)
+			inputs = later
+			return err
+		}, gearmeshtest.Child(count, func(n int) (int, error) { return -n, nil }))
+		equal(t, fmt.Sprint(results)+report.Code, want)
+	}
 }
 
 func TestStepsThatGiveUpAreNotRecorded(t *testing.T) {
@@ -106,6 +134,9 @@ func TestStepsWithMistakes(t *testing.T) {
 		"target":           func(ctx context.Context) { gearmesh.WaitSignal(ctx, "x", day, "yes", "no") },
 		"unique key":       func(ctx context.Context) { count.Call(ctx, "x", 1, gearmesh.UniqueKey("k")) },
 		"index 1":          func(ctx context.Context) { send.Map(ctx, "x", []mail{ada, {}}) },
+		"a step that waits": func(ctx context.Context) {
+			do(ctx, "x", func(context.Context) error { return gearmesh.Sleep(ctx, "a", day) })
+		},
 		"inside the step": func(ctx context.Context) {
 			do(ctx, "x-outer", func(ctx context.Context) error { store(ctx, "x", 1); return nil })
 		},
@@ -116,12 +147,16 @@ func TestStepsWithMistakes(t *testing.T) {
 		contains(t, report.Err, text)
 	}
 	contains(t, gearmesh.Sleep(t.Context(), "x", day), "HandleDurable")
+	contains(t, gearmeshtest.RunHandler(t, fulfil, func(ctx context.Context, _ *gearmesh.Job[int]) (int, error) {
+		gearmesh.Sleep(ctx, "x", day)
+		return 1, nil
+	}, gearmeshtest.Attempt[int]{}).Err, "HandleDurable")
 }
 
 // testSteps has more goroutines than one call has records, an early signal, a large result of a child, and a retry by hand.
 func testSteps(t *testing.T, p place) {
 	ctx := t.Context()
-	var runs, reservations atomic.Int32
+	var starts, runs, reservations atomic.Int32
 	echo.Handle(p.worker, func(_ context.Context, job *gearmesh.Job[[]byte]) ([]byte, error) { return job.Input, nil })
 	fulfil.Handle(p.worker, func(ctx context.Context, _ *gearmesh.Job[int]) (int, error) {
 		var all sync.WaitGroup
@@ -132,8 +167,15 @@ func testSteps(t *testing.T, p place) {
 		all.Wait()
 		var extra int
 		gearmesh.WaitSignal(ctx, "extra", day, &extra)
-		file, _ := echo.Call(ctx, "file", make([]byte, 300_000))
-		return len(file) + extra, do(ctx, "reserve", func(ctx context.Context) error {
+		inputs := [][]byte{make([]byte, 299_999), {0}}
+		if starts.Add(1)%2 == 0 {
+			slices.Reverse(inputs)
+		}
+		files, err := echo.Map(ctx, "files", inputs)
+		if err != nil || len(files[0]) != len(inputs[0]) {
+			return 0, err
+		}
+		return len(files[0]) + len(files[1]) + extra, do(ctx, "reserve", func(ctx context.Context) error {
 			if reservations.Add(1) == 1 {
 				return soldOut(ctx)
 			}
@@ -144,6 +186,9 @@ func testSteps(t *testing.T, p place) {
 	equal(t, must(fulfil.Signal(ctx, p.client, "k", "extra", 7)), "")
 	_, err := p.client.Signal(ctx, ticket.ID, "extra", 8)
 	is(t, err, gearmesh.ErrIDReused)
+	info := must(p.client.Job(ctx, ticket.ID))
+	signal := gearmesh.StepInfo{Kind: "signal", Name: "extra", Value: []byte("7"), StartedAt: info.Steps[0].StartedAt}
+	equal(t, info.Steps, []gearmesh.StepInfo{signal})
 	gearmeshtest.RunWorker(t, p.worker)
 	_, err = ticket.Result(ctx)
 	contains(t, err, `SOLD_OUT: step "reserve"`)
@@ -154,7 +199,7 @@ func testSteps(t *testing.T, p place) {
 
 func testSharedLimit(t *testing.T, p place) {
 	ctx, limit := t.Context(), gearmesh.SharedLimit{Name: "api", Functions: []string{"count", "echo"}, Cost: 100}
-	contains(t, p.client.SetSharedLimit(ctx, limit), "SharedLimit.Per")
+	contains(t, p.client.SetSharedLimit(ctx, limit), "per")
 	limit.Per = day
 	is(t, p.client.SetSharedLimit(ctx, limit), nil)
 	_, err := echo.Submit(ctx, p.client, nil, gearmesh.Cost(101))
@@ -167,6 +212,11 @@ func testSharedLimit(t *testing.T, p place) {
 	for range 2 {
 		must(count.Run(ctx, p.client, 0, gearmesh.Cost(90), gearmesh.StartDeadline(time.Now().Add(patient))))
 	}
-	is(t, p.client.SetSharedLimit(ctx, gearmesh.SharedLimit{Name: "api", Functions: limit.Functions, Running: 1}), nil)
+	is(t, p.client.SetSharedLimit(ctx, gearmesh.SharedLimit{Name: "api", Running: 1}), nil)
+	limit.Running, limit.DefaultCost = 1, 1
+	equal(t, must(p.client.SharedLimits(ctx)), []gearmesh.SharedLimit{limit})
+	is(t, p.client.SetSharedLimit(ctx, gearmesh.SharedLimit{Name: "api", Cost: -1}), nil)
 	must(echo.Submit(ctx, p.client, nil, gearmesh.Cost(101)))
+	is(t, p.client.DeleteSharedLimit(ctx, "api"), nil)
+	equal(t, must(p.client.SharedLimits(ctx)), nil)
 }

@@ -64,6 +64,9 @@ func TestALossIsReportedWithItsPath(t *testing.T) {
 			return err != nil && strings.HasPrefix(err.Error(), strings.TrimPrefix(path, ".")+": ")
 		})
 	}
+	if _, err := encode(map[string]big.Int{"a": *big.NewInt(1)}); err == nil || !strings.Contains(err.Error(), "use *big.Int") {
+		t.Fatal(err)
+	}
 	cycle := map[string]any{}
 	cycle["a"], cycle["b"] = cycle, cycle
 	if _, err := encode(cycle); err == nil {

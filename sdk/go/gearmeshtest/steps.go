@@ -148,7 +148,7 @@ func (j *journal) runChild(t testing.TB, recorder *Recorder, s gearmesh.Submissi
 	}
 	m := &pb.Assignment{JobId: s.ID, Function: s.Function, Payload: s.Payload.Data, ContentType: s.Payload.ContentType}
 	sent := run[struct{}](t, recorder, m, Attempt[struct{}]{}, handle).outcome
-	member := &pb.Input{JobId: s.ID, State: pb.JobState_JOB_STATE_FAILED, Error: sent.Error}
+	member := &pb.Input{JobId: s.ID, Metadata: s.Metadata, State: pb.JobState_JOB_STATE_FAILED, Error: sent.Error}
 	if outcomes[sent.Kind] == Succeeded {
 		member.State, member.Result, member.ResultContentType = pb.JobState_JOB_STATE_SUCCEEDED, sent.Result, sent.ResultContentType
 	}

@@ -75,6 +75,366 @@ func (KeyOrder) EnumDescriptor() ([]byte, []int) {
 	return file_gearmesh_sdk_queue_proto_rawDescGZIP(), []int{0}
 }
 
+type Queue struct {
+	state              protoimpl.MessageState `protogen:"open.v1"`
+	Namespace          string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	Function           string                 `protobuf:"bytes,2,opt,name=function,proto3" json:"function,omitempty"`
+	WaitingHigh        uint64                 `protobuf:"varint,3,opt,name=waiting_high,json=waitingHigh,proto3" json:"waiting_high,omitempty"`
+	WaitingNormal      uint64                 `protobuf:"varint,4,opt,name=waiting_normal,json=waitingNormal,proto3" json:"waiting_normal,omitempty"`
+	WaitingLow         uint64                 `protobuf:"varint,5,opt,name=waiting_low,json=waitingLow,proto3" json:"waiting_low,omitempty"`
+	Scheduled          uint64                 `protobuf:"varint,6,opt,name=scheduled,proto3" json:"scheduled,omitempty"`
+	Running            uint64                 `protobuf:"varint,7,opt,name=running,proto3" json:"running,omitempty"`
+	Succeeded          uint64                 `protobuf:"varint,8,opt,name=succeeded,proto3" json:"succeeded,omitempty"`
+	Failed             uint64                 `protobuf:"varint,9,opt,name=failed,proto3" json:"failed,omitempty"`
+	Cancelled          uint64                 `protobuf:"varint,10,opt,name=cancelled,proto3" json:"cancelled,omitempty"`
+	Expired            uint64                 `protobuf:"varint,11,opt,name=expired,proto3" json:"expired,omitempty"`
+	OldestWaitingSince *timestamppb.Timestamp `protobuf:"bytes,12,opt,name=oldest_waiting_since,json=oldestWaitingSince,proto3" json:"oldest_waiting_since,omitempty"`
+	Workers            uint64                 `protobuf:"varint,13,opt,name=workers,proto3" json:"workers,omitempty"`
+	Credits            uint64                 `protobuf:"varint,14,opt,name=credits,proto3" json:"credits,omitempty"`
+	Paused             bool                   `protobuf:"varint,15,opt,name=paused,proto3" json:"paused,omitempty"`
+	Totals             *QueueTotals           `protobuf:"bytes,16,opt,name=totals,proto3" json:"totals,omitempty"`
+	JobsMaxHigh        uint64                 `protobuf:"varint,17,opt,name=jobs_max_high,json=jobsMaxHigh,proto3" json:"jobs_max_high,omitempty"`
+	JobsMaxNormal      uint64                 `protobuf:"varint,18,opt,name=jobs_max_normal,json=jobsMaxNormal,proto3" json:"jobs_max_normal,omitempty"`
+	JobsMaxLow         uint64                 `protobuf:"varint,19,opt,name=jobs_max_low,json=jobsMaxLow,proto3" json:"jobs_max_low,omitempty"`
+	Flow               *QueueFlow             `protobuf:"bytes,20,opt,name=flow,proto3" json:"flow,omitempty"`
+	Held               uint64                 `protobuf:"varint,21,opt,name=held,proto3" json:"held,omitempty"`
+	Keys               uint64                 `protobuf:"varint,22,opt,name=keys,proto3" json:"keys,omitempty"`
+	Defaults           *QueueDefaults         `protobuf:"bytes,23,opt,name=defaults,proto3" json:"defaults,omitempty"`
+	Unacknowledged     uint64                 `protobuf:"varint,24,opt,name=unacknowledged,proto3" json:"unacknowledged,omitempty"`
+	PausedByRestore    bool                   `protobuf:"varint,25,opt,name=paused_by_restore,json=pausedByRestore,proto3" json:"paused_by_restore,omitempty"`
+	Demand             *uint64                `protobuf:"varint,26,opt,name=demand,proto3,oneof" json:"demand,omitempty"`
+	InBackoff          uint64                 `protobuf:"varint,27,opt,name=in_backoff,json=inBackoff,proto3" json:"in_backoff,omitempty"`
+	SharedLimit        *SharedLimit           `protobuf:"bytes,28,opt,name=shared_limit,json=sharedLimit,proto3" json:"shared_limit,omitempty"`
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
+}
+
+func (x *Queue) Reset() {
+	*x = Queue{}
+	mi := &file_gearmesh_sdk_queue_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Queue) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Queue) ProtoMessage() {}
+
+func (x *Queue) ProtoReflect() protoreflect.Message {
+	mi := &file_gearmesh_sdk_queue_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Queue.ProtoReflect.Descriptor instead.
+func (*Queue) Descriptor() ([]byte, []int) {
+	return file_gearmesh_sdk_queue_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *Queue) GetNamespace() string {
+	if x != nil {
+		return x.Namespace
+	}
+	return ""
+}
+
+func (x *Queue) GetFunction() string {
+	if x != nil {
+		return x.Function
+	}
+	return ""
+}
+
+func (x *Queue) GetWaitingHigh() uint64 {
+	if x != nil {
+		return x.WaitingHigh
+	}
+	return 0
+}
+
+func (x *Queue) GetWaitingNormal() uint64 {
+	if x != nil {
+		return x.WaitingNormal
+	}
+	return 0
+}
+
+func (x *Queue) GetWaitingLow() uint64 {
+	if x != nil {
+		return x.WaitingLow
+	}
+	return 0
+}
+
+func (x *Queue) GetScheduled() uint64 {
+	if x != nil {
+		return x.Scheduled
+	}
+	return 0
+}
+
+func (x *Queue) GetRunning() uint64 {
+	if x != nil {
+		return x.Running
+	}
+	return 0
+}
+
+func (x *Queue) GetSucceeded() uint64 {
+	if x != nil {
+		return x.Succeeded
+	}
+	return 0
+}
+
+func (x *Queue) GetFailed() uint64 {
+	if x != nil {
+		return x.Failed
+	}
+	return 0
+}
+
+func (x *Queue) GetCancelled() uint64 {
+	if x != nil {
+		return x.Cancelled
+	}
+	return 0
+}
+
+func (x *Queue) GetExpired() uint64 {
+	if x != nil {
+		return x.Expired
+	}
+	return 0
+}
+
+func (x *Queue) GetOldestWaitingSince() *timestamppb.Timestamp {
+	if x != nil {
+		return x.OldestWaitingSince
+	}
+	return nil
+}
+
+func (x *Queue) GetWorkers() uint64 {
+	if x != nil {
+		return x.Workers
+	}
+	return 0
+}
+
+func (x *Queue) GetCredits() uint64 {
+	if x != nil {
+		return x.Credits
+	}
+	return 0
+}
+
+func (x *Queue) GetPaused() bool {
+	if x != nil {
+		return x.Paused
+	}
+	return false
+}
+
+func (x *Queue) GetTotals() *QueueTotals {
+	if x != nil {
+		return x.Totals
+	}
+	return nil
+}
+
+func (x *Queue) GetJobsMaxHigh() uint64 {
+	if x != nil {
+		return x.JobsMaxHigh
+	}
+	return 0
+}
+
+func (x *Queue) GetJobsMaxNormal() uint64 {
+	if x != nil {
+		return x.JobsMaxNormal
+	}
+	return 0
+}
+
+func (x *Queue) GetJobsMaxLow() uint64 {
+	if x != nil {
+		return x.JobsMaxLow
+	}
+	return 0
+}
+
+func (x *Queue) GetFlow() *QueueFlow {
+	if x != nil {
+		return x.Flow
+	}
+	return nil
+}
+
+func (x *Queue) GetHeld() uint64 {
+	if x != nil {
+		return x.Held
+	}
+	return 0
+}
+
+func (x *Queue) GetKeys() uint64 {
+	if x != nil {
+		return x.Keys
+	}
+	return 0
+}
+
+func (x *Queue) GetDefaults() *QueueDefaults {
+	if x != nil {
+		return x.Defaults
+	}
+	return nil
+}
+
+func (x *Queue) GetUnacknowledged() uint64 {
+	if x != nil {
+		return x.Unacknowledged
+	}
+	return 0
+}
+
+func (x *Queue) GetPausedByRestore() bool {
+	if x != nil {
+		return x.PausedByRestore
+	}
+	return false
+}
+
+func (x *Queue) GetDemand() uint64 {
+	if x != nil && x.Demand != nil {
+		return *x.Demand
+	}
+	return 0
+}
+
+func (x *Queue) GetInBackoff() uint64 {
+	if x != nil {
+		return x.InBackoff
+	}
+	return 0
+}
+
+func (x *Queue) GetSharedLimit() *SharedLimit {
+	if x != nil {
+		return x.SharedLimit
+	}
+	return nil
+}
+
+type QueueDefaults struct {
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	MaxAttempts     *uint32                `protobuf:"varint,1,opt,name=max_attempts,json=maxAttempts,proto3,oneof" json:"max_attempts,omitempty"`
+	InitialBackoff  *durationpb.Duration   `protobuf:"bytes,2,opt,name=initial_backoff,json=initialBackoff,proto3" json:"initial_backoff,omitempty"`
+	MaxBackoff      *durationpb.Duration   `protobuf:"bytes,3,opt,name=max_backoff,json=maxBackoff,proto3" json:"max_backoff,omitempty"`
+	Multiplier      *float64               `protobuf:"fixed64,4,opt,name=multiplier,proto3,oneof" json:"multiplier,omitempty"`
+	Jitter          *float64               `protobuf:"fixed64,5,opt,name=jitter,proto3,oneof" json:"jitter,omitempty"`
+	RunTimeout      *durationpb.Duration   `protobuf:"bytes,6,opt,name=run_timeout,json=runTimeout,proto3" json:"run_timeout,omitempty"`
+	Retention       *durationpb.Duration   `protobuf:"bytes,7,opt,name=retention,proto3" json:"retention,omitempty"`
+	FailedRetention *durationpb.Duration   `protobuf:"bytes,8,opt,name=failed_retention,json=failedRetention,proto3" json:"failed_retention,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
+}
+
+func (x *QueueDefaults) Reset() {
+	*x = QueueDefaults{}
+	mi := &file_gearmesh_sdk_queue_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *QueueDefaults) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*QueueDefaults) ProtoMessage() {}
+
+func (x *QueueDefaults) ProtoReflect() protoreflect.Message {
+	mi := &file_gearmesh_sdk_queue_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use QueueDefaults.ProtoReflect.Descriptor instead.
+func (*QueueDefaults) Descriptor() ([]byte, []int) {
+	return file_gearmesh_sdk_queue_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *QueueDefaults) GetMaxAttempts() uint32 {
+	if x != nil && x.MaxAttempts != nil {
+		return *x.MaxAttempts
+	}
+	return 0
+}
+
+func (x *QueueDefaults) GetInitialBackoff() *durationpb.Duration {
+	if x != nil {
+		return x.InitialBackoff
+	}
+	return nil
+}
+
+func (x *QueueDefaults) GetMaxBackoff() *durationpb.Duration {
+	if x != nil {
+		return x.MaxBackoff
+	}
+	return nil
+}
+
+func (x *QueueDefaults) GetMultiplier() float64 {
+	if x != nil && x.Multiplier != nil {
+		return *x.Multiplier
+	}
+	return 0
+}
+
+func (x *QueueDefaults) GetJitter() float64 {
+	if x != nil && x.Jitter != nil {
+		return *x.Jitter
+	}
+	return 0
+}
+
+func (x *QueueDefaults) GetRunTimeout() *durationpb.Duration {
+	if x != nil {
+		return x.RunTimeout
+	}
+	return nil
+}
+
+func (x *QueueDefaults) GetRetention() *durationpb.Duration {
+	if x != nil {
+		return x.Retention
+	}
+	return nil
+}
+
+func (x *QueueDefaults) GetFailedRetention() *durationpb.Duration {
+	if x != nil {
+		return x.FailedRetention
+	}
+	return nil
+}
+
 type Limit struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	RunningMax    *uint32                `protobuf:"varint,1,opt,name=running_max,json=runningMax,proto3,oneof" json:"running_max,omitempty"`
@@ -86,7 +446,7 @@ type Limit struct {
 
 func (x *Limit) Reset() {
 	*x = Limit{}
-	mi := &file_gearmesh_sdk_queue_proto_msgTypes[0]
+	mi := &file_gearmesh_sdk_queue_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -98,7 +458,7 @@ func (x *Limit) String() string {
 func (*Limit) ProtoMessage() {}
 
 func (x *Limit) ProtoReflect() protoreflect.Message {
-	mi := &file_gearmesh_sdk_queue_proto_msgTypes[0]
+	mi := &file_gearmesh_sdk_queue_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -111,7 +471,7 @@ func (x *Limit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Limit.ProtoReflect.Descriptor instead.
 func (*Limit) Descriptor() ([]byte, []int) {
-	return file_gearmesh_sdk_queue_proto_rawDescGZIP(), []int{0}
+	return file_gearmesh_sdk_queue_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *Limit) GetRunningMax() uint32 {
@@ -135,6 +495,74 @@ func (x *Limit) GetPer() *durationpb.Duration {
 	return nil
 }
 
+type QueueFlow struct {
+	state            protoimpl.MessageState `protogen:"open.v1"`
+	All              *Limit                 `protobuf:"bytes,1,opt,name=all,proto3" json:"all,omitempty"`
+	PerKey           *Limit                 `protobuf:"bytes,2,opt,name=per_key,json=perKey,proto3" json:"per_key,omitempty"`
+	Ordered          *bool                  `protobuf:"varint,3,opt,name=ordered,proto3,oneof" json:"ordered,omitempty"`
+	StopAfterFailure *bool                  `protobuf:"varint,4,opt,name=stop_after_failure,json=stopAfterFailure,proto3,oneof" json:"stop_after_failure,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
+}
+
+func (x *QueueFlow) Reset() {
+	*x = QueueFlow{}
+	mi := &file_gearmesh_sdk_queue_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *QueueFlow) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*QueueFlow) ProtoMessage() {}
+
+func (x *QueueFlow) ProtoReflect() protoreflect.Message {
+	mi := &file_gearmesh_sdk_queue_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use QueueFlow.ProtoReflect.Descriptor instead.
+func (*QueueFlow) Descriptor() ([]byte, []int) {
+	return file_gearmesh_sdk_queue_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *QueueFlow) GetAll() *Limit {
+	if x != nil {
+		return x.All
+	}
+	return nil
+}
+
+func (x *QueueFlow) GetPerKey() *Limit {
+	if x != nil {
+		return x.PerKey
+	}
+	return nil
+}
+
+func (x *QueueFlow) GetOrdered() bool {
+	if x != nil && x.Ordered != nil {
+		return *x.Ordered
+	}
+	return false
+}
+
+func (x *QueueFlow) GetStopAfterFailure() bool {
+	if x != nil && x.StopAfterFailure != nil {
+		return *x.StopAfterFailure
+	}
+	return false
+}
+
 type Key struct {
 	state              protoimpl.MessageState `protogen:"open.v1"`
 	Key                string                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
@@ -152,7 +580,7 @@ type Key struct {
 
 func (x *Key) Reset() {
 	*x = Key{}
-	mi := &file_gearmesh_sdk_queue_proto_msgTypes[1]
+	mi := &file_gearmesh_sdk_queue_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -164,7 +592,7 @@ func (x *Key) String() string {
 func (*Key) ProtoMessage() {}
 
 func (x *Key) ProtoReflect() protoreflect.Message {
-	mi := &file_gearmesh_sdk_queue_proto_msgTypes[1]
+	mi := &file_gearmesh_sdk_queue_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -177,7 +605,7 @@ func (x *Key) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Key.ProtoReflect.Descriptor instead.
 func (*Key) Descriptor() ([]byte, []int) {
-	return file_gearmesh_sdk_queue_proto_rawDescGZIP(), []int{1}
+	return file_gearmesh_sdk_queue_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Key) GetKey() string {
@@ -243,6 +671,382 @@ func (x *Key) GetHeld() *Held {
 	return nil
 }
 
+type QueueTotals struct {
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	Submitted      uint64                 `protobuf:"varint,1,opt,name=submitted,proto3" json:"submitted,omitempty"`
+	Coalesced      uint64                 `protobuf:"varint,2,opt,name=coalesced,proto3" json:"coalesced,omitempty"`
+	Started        uint64                 `protobuf:"varint,3,opt,name=started,proto3" json:"started,omitempty"`
+	Succeeded      uint64                 `protobuf:"varint,4,opt,name=succeeded,proto3" json:"succeeded,omitempty"`
+	FailedAttempts uint64                 `protobuf:"varint,5,opt,name=failed_attempts,json=failedAttempts,proto3" json:"failed_attempts,omitempty"`
+	Failed         uint64                 `protobuf:"varint,6,opt,name=failed,proto3" json:"failed,omitempty"`
+	Retried        uint64                 `protobuf:"varint,7,opt,name=retried,proto3" json:"retried,omitempty"`
+	Cancelled      uint64                 `protobuf:"varint,8,opt,name=cancelled,proto3" json:"cancelled,omitempty"`
+	Expired        uint64                 `protobuf:"varint,9,opt,name=expired,proto3" json:"expired,omitempty"`
+	LeasesLost     uint64                 `protobuf:"varint,10,opt,name=leases_lost,json=leasesLost,proto3" json:"leases_lost,omitempty"`
+	FailedEvicted  uint64                 `protobuf:"varint,11,opt,name=failed_evicted,json=failedEvicted,proto3" json:"failed_evicted,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *QueueTotals) Reset() {
+	*x = QueueTotals{}
+	mi := &file_gearmesh_sdk_queue_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *QueueTotals) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*QueueTotals) ProtoMessage() {}
+
+func (x *QueueTotals) ProtoReflect() protoreflect.Message {
+	mi := &file_gearmesh_sdk_queue_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use QueueTotals.ProtoReflect.Descriptor instead.
+func (*QueueTotals) Descriptor() ([]byte, []int) {
+	return file_gearmesh_sdk_queue_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *QueueTotals) GetSubmitted() uint64 {
+	if x != nil {
+		return x.Submitted
+	}
+	return 0
+}
+
+func (x *QueueTotals) GetCoalesced() uint64 {
+	if x != nil {
+		return x.Coalesced
+	}
+	return 0
+}
+
+func (x *QueueTotals) GetStarted() uint64 {
+	if x != nil {
+		return x.Started
+	}
+	return 0
+}
+
+func (x *QueueTotals) GetSucceeded() uint64 {
+	if x != nil {
+		return x.Succeeded
+	}
+	return 0
+}
+
+func (x *QueueTotals) GetFailedAttempts() uint64 {
+	if x != nil {
+		return x.FailedAttempts
+	}
+	return 0
+}
+
+func (x *QueueTotals) GetFailed() uint64 {
+	if x != nil {
+		return x.Failed
+	}
+	return 0
+}
+
+func (x *QueueTotals) GetRetried() uint64 {
+	if x != nil {
+		return x.Retried
+	}
+	return 0
+}
+
+func (x *QueueTotals) GetCancelled() uint64 {
+	if x != nil {
+		return x.Cancelled
+	}
+	return 0
+}
+
+func (x *QueueTotals) GetExpired() uint64 {
+	if x != nil {
+		return x.Expired
+	}
+	return 0
+}
+
+func (x *QueueTotals) GetLeasesLost() uint64 {
+	if x != nil {
+		return x.LeasesLost
+	}
+	return 0
+}
+
+func (x *QueueTotals) GetFailedEvicted() uint64 {
+	if x != nil {
+		return x.FailedEvicted
+	}
+	return 0
+}
+
+type ListQueuesRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Namespace     string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	AllNamespaces bool                   `protobuf:"varint,2,opt,name=all_namespaces,json=allNamespaces,proto3" json:"all_namespaces,omitempty"`
+	Consistency   Consistency            `protobuf:"varint,3,opt,name=consistency,proto3,enum=gearmesh.sdk.Consistency" json:"consistency,omitempty"`
+	MinRevision   string                 `protobuf:"bytes,4,opt,name=min_revision,json=minRevision,proto3" json:"min_revision,omitempty"`
+	PageSize      uint32                 `protobuf:"varint,5,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
+	PageToken     string                 `protobuf:"bytes,6,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListQueuesRequest) Reset() {
+	*x = ListQueuesRequest{}
+	mi := &file_gearmesh_sdk_queue_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListQueuesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListQueuesRequest) ProtoMessage() {}
+
+func (x *ListQueuesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_gearmesh_sdk_queue_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListQueuesRequest.ProtoReflect.Descriptor instead.
+func (*ListQueuesRequest) Descriptor() ([]byte, []int) {
+	return file_gearmesh_sdk_queue_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *ListQueuesRequest) GetNamespace() string {
+	if x != nil {
+		return x.Namespace
+	}
+	return ""
+}
+
+func (x *ListQueuesRequest) GetAllNamespaces() bool {
+	if x != nil {
+		return x.AllNamespaces
+	}
+	return false
+}
+
+func (x *ListQueuesRequest) GetConsistency() Consistency {
+	if x != nil {
+		return x.Consistency
+	}
+	return Consistency_CONSISTENCY_UNSPECIFIED
+}
+
+func (x *ListQueuesRequest) GetMinRevision() string {
+	if x != nil {
+		return x.MinRevision
+	}
+	return ""
+}
+
+func (x *ListQueuesRequest) GetPageSize() uint32 {
+	if x != nil {
+		return x.PageSize
+	}
+	return 0
+}
+
+func (x *ListQueuesRequest) GetPageToken() string {
+	if x != nil {
+		return x.PageToken
+	}
+	return ""
+}
+
+type ListQueuesResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Queues        []*Queue               `protobuf:"bytes,1,rep,name=queues,proto3" json:"queues,omitempty"`
+	NextPageToken string                 `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListQueuesResponse) Reset() {
+	*x = ListQueuesResponse{}
+	mi := &file_gearmesh_sdk_queue_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListQueuesResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListQueuesResponse) ProtoMessage() {}
+
+func (x *ListQueuesResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_gearmesh_sdk_queue_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListQueuesResponse.ProtoReflect.Descriptor instead.
+func (*ListQueuesResponse) Descriptor() ([]byte, []int) {
+	return file_gearmesh_sdk_queue_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *ListQueuesResponse) GetQueues() []*Queue {
+	if x != nil {
+		return x.Queues
+	}
+	return nil
+}
+
+func (x *ListQueuesResponse) GetNextPageToken() string {
+	if x != nil {
+		return x.NextPageToken
+	}
+	return ""
+}
+
+type SharedLimit struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	RunningMax    uint32                 `protobuf:"varint,2,opt,name=running_max,json=runningMax,proto3" json:"running_max,omitempty"`
+	StartsMax     uint32                 `protobuf:"varint,3,opt,name=starts_max,json=startsMax,proto3" json:"starts_max,omitempty"`
+	CostMax       uint32                 `protobuf:"varint,4,opt,name=cost_max,json=costMax,proto3" json:"cost_max,omitempty"`
+	Per           *durationpb.Duration   `protobuf:"bytes,5,opt,name=per,proto3" json:"per,omitempty"`
+	DefaultCost   uint32                 `protobuf:"varint,6,opt,name=default_cost,json=defaultCost,proto3" json:"default_cost,omitempty"`
+	Running       uint32                 `protobuf:"varint,7,opt,name=running,proto3" json:"running,omitempty"`
+	Starts        uint32                 `protobuf:"varint,8,opt,name=starts,proto3" json:"starts,omitempty"`
+	Cost          uint64                 `protobuf:"varint,9,opt,name=cost,proto3" json:"cost,omitempty"`
+	PausedUntil   *timestamppb.Timestamp `protobuf:"bytes,10,opt,name=paused_until,json=pausedUntil,proto3" json:"paused_until,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SharedLimit) Reset() {
+	*x = SharedLimit{}
+	mi := &file_gearmesh_sdk_queue_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SharedLimit) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SharedLimit) ProtoMessage() {}
+
+func (x *SharedLimit) ProtoReflect() protoreflect.Message {
+	mi := &file_gearmesh_sdk_queue_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SharedLimit.ProtoReflect.Descriptor instead.
+func (*SharedLimit) Descriptor() ([]byte, []int) {
+	return file_gearmesh_sdk_queue_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *SharedLimit) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *SharedLimit) GetRunningMax() uint32 {
+	if x != nil {
+		return x.RunningMax
+	}
+	return 0
+}
+
+func (x *SharedLimit) GetStartsMax() uint32 {
+	if x != nil {
+		return x.StartsMax
+	}
+	return 0
+}
+
+func (x *SharedLimit) GetCostMax() uint32 {
+	if x != nil {
+		return x.CostMax
+	}
+	return 0
+}
+
+func (x *SharedLimit) GetPer() *durationpb.Duration {
+	if x != nil {
+		return x.Per
+	}
+	return nil
+}
+
+func (x *SharedLimit) GetDefaultCost() uint32 {
+	if x != nil {
+		return x.DefaultCost
+	}
+	return 0
+}
+
+func (x *SharedLimit) GetRunning() uint32 {
+	if x != nil {
+		return x.Running
+	}
+	return 0
+}
+
+func (x *SharedLimit) GetStarts() uint32 {
+	if x != nil {
+		return x.Starts
+	}
+	return 0
+}
+
+func (x *SharedLimit) GetCost() uint64 {
+	if x != nil {
+		return x.Cost
+	}
+	return 0
+}
+
+func (x *SharedLimit) GetPausedUntil() *timestamppb.Timestamp {
+	if x != nil {
+		return x.PausedUntil
+	}
+	return nil
+}
+
 type SetSharedLimitRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Namespace     string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
@@ -260,7 +1064,7 @@ type SetSharedLimitRequest struct {
 
 func (x *SetSharedLimitRequest) Reset() {
 	*x = SetSharedLimitRequest{}
-	mi := &file_gearmesh_sdk_queue_proto_msgTypes[2]
+	mi := &file_gearmesh_sdk_queue_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -272,7 +1076,7 @@ func (x *SetSharedLimitRequest) String() string {
 func (*SetSharedLimitRequest) ProtoMessage() {}
 
 func (x *SetSharedLimitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gearmesh_sdk_queue_proto_msgTypes[2]
+	mi := &file_gearmesh_sdk_queue_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -285,7 +1089,7 @@ func (x *SetSharedLimitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetSharedLimitRequest.ProtoReflect.Descriptor instead.
 func (*SetSharedLimitRequest) Descriptor() ([]byte, []int) {
-	return file_gearmesh_sdk_queue_proto_rawDescGZIP(), []int{2}
+	return file_gearmesh_sdk_queue_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *SetSharedLimitRequest) GetNamespace() string {
@@ -360,7 +1164,7 @@ type SetSharedLimitResponse struct {
 
 func (x *SetSharedLimitResponse) Reset() {
 	*x = SetSharedLimitResponse{}
-	mi := &file_gearmesh_sdk_queue_proto_msgTypes[3]
+	mi := &file_gearmesh_sdk_queue_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -372,7 +1176,7 @@ func (x *SetSharedLimitResponse) String() string {
 func (*SetSharedLimitResponse) ProtoMessage() {}
 
 func (x *SetSharedLimitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gearmesh_sdk_queue_proto_msgTypes[3]
+	mi := &file_gearmesh_sdk_queue_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -385,10 +1189,106 @@ func (x *SetSharedLimitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetSharedLimitResponse.ProtoReflect.Descriptor instead.
 func (*SetSharedLimitResponse) Descriptor() ([]byte, []int) {
-	return file_gearmesh_sdk_queue_proto_rawDescGZIP(), []int{3}
+	return file_gearmesh_sdk_queue_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *SetSharedLimitResponse) GetRevision() string {
+	if x != nil {
+		return x.Revision
+	}
+	return ""
+}
+
+type DeleteSharedLimitRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Namespace     string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DeleteSharedLimitRequest) Reset() {
+	*x = DeleteSharedLimitRequest{}
+	mi := &file_gearmesh_sdk_queue_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DeleteSharedLimitRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DeleteSharedLimitRequest) ProtoMessage() {}
+
+func (x *DeleteSharedLimitRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_gearmesh_sdk_queue_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DeleteSharedLimitRequest.ProtoReflect.Descriptor instead.
+func (*DeleteSharedLimitRequest) Descriptor() ([]byte, []int) {
+	return file_gearmesh_sdk_queue_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *DeleteSharedLimitRequest) GetNamespace() string {
+	if x != nil {
+		return x.Namespace
+	}
+	return ""
+}
+
+func (x *DeleteSharedLimitRequest) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+type DeleteSharedLimitResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Revision      string                 `protobuf:"bytes,1,opt,name=revision,proto3" json:"revision,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DeleteSharedLimitResponse) Reset() {
+	*x = DeleteSharedLimitResponse{}
+	mi := &file_gearmesh_sdk_queue_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DeleteSharedLimitResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DeleteSharedLimitResponse) ProtoMessage() {}
+
+func (x *DeleteSharedLimitResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_gearmesh_sdk_queue_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DeleteSharedLimitResponse.ProtoReflect.Descriptor instead.
+func (*DeleteSharedLimitResponse) Descriptor() ([]byte, []int) {
+	return file_gearmesh_sdk_queue_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *DeleteSharedLimitResponse) GetRevision() string {
 	if x != nil {
 		return x.Revision
 	}
@@ -411,7 +1311,7 @@ type ListKeysRequest struct {
 
 func (x *ListKeysRequest) Reset() {
 	*x = ListKeysRequest{}
-	mi := &file_gearmesh_sdk_queue_proto_msgTypes[4]
+	mi := &file_gearmesh_sdk_queue_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -423,7 +1323,7 @@ func (x *ListKeysRequest) String() string {
 func (*ListKeysRequest) ProtoMessage() {}
 
 func (x *ListKeysRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gearmesh_sdk_queue_proto_msgTypes[4]
+	mi := &file_gearmesh_sdk_queue_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -436,7 +1336,7 @@ func (x *ListKeysRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKeysRequest.ProtoReflect.Descriptor instead.
 func (*ListKeysRequest) Descriptor() ([]byte, []int) {
-	return file_gearmesh_sdk_queue_proto_rawDescGZIP(), []int{4}
+	return file_gearmesh_sdk_queue_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ListKeysRequest) GetNamespace() string {
@@ -505,7 +1405,7 @@ type ListKeysResponse struct {
 
 func (x *ListKeysResponse) Reset() {
 	*x = ListKeysResponse{}
-	mi := &file_gearmesh_sdk_queue_proto_msgTypes[5]
+	mi := &file_gearmesh_sdk_queue_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -517,7 +1417,7 @@ func (x *ListKeysResponse) String() string {
 func (*ListKeysResponse) ProtoMessage() {}
 
 func (x *ListKeysResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gearmesh_sdk_queue_proto_msgTypes[5]
+	mi := &file_gearmesh_sdk_queue_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -530,7 +1430,7 @@ func (x *ListKeysResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKeysResponse.ProtoReflect.Descriptor instead.
 func (*ListKeysResponse) Descriptor() ([]byte, []int) {
-	return file_gearmesh_sdk_queue_proto_rawDescGZIP(), []int{5}
+	return file_gearmesh_sdk_queue_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ListKeysResponse) GetKeys() []*Key {
@@ -551,7 +1451,57 @@ var File_gearmesh_sdk_queue_proto protoreflect.FileDescriptor
 
 const file_gearmesh_sdk_queue_proto_rawDesc = "" +
 	"\n" +
-	"\x18gearmesh/sdk/queue.proto\x12\fgearmesh.sdk\x1a\x19gearmesh/sdk/common.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x9d\x01\n" +
+	"\x18gearmesh/sdk/queue.proto\x12\fgearmesh.sdk\x1a\x19gearmesh/sdk/common.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xf4\a\n" +
+	"\x05Queue\x12\x1c\n" +
+	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x1a\n" +
+	"\bfunction\x18\x02 \x01(\tR\bfunction\x12!\n" +
+	"\fwaiting_high\x18\x03 \x01(\x04R\vwaitingHigh\x12%\n" +
+	"\x0ewaiting_normal\x18\x04 \x01(\x04R\rwaitingNormal\x12\x1f\n" +
+	"\vwaiting_low\x18\x05 \x01(\x04R\n" +
+	"waitingLow\x12\x1c\n" +
+	"\tscheduled\x18\x06 \x01(\x04R\tscheduled\x12\x18\n" +
+	"\arunning\x18\a \x01(\x04R\arunning\x12\x1c\n" +
+	"\tsucceeded\x18\b \x01(\x04R\tsucceeded\x12\x16\n" +
+	"\x06failed\x18\t \x01(\x04R\x06failed\x12\x1c\n" +
+	"\tcancelled\x18\n" +
+	" \x01(\x04R\tcancelled\x12\x18\n" +
+	"\aexpired\x18\v \x01(\x04R\aexpired\x12L\n" +
+	"\x14oldest_waiting_since\x18\f \x01(\v2\x1a.google.protobuf.TimestampR\x12oldestWaitingSince\x12\x18\n" +
+	"\aworkers\x18\r \x01(\x04R\aworkers\x12\x18\n" +
+	"\acredits\x18\x0e \x01(\x04R\acredits\x12\x16\n" +
+	"\x06paused\x18\x0f \x01(\bR\x06paused\x121\n" +
+	"\x06totals\x18\x10 \x01(\v2\x19.gearmesh.sdk.QueueTotalsR\x06totals\x12\"\n" +
+	"\rjobs_max_high\x18\x11 \x01(\x04R\vjobsMaxHigh\x12&\n" +
+	"\x0fjobs_max_normal\x18\x12 \x01(\x04R\rjobsMaxNormal\x12 \n" +
+	"\fjobs_max_low\x18\x13 \x01(\x04R\n" +
+	"jobsMaxLow\x12+\n" +
+	"\x04flow\x18\x14 \x01(\v2\x17.gearmesh.sdk.QueueFlowR\x04flow\x12\x12\n" +
+	"\x04held\x18\x15 \x01(\x04R\x04held\x12\x12\n" +
+	"\x04keys\x18\x16 \x01(\x04R\x04keys\x127\n" +
+	"\bdefaults\x18\x17 \x01(\v2\x1b.gearmesh.sdk.QueueDefaultsR\bdefaults\x12&\n" +
+	"\x0eunacknowledged\x18\x18 \x01(\x04R\x0eunacknowledged\x12*\n" +
+	"\x11paused_by_restore\x18\x19 \x01(\bR\x0fpausedByRestore\x12\x1b\n" +
+	"\x06demand\x18\x1a \x01(\x04H\x00R\x06demand\x88\x01\x01\x12\x1d\n" +
+	"\n" +
+	"in_backoff\x18\x1b \x01(\x04R\tinBackoff\x12<\n" +
+	"\fshared_limit\x18\x1c \x01(\v2\x19.gearmesh.sdk.SharedLimitR\vsharedLimitB\t\n" +
+	"\a_demand\"\xdf\x03\n" +
+	"\rQueueDefaults\x12&\n" +
+	"\fmax_attempts\x18\x01 \x01(\rH\x00R\vmaxAttempts\x88\x01\x01\x12B\n" +
+	"\x0finitial_backoff\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x0einitialBackoff\x12:\n" +
+	"\vmax_backoff\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\n" +
+	"maxBackoff\x12#\n" +
+	"\n" +
+	"multiplier\x18\x04 \x01(\x01H\x01R\n" +
+	"multiplier\x88\x01\x01\x12\x1b\n" +
+	"\x06jitter\x18\x05 \x01(\x01H\x02R\x06jitter\x88\x01\x01\x12:\n" +
+	"\vrun_timeout\x18\x06 \x01(\v2\x19.google.protobuf.DurationR\n" +
+	"runTimeout\x127\n" +
+	"\tretention\x18\a \x01(\v2\x19.google.protobuf.DurationR\tretention\x12D\n" +
+	"\x10failed_retention\x18\b \x01(\v2\x19.google.protobuf.DurationR\x0ffailedRetentionB\x0f\n" +
+	"\r_max_attemptsB\r\n" +
+	"\v_multiplierB\t\n" +
+	"\a_jitter\"\x9d\x01\n" +
 	"\x05Limit\x12$\n" +
 	"\vrunning_max\x18\x01 \x01(\rH\x00R\n" +
 	"runningMax\x88\x01\x01\x12\"\n" +
@@ -559,7 +1509,15 @@ const file_gearmesh_sdk_queue_proto_rawDesc = "" +
 	"starts_max\x18\x02 \x01(\rH\x01R\tstartsMax\x88\x01\x01\x12+\n" +
 	"\x03per\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\x03perB\x0e\n" +
 	"\f_running_maxB\r\n" +
-	"\v_starts_max\"\xe1\x02\n" +
+	"\v_starts_max\"\xd5\x01\n" +
+	"\tQueueFlow\x12%\n" +
+	"\x03all\x18\x01 \x01(\v2\x13.gearmesh.sdk.LimitR\x03all\x12,\n" +
+	"\aper_key\x18\x02 \x01(\v2\x13.gearmesh.sdk.LimitR\x06perKey\x12\x1d\n" +
+	"\aordered\x18\x03 \x01(\bH\x00R\aordered\x88\x01\x01\x121\n" +
+	"\x12stop_after_failure\x18\x04 \x01(\bH\x01R\x10stopAfterFailure\x88\x01\x01B\n" +
+	"\n" +
+	"\b_orderedB\x15\n" +
+	"\x13_stop_after_failure\"\xe1\x02\n" +
 	"\x03Key\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x1c\n" +
 	"\tscheduled\x18\x02 \x01(\x04R\tscheduled\x12\x18\n" +
@@ -569,7 +1527,46 @@ const file_gearmesh_sdk_queue_proto_rawDesc = "" +
 	"\x05limit\x18\x06 \x01(\v2\x13.gearmesh.sdk.LimitR\x05limit\x12\x16\n" +
 	"\x06weight\x18\a \x01(\rR\x06weight\x12=\n" +
 	"\fpaused_until\x18\b \x01(\v2\x1a.google.protobuf.TimestampR\vpausedUntil\x12&\n" +
-	"\x04held\x18\t \x01(\v2\x12.gearmesh.sdk.HeldR\x04held\"\x94\x03\n" +
+	"\x04held\x18\t \x01(\v2\x12.gearmesh.sdk.HeldR\x04held\"\xdc\x02\n" +
+	"\vQueueTotals\x12\x1c\n" +
+	"\tsubmitted\x18\x01 \x01(\x04R\tsubmitted\x12\x1c\n" +
+	"\tcoalesced\x18\x02 \x01(\x04R\tcoalesced\x12\x18\n" +
+	"\astarted\x18\x03 \x01(\x04R\astarted\x12\x1c\n" +
+	"\tsucceeded\x18\x04 \x01(\x04R\tsucceeded\x12'\n" +
+	"\x0ffailed_attempts\x18\x05 \x01(\x04R\x0efailedAttempts\x12\x16\n" +
+	"\x06failed\x18\x06 \x01(\x04R\x06failed\x12\x18\n" +
+	"\aretried\x18\a \x01(\x04R\aretried\x12\x1c\n" +
+	"\tcancelled\x18\b \x01(\x04R\tcancelled\x12\x18\n" +
+	"\aexpired\x18\t \x01(\x04R\aexpired\x12\x1f\n" +
+	"\vleases_lost\x18\n" +
+	" \x01(\x04R\n" +
+	"leasesLost\x12%\n" +
+	"\x0efailed_evicted\x18\v \x01(\x04R\rfailedEvicted\"\xf4\x01\n" +
+	"\x11ListQueuesRequest\x12\x1c\n" +
+	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12%\n" +
+	"\x0eall_namespaces\x18\x02 \x01(\bR\rallNamespaces\x12;\n" +
+	"\vconsistency\x18\x03 \x01(\x0e2\x19.gearmesh.sdk.ConsistencyR\vconsistency\x12!\n" +
+	"\fmin_revision\x18\x04 \x01(\tR\vminRevision\x12\x1b\n" +
+	"\tpage_size\x18\x05 \x01(\rR\bpageSize\x12\x1d\n" +
+	"\n" +
+	"page_token\x18\x06 \x01(\tR\tpageToken\"i\n" +
+	"\x12ListQueuesResponse\x12+\n" +
+	"\x06queues\x18\x01 \x03(\v2\x13.gearmesh.sdk.QueueR\x06queues\x12&\n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\xd1\x02\n" +
+	"\vSharedLimit\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1f\n" +
+	"\vrunning_max\x18\x02 \x01(\rR\n" +
+	"runningMax\x12\x1d\n" +
+	"\n" +
+	"starts_max\x18\x03 \x01(\rR\tstartsMax\x12\x19\n" +
+	"\bcost_max\x18\x04 \x01(\rR\acostMax\x12+\n" +
+	"\x03per\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\x03per\x12!\n" +
+	"\fdefault_cost\x18\x06 \x01(\rR\vdefaultCost\x12\x18\n" +
+	"\arunning\x18\a \x01(\rR\arunning\x12\x16\n" +
+	"\x06starts\x18\b \x01(\rR\x06starts\x12\x12\n" +
+	"\x04cost\x18\t \x01(\x04R\x04cost\x12=\n" +
+	"\fpaused_until\x18\n" +
+	" \x01(\v2\x1a.google.protobuf.TimestampR\vpausedUntil\"\x94\x03\n" +
 	"\x15SetSharedLimitRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1c\n" +
@@ -587,6 +1584,11 @@ const file_gearmesh_sdk_queue_proto_rawDesc = "" +
 	"\t_cost_maxB\x0f\n" +
 	"\r_default_cost\"4\n" +
 	"\x16SetSharedLimitResponse\x12\x1a\n" +
+	"\brevision\x18\x01 \x01(\tR\brevision\"L\n" +
+	"\x18DeleteSharedLimitRequest\x12\x1c\n" +
+	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\"7\n" +
+	"\x19DeleteSharedLimitResponse\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\tR\brevision\"\xa7\x02\n" +
 	"\x0fListKeysRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x1a\n" +
@@ -605,9 +1607,12 @@ const file_gearmesh_sdk_queue_proto_rawDesc = "" +
 	"\x15KEY_ORDER_UNSPECIFIED\x10\x00\x12\x15\n" +
 	"\x11KEY_ORDER_WAITING\x10\x01\x12\x15\n" +
 	"\x11KEY_ORDER_RUNNING\x10\x02\x12\x14\n" +
-	"\x10KEY_ORDER_OLDEST\x10\x032\xb6\x01\n" +
-	"\fQueueService\x12[\n" +
-	"\x0eSetSharedLimit\x12#.gearmesh.sdk.SetSharedLimitRequest\x1a$.gearmesh.sdk.SetSharedLimitResponse\x12I\n" +
+	"\x10KEY_ORDER_OLDEST\x10\x032\xed\x02\n" +
+	"\fQueueService\x12O\n" +
+	"\n" +
+	"ListQueues\x12\x1f.gearmesh.sdk.ListQueuesRequest\x1a .gearmesh.sdk.ListQueuesResponse\x12[\n" +
+	"\x0eSetSharedLimit\x12#.gearmesh.sdk.SetSharedLimitRequest\x1a$.gearmesh.sdk.SetSharedLimitResponse\x12d\n" +
+	"\x11DeleteSharedLimit\x12&.gearmesh.sdk.DeleteSharedLimitRequest\x1a'.gearmesh.sdk.DeleteSharedLimitResponse\x12I\n" +
 	"\bListKeys\x12\x1d.gearmesh.sdk.ListKeysRequest\x1a\x1e.gearmesh.sdk.ListKeysResponseB^B\n" +
 	"QueueProtoP\x01Z#gearmesh.invalid/sdk/go/internal/pb\xaa\x02\vGearmesh.V1\xca\x02\vGearmesh\\V1\xea\x02\fGearmesh::V1b\x06proto3"
 
@@ -624,40 +1629,69 @@ func file_gearmesh_sdk_queue_proto_rawDescGZIP() []byte {
 }
 
 var file_gearmesh_sdk_queue_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_gearmesh_sdk_queue_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
+var file_gearmesh_sdk_queue_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
 var file_gearmesh_sdk_queue_proto_goTypes = []any{
-	(KeyOrder)(0),                  // 0: gearmesh.sdk.KeyOrder
-	(*Limit)(nil),                  // 1: gearmesh.sdk.Limit
-	(*Key)(nil),                    // 2: gearmesh.sdk.Key
-	(*SetSharedLimitRequest)(nil),  // 3: gearmesh.sdk.SetSharedLimitRequest
-	(*SetSharedLimitResponse)(nil), // 4: gearmesh.sdk.SetSharedLimitResponse
-	(*ListKeysRequest)(nil),        // 5: gearmesh.sdk.ListKeysRequest
-	(*ListKeysResponse)(nil),       // 6: gearmesh.sdk.ListKeysResponse
-	(*durationpb.Duration)(nil),    // 7: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil),  // 8: google.protobuf.Timestamp
-	(*Held)(nil),                   // 9: gearmesh.sdk.Held
-	(Consistency)(0),               // 10: gearmesh.sdk.Consistency
+	(KeyOrder)(0),                     // 0: gearmesh.sdk.KeyOrder
+	(*Queue)(nil),                     // 1: gearmesh.sdk.Queue
+	(*QueueDefaults)(nil),             // 2: gearmesh.sdk.QueueDefaults
+	(*Limit)(nil),                     // 3: gearmesh.sdk.Limit
+	(*QueueFlow)(nil),                 // 4: gearmesh.sdk.QueueFlow
+	(*Key)(nil),                       // 5: gearmesh.sdk.Key
+	(*QueueTotals)(nil),               // 6: gearmesh.sdk.QueueTotals
+	(*ListQueuesRequest)(nil),         // 7: gearmesh.sdk.ListQueuesRequest
+	(*ListQueuesResponse)(nil),        // 8: gearmesh.sdk.ListQueuesResponse
+	(*SharedLimit)(nil),               // 9: gearmesh.sdk.SharedLimit
+	(*SetSharedLimitRequest)(nil),     // 10: gearmesh.sdk.SetSharedLimitRequest
+	(*SetSharedLimitResponse)(nil),    // 11: gearmesh.sdk.SetSharedLimitResponse
+	(*DeleteSharedLimitRequest)(nil),  // 12: gearmesh.sdk.DeleteSharedLimitRequest
+	(*DeleteSharedLimitResponse)(nil), // 13: gearmesh.sdk.DeleteSharedLimitResponse
+	(*ListKeysRequest)(nil),           // 14: gearmesh.sdk.ListKeysRequest
+	(*ListKeysResponse)(nil),          // 15: gearmesh.sdk.ListKeysResponse
+	(*timestamppb.Timestamp)(nil),     // 16: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),       // 17: google.protobuf.Duration
+	(*Held)(nil),                      // 18: gearmesh.sdk.Held
+	(Consistency)(0),                  // 19: gearmesh.sdk.Consistency
 }
 var file_gearmesh_sdk_queue_proto_depIdxs = []int32{
-	7,  // 0: gearmesh.sdk.Limit.per:type_name -> google.protobuf.Duration
-	8,  // 1: gearmesh.sdk.Key.oldest_waiting_since:type_name -> google.protobuf.Timestamp
-	1,  // 2: gearmesh.sdk.Key.limit:type_name -> gearmesh.sdk.Limit
-	8,  // 3: gearmesh.sdk.Key.paused_until:type_name -> google.protobuf.Timestamp
-	9,  // 4: gearmesh.sdk.Key.held:type_name -> gearmesh.sdk.Held
-	7,  // 5: gearmesh.sdk.SetSharedLimitRequest.per:type_name -> google.protobuf.Duration
-	7,  // 6: gearmesh.sdk.SetSharedLimitRequest.pause:type_name -> google.protobuf.Duration
-	0,  // 7: gearmesh.sdk.ListKeysRequest.order:type_name -> gearmesh.sdk.KeyOrder
-	10, // 8: gearmesh.sdk.ListKeysRequest.consistency:type_name -> gearmesh.sdk.Consistency
-	2,  // 9: gearmesh.sdk.ListKeysResponse.keys:type_name -> gearmesh.sdk.Key
-	3,  // 10: gearmesh.sdk.QueueService.SetSharedLimit:input_type -> gearmesh.sdk.SetSharedLimitRequest
-	5,  // 11: gearmesh.sdk.QueueService.ListKeys:input_type -> gearmesh.sdk.ListKeysRequest
-	4,  // 12: gearmesh.sdk.QueueService.SetSharedLimit:output_type -> gearmesh.sdk.SetSharedLimitResponse
-	6,  // 13: gearmesh.sdk.QueueService.ListKeys:output_type -> gearmesh.sdk.ListKeysResponse
-	12, // [12:14] is the sub-list for method output_type
-	10, // [10:12] is the sub-list for method input_type
-	10, // [10:10] is the sub-list for extension type_name
-	10, // [10:10] is the sub-list for extension extendee
-	0,  // [0:10] is the sub-list for field type_name
+	16, // 0: gearmesh.sdk.Queue.oldest_waiting_since:type_name -> google.protobuf.Timestamp
+	6,  // 1: gearmesh.sdk.Queue.totals:type_name -> gearmesh.sdk.QueueTotals
+	4,  // 2: gearmesh.sdk.Queue.flow:type_name -> gearmesh.sdk.QueueFlow
+	2,  // 3: gearmesh.sdk.Queue.defaults:type_name -> gearmesh.sdk.QueueDefaults
+	9,  // 4: gearmesh.sdk.Queue.shared_limit:type_name -> gearmesh.sdk.SharedLimit
+	17, // 5: gearmesh.sdk.QueueDefaults.initial_backoff:type_name -> google.protobuf.Duration
+	17, // 6: gearmesh.sdk.QueueDefaults.max_backoff:type_name -> google.protobuf.Duration
+	17, // 7: gearmesh.sdk.QueueDefaults.run_timeout:type_name -> google.protobuf.Duration
+	17, // 8: gearmesh.sdk.QueueDefaults.retention:type_name -> google.protobuf.Duration
+	17, // 9: gearmesh.sdk.QueueDefaults.failed_retention:type_name -> google.protobuf.Duration
+	17, // 10: gearmesh.sdk.Limit.per:type_name -> google.protobuf.Duration
+	3,  // 11: gearmesh.sdk.QueueFlow.all:type_name -> gearmesh.sdk.Limit
+	3,  // 12: gearmesh.sdk.QueueFlow.per_key:type_name -> gearmesh.sdk.Limit
+	16, // 13: gearmesh.sdk.Key.oldest_waiting_since:type_name -> google.protobuf.Timestamp
+	3,  // 14: gearmesh.sdk.Key.limit:type_name -> gearmesh.sdk.Limit
+	16, // 15: gearmesh.sdk.Key.paused_until:type_name -> google.protobuf.Timestamp
+	18, // 16: gearmesh.sdk.Key.held:type_name -> gearmesh.sdk.Held
+	19, // 17: gearmesh.sdk.ListQueuesRequest.consistency:type_name -> gearmesh.sdk.Consistency
+	1,  // 18: gearmesh.sdk.ListQueuesResponse.queues:type_name -> gearmesh.sdk.Queue
+	17, // 19: gearmesh.sdk.SharedLimit.per:type_name -> google.protobuf.Duration
+	16, // 20: gearmesh.sdk.SharedLimit.paused_until:type_name -> google.protobuf.Timestamp
+	17, // 21: gearmesh.sdk.SetSharedLimitRequest.per:type_name -> google.protobuf.Duration
+	17, // 22: gearmesh.sdk.SetSharedLimitRequest.pause:type_name -> google.protobuf.Duration
+	0,  // 23: gearmesh.sdk.ListKeysRequest.order:type_name -> gearmesh.sdk.KeyOrder
+	19, // 24: gearmesh.sdk.ListKeysRequest.consistency:type_name -> gearmesh.sdk.Consistency
+	5,  // 25: gearmesh.sdk.ListKeysResponse.keys:type_name -> gearmesh.sdk.Key
+	7,  // 26: gearmesh.sdk.QueueService.ListQueues:input_type -> gearmesh.sdk.ListQueuesRequest
+	10, // 27: gearmesh.sdk.QueueService.SetSharedLimit:input_type -> gearmesh.sdk.SetSharedLimitRequest
+	12, // 28: gearmesh.sdk.QueueService.DeleteSharedLimit:input_type -> gearmesh.sdk.DeleteSharedLimitRequest
+	14, // 29: gearmesh.sdk.QueueService.ListKeys:input_type -> gearmesh.sdk.ListKeysRequest
+	8,  // 30: gearmesh.sdk.QueueService.ListQueues:output_type -> gearmesh.sdk.ListQueuesResponse
+	11, // 31: gearmesh.sdk.QueueService.SetSharedLimit:output_type -> gearmesh.sdk.SetSharedLimitResponse
+	13, // 32: gearmesh.sdk.QueueService.DeleteSharedLimit:output_type -> gearmesh.sdk.DeleteSharedLimitResponse
+	15, // 33: gearmesh.sdk.QueueService.ListKeys:output_type -> gearmesh.sdk.ListKeysResponse
+	30, // [30:34] is the sub-list for method output_type
+	26, // [26:30] is the sub-list for method input_type
+	26, // [26:26] is the sub-list for extension type_name
+	26, // [26:26] is the sub-list for extension extendee
+	0,  // [0:26] is the sub-list for field type_name
 }
 
 func init() { file_gearmesh_sdk_queue_proto_init() }
@@ -667,14 +1701,17 @@ func file_gearmesh_sdk_queue_proto_init() {
 	}
 	file_gearmesh_sdk_common_proto_init()
 	file_gearmesh_sdk_queue_proto_msgTypes[0].OneofWrappers = []any{}
+	file_gearmesh_sdk_queue_proto_msgTypes[1].OneofWrappers = []any{}
 	file_gearmesh_sdk_queue_proto_msgTypes[2].OneofWrappers = []any{}
+	file_gearmesh_sdk_queue_proto_msgTypes[3].OneofWrappers = []any{}
+	file_gearmesh_sdk_queue_proto_msgTypes[9].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_gearmesh_sdk_queue_proto_rawDesc), len(file_gearmesh_sdk_queue_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   6,
+			NumMessages:   15,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
