@@ -1,5 +1,6 @@
 import { EntryKind, EntryState, JobState, JournalEntry } from '../../proto/gen/gearmesh/v1/common.js';
 import { type StepRecord, Input as WireInput } from '../../proto/gen/gearmesh/v1/worker.js';
+import { rejectUnknown } from '../client/common/known-options.js';
 import { decodePayload, type PayloadInput } from '../client/common/payload.js';
 import { fromDuration, timestampMs, toTimestamp } from '../client/jobs/convert.js';
 import type { JobDefinition } from '../client/jobs/definition.js';
@@ -37,6 +38,11 @@ export class MadeUpJournal implements StepStore {
   #bytes = 0;
 
   constructor(around: Surroundings) {
+    for (const [name, signal] of Object.entries(around.signals ?? {})) {
+      if (typeof signal !== 'object' || signal === null)
+        throw new TypeError(`signals.${name}: expected { value, afterMs }`);
+      rejectUnknown(`signals.${name}`, signal, { value: true, afterMs: true });
+    }
     this.#around = around;
   }
 

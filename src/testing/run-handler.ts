@@ -94,7 +94,7 @@ export async function runSteps(
   payload?: unknown,
   { signals, children, id = ids.next(), checkpoint, ...options }: RunHandlerOptions & Surroundings = {},
 ): Promise<StepsReport> {
-  const journal = new MadeUpJournal({ signals, children });
+  const journal = converted(() => new MadeUpJournal({ signals, children }));
   journal.attempt = options.attempt ?? 1;
   for (let starts = 1, saved = checkpoint; ; starts++) {
     const report = await runOnce(

@@ -1,4 +1,4 @@
-import { AsyncLocalStorage } from 'node:async_hooks';
+import { AsyncLocalStorage, AsyncResource } from 'node:async_hooks';
 import { EntryKind, EntryState, type JournalEntry } from '../../../proto/gen/gearmesh/v1/common.js';
 import type { StepRecord } from '../../../proto/gen/gearmesh/v1/worker.js';
 import { cutText } from '../../base/cut-text.js';
@@ -13,6 +13,7 @@ import { Suspension, throwIfOutcome } from '../errors.js';
 import type { Running } from '../running.js';
 import { asError, readThrown } from '../thrown.js';
 import { type Children, checkChildren, jobsOf, resultsOf } from './children.js';
+import { FailureOrder } from './failure-order.js';
 import {
   type ChildOptions,
   type DurableHandler,
@@ -30,8 +31,14 @@ const MESSAGE_BYTES_MAX = 1_024;
 const FINAL = new Set(['INVALID_FIELD', 'PAYLOAD_TOO_LARGE', 'ID_REUSED', 'NOT_FOUND', 'LIMIT_REACHED']);
 
 type Named = Pick<StepRecord, 'kind' | 'name'>;
+interface Failure {
+  readonly error: StepError;
+  /** Absent if the failure is stored. */
+  readonly record?: Named & Partial<StepRecord>;
+}
+type Rejection = Failure & { readonly promise: StepPromise<unknown>; reject(error: StepError): void };
 /** How a step continues the handler. Null: it waits. */
-type Turn = { readonly value: unknown } | { readonly failure: StepError } | null;
+type Turn = { readonly value: unknown } | Failure | null;
 
 /** The step whose action is running. */
 const inside = new AsyncLocalStorage<{
@@ -68,11 +75,12 @@ class Replay implements Steps {
   readonly #called = new Set<string>();
   /** Steps that run or are being stored, and steps that wait. */
   readonly #active = new Set<string>();
-  readonly #waiting: string[] = [];
+  readonly #waiting = new Map<string, EntryKind>();
+  readonly #order: FailureOrder<Rejection>;
   /** Failures that the handler has got. They are stored only if it continues, so a retry by hand repeats an uncaught one. */
   readonly #failures: (Named & Partial<StepRecord>)[] = [];
   #failuresStored: Promise<unknown> = Promise.resolve();
-  readonly #rejected: { readonly promise: StepPromise<unknown>; readonly error: StepError }[] = [];
+  readonly #rejected: Rejection[] = [];
   /** Once set, no step starts, and no step continues the handler. */
   #end: { readonly result: unknown } | { readonly error: unknown } | null = null;
   #onIdle = (): void => {};
@@ -84,6 +92,7 @@ class Replay implements Steps {
       if (entry.kind === EntryKind.SIGNAL) this.#signals.set(entry.name, entry.value);
       else this.#stored.set(entry.name, entry);
     }
+    this.#order = new FailureOrder(this.#stored);
   }
 
   /** Settles when the handler has ended or only waits, and no step is active. */
@@ -101,10 +110,12 @@ class Replay implements Steps {
     return end.result;
   }
 
-  run<T>(name: string, action: (step: { readonly id: string }) => unknown): Promise<T> {
+  run<T>(name: string, action: (step: { readonly id: string }) => unknown, options?: unknown): Promise<T> {
     return this.#step(EntryKind.RUN, name, async (stored) => {
       if (stored !== undefined) return { value: decoded(stored.value) };
       if (typeof action !== 'function') throw new TypeError('expected a function, not its result');
+      if (options !== undefined)
+        throw new TypeError('expected no options: set them for the job, or use step.call');
       const started = performance.now();
       const timed = () => ({
         kind: EntryKind.RUN,
@@ -221,28 +232,29 @@ class Replay implements Steps {
       if (this.#end !== null) return;
       const stored = this.#stored.get(name);
       this.#called.add(name);
-      this.#active.add(name);
       const take = async (): Promise<Turn> => {
-        if (stored?.errorCode) return { failure: new StepError(name, stored.errorCode, stored.errorMessage) };
+        this.#active.add(name);
+        if (stored?.errorCode) return { error: new StepError(name, stored.errorCode, stored.errorMessage) };
         if (this.#rejected.length > 0) await this.#storeFailures();
         return act(stored);
       };
-      take().then(
-        (turn) => {
-          this.#active.delete(name);
-          if (turn === null) this.#waiting.push(name);
-          else if (this.#end === null && 'value' in turn) resolve(turn.value as T);
-          else if (this.#end === null && 'failure' in turn) {
-            this.#rejected.push({ promise, error: turn.failure });
-            reject(turn.failure);
-          }
-          this.#checkIdle();
-        },
-        (error: unknown) => {
-          this.#active.delete(name);
-          this.#stop({ error: endingOf(name, error) });
-        },
-      );
+      const start = () =>
+        void take().then(
+          (turn) => {
+            this.#active.delete(name);
+            if (turn === null) this.#waiting.set(name, kind);
+            else if ('error' in turn) this.#order.held.set(name, { ...turn, promise, reject });
+            else if (this.#end === null) resolve(turn.value as T);
+            this.#checkIdle();
+          },
+          (error: unknown) => {
+            this.#active.delete(name);
+            this.#stop({ error: endingOf(name, error) });
+          },
+        );
+      if (this.#order.mustDefer(name)) this.#order.deferred.set(name, AsyncResource.bind(start));
+      else start();
+      this.#checkIdle();
     });
     // A handler can await a step after others. An early failure must not end the process as an unhandled rejection.
     promise.catch(() => {});
@@ -270,8 +282,10 @@ class Replay implements Steps {
   #failed(step: Named, code: string, message: string, stack?: string): Turn {
     const errorCode = isName(code) ? code : 'ERROR';
     const errorMessage = cutText(message, MESSAGE_BYTES_MAX);
-    if (this.#end === null) this.#failures.push({ ...step, errorCode, errorMessage });
-    return { failure: Object.assign(new StepError(step.name, errorCode, errorMessage), stack && { stack }) };
+    return {
+      record: { ...step, errorCode, errorMessage },
+      error: Object.assign(new StepError(step.name, errorCode, errorMessage), stack && { stack }),
+    };
   }
 
   #storeFailures(): Promise<unknown> {
@@ -291,9 +305,12 @@ class Replay implements Steps {
 
   /** After a failure within `Promise.all`, the other steps are rightly left behind. */
   #returned(result: unknown): void {
-    const unseen = this.#rejected.find(({ promise }) => !promise.isAwaited);
+    const held = [...this.#order.held.values()];
+    const unseen =
+      [...this.#rejected, ...held].find(({ promise }) => !promise.isAwaited) ??
+      held.find(({ record }) => record);
     if (unseen !== undefined) this.#stop({ error: unseen.error });
-    const [left] = [...this.#active, ...this.#waiting];
+    const [left] = [...this.#active, ...this.#waiting.keys(), ...this.#order.deferred.keys()];
     const text =
       'the handler returned before its end: await each step, and replace Promise.race by one wait for several signals';
     this.#stop(
@@ -312,8 +329,21 @@ class Replay implements Steps {
     if (this.#active.size > 0) return;
     if (this.#end !== null) this.#onIdle();
     // The handler first gets the chance to begin further steps.
-    else if (this.#waiting.length > 0)
-      setImmediate(() => this.#active.size === 0 && this.#stop({ error: new Suspension(this.#waiting) }));
+    else if (this.#waiting.size + this.#order.held.size + this.#order.deferred.size > 0)
+      setImmediate(() => this.#advance());
+  }
+
+  /** Continues an idle handler with a failure or a deferred step, or else suspends the job. */
+  #advance(): void {
+    if (this.#ctx.aborted !== null && this.#order.deferred.size > 0) this.#stop({ error: this.#ctx.aborted });
+    if (this.#active.size > 0 || this.#end !== null) return;
+    const hasAdvanced = this.#order.advance([...this.#waiting.values()], (failure) => {
+      if (failure.record) this.#failures.push(failure.record);
+      this.#rejected.push(failure);
+      failure.reject(failure.error);
+    });
+    if (hasAdvanced) this.#checkIdle();
+    else if (this.#waiting.size > 0) this.#stop({ error: new Suspension([...this.#waiting.keys()]) });
   }
 }
 

@@ -76,6 +76,56 @@ it('stores a parallel step before the attempt fails or waits', async () => {
   expect([report.result, slow.mock.calls.length]).toEqual([[1, 'up', 2], 1]);
 });
 
+const soldOut = () => Promise.reject(new NonRetryableError('sold out'));
+
+it.each<[string, string, (step: Steps, flaky: () => unknown) => Promise<unknown>]>([
+  ['runs', 'book undo mail', (step) => step.run('b', () => sleep(20))],
+  ['is retried', 'book undo mail', (step, flaky) => step.run('b', () => sleep(5).then(flaky))],
+  ['has a child', 'book undo mail', (step) => step.call('b', 'f')],
+  ['sleeps', 'undo mail', (step) => step.sleep('b', 1)],
+  ['waits', 'undo mail', (step) => step.wait('b', { timeoutMs: 1 })],
+])('a parallel branch that %s books nothing after the undo', async (_, expected, first) => {
+  for (const combine of ['all', 'allSettled'] as const) {
+    const [done, flaky] = [[] as string[], failing(2)];
+    const report = await run(
+      async (step) => {
+        const act = (name: string) => step.run(name, () => done.push(name));
+        const branches = [
+          step.run('before', () => 1).then(() => step.run('a', soldOut)),
+          first(step, flaky).then(() => act('book')),
+        ];
+        await (combine === 'all' ? Promise.all(branches).catch(() => {}) : Promise.allSettled(branches));
+        await act('undo');
+        await step.sleep('pause', DAY);
+        await act('mail');
+      },
+      { children: { f: () => 1 } },
+    );
+    expect([report.outcome, done.join(' ')]).toEqual([
+      'succeeded',
+      combine === 'all' ? expected : 'book undo mail',
+    ]);
+  }
+});
+
+it.each([true, false])(
+  'runs a step that a deploy has put before a stored failure (still called: %s)',
+  async (isKept) => {
+    let starts = 0;
+    const report = await run(async (step) => {
+      if (++starts > 1) await step.run('new', () => 1);
+      if (starts === 1 || isKept) await step.run('a', soldOut).catch(() => {});
+      await step.sleep('pause', 1);
+      return step.run('last', () => 2);
+    });
+    expect(report).toMatchObject({ result: 2, steps: ['a', 'pause', 'new', 'last'] });
+  },
+);
+
+it.each([true, { by: 'sales' }])('rejects a signal that is only its value: %j', async (yes) => {
+  await expect(run(async () => {}, { signals: { yes } })).rejects.toThrow('signals.yes');
+});
+
 let replays = 0;
 it.each<[string, (step: Steps) => Promise<unknown>]>([
   ['the name occurs twice', (step) => step.run('a', () => 1).then(() => step.run('a', () => 2))],
@@ -83,6 +133,7 @@ it.each<[string, (step: Steps) => Promise<unknown>]>([
   ['cannot be stored: result', (step) => step.run('a', () => 1n)],
   ['the result has 300002 bytes', (step) => step.run('a', () => 'x'.repeat(300_000))],
   ['expected a function', (step) => step.run('a', Promise.resolve() as never)],
+  ['expected no options', (step) => Reflect.apply(step.run, step, ['a', () => 1, { retry: {} }])],
   ['timeoutMs: expected', (step) => step.wait('a', undefined as never)],
   ['the handler returned before its end', (step) => Promise.race([step.sleep('a', 9), step.sleep('b', 1)])],
   ['unseen', (step) => [step.run('a', failing(9, new NonRetryableError('unseen'))), sleep(5)][1]!],
