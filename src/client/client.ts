@@ -278,7 +278,11 @@ export class Client {
   /** Begins the declaration of a workflow. Nothing is sent before its `start`. Throws GearmeshError for invalid options. */
   workflow(name: string, options: WorkflowOptions = {}): Workflow {
     const submit = this.#intake.submitSpecs.bind(this.#intake);
-    return new Workflow({ ...this.#groupsHost, groups: this.groups, submit }, name, options);
+    return new Workflow(
+      { ...this.#groupsHost, groups: this.groups, level: this.#level, submit },
+      name,
+      options,
+    );
   }
 
   /**

@@ -74,7 +74,10 @@ export class Recorder implements StandIn {
   }
 
   call(path: string, request: unknown): unknown {
-    const { createGroup, closeGroup } = GroupServiceService;
+    const { createGroup, closeGroup, windDownGroup } = GroupServiceService;
+    // A workflow checks the feature level with this call.
+    if (path === windDownGroup.path && !this.#groups.has((request as CreateGroupRequest).groupId))
+      throw new GearmeshError('NOT_FOUND', 'NOT_FOUND', 'the group does not exist');
     if (path !== createGroup.path && path !== closeGroup.path) throw unsupported(path.split('/').at(-1)!);
     const wanted = request as CreateGroupRequest;
     const { groupId: id } = wanted;

@@ -1,3 +1,4 @@
+import { randomUUID } from 'node:crypto';
 import { Consistency } from '../../../proto/gen/gearmesh/v1/common.js';
 import { GroupServiceService, ListGroupsRequest } from '../../../proto/gen/gearmesh/v1/group.js';
 import type { JobSpec } from '../../../proto/gen/gearmesh/v1/job.js';
@@ -89,6 +90,24 @@ export class LevelCheck {
     return probe;
   }
 
+  /** As `require`, for level 6. No read of a submitter shows that level, so this winds down a group that does not exist. */
+  async requireLevel6(feature: string, options: CallOptions): Promise<void> {
+    if (this.#confirmed >= 6) return;
+    const request = { namespace: this.#namespace, groupId: `level-check-${randomUUID()}` };
+    try {
+      await unaryOfLevel6(this.#calls, GroupServiceService.windDownGroup, request, options, 'read');
+    } catch (cause) {
+      const { code, reason } = cause as GearmeshError;
+      if (reason === 'WRONG_STATE')
+        throw new GearmeshError(code, reason, `${feature} needs feature level 6: upgrade the cluster`, {
+          cause,
+        });
+      if (reason === 'PERMISSION_DENIED') return;
+      if (reason !== 'NOT_FOUND') throw cause;
+    }
+    this.#confirmed = 6;
+  }
+
   get #query() {
     return { namespace: this.#namespace, pageSize: 1, consistency: Consistency.EVENTUAL };
   }
@@ -108,7 +127,12 @@ export class LevelCheck {
 
   async #listGroups(options: CallOptions): Promise<void> {
     const request = ListGroupsRequest.create(this.#query);
-    await unaryOfRules(this.#calls, GroupServiceService.listGroups, request, options, 'read');
-    this.#confirmed = 5;
+    try {
+      await unaryOfRules(this.#calls, GroupServiceService.listGroups, request, options, 'read');
+    } catch (error) {
+      if ((error as GearmeshError).reason === 'PERMISSION_DENIED') return;
+      throw error;
+    }
+    this.#confirmed = Math.max(this.#confirmed, 5);
   }
 }

@@ -6,6 +6,7 @@ import { CALL_OPTIONS, type Known, rejectUnknown, TEMPLATE_OPTIONS } from '../co
 import { isStream, type PayloadInput } from '../common/payload.js';
 import type { JobRules, On } from '../common/rule-types.js';
 import type { CallOptions, JobOptions, SubmitResult } from '../common/types.js';
+import type { LevelCheck } from '../connection/feature-level.js';
 import { converted, ONS } from '../jobs/convert.js';
 import { functionName, isDefinition, type JobDefinition, type PayloadAnd } from '../jobs/definition.js';
 import { eachCondition, requiredText, wireAfter } from '../jobs/job-rules.js';
@@ -57,6 +58,7 @@ const AFTER_CHARS_MAX = 500;
 
 interface WorkflowHost extends GroupsHost {
   readonly groups: Groups;
+  readonly level: LevelCheck;
   submit(specs: readonly JobSpec[], options: CallOptions): Promise<(SubmitResult | GearmeshError)[]>;
 }
 
@@ -168,6 +170,9 @@ export class Workflow {
     this.#isFixed = true;
     if (this.#checks.length > 0) await Promise.all(this.#checks);
     const steps = [...this.#steps.values()];
+    // Otherwise the earlier steps would run without their undo or their fan-out.
+    const newer = steps.find(({ after }) => after.some(({ on }) => on === 'undo' || on === 'each'));
+    if (newer) await this.#host.level.requireLevel6(`step ${JSON.stringify(newer.name)}`, options);
     try {
       let group = await createGroup(
         this.#host,
@@ -208,6 +213,10 @@ export class Workflow {
         throw new TypeError(`metadata.${key}: is set by the workflow`);
     if (!isDefinition(fn)) requiredText('function', fn);
     const after = 'after' in options ? this.#conditions(options.after!) : [];
+    if (after.filter(({ on }) => on === 'undo').length > 1)
+      throw new TypeError(
+        'after: this undo would run only if all these steps fail: declare one undo for each step',
+      );
     if (source !== undefined) after.unshift({ step: source, on: 'each' });
     const widest = conditionsOf(after, isEmpty);
     if (widest.length > CONDITIONS_MAX)

@@ -25,5 +25,6 @@ it.each(['0.3.0', 'level 5'])('%s runs an empty map, and ignores no new option',
     () => client.retryMany({ states: ['scheduled'] }),
   ])
     await expect(call()).rejects.toThrow(/feature level 6|not a known end|must be among/);
+  await expect(client.groups.get(computed.id)).rejects.toMatchObject({ reason: 'NOT_FOUND' });
   expect((await client.get(last.id)).state).toBe('scheduled');
 });
