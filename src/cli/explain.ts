@@ -115,9 +115,10 @@ function ownReasons(job: JobInfo, { time, command }: Formats): Reason[] {
       const steps = awaitedSteps(job).map((step): Reason => {
         const [name] = step.signals;
         const send = name ? `; to send it: ${command({ name: 'jobs signal', args: [job.id, name] })}` : '';
+        const see = step.groupId && `: ${command({ name: 'groups get', args: [step.groupId] })}`;
         return {
           code: 'STEP',
-          text: `the step "${step.name}" ${entryText(step, `until ${time(step.dueAt)}`)}${send}`,
+          text: `the step "${step.name}" ${entryText(step, `until ${time(step.dueAt)}`)}${send}${see}`,
         };
       });
       if (steps.length > 0) return steps;
@@ -149,10 +150,24 @@ function ownReasons(job: JobInfo, { time, command }: Formats): Reason[] {
       const again =
         state === 'succeeded'
           ? ''
-          : `; to queue it again: ${command({ name: 'jobs retry', args: [job.id] })}`;
+          : `${childrenFirst(job, command)}; to queue it again: ${command({ name: 'jobs retry', args: [job.id] })}`;
       return [{ code: 'ENDED', text: `the job ${VERBS[state]} at ${time(job.finishedAt)}${why}${again}` }];
     }
   }
+}
+
+/** The retry of a job does not retry the children that have failed it, or that were cancelled with it. */
+function childrenFirst({ journal = [], state, error }: JobInfo, command: Formats['command']): string {
+  return journal
+    .filter((step) => step.kind === 'call' && !step.error)
+    .filter((step) =>
+      state === 'cancelled' ? step.state !== 'ended' : error?.message.startsWith(`step "${step.name}": job `),
+    )
+    .map(
+      ({ groupId }) =>
+        `; first retry its children: ${command({ name: 'jobs retry', flags: { group: groupId, state: 'failed,cancelled,expired' } })}`,
+    )
+    .join('');
 }
 
 /**

@@ -216,7 +216,7 @@ describe.skipIf(NO_CHROMIUM)('a night without the mail server', () => {
     await tab.button('Send signal').click();
     await tab.page.getByLabel('Signal', { exact: true }).selectOption('no');
     await tab.page.getByLabel('Value as JSON').fill('7');
-    await tab.button('Save').click();
+    await tab.button('Send').click();
     await tab.shows('Got the signal "no"');
     expect(await (await shop.client.watch(jobId).result).json()).toBe(7);
   });

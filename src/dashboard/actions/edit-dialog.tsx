@@ -83,7 +83,7 @@ function Form({ edit }: { edit: Edit }): VNode {
             Go back
           </button>
           <button type="submit" class="primary" disabled={change === null}>
-            Save
+            {edit.confirm ?? 'Save'}
           </button>
         </div>
       </form>

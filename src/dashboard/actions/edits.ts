@@ -28,6 +28,8 @@ export interface Field {
 
 export interface Edit extends Pick<Action, 'label' | 'title' | 'check'> {
   readonly description: string;
+  /** Text of the button that applies the change. Default: Save. */
+  readonly confirm?: string;
   /** Rejects with a message for the user. */
   fields(): Promise<readonly Field[]>;
   /** Gets only the values that the user has changed. Throws a message for the user if one is invalid. */
@@ -90,6 +92,7 @@ export function jobEdits(job: JobDetail): Edit[] {
   };
   const signal: Edit = {
     label: 'Send signal',
+    confirm: 'Send',
     title: `Send a signal to ${name}`,
     description: 'The job continues with this value. A signal cannot be changed or withdrawn.',
     check,

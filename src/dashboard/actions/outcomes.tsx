@@ -54,7 +54,7 @@ const WHY_LEFT: Readonly<Record<BulkAsk['do'], string>> = {
   'acknowledge-failures': 'changed in the meantime',
   'delete-failures': 'changed in the meantime',
   'end-backoff': 'started in the meantime',
-  'retry-members': 'deleted, changed in the meantime, condition not met, or unique key in use',
+  'retry-members': 'deleted, changed in the meantime, condition not met, undo started, or unique key in use',
 };
 
 async function performSteps(action: Action, ask: BulkAsk): Promise<void> {

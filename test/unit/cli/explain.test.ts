@@ -110,3 +110,10 @@ test('a queue that a restore has paused is named as the cause, with the command 
     /^a restore from a backup has paused the queue;.*"queues resume".*"restored":true/,
   );
 });
+
+test('advises to retry the children that have failed a job before the job', () => {
+  const journal = ['a', 'b'].map((name) => ({ kind: 'call', name, state: 'ended', groupId: `J/${name}` }));
+  const error = { code: 'NO', message: 'step "b": job C (index 0) has no result' };
+  const [reason] = explainJob({ ...JOB, state: 'failed', journal, error } as never, null, formats);
+  expect(reason!.text).toMatch(/no result; first retry its children: jobs retry; to queue it again/);
+});
