@@ -5,7 +5,13 @@ import {
   GroupServiceService,
   GroupState,
 } from '../../proto/gen/gearmesh/v1/group.js';
-import { JobEvent, JobEventKind, type JobSpec } from '../../proto/gen/gearmesh/v1/job.js';
+import {
+  JobEvent,
+  JobEventKind,
+  JobServiceService,
+  type JobSpec,
+  type SignalJobRequest,
+} from '../../proto/gen/gearmesh/v1/job.js';
 import type { StandIn } from '../client/client.js';
 import { AbortedError, closedError, GearmeshError } from '../client/common/errors.js';
 import type { PayloadStream } from '../client/common/payload.js';
@@ -74,10 +80,10 @@ export class Recorder implements StandIn {
   }
 
   call(path: string, request: unknown): unknown {
-    const { createGroup, closeGroup, windDownGroup } = GroupServiceService;
+    const { createGroup, closeGroup } = GroupServiceService;
     // A workflow checks the feature level with this call.
-    if (path === windDownGroup.path && !this.#groups.has((request as CreateGroupRequest).groupId))
-      throw new GearmeshError('NOT_FOUND', 'NOT_FOUND', 'the group does not exist');
+    if (path === JobServiceService.signalJob.path && (request as SignalJobRequest).name === 'level-check')
+      throw new GearmeshError('NOT_FOUND', 'NOT_FOUND', 'the job does not exist');
     if (path !== createGroup.path && path !== closeGroup.path) throw unsupported(path.split('/').at(-1)!);
     const wanted = request as CreateGroupRequest;
     const { groupId: id } = wanted;

@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { Consistency } from '../../../proto/gen/gearmesh/v1/common.js';
 import { GroupServiceService, ListGroupsRequest } from '../../../proto/gen/gearmesh/v1/group.js';
-import type { JobSpec } from '../../../proto/gen/gearmesh/v1/job.js';
+import { JobServiceService, type JobSpec, SignalJobRequest } from '../../../proto/gen/gearmesh/v1/job.js';
 import { ListKeysRequest, QueueServiceService } from '../../../proto/gen/gearmesh/v1/queue.js';
 import { AbortedError, GearmeshError, type Outcome, timedOut } from '../common/errors.js';
 import type { CallOptions } from '../common/types.js';
@@ -90,19 +90,23 @@ export class LevelCheck {
     return probe;
   }
 
-  /** As `require`, for level 6. No read of a submitter shows that level, so this winds down a group that does not exist. */
-  async requireLevel6(feature: string, options: CallOptions): Promise<void> {
+  /** As `require`, for level 6. No read of a submitter shows that level, so this signals a job that does not exist. */
+  async requireLevel6(fn: string, feature: string, options: CallOptions): Promise<void> {
     if (this.#confirmed >= 6) return;
-    const request = { namespace: this.#namespace, groupId: `level-check-${randomUUID()}` };
+    const request = SignalJobRequest.create({
+      namespace: this.#namespace,
+      function: fn,
+      uniqueKey: randomUUID(),
+      name: 'level-check',
+    });
     try {
-      await unaryOfLevel6(this.#calls, GroupServiceService.windDownGroup, request, options, 'read');
+      await unaryOfLevel6(this.#calls, JobServiceService.signalJob, request, options, 'read');
     } catch (cause) {
       const { code, reason } = cause as GearmeshError;
       if (reason === 'WRONG_STATE')
         throw new GearmeshError(code, reason, `${feature} needs feature level 6: upgrade the cluster`, {
           cause,
         });
-      if (reason === 'PERMISSION_DENIED') return;
       if (reason !== 'NOT_FOUND') throw cause;
     }
     this.#confirmed = 6;

@@ -172,7 +172,12 @@ export class Workflow {
     const steps = [...this.#steps.values()];
     // Otherwise the earlier steps would run without their undo or their fan-out.
     const newer = steps.find(({ after }) => after.some(({ on }) => on === 'undo' || on === 'each'));
-    if (newer) await this.#host.level.requireLevel6(`step ${JSON.stringify(newer.name)}`, options);
+    if (newer)
+      await this.#host.level.requireLevel6(
+        (newer.template ?? newer.specs[0]!).function,
+        `step ${JSON.stringify(newer.name)}`,
+        options,
+      );
     try {
       let group = await createGroup(
         this.#host,
