@@ -108,6 +108,8 @@ class _Attempt:
         except BaseException as error:
             self.report.error = error
             raise
+        # The report shows what the handler has returned, also where a stopping worker would release the job.
+        ctx._is_aware = False
 
     def _save(self, request: worker_pb2.SaveCheckpointRequest) -> None:
         saved = request.checkpoint
