@@ -135,7 +135,7 @@ describe('options', () => {
   });
 
   it.each([
-    ['submit/bad?prio=high', 'prio: is not an option of this call; its options are id, key, priority'],
+    ['submit/bad?prio=high', 'prio: is not an option of this call; its options are id, key, cost'],
     ['submit/bad?priority=constructor', 'priority: must be one of'],
     ['submit/bad?delay=30', 'delay: must be a whole number with the unit'],
     ['submit/bad?keep=999999999999999d', 'keep: '],

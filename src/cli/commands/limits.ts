@@ -68,7 +68,7 @@ function deleteCommand(context: CliContext): CliCommand {
       withClient(context, flags, async (client) => {
         const { revision } = await client.limits.delete(name, { signal: context.signal });
         if (flags.json) printJson(context, { name, revision });
-        else printNotice(context, `deleted the shared limit ${name}`);
+        else print(context, `${name}: deleted`);
       }),
     );
 }
