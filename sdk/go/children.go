@@ -26,7 +26,7 @@ func (d *Definition[In, Out]) Call(ctx context.Context, name string, input In, o
 }
 
 // Map is like [Definition.Call], with one child for each input. It waits for the end of all, and keeps the order of the inputs.
-// That order should be the same in each attempt, so sort the keys of a map.
+// Sort the keys of a map: an interrupted submission continues by position.
 func (d *Definition[In, Out]) Map(ctx context.Context, name string, inputs []In, options ...Option) ([]Out, error) {
 	results := make([]Out, len(inputs))
 	err := takeStep(ctx, pb.EntryKind_ENTRY_KIND_CALL, name, func(s *step) error {

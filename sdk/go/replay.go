@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -110,6 +111,13 @@ func (b *branch) finish(err error) error {
 	isIgnored := b.waiting != nil
 	b.mu.Unlock()
 	b.running.Wait()
+	if end := b.stop(nil); end != nil && len(b.failures) > 0 {
+		// The next attempt must not repeat an action that has failed for good.
+		if outcome := outcomeOf(end, nil, false); outcome.Error == nil || outcome.Retryable {
+			b.failures = slices.DeleteFunc(b.failures, func(record *pb.StepRecord) bool { return !isRun(record) })
+			return b.storeFailures()
+		}
+	}
 	if end := b.stop(nil); end != nil || err != nil && !isIgnored {
 		return cmp.Or(end, err)
 	}
@@ -194,7 +202,8 @@ func takeStep(ctx context.Context, kind pb.EntryKind, name string, act func(*ste
 			b.waiting = append(b.waiting, name)
 		}
 	case isFinal:
-		if !hasFailed && (b.refusal() == nil || isRun(s.record)) {
+		// Each replay derives the failure of a wait from its signal.
+		if !hasFailed && kind != pb.EntryKind_ENTRY_KIND_WAIT && (b.refusal() == nil || isRun(s.record)) {
 			record := &pb.StepRecord{Kind: kind, Name: name, Duration: s.record.Duration, ErrorCode: failure.Code, ErrorMessage: failure.Message}
 			b.failures = append(b.failures, record)
 		}

@@ -83,7 +83,7 @@ func Sleep(ctx context.Context, name string, duration time.Duration) error {
 
 // WaitSignal is a step that waits for the earliest of the signals, by default for the one with the name of the step. A signal that
 // came before the wait counts. It returns the name of the signal, or "" after the timeout. Unless target is nil, it decodes the
-// value of the signal into the value to which target points.
+// value of the signal into the value to which target points. If it does not fit, the error is a [*StepError].
 func WaitSignal(ctx context.Context, name string, timeout time.Duration, target any, signals ...string) (signal string, err error) {
 	err = takeStep(ctx, pb.EntryKind_ENTRY_KIND_WAIT, name, func(s *step) error {
 		if v := reflect.ValueOf(target); target != nil && (v.Kind() != reflect.Pointer || v.IsNil()) {
@@ -99,7 +99,10 @@ func WaitSignal(ctx context.Context, name string, timeout time.Duration, target 
 		if signal = s.entry.Signal; signal == "" || target == nil {
 			return nil
 		}
-		return readValue(cmp.Or(s.signals[signal], s.entry).Value, target)
+		if err := readValue(cmp.Or(s.signals[signal], s.entry).Value, target); err != nil {
+			return s.failed(&pb.JobError{Code: "INVALID_SIGNAL", Message: fmt.Sprintf("signal %q: %v", signal, err)})
+		}
+		return nil
 	})
 	return signal, err
 }

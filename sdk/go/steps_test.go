@@ -101,6 +101,31 @@ func TestStepsThatFailBesideAWaitRunOnce(t *testing.T) {
 	equal(t, []any{report.Code, runs}, []any{"SOLD_OUT", 1})
 }
 
+func TestStepsThatFailBesideARetryRunOnce(t *testing.T) {
+	runs := 0
+	report := runSteps(t, func(ctx context.Context) error {
+		failed := make(chan struct{})
+		return gearmesh.Parallel(ctx, func(ctx context.Context) error {
+			defer close(failed)
+			return do(ctx, "a", func(ctx context.Context) error { runs++; return soldOut(ctx) })
+		}, func(ctx context.Context) error {
+			return do(ctx, "b", func(context.Context) error { <-failed; return errors.New("down") })
+		})
+	})
+	equal(t, []any{report.Code, runs}, []any{"SOLD_OUT", 1})
+}
+
+func TestStepsContinueAfterASignalOfAnotherType(t *testing.T) {
+	report := runSteps(t, func(ctx context.Context) error {
+		_, err := gearmesh.WaitSignal(ctx, "ok", day, new(bool))
+		if failed, ok := errors.AsType[*gearmesh.StepError](err); ok {
+			return gearmesh.Sleep(ctx, failed.Code, day)
+		}
+		return err
+	}, gearmeshtest.Signal("ok", 0, "?"))
+	equal(t, []any{report.Result, report.Steps}, []any{1, []string{"ok", "INVALID_SIGNAL"}})
+}
+
 func TestStepsWithOtherInputsInAReplay(t *testing.T) {
 	for want, later := range map[string][]int{"[-3 -1 -2 -1]": {3, 1, 2, 1}, "[-1 -1 -2 -3]": {9, 1, 2, 3}, "[]STEP_CHANGED": {3, 1, 2, 9}} {
 		var results []int

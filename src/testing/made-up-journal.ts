@@ -79,7 +79,12 @@ export class MadeUpJournal implements StepStore {
         ) as PayloadInput;
       const { sent, report } = await attempt(spec, 'default', handlerOf(fn, handler), {});
       const state = report.outcome === 'succeeded' ? JobState.SUCCEEDED : JobState.FAILED;
-      members.push(new Input(WireInput.fromPartial({ ...sent, jobId, state }), {} as ResultHost));
+      members.push(
+        new Input(
+          WireInput.fromPartial({ ...sent, jobId, state, metadata: spec.metadata }),
+          {} as ResultHost,
+        ),
+      );
     }
     this.#members.set(step, members);
   }
@@ -106,6 +111,7 @@ export class MadeUpJournal implements StepStore {
     this.nowMs = Math.max(this.nowMs, Math.min(...ends.map(({ ms }) => ms)));
     for (const { entry, signal } of ends.filter(({ ms }) => ms <= this.nowMs)) {
       entry.state = EntryState.ENDED;
+      entry.endedAt = toTimestamp('endedAt', new Date(this.nowMs));
       if (signal === undefined) continue;
       entry.signal = signal.name;
       entry.value = Buffer.from(writeJson(`signal "${signal.name}"`, 'input', signal.value) ?? '');

@@ -174,20 +174,64 @@ def test_a_child_in_a_test_takes_its_own_parameters():
     assert run_steps(durable(handler), children={several: several, none: none}).result == 6
 
 
-def test_inputs_of_children_may_change_but_not_move(app):
-    echo = app.function("echo")(lambda n: n)
-    first = []
+def test_a_replay_finds_the_child_of_each_input():
+    def results(later):
+        first = [[1, 1, 2, 3]]
 
-    @app.function("f")
-    def handler(later: list[int], step: Steps):
-        return step.map("all", echo, first.pop() if first else later)
+        def handler(step: Steps):
+            return step.map("all", child, first.pop() if first else later)
 
-    with gearmesh.Worker(app):
-        first.append([1, 1, 2])
-        assert handler.run([1, 1, 3], timeout=WAIT) == [1, 1, 2]
-        first.append([1, 2])
-        with pytest.raises(gearmesh.JobFailed, match='STEP_CHANGED: step "all": input 1 is now input 0'):
-            handler.run([2, 1], timeout=WAIT)
+        return run_steps(durable(handler), children={child: lambda n: -n}).result
+
+    assert (results([3, 1, 2, 1]), results([9, 1, 2, 3])) == ([-3, -1, -2, -1], [-1, -1, -2, -3])
+    with pytest.raises(StepError, match="other inputs"):
+        results([3, 1, 2, 9])
+
+
+@pytest.mark.parametrize("together", [asyncio.gather, in_group])
+@pytest.mark.parametrize("sibling", ["runs", "is retried", "has a child", "sleeps"])
+def test_a_failed_action_runs_once_and_nothing_is_booked_after_its_undo(together, sibling):
+    ran, divisors = [], [1, 0]
+
+    async def handler(step: Steps):
+        async def branch():
+            await {
+                "runs": lambda: step.arun("b", asyncio.sleep, 0.02),
+                "is retried": lambda: step.arun("b", lambda: 1 / divisors.pop()),
+                "has a child": lambda: step.acall("b", child, 1),
+                "sleeps": lambda: step.asleep("b", 1),
+            }[sibling]()
+            await step.arun("book", ran.append, "book")
+
+        with contextlib.suppress(StepError, ExceptionGroup):
+            await together(step.arun("a", lambda: ran.append("a") or refuse()), branch())
+        await step.arun("undo", ran.append, "undo")
+        await step.asleep("pause", DAY)
+
+    assert run_steps(durable(handler), children={child: abs}).outcome == "succeeded"
+    assert ran == (["a", "book", "undo"] if sibling == "runs" else ["a", "undo"])
+
+
+def test_a_race_keeps_its_winner():
+    async def handler(step: Steps):
+        tasks = [asyncio.create_task(step.asleep(name, int(name)), name=name) for name in "91"]
+        done, _ = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
+        await step.asleep("pause", DAY)
+        return [task.get_name() for task in done]
+
+    assert run_steps(durable(handler)).result == ["1"]
+
+
+@pytest.mark.parametrize("value, expected", [(True, True), (False, False), ("?", "INVALID_SIGNAL")])
+def test_the_answer_of_a_signal(value, expected):
+    def handler(step: Steps):
+        try:
+            return bool(step.wait("ok", DAY, type=bool))
+        except StepError as error:
+            step.sleep("pause", DAY)
+            return error.code
+
+    assert run_steps(durable(handler), signals={"ok": value}).result == expected
 
 
 def test_a_job_shows_its_steps(app):

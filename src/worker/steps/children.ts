@@ -9,10 +9,13 @@ import { templateOf } from '../../client/jobs/prepare.js';
 import { readJson } from '../../client/jobs/schema.js';
 import type { JobInput } from '../../client/submission/intake.js';
 import type { Input } from '../inputs.js';
-import type { ChildOptions } from './types.js';
+import { type ChildOptions, StepError } from './types.js';
 
 const { id: _id, uniqueKey: _uniqueKey, ...SHARED_OPTIONS } = TEMPLATE_OPTIONS;
 const OPTIONS: Known<ChildOptions> = { ...SHARED_OPTIONS, runAt: true, delayMs: true, startDeadline: true };
+
+/** Key in the metadata of a child. */
+const HASH = 'input-hash';
 
 export interface Children {
   readonly fn: string | JobDefinition;
@@ -20,10 +23,29 @@ export interface Children {
   readonly options: ChildOptions;
 }
 
-/** Rejects for an invalid argument, before the step is recorded. */
-export async function checkChildren({ fn, payloads, options }: Children): Promise<void> {
+/** Returns a hash of each payload. Rejects for an invalid argument. */
+export async function hashesOf({ fn, payloads, options }: Children): Promise<string[]> {
   rejectUnknown('options', options, OPTIONS);
-  for (const payload of payloads) await templateOf(fn, payload, options, 'step');
+  const hashes: string[] = [];
+  for (const one of payloads) {
+    const { payload } = await templateOf(fn, one, options, 'step');
+    hashes.push(createHash('sha256').update(payload).digest('hex').slice(0, 16));
+  }
+  return hashes;
+}
+
+/** For each payload, the index of its child. If none has moved, a changed payload keeps the child at its index. */
+function placesOf(step: string, before: readonly (string | undefined)[], now: readonly string[]): number[] {
+  const unused = new Map(before.map((hash) => [hash, [] as number[]]));
+  for (const [index, hash] of before.entries()) unused.get(hash)!.push(index);
+  const places = now.map((hash) => unused.get(hash)?.shift() ?? -1);
+  if (places.every((place, index) => place < 0 || now[index] === before[index])) return [...before.keys()];
+  if (!places.includes(-1)) return places;
+  throw new StepError(
+    step,
+    'STEP_CHANGED',
+    'its children have other inputs, in another order: compute the inputs in a step',
+  );
 }
 
 /** The id of a child, as worker.proto defines it. Every SDK and every release must compute the same. */
@@ -36,6 +58,7 @@ function childId({ groupId, startedAt }: JournalEntry, index: number): string {
 export function jobsOf(
   step: JournalEntry,
   { fn, payloads, options }: Children,
+  hashes: readonly string[],
 ): JobInput<string | JobDefinition>[] {
   return payloads.map((payload, index) => ({
     ...options,
@@ -43,14 +66,18 @@ export function jobsOf(
     payload: payload as never,
     id: childId(step, index),
     groupId: step.groupId,
-    metadata: { ...options.metadata, index: `${index}` },
+    metadata: {
+      ...options.metadata,
+      index: `${index}`,
+      ...(payloads.length > 1 && { [HASH]: hashes[index]! }),
+    },
   }));
 }
 
 /** Returns the results, or the failure of the first child without one. Null: a child runs again, or the node lags behind. */
 export async function resultsOf(
   step: JournalEntry,
-  { fn, payloads }: Children,
+  { fn, payloads, options }: Children,
   members: AsyncIterable<Input>,
 ): Promise<unknown[] | { readonly code: string; readonly message: string } | null> {
   const byId = new Map<string, Input>();
@@ -68,5 +95,9 @@ export async function resultsOf(
       await (isDefinition(fn) ? readJson(fn.name, 'result', fn.result, await child.text()) : child.value()),
     );
   }
-  return results;
+  if (results.length < 2) return results;
+  const before = children.map((child) => child!.metadata[HASH]);
+  return placesOf(step.name, before, await hashesOf({ fn, payloads, options })).map(
+    (place) => results[place],
+  );
 }

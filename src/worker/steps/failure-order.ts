@@ -29,12 +29,13 @@ export class FailureOrder<Failure> {
 
   /** Call it when no step is active. Delivers failures or starts deferred steps, and returns false if none are due. */
   advance(waiting: readonly EntryKind[], deliver: (failure: Failure) => void): boolean {
+    if (this.held.size > 0 && waiting.includes(EntryKind.CALL)) return false;
     // In the order of the journal, so that `Promise.all` rejects with the same error in each attempt.
     const held = [...new Set([...this.#stored.keys(), ...this.held.keys()])].filter((name) =>
       this.held.has(name),
     );
     const replayed = held.filter((name) => this.#ahead.has(name));
-    const due = replayed.length > 0 || waiting.includes(EntryKind.CALL) ? replayed : held;
+    const due = replayed.length > 0 ? replayed : held;
     for (const name of due) {
       deliver(this.held.get(name)!);
       this.held.delete(name);
@@ -42,7 +43,7 @@ export class FailureOrder<Failure> {
       this.#waitedBefore = waiting.length;
     }
     if (due.length > 0) return true;
-    if (this.deferred.size === 0 || held.length > 0 || waiting.length > this.#waitedBefore) return false;
+    if (this.deferred.size === 0 || waiting.length > this.#waitedBefore) return false;
     const starts = [...this.deferred.values()];
     this.deferred.clear();
     for (const start of starts) start();

@@ -5,14 +5,14 @@ import { cutText } from '../../base/cut-text.js';
 import { GearmeshError } from '../../client/common/errors.js';
 import { rejectUnknown } from '../../client/common/known-options.js';
 import { decodeText } from '../../client/common/payload.js';
-import { toDuration } from '../../client/jobs/convert.js';
+import { timestampMs, toDuration } from '../../client/jobs/convert.js';
 import type { JobDefinition } from '../../client/jobs/definition.js';
 import { milliseconds } from '../../client/jobs/job-rules.js';
 import { readJson, writeJson } from '../../client/jobs/schema.js';
 import { Suspension, throwIfOutcome } from '../errors.js';
 import type { Running } from '../running.js';
 import { asError, readThrown } from '../thrown.js';
-import { type Children, checkChildren, jobsOf, resultsOf } from './children.js';
+import { type Children, hashesOf, jobsOf, resultsOf } from './children.js';
 import { FailureOrder } from './failure-order.js';
 import {
   type ChildOptions,
@@ -76,6 +76,11 @@ class Replay implements Steps {
   /** Steps that run or are being stored, and steps that wait. */
   readonly #active = new Set<string>();
   readonly #waiting = new Map<string, EntryKind>();
+  /** Steps whose value the handler has not got. It gets them one by one, so that a race has the same winner in each replay. */
+  readonly #ready: { readonly name: string; readonly isRun: boolean; deliver(): void }[] = [];
+  /** For each recorded step, its position in the journal, and the time of its end unless it is an action. */
+  readonly #ranks = new Map<string, { readonly index: number; readonly endMs: number }>();
+  #isAdvancing = false;
   readonly #order: FailureOrder<Rejection>;
   /** Failures that the handler has got. They are stored only if it continues, so a retry by hand repeats an uncaught one. */
   readonly #failures: (Named & Partial<StepRecord>)[] = [];
@@ -92,6 +97,7 @@ class Replay implements Steps {
       if (entry.kind === EntryKind.SIGNAL) this.#signals.set(entry.name, entry.value);
       else this.#stored.set(entry.name, entry);
     }
+    for (const entry of this.#stored.values()) this.#rank(entry);
     this.#order = new FailureOrder(this.#stored);
   }
 
@@ -105,7 +111,11 @@ class Replay implements Steps {
       );
     });
     const end = this.#end!;
-    if ('result' in end || end.error instanceof Suspension) await this.#storeFailures();
+    const isOver = 'error' in end && !(end.error instanceof Suspension || end.error instanceof AttemptError);
+    // The next attempt must not repeat an action that has failed for good.
+    for (const { record } of this.#order.held.values())
+      if (record?.kind === EntryKind.RUN) this.#failures.push(record);
+    if (!isOver) await this.#storeFailures();
     if ('error' in end) throw end.error;
     return end.result;
   }
@@ -195,7 +205,7 @@ class Replay implements Steps {
     return this.#step(kind, name, async (stored) => {
       if (!Array.isArray(children.payloads)) throw new TypeError('payloads: expected a list');
       const { length } = children.payloads;
-      if (stored === undefined) await checkChildren(children);
+      const hashes = stored === undefined || stored.state === EntryState.OPEN ? await hashesOf(children) : [];
       const step = stored ?? (await this.#record({ kind, name, value: Buffer.from(`${length}`) }))!;
       if (decoded(step.value) !== length)
         throw new StepError(
@@ -205,7 +215,7 @@ class Replay implements Steps {
         );
       if (step.state === EntryState.OPEN) {
         const options = { traceparent: this.#ctx.job.traceparent, ...children.options };
-        await this.#store.fill(step.groupId, jobsOf(step, { ...children, options }));
+        await this.#store.fill(step.groupId, jobsOf(step, { ...children, options }, hashes));
       }
       const results =
         step.state === EntryState.ENDED ? await resultsOf(step, children, this.#store.children(name)) : null;
@@ -244,7 +254,12 @@ class Replay implements Steps {
             this.#active.delete(name);
             if (turn === null) this.#waiting.set(name, kind);
             else if ('error' in turn) this.#order.held.set(name, { ...turn, promise, reject });
-            else if (this.#end === null) resolve(turn.value as T);
+            else
+              this.#ready.push({
+                name,
+                isRun: kind === EntryKind.RUN,
+                deliver: () => resolve(turn.value as T),
+              });
             this.#checkIdle();
           },
           (error: unknown) => {
@@ -300,7 +315,25 @@ class Replay implements Steps {
     const { kind, name, duration, value = NO_BYTES, signals = [], errorCode = '', errorMessage = '' } = step;
     const entry = await this.#store.record({ kind, name, duration, value, signals, errorCode, errorMessage });
     this.#ctx.attempt = 1;
+    this.#rank(entry ?? step);
     return entry;
+  }
+
+  #rank({ kind, name, endedAt }: Named & Pick<Partial<JournalEntry>, 'endedAt'>): void {
+    const endMs = kind === EntryKind.RUN ? -1 : endedAt ? timestampMs(endedAt) : 0;
+    this.#ranks.set(name, { index: this.#ranks.size, endMs });
+  }
+
+  /** An attempt does not learn that a wait has ended while an action runs, so actions come first in every attempt. */
+  #deliverNext(): boolean {
+    const [next] = this.#ready.sort((one, other) => {
+      const [a, b] = [this.#ranks.get(one.name)!, this.#ranks.get(other.name)!];
+      return a.endMs - b.endMs || a.index - b.index;
+    });
+    if (next === undefined || (!next.isRun && this.#active.size > 0)) return false;
+    this.#ready.shift()!.deliver();
+    this.#checkIdle();
+    return true;
   }
 
   /** After a failure within `Promise.all`, the other steps are rightly left behind. */
@@ -310,7 +343,12 @@ class Replay implements Steps {
       [...this.#rejected, ...held].find(({ promise }) => !promise.isAwaited) ??
       held.find(({ record }) => record);
     if (unseen !== undefined) this.#stop({ error: unseen.error });
-    const [left] = [...this.#active, ...this.#waiting.keys(), ...this.#order.deferred.keys()];
+    const [left] = [
+      ...this.#active,
+      ...this.#waiting.keys(),
+      ...this.#order.deferred.keys(),
+      ...this.#ready.map(({ name }) => name),
+    ];
     const text =
       'the handler returned before its end: await each step, and replace Promise.race by one wait for several signals';
     this.#stop(
@@ -326,17 +364,18 @@ class Replay implements Steps {
   }
 
   #checkIdle(): void {
-    if (this.#active.size > 0) return;
-    if (this.#end !== null) this.#onIdle();
+    if (this.#end !== null && this.#active.size === 0) this.#onIdle();
+    if (this.#end !== null || this.#isAdvancing) return;
+    this.#isAdvancing = true;
     // The handler first gets the chance to begin further steps.
-    else if (this.#waiting.size + this.#order.held.size + this.#order.deferred.size > 0)
-      setImmediate(() => this.#advance());
+    setImmediate(() => this.#advance());
   }
 
-  /** Continues an idle handler with a failure or a deferred step, or else suspends the job. */
+  /** Continues the handler with a value, a failure or a deferred step, or else suspends the job. */
   #advance(): void {
+    this.#isAdvancing = false;
     if (this.#ctx.aborted !== null && this.#order.deferred.size > 0) this.#stop({ error: this.#ctx.aborted });
-    if (this.#active.size > 0 || this.#end !== null) return;
+    if (this.#end !== null || this.#deliverNext() || this.#active.size > 0) return;
     const hasAdvanced = this.#order.advance([...this.#waiting.values()], (failure) => {
       if (failure.record) this.#failures.push(failure.record);
       this.#rejected.push(failure);

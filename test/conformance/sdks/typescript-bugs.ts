@@ -51,7 +51,7 @@ export const TYPESCRIPT_BUGS: Sdk['bugs'] = {
   cost: [inWorker('running', 'cost >= 0', 'cost > 0')],
   steps: [inWorker('steps/replay', 'if (stored !== undefined) return { value: decoded(stored.value) };')],
   replay: [inWorker('steps/replay', 'this.#signals.get(signal) ?? value', 'value')],
-  children: [inWorker('steps/children', "'sha256'", "'sha512'")],
+  children: [inWorker('steps/children', '0, 6)', '1, 6)')],
   'not-started': [inWorker('worker', 'running.isCalled ? STOPS : NOT_STARTED', 'NOT_STARTED')],
   'at-most-once': [['src/client/jobs/convert.ts', 'atMostOnce ? Attempts.AT_MOST_ONCE', 'atMostOnce ? 1']],
   delays: [inWorker('running', "pausesKey && this.job.key !== '' ? retryAfter : undefined", 'undefined')],

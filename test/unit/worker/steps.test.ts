@@ -80,18 +80,18 @@ const soldOut = () => Promise.reject(new NonRetryableError('sold out'));
 
 it.each<[string, string, (step: Steps, flaky: () => unknown) => Promise<unknown>]>([
   ['runs', 'book undo mail', (step) => step.run('b', () => sleep(20))],
-  ['is retried', 'book undo mail', (step, flaky) => step.run('b', () => sleep(5).then(flaky))],
-  ['has a child', 'book undo mail', (step) => step.call('b', 'f')],
+  ['is retried', 'undo mail', (step, flaky) => step.run('b', () => sleep(5).then(flaky))],
+  ['has a child', 'undo mail', (step) => step.call('b', 'f')],
   ['sleeps', 'undo mail', (step) => step.sleep('b', 1)],
   ['waits', 'undo mail', (step) => step.wait('b', { timeoutMs: 1 })],
 ])('a parallel branch that %s books nothing after the undo', async (_, expected, first) => {
   for (const combine of ['all', 'allSettled'] as const) {
-    const [done, flaky] = [[] as string[], failing(2)];
+    const [done, flaky, refuse] = [[] as string[], failing(2), vi.fn(soldOut)];
     const report = await run(
       async (step) => {
         const act = (name: string) => step.run(name, () => done.push(name));
         const branches = [
-          step.run('before', () => 1).then(() => step.run('a', soldOut)),
+          step.run('before', () => 1).then(() => step.run('a', refuse)),
           first(step, flaky).then(() => act('book')),
         ];
         await (combine === 'all' ? Promise.all(branches).catch(() => {}) : Promise.allSettled(branches));
@@ -101,6 +101,7 @@ it.each<[string, string, (step: Steps, flaky: () => unknown) => Promise<unknown>
       },
       { children: { f: () => 1 } },
     );
+    expect(refuse).toHaveBeenCalledOnce();
     expect([report.outcome, done.join(' ')]).toEqual([
       'succeeded',
       combine === 'all' ? expected : 'book undo mail',
@@ -124,6 +125,30 @@ it.each([true, false])(
 
 it.each([true, { by: 'sales' }])('rejects a signal that is only its value: %j', async (yes) => {
   await expect(run(async () => {}, { signals: { yes } })).rejects.toThrow('signals.yes');
+});
+
+it.each<[string, (step: Steps) => Promise<unknown>]>([
+  ['sleep', (step) => step.sleep('b', 1)],
+  ['action', (step) => step.run('b', () => 1)],
+])('a race keeps its winner: %s', async (_, fast) => {
+  const report = await run(async (step) => {
+    const winner = await Promise.race([step.sleep('a', 9).then(() => 'a'), fast(step).then(() => 'b')]);
+    await step.sleep(`after-${winner}`, DAY);
+    return winner;
+  });
+  expect(report).toMatchObject({ result: 'b', steps: ['a', 'b', 'after-b'] });
+});
+
+it.each([
+  [[3, 1, 2, 1], { result: [-3, -1, -2, -1] }],
+  [[9, 1, 2, 3], { result: [-1, -1, -2, -3] }],
+  [[3, 1, 2, 9], { outcome: 'failed' }],
+])('finds the children of the inputs %j in a replay', async (later, expected) => {
+  const first = [[1, 1, 2, 3]];
+  const children = { f: (n: number) => -n };
+  expect(await run((step) => step.map('all', 'f', first.pop() ?? later), { children })).toMatchObject(
+    expected,
+  );
 });
 
 let replays = 0;

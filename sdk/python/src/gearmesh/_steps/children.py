@@ -84,22 +84,24 @@ def _hash(spec: JobSpec) -> str:
     return hashlib.sha256(spec.payload).hexdigest()[:16]
 
 
-def _check_order(name: str, before: list[str | None], now: list[str]) -> None:
-    """A deploy may change an input. An input that has moved would get the result of another."""
-    places = {digest: index for index, digest in enumerate(before)}
-    for index, digest in enumerate(now):
-        if before[index] not in (None, digest) and digest in places:
-            text = f"input {places[digest]} is now input {index}: compute the list in a step"
-            raise StepError(name, "STEP_CHANGED", text)
+def _places(name: str, before: list[str | None], now: list[str]) -> Iterable[int]:
+    """For each input, the index of its child. If none has moved, a changed input keeps its child."""
+    unused: dict[str | None, list[int]] = {}
+    for index, digest in enumerate(before):
+        unused.setdefault(digest, []).append(index)
+    places = [unused[digest].pop(0) if unused.get(digest) else -1 for digest in now]
+    if all(place < 0 or now[index] == before[index] for index, place in enumerate(places)):
+        return range(len(before))
+    if -1 in places:
+        text = "its children have other inputs, in another order: compute the inputs in a step"
+        raise StepError(name, "STEP_CHANGED", text)
+    return places
 
 
 def _results(replay: Replay, entry: JournalEntry, function: Child[Any, Any], inputs: list[Any]) -> Turn:
     ctx = replay.ctx
     members = {wire.job_id: wire for wire in ctx._listed(entry.name)}
     ids = [_child_id(entry, index) for index in range(int(entry.value))]
-    hashes = [members[id].metadata.get(_HASH) if id in members else None for id in ids]
-    if any(hashes):
-        _check_order(entry.name, hashes, [_hash(function._spec(one)) for one in inputs])
     children: dict[str, Input[Any]] = {
         id: Input(members[id], ctx._result_of(members[id]), function._result_codec)
         for id in ids
@@ -113,4 +115,6 @@ def _results(replay: Replay, entry: JournalEntry, function: Child[Any, Any], inp
             failure = (child.failure if child else None) or _MISSING
             message = f"job {id} (index {index}) has no result: {failure.message}"
             return replay.failed(StepRecord(kind=ENTRY_KIND_CALL, name=entry.name), failure.code, message)
-    return Done([child.result for child in children.values()])
+    before = [members[id].metadata.get(_HASH) for id in ids]
+    now = [_hash(function._spec(one)) for one in inputs] if any(before) else []
+    return Done([children[ids[place]].result for place in _places(entry.name, before, now)])

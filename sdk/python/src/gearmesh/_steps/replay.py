@@ -12,15 +12,16 @@ from typing import Any
 from gearmesh._context import Context
 from gearmesh._errors import STEP, GearmeshError, Interrupted, StepError, Suspension
 from gearmesh._status import error_of_status
+from gearmesh._steps.order import Order
 from gearmesh._threads import in_thread
 from gearmesh._values import cut
-from gearmesh.v1.common_pb2 import ENTRY_KIND_SIGNAL, EntryKind, JournalEntry
+from gearmesh.v1.common_pb2 import ENTRY_KIND_RUN, ENTRY_KIND_SIGNAL, EntryKind, JournalEntry
 from gearmesh.v1.worker_pb2 import RecordStepsRequest, RecordStepsResponse, StepRecord
 
 #: Errors of the cluster that every attempt would get.
 _FINAL = ("INVALID_FIELD", "PAYLOAD_TOO_LARGE", "ID_REUSED", "NOT_FOUND", "LIMIT_REACHED")
 _NAME = re.compile(r"[^\x00-\x1f\x7f-\x9f\ud800-\udfff]+")
-#: Turns of the event loop without a new step, after which the job waits. A nested `gather` takes three.
+#: Turns of the event loop without a new step, after which the handler is idle. A nested `gather` takes 3.
 _QUIET_TURNS = 50
 
 #: The step whose action is running.
@@ -55,7 +56,9 @@ class Replay:
         self._called: set[str] = set()
         #: Steps whose value or failure the handler has not got, and whether it has awaited them.
         self._unseen: dict[str, bool] = {}
-        self._waiting: list[str] = []
+        self._waiting: dict[str, EntryKind] = {}
+        #: New failures that the handler has not got.
+        self._held: dict[str, StepRecord] = {}
         #: They are stored only if the handler continues, so a retry by hand repeats an uncaught one.
         self._failures: list[StepRecord] = []
         self._storing = threading.Lock()
@@ -65,7 +68,9 @@ class Replay:
         #: The remaining fields serve `async` handlers. This is the thread of their event loop.
         self._thread: int | None = None
         self._active: set[asyncio.Task[Turn]] = set()
-        self._begun = 0
+        self._order = Order(self.stored)
+        #: Counts the calls of `_check_idle`. Only the latest takes effect.
+        self._checks = 0
         #: Set when the attempt has its end, and no step is active.
         self._idle = asyncio.Event()
 
@@ -100,7 +105,9 @@ class Replay:
                     await asyncio.wait(self._active)
                 except asyncio.CancelledError:
                     continue
-            self._idle.set()
+            self._check_idle()
+        # The next attempt must not repeat an action that has failed for good.
+        self._failures += [step for step in self._held.values() if step.kind == ENTRY_KIND_RUN]
         return await in_thread(lambda: self._conclude(result)) if self._failures else self._conclude(result)
 
     def _returned(self) -> None:
@@ -113,7 +120,9 @@ class Replay:
 
     def _conclude(self, result: Any) -> Any:
         assert self._end is not None
-        if isinstance(self._end, _Returned | Suspension):
+        if isinstance(self._end, _Returned | Suspension) or (
+            STEP in vars(self._end) and self.ctx._ending is None
+        ):
             self._store_failures()
         if isinstance(self._end, _Returned):
             return result
@@ -146,15 +155,19 @@ class Replay:
     ) -> Coroutine[Any, Any, Any]:
         """Claims the name at once, so that a missing `await` is noticed."""
         self._claim(kind, name)
-        return self._join(name, act)
+        return self._join(kind, name, act)
 
-    async def _join(self, name: str, act: Callable[[], Awaitable[Turn]]) -> Any:
+    async def _join(self, kind: EntryKind, name: str, act: Callable[[], Awaitable[Turn]]) -> Any:
         turn: Turn = None
         if self._end is None:
             self._unseen[name] = True
-            self._begun += 1
+            if self._order.ahead and name not in self.stored:
+                await self._stand(self._order.deferred, name)
+                if self.ctx._ending is not None:
+                    self.stop(self.ctx._ending)
+        if self._end is None:
             # In its own task, a step is stored even if a task group cancels its caller.
-            task = asyncio.create_task(self._perform(name, act))
+            task = asyncio.create_task(self._perform(kind, name, act))
             self._active.add(task)
             task.add_done_callback(self._performed)
             try:
@@ -165,13 +178,30 @@ class Replay:
                     task.cancel()
                     await asyncio.wait([task])
                 raise
+        if isinstance(turn, StepError):
+            if name not in self._held:
+                self._order.ahead.add(name)
+            await self._stand(self._order.held, name)
+        elif turn is not None and not (kind == ENTRY_KIND_RUN and self._is_alone(name)):
+            await self._stand(self._order.ready, name)
         # An enclosing action must end, because the attempt waits for it.
         if (turn is None or self._end is not None) and not self._outer():
-            self._check_idle(self._begun)
+            self._check_idle()
             await self._idle.wait()
         return self._deliver(name, turn)
 
-    async def _perform(self, name: str, act: Callable[[], Awaitable[Turn]]) -> Turn:
+    def _is_alone(self, name: str) -> bool:
+        return len(self._unseen) == 1 and self._order.ranks[name][1] < len(self._called)
+
+    async def _stand(self, line: dict[str, asyncio.Event], name: str) -> None:
+        event = line[name] = asyncio.Event()
+        self._check_idle()
+        try:
+            await event.wait()
+        finally:
+            line.pop(name, None)
+
+    async def _perform(self, kind: EntryKind, name: str, act: Callable[[], Awaitable[Turn]]) -> Turn:
         try:
             if self._failures:
                 await in_thread(self._store_failures)
@@ -180,22 +210,31 @@ class Replay:
             self._broken(name, error)
             return None
         if turn is None:
-            self._waiting.append(name)
+            self._waiting[name] = kind
         return turn
 
     def _performed(self, task: "asyncio.Task[Turn]") -> None:
         self._active.discard(task)
-        self._check_idle(self._begun)
+        self._check_idle()
 
-    def _check_idle(self, begun: int, turns: int = _QUIET_TURNS) -> None:
-        if self._active or begun != self._begun:
+    def _check_idle(self) -> None:
+        self._checks += 1
+        self._advance(self._checks, _QUIET_TURNS)
+
+    def _advance(self, check: int, turns: int) -> None:
+        if check != self._checks:
             return
-        if self._waiting and not turns:
-            self.stop(Suspension(self._waiting))
         if self._end is not None:
-            self._idle.set()
-        elif self._waiting:
-            asyncio.get_running_loop().call_soon(self._check_idle, begun, turns - 1)
+            if not self._active:
+                self._idle.set()
+                self._order.release_all()
+        elif turns:
+            asyncio.get_running_loop().call_soon(self._advance, check, turns - 1)
+        elif self._order.advance(bool(self._active), list(self._waiting.values())):
+            self._check_idle()
+        elif self._waiting and not self._active:
+            self.stop(Suspension(list(self._waiting)))
+            self._check_idle()
 
     def _deliver(self, name: str, turn: Turn) -> Any:
         if turn is None or self._end is not None:
@@ -203,6 +242,8 @@ class Replay:
         del self._unseen[name]
         if isinstance(turn, StepError):
             self._has_raised = True
+            if name in self._held:
+                self._failures.append(self._held.pop(name))
             raise turn
         return turn.value
 
@@ -246,8 +287,7 @@ class Replay:
 
     def failed(self, step: StepRecord, code: str, message: str) -> StepError:
         step.error_code, step.error_message = code if is_name(code) else "ERROR", cut(message, 1_024)
-        if self._end is None:
-            self._failures.append(step)
+        self._held[step.name] = step
         return StepError(step.name, step.error_code, step.error_message)
 
     def _store_failures(self) -> None:
@@ -265,6 +305,7 @@ class Replay:
             error = error_of_status(result.error)
             raise Interrupted("lease-lost", "the lease has ended") if error.reason == "LEASE_LOST" else error
         self.ctx._assignment.attempt = 1
+        self._order.rank(step.kind, step.name, result.entry)
         return result.entry
 
 

@@ -5,6 +5,7 @@ from dataclasses import dataclass
 from typing import Any, TypeVar, TypeVarTuple, cast, overload
 
 from gearmesh._codec import JSON, exactly, in_json
+from gearmesh._errors import InvalidPayload, StepError
 from gearmesh._steps import children
 from gearmesh._steps.action import Action
 from gearmesh._steps.children import Child
@@ -29,10 +30,13 @@ Async = Coroutine[Any, Any, T]
 
 @dataclass(frozen=True, slots=True)
 class Signal:
-    """The signal that has ended a wait."""
+    """The signal that has ended a wait. It is true unless its value is `False`."""
 
     name: str
     value: Any
+
+    def __bool__(self) -> bool:
+        return self.value is not False
 
 
 class Steps:
@@ -139,4 +143,7 @@ class Steps:
         if not entry.signal:
             return Done(None)
         value = self._replay.signals.get(entry.signal, entry.value)
-        return Done(Signal(entry.signal, codec.decode(value, JSON, f"the signal {entry.signal}")))
+        try:
+            return Done(Signal(entry.signal, codec.decode(value, JSON, f"the signal {entry.signal}")))
+        except InvalidPayload as error:
+            return StepError(name, "INVALID_SIGNAL", str(error))

@@ -68,6 +68,7 @@ class _Journal:
                     entry.signal = min(timely, key=self._arrivals.__getitem__)
                     entry.value, end = self._values[entry.signal], self._arrivals[entry.signal]
             self.ends[name] = end
+            entry.ended_at.FromMilliseconds(max(end, self.now))
         entries[name].error_code, entries[name].error_message = step.error_code, step.error_message
         return self.read(name)
 
