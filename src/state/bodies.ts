@@ -151,6 +151,24 @@ export function readSubmission(body: Uint8Array): Submission {
   return { contentType, traceparent, metadata, payload: reader.raw(reader.left) };
 }
 
+/** Value of one entry of the metadata; '' if there is none. Decodes nothing else. */
+export function metadataIn(body: Uint8Array, name: Uint8Array): string {
+  if (body.length === 0 || shortType(body) !== null) return '';
+  const reader = new ByteReader(body, 4);
+  // The content type and the traceparent.
+  reader.skip(reader.u32());
+  reader.skip(reader.u32());
+  for (let count = reader.u32(); count > 0; count--) {
+    const length = reader.u32();
+    let same = 0;
+    while (same < length && body[reader.position + same] === name[same]) same++;
+    reader.skip(length);
+    if (same === name.length && same === length) return reader.string();
+    reader.skip(reader.u32());
+  }
+  return '';
+}
+
 /** Reads only the lengths in the meta. */
 export function hasTraceparent(body: Uint8Array): boolean {
   if (body.length < 4 || shortType(body) !== null) return false;

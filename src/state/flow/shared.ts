@@ -1,6 +1,6 @@
 /** The rules of shared limits: members, costs, pauses and turns. */
 import { NO_BYTES } from '../../base/bytes.js';
-import { readSubmission } from '../bodies.js';
+import { metadataIn } from '../bodies.js';
 import type { FunctionState } from '../functions.js';
 import { PAYLOAD } from '../jobs/fields.js';
 import type { JobRecord } from '../jobs/record.js';
@@ -10,11 +10,12 @@ import { dropUnusedFlow, ensureFlow, markOpened, setDue } from './review.js';
 import { SHARED_TIMERS, type SharedLimit } from './shared-table.js';
 import { COST_KEY, COST_TEXT, KEY_PAUSE_MS_MAX, type LimitUse } from './types.js';
 
+const COST_NAME = Buffer.from(COST_KEY);
+
 /** Estimated cost of the job with this body. */
 export function costIn({ settings }: SharedLimit, body: Uint8Array): number {
-  for (const [name, value] of readSubmission(body).metadata)
-    if (name === COST_KEY && COST_TEXT.test(value)) return Number(value);
-  return settings.defaultCost;
+  const value = metadataIn(body, COST_NAME);
+  return COST_TEXT.test(value) ? Number(value) : settings.defaultCost;
 }
 
 function costOf(state: State, limit: SharedLimit, job: JobRecord): number {
