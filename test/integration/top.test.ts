@@ -11,7 +11,8 @@ import { SecureCluster } from '../support/secure-cluster.js';
 import { gearmesh } from '../unit/cli/context.js';
 
 const POLL = { timeout: 45_000, interval: 200 };
-const SENTENCE = /^✖ mail is failing: \d+ of \d+ attempts.*\(SMTP_DOWN: no\s+answer\)\.\s+Since\s+.*\d\d:\d\d\n/;
+const SENTENCE =
+  /^✖ mail is failing: \d+ of \d+ attempts.*\(SMTP_DOWN: no\s+answer\)\.\s+Since\s+.*\d\d:\d\d\n/;
 let secure: SecureCluster;
 let cluster: RealCluster;
 let client: Client;

@@ -61,7 +61,8 @@ function attachmentViolations(page: JobPage): string[] {
     reader.bytes();
   }
   const recounted = new Tally();
-  for (const extras of page.extras ?? []) {
+  for (const row of page.rows) {
+    const extras = row < 0 ? null : page.extrasOf(row);
     for (const id of extras === null ? [] : attachmentsOf(extras)) if (id !== 0) recounted.add(nameOf(id));
   }
   return counted.differences(recounted);

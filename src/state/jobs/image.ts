@@ -1,5 +1,4 @@
 import type { ByteReader, ByteWriter } from '../../base/bytes.js';
-import { EXTRAS, newExtras } from './extras.js';
 import { JOBS_PER_PAGE } from './fields.js';
 import type { JobPage } from './page.js';
 
@@ -17,11 +16,12 @@ export function writeImage(page: JobPage, writer: ByteWriter): void {
       const handle = page.body(row, column);
       if (handle > 0) writer.bytes(page.payloads.get(handle));
     }
-    const extras = page.extrasOf(row);
-    writer.u8(extras === null ? 0 : 1);
-    if (extras !== null) EXTRAS.write(writer, extras);
   }
-  page.attachments.write(writer);
+  const lengthAt = writer.length;
+  writer.u32(0);
+  page.extras?.writeImage(page.rows, writer);
+  writer.u32At(lengthAt, writer.length - lengthAt - 4);
+  page.attachments.write(writer, true);
 }
 
 export function readImage(page: JobPage, reader: ByteReader): void {
@@ -30,7 +30,8 @@ export function readImage(page: JobPage, reader: ByteReader): void {
     for (let column = 0; column < 2; column++) {
       if (page.body(row, column) > 0) page.setBody(row, column, page.payloads.put(reader.bytes()));
     }
-    if (reader.u8() !== 0) page.setExtras(row, EXTRAS.readInto(reader, newExtras()));
   }
-  page.attachments.read(reader);
+  const extras = reader.bytes();
+  if (extras.length > 0) page.ownExtras().readImage(extras);
+  page.attachments.read(reader, true);
 }

@@ -5,7 +5,7 @@ import type { BodyStore } from '../stores.js';
 import type { Hash64 } from '../tables/hash.js';
 import { Attachments } from './attachments.js';
 import { BODY_GROUPS, type BodySource, freezeBodies, INLINE_BODY_BYTES } from './body-pages.js';
-import { attachmentsOf, EXTRAS, type Extras, extrasBytes } from './extras.js';
+import { attachmentsOf, type Extras, extrasBytes } from './extras.js';
 import {
   F_FIELDS,
   F_ORDER,
@@ -22,6 +22,7 @@ import {
 } from './fields.js';
 import type { History } from './history.js';
 import { packRows, unpackRows } from './packed-rows.js';
+import { PageExtras } from './page-extras.js';
 import { type Numbers, RowPool } from './row-pool.js';
 
 /** Flags that follow the numbers of a job in the encoded page. */
@@ -81,7 +82,7 @@ export class JobPage extends StatePage implements BodySource {
   f: Float64Array;
   /** Second part of all rows, read-only; zeros if the page has none. */
   more: Numbers = NO_MORE;
-  extras: (Extras | null)[] | null = null;
+  extras: PageExtras | null = null;
   readonly attachments: Attachments;
   /** For each group of 16 jobs: log index of the last change of a body that is not stored inline. */
   bodyVersions: Numbers = ALL_INLINE;
@@ -167,13 +168,16 @@ export class JobPage extends StatePage implements BodySource {
   }
 
   extrasOf(row: number): Extras | null {
-    return this.extras === null ? null : (this.extras[row] ?? null);
+    return this.extras === null ? null : this.extras.get(row);
   }
 
   setExtras(row: number, extras: Extras | null): void {
-    this.extras ??= new Array<Extras | null>(this.#capacity).fill(null);
-    this.#memoryUse.bytes += extrasBytes(extras) - extrasBytes(this.extrasOf(row));
-    this.extras[row] = extras;
+    this.ownExtras().set(row, extras);
+  }
+
+  ownExtras(): PageExtras {
+    this.extras ??= new PageExtras(this.#capacity, this.#memoryUse);
+    return this.extras;
   }
 
   /** `extras`: those of a job of this page. */
@@ -234,11 +238,7 @@ export class JobPage extends StatePage implements BodySource {
         into.u32(set);
         into.words(more, row * M_FIELDS * 2, (row * M_FIELDS + M_REPLICATED) * 2);
       }
-      const extras = this.extrasOf(row);
-      if (extras === null) continue;
-      scratch.reset();
-      EXTRAS.write(scratch, extras);
-      into.bytes(scratch.view());
+      if (this.extras?.has(row)) into.bytes(this.extras.encoded(row));
     }
     this.attachments.hash(into);
   }
@@ -252,10 +252,7 @@ export class JobPage extends StatePage implements BodySource {
     this.writeRows(scratch);
     const rows = scratch.take();
     if (this.bodyVersions !== ALL_INLINE) copy.bodyVersions = (this.bodyVersions as Float64Array).slice();
-    if (this.extras !== null) {
-      const used = this.rows.filter((row) => row >= 0);
-      copy.extras = Array.from(used, (row) => this.extrasOf(row)).map((extras) => extras && { ...extras });
-    }
+    copy.extras = this.extras?.copy(this.#usedRows()) ?? null;
     copy.attachments.copyFrom(this.attachments);
     return {
       get parts() {
@@ -318,8 +315,8 @@ export class JobPage extends StatePage implements BodySource {
     this.releaseBodies();
     this.retire();
     this.rows = NO_ROWS;
-    this.#hasWaitersOnDisk = this.extras?.some((extras) => (extras?.waiters.length ?? 0) > 0) === true;
-    for (const extras of this.extras ?? []) this.#memoryUse.bytes -= extrasBytes(extras);
+    this.#hasWaitersOnDisk = this.extras?.hasWaiters === true;
+    this.extras?.clear();
     this.attachments.clear();
     this.extras = null;
     this.spilledTo = loader;
@@ -360,7 +357,7 @@ export class JobPage extends StatePage implements BodySource {
       for (let i = 0; i < U_REPLICATED; i++) writer.u32(this.u[row * U_FIELDS + i]!);
       for (let i = F_ORDER; i < F_REPLICATED; i++) writer.f64(this.f[row * F_FIELDS + i]!);
       const set = setFieldsOf(more, row);
-      const extras = this.extrasOf(row);
+      const extras = this.extras?.has(row) ? this.extras.encoded(row) : null;
       const payload = this.body(row, 0);
       const result = this.body(row, 1);
       writer.u8(
@@ -375,7 +372,7 @@ export class JobPage extends StatePage implements BodySource {
           if ((set & (1 << i)) !== 0) writer.f64(this.more[row * M_FIELDS + i]!);
         }
       }
-      if (extras !== null) EXTRAS.write(writer, extras);
+      if (extras !== null) writer.raw(extras);
       if (payload !== 0) this.#inline(writer, payload);
       if (result !== 0) this.#inline(writer, result);
     }
@@ -401,6 +398,10 @@ export class JobPage extends StatePage implements BodySource {
     this.#setArrays(NO_NUMBERS, NO_MORE);
   }
 
+  #usedRows(): Int16Array {
+    return this.rows.filter((row) => row >= 0);
+  }
+
   #addMore(): Float64Array {
     const more = spareMore.take(this.#capacity);
     this.#setArrays(this.f, more);
@@ -424,7 +425,7 @@ export class JobPage extends StatePage implements BodySource {
   #repack(capacity: number): void {
     const f = spare.take(capacity);
     const more = ownOrNull(this.more)?.some((number) => number !== 0) ? spareMore.take(capacity) : null;
-    const extras = this.extras === null ? null : new Array<Extras | null>(capacity).fill(null);
+    this.extras?.repack(this.#usedRows(), capacity);
     let used = 0;
     for (let place = 0; place < JOBS_PER_PAGE; place++) {
       const row = this.rows[place]!;
@@ -432,12 +433,10 @@ export class JobPage extends StatePage implements BodySource {
       for (let i = 0; i < F_FIELDS; i++) f[used * F_FIELDS + i] = this.f[row * F_FIELDS + i]!;
       if (more !== null)
         for (let i = 0; i < M_FIELDS; i++) more[used * M_FIELDS + i] = this.more[row * M_FIELDS + i]!;
-      if (extras !== null) extras[used] = this.extrasOf(row);
       this.rows[place] = used++;
     }
     this.retire();
     this.#setArrays(f, more ?? NO_MORE);
-    this.extras = extras;
     this.#capacity = capacity;
     this.#used = used;
   }

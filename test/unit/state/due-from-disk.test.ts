@@ -1,5 +1,6 @@
 /** Jobs on disk that become due in random order: the work for each of them, counted in bytes and pages. */
 import { describe, expect, it, vi } from 'vitest';
+import { EXTRAS } from '../../../src/state/jobs/extras.js';
 import { StateHashes } from '../../../src/node/replication/state-hashes.js';
 import { JOBS_PER_PAGE } from '../../../src/state/jobs/fields.js';
 import { JobPage } from '../../../src/state/jobs/page.js';
@@ -31,7 +32,7 @@ class CountingSpill extends MapSpill {
   }
 }
 
-function sleeping(pages: number, memoryBytes: number, payloadBytes = PAYLOAD_BYTES) {
+function sleeping(pages: number, memoryBytes: number, payloadBytes = PAYLOAD_BYTES, hasExtras = false) {
   const store = new CountingSpill();
   const f = new CoreFixture({ retentionMs: 50 }, { store, memoryBytes });
   const random = seeded(1);
@@ -40,7 +41,7 @@ function sleeping(pages: number, memoryBytes: number, payloadBytes = PAYLOAD_BYT
     f.do((b) => {
       for (let i = 0; i < JOBS_PER_PAGE; i++, seq++) {
         const runAtWall = f.wall + 1 + random.below(pages * JOBS_PER_PAGE);
-        b.submit('default', f.spec({ payload: payloadOf(seq), runAtWall, seed: random.below(2 ** 30) }));
+        b.submit('default', f.spec({ payload: payloadOf(seq), runAtWall, uniqueKey: hasExtras ? `${seq}` : '', seed: random.below(2 ** 30) }));
       }
     });
     while (f.core.spillPages());
@@ -85,6 +86,19 @@ describe('a job that becomes due in random order', () => {
     expect(loads).toBeLessThan(3);
     expect(read).toBeLessThan(40 * KiB);
     expect(written).toBeLessThan(40 * KiB);
+  });
+
+  it('decodes the extras of no other job, and has the hash that it would have in memory', () => {
+    const [small, large] = [sleeping(12, 4 * RECORDS_BYTES, 10, true), sleeping(12, Infinity, 10, true)];
+    const decoded = vi.spyOn(EXTRAS, 'readInto');
+    const { loads } = small.run();
+    const { length } = decoded.mock.calls;
+    decoded.mockRestore();
+    expect(loads).toBeGreaterThan(0.5);
+    expect(length).toBeGreaterThan(0);
+    expect(length).toBeLessThan(5 * RUN_MS);
+    large.run();
+    expect(small.f.core.stateHash()).toBe(large.f.core.stateHash());
   });
 
   it('leaves its page free to move to disk during a snapshot, which keeps the earlier state', () => {
