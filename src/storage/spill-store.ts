@@ -12,6 +12,8 @@ const FILE_BYTES = 64 * 1024 * 1024;
 const WRITE_BYTES = 1024 * 1024;
 /** Maximum number of unwritten bytes. Above it the disk is too slow, and the store accepts nothing more. */
 const UNWRITTEN_MAX = 16 * 1024 * 1024;
+/** Bytes between two syncs. Left to itself, the kernel writes hundreds of megabytes at once, and the syncs of the log wait behind them. */
+const SYNC_BYTES = 4 * 1024 * 1024;
 /** Delay before the retry of a failed write, in milliseconds. */
 const RETRY_MS = 1_000;
 /**
@@ -77,7 +79,7 @@ export interface OpenSpill extends SpillStore {
 
 /**
  * Files for data that does not fit into memory. Data is appended, and a file is deleted as a whole when none of its data is
- * in use. The files are never synced, and are useless after the process has ended: a snapshot and the log restore the data.
+ * in use. The files are useless after the process has ended: a snapshot and the log restore the data.
  * Writes are collected and run in the background. Reads are synchronous.
  */
 class SpillFiles implements OpenSpill {
@@ -350,6 +352,7 @@ class SpillFiles implements OpenSpill {
       to.file ??= await this.#disk.open(to.path, { create: true });
       await to.file.write([bytes.subarray(0, used)], offset);
       to.written = offset + used;
+      if ((offset % SYNC_BYTES) + used >= SYNC_BYTES) await to.file.sync();
     } catch (error) {
       throw diskError(`writing ${to.path}`, error);
     }

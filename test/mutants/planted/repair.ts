@@ -63,8 +63,8 @@ export const REPAIRS: readonly Mutant[] = [
     faults: ['snapshot', 'crash'],
     edits: [
       {
-        text: 'crc: crc32(content), payer, references }',
-        replacement: 'crc: crc32(content), payer, references: references + 1 }',
+        text: 'length, crc, payer, references }',
+        replacement: 'length, crc, payer, references: references + 1 }',
       },
     ],
   },

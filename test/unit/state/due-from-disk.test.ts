@@ -1,7 +1,7 @@
 /** Jobs on disk that become due in random order: the work for each of them, counted in bytes and pages. */
 import { describe, expect, it, vi } from 'vitest';
-import { EXTRAS } from '../../../src/state/jobs/extras.js';
 import { StateHashes } from '../../../src/node/replication/state-hashes.js';
+import { EXTRAS } from '../../../src/state/jobs/extras.js';
 import { JOBS_PER_PAGE } from '../../../src/state/jobs/fields.js';
 import { JobPage } from '../../../src/state/jobs/page.js';
 import { seeded } from '../storage/support.js';
@@ -41,7 +41,15 @@ function sleeping(pages: number, memoryBytes: number, payloadBytes = PAYLOAD_BYT
     f.do((b) => {
       for (let i = 0; i < JOBS_PER_PAGE; i++, seq++) {
         const runAtWall = f.wall + 1 + random.below(pages * JOBS_PER_PAGE);
-        b.submit('default', f.spec({ payload: payloadOf(seq), runAtWall, uniqueKey: hasExtras ? `${seq}` : '', seed: random.below(2 ** 30) }));
+        b.submit(
+          'default',
+          f.spec({
+            payload: payloadOf(seq),
+            runAtWall,
+            uniqueKey: hasExtras ? `${seq}` : '',
+            seed: random.below(2 ** 30),
+          }),
+        );
       }
     });
     while (f.core.spillPages());

@@ -51,6 +51,17 @@ describe('spilled bytes', () => {
     expect(read.mock.calls.length).toBeLessThan(25);
   });
 
+  it('are synced every 4 MiB', async () => {
+    const { disk, spill } = await fixture();
+    const operations: string[] = [];
+    disk.before = async ({ kind }) => void operations.push(kind);
+    for (let i = 0; i < 9; i++) {
+      spill.put(filled(1024 * 1024, i));
+      await settled();
+    }
+    expect(operations.filter((kind) => kind === 'sync')).toHaveLength(2);
+  });
+
   it('of any size can be read until they are released, even before they are written to disk', async () => {
     await inTemporaryDirectory(async (path) => {
       const clock = new ManualClock();
