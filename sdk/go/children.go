@@ -72,8 +72,8 @@ func digestOf(input Payload) string {
 	return fmt.Sprintf("%x", sum[:8])
 }
 
-// inOrderOf returns the child of each input, also if the inputs have another order than at the submission. An input that has
-// changed, for example by a deploy, keeps the child at its index.
+// inOrderOf returns the child of each input, also if the inputs have another order than at the submission. If all have
+// changed, as by a deploy, each keeps the child at its index.
 func inOrderOf[In any](inputs []In, children []*Predecessor) ([]*Predecessor, error) {
 	unused := map[string][]*Predecessor{}
 	for _, child := range children {
@@ -81,20 +81,18 @@ func inOrderOf[In any](inputs []In, children []*Predecessor) ([]*Predecessor, er
 		unused[digest] = append(unused[digest], child)
 	}
 	var sorted []*Predecessor
-	hasMoved := false
-	for i, input := range inputs {
+	for _, input := range inputs {
 		// An input that cannot be encoded counts as changed.
 		payload, _ := encodeValid(input)
 		if digest := digestOf(payload); len(unused[digest]) > 0 {
 			sorted, unused[digest] = append(sorted, unused[digest][0]), unused[digest][1:]
-			hasMoved = hasMoved || digest != children[i].Metadata[inputDigestKey]
 		}
 	}
-	if !hasMoved {
+	if len(sorted) == 0 {
 		return children, nil
 	}
 	if len(sorted) < len(children) {
-		return nil, changedStep("its children have other inputs, in another order: compute the inputs in a step")
+		return nil, changedStep("some of its children have other inputs: compute the inputs in a step")
 	}
 	return sorted, nil
 }

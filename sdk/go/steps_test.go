@@ -127,7 +127,7 @@ func TestStepsContinueAfterASignalOfAnotherType(t *testing.T) {
 }
 
 func TestStepsWithOtherInputsInAReplay(t *testing.T) {
-	for want, later := range map[string][]int{"[-3 -1 -2 -1]": {3, 1, 2, 1}, "[-1 -1 -2 -3]": {9, 1, 2, 3}, "[]STEP_CHANGED": {3, 1, 2, 9}} {
+	for want, later := range map[string][]int{"[-3 -1 -2 -1]": {3, 1, 2, 1}, "[-1 -1 -2 -3]": {6, 7, 8, 9}, "[]STEP_CHANGED": {1, 1, 2, 9}} {
 		var results []int
 		inputs := []int{1, 1, 2, 3}
 		report := runSteps(t, func(ctx context.Context) (err error) {

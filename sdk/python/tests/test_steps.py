@@ -183,9 +183,9 @@ def test_a_replay_finds_the_child_of_each_input():
 
         return run_steps(durable(handler), children={child: lambda n: -n}).result
 
-    assert (results([3, 1, 2, 1]), results([9, 1, 2, 3])) == ([-3, -1, -2, -1], [-1, -1, -2, -3])
+    assert (results([3, 1, 2, 1]), results([6, 7, 8, 9])) == ([-3, -1, -2, -1], [-1, -1, -2, -3])
     with pytest.raises(StepError, match="other inputs"):
-        results([3, 1, 2, 9])
+        results([1, 1, 2, 9])
 
 
 @pytest.mark.parametrize("together", [asyncio.gather, in_group])

@@ -34,17 +34,17 @@ export async function hashesOf({ fn, payloads, options }: Children): Promise<str
   return hashes;
 }
 
-/** For each payload, the index of its child. If none has moved, a changed payload keeps the child at its index. */
+/** For each payload, the index of its child. If all have changed, as by a deploy, each keeps the child at its index. */
 function placesOf(step: string, before: readonly (string | undefined)[], now: readonly string[]): number[] {
   const unused = new Map(before.map((hash) => [hash, [] as number[]]));
   for (const [index, hash] of before.entries()) unused.get(hash)!.push(index);
   const places = now.map((hash) => unused.get(hash)?.shift() ?? -1);
-  if (places.every((place, index) => place < 0 || now[index] === before[index])) return [...before.keys()];
+  if (places.every((place) => place < 0)) return [...before.keys()];
   if (!places.includes(-1)) return places;
   throw new StepError(
     step,
     'STEP_CHANGED',
-    'its children have other inputs, in another order: compute the inputs in a step',
+    'some of its children have other inputs: compute the inputs in a step',
   );
 }
 

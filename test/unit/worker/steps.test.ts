@@ -141,8 +141,8 @@ it.each<[string, (step: Steps) => Promise<unknown>]>([
 
 it.each([
   [[3, 1, 2, 1], { result: [-3, -1, -2, -1] }],
-  [[9, 1, 2, 3], { result: [-1, -1, -2, -3] }],
-  [[3, 1, 2, 9], { outcome: 'failed' }],
+  [[6, 7, 8, 9], { result: [-1, -1, -2, -3] }],
+  [[1, 1, 2, 9], { outcome: 'failed' }],
 ])('finds the children of the inputs %j in a replay', async (later, expected) => {
   const first = [[1, 1, 2, 3]];
   const children = { f: (n: number) => -n };

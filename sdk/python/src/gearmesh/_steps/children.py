@@ -85,15 +85,15 @@ def _hash(spec: JobSpec) -> str:
 
 
 def _places(name: str, before: list[str | None], now: list[str]) -> Iterable[int]:
-    """For each input, the index of its child. If none has moved, a changed input keeps its child."""
+    """For each input, the index of its child. If all have changed, as by a deploy, each keeps its child."""
     unused: dict[str | None, list[int]] = {}
     for index, digest in enumerate(before):
         unused.setdefault(digest, []).append(index)
     places = [unused[digest].pop(0) if unused.get(digest) else -1 for digest in now]
-    if all(place < 0 or now[index] == before[index] for index, place in enumerate(places)):
+    if all(place < 0 for place in places):
         return range(len(before))
     if -1 in places:
-        text = "its children have other inputs, in another order: compute the inputs in a step"
+        text = "some of its children have other inputs: compute the inputs in a step"
         raise StepError(name, "STEP_CHANGED", text)
     return places
 
