@@ -65,6 +65,13 @@ class Report(Generic[Out]):
         return cast(Out, self._result)
 
 
+class _TestContext(Context):
+    __slots__ = ()
+
+    def _check_return(self) -> None:
+        """The report has the returned value, also where a stopping worker would release the job."""
+
+
 class _Attempt:
     def __init__(
         self, function: Function[Any, Any], input: Any, options: Mapping[str, Any], has_journal: bool = False
@@ -96,6 +103,7 @@ class _Attempt:
         self.runner = Runner(function._handlers, self, Offline(answers))
         self.runner.middleware = [self._observe, *self.runner.middleware]
         self.ctx = self.runner.context(job)
+        self.ctx.__class__ = _TestContext
 
     @contextlib.contextmanager
     def _observe(self, ctx: Context) -> Iterator[None]:
@@ -108,8 +116,6 @@ class _Attempt:
         except BaseException as error:
             self.report.error = error
             raise
-        # The report shows what the handler has returned, also where a stopping worker would release the job.
-        ctx._is_aware = False
 
     def _save(self, request: worker_pb2.SaveCheckpointRequest) -> None:
         saved = request.checkpoint
