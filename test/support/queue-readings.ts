@@ -10,9 +10,13 @@ export function readingOf(views: readonly QueueView[], before = CountedQueues.no
   const tally = new QueueCounters(views.length);
   const keyOf = (view: QueueView): string => `${view.namespace}\u0000${view.function}`;
   for (const view of [...views].sort((a, b) => (keyOf(a) < keyOf(b) ? -1 : 1))) {
-    const { flow, defaults } = view;
-    if (flow || defaults)
-      tally.details.set(tally.size, { ...(flow && { flow }), ...(defaults && { defaults }) });
+    const { flow, defaults, jobsWithSteps } = view;
+    if (flow || defaults || jobsWithSteps)
+      tally.details.set(tally.size, {
+        ...(flow && { flow }),
+        ...(defaults && { defaults }),
+        ...(jobsWithSteps && { jobsWithSteps }),
+      });
     tally.counters.set(columnsOf(view), tally.add(view.namespace, view.function));
   }
   const comparison = new Comparison(before, tally);

@@ -31,7 +31,7 @@ const flow = {
     pausedUntilWall: 0,
   },
 };
-const READY = sourceOf(() => [queueOf('resize'), queueOf('mail', { paused: true, flow })]);
+const READY = sourceOf(() => [queueOf('resize'), queueOf('mail', { paused: true, flow, jobsWithSteps: 2 })]);
 const scrape = async (source = READY, options: MetricsOptions = {}) =>
   parse(await metricsOf(source, options).text());
 
