@@ -198,6 +198,11 @@ export class SimTransport implements Transport {
     return this.#peers.some((peer) => peer.name === name && peer.host === host);
   }
 
+  /** Virtual time at which the last frame that was sent to this node arrives; 0: none. */
+  lastArrivalMs(to: string): number {
+    return Math.max(0, ...Object.values(this.#links.get(to)?.lastArrivals ?? {}));
+  }
+
   setHello(hello: Hello): void {
     const isOtherDisk = this.#hello !== null && this.#hello.diskId !== hello.diskId;
     this.#hello = hello;

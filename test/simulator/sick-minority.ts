@@ -36,7 +36,12 @@ export async function checkProgress(
   const [lasting, passing] = [begin(sick), begin(healed)];
   await pass(healedAfterMs);
   for (const end of passing) end();
-  const fromMs = world.now;
+  // After packet loss, the majority is connected only when TCP has repeated the last lost packet.
+  const names = [...(healed?.keys() ?? [])].map(({ name }) => name);
+  const arrivals = names.flatMap((from) =>
+    names.map((to) => cluster.network.runningTransport(from)?.lastArrivalMs(to) ?? 0),
+  );
+  const fromMs = Math.max(world.now, ...arrivals);
   await pass(OBSERVED_MS);
   probe.stop();
   for (const end of lasting) end();
