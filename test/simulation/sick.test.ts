@@ -104,6 +104,16 @@ describe('a sick node', () => {
     },
   );
 
+  it('is found soon after a long hang of the other disks', async () => {
+    const { fixture, cluster, leader } = await loaded();
+    const ends = cluster.nodes.map((node) => sicken(cluster, node, 'hung syncs'));
+    await fixture.pass(30_000);
+    for (const end of ends) end();
+    sicken(cluster, leader, 'slow syncs');
+    await fixture.pass(1_800);
+    expect(cluster.nodes.map(rejects)).toEqual(cluster.nodes.map((node) => node === leader));
+  });
+
   it('does not take a session back with a request that its worker has given up', async () => {
     const fixture = await RuleFixture.started(3);
     const { leader, follower } = fixture;

@@ -38,6 +38,11 @@ export class Lag {
   }
 
   get isCalm(): boolean {
-    return this.#overdue < CALM_BELOW || this.#sinceOverdue >= CALM_AFTER;
+    return this.#overdue < CALM_BELOW || this.hasRecovered;
+  }
+
+  /** True if no operation has been overdue for some time. */
+  get hasRecovered(): boolean {
+    return this.#sinceOverdue >= CALM_AFTER;
   }
 }

@@ -102,6 +102,8 @@ export class Vitals {
   #measureDisk(tickMs: number): void {
     this.pending = this.#parts.timedDisk.tick(tickMs);
     const ageMs = this.pending?.ageMs ?? 0;
+    // A long hang would take seconds to fade, in which no other disk could be found slower.
+    if (this.disk.hasRecovered) this.diskPeakMs = Math.min(this.diskPeakMs, this.#unitMs);
     const fadedMs = this.diskPeakMs * Math.exp(-tickMs / this.hangMs);
     this.diskPeakMs = Math.max(ageMs, fadedMs, tickMs);
     if (ageMs > this.#unitMs && (ageMs > fadedMs || this.overdue === null)) this.overdue = this.pending;
