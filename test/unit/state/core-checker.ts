@@ -203,7 +203,10 @@ export class CoreChecker {
     const named = jobs.flatMap(({ payloadBlob, resultBlob }) =>
       [payloadBlob, resultBlob].flatMap((ref) => (ref === null ? [] : [ref.id])),
     );
-    expect(named.sort()).toEqual([...this.#blobs.keys()].sort());
+    // A hidden job of a dropped function keeps its payload and its result until a sweep removes it.
+    const hidden = this.#core.counts().jobs - jobs.length;
+    expect(named.sort()).toEqual([...this.#blobs.keys()].filter((id) => named.includes(id)).sort());
+    expect(this.#blobs.size - named.length, 'blobs without a visible job').toBeLessThanOrEqual(2 * hidden);
     const bytes = [...this.#blobs.values()].reduce((a, b) => a + b, 0);
     expect(this.#core.counts()).toMatchObject({ blobs: this.#blobs.size, blobBytes: bytes });
     expect(bytes).toBeLessThanOrEqual(this.#core.settings.blobsTotalBytesMax);
