@@ -32,6 +32,18 @@ def refuse():
     raise PermanentError("sold out", code="SOLD_OUT")
 
 
+def test_a_wait_without_await_approves_nothing():
+    shipped = []
+
+    async def handler(step: Steps):
+        if step.await_signal("approval", DAY):
+            await step.arun("ship", shipped.append, 1)
+
+    with pytest.raises(StepError, match='step "approval": its result is used without await'):
+        _ = run_steps(durable(handler)).result
+    assert shipped == []
+
+
 def test_steps_run_once_and_keep_their_types():
     ran = []
 

@@ -1,18 +1,18 @@
 """One attempt of a durable handler: which steps may begin, and how the attempt ends."""
 
 import asyncio
-import inspect
 import re
 import threading
 from collections.abc import Awaitable, Callable, Coroutine
 from contextvars import ContextVar
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, NoReturn
 
 from gearmesh._context import Context
 from gearmesh._errors import STEP, GearmeshError, Interrupted, StepError, Suspension
 from gearmesh._status import error_of_status
 from gearmesh._steps.order import Order
+from gearmesh._steps.pending import Pending
 from gearmesh._threads import in_thread
 from gearmesh._values import cut
 from gearmesh.v1.common_pb2 import ENTRY_KIND_RUN, ENTRY_KIND_SIGNAL, EntryKind, JournalEntry
@@ -79,7 +79,7 @@ class Replay:
         result = None
         try:
             result = handler()
-            if inspect.iscoroutine(result):
+            if isinstance(result, Coroutine):
                 return self._athrough(result)
             self._returned()
         except BaseException as error:
@@ -155,7 +155,14 @@ class Replay:
     ) -> Coroutine[Any, Any, Any]:
         """Claims the name at once, so that a missing `await` is noticed."""
         self._claim(kind, name)
-        return self._join(kind, name, act)
+        text = "its result is used without await"
+        return Pending(
+            self._join(kind, name, act), lambda: self._abort(StepError(name, "INVALID_STEP", text))
+        )
+
+    def _abort(self, error: StepError) -> NoReturn:
+        self.stop(error)
+        raise AttemptEnded
 
     async def _join(self, kind: EntryKind, name: str, act: Callable[[], Awaitable[Turn]]) -> Any:
         turn: Turn = None
