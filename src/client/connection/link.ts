@@ -32,8 +32,8 @@ export interface PoolOptions {
 const LONG_CALLS_MAX = 900;
 
 /**
- * Time for which a TLS connection that the server has accepted stays open after `connectTimeoutMs`, milliseconds. A busy node
- * queues handshakes. If each attempt began at the end of that queue, hardly any would succeed.
+ * Time for which a TLS handshake or a tunnel through a proxy continues after `connectTimeoutMs`, milliseconds. A busy node or proxy
+ * queues them. If each attempt began at the end of that queue, hardly any would succeed.
  */
 const HANDSHAKE_MS = 10_000;
 
@@ -331,7 +331,8 @@ export class Link {
         channel.watchConnectivityState(state, until, (error) => resolve(error === undefined));
       });
       if (changed) continue;
-      const mayBeQueued = credentials.isEncrypted && usages.get(client)!.handshakes?.hasBegun;
+      const mayBeQueued =
+        usesProxy(this.address) || (credentials.isEncrypted && usages.get(client)!.handshakes?.hasBegun);
       if (!mayBeQueued || Date.now() >= handshakeUntil) break;
       // The callers continue with the next endpoint. If they return, they wait for the same connection.
       this.#endWait?.(this.#errorOf(failure));

@@ -2,6 +2,7 @@
 import { createServer, type Server } from 'node:http';
 import { type AddressInfo, connect } from 'node:net';
 import type { Duplex } from 'node:stream';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { Client } from '../../../src/client/index.js';
 import { accepted, ScriptedNode } from './scripted-node.js';
@@ -9,18 +10,24 @@ import { accepted, ScriptedNode } from './scripted-node.js';
 let node: ScriptedNode;
 let proxy: Server;
 let tunnels: string[];
+/** Time for which the proxy holds back its answer. The first bytes of the node then arrive in the same packet. */
+let delayMs: number;
 const sockets: Duplex[] = [];
 
 beforeEach(async () => {
   node = await ScriptedNode.start();
   tunnels = [];
+  delayMs = 0;
   proxy = createServer();
   // Every tunnel leads to the node, whatever address was requested.
   proxy.on('connect', ({ url }, socket) => {
     tunnels.push(url!);
     const [host, port] = node.address.split(':');
-    const upstream = connect(Number(port), host, () => {
-      socket.write('HTTP/1.1 200 OK\r\n\r\n');
+    const upstream = connect(Number(port), host, async () => {
+      await sleep(delayMs);
+      socket.write(
+        Buffer.concat([Buffer.from('HTTP/1.1 200 OK\r\n\r\n'), upstream.read() ?? Buffer.alloc(0)]),
+      );
       upstream.pipe(socket).pipe(upstream);
     });
     for (const end of [upstream, socket]) end.on('error', () => {});
@@ -63,5 +70,12 @@ test('connections use grpc_proxy, except for loopback addresses', async () => {
   await submit({ endpoints: node.address });
   expect(tunnels).toEqual([]);
   await submit({ endpoints: PROXY_ONLY_ADDRESS });
+  expect(tunnels).toEqual([PROXY_ONLY_ADDRESS]);
+});
+
+test('a tunnel that takes longer than the timeout for connecting is used', async () => {
+  vi.stubEnv('grpc_proxy', proxyAddress());
+  delayMs = 300;
+  await submit({ endpoints: PROXY_ONLY_ADDRESS, connectTimeoutMs: 100 });
   expect(tunnels).toEqual([PROXY_ONLY_ADDRESS]);
 });
