@@ -795,7 +795,8 @@ export interface RecordStepsRequest {
  *
  * A new CALL creates an open group with `keep`, which the job owns. Submit the children to it, and close it. So that a later attempt
  * can repeat this, the id of the child at position N has the first 16 bytes of the SHA-256 of `GROUP_ID/N`, with the milliseconds
- * of `started_at` in place of the first 6.
+ * of `started_at` in place of the first 6. The SDKs give each of several children the metadata `input-hash`, the first 16 hexadecimal
+ * digits of the SHA-256 of its payload. A replay finds the child of each input by it.
  */
 export interface StepRecord {
   /** Token of the lease. Required. */
