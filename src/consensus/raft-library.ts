@@ -247,6 +247,8 @@ export class RaftLibrary {
     raft.Step(message);
     if (isRejectedVote(message)) this.#takeCommit(message);
     if (message.type === MessageType.MsgVote) this.#hurryIfAhead(message);
+    if (message.type === MessageType.MsgPreVote && !raft.msgs.slice(before).some(({ reject }) => !reject))
+      this.#shortenTimeout();
     const { type, context, entries } = message;
     if (type !== MessageType.MsgApp || context !== COMMIT_ONLY || entries.length > 0) return;
     raft.msgs = raft.msgs.filter(
@@ -270,6 +272,14 @@ export class RaftLibrary {
     if (term !== raft.term || raft.vote !== '' || raft.hasLeader() || raft.raftLog.isUpToDate(index, logTerm))
       return;
     raft.electionElapsed = Math.max(raft.electionElapsed, Math.floor(raft.randomizedElectionTimeout * 0.75));
+  }
+
+  /** Another node has lost the leader, and did not get this node's vote. If this node loses the leader too, it is the one to try. */
+  #shortenTimeout(): void {
+    const { raft } = this;
+    const spread = raft.randomizedElectionTimeout - raft.electionTimeout;
+    if (raft.hasLeader() && spread > raft.electionTimeout / 4)
+      raft.randomizedElectionTimeout = raft.electionTimeout + Math.floor(spread / 4);
   }
 
   /** At the leader: reports that its own log is durable up to `index`. This may commit entries and release reads. */

@@ -198,8 +198,8 @@ export class Engine {
     this.#failover = new Failover({
       ...common,
       requests,
-      probe: (name, ms) =>
-        board.current(name)?.status.rejectsCalls ? Promise.resolve(false) : transport.probe(name, ms),
+      probe: (name, ms) => transport.probe(name, ms),
+      isSick: (name) => board.current(name)?.status.rejectsCalls === true,
       lastLog: () => ({ term: cluster.appliedTerm, index: consensus.status().lastIndex }),
       clockOff: () => board.clocks.judge()?.isOff ?? false,
       campaign: () => this.#campaign(),

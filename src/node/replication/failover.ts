@@ -34,8 +34,10 @@ export interface FailoverParts {
   readonly random: Random;
   readonly log: Log;
   readonly requests: PeerRequests;
-  /** Resolves to true if `name` responds in time and is not sick. */
+  /** Resolves to true if `name` responds in time. */
   readonly probe: (name: string, timeoutMs: number) => Promise<boolean>;
+  /** True if `name` has reported that it is sick. */
+  readonly isSick: (name: string) => boolean;
   /** Term of the last applied entry, and index of the last log entry. */
   readonly lastLog: () => { term: number; index: number };
   /** True if the wall clock of this node is too far off for a leader. */
@@ -99,7 +101,8 @@ export class Failover {
   async answer(body: unknown): Promise<LeaderReport> {
     const leader = typeof body === 'string' ? body : '';
     const { term, index } = this.#parts.lastLog();
-    const lost = leader !== '' && !(await this.#parts.probe(leader, PROBE_MS));
+    const lost =
+      leader !== '' && (this.#parts.isSick(leader) || !(await this.#parts.probe(leader, PROBE_MS)));
     return { lost, lastTerm: term, lastIndex: index, clockOff: this.#parts.clockOff() };
   }
 
@@ -110,7 +113,8 @@ export class Failover {
     for (let attempt = 0; attempt < ROUNDS_MAX; attempt++) {
       const others = this.#parts.cluster.otherVoters;
       if (others === null || !this.#isWithoutSuccessor(leader, term)) return;
-      if (await this.#parts.probe(leader, PROBE_MS)) return;
+      const isSick = this.#parts.isSick(leader);
+      if (!isSick && (await this.#parts.probe(leader, PROBE_MS))) return;
       const asked = others.filter((name) => name !== leader);
       const reports = await Promise.all(
         asked.map((name) =>
@@ -118,7 +122,8 @@ export class Failover {
         ),
       );
       if (this.#stopped) return;
-      const agreeing = reports.filter((report) => report?.lost === true).length + 1;
+      // The leader's own report needs no confirmation. On a bad link, it can reach another voter a second later.
+      const agreeing = reports.filter((report) => report !== null && (isSick || report.lost)).length + 1;
       if (agreeing * 2 <= others.length + 1) {
         await this.#wait(ROUND_DELAY_MS / 2);
         continue;

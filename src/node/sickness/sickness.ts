@@ -120,8 +120,18 @@ export class Sickness {
       if (this.#majority(TO_BEGIN, (name) => this.disks.isQuicker(name)) !== null) return 'disk';
     }
     if (cpu.isSlow && !this.#followsLoad() && this.#majority(TO_BEGIN, isQuick) !== null) return 'cpu';
-    if (this.#isCutOff(TO_BEGIN, (name) => this.vitals.link(name).isSlow, isQuick)) return 'network';
+    if (this.#isCutOff(TO_BEGIN, this.#badLinks(), isQuick)) return 'network';
     return log.isSlow && this.#majority(TO_BEGIN, isQuick) !== null ? 'log' : null;
+  }
+
+  /** Random packet loss seldom makes all links of a leader slow at the same moment. Beside a slow one, those that are not calm count. */
+  #badLinks(): (name: string) => boolean {
+    const { board, cluster } = this.#parts;
+    const isSlow = (name: string): boolean => this.vitals.link(name).isSlow;
+    const hasSlowFollower =
+      cluster.standing.role === 'leader' &&
+      cluster.peerNames.some((name) => isSlow(name) && board.current(name)?.status.lags === false);
+    return hasSlowFollower ? (name) => !this.vitals.link(name).isCalm : isSlow;
   }
 
   #checkEnd(kind: SicknessKind): void {

@@ -8,6 +8,7 @@ describe('fast failover', () => {
   let world: World;
   let standing: { leader: string; term: number };
   let reachable: boolean;
+  let isSick: boolean;
   /** The other voters; null: this node has no vote. */
   let voters: readonly string[] | null;
   /** Answer of the other follower; null: it does not answer. */
@@ -20,6 +21,7 @@ describe('fast failover', () => {
     world = newWorld();
     standing = { leader: 'n1', term: 3 };
     reachable = false;
+    isSick = false;
     voters = ['n1', 'n3'];
     report = { lost: true, lastTerm: 3, lastIndex: 10 };
     clockOff = false;
@@ -44,6 +46,7 @@ describe('fast failover', () => {
         request: () => (report === null ? Promise.reject(new Error('no answer')) : Promise.resolve(report)),
       } as never,
       probe: async () => reachable,
+      isSick: () => isSick,
       lastLog: () => ({ term: 3, index: 10 }),
       clockOff: () => clockOff,
       campaign: () => {
@@ -75,6 +78,17 @@ describe('fast failover', () => {
     failover.peerLost('n1');
     await pass(world, 2_000);
     expect(campaigns).toEqual([]);
+  });
+
+  it('replaces a sick leader whose report has reached only this node, if a majority answers', async () => {
+    [reachable, isSick, report] = [true, true, null];
+    failover.peerSick('n1');
+    await pass(world, 2_000);
+    expect(campaigns).toEqual([]);
+    report = { lost: false, lastTerm: 3, lastIndex: 10 };
+    failover.peerSick('n1');
+    await pass(world, 200);
+    expect(campaigns).toHaveLength(1);
   });
 
   it('does not campaign if the node stops while it probes the leader', async () => {
