@@ -4,10 +4,10 @@ import { FLOW_LEVEL } from '../../src/state/index.js';
 import { JOBS_PER_PAGE, M_FIELDS } from '../../src/state/jobs/fields.js';
 import { NO_MORE } from '../../src/state/jobs/page.js';
 import { CORRECTED_LEVEL, SUPPORTED_LEVEL } from '../../src/state/levels.js';
-import { byLane, ONLY_SEED } from '../support/lane.js';
+import { byLane, PROPERTY_SEED } from '../support/lane.js';
 import { History, step } from './history.js';
 
-/** Number of histories. fast-check chooses a new seed for each run of the test, and a failure prints it. */
+/** Number of histories. */
 const RUNS = byLane(15, 40);
 
 describe('random histories', () => {
@@ -28,7 +28,7 @@ describe('random histories', () => {
         spills += history.spills;
         accessChanges += history.fixture.core.access.changes;
       }),
-      { numRuns: RUNS, endOnFailure: true, ...(ONLY_SEED === undefined ? {} : { seed: ONLY_SEED }) },
+      { numRuns: RUNS, endOnFailure: true, seed: PROPERTY_SEED },
     );
     expect(restores).toBeGreaterThan(RUNS / 5);
     expect(firings).toBeGreaterThan(RUNS / 5);
@@ -57,7 +57,7 @@ describe('random histories', () => {
         }
         history.finish();
       }),
-      { numRuns: runs, endOnFailure: true, ...(ONLY_SEED === undefined ? {} : { seed: ONLY_SEED }) },
+      { numRuns: runs, endOnFailure: true, seed: PROPERTY_SEED },
     );
     expect(held).toBeGreaterThan(runs);
   });

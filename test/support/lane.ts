@@ -16,6 +16,9 @@ export const FRESH_SEED = numberIn('TEST_LONG');
 /** The only seed to run; undefined: all. */
 export const ONLY_SEED = numberIn('TEST_SEED');
 
+/** Seed for fast-check. */
+export const PROPERTY_SEED = ONLY_SEED ?? FRESH_SEED ?? 1;
+
 /** Returns `long` in the long lane, otherwise `usual`. Both must reach the limit or state that the test is about. */
 export function byLane<T>(usual: T, long: T): T {
   return FRESH_SEED === undefined ? usual : long;
