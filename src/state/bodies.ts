@@ -28,8 +28,13 @@ function shortHead(contentType: string): number | null {
   return at < 0 ? null : FIRST_TYPE_CODE + at;
 }
 
-function headOf(body: Uint8Array): number {
-  return (body[0]! | (body[1]! << 8) | (body[2]! << 16) | (body[3]! << 24)) >>> 0;
+function u32At(body: Uint8Array, at: number): number {
+  return (body[at]! | (body[at + 1]! << 8) | (body[at + 2]! << 16) | (body[at + 3]! << 24)) >>> 0;
+}
+
+/** Position after the string whose length is stored at `at`. */
+function afterString(body: Uint8Array, at: number): number {
+  return at + 4 + u32At(body, at);
 }
 
 /**
@@ -38,7 +43,7 @@ function headOf(body: Uint8Array): number {
  */
 function shortType(body: Uint8Array): string | null {
   if (body.length < 4) return null;
-  const head = headOf(body);
+  const head = u32At(body, 0);
   if (head < FIRST_TYPE_CODE) return head === 0 ? '' : null;
   const type = COMMON_TYPES[head - FIRST_TYPE_CODE];
   if (type === undefined)
@@ -109,7 +114,7 @@ export function writeResult(writer: ByteWriter, contentType: string, result: Uin
 export function bodyLength(body: Uint8Array): number {
   const { length } = body;
   if (shortType(body) !== null) return length - 4;
-  const meta = length < 4 ? length : headOf(body);
+  const meta = length < 4 ? length : u32At(body, 0);
   if (meta > length - 4)
     throw new MalformedBytesError(`a body of ${length} bytes cannot contain ${meta} bytes of meta`);
   return length - 4 - meta;
@@ -117,7 +122,7 @@ export function bodyLength(body: Uint8Array): number {
 
 /** True if the body has a payload, a result or any field of its meta. A body without them need not be stored. */
 export function hasContent(body: Uint8Array): boolean {
-  return body.length > 4 || (body.length === 4 && headOf(body) !== 0);
+  return body.length > 4 || (body.length === 4 && u32At(body, 0) !== 0);
 }
 
 export interface Submission {
@@ -151,22 +156,30 @@ export function readSubmission(body: Uint8Array): Submission {
   return { contentType, traceparent, metadata, payload: reader.raw(reader.left) };
 }
 
-/** Value of one entry of the metadata; '' if there is none. Decodes nothing else. */
-export function metadataIn(body: Uint8Array, name: Uint8Array): string {
-  if (body.length === 0 || shortType(body) !== null) return '';
-  const reader = new ByteReader(body, 4);
-  // The content type and the traceparent.
-  reader.skip(reader.u32());
-  reader.skip(reader.u32());
-  for (let count = reader.u32(); count > 0; count--) {
-    const length = reader.u32();
+/** Value of one entry of the metadata; null unless it consists of 1 to `digitsMax` digits. Allocates nothing. */
+export function numberIn(body: Uint8Array, name: Uint8Array, digitsMax: number): number | null {
+  if (body.length === 0 || shortType(body) !== null) return null;
+  const metaEnd = Math.min(afterString(body, 0), body.length);
+  // The entries follow the content type, the traceparent and their count.
+  for (let at = afterString(body, afterString(body, 4)) + 4; at < metaEnd; ) {
     let same = 0;
-    while (same < length && body[reader.position + same] === name[same]) same++;
-    reader.skip(length);
-    if (same === name.length && same === length) return reader.string();
-    reader.skip(reader.u32());
+    while (same < name.length && body[at + 4 + same] === name[same]) same++;
+    const isWanted = same === name.length && same === u32At(body, at);
+    const start = afterString(body, at) + 4;
+    at = afterString(body, start - 4);
+    if (isWanted) return at > start && at - start <= digitsMax ? decimalAt(body, start, at) : null;
   }
-  return '';
+  return null;
+}
+
+function decimalAt(body: Uint8Array, start: number, end: number): number | null {
+  let value = 0;
+  for (let at = start; at < end; at++) {
+    const digit = body[at]! - 0x30;
+    if (!(digit >= 0 && digit <= 9)) return null;
+    value = value * 10 + digit;
+  }
+  return value;
 }
 
 /** Reads only the lengths in the meta. */

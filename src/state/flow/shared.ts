@@ -1,6 +1,6 @@
 /** The rules of shared limits: members, costs, pauses and turns. */
 import { NO_BYTES } from '../../base/bytes.js';
-import { metadataIn } from '../bodies.js';
+import { numberIn } from '../bodies.js';
 import type { FunctionState } from '../functions.js';
 import { PAYLOAD } from '../jobs/fields.js';
 import type { JobRecord } from '../jobs/record.js';
@@ -8,14 +8,14 @@ import type { State } from '../state.js';
 import { HOLD } from './gate.js';
 import { dropUnusedFlow, ensureFlow, markOpened, setDue } from './review.js';
 import { SHARED_TIMERS, type SharedLimit } from './shared-table.js';
-import { COST_KEY, COST_TEXT, KEY_PAUSE_MS_MAX, type LimitUse } from './types.js';
+import { COST_KEY, COST_MAX, KEY_PAUSE_MS_MAX, type LimitUse } from './types.js';
 
 const COST_NAME = Buffer.from(COST_KEY);
+const COST_DIGITS = String(COST_MAX).length;
 
 /** Estimated cost of the job with this body. */
 export function costIn({ settings }: SharedLimit, body: Uint8Array): number {
-  const value = metadataIn(body, COST_NAME);
-  return COST_TEXT.test(value) ? Number(value) : settings.defaultCost;
+  return numberIn(body, COST_NAME, COST_DIGITS) ?? settings.defaultCost;
 }
 
 function costOf(state: State, limit: SharedLimit, job: JobRecord): number {
