@@ -20,6 +20,8 @@ export class CoreChecker {
   /** Ids of the jobs that conditions have named. They may be kept beyond `retainedJobsMax`, as may members of groups. */
   readonly #awaited = new Set<string>();
   #lastToken = 0;
+  /** The queues before the entry; null from its first batch on. Schedules fire before the batches, under the former limits. */
+  #formerQueues: ReturnType<Core['queues']> | null = null;
   /** Blobs that were added and not released, with their sizes. */
   readonly #blobs = new Map<string, number>();
 
@@ -38,6 +40,7 @@ export class CoreChecker {
 
   check(lines: readonly string[]): void {
     for (const line of lines) this.#note(line);
+    this.#formerQueues = structuredClone(this.#core.queues(null));
     const jobs = this.#jobs();
     for (const { seq, id, namespace, function: fn, key, state } of jobs) {
       if (state !== 'failed' || !key || this.#core.level < CORRECTED_LEVEL) continue;
@@ -65,6 +68,7 @@ export class CoreChecker {
   }
 
   #note(line: string): void {
+    if (line.startsWith('batch ')) this.#formerQueues = null;
     const accepted = /^job (\d+) accepted$/.exec(line);
     if (accepted !== null) {
       this.#checkQueueLimit(Number(accepted[1]));
@@ -106,7 +110,10 @@ export class CoreChecker {
   #checkQueueLimit(seq: number): void {
     const job = this.#core.job(seq);
     if (job === null) return;
-    const limit = this.#core.queue(job.namespace, job.function)?.jobsMax[job.priority] ?? 0;
+    const queue = (this.#formerQueues ?? this.#core.queues(null)).find(
+      (one) => one.namespace === job.namespace && one.function === job.function,
+    );
+    const limit = queue?.jobsMax[job.priority] ?? 0;
     if (limit === 0) return;
     let live = 0;
     for (const other of this.#open) {
