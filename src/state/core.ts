@@ -451,8 +451,8 @@ class StateMachine implements Core {
     return this.#state.pages.stateHash();
   }
 
-  hashAhead(share: number): void {
-    this.#state.pages.hashAhead(share);
+  hashAhead(share: number): boolean {
+    return this.#state.pages.hashAhead(share);
   }
 
   pageHashes(): ReadonlyMap<string, string> {

@@ -345,8 +345,8 @@ export interface Core {
    * hashed.
    */
   stateHash(): string;
-  /** Hashes this share of the changed pages now, so that the next `stateHash` takes less time. Does not affect its result. */
-  hashAhead(share: number): void;
+  /** Hashes this share of the changed pages now, which shortens the next `stateHash` and keeps its result. False: it hashed none. */
+  hashAhead(share: number): boolean;
   /** Hash of each page, to find where two replicas differ. */
   pageHashes(): ReadonlyMap<string, string>;
 

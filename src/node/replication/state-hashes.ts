@@ -4,6 +4,8 @@ import type { NodeStatus } from '../contract/status.js';
 const HASH_INTERVAL = 16_384;
 /** The work for such a hash is spread over this many entries, because jobs in random order change thousands of pages. */
 const AHEAD_ENTRIES = 1_024;
+/** At an idle node, it is spread over this many checks. */
+const IDLE_CHECKS = 16;
 /** Number of this node's hashes that are kept for comparison. */
 const HASHES_KEPT = 8;
 
@@ -18,18 +20,19 @@ export interface Disagreement {
 /** Compares the state hash of this node with those of the other nodes at equal indexes. */
 export class StateHashes {
   readonly #hashState: () => string;
-  readonly #hashAhead: (share: number) => void;
+  readonly #hashAhead: (share: number) => boolean;
   /** The newest hashes of this node. The key is the log index at which the state was hashed. */
   readonly #own = new Map<number, string>();
   /** The newest hash of each other node. The key is the name of the node. */
   readonly #theirs = new Map<string, { index: number; hash: string }>();
   #newestIndex = 0;
   #newestHash = '';
+  #idleChecksLeft = IDLE_CHECKS;
   #compared = 0;
   #disagreements = 0;
   #disagreement: Disagreement | null = null;
 
-  constructor(hashState: () => string, hashAhead: (share: number) => void) {
+  constructor(hashState: () => string, hashAhead: (share: number) => boolean) {
     this.#hashAhead = hashAhead;
     this.#hashState = hashState;
   }
@@ -55,6 +58,7 @@ export class StateHashes {
 
   /** Called after each applied entry. */
   applied(index: number): void {
+    this.#idleChecksLeft = IDLE_CHECKS;
     const left = HASH_INTERVAL - (index % HASH_INTERVAL);
     if (left === HASH_INTERVAL) this.#record(index);
     else if (left <= AHEAD_ENTRIES) this.#hashAhead(1 / left);
@@ -62,7 +66,8 @@ export class StateHashes {
 
   /** Called when no entry was applied since the last check. Idle nodes reach the same index, so their hashes can be compared. */
   idle(index: number): void {
-    if (index > this.#newestIndex) this.#record(index);
+    if (index <= this.#newestIndex) return;
+    if (this.#idleChecksLeft === 0 || !this.#hashAhead(1 / this.#idleChecksLeft--)) this.#record(index);
   }
 
   /** Compares the hash in the status of another node. Returns the disagreement if they differ, else null. */

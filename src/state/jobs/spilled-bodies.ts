@@ -5,6 +5,8 @@ const FIRST_SLOTS = 256;
 /** Maximum number of slots that one call of `tidy` examines, and of bytes that it moves. */
 const TIDIED_SLOTS = 4_096;
 const TIDIED_BYTES = 1024 * 1024;
+/** A smaller body counts with this size, because it needs a read of its own. */
+const READ_BYTES = 4_096;
 
 /**
  * A body store whose bodies can move to disk, where each is read on its own. The handle of such a body is the negated number of
@@ -83,7 +85,7 @@ export class SpilledBodies implements BodyStore {
       const length = this.#lengths[slot]!;
       this.#places[slot] = store.put(store.get(place, length));
       store.release(place, length);
-      moved += length;
+      moved += Math.max(length, READ_BYTES);
     }
     if (this.#tidied >= this.#lastSlot) this.#tidied = 0;
     return this.#tidied !== 0;

@@ -160,9 +160,10 @@ export class Pages {
   }
 
   /** See `Core.hashAhead`. */
-  hashAhead(share: number): void {
+  hashAhead(share: number): boolean {
     const count = Math.floor((this.#dirty.length - HASHED_AT_ONCE) * share);
     if (count > 0) for (const page of this.#dirty.splice(0, count)) this.updateHash(page);
+    return count > 0;
   }
 
   pageHashes(): ReadonlyMap<string, string> {

@@ -6,7 +6,7 @@ describe('state hashes', () => {
   it('rule: replicated inputs - hashes are compared at equal indexes only', () => {
     const hashes = new StateHashes(
       () => 'aa',
-      () => {},
+      () => false,
     );
     hashes.idle(10);
     expect(hashes.compare('n2', status({ hashIndex: 11, hash: 'bb' }))).toBeNull();
@@ -18,7 +18,7 @@ describe('state hashes', () => {
   it('that differ are reported with the hashes of all nodes at that index', () => {
     const hashes = new StateHashes(
       () => 'aa',
-      () => {},
+      () => false,
     );
     hashes.idle(10);
     hashes.compare('n2', status({ hashIndex: 10, hash: 'aa' }));
@@ -34,7 +34,7 @@ describe('state hashes', () => {
   it('that agree later clear the disagreement, which is counted once', () => {
     const hashes = new StateHashes(
       () => 'aa',
-      () => {},
+      () => false,
     );
     hashes.idle(10);
     hashes.compare('n2', status({ hashIndex: 10, hash: 'bb' }));
@@ -49,7 +49,7 @@ describe('state hashes', () => {
     let taken = 0;
     const hashes = new StateHashes(
       () => String(++taken),
-      () => {},
+      () => false,
     );
     for (let index = 1; index <= 40_000; index++) hashes.applied(index);
     expect(taken).toBe(2);

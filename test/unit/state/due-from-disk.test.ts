@@ -138,7 +138,7 @@ describe('a job that becomes due in random order', () => {
     expect(() => f.core.spillPages()).toThrow('wrong data');
   });
 
-  it('adds little to the pause for the state hash, whose work is spread over the entries before it', () => {
+  it.each(['applied', 'idle'] as const)('spreads the work for the state hash over calls of %s', (call) => {
     const { core } = sleeping(100, Number.POSITIVE_INFINITY, 0).f;
     const hashed = vi.spyOn(JobPage.prototype, 'hash');
     const hashes = new StateHashes(
@@ -148,7 +148,7 @@ describe('a job that becomes due in random order', () => {
     let most = 0;
     for (let index = 1; hashes.newest.index === 0; index++) {
       hashed.mockClear();
-      hashes.applied(index);
+      hashes[call](index);
       most = Math.max(most, hashed.mock.calls.length);
     }
     hashed.mockRestore();
