@@ -114,8 +114,10 @@ export class CoreChecker {
       (one) => one.namespace === job.namespace && one.function === job.function,
     );
     const limit = queue?.jobsMax[job.priority] ?? 0;
-    if (limit === 0) return;
-    let live = 0;
+    // The first job of a fan-out takes the place of the template, which ends after the last one was accepted.
+    const index = job.after?.[0]?.on === 'each' ? new Map(job.metadata).get('index') : undefined;
+    if (limit === 0 || index === '0') return;
+    let live = index === undefined ? 0 : -1;
     for (const other of this.#open) {
       const { namespace, function: fn } = this.#core.job(other) ?? {};
       if (namespace === job.namespace && fn === job.function) live++;
