@@ -38,6 +38,8 @@ export interface RecoveredLog {
   readonly segments: Segment[];
   /** Segment that was prepared and not used yet. */
   readonly prepared: Segment | null;
+  /** True if `prepared` begins with a torn write batch. */
+  readonly isPreparedTorn: boolean;
   /** Segments that are older than the valid part of the log and can be retired. */
   readonly obsolete: Segment[];
   readonly spareNames: string[];
@@ -53,6 +55,8 @@ interface FoundSegment {
   readonly readable: boolean;
   /** Header of the first write batch; null if the segment does not begin with a complete write batch. */
   readonly first: BatchHeader | null;
+  /** True if the write of its first write batch has begun. */
+  readonly isBegun: boolean;
 }
 
 const ADVICE =
@@ -155,7 +159,8 @@ export async function recoverLog(
   const segments = (damage === null ? current.filter(({ first }) => first !== null) : found).map(
     ({ segment }) => segment,
   );
-  const prepared = damage === null ? (current.find(({ first }) => first === null)?.segment ?? null) : null;
+  const unused = damage === null ? current.find(({ first }) => first === null) : undefined;
+  const prepared = unused?.segment ?? null;
   const newest = prepared ?? segments.at(-1) ?? null;
   const outline = replay.outline ?? new LogOutline(1);
   return {
@@ -169,6 +174,7 @@ export async function recoverLog(
     tornBytes,
     segments,
     prepared,
+    isPreparedTorn: unused?.isBegun === true,
     obsolete: found
       .map(({ segment }) => segment)
       .filter((segment) => segment !== prepared && !segments.includes(segment)),
@@ -183,12 +189,13 @@ async function inspectSegment(disk: Disk, path: string, number: number): Promise
   const header = decodeSegmentHeader(await reader.view(0, BLOCK), number);
   if (header === null) {
     const segment = { number, capacity: 0, nonce: Buffer.alloc(8), file, end: BLOCK, maxIndex: 0 };
-    return { number, file, reader, segment, readable: false, first: null };
+    return { number, file, reader, segment, readable: false, first: null, isBegun: false };
   }
   const segment = { ...header, file, end: BLOCK, maxIndex: 0 };
+  const isBegun = wasOwnBatch(await reader.view(BLOCK, BATCH_HEADER), segment, BLOCK);
   const batch = await readBatch(reader, segment, BLOCK);
   reader.release();
-  return { number, file, reader, segment, readable: true, first: batch?.header ?? null };
+  return { number, file, reader, segment, readable: true, first: batch?.header ?? null, isBegun };
 }
 
 async function readBatch(
@@ -218,8 +225,7 @@ async function selectSegments(directory: string, found: readonly FoundSegment[])
   const isEmpty = current.every(({ first }) => first === null);
   const oldest = current[0];
   if (isEmpty && oldest?.readable === true && oldest.number > 1) {
-    const bytes = await oldest.reader.view(BLOCK, BATCH_HEADER);
-    if (wasOwnBatch(bytes, oldest.segment, BLOCK)) throw unreadableSegment(directory, oldest);
+    if (oldest.isBegun) throw unreadableSegment(directory, oldest);
     throw missingSegment(directory, oldest.number - 1);
   }
   return current;

@@ -42,6 +42,11 @@ class SegmentedWal implements Wal {
   readonly #segments: Segment[];
   /** End of the segment before the active one. It is stored in the first write batch of the active segment. */
   #previousEnd: number;
+  /**
+   * True if the next write must go to the next segment. A torn write batch at its start must be overwritten first: a second torn
+   * write could complete it, and its `previousEnd` would then cut off everything that was synced in between.
+   */
+  #mustRoll: boolean;
   #hardState: HardState | null;
   #mark: Mark;
   /** Index of the last entry passed to `append`. `#writtenIndex` is that of the last written entry. */
@@ -69,6 +74,7 @@ class SegmentedWal implements Wal {
     this.#pool = pool;
     this.#segments = recovered.segments;
     this.#previousEnd = 0;
+    this.#mustRoll = recovered.isPreparedTorn;
     this.#hardState = recovered.hardState;
     this.#mark = recovered.mark;
     this.#lastIndex = recovered.lastIndex;
@@ -231,7 +237,7 @@ class SegmentedWal implements Wal {
     if (entries.length === 0 && !this.#hasUnwrittenState) return;
     this.#pending = [];
     this.#hasUnwrittenState = false;
-    if (this.#segments.length === 0) await this.#roll();
+    if (this.#segments.length === 0 || this.#mustRoll) await this.#roll();
     let from = 0;
     for (;;) {
       const active = this.#active();
@@ -337,6 +343,7 @@ class SegmentedWal implements Wal {
     const next = await this.#pool.take();
     this.#previousEnd = before === undefined ? 0 : before.end;
     this.#segments.push(next);
+    this.#mustRoll = false;
   }
 }
 

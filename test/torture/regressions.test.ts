@@ -194,3 +194,26 @@ describe('a damaged directory', () => {
       await directory.close();
     }));
 });
+
+it('two torn writes of one entry at the start of a segment lose no vote that was synced between them', async () => {
+  const disk = new MemoryDisk();
+  const open = () => openLog(disk, { segmentBytes: 4 * 4096 });
+  const halves = [
+    [0, 4096],
+    [4096, 3 * 4096],
+  ] as const;
+  for (const [at, kept] of halves.entries()) {
+    const { wal } = await open();
+    wal.append(state(at + 1), at === 0 ? entries(1, 1) : []);
+    await wal.sync();
+    wal.append(null, entries(2, 2, 1, 10_000));
+    await killedBefore(
+      disk,
+      ({ kind, path }) => kind === 'sync' && path.endsWith('.wal'),
+      () => wal.sync(),
+    );
+    const files = disk.unsynced().files.map(({ path }) => (path.endsWith('.wal') ? [[kept]] : []));
+    disk.crashKeeping({ names: [], files });
+  }
+  expect((await open()).recovery).toMatchObject({ hardState: state(2), damage: null });
+});
