@@ -3,6 +3,7 @@ import { status } from '@grpc/grpc-js';
 import { expect } from 'vitest';
 import { LeaseLostReason, OutcomeKind } from '../../../proto/gen/gearmesh/v1/worker.js';
 import { fromDuration } from '../../../src/client/jobs/convert.js';
+import { byLane } from '../../support/lane.js';
 import { noLeader, refusal } from '../../unit/client/scripted-node.js';
 import type { Scenario } from '../scene.js';
 import { Working } from './working.js';
@@ -39,8 +40,11 @@ export const SESSION: Record<string, Scenario> = {
     w.nodes.onHello = noLeader;
     const from = performance.now();
     w.stream.fail(noLeader());
-    await scene.observe(3_000);
-    await scene.rule(() => expect(w.nodes.burst(from, 5), 'streams without a pause').toBeLessThan(20));
+    // The planted bug needs more time, because the long lane starts with so many programs that a round trip is slow.
+    for (let second = 0; second < byLane(3, 30); second++) {
+      await scene.observe(1_000);
+      await scene.rule(() => expect(w.nodes.burst(from, 5), 'streams without a pause').toBeLessThan(20));
+    }
     w.nodes.onHello = () => undefined;
     expect((await w.next()).held).toEqual([token]);
   },
