@@ -95,7 +95,7 @@ class RaftConsensus implements Consensus {
   }
 
   tick(): void {
-    this.#library.raft.tick();
+    this.#library.tick();
     this.#reads.tick();
   }
 

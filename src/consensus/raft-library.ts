@@ -66,7 +66,7 @@ export interface RaftHooks {
  * - It counts its own entries only once they are durable.
  * - It appends proposed entries as an array, because the number of arguments of a call is limited.
  * - It sends entries and the commit index only in `flush`, once per turn.
- * - As a learner, it sends its commit index with a rejected vote.
+ * - As a learner, it sends its commit index with a rejected vote, and forgets a silent leader.
  * - It draws the election timeout from the injected random source.
  */
 export class RaftLibrary {
@@ -171,6 +171,13 @@ export class RaftLibrary {
 
   get isLeader(): boolean {
     return this.raft.state === StateType.StateLeader;
+  }
+
+  tick(): void {
+    const { raft } = this;
+    raft.tick();
+    // A voter forgets a silent leader when it starts an election. A learner starts none, and would keep its callers waiting.
+    if (!this.isLeader && !raft.promotable() && raft.pastElectionTimeout()) raft.lead = '';
   }
 
   /** True if a committed membership change is not applied yet. */

@@ -5,6 +5,7 @@ import { jobSpec } from '../simulator/job-spec.js';
 import { ProgressProbe } from '../simulator/progress-probe.js';
 import { checkProgress } from '../simulator/sick-minority.js';
 import { SimFixture } from '../unit/node/sim-fixture.js';
+import { MembersFixture } from './members-fixture.js';
 import { RuleFixture } from './rules/fixture.js';
 
 /** A cluster with a client and a worker, which begin at the leader. */
@@ -16,6 +17,19 @@ async function loaded(options: Parameters<typeof SimFixture.started>[1] = {}) {
   fixture.lines.length = 0;
   const logged = (event: string) => fixture.lines.filter((line) => line.includes(` ${event} `));
   return { fixture, cluster, leader, probe, logged };
+}
+
+async function withNodeAs(role: 'leader' | 'follower' | 'learner') {
+  if (role !== 'learner') {
+    const fixture = await SimFixture.started(5);
+    return { fixture, node: fixture[role] };
+  }
+  const fixture = await MembersFixture.started(5);
+  const node = fixture.waiting(1)[0]!;
+  await fixture.change('add', [node]);
+  await fixture.pass(2_000);
+  await fixture.expectMembers('n1 n2 n3 n4?');
+  return { fixture, node };
 }
 
 const POLL = {
@@ -32,13 +46,13 @@ const rejects = (node: SimNode) => node.node!.engine!.sickness.rejectsCalls;
 const submit = ({ node }: SimNode, id = node!.newJobId()) =>
   node!.submit('default', [jobSpec({ id })], { allOrNothing: false });
 
-describe.each(['leader', 'follower'] as const)(
+describe.each(['leader', 'follower', 'learner'] as const)(
   'a healthy majority makes progress while the %s has',
   (role) => {
     // The probe alone reads nothing, and causes no snapshots or spilled jobs. Simulated runs do.
     it.each(CONDITION_NAMES.filter((name) => !/reads|snapshots|spilled/.test(name)))('%s', async (name) => {
-      const fixture = await SimFixture.started(5);
-      expect(await checkProgress(fixture.cluster, { sick: new Map([[fixture[role], name]]) })).toEqual([]);
+      const { fixture, node } = await withNodeAs(role);
+      expect(await checkProgress(fixture.cluster, { sick: new Map([[node, name]]) })).toEqual([]);
       const others = fixture.lines
         .filter((line) => line.includes(' node.sick '))
         .map((line) => line.split(' ')[1]);

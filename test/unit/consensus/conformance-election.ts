@@ -136,6 +136,31 @@ export function electionConformance(factory: Factory, codec: Codec): void {
     expect(cluster.node(4).consensus.status()).toMatchObject({ role: 'learner', term, leader: 1 });
   });
 
+  test('a learner forgets a silent leader, and knows it again with its next message', () => {
+    const cluster = new Cluster({ factory, codec, voters: [1, 2, 3], learners: [4] });
+    const leaderAfter = (ticks: number): number => {
+      cluster.tick(ticks);
+      return cluster.node(4).consensus.status().leader;
+    };
+    cluster.elect(1);
+    cluster.isolate(4);
+    expect([leaderAfter(9), leaderAfter(11)]).toEqual([1, 0]);
+    cluster.heal();
+    expect(leaderAfter(2)).toBe(1);
+  });
+
+  test('a voter that has rejected a pre-vote tries early when it loses the leader too', () => {
+    for (let seed = 1; seed <= 20; seed++) {
+      const cluster = three(seed);
+      cluster.elect(1);
+      cluster.cut.add('1>3');
+      cluster.tick(20);
+      cluster.isolate(2);
+      cluster.tick(12);
+      expect(cluster.node(2).consensus.status().leader).toBe(0);
+    }
+  });
+
   test('a node with an outdated log is not elected', () => {
     const cluster = three();
     cluster.elect(1);
