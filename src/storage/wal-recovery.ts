@@ -249,16 +249,16 @@ async function replaySegments(
   replay: Replay,
 ): Promise<number> {
   let tornBytes = 0;
-  const lastBegun = current.findLastIndex(({ first }) => first !== null);
+  const lastWithBatch = current.findLastIndex(({ first }) => first !== null);
   for (let at = 0; at < current.length; at++) {
     const foundSegment = current[at]!;
     const path = `${directory}/${segmentName(foundSegment.number)}`;
     if (!foundSegment.readable) throw unreadableSegment(directory, foundSegment);
     const end = current[at + 1]?.first?.previousEnd ?? null;
     const batch = await replaySegment(path, foundSegment, foundSegment.segment, end, replay);
-    if (end === null && at < lastBegun) throw unreadableSegment(directory, current[at + 1]!);
+    if (end === null && at < lastWithBatch) throw unreadableSegment(directory, current[at + 1]!);
     if (end === null) tornBytes += await checkTail(path, foundSegment, foundSegment.segment);
-    if (at === lastBegun && batch !== null) await rewriteBatch(foundSegment, batch);
+    if (at === lastWithBatch && batch !== null) await rewriteBatch(foundSegment, batch);
     foundSegment.reader.release();
   }
   return tornBytes;

@@ -312,7 +312,7 @@ export class Engine {
 
   receiveStatus(from: string, body: unknown): LogCheck | null {
     const check = this.#statusLoop.receive(from, body);
-    if (this.board.current(from)?.status.rejectsCalls) this.#failover.peerSick(from);
+    this.#failover.peerReported(from);
     return check;
   }
 

@@ -91,9 +91,9 @@ export class Failover {
       });
   }
 
-  /** `name` has reported that it is sick. If it is the leader, its bad links or its lack of CPU time can delay the hand-over. */
-  peerSick(name: string): void {
-    if (name === this.#parts.cluster.leaderName)
+  /** `name` has sent its status. If it is a sick leader, its bad links or its lack of CPU time can delay the hand-over. */
+  peerReported(name: string): void {
+    if (this.#parts.isSick(name) && name === this.#parts.cluster.leaderName)
       this.#parts.clock.setTimer(HAND_OVER_MS, () => this.peerLost(name));
   }
 

@@ -82,11 +82,11 @@ describe('fast failover', () => {
 
   it('replaces a sick leader whose report has reached only this node, if a majority answers', async () => {
     [reachable, isSick, report] = [true, true, null];
-    failover.peerSick('n1');
+    failover.peerReported('n1');
     await pass(world, 2_000);
     expect(campaigns).toEqual([]);
     report = { lost: false, lastTerm: 3, lastIndex: 10 };
-    failover.peerSick('n1');
+    failover.peerReported('n1');
     await pass(world, 200);
     expect(campaigns).toHaveLength(1);
   });
