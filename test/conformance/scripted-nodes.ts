@@ -111,8 +111,10 @@ export class ScriptedNodes {
     const timer = setInterval(() => {
       for (const stream of this.#welcomed) if (!stream.isSilent) stream.send({});
     }, this.#options.heartbeatMs! / 2);
-    trial.defer(() => {
+    trial.defer(async () => {
       clearInterval(timer);
+      // A scenario can end within the callback for a reset stream. See `withLateCancel`.
+      await new Promise((resolve) => setImmediate(resolve));
       for (const server of this.#servers) server.forceShutdown();
       this.#real.close();
     });

@@ -6,6 +6,7 @@ import { isLoopback } from './addresses.js';
 import { ConnectError, type ConnectFailure, connectFailureOf } from './connect-error.js';
 import type { Credentials } from './credentials.js';
 import { Handshakes } from './handshakes.js';
+import { withLateCancel } from './late-cancel.js';
 import { Monitor, PATIENCE_MS, TICK_MS } from './monitor.js';
 import { TlsSettings } from './tls.js';
 
@@ -291,11 +292,10 @@ export class Link {
       ...channelOptions,
     });
     const handshakes = transport.credentials._isSecure() ? new Handshakes(transport.credentials) : null;
-    const client = new Client(
-      this.address,
-      handshakes?.credentials ?? transport.credentials,
-      transport.options,
-    );
+    const client = new Client(this.address, handshakes?.credentials ?? transport.credentials, {
+      ...transport.options,
+      callInvocationTransformer: withLateCancel,
+    });
     const monitor: Monitor = new Monitor(client, {
       metadata: () => credentials.metadata(),
       overdue: () => this.#leaveIfReplaced(client, monitor),

@@ -203,6 +203,7 @@ class UploadCall {
 
   #abandon(error: GearmeshError): void {
     this.#fail(error);
+    this.#ended();
     this.#stream.cancel();
   }
 
