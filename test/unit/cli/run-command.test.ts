@@ -122,7 +122,8 @@ test.each([
   const exists = (name: string) => expect.poll(() => existsSync(join(directory, name)), { timeout: 30_000 });
   // The child prints only after the exit of its parent was handled.
   const tidy = 'until [ -e go ]; do sleep 0.01; done; echo out; echo tidy >&2; : >done; exit';
-  const child = `trap ": >term; ${tidy}" TERM; sleep 300 & echo ready >&2; : >ready; wait`;
+  // The subshell reports readiness itself: until it has reset the inherited trap, it would lose the signal.
+  const child = `trap ": >term; ${tidy}" TERM; (echo ready >&2; : >ready; exec sleep 300) & wait`;
   const args = ['-c', `cd "$0"; sh -c '${child}' & ${rest}`, directory];
   const command = runCommand(options('', { command: '/bin/sh', args, killGraceMs: 60_000 }));
   await exists('ready').toBe(true);
