@@ -294,7 +294,8 @@ export class Link {
     const handshakes = transport.credentials._isSecure() ? new Handshakes(transport.credentials) : null;
     const client = new Client(this.address, handshakes?.credentials ?? transport.credentials, {
       ...transport.options,
-      callInvocationTransformer: withLateCancel,
+      callInvocationTransformer: (properties) =>
+        withLateCancel(channelOptions.callInvocationTransformer?.(properties) ?? properties),
     });
     const monitor: Monitor = new Monitor(client, {
       metadata: () => credentials.metadata(),

@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { constants, createServer } from 'node:http2';
 import type { AddressInfo } from 'node:net';
 import { promisify } from 'node:util';
-import { Metadata, status } from '@grpc/grpc-js';
+import { type CallInvocationTransformer, Metadata, status } from '@grpc/grpc-js';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { Job, JobState, type JobView } from '../../../proto/gen/gearmesh/v1/common.js';
 import type { ListJobsRequest } from '../../../proto/gen/gearmesh/v1/job.js';
@@ -244,6 +244,18 @@ test('a process survives if it aborts a call because another one was reset', asy
   const script = 'ulimit -c 0 -d 1500000; exec "$0" dist/test/unit/client/reset-program.js';
   const { stdout } = await promisify(execFile)('bash', ['-c', script, process.execPath], { cwd: ROOT });
   expect(stdout).toBe('PERMISSION_DENIED,CANCELLED');
+});
+
+test('a callInvocationTransformer in the channel options gets the calls', async () => {
+  a.unary.set('retryJob', () => ({ revision: 'r' }));
+  const paths: string[] = [];
+  const callInvocationTransformer: CallInvocationTransformer = (properties) => {
+    paths.push(properties.methodDefinition.path);
+    return properties;
+  };
+  const other = new Client({ endpoints: a.address, channelOptions: { callInvocationTransformer } });
+  await other.retry('j').finally(() => other.close());
+  expect(paths).toContain('/gearmesh.v1.JobService/RetryJob');
 });
 
 test('a call that a node refused without processing it is sent to the next node, even if it is not repeatable', async () => {
