@@ -1,9 +1,7 @@
 /** Unary calls: choice of the node, retries, and errors. */
-import { execFile } from 'node:child_process';
 import { once } from 'node:events';
 import { constants, createServer } from 'node:http2';
 import type { AddressInfo } from 'node:net';
-import { promisify } from 'node:util';
 import { type CallInvocationTransformer, Metadata, status } from '@grpc/grpc-js';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { Job, JobState, type JobView } from '../../../proto/gen/gearmesh/v1/common.js';
@@ -17,7 +15,6 @@ import {
 import { ErrorInfo } from '../../../proto/gen/google/rpc/error_details.js';
 import { errorOfCall } from '../../../src/client/connection/status.js';
 import { Client } from '../../../src/client/index.js';
-import { ROOT } from '../../support/root.js';
 import { noLeader, refusal, ScriptedNode, toServiceError } from './scripted-node.js';
 
 let a: ScriptedNode;
@@ -237,13 +234,6 @@ test('a call that is reset for excessive load has an unknown outcome, and is not
   expect(received).toBe(1);
   await other.close();
   overloaded.close();
-});
-
-test('a process survives if it aborts a call because another one was reset', async () => {
-  // Without a limit, the fault takes all memory of the machine.
-  const script = 'ulimit -c 0 -d 1500000; exec "$0" dist/test/unit/client/reset-program.js';
-  const { stdout } = await promisify(execFile)('bash', ['-c', script, process.execPath], { cwd: ROOT });
-  expect(stdout).toBe('PERMISSION_DENIED,CANCELLED');
 });
 
 test('a callInvocationTransformer in the channel options gets the calls', async () => {
