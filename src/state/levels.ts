@@ -36,7 +36,7 @@
  *   - A job that is cancelled between two attempts has the error CANCELLED, not that of its last attempt.
  *   - Backups: the commands `noteBackup` and `resumeRestored`, two times in `meta`, and the flag `pausedByRestore` of functions.
  *   - The commands `reserveAhead`, `returnAhead` and `passReserved`, and `FLAG_AHEAD` of jobs.
- * - 6, open until the next release:
+ * - 6, release 0.4.0:
  *   - A released attempt does not count in the total `started`: functions store `startsUndone`.
  *   - A job that started for a Gearman worker, but did not reach it, returns to its place and costs no attempt.
  *   - Jobs with `AT_MOST_ONCE` attempts, which are never reserved, and fail where other jobs are released.
@@ -49,6 +49,7 @@
  *   - The conditions `each` and `undo`, the command `groupWindDown`, and the roles in ties and groups (`groups/roles.ts`).
  *   - A retry blocks the jobs again that the failure had released. `changeJobs` retries jobs in backoff.
  *   - A member joins, and is superseded by, only jobs of its group. New content does not inherit what could keep it from running.
+ * - 7, open until the next release:
  */
 export const FIRST_LEVEL = 1;
 
@@ -65,4 +66,4 @@ export const FOLLOW_LEVEL = 6;
 export const SCOPE_LEVEL = 6;
 
 /** Highest feature level that this version supports. */
-export const SUPPORTED_LEVEL = 6;
+export const SUPPORTED_LEVEL = 7;

@@ -10,6 +10,7 @@ const FORMATS = [
   { format: 2, firstLevel: 2 },
   { format: 3, firstLevel: 5 },
   { format: 4, firstLevel: 6 },
+  { format: 5, firstLevel: 7 },
 ];
 /** First format with the fields `setAside` and `unfinished`. Later formats have the same fields. */
 export const SET_ASIDE_FORMAT = 2;

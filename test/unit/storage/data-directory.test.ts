@@ -72,7 +72,7 @@ describe('the data directory', () => {
   it('rule: newer data - a directory in a newer format is rejected and not modified', async () => {
     const disk = new MemoryDisk();
     await (await open(disk)).close();
-    await rewriteIdentity(disk, (line) => line.replace('"formatVersion":1', '"formatVersion":5'));
+    await rewriteIdentity(disk, (line) => line.replace('"formatVersion":1', '"formatVersion":6'));
     const before = contents(disk);
     await expect(open(disk)).rejects.toMatchObject({
       code: 'FORMAT',
@@ -123,6 +123,7 @@ describe('the data directory', () => {
   it.each([
     [3, 5],
     [4, 6],
+    [5, 7],
   ])(
     'gets format %i for feature level %i, also while the format of a lower level is written',
     async (format, level) => {
