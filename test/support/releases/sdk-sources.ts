@@ -1,0 +1,41 @@
+import { execFileSync } from 'node:child_process';
+import { mkdirSync, readFileSync, symlinkSync } from 'node:fs';
+import { join } from 'node:path';
+import { ROOT } from '../root.js';
+import { unpackTree } from './packed-tree.js';
+import { RELEASES, releasesWith } from './recorded.js';
+
+export type Language = 'typescript' | 'python' | 'go';
+
+/** Folder of a recording with one packed SDK for each language, and the hash of the release in the file `commit`. */
+export const SDK_SOURCES = 'sdk-sources';
+
+/** Returns the versions that have an SDK in this language, oldest first. */
+export function releasesWithSdk(language: Language): string[] {
+  return releasesWith(join(SDK_SOURCES, language));
+}
+
+/**
+ * Unpacks the SDK of a release, without its tests, and returns `directory`.
+ *
+ * - TypeScript: `sdk.mjs` exports the namespaces `client` and `worker`. It uses the packages of this checkout.
+ * - Python: the content of `sdk/python/src`, for `PYTHONPATH`.
+ * - Go: the module, for a `replace` directive.
+ */
+export function unpackSdk(version: string, language: Language, directory: string): string {
+  unpackTree(readFileSync(join(RELEASES, version, SDK_SOURCES, language)), directory);
+  if (language === 'typescript')
+    symlinkSync(join(ROOT, 'node_modules'), join(directory, 'node_modules'), 'dir');
+  return directory;
+}
+
+/**
+ * Writes files of a release, such as its tests and its manual, below `directory`. `paths` are pathspecs of git, and none selects all
+ * files. Needs the history of the repository, so only the long lane and the recorder use it.
+ */
+export function extractReleased(version: string, paths: readonly string[], directory: string): void {
+  const commit = readFileSync(join(RELEASES, version, SDK_SOURCES, 'commit'), 'utf8').trim();
+  const input = execFileSync('git', ['archive', commit, '--', ...paths], { cwd: ROOT, maxBuffer: 2 ** 30 });
+  mkdirSync(directory, { recursive: true });
+  execFileSync('tar', ['-xf', '-'], { cwd: directory, input });
+}
