@@ -2,6 +2,7 @@
 
 import asyncio
 import ctypes
+import decimal
 import logging
 import os
 import signal
@@ -63,6 +64,17 @@ async def publish(pages: int, step: gearmesh.Steps) -> list:
         step.amap("copy", echo, scans), step.await_signal("approval", 600)
     )
     return [first, os.getpid(), list(map(len, copies)), approval.value]
+
+
+if "PRECISION" in os.environ:
+    decimal.getcontext().prec = int(os.environ["PRECISION"])
+
+
+@app.function("third")
+def third() -> str:
+    result = decimal.Decimal(1) / 3
+    decimal.getcontext().prec = 1
+    return str(result)
 
 
 leaked = []

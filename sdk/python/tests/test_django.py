@@ -94,6 +94,20 @@ def test_results(tasks, start):
     )
 
 
+def test_empty_queues_allow_any_name(tasks, app, start, monkeypatch):
+    monkeypatch.setenv("QUEUES", "")
+    foreign = app.declare("slow/os.system").submit({"args": ["true"]})
+    work(start, "--processes", 1)
+    assert finished(tasks.add.enqueue(1, 1)).return_value == 2
+    assert finished(tasks.add.using(queue_name="slow").enqueue(1, 2)).return_value == 3
+    assert foreign.info().state == "queued"
+
+
+def test_all_functions(tasks, app, start):
+    work(start, "--queue", "slow", "--all-functions")
+    assert app.declare("disconnect").run(timeout=WAIT) is None
+
+
 def test_only_tasks_have_results(tasks, app):
     foreign = app.declare("default/os.system").submit({"args": ["true"]})
     for result_id in ("", "17", "0" * 26, foreign.id):
@@ -188,7 +202,10 @@ def test_a_typed_function_warns_of_ignored_settings(tasks):
 def test_wrong_arguments_are_named(tasks):
     with pytest.raises(TypeError, match=r"argument y of store\.tasks\.add"):
         tasks.add.enqueue(1, y=datetime.now())
-    with pytest.raises(gearmesh.InvalidPayload, match=r"kwargs\.y: JSON has no nan"):
+    with (
+        configured(STRICT_VALUES=True),
+        pytest.raises(gearmesh.InvalidPayload, match=r"kwargs\.y: JSON has no nan"),
+    ):
         tasks.add.enqueue(1, y=float("nan"))
     schedules = {"sum": {"task": "store.tasks.add", "args": [1], "every": 60}}
     with configured(SCHEDULES=schedules), pytest.raises(CommandError, match=r"\['sum'\]: missing .* 'y'"):

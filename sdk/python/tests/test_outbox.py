@@ -4,6 +4,7 @@ import asyncio
 from datetime import UTC, datetime
 
 import psycopg
+import pydantic
 import pytest
 import sqlalchemy
 from conftest import until
@@ -46,6 +47,21 @@ def test_only_committed_rows_become_jobs(app, database, relay):
     relay()
     payloads = [job.payload for job in stored(app, "note", 4)]
     assert payloads == [b'{"library":%d,"end":"commit"}' % n for n in range(4)]
+
+
+def test_unset_fields_pass_the_outbox_and_a_schedule(app, database, relay):
+    class Invoice(pydantic.BaseModel):
+        vat: int = 19
+
+    @app.function("bill")
+    def bill(invoice: Invoice): ...
+
+    with psycopg.connect(database) as connection:
+        bill.submit_in_transaction(connection, Invoice())
+    relay()
+    stored(app, "bill", 1)
+    app.apply_schedules("set", {"bill": bill.schedule(Invoice(), every=1, overlap="skip")})
+    assert {job.payload for job in stored(app, "bill", 2)} == {b'{"vat"\t :19}'}
 
 
 def test_a_row_becomes_the_job_that_submit_creates(app, database, relay):

@@ -166,3 +166,8 @@ def test_a_fork_without_the_support_of_grpc_fails_instead_of_hanging(start):
     script = "import os, shop\nshop.pid.submit()\nif os.fork(): os.wait()\nelse: shop.pid.submit()"
     program = start("-c", script, GRPC_ENABLE_FORK_SUPPORT="0")
     until(lambda: "GRPC_ENABLE_FORK_SUPPORT is 0" in program.output())
+
+
+def test_each_job_on_the_main_thread_begins_with_the_context_of_its_module(app, start):
+    start("-m", "gearmesh", "work", "shop", "--processes", 1, PRECISION="3")
+    assert [app.declare("third").run(timeout=WAIT) for _ in range(2)] == ["0.333"] * 2

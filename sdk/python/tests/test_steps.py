@@ -25,7 +25,7 @@ class Charge:
 
 
 def durable(handler, **options):
-    return gearmesh.App().function("f", **options)(handler)
+    return gearmesh.App(strict_values=True).function("f", **options)(handler)
 
 
 def refuse():

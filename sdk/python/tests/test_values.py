@@ -1,8 +1,9 @@
-"""A value arrives as it was sent, or is rejected with the name of its field."""
+"""A value arrives as it was sent, or in its usual JSON form. A loss is reported with its field."""
 
 import dataclasses
 import enum
 import io
+import json
 import math
 import os
 import random
@@ -21,7 +22,7 @@ from pydantic import BaseModel, Field, SecretStr
 
 import gearmesh
 from gearmesh._codec import Codec
-from gearmesh.testing import run_handler
+from gearmesh.testing import run_handler, run_steps
 
 FIRST = int(os.environ.get("TEST_SEED") or os.environ.get("TEST_LONG") or 0)
 Colour = enum.Enum("Colour", "RED BLUE")
@@ -94,7 +95,7 @@ def test_random_values(risky):
             was_intact = False
         codec = Codec(kind, exact=(exact := risky or seed % 2 == 0), is_result=not exact)
         try:
-            data, content_type = codec.encode(value, "it")
+            data, content_type = codec.encode(value, "it", strict=True)
         except gearmesh.InvalidPayload as error:
             assert risky and not was_intact and "hunter2" not in str(error), (seed, kind, value)
             continue
@@ -141,11 +142,11 @@ class Fee:
         self.cents *= 100
 
 
-def echo(kind):
+def echo(kind, strict=False):
     def handler(value: kind) -> kind:
         return value
 
-    return gearmesh.App().function("f")(handler)
+    return gearmesh.App(strict_values=strict).function("f")(handler)
 
 
 @pytest.mark.parametrize(
@@ -166,9 +167,103 @@ def echo(kind):
         (dict[str, bytes], {"image": b"\xff"}, "image: binary data"),
     ],
 )
-def test_a_rejection_names_the_field(kind, value, message):
+def test_a_strict_rejection_names_the_field(kind, value, message):
+    with pytest.raises(gearmesh.InvalidPayload, match=re.escape(f"the input of f: {message}")):
+        run_handler(echo(kind, strict=True), value)
+
+
+@pytest.fixture
+def warned(caplog, monkeypatch):
+    monkeypatch.setattr("gearmesh._codec._warned", set())
+    return lambda subject: [text.partition(": ")[2] for text in caplog.messages if text.startswith(subject)]
+
+
+class Invoice(BaseModel):
+    vat: int = 19
+
+
+class Reduced(Invoice):
+    vat: int = 7
+    why: str = "books"
+
+
+class Visit(BaseModel):
+    score: Annotated[float, pydantic.PlainSerializer(round, return_type=int)]
+    cached: str = Field("", exclude=True)
+
+
+@pytest.mark.parametrize(
+    ("kind", "value", "arrived", "path"),
+    [
+        (dict, {1: UUID(int=0), "at": {date.min}}, {"1": str(UUID(int=0)), "at": ["0001-01-01"]}, None),
+        (dict, {"rows": iter([1])}, {"rows": [1]}, None),
+        (Visit, Visit(score=1.2, cached="x"), Visit(score=1), None),
+        (tuple[Invoice, Any], (Invoice(), Invoice()), (Invoice(), {"vat": 19}), None),
+        (tuple[float, Any], (math.inf, date.min), (math.inf, "0001-01-01"), None),
+        (Invoice, Reduced(), Invoice(vat=7), "why"),
+        (dict, {"mean": [math.nan]}, {"mean": [None]}, "mean.0"),
+        (Price, Price(cents=1), Price(cents=100), "cents"),
+    ],
+)
+def test_a_conversion_is_accepted_and_a_loss_is_logged(kind, value, arrived, path, warned):
+    assert Codec(kind, exact=True).convey(value, "it")[2] == arrived
+    assert [text.partition(":")[0] for text in warned("it")] == [path] * bool(path)
+
+
+@pytest.mark.parametrize(
+    ("kind", "value", "message"),
+    [
+        (Login, Login(token="abc"), "token: a secret"),
+        (Any, [date.min, Login(token="abc")], "1.token: a secret"),
+        (list[Charge | Refund], [Refund(1)], "0: Refund would arrive as Charge"),
+        (dict, {"ids": {1: "a", "1": "b"}}, "ids: two keys"),
+    ],
+)
+def test_lost_content_rejects_an_input_but_no_result(kind, value, message, warned):
     with pytest.raises(gearmesh.InvalidPayload, match=re.escape(f"the input of f: {message}")):
         run_handler(echo(kind), value)
+    function = gearmesh.App().declare("f", None, kind)
+    function.handle(lambda: value)
+    assert [run_handler(function).outcome for _ in range(2)] == ["succeeded"] * 2
+    assert sum(text.startswith(message) for text in warned("the result of f")) == 1
+
+
+def test_an_untyped_step_returns_its_json_form(warned):
+    def handler(step: gearmesh.Steps):
+        return repr(step.run("day", lambda: {"at": date.min}))
+
+    assert run_steps(gearmesh.App().function("f")(handler)).result == "{'at': '0001-01-01'}"
+    assert warned("the result of a step")[0].startswith('step "day": at: date would arrive as str')
+
+
+@pytest.mark.parametrize("notes", [{}, {"at": date.min}])
+def test_a_deploy_changes_neither_a_value_nor_what_is_unset(notes):
+    class Common(BaseModel, extra="forbid", strict=True, frozen=True):
+        notes: dict
+        invalid: str = None
+        token: SecretStr = SecretStr("abc")
+        inner: Invoice = Invoice()
+
+    class Before(Common):
+        vat: int = Field(19, alias="VAT")
+        removed: int = 0
+
+    class After(Common):
+        vat: int = Field(7, alias="VAT")
+
+    data, media = Codec(dict[int, list[Before]], exact=True).encode({1: [Before(notes=notes)]}, "it")
+    assert json.loads(data)["1"][0].keys() == {"notes", "inner", "VAT", "removed"}
+    [got] = Codec(dict[int, list[After]], exact=True).decode(data, media, "it")[1]
+    assert (got.vat, got.token.get_secret_value()) == (19, "abc")
+    assert (got.model_fields_set, got.inner.model_fields_set) == ({"notes"}, set())
+
+
+def test_defaults_do_not_make_a_checkpoint_too_large():
+    for count, first in (1, {"vat": 19}), (10_000, {}):
+        save = gearmesh.App().function("f")(
+            lambda n, ctx: ctx.save_checkpoint([Invoice()] * n, list[Invoice])
+        )
+        assert run_handler(save, count).checkpoint[0] == first
 
 
 def test_values_that_are_carried():
@@ -187,9 +282,9 @@ def test_omitted_fields_stay_omitted_for_the_handler():
     assert Codec(Patch).encode(patch, "it")[0].decode() == patch.model_dump_json(by_alias=True)
 
 
-def test_an_untyped_result_is_plain_json_unless_data_would_be_lost():
+def test_a_strict_untyped_result_is_plain_json_unless_data_would_be_lost():
     def result_of(value):
-        return run_handler(gearmesh.App().function("f")(lambda: value)).result
+        return run_handler(gearmesh.App(strict_values=True).function("f")(lambda: value)).result
 
     assert result_of({1: [date(2030, 1, 2), Charge(3), {4}]}) == {"1": ["2030-01-02", {"order": 3}, [4]]}
     circle = []
@@ -207,11 +302,11 @@ def test_a_result_may_have_the_form_that_its_type_asks_for():
     view = View(day=date(2030, 1, 2), password="abc")
     assert Codec(View, is_result=True).encode(view, "it")[0] == b'{"day":"02.01."}'
     with pytest.raises(gearmesh.InvalidPayload, match="password"):
-        Codec(View, exact=True).encode(view, "it")
+        Codec(View, exact=True).encode(view, "it", strict=True)
 
 
 def test_checkpoints():
-    @gearmesh.App().function("f")
+    @gearmesh.App(strict_values=True).function("f")
     def visit(day: date, ctx) -> set[date]:
         seen = (ctx.load_checkpoint(set[date]) or set()) | {day}
         with pytest.raises(gearmesh.InvalidPayload, match="the checkpoint: set would arrive as list"):

@@ -75,6 +75,7 @@ class App(Client):
     Without `endpoints`, it reads the same environment variables as the command `gearmesh`. `token` may be a
     function, which is called again when the token expires. `timeout` limits the time for which a call
     searches for a node that answers. `outbox_table` is the table for `submit_in_transaction`.
+    `strict_values` rejects each value that would not arrive equal, such as a date in a plain dict.
     """
 
     def __init__(
@@ -86,11 +87,15 @@ class App(Client):
         tls: TLS | None = None,
         timeout: Seconds = 30,
         outbox_table: str = TABLE,
+        strict_values: bool = False,
     ) -> None:
         super().__init__(partial(resolve, endpoints, namespace, token, tls, seconds("timeout", timeout)))
         if endpoints is not None:
             self._settings()
         self._outbox_table = table_name("outbox_table", outbox_table)
+        if not isinstance(strict_values, bool):
+            raise TypeError(f"strict_values: expected True or False, not {strict_values!r}")
+        self._strict_values = strict_values
         self._handlers = Handlers()
 
     def function(self, name: str, *, concurrency: int | None = None, **options: Unpack[Options]) -> Decorator:
@@ -256,6 +261,7 @@ class App(Client):
     ) -> Function[Any, Any]:
         if concurrency is not None:
             definition.concurrency = whole("concurrency", concurrency, 1, 1_000_000)
+        definition.strict_values = self._strict_values
         return Function(self, self._handlers, definition, merged({}, options))
 
 

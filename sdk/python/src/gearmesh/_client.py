@@ -16,6 +16,7 @@ class Client:
     def __init__(self, settings: Callable[[], Settings]) -> None:
         self._settings = settings
         self._outbox_table = TABLE
+        self._strict_values = False
         #: Ids of the latest groups that got members through the outbox. A group can have several `Group` objects.
         self._outbox_groups: deque[str] = deque(maxlen=1_000)
         self._submit_middleware: list[Middleware] = []

@@ -2,29 +2,65 @@
 
 import contextlib
 import json
-from collections.abc import Iterator
+import logging
+import math
+from collections.abc import Container, Iterator
+from dataclasses import dataclass
 from functools import cache, cached_property, lru_cache
 from types import UnionType
-from typing import Any, Union, get_args, get_origin
+from typing import Any, NamedTuple, Union, get_args, get_origin
 
 import pydantic
 import pydantic_core
 
-from gearmesh._compare import Comparison, leaves, unwritable
+from gearmesh import _unset
+from gearmesh._compare import Comparison, Loss, leaves, losses, unwritable
 from gearmesh._errors import InvalidPayload
-from gearmesh._schema import Schema, omitted
+from gearmesh._schema import Schema
 
 JSON = "application/json"
 _BYTES = "application/octet-stream"
 _BINARY = (bytes, bytearray, memoryview)
 _LISTED_MAX = 5
+_WARNINGS_MAX = 1_000
+
+#: Subjects and problems that this process has logged.
+_warned: set[tuple[str, str]] = set()
+
+
+class _Form(NamedTuple):
+    by_alias: bool = True
+    keeps_unset: bool = True
+    #: True for "NaN" and "Infinity" in place of null.
+    spells_floats: bool = False
+
+
+#: The first that changes nothing is used. The hashes of children in journals depend on this order.
+_FORMS = (
+    _Form(),
+    _Form(keeps_unset=False),
+    _Form(spells_floats=True),
+    _Form(by_alias=False, keeps_unset=False),
+    _Form(by_alias=False, spells_floats=True),
+)
+
+
+@dataclass(slots=True)
+class _Draft:
+    """A value in one form, and what its receiver would get."""
+
+    form: _Form
+    data: bytes
+    received: Any
+    #: What `strict_values` rejects.
+    change: str | None
+    losses: list[Loss]
 
 
 class Codec:
     """Bytes pass through, `None` is an empty payload, and other values are JSON.
 
-    A value is accepted only if its payload decodes to the same value. `exact` states that the receiver
-    decodes with this very type. Other receivers may have a more precise type, and may lack our defaults.
+    `exact` states that the receiver decodes with this very type. Other receivers may have a more precise one.
     """
 
     def __init__(self, annotation: Any, *, exact: bool = False, is_result: bool = False) -> None:
@@ -35,19 +71,27 @@ class Codec:
         self._is_none = annotation is None or annotation is type(None)
         self._adapter: pydantic.TypeAdapter[Any] = pydantic.TypeAdapter(annotation)
 
-    def encode(self, value: Any, subject: str) -> tuple[bytes, str]:
-        """Returns the bytes and their media type. `subject` names the value in errors."""
-        return self.convey(value, subject)[:2]
+    def encode(
+        self, value: Any, subject: str, strict: bool = False, room: float = math.inf
+    ) -> tuple[bytes, str]:
+        """Returns the bytes and their media type. Above `room` bytes, unset fields lose their values."""
+        data, content_type, _ = self.convey(value, subject, strict)
+        if len(data) > room and content_type == JSON:
+            data = _unset.without_unset(data)
+        return data, content_type
 
-    def json(self, value: Any, subject: str) -> bytes:
+    def json(self, value: Any, subject: str, strict: bool = False, room: float = math.inf) -> bytes:
         """Like `encode`, for a place that has no media type."""
-        data, content_type = self.encode(value, subject)
+        data, content_type = self.encode(value, subject, strict, room)
         if content_type == _BYTES:
             raise InvalidPayload(f"{subject}: bytes without their type are not JSON", "INVALID_FIELD")
         return data
 
-    def convey(self, value: Any, subject: str) -> tuple[bytes, str, Any]:
-        """Like `encode`, and also returns the decoded value."""
+    def convey(self, value: Any, subject: str, strict: bool = False) -> tuple[bytes, str, Any]:
+        """Returns the bytes, their media type and the decoded value. `subject` names the value in messages.
+
+        Raises InvalidPayload if content would be gone, except from a result. With `strict`, for any change.
+        """
         if value is None and (self._is_none or self._type is Any):
             return b"", "", None
         if isinstance(value, _BINARY) and (self._type is bytes or self._type is Any):
@@ -57,18 +101,34 @@ class Codec:
             raise InvalidPayload(
                 f"{subject}: expected {expected}, not {type(value).__name__}", "INVALID_FIELD"
             )
-        try:
-            return self._checked(value, self._dump(value, subject), subject)
-        except InvalidPayload:
-            if self._may_be_bytes and isinstance(value, _BINARY):
+        may_pass = self._may_be_bytes and isinstance(value, _BINARY)
+        drafts: list[_Draft] = []
+        rejection = None
+        for form in _FORMS:
+            try:
+                draft = self._draft(value, form, self._dump(value, form, subject), subject)
+            except Exception as error:
+                # A validator can raise anything for a form that it does not expect.
+                rejection = rejection or error
+            else:
+                if draft.change is None:
+                    draft = self._with_defaults(value, draft, subject)
+                    return draft.data, JSON, draft.received
+                rejection = rejection or InvalidPayload(f"{subject}: {draft.change}", "INVALID_FIELD")
+                if all(draft.data != other.data for other in drafts):
+                    drafts.append(draft)
+                if not (strict or may_pass or draft.losses or self._schema.has_models):
+                    break
+            if may_pass:
                 return (data := bytes(value)), _BYTES, data
-            # The first try has consumed each iterator.
-            if not any(isinstance(leaf, Iterator) for _, leaf in leaves(value)):
-                with contextlib.suppress(ValueError, TypeError):
-                    for data in self._other_forms(value):
-                        with contextlib.suppress(InvalidPayload):
-                            return self._checked(value, data, subject)
-            raise
+            # The first form has consumed each iterator.
+            if form is _FORMS[0] and any(isinstance(leaf, Iterator) for _, leaf in leaves(value)):
+                break
+        if rejection and (strict or not drafts):
+            raise rejection
+        draft = min((self._with_defaults(value, one, subject) for one in drafts), key=lambda d: len(d.losses))
+        self._report(draft, subject)
+        return draft.data, JSON, draft.received
 
     @cached_property
     def _schema(self) -> Schema:
@@ -79,44 +139,79 @@ class Codec:
         is_open, schema = not self._is_exact, self._schema
         return Comparison(is_open and schema.has_untyped, is_open, is_open and schema.has_serializers)
 
-    def _dump(self, value: Any, subject: str) -> bytes:
+    def _write(self, value: Any, form: _Form, exclude: Any = None) -> bytes:
+        options: dict[str, Any] = {"by_alias": form.by_alias, "round_trip": True, "warnings": "error"}
+        data = self._adapter.serializer.to_json(value, exclude=exclude or None, **options)
+        if not form.spells_floats:
+            return data
+        original = self._adapter.dump_python(value, exclude=exclude or None, **options)
+        return pydantic_core.to_json(_with_floats(json.loads(data), original), inf_nan_mode="strings")
+
+    def _tracks_unset(self, form: _Form) -> bool:
+        return form.keeps_unset and self._is_exact and self._schema.has_models
+
+    def _dump(self, value: Any, form: _Form, subject: str) -> bytes:
+        """Leaves out the unset fields."""
         try:
-            exclude = omitted(value) if self._is_exact and self._schema.has_models else None
-            return self._adapter.serializer.to_json(
-                value, exclude=exclude or None, by_alias=True, round_trip=True, warnings="error"
-            )
+            return self._write(value, form, self._tracks_unset(form) and _unset.omitted(value))
         except (ValueError, TypeError, RecursionError) as error:
             problem = unwritable(value)
             detail = f"cannot be written as JSON: {' '.join(str(error).split())}"
         if problem is None:
             # Unlike the serializer, the validator names the field.
-            with contextlib.suppress(pydantic_core.PydanticSerializationError):
+            with contextlib.suppress(pydantic_core.PydanticSerializationError, RecursionError):
                 data = self._adapter.dump_json(value, by_alias=True, warnings=False)
                 problem = self._comparison.change(value, self.decode(data, JSON, subject))
         raise InvalidPayload(f"{subject}: {problem or detail}", "INVALID_FIELD")
 
-    def _other_forms(self, value: Any) -> Iterator[bytes]:
-        """With all fields, without aliases, and with "NaN" and "Infinity" in place of null."""
-        for by_alias in (True, False):
-            options: dict[str, Any] = {"by_alias": by_alias, "round_trip": True, "warnings": "error"}
-            yield self._adapter.dump_json(value, **options)
-            exclude = omitted(value) if self._is_exact else None
-            written = json.loads(self._adapter.dump_json(value, exclude=exclude, **options))
-            original = self._adapter.dump_python(value, exclude=exclude, **options)
-            yield pydantic_core.to_json(_with_floats(written, original), inf_nan_mode="strings")
-
-    def _checked(self, value: Any, data: bytes, subject: str) -> tuple[bytes, str, Any]:
+    def _draft(self, value: Any, form: _Form, data: bytes, subject: str) -> _Draft:
         try:
-            received = self.decode(data, JSON, subject)
-            problem = self._comparison.change(value, received)
-        except InvalidPayload:
+            received = got = self.decode(data, JSON, subject)
+            comparison = self._comparison
+        except Exception:
             if not self._is_result:
                 raise
             # The work is done, and a reader with another type can use its result. One with this type gets the error.
-            received, problem = value, Comparison(True, True, True).change(value, json.loads(data))
-        if problem:
-            raise InvalidPayload(f"{subject}: {problem}", "INVALID_FIELD")
-        return data, JSON, received
+            received, got, comparison = value, json.loads(data), Comparison(True, True, True)
+        change = comparison.change(value, got)
+        return _Draft(
+            form, data, received, change, [*losses(value, got, self._schema.unions)] if change else []
+        )
+
+    def _with_defaults(self, value: Any, sparse: _Draft, subject: str) -> _Draft:
+        """Adds the values of unset fields, because the receiver may have other defaults.
+
+        Pydantic does not validate defaults. One that would not arrive, as in `name: str = None`, stays out.
+        """
+        if not self._tracks_unset(sparse.form) or not (fields := dict.fromkeys(_unset.unset_fields(value))):
+            return sparse
+        unset, lost = [*_unset.unset_fields(sparse.received)], {loss.path for loss in sparse.losses}
+
+        def including(sent: Container[_unset.Field] | None) -> _Draft | None:
+            # A validator can raise anything for a default that it has never seen.
+            with contextlib.suppress(Exception):
+                full = self._write(value, sparse.form, sent is not None and _unset.omitted(value, sent))
+                draft = self._draft(value, sparse.form, _unset.marked(full, sparse.data), subject)
+                is_intact = (sparse.change or not draft.change) and lost >= {one.path for one in draft.losses}
+                # `decode` forgives an invalid default, but the workers of earlier releases do not.
+                self.decode(full, JSON, subject)
+                if is_intact and unset == [*_unset.unset_fields(draft.received)]:
+                    return draft
+            return None
+
+        return including(None) or including({one for one in fields if including({one})}) or sparse
+
+    def _report(self, draft: _Draft, subject: str) -> None:
+        is_formatted = False
+        if any(loss.kind == "changed" for loss in draft.losses):
+            # A serializer writes the same again. A validator that changes its own output does not.
+            with contextlib.suppress(Exception):
+                is_formatted = self._write(draft.received, draft.form) == _unset.without_marks(draft.data)
+        for loss in sorted(draft.losses, key=lambda loss: loss.kind != "gone"):
+            if loss.kind == "gone" and not self._is_result:
+                raise InvalidPayload(f"{subject}: {loss}", "INVALID_FIELD")
+            if loss.kind != "changed" or not is_formatted:
+                warn(subject, str(loss), loss.problem)
 
     def decode(self, data: bytes, content_type: str, subject: str) -> Any:
         if self._is_none:
@@ -129,12 +224,20 @@ class Codec:
                 if media != JSON and not media.endswith("+json"):
                     is_text = self._type is str or media.startswith("text/")
                     return data.decode() if is_text else data if data or media else None
+            named = data
             if self._schema.has_write_aliases:
                 with contextlib.suppress(ValueError):
                     self._schema.restore_names(parsed := pydantic_core.from_json(data))
-                    data = pydantic_core.to_json(parsed)
-            return self._adapter.validator.validate_json(data or b"null", by_alias=True, by_name=True)
+                    named = pydantic_core.to_json(parsed)
+            value = self._adapter.validator.validate_json(named or b"null", by_alias=True, by_name=True)
+            if self._schema.has_models and _unset.MARK in data:
+                _unset.restore(value, data)
+            return value
         except pydantic.ValidationError as error:
+            # A deploy may have removed or retyped a field that the sender has not set.
+            rest = _unset.without_unset(data, {name for one in error.errors() for name in one["loc"]})
+            if rest.count(_unset.MARK) < data.count(_unset.MARK):
+                return self.decode(rest, content_type, subject)
             problems = [
                 f"{'.'.join(map(str, problem['loc']))}: {problem['msg']}".removeprefix(": ")
                 for problem in error.errors()[:_LISTED_MAX]
@@ -142,6 +245,13 @@ class Codec:
             raise InvalidPayload(f"{subject}: {'; '.join(problems)}", "INVALID_FIELD") from None
         except UnicodeDecodeError as error:
             raise InvalidPayload(f"{subject}: {error}", "INVALID_FIELD") from None
+
+
+def warn(subject: str, text: str, problem: str = "") -> None:
+    """Logs each problem of a subject once. With `warnings`, a filter could turn it into a failure."""
+    if (subject, problem) not in _warned and len(_warned) < _WARNINGS_MAX:
+        _warned.add((subject, problem))
+        logging.getLogger("gearmesh.values").warning("%s was accepted with a change: %s", subject, text)
 
 
 def _with_floats(written: Any, original: Any) -> Any:

@@ -4,10 +4,10 @@ import dataclasses
 import io
 import math
 from collections import deque
-from collections.abc import Iterator, Mapping, Set
+from collections.abc import Iterator, Mapping, Sequence, Set
 from datetime import datetime, time
 from enum import Enum
-from typing import Any
+from typing import Any, Literal
 
 import pydantic
 import pydantic_core
@@ -16,6 +16,8 @@ _SECRETS = (pydantic.SecretStr, pydantic.SecretBytes, pydantic.Secret)
 _PLAIN = (str, int, float, bool, list, dict, type(None))
 _SEQUENCES = (list, tuple, deque)
 _CHANGED = "the value would arrive changed; check the validators, serializers and exclusions of the field"
+_SECRET = "a secret is not stored; pass its name, or reveal it with a serializer of the field"
+_MASKS = ("**********", b"**********")
 _DEPTH_MAX = 100
 
 
@@ -58,6 +60,8 @@ def unwritable(value: Any) -> str | None:
 
 @dataclasses.dataclass(frozen=True)
 class Comparison:
+    """The checks of `strict_values`."""
+
     #: True if a value may arrive in its JSON form, such as a date as text.
     allows_plain: bool
     #: True if a field with `exclude=True` may be lost.
@@ -67,13 +71,8 @@ class Comparison:
 
     def change(self, sent: Any, got: Any, path: str = "", in_model: bool = False) -> str | None:
         """Describes the first difference between a value and its decoded JSON."""
-        try:
-            if sent == got:
-                return None
-        except (ValueError, TypeError, ArithmeticError):
-            # Arrays with their own serializer have no truth value.
-            if type(sent) is type(got) and parts(sent) is None:
-                return None
+        if _is_equal(sent, got):
+            return None
         is_plain = self.allows_plain and type(got) in _PLAIN
         if is_plain and isinstance(sent, pydantic.RootModel):
             return self.change(sent.root, got, path)
@@ -109,11 +108,66 @@ class Comparison:
         return None
 
 
+@dataclasses.dataclass(frozen=True)
+class Loss:
+    #: "gone": the receiver would act on false content. "changed": possibly the wish of a serializer.
+    kind: Literal["gone", "dropped", "changed"]
+    path: str
+    problem: str
+
+    def __str__(self) -> str:
+        return _at(self.path, self.problem)
+
+
+def losses(sent: Any, got: Any, unions: Sequence[Set[Any]], path: str = "") -> Iterator[Loss]:
+    """Yields the differences between a value and its decoded JSON that are more than a usual conversion."""
+    if _is_equal(sent, got):
+        return
+    sent, got = (one.root if isinstance(one, pydantic.RootModel) else one for one in (sent, got))
+    ours, theirs = (parts(list(one) if isinstance(one, Set) else one) for one in (sent, got))
+    if isinstance(sent, _SECRETS):
+        if (got.get_secret_value() if isinstance(got, _SECRETS) else got) in _MASKS:
+            yield Loss("gone", path, _SECRET)
+    elif ours is None or theirs is None:
+        if problem := _leaf_change(sent, got, False, True):
+            if isinstance(sent, float) and not math.isfinite(sent):
+                yield Loss("dropped", path, problem)
+            elif problem == _CHANGED or got is None:
+                yield Loss("changed", path, _CHANGED)
+    elif type(sent) is not type(got) and any({type(sent), type(got)} <= union for union in unions):
+        yield Loss("gone", path, _other_type(sent, got))
+    else:
+        if isinstance(sent, Mapping) and isinstance(got, Mapping) and ours.keys() != theirs.keys():
+            if len(ours) == len(theirs):
+                theirs = dict(zip(ours, theirs.values(), strict=True))
+            elif len(pydantic_core.to_jsonable_python(dict.fromkeys(ours), fallback=repr)) < len(ours):
+                yield Loss("gone", path, "two keys would become the same string; use keys of one type")
+        fields = getattr(type(sent), "__pydantic_fields__", {})
+        for name, part in ours.items():
+            if (field := fields.get(name)) is not None and field.exclude:
+                continue
+            key = name if name in theirs or field is None else field.serialization_alias
+            if key in theirs:
+                yield from losses(part, theirs[key], unions, f"{path}.{name}")
+            elif field is not None and isinstance(got, Mapping):
+                yield Loss("changed", f"{path}.{name}", _CHANGED)
+            else:
+                yield Loss("dropped", f"{path}.{name}", "this entry would be lost; declare it in the type")
+
+
+def _is_equal(sent: Any, got: Any) -> bool:
+    try:
+        return bool(sent == got)
+    except Exception:
+        # Arrays with their own serializer have no truth value.
+        return type(sent) is type(got) and parts(sent) is None
+
+
 def _leaf_change(sent: Any, got: Any, is_plain: bool, in_model: bool) -> str | None:
     if isinstance(sent, _SECRETS):
         if is_plain and got == sent.get_secret_value():
             return None
-        return "a secret is not stored; pass its name, or reveal it with a serializer of the field"
+        return _SECRET
     if isinstance(sent, float) and not math.isfinite(sent):
         is_kept = isinstance(got, float) and math.isnan(sent) and math.isnan(got)
         return None if is_kept else f"JSON has no {sent}; declare the type float"

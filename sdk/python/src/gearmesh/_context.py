@@ -81,6 +81,7 @@ class Context:
         "_transport",
         "_event",
         "_saves",
+        "_strict_values",
         "_task",
     )
 
@@ -96,6 +97,7 @@ class Context:
         #: Created at first use, because most handlers never wait.
         self._event: threading.Event | None = None
         self._saves = 0
+        self._strict_values = False
         self._task: Any = None
 
     @property
@@ -222,9 +224,11 @@ class Context:
     def save_checkpoint(self, value: Any, type: Any = Any) -> None:
         """Stores up to 64 KiB for the next attempts. Raises Interrupted if the lease has ended.
 
-        A value other than bytes or plain JSON data needs its `type`, here and in `load_checkpoint`.
+        Without its `type`, here and in `load_checkpoint`, a value returns as bytes or plain JSON data.
         """
-        data, content_type = exactly(type).encode(value, "the checkpoint")
+        data, content_type = exactly(type).encode(
+            value, "the checkpoint", self._strict_values, _CHECKPOINT_BYTES
+        )
         if len(data) > _CHECKPOINT_BYTES:
             message = f"the checkpoint has {len(data)} bytes; the limit is {_CHECKPOINT_BYTES}"
             raise InvalidPayload(message, "PAYLOAD_TOO_LARGE")

@@ -87,7 +87,10 @@ class Function(Generic[In, Out]):
         handler = definition.handler
         if handler is None:
             raise TypeError(f"{self.name} has no handler in this program: use submit or run")
-        signature, ctx = definition.signature, current.get() or Detached(self.name)
+        signature, ctx = (
+            definition.signature,
+            current.get() or Detached(self.name, strict_values=definition.strict_values),
+        )
         if signature.steps and not any(isinstance(one, Steps) for one in (*args, *kwargs.values())):
             raise TypeError(f"{self.name} has steps: use submit, run or gearmesh.testing.run_steps")
         is_given = signature.context in kwargs or any(isinstance(one, Context) for one in args)
@@ -167,7 +170,7 @@ class Function(Generic[In, Out]):
     def signal(self, name: str, value: Any = None, *, unique: str | int) -> str:
         """Like `Job.signal`, for the unfinished job with this unique key. Raises NOT_FOUND."""
         key = key_text("unique", unique)
-        return send_signal(self._client._transport(), name, value, function=self.name, unique_key=key)
+        return send_signal(self._client, name, value, function=self.name, unique_key=key)
 
     async def asignal(self, name: str, value: Any = None, *, unique: str | int) -> str:
         return await in_thread(lambda: self.signal(name, value, unique=unique))
@@ -182,7 +185,7 @@ class Function(Generic[In, Out]):
         return input
 
     def _spec(self, input: In, *, foreground: bool = False) -> JobSpec:
-        payload, content_type, received = self._definition.encode(input)
+        payload, content_type, received = self._definition.encode(input, self._definition.strict_values)
         return self._template.spec(received, payload, content_type, foreground=foreground)
 
     def _submissions(self, inputs: Iterable[In]) -> list[Submission]:

@@ -43,6 +43,7 @@ class Definition:
         self.result_subject = f"the result of {name}"
         self.is_async = False
         self.has_several = False
+        self.strict_values = False
         #: Most jobs of this function at a time in one worker. 0: no limit.
         self.concurrency = 0
         self._default: Any = _NO_DEFAULT
@@ -67,6 +68,7 @@ class Definition:
     def call(self, ctx: Context) -> Any:
         """Calls the handler with the input of a job."""
         assert self.handler is not None
+        ctx._strict_values = self.strict_values
         job, only, arguments = ctx._assignment, self.signature.only, {}
         try:
             if only is not None:
@@ -89,10 +91,12 @@ class Definition:
                 return self._default
         return self.input.decode(payload, content_type, self.input_subject)
 
-    def encode(self, input: Any) -> tuple[bytes, str, Any]:
+    def encode(self, input: Any, strict: bool) -> tuple[bytes, str, Any]:
         """Returns the payload, its media type, and the input as the handler will receive it."""
         if self.has_several:
-            payload, content_type, received = self.input.convey(self._bound(input), self.input_subject)
+            payload, content_type, received = self.input.convey(
+                self._bound(input), self.input_subject, strict
+            )
             defaults = {p.name: p.default for p in self.signature.inputs.parameters.values()}
             return payload, content_type, defaults | received
         if type(input) is Arguments:
@@ -103,9 +107,9 @@ class Definition:
             else:
                 # A default outside the type, such as a sentinel, is left to the worker.
                 with contextlib.suppress(InvalidPayload):
-                    return self.encode(self._default)
+                    return self.encode(self._default, strict=True)
                 return b"", "", self._default
-        payload, content_type, received = self.input.convey(input, self.input_subject)
+        payload, content_type, received = self.input.convey(input, self.input_subject, strict)
         if not content_type and self._default is not None and self._default is not _NO_DEFAULT:
             return b"null", JSON, None
         return payload, content_type, received
@@ -150,6 +154,8 @@ class Handlers:
         self.process_hooks: list[Callable[[], Any]] = []
         #: Returns an `async` context manager that encloses the coroutine of a handler.
         self.async_scope: Callable[[], Any] | None = None
+        #: Returns the functions that a running worker should add, or None if it need not ask again.
+        self.discover: Callable[[], list[str] | None] | None = None
         #: Receives each attempt with the outcome that the cluster has confirmed, or None after a lost lease.
         self.on_settled: Callable[[Assignment, JobOutcome | None], None] | None = None
 

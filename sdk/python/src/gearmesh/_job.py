@@ -182,7 +182,7 @@ class Job(Generic[Out]):
 
         A job takes each name once: another value raises ID_REUSED. Raises WRONG_STATE if the job has ended.
         """
-        return send_signal(self._client._transport(), name, value, job_id=self.id)
+        return send_signal(self._client, name, value, job_id=self.id)
 
     async def asignal(self, name: str, value: Any = None) -> str:
         return await in_thread(lambda: self.signal(name, value))
@@ -221,8 +221,9 @@ class _Once(Tries):
         super().failed(error)
 
 
-def send_signal(transport: Transport, name: str, value: Any, **target: str) -> str:
-    data, namespace = untyped().json(value, f"the signal {name}"), transport.settings.namespace
+def send_signal(client: Client, name: str, value: Any, **target: str) -> str:
+    data, transport = untyped().json(value, f"the signal {name}", client._strict_values), client._transport()
+    namespace = transport.settings.namespace
     request = job_pb2.SignalJobRequest(namespace=namespace, name=text("name", name), value=data, **target)
     return transport.call("JobService/SignalJob", request, job_pb2.SignalJobResponse).step
 

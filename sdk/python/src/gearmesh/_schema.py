@@ -1,11 +1,7 @@
 """What the codec needs to know about the types and models of Pydantic."""
 
 from collections.abc import Iterator
-from typing import Any, Literal, get_origin
-
-import pydantic
-
-from gearmesh._compare import parts
+from typing import Any
 
 Node = dict[str, Any]
 
@@ -23,6 +19,13 @@ class Schema:
         self.has_serializers = any(map(_has_own_serializer, nodes))
         #: True if a field is written under a name that Pydantic does not read.
         self.has_write_aliases = any(map(_write_alias, nodes))
+        #: The classes of each union that has no discriminator.
+        self.unions = [{*map(self._class_of, node["choices"])} for node in nodes if node["type"] == "union"]
+
+    def _class_of(self, choice: Any) -> Any:
+        node = choice[0] if isinstance(choice, tuple) else choice
+        inner = self._definitions.get(node.get("schema_ref")) or node.get("schema")
+        return node.get("cls") or (inner and self._class_of(inner))
 
     def restore_names(self, data: Any, node: Node | None = None) -> None:
         """Replaces those aliases in parsed JSON by the names of their fields."""
@@ -49,28 +52,6 @@ class Schema:
         for value, schema in inner:
             if isinstance(value, dict | list):
                 self.restore_names(value, schema)
-
-
-def omitted(value: Any) -> dict[Any, Any]:
-    """Returns the fields of models that were not set, and that the receiver can fill in, as `exclude`."""
-    if isinstance(value, pydantic.RootModel):
-        return omitted(value.root)
-    found: dict[Any, Any] = {}
-    fields = type(value).model_fields if isinstance(value, pydantic.BaseModel) else {}
-    for name, part in (parts(value) or {}).items():
-        field = fields.get(name)
-        # A Literal with one value is the tag of a union. Other factories give the receiver another value.
-        if (
-            field is not None
-            and name not in value.model_fields_set
-            and not (get_origin(field.annotation) is Literal and field.annotation == Literal[part])
-            and field.default_factory in (None, list, dict, set)
-            and part == field.get_default(call_default_factory=True)
-        ):
-            found[name] = True
-        elif not isinstance(part, str | int | float) and (inner := omitted(part)):
-            found[name] = inner
-    return found
 
 
 def _has_own_serializer(node: Node) -> bool:

@@ -12,6 +12,7 @@ from gearmesh._payloads import INLINE_BYTES, upload
 from gearmesh._status import error_of_status, is_local_to_node, is_temporary
 from gearmesh._threads import spawn
 from gearmesh._transport import Transport, Tries
+from gearmesh._unset import MARK, without_marks, without_unset
 from gearmesh._values import ulids
 from gearmesh.v1 import common_pb2, group_pb2, job_pb2, queue_pb2
 
@@ -36,6 +37,7 @@ class Submission:
         "_upload",
         "_reuploads",
         "_renewals",
+        "_earlier",
     )
 
     def __init__(self, namespace: str, spec: job_pb2.JobSpec) -> None:
@@ -50,6 +52,8 @@ class Submission:
         self._reuploads = 0
         #: Number of times that the SDK may still choose an id. 0 if the caller has chosen it.
         self._renewals = 0 if spec.id else 2
+        #: Untried payloads with which an earlier release may have submitted this id. None: not computed.
+        self._earlier: list[bytes] | None = None
 
     @property
     def function(self) -> str:
@@ -204,6 +208,8 @@ class Submitter:
         if error.reason in ("ID_TOO_OLD", "ID_IN_FUTURE") and job._renewals > 0 and not in_doubt:
             spec.id = ""
             return True
+        if error.reason == "ID_REUSED":
+            return _use_earlier_payload(job)
         if error.reason == "PAYLOAD_TOO_LARGE":
             return job._upload is None and _move_to_upload(job)
         # With `field`, the error is about a predecessor or group. Otherwise the node has lost the upload.
@@ -246,6 +252,18 @@ def _explained(need: str) -> Iterator[None]:
         if error.reason == "WRONG_STATE":
             error.args = (f"{need}: {error}",)
         raise
+
+
+def _use_earlier_payload(job: Submission) -> bool:
+    """The cluster recognises a repetition by its bytes, and the releases write unset fields differently."""
+    if job._earlier is None:
+        payload = job._upload or job._spec.payload
+        job._earlier = [without_marks(payload), without_unset(payload)] if MARK in payload else []
+    if not job._earlier:
+        return False
+    job._spec.payload, job._upload = job._earlier.pop(), None
+    job._spec.ClearField("payload_blob")
+    return True
 
 
 def _move_to_upload(job: Submission) -> bool:

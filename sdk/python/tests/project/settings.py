@@ -24,7 +24,7 @@ if (url := urlsplit(os.environ.get("TEST_DATABASE_URL", ""))).port:
 TASKS = {
     "default": {
         "BACKEND": "gearmesh.django.Backend",
-        "QUEUES": ["default", "slow"],
+        "QUEUES": os.environ.get("QUEUES", "default slow").split(),
         "OPTIONS": {
             "TIMEOUT": 120,
             "TASK_OPTIONS": {

@@ -6,7 +6,8 @@ from collections.abc import Callable
 from typing import Any
 
 from gearmesh._annotations import annotated, resolved
-from gearmesh._codec import JSON, Codec, exactly, in_json
+from gearmesh._codec import JSON, Codec, exactly, in_json, warn
+from gearmesh._compare import Comparison
 from gearmesh._errors import InvalidPayload, control_of, described
 from gearmesh._steps.replay import Done, Replay, Turn, inside
 from gearmesh._threads import in_thread
@@ -14,6 +15,9 @@ from gearmesh.v1.common_pb2 import ENTRY_KIND_RUN
 from gearmesh.v1.worker_pb2 import StepRecord
 
 _VALUE_BYTES_MAX = 256 << 10
+#: A larger result omits the values of its unset fields, which could fill the journal.
+_DEFAULTS_BYTES_MAX = 16 << 10
+_ADVICE = "the option type or the annotation of the action sets the type"
 
 
 class Action:
@@ -68,18 +72,23 @@ class Action:
         # An action that has noticed an interruption may have done only a part of its work.
         if self._replay.ctx._is_aware:
             self._replay.ctx.check()
+        ctx = self._replay.ctx
+        subject = f"the result of a step of {ctx.function}"
         try:
-            value = self._step.value = self._codec.json(result, "the result")
+            value = self._step.value = self._codec.json(
+                result, subject, ctx._strict_values, _DEFAULTS_BYTES_MAX
+            )
         except InvalidPayload as error:
-            raise ValueError(
-                f"{error} (the option type or the annotation of the action sets the type)"
-            ) from None
+            raise ValueError(f"{error} ({_ADVICE})") from None
         if len(value) > _VALUE_BYTES_MAX:
             raise ValueError(
                 f"the result has {len(value)} bytes, and all steps of a job may have {_VALUE_BYTES_MAX}: "
                 "use step.call"
             )
         done = self._read(value)
+        # The handler continues with the stored form, while type checkers see the type of the action.
+        if change := Comparison(False, False, False).change(result, done.value):
+            warn(subject, f'step "{self._step.name}": {change} ({_ADVICE})')
         self._replay.record(self._step)
         return done
 
@@ -94,7 +103,7 @@ class Action:
 
 
 def _codec_of(action: Any) -> Codec:
-    """Without a usable annotation, only plain JSON data pass."""
+    """Without a usable annotation, the result becomes plain JSON data."""
     try:
         kind = action if isinstance(action, type) else inspect.signature(action).return_annotation
         return exactly(in_json(resolved(annotated(action), kind)))

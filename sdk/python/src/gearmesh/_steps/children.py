@@ -10,6 +10,7 @@ from gearmesh._errors import Failure, StepError
 from gearmesh._options import Options
 from gearmesh._steps.replay import Done, Replay, Turn
 from gearmesh._submit import Submission, wrapped
+from gearmesh._unset import without_unset
 from gearmesh._values import base32
 from gearmesh.v1.common_pb2 import ENTRY_KIND_CALL, ENTRY_STATE_ENDED, ENTRY_STATE_OPEN, JournalEntry
 from gearmesh.v1.job_pb2 import JobSpec
@@ -81,7 +82,8 @@ def _submit(ctx: Context, entry: JournalEntry, function: Child[Any, Any], specs:
 
 
 def _hash(spec: JobSpec) -> str:
-    return hashlib.sha256(spec.payload).hexdigest()[:16]
+    """Ignores unset fields, so that neither a release nor a changed default makes it another input."""
+    return hashlib.sha256(without_unset(spec.payload)).hexdigest()[:16]
 
 
 def _places(name: str, before: list[str | None], now: list[str]) -> Iterable[int]:

@@ -1,6 +1,8 @@
 """A child process that runs handlers, and the pipe to it."""
 
 import contextlib
+import contextvars
+import decimal
 import multiprocessing
 import os
 import signal
@@ -109,8 +111,16 @@ def serve(load: Loader, connection: Connection, concurrency: int, mib_max: int |
         connection.send([("ready",)])
         reader = spawn("parent", _read, connection, runner)
         if uses_main_thread:
-            runner.threads.work()
+            runner.threads.work(_inherited)
         reader.join()
+
+
+def _inherited() -> contextvars.Context:
+    """Returns a copy of the context variables that modules and hooks have set on this thread."""
+    variables = contextvars.copy_context()
+    # Programs change this one in place, which would reach the next job.
+    variables.run(decimal.setcontext, decimal.getcontext().copy())
+    return variables
 
 
 def kill_group(pid: int) -> None:

@@ -251,7 +251,9 @@ def _completed(ctx: Context, definition: Definition, result: object) -> JobOutco
         raise result
     ctx._check_return()
     try:
-        data, content_type, _ = definition.result.convey(result, definition.result_subject)
+        data, content_type, _ = definition.result.convey(
+            result, definition.result_subject, definition.strict_values
+        )
     except InvalidPayload as error:
         raise PermanentError(str(error), code="INVALID_RESULT") from None
     job = ctx._assignment
@@ -336,8 +338,8 @@ class _Threads:
             self._is_waking = False
             log.error("jobs wait for a thread: %s; lower the concurrency", error)
 
-    def work(self) -> None:
-        """Makes the calling thread a member of the pool, until that is closed."""
+    def work(self, variables: Callable[[], contextvars.Context] = contextvars.Context) -> None:
+        """Makes the calling thread a member of the pool, until that is closed. Each call gets new `variables`."""
         wakeup = threading.Lock()
         wakeup.acquire()
         was_woken = True
@@ -356,4 +358,4 @@ class _Threads:
                 wakeup.acquire()
             else:
                 # Context variables of one job must not reach the next.
-                contextvars.Context().run(call)
+                variables().run(call)

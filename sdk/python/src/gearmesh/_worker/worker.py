@@ -32,6 +32,8 @@ _INTERRUPT_SECONDS = 5.0
 _GOODBYE_SECONDS = 2.0
 #: Interval at which a stopping or starting worker reads the flags that signal handlers set.
 _POLL_SECONDS = 0.05
+#: Interval of `Handlers.discover`.
+_DISCOVER_SECONDS = 3.0
 
 
 class Worker:
@@ -223,11 +225,22 @@ class Worker:
                 names = ", ".join(function.name for function in self._functions)
                 log.info("worker %s runs %d jobs at a time: %s", self.name, self._slots, names)
                 self._ready.set_result(None)
+                if (discover := self._app._handlers.discover) is not None:
+                    cleanup.callback((ended := threading.Event()).set)
+                    spawn("discover", self._discover, discover, ended)
             while self._stop_requested_at is None and reader.is_alive():
                 reader.join(_POLL_SECONDS)
             if self._stop_requested_at is None:
                 self._error = RuntimeError("the connection of the worker has failed; see the traceback above")
             self._leave(session, connection)
+
+    def _discover(self, discover: Callable[[], list[str] | None], ended: threading.Event) -> None:
+        while not ended.is_set() and (names := discover()) is not None:
+            if names:
+                log.info("worker %s also runs %s", self.name, ", ".join(names))
+                self._definitions.update({name: self._app._handlers.definitions[name] for name in names})
+                self.offer([*(function.name for function in self._functions), *names])
+            ended.wait(_DISCOVER_SECONDS)
 
     def _leave(self, session: Session, connection: Connection) -> None:
         def wait_until_idle(seconds: float) -> None:

@@ -34,8 +34,8 @@ from gearmesh.django._results import PRIORITY, RUN_AFTER, P, R, as_enqueued, his
 from gearmesh.django._tasks import Call, find, function_name
 from gearmesh.v1 import common_pb2, payloads_pb2
 
-_CONNECTION = ("ENDPOINTS", "NAMESPACE", "TOKEN", "TLS", "TIMEOUT", "OUTBOX_TABLE")
-_OPTIONS = (*_CONNECTION, "MODULES", "JOB_OPTIONS", "TASK_OPTIONS", "OUTBOX", "SCHEDULES")
+_APP_OPTIONS = ("ENDPOINTS", "NAMESPACE", "TOKEN", "TLS", "TIMEOUT", "OUTBOX_TABLE", "STRICT_VALUES")
+_OPTIONS = (*_APP_OPTIONS, "MODULES", "JOB_OPTIONS", "TASK_OPTIONS", "OUTBOX", "SCHEDULES")
 
 
 def _is_atomic(connection: Any) -> bool:
@@ -52,7 +52,7 @@ class _App(App):
     """Warns where a typed function ignores a setting that applies to tasks."""
 
     def __init__(self, alias: str, options: dict[str, Any]) -> None:
-        super().__init__(**{name.lower(): options[name] for name in _CONNECTION if name in options})
+        super().__init__(**{name.lower(): options[name] for name in _APP_OPTIONS if name in options})
         self._alias = alias
         #: `record` and `local_node` replace the settings.
         self._configured = self._settings

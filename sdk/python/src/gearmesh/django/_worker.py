@@ -11,6 +11,7 @@ from django.core.management import CommandError
 from django.db import connections
 
 from gearmesh import App
+from gearmesh.django._any_queue import AnyQueue
 from gearmesh.django._api import task_backends
 from gearmesh.django._attempts import Attempts, fresh_connections
 from gearmesh.django._backend import Backend
@@ -25,12 +26,13 @@ def backend_of(alias: str) -> Backend:
     return backend
 
 
-def load(alias: str, queues: list[str]) -> App:
+def load(alias: str, flags: list[str], all_functions: bool) -> App:
     """Returns the app of a backend, with a handler for each task in each queue. Runs once in each process."""
     if not apps.ready:
         django.setup()
     backend = backend_of(alias)
     handlers = backend.app._handlers
+    queues = [name for flag in flags for name in ([flag] if flag in backend.queues else flag.split(","))]
     tasks = discover(backend.options.get("MODULES", ()))
     if unknown := backend._shared.task_options.keys() - tasks.keys():
         raise CommandError(f"TASK_OPTIONS: there is no task {min(unknown)}")
@@ -44,23 +46,28 @@ def load(alias: str, queues: list[str]) -> App:
         )
     known = backend.queues or {"default", *queues, *(task.queue_name for task in tasks.values())}
     selected = set(queues) or known
-    if not backend.queues and not queues:
-        log.warning("QUEUES is empty, so only these queues run: %s; see --queue", ", ".join(sorted(known)))
     priorities = {task.priority for task in tasks.values()}
     for alike in ([p for p in priorities if p > 0], [p for p in priorities if p < 0]):
         if len(alike) > 1:
             log.warning("the priorities %s run in one order: only their sign counts", sorted(alike))
     for name in list(handlers.definitions):
         prefix = name.partition("/")[0]
-        if (prefix if prefix in known else "default") in known - selected:
+        if (prefix if prefix in known else "default") in known - selected and not all_functions:
             del handlers.definitions[name]
     attempts = Attempts(backend)
+
+    def add(queue: str, path: str) -> None:
+        function = backend._function(tasks[path], queue)
+        if function._definition.handler is None:
+            function.handle(attempts.run)
+            attempts.tasks[function.name] = tasks[path].using(queue_name=queue, backend=alias)
+
     for queue in sorted(selected):
-        for task in tasks.values():
-            function = backend._function(task, queue)
-            if function._definition.handler is None:
-                function.handle(attempts.run)
-                attempts.tasks[function.name] = task.using(queue_name=queue, backend=alias)
+        for path in tasks:
+            add(queue, path)
+    if not backend.queues and not queues:
+        handlers.definitions = everywhere = AnyQueue(backend.app, tasks, add)
+        handlers.discover = everywhere.discover
     if handlers.on_settled is None:
         handlers.on_settled = attempts.settled
         # Outermost, so that the middleware of the project also has a usable connection.

@@ -18,11 +18,15 @@ class Command(BaseCommand):
         parser.add_argument(
             "--queue", action="append", metavar="NAMES", help="run only these queues, separated by commas"
         )
+        parser.add_argument(
+            "--all-functions",
+            action="store_true",
+            help="with --queue, also run the typed functions of other queues",
+        )
         add_flags(parser)
 
     def handle(self, *args: Any, **options: Any) -> None:
-        queues = [name for names in options["queue"] or () for name in names.split(",")]
         try:
-            work(partial(load, options["backend"], queues), options)
+            work(partial(load, options["backend"], options["queue"] or [], options["all_functions"]), options)
         except (GearmeshError, RuntimeError, ValueError) as error:
             raise CommandError(error) from error
