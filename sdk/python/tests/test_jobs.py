@@ -436,3 +436,19 @@ def test_no_handler_ends_the_event_loop(app, monkeypatch):
         assert failure_of(misbehave.using(run_timeout=0.3).submit("swallow")).code == "TIMEOUT"
         assert misbehave.run("stop", timeout=WAIT) and misbehave.run("", timeout=WAIT)
     assert not loops
+
+
+@pytest.mark.parametrize("released", [b'{"net":1,"vat":19}', b'{"net":1}'])
+def test_a_submission_of_an_earlier_release_can_be_repeated(app, released):
+    class Invoice(pydantic.BaseModel):
+        net: int
+        vat: int = 19
+
+    @app.function("bill")
+    def bill(invoice: Invoice): ...
+
+    id = app.declare("bill", bytes, content_type="application/json").submit(released).id
+    assert bill.using(id=id).submit(Invoice(net=1)).id == id
+    with pytest.raises(gearmesh.GearmeshError) as raised:
+        bill.using(id=id).submit(Invoice(net=2))
+    assert raised.value.reason == "ID_REUSED"
