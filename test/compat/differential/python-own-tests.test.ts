@@ -1,0 +1,67 @@
+/** Goal: the Python tests of the last release, and the examples of its manual, pass with the present SDK and node. */
+import { mkdtempSync, rmSync, symlinkSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, it, onTestFinished } from 'vitest';
+import { schemaSql } from '../../../src/outbox/schema.js';
+import { NO_POSTGRES, Postgres } from '../../support/postgres.js';
+import { HAS_PYTHONS, KEEP_BYTECODE, PYTHONS } from '../../support/python.js';
+import { extractReleased, releasesWithSdk } from '../../support/releases/sdk-sources.js';
+import { REQUIRED } from '../../support/required.js';
+import { ROOT } from '../../support/root.js';
+import { ShellLine } from '../../support/shell.js';
+
+/** Beginnings of the names of the tests that must fail. Each expects a rejection that now needs `strict_values`. */
+const DIFFERENT = [
+  'test_django.py::test_wrong_arguments_are_named',
+  'test_manual.py::test_examples[python]',
+  'test_steps.py::test_a_mistake_names_its_step[date would arrive',
+  'test_values.py::test_a_rejection_names_the_field',
+  'test_values.py::test_a_result_may_have_the_form_that_its_type_asks_for',
+  'test_values.py::test_an_untyped_result_is_plain_json_unless_data_would_be_lost',
+  'test_values.py::test_checkpoints',
+  'test_values.py::test_random_values[True]',
+];
+
+/** The files for each environment. test_install.py would install the sources of the release. */
+const FILES = {
+  oldest: 'tests --ignore tests/test_install.py --ignore tests/test_manual.py --ignore tests/test_outbox.py',
+  newest: 'tests/test_manual.py tests/test_outbox.py',
+} as const;
+
+it.runIf((HAS_PYTHONS && !NO_POSTGRES) || REQUIRED)(
+  'the Python tests of the last release pass',
+  async () => {
+    const folder = mkdtempSync(join(tmpdir(), 'gearmesh-python-'));
+    onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
+    const paths = ['sdk/python', ':!sdk/python/src', 'docs/using'];
+    extractReleased(releasesWithSdk('python').at(-1)!, paths, folder);
+    for (const path of ['dist', 'package.json', 'sdk/python/src'])
+      symlinkSync(join(ROOT, path), join(folder, path));
+    const postgres = await Postgres.start();
+    onTestFinished(() => postgres.remove());
+    const db = await postgres.connect();
+    await db.query(schemaSql('gearmesh_outbox'));
+    await db.end();
+
+    let output = '';
+    for (const packages of ['oldest', 'newest'] as const) {
+      const pytest = new ShellLine(
+        `env -u TEST_LONG '${PYTHONS[packages]}' -m pytest -q --tb=short ${FILES[packages]}`,
+        {
+          cwd: join(folder, 'sdk/python'),
+          environment: { ...KEEP_BYTECODE, PYTHONPATH: '', TEST_DATABASE_URL: postgres.url },
+        },
+      );
+      onTestFinished(async () => void (await pytest.stop()));
+      const { stdout, stderr } = await pytest.ended;
+      expect(stdout, stderr).toMatch(/\d+ passed/);
+      output += stdout;
+    }
+    const failed = [...output.matchAll(/^(?:FAILED|ERROR) tests\/(.*)/gm)].map(
+      ([, name]) => DIFFERENT.find((known) => name!.startsWith(known)) ?? name,
+    );
+    expect([...new Set(failed)].sort(), output).toEqual(DIFFERENT);
+  },
+  1_500_000,
+);
