@@ -55,6 +55,7 @@ const LONG = [
   'test/compat/{gearman-large,go-outbox,stub-examples}.test.ts',
   'test/fault/{backup-follow,checkpoints,deep-queue,groups,outbox,steps}.test.ts',
   'test/kubernetes/{backup,from-chart,from-release}.test.ts',
+  'test/compat/differential/python-own-tests.test.ts',
 ];
 
 const below = (...folders: string[]): string[] => folders.map((folder) => `test/${folder}/**/*.test.ts`);

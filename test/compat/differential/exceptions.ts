@@ -15,6 +15,32 @@ const EXCEPTIONS: readonly Exception[] = [
   // TypeScript
   // Go
   // Python
+  {
+    language: 'python',
+    releases: ['0.3.0'],
+    kinds: [
+      'input: secret',
+      'checkpoint: secret',
+      'input: colliding keys',
+      'checkpoint: colliding keys',
+      'task input: colliding keys',
+      'input: union of twins',
+    ],
+    reason: 'Rejected, because the handler got stars, one of two entries, or the wrong class.',
+  },
+  {
+    language: 'python',
+    releases: ['0.3.0'],
+    kinds: ['input: typed nan', 'result: typed nan', 'input: serialization alias', 'unset fields'],
+    reason: 'They arrived changed, and arrive intact since 0.4.0.',
+  },
+  {
+    language: 'python',
+    releases: ['0.4.0'],
+    kinds: ['changed default', 'unset fields, to the old worker'],
+    reason:
+      'The payload has the values of unset fields, and a worker of 0.4.0 takes each field in it as set.',
+  },
 ];
 
 /** Returns the kinds that differ from a release, sorted. A test expects exactly these, so that a needless exception fails too. */
