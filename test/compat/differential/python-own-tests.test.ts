@@ -34,9 +34,8 @@ it.runIf((HAS_PYTHONS && !NO_POSTGRES) || REQUIRED)(
   async () => {
     const folder = mkdtempSync(join(tmpdir(), 'gearmesh-python-'));
     onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
-    const paths = ['sdk/python', ':!sdk/python/src', 'docs/using'];
-    extractReleased(releasesWithSdk('python').at(-1)!, paths, folder);
-    for (const path of ['dist', 'package.json', 'sdk/python/src'])
+    extractReleased(releasesWithSdk('python').at(-1)!, ['sdk/python/tests', 'docs/using'], folder);
+    for (const path of ['dist', 'package.json', 'sdk/python/src', 'sdk/python/pyproject.toml'])
       symlinkSync(join(ROOT, path), join(folder, path));
     const postgres = await Postgres.start();
     onTestFinished(() => postgres.remove());

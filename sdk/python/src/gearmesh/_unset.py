@@ -42,6 +42,9 @@ def omitted(value: Any, sent: Container[Field] = ()) -> dict[Any, Any]:
             found[name] = True
         elif not isinstance(part, str | int | float) and (inner := omitted(part, sent)):
             found[name] = inner
+    # With an entry for each index, Pydantic 2.11 takes quadratic time.
+    if type(value) is list and 0 in found and [*found.values()].count(found[0]) == len(value):
+        return {"__all__": found[0]}
     return found
 
 
