@@ -17,7 +17,6 @@ const DIFFERENT = [
   'test_manual.py::test_examples[python]',
   'test_steps.py::test_a_mistake_names_its_step[date would arrive',
   'test_values.py::test_a_rejection_names_the_field',
-  'test_values.py::test_a_result_may_have_the_form_that_its_type_asks_for',
   'test_values.py::test_an_untyped_result_is_plain_json_unless_data_would_be_lost',
   'test_values.py::test_checkpoints',
   'test_values.py::test_random_values[True]',
