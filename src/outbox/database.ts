@@ -17,7 +17,7 @@ const PASSED = ['user', 'password', 'options', 'application_name', 'statement_ti
  * an empty table, for which the planner would read and sort all rows for each batch. A change must be on disk before the relay acts
  * on it.
  */
-const BEGIN = `BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL enable_seqscan = off; SET LOCAL enable_bitmapscan = off;
+const SETTINGS = `SET LOCAL enable_seqscan = off; SET LOCAL enable_bitmapscan = off;
   SET LOCAL enable_sort = off; SET LOCAL jit = off; SET LOCAL max_parallel_workers_per_gather = 0;
   SET LOCAL extra_float_digits = 3; SET LOCAL tcp_user_timeout = ${QUERY_MS};
   SELECT set_config('synchronous_commit', 'on', true) WHERE current_setting('synchronous_commit') = 'off'`;
@@ -35,6 +35,8 @@ export class Database {
   ownsSession = false;
   /** Called for each notification, and when the connection is lost. */
   onEvent = (): void => {};
+  /** Returns the message that runs statements and commits them. */
+  transaction = (statements: string): string => `BEGIN ISOLATION LEVEL READ COMMITTED; ${statements}; COMMIT`;
   /** Opens another connection to the same server. */
   readonly twin: (signal: AbortSignal) => Promise<Database>;
   /** The values of `target_session_attrs` that the server meets. */
@@ -95,6 +97,15 @@ export class Database {
     try {
       return await new Database(parameters, server, ssl).#connect(parameters, signal);
     } catch (error) {
+      if (
+        ssl !== false &&
+        ssl.ca &&
+        parameters.sslrootcert === undefined &&
+        messageOf(error).includes('certificate')
+      )
+        throw new Error(
+          `${messageOf(error)}: the CA is ~/.postgresql/root.crt; set sslrootcert, or remove that file`,
+        );
       if (ssl === false || !allowsPlainText(parameters, error)) throw error;
       return new Database(parameters, server, false).#connect(parameters, signal);
     }
@@ -132,7 +143,7 @@ export class Database {
     const statement = values
       ? text.replace(/\$(\d)/g, (_, number) => literal(values[number - 1] ?? null))
       : text;
-    return this.send(`${BEGIN}; ${statement}; COMMIT`);
+    return this.send(this.transaction(`${SETTINGS}; ${statement}`));
   }
 
   /** Sends statements as they are. Returns the rows of the last one before the end of a transaction. */
@@ -142,7 +153,8 @@ export class Database {
         if (this.#lost !== null) throw this.#lost;
         const query = { text, rowMode: 'array', query_timeout: timeoutMs } as const;
         const results = [await this.#client.query<Row>(query)].flat();
-        return results.findLast(({ command }) => command !== 'COMMIT')?.rows ?? [];
+        const end = results.findIndex(({ command }) => command === 'COMMIT');
+        return results[(end < 0 ? results.length : end) - 1]?.rows ?? [];
       } catch (error) {
         // A later query could rely on this one.
         this.fail(error);

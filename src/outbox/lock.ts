@@ -9,7 +9,7 @@ const LIMIT_IDLE = `SET LOCAL idle_in_transaction_session_timeout = ${IDLE_MS}`;
 
 /**
  * The lock of the active relay. It belongs to a transaction, so a pooler cannot pass it to another program. The transaction has no
- * snapshot, and delays no vacuum. Its connection does nothing else, because no idle timeout ends a session that is sending rows.
+ * snapshot, and delays no vacuum. Its connection should do nothing else, because no idle timeout ends a session that is sending rows.
  */
 export class Lock {
   readonly #database: Database;
@@ -32,11 +32,22 @@ export class Lock {
       await send('COMMIT');
       return false;
     }
-    // Hosts limit the age of transactions. A lock of the session bridges the change to the next one, within one message.
-    const renewal = `SELECT pg_advisory_lock(${keys}); COMMIT AND CHAIN; ${LIMIT_IDLE};
-      SELECT pg_advisory_xact_lock(${keys}); SELECT pg_advisory_unlock(${keys})`;
-    this.#heartbeat = setInterval(() => send(renewal).catch(onLost), HEARTBEAT_MS);
+    // Hosts limit the age of transactions.
+    this.#heartbeat = setInterval(() => send(this.#renewal('')).catch(onLost), HEARTBEAT_MS);
     return true;
+  }
+
+  /** Returns the connection of the taken lock for other queries. It is always in a transaction, so it gets no notifications. */
+  share(): Database {
+    this.#database.transaction = (statements) => this.#renewal(statements);
+    return this.#database;
+  }
+
+  /** Commits statements. A lock of the session bridges the change to the next transaction, within one message. */
+  #renewal(statements: string): string {
+    const keys = this.#keys;
+    return `SELECT pg_advisory_lock(${keys}); ${statements}; COMMIT AND CHAIN; ${LIMIT_IDLE};
+      SELECT pg_advisory_xact_lock(${keys}); SELECT pg_advisory_unlock(${keys})`;
   }
 
   close(): Promise<void> {

@@ -8,10 +8,15 @@ import { Table, type TableStatus } from './table.js';
 import type { Parameters } from './url.js';
 
 /** Reads the status in a session of its own, so that it also works while the relay is stuck. Rejects with DatabaseError. */
-export async function readStatus(url: Parameters, table: string, signal: AbortSignal): Promise<TableStatus> {
+export async function readStatus(
+  url: Parameters,
+  table: string,
+  signal: AbortSignal,
+  visibleRows = false,
+): Promise<TableStatus> {
   const database = await Database.open(url, signal);
   try {
-    return await (await Table.open(database, table)).status();
+    return await (await Table.open(database, table)).status(visibleRows);
   } finally {
     await database.close();
   }

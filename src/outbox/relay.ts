@@ -27,6 +27,8 @@ export interface RelayOptions {
   readonly table: string;
   /** Longest time between two reads of the table, milliseconds. */
   readonly pollMs: number;
+  /** True: row-level security is not checked. */
+  readonly visibleRows?: boolean | undefined;
   readonly signal: AbortSignal;
   readonly log: (line: string) => void;
 }
@@ -49,6 +51,8 @@ export class Relay {
   #state = '';
   /** The latest failure, until the relay works again. */
   #failure = '';
+  /** The latest report of row-level security. */
+  #hidden: string | undefined;
 
   constructor(options: RelayOptions) {
     this.#options = options;
@@ -74,12 +78,13 @@ export class Relay {
   }
 
   async #session(): Promise<void> {
-    const { signal, url, table: name } = this.#options;
+    const { signal, url, log, table: name } = this.#options;
     const first = await Database.open(url(), signal);
     let lock: Lock | undefined;
     let database: Database | undefined;
     try {
       const table = await Table.open(first, name);
+      await this.#checkRows(table);
       await table.requireWritable();
       lock = new Lock(first, table.lockKey);
       while (!(await lock.tryTake((error) => database?.fail(error)))) {
@@ -88,29 +93,37 @@ export class Relay {
         if (signal.aborted) return;
       }
       database = await first.twin(signal).catch((error: Error) => {
-        throw new Error(`the active relay needs a second connection to the database: ${error.message}`);
+        signal.throwIfAborted();
+        log(`warning: polling on one connection, because a second one failed: ${error.message}`);
+        return lock!.share();
       });
       this.isActive = true;
-      await this.#move(database);
+      await this.#move(database, database !== first && database.ownsSession);
     } finally {
       this.isActive = false;
       await Promise.all([(lock ?? first).close(), database?.close()]);
     }
   }
 
-  async #move(database: Database): Promise<void> {
+  async #checkRows(table: Table): Promise<void> {
+    const hidden = this.#options.visibleRows ? undefined : await table.hiddenRows();
+    if (hidden !== undefined && hidden !== this.#hidden) this.#options.log(`error: ${hidden}`);
+    this.#hidden = hidden;
+  }
+
+  async #move(database: Database, canListen: boolean): Promise<void> {
     const { signal, pollMs } = this.#options;
     const table = await Table.open(database, this.#options.table);
     database.onEvent = () => this.#wake.abort();
-    if (database.ownsSession) await database.send(`SET idle_session_timeout = 0; LISTEN ${CHANNEL}`);
+    if (canListen) await database.send(`SET idle_session_timeout = 0; LISTEN ${CHANNEL}`);
     const recheck = setInterval(
-      () => table.requireAllRows().catch((error) => database.fail(error)),
+      () => this.#checkRows(table).catch((error) => database.fail(error)),
       RECHECK_MS,
     );
     try {
       while (!signal.aborted) {
         const readAt = await this.#drain(table);
-        let until = performance.now() + (database.ownsSession ? pollMs : Math.min(pollMs, POOLED_POLL_MS));
+        let until = performance.now() + (canListen ? pollMs : Math.min(pollMs, POOLED_POLL_MS));
         for (const [fn, hold] of this.#held) {
           if (hold.until > readAt) until = Math.min(until, hold.until);
           else this.#held.delete(fn);

@@ -1,7 +1,7 @@
 import { type Database, DatabaseError } from './database.js';
 import { LOCK_CLASS } from './lock.js';
 import { jobIdOf, nonceDigitsOf, type Row } from './row.js';
-import { requireAllRows } from './row-security.js';
+import { hiddenRows } from './row-security.js';
 import { LAYOUT, LAYOUT_COMMENT, ROW_BYTES } from './schema.js';
 
 export const BATCH_ROWS = 2_000;
@@ -83,13 +83,12 @@ export class Table {
     return new Table(database, name, found[1]);
   }
 
-  requireAllRows(): Promise<void> {
-    return requireAllRows(this.#database, this.#name, ['SELECT', 'UPDATE', 'DELETE']);
+  hiddenRows(): Promise<string | undefined> {
+    return hiddenRows(this.#database, this.#name, ['SELECT', 'UPDATE', 'DELETE']);
   }
 
   /** Rejects if the session cannot change rows, for example on a replica. */
   async requireWritable(): Promise<void> {
-    await this.requireAllRows();
     await this.#database.query(`UPDATE ${this.#name} SET error = error WHERE false`);
     await this.#database.query(`DELETE FROM ${this.#name} WHERE false`);
   }
@@ -229,8 +228,9 @@ export class Table {
     return new Set(rows.filter(({ id }) => ids.has(id)));
   }
 
-  async status(): Promise<TableStatus> {
-    await requireAllRows(this.#database, this.#name, ['SELECT']);
+  async status(visibleRows: boolean): Promise<TableStatus> {
+    const hidden = visibleRows ? undefined : await hiddenRows(this.#database, this.#name, ['SELECT']);
+    if (hidden !== undefined) throw new DatabaseError(hidden);
     const [counts] = await this.#database.query<[number, number, number, boolean]>(
       `SET LOCAL enable_seqscan = on;
        SELECT count(*)::float8, count(*) FILTER (WHERE error IS NOT NULL AND retry_at IS NULL)::float8,

@@ -50,26 +50,54 @@ const SSL_MODES = new Map([
   ['0', 'disable'],
 ]);
 
-/** Throws Error for an invalid URL, and for a security parameter that cannot be honoured. */
-export function parseUrl(url: string, environment: Parameters): Parameters {
-  const { ssl, ...given } = split(url);
-  for (const name of Object.keys(given))
-    if (!Object.hasOwn(KNOWN, name) && SECURITY.test(name))
-      throw new Error(`the parameter ${name.slice(0, 40)} is not supported`);
-  if (ssl !== undefined && !SSL_MODES.has(ssl)) throw new Error('ssl: expected true or false');
+/** Values with which a parameter asks for a protection. */
+const DEMAND = /^(require|strict|verify|true|1$)/i;
+
+/**
+ * Throws Error for an invalid URL. A parameter that cannot be honoured is ignored with a warning, as URLs are shared with other drivers.
+ * If it asks for a protection, the user must choose `sslmode`, because the default protects nothing.
+ */
+export function parseUrl(url: string, environment: Parameters, warn = (_: string): void => {}): Parameters {
+  const given = split(url, warn);
   const all = { ...given };
-  for (const name of Object.keys(KNOWN)) all[name] ??= environment[variableOf(name)] || undefined;
-  all.sslmode = given.sslmode ?? impliedMode(given, ssl, all);
-  // Not a mode of libpq. Release 0.3.0 checks the certificate for it.
-  if (all.sslmode === 'no-verify') all.sslmode = 'verify-full';
-  for (const [name, values] of Object.entries(KNOWN)) {
-    if (all[name] === undefined || values === null || values.includes(all[name])) continue;
-    const source = name in given ? `the parameter ${name}` : variableOf(name);
-    throw new Error(
-      values.length === 0 ? `${source} is not supported` : `${source}: expected ${values.join(', ')}`,
-    );
+  const demands: string[] = [];
+  const ignore = (name: string, problem = 'is not supported'): void => {
+    const text = `${name in given ? `the parameter ${name.slice(0, 40)}` : variableOf(name)} ${problem}`;
+    if (SECURITY.test(name) && DEMAND.test(all[name]!)) demands.push(text);
+    else warn(`${text}; it is ignored`);
+    all[name] = undefined;
+  };
+  for (const name of Object.keys(given)) {
+    const isKnown = name === 'ssl' ? SSL_MODES.has(given.ssl!) : Object.hasOwn(KNOWN, name);
+    if (!isKnown && SECURITY.test(name)) ignore(name);
   }
-  checkCombination(all);
+  // Release 0.3.0 checks the certificate for each unknown mode.
+  if (given.sslmode !== undefined && !KNOWN.sslmode!.includes(given.sslmode)) {
+    warn('the parameter sslmode has an unknown value; verify-full applies');
+    all.sslmode = 'verify-full';
+  }
+  for (const [name, values] of Object.entries(KNOWN)) {
+    all[name] ??= environment[variableOf(name)] || undefined;
+    if (name === 'sslmode' && all[name] === 'no-verify') continue;
+    if (all[name] !== undefined && values?.includes(all[name]) === false)
+      ignore(name, values.length === 0 ? undefined : `is none of ${values.join(', ')}`);
+  }
+  if (given.sslmode === undefined) all.sslmode = impliedMode(given, all.ssl, all);
+  if (!/^-?\d{1,6}$/.test(all.connect_timeout ?? '0'))
+    ignore('connect_timeout', 'is not a number of seconds');
+  if (all.requiressl === '1' && /^(disable|allow|prefer)$/.test(all.sslmode!))
+    ignore('requiressl', 'contradicts sslmode');
+  if (all.sslrootcert === 'system' && all.sslmode !== 'verify-full') {
+    if ('sslrootcert' in given) throw new Error('sslrootcert=system needs sslmode=verify-full');
+    ignore('sslrootcert', 'names the CAs of the system, which needs sslmode=verify-full');
+  }
+  for (const text of demands) {
+    if (given.sslmode === undefined && all.sslmode === 'prefer')
+      throw new Error(`${text}: choose the protection with sslmode, such as sslmode=verify-full`);
+    warn(`${text}; only sslmode=${all.sslmode} applies`);
+  }
+  checkMethods(all.require_auth);
+  serversOf(all);
   return all;
 }
 
@@ -90,19 +118,12 @@ function impliedMode(given: Parameters, ssl: string | undefined, all: Parameters
   );
 }
 
-function checkCombination(all: Parameters): void {
-  const { sslmode, require_auth: methods, connect_timeout: timeout = '0' } = all;
-  if (all.sslrootcert === 'system' && sslmode !== 'verify-full')
-    throw new Error('sslrootcert=system needs sslmode=verify-full');
-  if (all.requiressl === '1' && /^(disable|allow|prefer)$/.test(sslmode!))
-    throw new Error('requiressl=1 needs sslmode=require or stricter');
+function checkMethods(methods: string | undefined): void {
   const sign = methods?.startsWith('!') ? '!' : '';
   if (methods?.split(',').some((one) => !one.startsWith(sign) || !AUTH_METHOD.test(one.slice(sign.length))))
     throw new Error(
       'require_auth: expected methods such as scram-sha-256, either all or none of them after "!"',
     );
-  if (!/^-?\d{1,6}$/.test(timeout)) throw new Error('connect_timeout: expected seconds');
-  serversOf(all);
 }
 
 export interface Server {
@@ -135,7 +156,7 @@ export function serversOf({ host, hostaddr, port = '' }: Parameters): Server[] {
 }
 
 /** Returns the parameters that are in the URL and not empty. */
-function split(url: string): Parameters {
+function split(url: string, warn: (text: string) => void): Parameters {
   const [whole, user, password, list = '', dbname, query = ''] = SHAPE.exec(url) ?? [];
   const hosts = list.split(',').map((one) => HOST.exec(one));
   if (whole === undefined || hosts.includes(null)) throw new Error(EXPECTED);
@@ -146,7 +167,7 @@ function split(url: string): Parameters {
     // Programs that encode a form write a space as "+".
     pairs.push([decoded(name!), name === 'options' ? rest.join('=').replaceAll('+', ' ') : rest.join('=')]);
     if (!rest.join('') && SECURITY.test(name!) && !/^ssl(root)?cert$|^sslkey$/.test(name!))
-      throw new Error(`the parameter ${name!.slice(0, 40)} has no value`);
+      warn(`the parameter ${name!.slice(0, 40)} has no value; it is ignored`);
   }
   return Object.fromEntries(pairs.flatMap(([name, value]) => (value ? [[name, decoded(value)]] : [])));
 }

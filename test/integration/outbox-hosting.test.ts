@@ -26,8 +26,8 @@ const hasRows = (sql: string, count: number, at = db) =>
 const status = (url: string, table: string) => readStatus(parseUrl(url, {}), table, signal);
 const both = () => postgres.url.replace('@', `@${new URL(replica.url).host},`);
 
-function relayOf(url: string, table: string) {
-  const relay = startRelay(url, cluster.endpoints, '--table', table, '--poll', '1h');
+function relayOf(url: string, table: string, ...flags: string[]) {
+  const relay = startRelay(url, cluster.endpoints, '--table', table, '--poll', '1h', ...flags);
   onTestFinished(() => void relay.child.kill('SIGKILL'));
   return relay;
 }
@@ -83,6 +83,33 @@ describe.skipIf(NO_PGBOUNCER)('the outbox in a hosted database', () => {
     await db.query("INSERT INTO pooled (function) VALUES ('pooled')");
     await hasRows('pooled', 0);
     expect(await jobsOf('pooled')).toBe(2);
+  });
+
+  it('works, and keeps its lock, with a role that may have one connection', async () => {
+    await db.query(`${schemaSql('single')} CREATE USER single PASSWORD '${POSTGRES_PASSWORD}' CONNECTION LIMIT 1;
+      GRANT SELECT, UPDATE, DELETE ON single TO single`);
+    const relay = relayOf(`${postgres.url.replace('//app', '//single')}?sslsni=0`, 'single');
+    await relay.printed('active');
+    await db.query("INSERT INTO single (function) VALUES ('single'), ('single')");
+    await hasRows('single', 0);
+    await relayOf(postgres.url, 'single').printed('standby');
+    const { code, stderr } = await relay.stop();
+    expect(stderr).toMatch(/sslsni.*one connection/s);
+    expect([code, stderr.includes('error'), await jobsOf('single')]).toEqual([0, false, 2]);
+  });
+
+  it('moves the rows that a policy shows, and reports the policy unless it is intended', async () => {
+    await db.query(`${schemaSql('shown')} CREATE USER acme PASSWORD '${POSTGRES_PASSWORD}'; GRANT SELECT, UPDATE, DELETE ON shown TO acme;
+      ALTER TABLE shown ENABLE ROW LEVEL SECURITY; CREATE POLICY own ON shown USING (key = current_user)`);
+    const url = postgres.url.replace('//app', '//acme');
+    for (const flags of [[], ['--visible-rows']]) {
+      await db.query("INSERT INTO shown (function, key) VALUES ('shown', 'acme'), ('shown', 'other')");
+      const relay = relayOf(url, 'shown', ...flags);
+      await hasRows("shown WHERE key = 'acme'", 0);
+      expect((await relay.stop()).stderr.includes('can hide rows')).toBe(flags.length === 0);
+    }
+    expect(await readStatus(parseUrl(url, {}), 'shown', signal, true)).toMatchObject({ rows: 0 });
+    expect(await jobsOf('shown')).toBe(2);
   });
 
   it('takes over from a relay that freezes while it gets rows', async () => {

@@ -14,6 +14,7 @@ import { address, positiveDuration, splitAddress } from '../values.js';
 interface TableFlags {
   readonly table?: string;
   readonly urlFile?: string;
+  readonly visibleRows?: boolean;
   readonly json?: boolean;
 }
 
@@ -52,10 +53,15 @@ function tableCommand(name: string, summary: string): CliCommand {
 }
 
 function databaseCommand(name: string, summary: string): CliCommand {
-  return tableCommand(name, summary).option(
-    '--url-file <FILE>',
-    'File with the URL of the database. Default: GEARMESH_OUTBOX_URL_FILE, or the URL in GEARMESH_OUTBOX_URL.',
-  );
+  return tableCommand(name, summary)
+    .option(
+      '--url-file <FILE>',
+      'File with the URL of the database. Default: GEARMESH_OUTBOX_URL_FILE, or the URL in GEARMESH_OUTBOX_URL.',
+    )
+    .option(
+      '--visible-rows',
+      'Use the rows that row-level security shows, without an error if it can hide others.',
+    );
 }
 
 function schemaCommand(context: CliContext): CliCommand {
@@ -88,8 +94,8 @@ function relayCommand(context: CliContext): CliCommand {
 async function runRelay(context: CliContext, flags: RelayFlags): Promise<void> {
   const { signal } = context;
   const { table: name = OUTBOX_TABLE, poll: pollMs = POLL_MS, timeout: timeoutMs = TIMEOUT_MS } = flags;
-  const url = (): Parameters => outboxUrl(context, flags.urlFile);
-  url();
+  const url = (): Parameters => outboxUrl(context, flags.urlFile, false);
+  outboxUrl(context, flags.urlFile);
   if (timeoutMs === 0) throw new CliError('USAGE', '--timeout: expected a positive duration');
   const { Client } = await import('../../client/index.js');
   const { Relay } = await import('../../outbox/relay.js');
@@ -97,8 +103,8 @@ async function runRelay(context: CliContext, flags: RelayFlags): Promise<void> {
   const namespace = namespaceOf(context, flags);
   const client = new Client({ ...connectionOf(context, flags), namespace, order: 'leader', timeoutMs });
   const log = (line: string): void => printNotice(context, printable(line));
-  const relay = new Relay({ client, url, table: name, pollMs, signal, log });
-  const status = async () => readStatus(url(), name, signal);
+  const relay = new Relay({ client, url, table: name, pollMs, signal, log, visibleRows: flags.visibleRows });
+  const status = async () => readStatus(url(), name, signal, flags.visibleRows);
   try {
     const metrics =
       flags.listenMetrics === undefined
@@ -124,9 +130,11 @@ function statusCommand(context: CliContext): CliCommand {
 async function showStatus(context: CliContext, flags: TableFlags): Promise<void> {
   const url = outboxUrl(context, flags.urlFile);
   const { readStatus } = await import('../../outbox/monitoring.js');
-  const status = await readStatus(url, flags.table ?? OUTBOX_TABLE, context.signal).catch((error: Error) => {
-    throw new CliError('FAILED', error.message);
-  });
+  const status = await readStatus(url, flags.table ?? OUTBOX_TABLE, context.signal, flags.visibleRows).catch(
+    (error: Error) => {
+      throw new CliError('FAILED', error.message);
+    },
+  );
   if (flags.json) return printJson(context, status);
   const { relayActive, rows, rejected, oldestWaitingMs, errors } = status;
   const oldest = rows === rejected ? '' : `, the oldest for ${(oldestWaitingMs / 1_000).toFixed(1)} s`;

@@ -40,8 +40,10 @@ function checkDuration(field: string, duration: Duration | undefined, max = YEAR
 /** Throws RangeError with the name of an option for which every cluster rejects the job. */
 export function checkLimits(spec: JobSpec): void {
   const { traceparent, after, retry, unique } = spec;
-  checkName('function', spec.function, true);
-  for (const field of ['key', 'contentType', 'groupId'] as const) checkName(field, spec[field] ?? '');
+  // These two are columns of text, for which the driver replaces half of a character.
+  checkName('function', Buffer.from(spec.function).toString(), true);
+  checkName('key', Buffer.from(spec.key ?? '').toString());
+  for (const field of ['contentType', 'groupId'] as const) checkName(field, spec[field] ?? '');
   checkText('uniqueKey', spec.uniqueKey, 1_024);
   for (const name of Object.keys(spec.metadata)) checkName('metadata', name, true);
   checkText('metadata', Object.entries(spec.metadata).flat().join(''), 8_192);

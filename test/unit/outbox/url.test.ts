@@ -33,6 +33,7 @@ it.each([
     { PGPORT: '7' },
     { host: 'a,b', port: '7', password: 'a+b', options: '-c x=1' },
   ],
+  ['h?sslmode=require', { PGSERVICE: 'other', PGSSLROOTCERT: 'system' }, { sslrootcert: undefined }],
   ['h?ssl=true', {}, { sslmode: 'verify-full' }],
   ['h?sslrootcert=ca', { PGSSLMODE: 'disable' }, { sslmode: 'verify-full' }],
   ['h?sslmode=no-verify', {}, { sslmode: 'verify-full' }],
@@ -43,15 +44,34 @@ it.each([
 });
 
 it.each([
-  'sslmode=verify_full',
+  ...[
+    'sslmode',
+    'sslaccept=accept_invalid_certs',
+    'requirepeer=postgres',
+    'sslcrldir=lists',
+    'service=shop',
+    'passfile=p',
+    'sslsni=0',
+    'connect_timeout=10s',
+    'target_session_attrs=master',
+  ].map((query) => [query, 'prefer']),
+  ['sslmode=verify_full', 'verify-full'],
+  ['sslaccept=strict&sslmode=require', 'require'],
+  ['ssl=require&sslmode=require', 'require'],
+  ['requiressl=1&sslmode=disable', 'disable'],
+])('warns of %s, and uses the mode %s', (query, sslmode) => {
+  const warnings: string[] = [];
+  expect(parseUrl(`postgres://h/d?${query}`, {}, (text) => void warnings.push(text))).toMatchObject({
+    sslmode,
+  });
+  expect(warnings).toEqual([expect.stringContaining(query.split('=')[0]!)]);
+});
+
+it.each([
   'sslMode=require',
-  'sslmode',
   'sslaccept=strict',
   'gssencmode=require',
-  'requirepeer=postgres',
-  'sslcrldir=lists',
   'sslcertmode=require',
-  'service=shop',
   'require_auth=md5,!none',
   'sslrootcert=system&sslmode=require',
   'port=1,2',
