@@ -171,7 +171,10 @@ func (a *Assignment) SendData(ctx context.Context, chunk []byte) error {
 // SaveCheckpoint stores a value of up to 64 KiB for the later attempts of the job. It returns when the value is on disk on a
 // majority of the nodes.
 func (a *Assignment) SaveCheckpoint(ctx context.Context, value any) error {
-	content, err := encode(value)
+	content, lost, err := encode(value)
+	if err == nil {
+		err = a.tolerate(lost, "checkpoint")
+	}
 	if err != nil {
 		return &Failure{Code: "INVALID_CHECKPOINT", Permanent: true, Err: fmt.Errorf("gearmesh: the checkpoint cannot be encoded: %w", err)}
 	}
@@ -196,7 +199,7 @@ func (a *Assignment) LoadCheckpoint(target any) (found bool, err error) {
 	if checkpoint == nil {
 		return false, nil
 	}
-	if err := decode(Payload{checkpoint.Value, checkpoint.ContentType}, target); err != nil {
+	if err := a.worker.client.values.decode(Payload{checkpoint.Value, checkpoint.ContentType}, target); err != nil {
 		return true, fmt.Errorf("gearmesh: the checkpoint cannot be decoded: %w", err)
 	}
 	return true, nil
@@ -256,7 +259,7 @@ func (p *Predecessor) Result(ctx context.Context, target any) error {
 	if err != nil {
 		return err
 	}
-	if err := decode(content, target); err != nil {
+	if err := p.of.worker.client.values.decode(content, target); err != nil {
 		return fmt.Errorf("gearmesh: result of job %s: %w", p.ID, err)
 	}
 	return nil

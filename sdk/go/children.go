@@ -55,7 +55,7 @@ func (d *Definition[In, Out]) Map(ctx context.Context, name string, inputs []In,
 			if err != nil {
 				return err
 			}
-			if err := decodeValid(content, &results[i]); err != nil {
+			if err := decodeValid(s.job.worker.client.values, content, &results[i]); err != nil {
 				return invalidStep("result of job %s: %w", child.ID, err)
 			}
 		}
@@ -83,7 +83,7 @@ func inOrderOf[In any](inputs []In, children []*Predecessor) ([]*Predecessor, er
 	var sorted []*Predecessor
 	for _, input := range inputs {
 		// An input that cannot be encoded counts as changed.
-		payload, _ := encodeValid(input)
+		payload, _, _ := encodeValid(input)
 		if digest := digestOf(payload); len(unused[digest]) > 0 {
 			sorted, unused[digest] = append(sorted, unused[digest][0]), unused[digest][1:]
 		}
@@ -107,7 +107,7 @@ func (s *step) childID(index int) string {
 // submitChildren records the step only if all jobs are valid. Middleware gets the values of ctx.
 func (s *step) submitChildren(ctx context.Context, jobs []*Submission) error {
 	for i, job := range jobs {
-		if _, err := job.spec(); err != nil {
+		if _, err := job.spec(s.job.worker.client.values); err != nil {
 			return invalidStep("index %d: %s", i, err.Message)
 		}
 		if job.ID+job.Unique.Key+job.GroupID != "" || len(job.After) > 0 {

@@ -22,6 +22,7 @@ type Client struct {
 	ids        ids
 	submitter  submitter
 	middleware []SubmitMiddleware
+	values     *valueRules
 	// level is the highest feature level that the cluster is known to have. It never decreases.
 	level atomic.Int32
 	// checking admits one check of the level at a time.
@@ -38,6 +39,7 @@ func Connect(config Config) (*Client, error) {
 		return nil, newError(ErrInvalidField, "%w", err)
 	}
 	c := &Client{pool: newPool(s), middleware: slices.Clone(config.Middleware), checking: make(chan struct{}, 1)}
+	c.values = &valueRules{strict: config.StrictValues, floatNumbers: config.FloatNumbers, warned: map[[3]string]bool{}}
 	c.submitter.init(c.pool, &c.ids)
 	return c, nil
 }
@@ -146,7 +148,7 @@ func (c *Client) deliver(ctx context.Context, submissions []*Submission, atomic 
 	jobs := make([]*pending, len(submissions))
 	for i, s := range submissions {
 		job := &pending{submission: s}
-		if job.spec, job.err = s.spec(); job.err == nil {
+		if job.spec, job.err = s.spec(c.values); job.err == nil {
 			job.err = c.require(ctx, job.spec)
 		}
 		jobs[i] = job

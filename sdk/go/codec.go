@@ -15,33 +15,33 @@ type Payload struct {
 // validator is implemented by inputs and results that check themselves.
 type validator interface{ Validate() error }
 
-func encode(value any) (Payload, error) {
+func encode(value any) (Payload, *loss, error) {
 	switch value := value.(type) {
 	case struct{}:
-		return Payload{}, nil
+		return Payload{}, nil, nil
 	case Payload:
-		return value, checkText("ContentType", value.ContentType)
+		return value, nil, checkText("ContentType", value.ContentType)
 	case []byte:
 		if len(value) == 0 {
-			return Payload{}, nil
+			return Payload{}, nil, nil
 		}
-		return Payload{value, "application/octet-stream"}, nil
+		return Payload{value, "application/octet-stream"}, nil, nil
 	}
-	data, err := marshal(value)
-	return Payload{data, "application/json"}, err
+	data, lost, err := marshal(value)
+	return Payload{data, "application/json"}, lost, err
 }
 
 // encodeValid encodes a value if its Validate method, with a value or pointer receiver, accepts it.
-func encodeValid[T any](value T) (Payload, error) {
+func encodeValid[T any](value T) (Payload, *loss, error) {
 	if err := validate(&value); err != nil {
-		return Payload{}, err
+		return Payload{}, nil, err
 	}
 	return encode(value)
 }
 
 // decode stores content in the value to which target points. Except for a string, it ignores the content type, because curl and
 // Gearman clients rarely set it.
-func decode(content Payload, target any) error {
+func (r *valueRules) decode(content Payload, target any) error {
 	switch target := target.(type) {
 	case *struct{}:
 		return nil
@@ -58,7 +58,7 @@ func decode(content Payload, target any) error {
 		}
 	}
 	if len(content.Data) > 0 {
-		return unmarshal(content.Data, target)
+		return r.unmarshal(content.Data, target)
 	}
 	if pointer := reflect.ValueOf(target); pointer.Kind() == reflect.Pointer {
 		switch pointer.Elem().Kind() {
@@ -69,8 +69,8 @@ func decode(content Payload, target any) error {
 	return errors.New("expected JSON, but it is empty")
 }
 
-func decodeValid[T any](content Payload, target *T) error {
-	if err := decode(content, target); err != nil {
+func decodeValid[T any](rules *valueRules, content Payload, target *T) error {
+	if err := rules.decode(content, target); err != nil {
 		return err
 	}
 	return validate(target)

@@ -44,6 +44,12 @@ type Config struct {
 	Timeout time.Duration
 	// Middleware wraps all submissions. The first one is the outermost.
 	Middleware []SubmitMiddleware
+	// StrictValues rejects each value that JSON would change, also in the workers of the client, where it fails the job. By default,
+	// only an input whose content would be gone is rejected, and other losses are logged.
+	StrictValues bool
+	// FloatNumbers decodes each number in an interface as a float64. By default, an integer that this would round becomes an int64 or
+	// a json.Number.
+	FloatNumbers bool
 }
 
 // settings is a checked Config.

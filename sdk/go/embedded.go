@@ -1,7 +1,6 @@
 package gearmesh
 
 import (
-	"fmt"
 	"reflect"
 	"runtime"
 	"sync"
@@ -47,21 +46,21 @@ func writerOf(t reflect.Type) (name string, declared bool) {
 }
 
 // findHiddenField is findLoss for a value that writes itself.
-func findHiddenField(v reflect.Value) (path, problem string) {
+func findHiddenField(v reflect.Value) *loss {
 	if v.Kind() == reflect.Interface {
 		v = v.Elem()
 	}
 	if v = reflect.Indirect(v); !v.IsValid() {
-		return "", ""
+		return nil
 	}
 	index := embeddedWriter(v.Type())
 	if index < 0 {
-		return "", ""
+		return nil
 	}
 	for field, value := range v.Fields() {
 		travels := field.IsExported() || field.Anonymous && reflect.Indirect(value).Kind() == reflect.Struct
 		if travels && field.Index[0] != index && field.Tag.Get("json") != "-" && field.Type.PkgPath() != "sync" && !value.IsZero() {
-			return "." + field.Name, fmt.Sprintf("it would be lost, because the embedded %v writes only itself; give that field a name", v.Field(index).Type())
+			return newLoss(gone, "it would be lost, because the embedded %v writes only itself; give that field a name", v.Field(index).Type()).below(".%s", field.Name)
 		}
 	}
 	return findHiddenField(v.Field(index))

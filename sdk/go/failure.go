@@ -82,10 +82,19 @@ func Permanent(err error) error {
 	return &Failure{Err: err, Permanent: true, stack: callers()}
 }
 
-// RetryAfter sets the delay before the next attempt after an error. The attempt also fails if err is nil.
+// RetryAfter sets the delay before the next attempt after an error. The attempt also fails if err is nil: see [RetryOnError].
 func RetryAfter(delay time.Duration, err error) error {
 	if err == nil {
-		err = &Failure{Code: "RETRY_AFTER", Err: fmt.Errorf("retry after %v", delay)}
+		const cause = "RetryAfter fails the attempt even for a nil error; if nil means success, call RetryOnError instead"
+		err = &Failure{Code: "RETRY_AFTER", Err: fmt.Errorf("retry after %v: %s", delay, cause)}
+	}
+	return &Failure{Err: err, RetryAfter: max(delay, time.Millisecond), stack: callers()}
+}
+
+// RetryOnError is like [RetryAfter], but returns nil for nil, as in RetryOnError(time.Minute, send()).
+func RetryOnError(delay time.Duration, err error) error {
+	if err == nil {
+		return nil
 	}
 	return &Failure{Err: err, RetryAfter: max(delay, time.Millisecond), stack: callers()}
 }

@@ -38,7 +38,10 @@ func (d *Definition[In, Out]) With(derive func(input In) Option) *Definition[In,
 func (d *Definition[In, Out]) Submission(input In, options ...Option) *Submission {
 	s := &Submission{Function: d.name}
 	var err error
-	if s.Payload, err = encodeValid(input); err != nil {
+	if s.Payload, s.lost, err = encodeValid(input); err == nil && s.lost.isGone() {
+		err = s.lost
+	}
+	if err != nil {
 		s.err = fmt.Errorf("input: %w", err)
 		return s
 	}
@@ -106,7 +109,7 @@ func resultOf[Out any](ctx context.Context, client *Client, id string, f *follow
 	if err != nil {
 		return out, err
 	}
-	if err := decodeValid(content, &out); err != nil {
+	if err := decodeValid(client.values, content, &out); err != nil {
 		return out, fmt.Errorf("gearmesh: job %s has succeeded, but its result is not a valid %T: %w", id, out, err)
 	}
 	return out, nil
@@ -131,14 +134,18 @@ func (d *Definition[In, Out]) Handle(worker *Worker, handler func(ctx context.Co
 	}
 	worker.handle(d.name, options, func(ctx context.Context, a *Assignment) error {
 		job := &Job[In]{Assignment: a}
-		if err := decodeValid(a.Payload, &job.Input); err != nil {
+		if err := decodeValid(worker.client.values, a.Payload, &job.Input); err != nil {
 			return &Failure{Code: "INVALID_INPUT", Permanent: true, Err: fmt.Errorf("%s: input: %w", d.name, err)}
 		}
 		out, err := handler(ctx, job)
 		if err != nil {
 			return err
 		}
-		if a.result, err = encodeValid(out); err != nil {
+		var lost *loss
+		if a.result, lost, err = encodeValid(out); err == nil {
+			err = a.tolerate(lost, "result")
+		}
+		if err != nil {
 			return &Failure{Code: "INVALID_RESULT", Permanent: true, Err: fmt.Errorf("%s: result: %w", d.name, err)}
 		}
 		return nil

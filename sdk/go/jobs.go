@@ -146,7 +146,7 @@ func (d *Definition[In, Out]) Input(ctx context.Context, client *Client, id stri
 			return input, err
 		}
 	}
-	if err := decode(Payload{job.Payload, job.ContentType}, &input); err != nil {
+	if err := client.values.decode(Payload{job.Payload, job.ContentType}, &input); err != nil {
 		return input, fmt.Errorf("gearmesh: the input of job %s is not a %T: %w", id, input, err)
 	}
 	return input, nil

@@ -4,8 +4,6 @@ import (
 	"bytes"
 	"encoding"
 	"encoding/json"
-	"errors"
-	"fmt"
 	"math"
 	"reflect"
 	"strconv"
@@ -16,30 +14,32 @@ import (
 // depthMax ends the search in a value that contains itself.
 const depthMax = 1000
 
-// marshal is json.Marshal, but fails with the path of a field whose data that would drop or replace.
-func marshal(value any) ([]byte, error) {
+// marshal is json.Marshal, but also returns the worst loss of data, or nil.
+func marshal(value any) ([]byte, *loss, error) {
 	data, err := json.Marshal(value)
 	// Each other loss leaves one of these traces, so most values need no search.
 	if err == nil && !mayHideFields(reflect.TypeOf(value)) && !bytes.Contains(data, []byte("{}")) && !bytes.Contains(data, []byte(`\ufffd`)) {
-		return data, nil
+		return data, nil, nil
 	}
-	if _, problem := findLoss(reflect.ValueOf(value), 0); problem == "" {
-		return data, err
+	lost := findLoss(reflect.ValueOf(value), 0)
+	if lost == nil || lost.kind == tooDeep {
+		return data, nil, err
 	}
 	// A type such as big.Int writes itself only if it has an address.
 	pointer := reflect.New(reflect.TypeOf(value))
 	pointer.Elem().Set(reflect.ValueOf(value))
-	switch path, problem := findLoss(pointer, 0); {
-	case problem == "" || problem == tooDeep:
-		return json.Marshal(pointer.Interface())
-	case path == "":
-		return nil, errors.New(problem)
-	default:
-		return nil, fmt.Errorf("%s: %s", strings.TrimPrefix(path, "."), problem)
+	if left := findLoss(pointer, 0); lost.exceeds(left) {
+		if data, err := json.Marshal(pointer.Interface()); err == nil {
+			return data, left, nil
+		}
+	} else if left.kind == lost.kind {
+		lost = left
 	}
+	if err != nil && lost.kind == unwritable {
+		err = lost
+	}
+	return data, lost, err
 }
-
-const tooDeep = "too deep"
 
 func writesItself(v reflect.Value) bool {
 	t := v.Type()
@@ -49,77 +49,85 @@ func writesItself(v reflect.Value) bool {
 	return t.Implements(reflect.TypeFor[json.Marshaler]()) || t.Implements(reflect.TypeFor[encoding.TextMarshaler]())
 }
 
-// findLoss returns the first part of a value that JSON cannot carry. Without one, the problem is empty.
-func findLoss(v reflect.Value, depth int) (path, problem string) {
+// findLoss returns the first of the worst losses in a value, or nil.
+func findLoss(v reflect.Value, depth int) (worst *loss) {
 	if !v.IsValid() {
-		return "", ""
+		return nil
 	}
 	if writesItself(v) {
 		return findHiddenField(v)
 	}
 	if depth++; depth > depthMax {
-		return "", tooDeep
+		return &loss{kind: tooDeep}
 	}
 	switch v.Kind() {
 	case reflect.String:
 		if !utf8.ValidString(v.String()) {
-			return "", "the string is not valid UTF-8; use []byte"
+			return newLoss(altered, "the string is not valid UTF-8; use []byte")
 		}
 	case reflect.Float32, reflect.Float64:
 		if f := v.Float(); math.IsNaN(f) || math.IsInf(f, 0) {
-			return "", fmt.Sprintf("JSON has no number %v", f)
+			return newLoss(unwritable, "JSON has no number %v", f)
 		}
 	case reflect.Chan, reflect.Func, reflect.Complex64, reflect.Complex128:
-		return "", fmt.Sprintf("JSON cannot carry a %v", v.Type())
+		return newLoss(unwritable, "JSON cannot carry a %v", v.Type())
 	case reflect.Pointer, reflect.Interface:
 		return findLoss(v.Elem(), depth)
 	case reflect.Slice, reflect.Array:
-		for i := 0; i < v.Len() && v.Type().Elem().Kind() != reflect.Uint8; i++ {
-			if path, problem = findLoss(v.Index(i), depth); problem != "" {
-				return fmt.Sprintf("[%d]%s", i, path), problem
+		for i := 0; i < v.Len() && v.Type().Elem().Kind() != reflect.Uint8 && !worst.endsSearch(); i++ {
+			if found := findLoss(v.Index(i), depth); found.exceeds(worst) {
+				worst = found.below("[%d]", i)
 			}
 		}
 	case reflect.Map:
-		for key, element := range v.Seq2() {
-			for _, part := range []reflect.Value{key, element} {
-				if path, problem = findLoss(part, depth); problem != "" {
-					return fmt.Sprintf("[%#v]%s", key, path), problem
+		for entry := v.MapRange(); entry.Next() && !worst.endsSearch(); {
+			for _, part := range []reflect.Value{entry.Key(), entry.Value()} {
+				if found := findLoss(part, depth); found.exceeds(worst) {
+					worst = found.below("[%#v]", entry.Key())
 				}
 			}
 		}
 	case reflect.Struct:
-		return findLossInFields(v, depth)
+		// Beside exported fields, unexported ones usually are caches or locks.
+		if worst, hasExported, hasHidden := findLossInFields(v, depth); hasExported || !hasHidden {
+			return worst
+		}
+		if writesItself(reflect.New(v.Type())) {
+			return newLoss(gone, "the content of %v would be lost here; use *%[1]v", v.Type())
+		}
+		return newLoss(gone, "%v has no exported fields, so its content would be lost; export them, or tag the field with `json:\"-\"`", v.Type())
 	}
-	return "", ""
+	return worst
 }
 
-// findLossInFields accepts unexported fields beside exported ones, where they usually are caches or locks.
-func findLossInFields(v reflect.Value, depth int) (path, problem string) {
-	hasExported, hasHidden := false, false
+// findLossInFields counts the fields of an embedded struct as those of v, because JSON writes them into the same object.
+func findLossInFields(v reflect.Value, depth int) (worst *loss, hasExported, hasHidden bool) {
 	for field, value := range v.Fields() {
+		tag, inner := field.Tag.Get("json"), reflect.Indirect(value)
+		isEmbedded := field.Anonymous && inner.Kind() == reflect.Struct
+		var found *loss
 		switch {
-		case field.Tag.Get("json") == "-" || field.Type.PkgPath() == "sync" || value.IsZero() && strings.Contains(field.Tag.Get("json"), ",omitzero"):
-		case field.IsExported() || field.Anonymous:
+		case worst.endsSearch() || tag == "-" || field.Type.PkgPath() == "sync" || value.IsZero() && strings.Contains(tag, ",omitzero"):
+		case isEmbedded && (tag == "" || tag[0] == ',') && depth < depthMax && embeddedWriter(v.Type()) != field.Index[0]:
+			within, exported, hidden := findLossInFields(inner, depth+1)
+			found, hasExported, hasHidden = within, hasExported || exported || !hidden || writesItself(value), hasHidden || hidden
+		case field.IsExported() || isEmbedded:
+			found, hasExported = findLoss(value, depth), true
+		case field.Anonymous:
 			hasExported = true
-			if path, problem = findLoss(value, depth); problem != "" {
-				return "." + field.Name + path, problem
-			}
 		default:
 			hasHidden = hasHidden || !value.IsZero()
 		}
-	}
-	if hasHidden && !hasExported {
-		if writesItself(reflect.New(v.Type())) {
-			return "", fmt.Sprintf("the content of %v would be lost here; use *%[1]v", v.Type())
+		if found.exceeds(worst) {
+			worst = found.below(".%s", field.Name)
 		}
-		return "", fmt.Sprintf("%v has no exported fields, so its content would be lost; export them, or tag the field with `json:\"-\"`", v.Type())
 	}
-	return "", ""
+	return worst, hasExported, hasHidden
 }
 
 // unmarshal is json.Unmarshal, but an integer in an interface becomes an int64 or a json.Number if a float64 would round it.
-func unmarshal(data []byte, target any) error {
-	if !hasLongNumber(data) || !json.Valid(data) {
+func (r *valueRules) unmarshal(data []byte, target any) error {
+	if r.floatNumbers || !hasLongNumber(data) || !json.Valid(data) {
 		return json.Unmarshal(data, target)
 	}
 	decoder := json.NewDecoder(bytes.NewReader(data))

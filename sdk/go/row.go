@@ -34,8 +34,8 @@ func (o object) compact() object {
 
 // row returns the values for the table of the outbox. A node sees the row only after the commit, so this repeats those checks of
 // a node that depend on neither its state nor its settings.
-func (s *Submission) row() ([]any, error) {
-	if _, err := s.spec(); err != nil {
+func (s *Submission) row(rules *valueRules) ([]any, error) {
+	if _, err := s.spec(rules); err != nil {
 		return nil, err
 	}
 	var c converter
@@ -122,7 +122,7 @@ func (c *converter) afterOption(conditions []Condition) (option []object) {
 	c.need(len(conditions) <= 100, "After", "at most 100 conditions")
 	for _, one := range conditions {
 		c.need(idForm.MatchString(one.JobID) && one.GroupID == "" || one.JobID == "" && one.GroupID != "", "After", "the id of a job or a group")
-		on := [...]string{OnSuccess: "succeeded", OnEnd: "ended", OnFailure: "failed"}[one.On]
+		on := [...]string{OnSuccess: "succeeded", OnEnd: "ended", OnFailure: "failed", OnEach: "each", OnUndo: "undo"}[one.On]
 		option = append(option, object{"jobId": one.JobID, "groupId": c.name("After", one.GroupID, false), "on": on}.compact())
 	}
 	return option

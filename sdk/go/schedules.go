@@ -59,7 +59,7 @@ type ScheduleChanges struct {
 func (c *Client) ApplySchedules(ctx context.Context, set ScheduleSet) (*ScheduleChanges, error) {
 	request := &pb.ApplySchedulesRequest{Namespace: c.pool.namespace, Set: set.Name, DryRun: set.DryRun, AllowEmpty: set.AllowEmpty}
 	for _, schedule := range set.Schedules {
-		declared, err := schedule.declared()
+		declared, err := schedule.declared(c.values)
 		if err != nil {
 			return nil, newError(ErrInvalidField, "schedule %q: %w", schedule.Name, err)
 		}
@@ -79,11 +79,11 @@ func (c *Client) ApplySchedules(ctx context.Context, set ScheduleSet) (*Schedule
 	return &ScheduleChanges{response.Created, response.Changed, response.Removed, response.Unchanged}, nil
 }
 
-func (s Schedule) declared() (*pb.DeclaredSchedule, error) {
+func (s Schedule) declared(rules *valueRules) (*pb.DeclaredSchedule, error) {
 	if s.Job == nil {
 		return nil, errors.New("the field Job is required")
 	}
-	job, invalid := s.Job.spec()
+	job, invalid := s.Job.spec(rules)
 	if invalid != nil {
 		return nil, invalid.cause
 	}

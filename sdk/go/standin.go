@@ -20,11 +20,11 @@ func init() {
 		return worker.(*Worker).attemptAlone(ctx, assignment)
 	}
 	standin.Encode = func(value any) ([]byte, string, error) {
-		content, err := encode(value)
+		content, _, err := encode(value)
 		return content.Data, content.ContentType, err
 	}
 	standin.Decode = func(data []byte, contentType string, target any) error {
-		return decode(Payload{data, contentType}, target)
+		return new(valueRules).decode(Payload{data, contentType}, target)
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"reflect"
 	"slices"
 	"sync"
@@ -47,7 +48,7 @@ func RunStep[T any](ctx context.Context, name string, action func(ctx context.Co
 	var out T
 	err := takeStep(ctx, pb.EntryKind_ENTRY_KIND_RUN, name, func(s *step) error {
 		if s.entry != nil {
-			return readValue(s.entry.Value, &out)
+			return s.readValue(s.entry.Value, &out)
 		}
 		var result T
 		begin, inner := time.Now(), &watchedContext{Context: ctx, scope: s}
@@ -59,13 +60,17 @@ func RunStep[T any](ctx context.Context, name string, action func(ctx context.Co
 		if err := s.judge(inner, err); err != nil {
 			return err
 		}
-		if s.record.Value, err = marshal(result); err != nil {
+		var lost *loss
+		if s.record.Value, lost, err = marshal(result); err == nil {
+			err = s.job.tolerate(lost, "result of a step", "step", name)
+		}
+		if err != nil {
 			return invalidStep("the result cannot be stored: %w", err)
 		}
 		if size := len(s.record.Value); size > journalBytesMax {
 			return invalidStep("the result has %d bytes, and all steps of a job may have %d: use Call", size, journalBytesMax)
 		}
-		if err := readValue(s.record.Value, &out); err != nil {
+		if err := s.readValue(s.record.Value, &out); err != nil {
 			return err
 		}
 		return s.store()
@@ -99,7 +104,7 @@ func WaitSignal(ctx context.Context, name string, timeout time.Duration, target 
 		if signal = s.entry.Signal; signal == "" || target == nil {
 			return nil
 		}
-		if err := readValue(cmp.Or(s.signals[signal], s.entry).Value, target); err != nil {
+		if err := s.readValue(cmp.Or(s.signals[signal], s.entry).Value, target); err != nil {
 			return s.failed(&pb.JobError{Code: "INVALID_SIGNAL", Message: fmt.Sprintf("signal %q: %v", signal, err)})
 		}
 		return nil
@@ -156,7 +161,12 @@ func (d *Definition[In, Out]) Signal(ctx context.Context, client *Client, unique
 func (c *Client) signal(ctx context.Context, request *pb.SignalJobRequest, value any) (string, error) {
 	err := errors.Join(checkText("jobID", request.JobId), checkText("uniqueKey", request.UniqueKey), checkText("name", request.Name))
 	if err == nil && value != nil {
-		request.Value, err = marshal(value)
+		var lost *loss
+		if request.Value, lost, err = marshal(value); err == nil && lost.isGone() {
+			err = lost
+		} else if err == nil {
+			err = c.values.tolerate(lost, slog.Default(), request.Function, "signal", "name", request.Name)
+		}
 	}
 	if err != nil {
 		return "", newError(ErrInvalidField, "signal %q: %w", request.Name, err)
@@ -168,11 +178,11 @@ func (c *Client) signal(ctx context.Context, request *pb.SignalJobRequest, value
 }
 
 // readValue leaves the target unchanged if there is no value.
-func readValue(data []byte, target any) error {
+func (s *step) readValue(data []byte, target any) error {
 	if len(data) == 0 {
 		return nil
 	}
-	if err := unmarshal(data, target); err != nil {
+	if err := s.job.worker.client.values.unmarshal(data, target); err != nil {
 		return invalidStep("the value cannot be read: %w", err)
 	}
 	return nil

@@ -62,7 +62,7 @@ func (tx Tx) insert(ctx context.Context, values ...any) error {
 func (d *Definition[In, Out]) SubmitTx(ctx context.Context, client *Client, tx Tx, input In, options ...Option) error {
 	insert := func(ctx context.Context, jobs []*Submission) ([]SubmitResult, error) {
 		for _, job := range jobs {
-			values, err := job.row()
+			values, err := job.row(client.values)
 			if err == nil {
 				err = tx.insert(ctx, values...)
 			}

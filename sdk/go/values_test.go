@@ -17,10 +17,18 @@ import (
 	"gearmesh.invalid/sdk/go/internal/pb"
 )
 
+func encodeExact(value any) (Payload, error) {
+	content, lost, err := encode(value)
+	if err == nil && lost != nil {
+		err = lost
+	}
+	return content, err
+}
+
 func arrives[T any](value T) bool {
 	var got T
-	content, err := encode(value)
-	return err == nil && decode(content, &got) == nil && reflect.DeepEqual(got, value)
+	content, err := encodeExact(value)
+	return err == nil && new(valueRules).decode(content, &got) == nil && reflect.DeepEqual(got, value)
 }
 
 func check(t *testing.T, property any) {
@@ -39,7 +47,7 @@ func TestValuesArriveWithTheBytesOfEncodingJSON(t *testing.T) {
 		Set   map[int8]struct{}
 	}
 	check(t, func(value order) bool {
-		content, _ := encode(value)
+		content, _ := encodeExact(value)
 		plain, _ := json.Marshal(value)
 		return arrives(value) && bytes.Equal(content.Data, plain)
 	})
@@ -60,17 +68,56 @@ func TestALossIsReportedWithItsPath(t *testing.T) {
 				value = []any{[]any{1, value}, map[string]any{"k": value}, &struct{ F any }{value}}[step%3]
 				path = []string{"[1]", `["k"]`, ".F"}[step%3] + path
 			}
-			_, err := encode(value)
+			_, err := encodeExact(value)
 			return err != nil && strings.HasPrefix(err.Error(), strings.TrimPrefix(path, ".")+": ")
 		})
 	}
-	if _, err := encode(map[string]big.Int{"a": *big.NewInt(1)}); err == nil || !strings.Contains(err.Error(), "use *big.Int") {
+	if _, err := encodeExact(map[string]big.Int{"a": *big.NewInt(1)}); err == nil || !strings.Contains(err.Error(), "use *big.Int") {
 		t.Fatal(err)
 	}
 	cycle := map[string]any{}
 	cycle["a"], cycle["b"] = cycle, cycle
-	if _, err := encode(cycle); err == nil {
+	if _, err := encodeExact(cycle); err == nil {
 		t.Fatal("a cycle was accepted")
+	}
+}
+
+func TestNoRejectionDependsOnAnotherField(t *testing.T) {
+	type cache struct{ hits int }
+	type page struct {
+		cache
+		Sum          big.Int
+		Other, Cause any
+	}
+	f := Function[page, int]("f")
+	for _, other := range []any{nil, map[string]int{}, "\xff"} {
+		value := page{cache{1}, *big.NewInt(7), other, nil}
+		if s := f.Submission(value); s.err != nil || !bytes.Contains(s.Payload.Data, []byte(`"Sum":7`)) {
+			t.Errorf("%q: %s, %v", other, s.Payload.Data, s.err)
+		}
+		value.Cause = errors.New("e")
+		if err := f.Submission(value).err; err == nil || !strings.HasPrefix(err.Error(), "input: Cause: ") {
+			t.Errorf("%q: %v", other, err)
+		}
+	}
+}
+
+func TestRetryAfterNilNamesTheCure(t *testing.T) {
+	if got := outcomeOf(RetryAfter(time.Second, nil), nil, false); !strings.Contains(got.Error.Message, "RetryOnError") {
+		t.Error(got)
+	}
+	got := outcomeOf(RetryOnError(time.Second, errors.New("e")), nil, false)
+	if RetryOnError(time.Second, nil) != nil || got.RetryAfter.AsDuration() != time.Second {
+		t.Error(got)
+	}
+}
+
+func TestARowTakesEachCondition(t *testing.T) {
+	for on := OnSuccess; on <= OnUndo; on++ {
+		row, err := Function[int, int]("f").Submission(1, AfterGroup(on, "g")).row(new(valueRules))
+		if err != nil || !strings.Contains(row[4].(string), `"on":`) {
+			t.Error(row, err)
+		}
 	}
 }
 
@@ -111,12 +158,12 @@ func (s *stamped[T]) MarshalJSON() ([]byte, error) { return json.Marshal([]any{s
 func TestFieldsBesideAnEmbeddedTime(t *testing.T) {
 	m := meeting{time.Now(), "A"}
 	for path, value := range map[string]any{"Room": m, "[0].Room": []*meeting{&m}, "F.Room": struct{ F any }{struct{ meeting }{m}}} {
-		if _, err := encode(value); err == nil || !strings.HasPrefix(err.Error(), path+": ") {
+		if _, err := encodeExact(value); err == nil || !strings.HasPrefix(err.Error(), path+": ") {
 			t.Errorf("%s: %v", path, err)
 		}
 	}
 	for _, value := range []any{nil, ownMeeting(m), new(ownMeeting(m)), &stamped[int]{m.Time, 1}, struct{ time.Time }{m.Time}, (*meeting)(nil)} {
-		if _, err := encode(value); err != nil {
+		if _, err := encodeExact(value); err != nil {
 			t.Errorf("%T: %v", value, err)
 		}
 	}

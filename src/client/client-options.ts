@@ -40,6 +40,7 @@ export const CLIENT_OPTIONS: Known<ClientOptions> = {
   refusedMs: true,
   payloadBytesMax: true,
   channelOptions: true,
+  strictValues: true,
 };
 export const GET_OPTIONS: Known<GetOptions> = { ...READ_OPTIONS, view: VIEWS };
 export const LIST_OPTIONS: Known<ListOptions> = {

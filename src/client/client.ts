@@ -114,6 +114,7 @@ export class Client {
   readonly #submissions: Submissions;
   readonly #intake: Intake;
   readonly #groupsHost: GroupsHost;
+  readonly #strictValues: boolean;
   #closed = false;
 
   /**
@@ -127,6 +128,7 @@ export class Client {
     warnOfUnknown('new Client', options, CLIENT_OPTIONS);
     const endpoints = endpointList(options.endpoints);
     this.namespace = options.namespace ?? '';
+    this.#strictValues = options.strictValues ?? false;
     const timeoutMs = positive('timeoutMs', options.timeoutMs ?? TIMEOUT_MS);
     this.#pool = new EndpointPool({
       endpoints,
@@ -168,12 +170,13 @@ export class Client {
       members,
       namespace: this.namespace,
       timeoutMs,
+      strictValues: this.#strictValues,
     });
     this.queues = new Queues(this.#calls, this.namespace);
     this.limits = new Limits(this.#calls, this.namespace);
     this.#groupsHost = { calls: this.#calls, namespace: this.namespace, ids: this.#ids, members };
     this.groups = new Groups(this.#groupsHost);
-    this.schedules = new Schedules(this.#calls, this.#level, this.#ids, this.namespace);
+    this.schedules = new Schedules(this.#calls, this.#level, this.#ids, this.namespace, this.#strictValues);
     this.cluster = new Cluster(this.#calls);
     this.access = new Access(this.#calls, this.namespace);
   }
@@ -279,7 +282,13 @@ export class Client {
   workflow(name: string, options: WorkflowOptions = {}): Workflow {
     const submit = this.#intake.submitSpecs.bind(this.#intake);
     return new Workflow(
-      { ...this.#groupsHost, groups: this.groups, level: this.#level, submit },
+      {
+        ...this.#groupsHost,
+        groups: this.groups,
+        level: this.#level,
+        submit,
+        strictValues: this.#strictValues,
+      },
       name,
       options,
     );
@@ -376,7 +385,7 @@ export class Client {
    * rejected with ID_REUSED. Rejects with NOT_FOUND or WRONG_STATE if the job has ended.
    */
   signal(job: SignalTarget, name: string, value?: unknown, options: CallOptions = {}): Promise<SignalResult> {
-    return sendSignal(this.#calls, this.namespace, { job, name, value }, options);
+    return sendSignal(this.#calls, this.namespace, { job, name, value }, options, this.#strictValues);
   }
 
   /** Deletes an ended job and its result. Rejects with WRONG_STATE if the job has not ended. */
@@ -396,7 +405,7 @@ export class Client {
   async update(jobId: string, changes: JobChanges, options: CallOptions = {}): Promise<Change> {
     const request = converted(() => {
       rejectUnknown('options', options, CALL_OPTIONS);
-      return { namespace: this.namespace, jobId, ...toUpdate(changes) };
+      return { namespace: this.namespace, jobId, ...toUpdate(changes, this.#strictValues) };
     });
     return unaryOfLevel5(this.#calls, JobServiceService.updateJob, request, options, 'once');
   }

@@ -3,7 +3,7 @@
 import { JobState } from '../../proto/gen/gearmesh/v1/common.js';
 import type { JobSpec } from '../../proto/gen/gearmesh/v1/job.js';
 import { Assignment, type JobOutcome, Input as WireInput } from '../../proto/gen/gearmesh/v1/worker.js';
-import { decodePayload, encodePayload, type PayloadInput } from '../client/common/payload.js';
+import { decodePayload, ownPayload, type PayloadInput } from '../client/common/payload.js';
 import type { JobOptions, JobProgress } from '../client/common/types.js';
 import { fromRetry, toTimestamp } from '../client/jobs/convert.js';
 import { functionName, type JobDefinition } from '../client/jobs/definition.js';
@@ -41,6 +41,8 @@ export interface RunHandlerOptions
   readonly signal?: AbortSignal;
   /** Middleware around the handler, as for `worker.use`. */
   readonly middleware?: readonly HandlerMiddleware[];
+  /** As for `Client` and `Worker`. Default false. */
+  readonly strictValues?: boolean;
 }
 
 /** What a handler did in one attempt. */
@@ -78,7 +80,7 @@ export async function attempt(
   options: RunHandlerOptions,
   steps?: StepStore,
 ): Promise<{ readonly sent: JobOutcome; readonly report: Omit<HandlerReport, 'result'> }> {
-  const ctx = new RecordingContext(assignmentOf(spec, namespace, options), options.inputs ?? {});
+  const ctx = new RecordingContext(assignmentOf(spec, namespace, options), options);
   if (steps !== undefined) ctx.stepStore = () => steps;
   const cancel = (): void => ctx.abort('cancelled', 'the job was cancelled');
   options.signal?.addEventListener('abort', cancel);
@@ -123,7 +125,8 @@ function assignmentOf(spec: JobSpec, namespace: string, options: RunHandlerOptio
     snoozes: options.snoozes ?? 0,
     createdAt: toTimestamp('createdAt', new Date()),
     nominalAt: toTimestamp('nominalAt', options.nominalAt),
-    checkpoint: checkpoint === undefined ? undefined : encodeCheckpoint(checkpoint as PayloadInput),
+    checkpoint:
+      checkpoint === undefined ? undefined : encodeCheckpoint(checkpoint as PayloadInput, spec.function),
   };
 }
 
@@ -131,7 +134,7 @@ class RecordingContext extends Running {
   readonly recorded: { progress: JobProgress[]; logs: string[]; data: Uint8Array[]; checkpoint: unknown };
   readonly #inputs: NonNullable<RunHandlerOptions['inputs']>;
 
-  constructor(assignment: Assignment, inputs: NonNullable<RunHandlerOptions['inputs']>) {
+  constructor(assignment: Assignment, { inputs, strictValues = false }: RunHandlerOptions) {
     const data: Uint8Array[] = [];
     const outbox = {
       data: (_token: number, _number: number, chunk: Uint8Array) => data.push(chunk),
@@ -139,9 +142,14 @@ class RecordingContext extends Running {
     };
     // Without limits, nothing is uploaded or downloaded. The methods that use the other parts of the host are overridden.
     const limits = { payloadBytesMax: Infinity, blobBytesMax: Infinity, fetchBytesMax: Infinity };
-    super({ ...limits, outbox, produced: () => {} } as unknown as RunningHost, assignment, undefined, 0);
+    super(
+      { ...limits, outbox, strictValues, produced: () => {} } as unknown as RunningHost,
+      assignment,
+      undefined,
+      0,
+    );
     this.recorded = { progress: [], logs: [], data, checkpoint: this.job.checkpoint };
-    this.#inputs = inputs;
+    this.#inputs = inputs ?? {};
   }
 
   override progress(done: number, total: number, message = ''): void {
@@ -157,7 +165,7 @@ class RecordingContext extends Running {
 
   override checkpoint(value: PayloadInput): Promise<void> {
     try {
-      const encoded = encodeCheckpoint(value);
+      const encoded = encodeCheckpoint(value, this.job.function, this.strictValues);
       this.recorded.checkpoint = decodePayload(encoded.value, encoded.contentType);
       return Promise.resolve();
     } catch (error) {
@@ -167,16 +175,20 @@ class RecordingContext extends Running {
 
   override inputs<Result>(step?: string | JobDefinition<never, unknown, never, Result>): Inputs<Result> {
     checkStep(step, Object.keys(this.#inputs).join(', '));
-    return new GivenInputs(this.#inputs, step);
+    return new GivenInputs(this.#inputs, step, this.strictValues);
   }
 }
 
 class GivenInputs<Result> extends Inputs<Result> {
   readonly #steps: [string, readonly PayloadInput[]][];
 
-  constructor(inputs: NonNullable<RunHandlerOptions['inputs']>, step: string | JobDefinition | undefined) {
+  constructor(
+    inputs: NonNullable<RunHandlerOptions['inputs']>,
+    step: string | JobDefinition | undefined,
+    isStrict: boolean,
+  ) {
     // Only the iteration uses the host.
-    super(undefined as never, step);
+    super(undefined as never, step, isStrict);
     this.#steps = Object.entries(inputs).filter(
       ([name]) => step === undefined || name === functionName(step),
     );
@@ -185,7 +197,11 @@ class GivenInputs<Result> extends Inputs<Result> {
   override async *[Symbol.asyncIterator](): AsyncGenerator<Input, void, undefined> {
     for (const [step, results] of this.#steps) {
       for (const [index, value] of results.entries()) {
-        const { bytes: result, contentType: resultContentType } = encodePayload(value);
+        const { bytes: result, contentType: resultContentType } = ownPayload(value, undefined, {
+          subject: step,
+          part: 'result',
+          isStrict: false,
+        });
         const job = { jobId: `${step}-${index}`, function: step, metadata: { step, index: `${index}` } };
         yield new Input(
           WireInput.create({ ...job, state: JobState.SUCCEEDED, result, resultContentType }),

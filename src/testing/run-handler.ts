@@ -36,6 +36,7 @@ const OPTIONS: Known<RunHandlerOptions> = {
   inputs: true,
   signal: true,
   middleware: true,
+  strictValues: true,
 };
 
 const ids = new JobIdGenerator();
@@ -123,8 +124,16 @@ async function runOnce(
     if (typeof handler !== 'function') throw new TypeError('handler: expected a function');
     rejectUnknown('options', options, OPTIONS);
   });
-  const job = isDefinition(fn) ? await prepare(fn, payload, options) : { function: fn, payload, options };
-  const spec = specOf(options.id ?? ids.next(), job.function, job.payload as PayloadInput, job.options);
+  const job = isDefinition(fn)
+    ? await prepare(fn, payload, options, 'submit', options.strictValues)
+    : { function: fn, payload, options };
+  const spec = specOf(
+    options.id ?? ids.next(),
+    job.function,
+    job.payload as PayloadInput,
+    job.options,
+    options.strictValues,
+  );
   const wrapped = withMiddleware(
     options.middleware ?? [],
     handlerOf(fn, journal ? withSteps(handler) : handler),

@@ -20,9 +20,8 @@ export class Checkpoints {
     this.#lease = lease;
   }
 
-  /** Throws if the value is invalid. The returned promise need not be awaited. */
-  save(value: PayloadInput): Promise<void> {
-    const checkpoint = encodeCheckpoint(value);
+  /** The returned promise need not be awaited. */
+  save(checkpoint: Checkpoint): Promise<void> {
     if (this.#next === null) {
       const stored = this.#settled.then(() => this.#storeNext());
       this.#next = { checkpoint, stored };
@@ -56,11 +55,11 @@ export class Checkpoints {
 }
 
 /** Throws if the value cannot be a checkpoint. */
-export function encodeCheckpoint(value: PayloadInput): Checkpoint {
+export function encodeCheckpoint(value: PayloadInput, fn: string, isStrict = false): Checkpoint {
   let encoded: EncodedPayload;
   try {
     if (value === undefined) throw new TypeError('it is undefined');
-    encoded = ownPayload(value, undefined, 'checkpoint');
+    encoded = ownPayload(value, undefined, { subject: fn, part: 'checkpoint', isStrict });
   } catch (error) {
     const message = `the checkpoint cannot be encoded: ${asError(error).message}`;
     throw new UnsendableError('INVALID_CHECKPOINT', message, error);

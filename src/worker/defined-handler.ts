@@ -3,6 +3,7 @@ import { isDefinition, type JobDefinition } from '../client/jobs/definition.js';
 import { MismatchError, readJson, writeJson } from '../client/jobs/schema.js';
 import { NonRetryableError, throwIfOutcome } from './errors.js';
 import type { Job, JobContext } from './job.js';
+import type { Running } from './running.js';
 import type { Handler } from './types.js';
 
 /** Handler of any definition. */
@@ -20,12 +21,16 @@ export function handlerOf(fn: string | JobDefinition, handler: unknown): Handler
 function definedHandler(definition: JobDefinition, handler: DefinedHandler): Handler {
   const { name } = definition;
   return async (job, ctx) => {
-    const input = await checked('INVALID_INPUT', () => readJson(name, 'input', definition.input, job.text()));
+    const { strictValues } = ctx as Running;
+    const input = await checked('INVALID_INPUT', () =>
+      readJson(name, 'input', definition.input, job.text(), strictValues),
+    );
     const result = await handler(Object.assign(job, { input }), ctx);
     throwIfOutcome(result);
     return checked('INVALID_RESULT', async () => {
-      const text = writeJson(name, 'result', result);
-      if (definition.result !== undefined) await readJson(name, 'result', definition.result, text, result);
+      const text = writeJson(name, 'result', result, strictValues);
+      if (definition.result !== undefined)
+        await readJson(name, 'result', definition.result, text, strictValues, result);
       if (text !== undefined) ctx.resultContentType ??= JSON_TYPE;
       return text;
     });

@@ -164,7 +164,7 @@ export interface JobContext {
    * True cost of this attempt. Set it to replace the estimate in the function's shared limit when the attempt ends. For anything but a
    * number of at least 0, the estimate stays.
    */
-  cost: number | undefined;
+  cost?: number | undefined;
   /**
    * Reports progress; `denominator` is 0 if the total is unknown. Of several reports in one turn of the event loop, only the
    * last one is sent. Never throws: fractions are rounded, to percent if the total is below 100, and invalid numbers count as 0.

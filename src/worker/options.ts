@@ -36,6 +36,7 @@ export const WORKER_OPTIONS: Known<WorkerOptions> = {
   payloadBytesMax: true,
   blockedMsMax: true,
   channelOptions: true,
+  strictValues: true,
   printFailures: true,
   resume: { id: true, secret: true },
 };
@@ -93,6 +94,7 @@ export function hostOf(
 ): RunningHost {
   return {
     ...output,
+    strictValues: options.strictValues ?? false,
     payloadBytesMax: INLINE_BYTES,
     blobBytesMax: Infinity,
     fetchBytesMax: positive('payloadBytesMax', options.payloadBytesMax ?? PAYLOAD_BYTES_MAX),

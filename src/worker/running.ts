@@ -15,7 +15,7 @@ import type { Cursor } from '../client/connection/endpoints.js';
 import { toDuration } from '../client/jobs/convert.js';
 import type { JobDefinition } from '../client/jobs/definition.js';
 import { bytesSource, toBytesOrSource } from '../client/payloads/source.js';
-import { Checkpoints } from './checkpoints.js';
+import { Checkpoints, encodeCheckpoint } from './checkpoints.js';
 import { checkedDelay, JobAbortedError, NOT_STARTED, RetryAfter, throwIfOutcome } from './errors.js';
 import { checkStep, Inputs, type InputsHost } from './inputs.js';
 import { Job, type JobContext, type LaterOptions } from './job.js';
@@ -48,6 +48,7 @@ export interface RunningHost {
   readonly fetchBytesMax: number;
   readonly large: LargeTransfers;
   readonly steps: StepCalls;
+  readonly strictValues: boolean;
   /** Endpoint for checkpoints and inputs. */
   readonly cursor: Cursor;
   /** Called when the outbox has new content. */
@@ -111,6 +112,10 @@ export class Running implements JobContext {
         : setTimeout(() => this.abort('timeout', 'the run timeout of the job has passed'), leftMs);
   }
 
+  get strictValues(): boolean {
+    return this.#host.strictValues;
+  }
+
   get signal(): AbortSignal {
     this.hasUsedSignal = true;
     return this.#signal();
@@ -160,7 +165,7 @@ export class Running implements JobContext {
   checkpoint(value: PayloadInput): Promise<void> {
     this.checkpoints ??= new Checkpoints(this.#lease());
     try {
-      return this.checkpoints.save(value);
+      return this.checkpoints.save(encodeCheckpoint(value, this.job.function, this.strictValues));
     } catch (error) {
       return refused(error as Error);
     }
@@ -169,7 +174,7 @@ export class Running implements JobContext {
   inputs<Result>(step?: string | JobDefinition<never, unknown, never, Result>): Inputs<Result> {
     const { metadata } = this.job;
     checkStep(step, metadata.step === undefined ? undefined : metadata.after);
-    return new Inputs(this.#inputsHost(), step);
+    return new Inputs(this.#inputsHost(), step, this.strictValues);
   }
 
   stepStore(): StepStore {
@@ -179,7 +184,7 @@ export class Running implements JobContext {
       entries: this.#journal?.entries ?? [],
       record: (step) => steps.record(lease, Object.assign(step, { leaseToken: this.leaseToken })),
       fill: (groupId, jobs) => steps.fill(lease, groupId, jobs),
-      children: (step) => new Inputs({ ...this.#inputsHost(), step }, undefined),
+      children: (step) => new Inputs({ ...this.#inputsHost(), step }, undefined, this.strictValues),
     };
   }
 
@@ -264,7 +269,11 @@ export class Running implements JobContext {
       const stream = toStream(result);
       if (stream !== null)
         return this.#readStream(stream, type ?? streamType(result)).then((read) => this.#completed(read));
-      content = ownPayload(result as PayloadInput, type, 'result');
+      content = ownPayload(result as PayloadInput, type, {
+        subject: this.job.function,
+        part: 'result',
+        isStrict: this.strictValues,
+      });
     } catch (error) {
       throw invalidResult(error);
     }

@@ -40,6 +40,8 @@ export interface WorkerOptions extends SecurityOptions {
    * the number of the others. Default: true while the worker has no listener for `job`.
    */
   readonly printFailures?: boolean;
+  /** True: a value that JSON would change, such as a `Map` in a result, fails its job. Default false: it causes a process warning. */
+  readonly strictValues?: boolean;
   /** Channel options of @grpc/grpc-js, which override those of the SDK. */
   readonly channelOptions?: ChannelOptions;
   /**

@@ -30,7 +30,7 @@ export function signalCommand(context: CliContext): CliCommand {
 
 function parsed(text: string | undefined): unknown {
   try {
-    return readJson('value', 'input', undefined, text);
+    return readJson('value', 'input', undefined, text, true);
   } catch (error) {
     throw new CliError(
       'USAGE',

@@ -17,6 +17,7 @@ export async function sendSignal(
   namespace: string,
   { job, name, value }: { job: SignalTarget; name: string; value: unknown },
   options: CallOptions,
+  isStrict: boolean,
 ): Promise<SignalResult> {
   const request = converted(() => {
     rejectUnknown('options', options, CALL_OPTIONS);
@@ -27,7 +28,7 @@ export async function sendSignal(
       function: isById ? '' : requiredText('job.function', functionName(job.function)),
       uniqueKey: isById ? '' : requiredText('job.uniqueKey', job.uniqueKey),
       name: requiredText('name', name),
-      value: Buffer.from(writeJson(`signal "${name}"`, 'input', value) ?? ''),
+      value: Buffer.from(writeJson(`signal "${name}"`, 'input', value, isStrict) ?? ''),
     };
   });
   return unaryOfLevel6(calls, JobServiceService.signalJob, request, options, 'repeatable');

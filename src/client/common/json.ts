@@ -1,5 +1,17 @@
 /** Finds the data that `JSON.stringify` and `JSON.parse` would lose without an error. */
-import { isAnyArrayBuffer, isDate, isMap, isNativeError, isSet } from 'node:util/types';
+import { isAnyArrayBuffer, isDate, isMap, isNativeError, isNumberObject, isSet } from 'node:util/types';
+import { warnOnce } from './known-options.js';
+
+/** Where a value belongs. */
+export interface Origin {
+  /** The function or call that a warning names. */
+  readonly subject: string;
+  /** Begins the path of a field. Each part other than `result` and `checkpoint` is an input. */
+  readonly part: string;
+  /** The option `strictValues`: every loss is an error. */
+  readonly isStrict: boolean;
+  readonly step?: string | undefined;
+}
 
 /** A part of a value cannot travel as JSON. */
 export class LossError extends TypeError {
@@ -47,10 +59,24 @@ function search(
   return undefined;
 }
 
-/** A cycle has the problem '', and is left to `JSON.stringify`, which describes it. */
-function reject(name: string, value: unknown, check: Check): void {
-  const found = search(value, check, 0);
-  if (found?.problem) throw new LossError(name + found.path, found.problem);
+/** A cycle is left to `JSON.stringify`, which describes it. So is a getter or a proxy that throws. */
+function find({ part }: Origin, value: unknown, check: Check): LossError | undefined {
+  try {
+    const found = search(value, check, 0);
+    return found?.problem ? new LossError(part + found.path, found.problem) : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+/** Throws with `strictValues`, and warns otherwise. Paths and steps can contain data, so another one causes no further warning. */
+export function reportLoss({ subject, part, step, isStrict }: Origin, loss: LossError): void {
+  if (isStrict) throw loss;
+  warnOnce(
+    `${subject}${step === undefined ? '' : `, step "${step}"`}: continuing with a changed value: ${loss.message}`,
+    'GEARMESH_VALUE_CHANGED',
+    [subject, step === undefined ? part : 'step', loss.description.replace(/\d/g, '')].join(),
+  );
 }
 
 function hasToJson(value: unknown): boolean {
@@ -107,14 +133,47 @@ function hasMembers(prototype: object): boolean {
   return parent !== null && (Reflect.ownKeys(prototype).length > 1 || hasMembers(parent));
 }
 
-/** As `JSON.stringify`, but throws LossError where that would drop or replace data. `name` begins the path in the error. */
-export function stringify(name: string, value: unknown): string | undefined {
-  reject(name, value, writeProblem);
-  return JSON.stringify(value);
+/** For a value with a `writeProblem`: true if it has content, and nothing of that arrives. */
+function isGone(value: unknown): boolean {
+  if (typeof value !== 'object' || value === null || isDate(value) || isNumberObject(value)) return false;
+  if (Symbol.asyncIterator in value || 'then' in value || value instanceof Blob) return true;
+  const { size, byteLength } = value as { size?: unknown; byteLength?: unknown };
+  if (Object.keys(value).length > 0 || (size ?? byteLength) === 0) return false;
+  if (Object.prototype.toString.call(value) !== '[object Object]' || Reflect.ownKeys(value).length > 0)
+    return true;
+  // Only the source of a class shows its private fields, or the helpers with which a compiler has replaced them.
+  for (let type = value.constructor; typeof type === 'function'; type = Object.getPrototypeOf(type))
+    if (/\.#|private_?(field|get)/i.test(Function.prototype.toString.call(type))) return true;
+  return false;
 }
 
-/** Throws LossError if a value that was parsed from `text` contains a rounded integer, such as a 64-bit id of another language. */
-export function rejectRounded(name: string, value: unknown, text: string): void {
+function goneProblem(value: unknown): string | undefined {
+  const problem = writeProblem(value);
+  return problem !== undefined && isGone(value) ? problem : undefined;
+}
+
+/**
+ * As `JSON.stringify`, but reports where that drops or replaces data. Throws LossError for an input whose content would be gone. The work
+ * behind a result or a checkpoint is done, so their losses are errors only with `strictValues`.
+ */
+export function stringify(origin: Origin, value: unknown): string | undefined {
+  let text: string | undefined;
+  try {
+    text = JSON.stringify(value);
+  } catch (error) {
+    throw find(origin, value, (one) => (typeof one === 'bigint' ? writeProblem(one) : undefined)) ?? error;
+  }
+  const first = find(origin, value, writeProblem);
+  if (first === undefined) return text;
+  if (text === undefined) throw first;
+  const gone = find(origin, value, goneProblem);
+  if (gone !== undefined && origin.part !== 'result' && origin.part !== 'checkpoint') throw gone;
+  reportLoss(origin, gone ?? first);
+  return text;
+}
+
+/** Reports a rounded integer, such as a 64-bit id of another language, in a value that was parsed from `text`. */
+export function checkRounded(origin: Origin, value: unknown, text: string): void {
   if (!/(?:^|[\s:,[-])\d{16}/.test(text)) return;
   const rounded = new Map<unknown, string>();
   const withoutStrings = text.replace(/\\./g, '').replace(/"[^"]*"/g, '');
@@ -123,5 +182,6 @@ export function rejectRounded(name: string, value: unknown, text: string): void 
     if (String(number) === digits || (Number.isFinite(number) && BigInt(number) === BigInt(digits))) continue;
     rounded.set(number, `JavaScript would round the integer ${digits.slice(0, 40)}; send it as a string`);
   }
-  if (rounded.size > 0) reject(name, value, (part) => rounded.get(part));
+  const loss = rounded.size > 0 && find(origin, value, (part) => rounded.get(part));
+  if (loss) reportLoss(origin, loss);
 }

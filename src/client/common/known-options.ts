@@ -111,9 +111,9 @@ export function warnOfUnknown<Options>(call: string, options: Options, known: Kn
     warnOnce(`${call} ignores ${problem}`, 'GEARMESH_UNKNOWN_OPTION');
 }
 
-export function warnOnce(message: string, code: string): void {
-  if (warned.has(message) || warned.size >= WARNINGS_MAX) return;
-  warned.add(message);
+export function warnOnce(message: string, code: string, key = message): void {
+  if (warned.has(key) || warned.size >= WARNINGS_MAX) return;
+  warned.add(key);
   process.emitWarning(message, { type: 'GearmeshWarning', code });
 }
 

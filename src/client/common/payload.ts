@@ -1,5 +1,5 @@
 import { isAnyArrayBuffer, isDataView, isUint8Array } from 'node:util/types';
-import { LossError, stringify } from './json.js';
+import { LossError, type Origin, reportLoss, stringify } from './json.js';
 
 /** Payload or result of a job. Bytes and strings are sent as they are, other values as JSON. */
 export type PayloadInput = Uint8Array | ArrayBuffer | DataView | string | JsonValue | JsonObject;
@@ -46,23 +46,34 @@ export interface EncodedPayload {
 /**
  * Encodes a value. The media type is `application/octet-stream` for bytes, `text/plain; charset=utf-8` for
  * strings, `application/json` for other values, and '' for `undefined`, which has no bytes. `contentType` overrides
- * the media type, not the encoding. Throws TypeError if the value cannot be written without a loss; `name` begins the path in its
- * message.
+ * the media type, not the encoding. Throws TypeError if the value cannot be written, or if content would be gone; `name` begins
+ * the path in its message.
  */
 export function encodePayload(
   value: PayloadInput | undefined,
   contentType?: string,
   name = 'payload',
 ): EncodedPayload {
+  return encode(value, contentType, { subject: 'encodePayload', part: name, isStrict: false });
+}
+
+function encode(
+  value: PayloadInput | undefined,
+  contentType: string | undefined,
+  origin: Origin,
+): EncodedPayload {
   if (value === undefined) return { bytes: EMPTY, contentType: contentType ?? '' };
   if (typeof value === 'string') {
     if (/\p{Cs}/u.test(value))
-      throw new LossError(name, 'the text contains half of a character; pass text.toWellFormed()');
+      reportLoss(
+        origin,
+        new LossError(origin.part, 'the text contains half of a character; pass text.toWellFormed()'),
+      );
     return { bytes: encoder.encode(value), contentType: contentType ?? TEXT_TYPE };
   }
   const bytes = bytesOf(value);
   if (bytes !== null) return { bytes, contentType: contentType ?? BYTES_TYPE };
-  const json = stringify(name, value);
+  const json = stringify(origin, value);
   if (json === undefined) throw new TypeError(`a ${typeof value} cannot be a payload`);
   return { bytes: encoder.encode(json), contentType: contentType ?? JSON_TYPE };
 }
@@ -70,10 +81,10 @@ export function encodePayload(
 /** As `encodePayload`, but never shares memory with the value, so that the caller may reuse its buffer. */
 export function ownPayload(
   value: PayloadInput | undefined,
-  contentType?: string,
-  name?: string,
+  contentType: string | undefined,
+  origin: Origin,
 ): EncodedPayload {
-  const encoded = encodePayload(value, contentType, name);
+  const encoded = encode(value, contentType, origin);
   return bytesOf(value) === null ? encoded : { ...encoded, bytes: Buffer.from(encoded.bytes) };
 }
 

@@ -136,6 +136,8 @@ export interface ClientOptions extends SecurityOptions {
    * `http_proxy`.
    */
   readonly channelOptions?: ChannelOptions;
+  /** True: a value that JSON would change, such as `NaN`, is rejected. Default false: it causes a process warning. */
+  readonly strictValues?: boolean;
 }
 
 export interface SubmitResult {

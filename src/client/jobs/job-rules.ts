@@ -110,8 +110,8 @@ function toAfter(field: string, after: After): WireAfter {
   return wireAfter({ groupId: requiredText(`${field}.groupId`, given.groupId) }, given.on);
 }
 
-export function wireAfter(id: { jobId: string } | { groupId: string }, on: On = 'succeeded'): WireAfter {
-  const wireOn = (WireOn.SUCCEEDED + ONS.indexOf(on)) as WireOn;
+export function wireAfter(id: { jobId: string } | { groupId: string }, on?: On): WireAfter {
+  const wireOn = (WireOn.SUCCEEDED + ONS.indexOf(on ?? 'succeeded')) as WireOn;
   return { jobId: '', groupId: '', ...id, on: wireOn, state: ConditionState.UNSPECIFIED };
 }
 

@@ -37,6 +37,7 @@ export function prepare<Options extends JobOptions>(
   input: unknown,
   options: Options,
   use: Use = 'submit',
+  isStrict = false,
 ): Eventual<Prepared<Options>> {
   const { name } = definition;
   const fail = (cause: unknown): never => {
@@ -50,13 +51,16 @@ export function prepare<Options extends JobOptions>(
       throw new TypeError(
         `the jobs of a ${use} cannot have the option ${unsupported}: pass { ...definition, ${unsupported}: undefined }`,
       );
-    const payload = writeJson(name, 'input', input);
+    const payload = writeJson(name, 'input', input, isStrict);
     const merged = withDefaults(definition, options, payload !== undefined, use);
-    const prepared = andThen(readJson(name, 'input', definition.input, payload, input), (received) => ({
-      function: name,
-      payload,
-      options: { ...merged, ...computed(definition, merged, received as never) },
-    }));
+    const prepared = andThen(
+      readJson(name, 'input', definition.input, payload, isStrict, input),
+      (received) => ({
+        function: name,
+        payload,
+        options: { ...merged, ...computed(definition, merged, received as never) },
+      }),
+    );
     return prepared instanceof Promise ? prepared.catch(fail) : prepared;
   } catch (error) {
     return fail(error);
@@ -69,9 +73,10 @@ export function templateOf(
   payload: unknown,
   options: JobOptions,
   use: Use,
+  isStrict = false,
 ): Eventual<JobSpec> {
-  if (!isDefinition(fn)) return converted(() => toSpec('', fn, payload as PayloadInput, options));
-  return andThen(prepare(fn, payload, options, use), (job) =>
+  if (!isDefinition(fn)) return converted(() => toSpec('', fn, payload as PayloadInput, options, isStrict));
+  return andThen(prepare(fn, payload, options, use, isStrict), (job) =>
     converted(() => toSpec('', job.function, job.payload, job.options)),
   );
 }

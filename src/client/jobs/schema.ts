@@ -1,7 +1,7 @@
 /** Writes the input or result of a definition as JSON, and checks it with a schema. */
 
 import { type FieldViolation, GearmeshError } from '../common/errors.js';
-import { LossError, rejectRounded, stringify } from '../common/json.js';
+import { checkRounded, LossError, stringify } from '../common/json.js';
 
 /** A schema of any library that implements Standard Schema 1 (standardschema.dev), such as zod, valibot or arktype. */
 export interface Schema<Input = unknown, Output = Input> {
@@ -22,7 +22,7 @@ interface Issue {
   readonly path?: readonly (PropertyKey | { readonly key: PropertyKey })[] | undefined;
 }
 
-/** Type of a value after `JSON.stringify` and `JSON.parse`: a `Date` becomes a string. A map or set is rejected when it is sent. */
+/** Type of a value after `JSON.stringify` and `JSON.parse`: a `Date` becomes a string, and a map or set an empty object. */
 export type Json<T> = unknown extends T
   ? T
   : // biome-ignore lint/suspicious/noConfusingVoidType: the result of a handler may be declared as void
@@ -106,14 +106,20 @@ export class MismatchError extends GearmeshError {
 }
 
 /** Returns the JSON text of a value; undefined for `undefined`. Throws MismatchError. */
-export function writeJson(fn: string, part: Part, value: unknown): string | undefined {
+export function writeJson(
+  fn: string,
+  part: Part,
+  value: unknown,
+  isStrict = false,
+  step?: string,
+): string | undefined {
   if (value === undefined) return undefined;
   try {
-    const text = stringify(part, value);
+    const text = stringify({ subject: fn, part, isStrict, step }, value);
     if (text === undefined) throw new TypeError(`it is a ${typeof value}`);
     return text;
   } catch (cause) {
-    throw mismatchOf(fn, part, cause);
+    throw mismatchOf(step === undefined ? fn : 'cannot be stored', part, cause);
   }
 }
 
@@ -134,6 +140,7 @@ export function readJson(
   part: Part,
   schema: Schema | undefined,
   text: string | undefined,
+  isStrict = false,
   original?: unknown,
 ): Eventual<unknown> {
   let value: unknown;
@@ -149,7 +156,7 @@ export function readJson(
   // The check follows the schema, which may drop a field that the application does not use.
   const exact = (parsed: unknown): unknown => {
     try {
-      if (text && original === undefined) rejectRounded(part, parsed, text);
+      if (text && original === undefined) checkRounded({ subject: fn, part, isStrict }, parsed, text);
       return parsed;
     } catch (cause) {
       throw mismatchOf(fn, part, cause);

@@ -119,9 +119,11 @@ export function toTiming(timing: Timing): WireTiming {
 export function toDeclared(schedules: readonly DeclaredSchedule[]): WireDeclared[];
 export function toDeclared(
   schedules: readonly DeclaredSchedule<string | JobDefinition>[],
+  isStrict?: boolean,
 ): Eventual<WireDeclared[]>;
 export function toDeclared(
   schedules: readonly DeclaredSchedule<string | JobDefinition>[],
+  isStrict?: boolean,
 ): Eventual<WireDeclared[]> {
   if (!Array.isArray(schedules)) throw new TypeError('schedules: expected an array');
   return mapAll(schedules, (schedule: DeclaredSchedule<string | JobDefinition>, position) => {
@@ -132,7 +134,12 @@ export function toDeclared(
     if (typeof paused !== 'boolean') throw new TypeError(`${path}.paused: expected true or false`);
     return located(path, () => {
       const timing = toTiming(Object.fromEntries(Object.entries(rest).filter(([field]) => field in TIMING)));
-      return andThen(templateOf(fn, payload, rest, 'schedule'), (job) => ({ name, paused, timing, job }));
+      return andThen(templateOf(fn, payload, rest, 'schedule', isStrict), (job) => ({
+        name,
+        paused,
+        timing,
+        job,
+      }));
     });
   });
 }
@@ -165,12 +172,16 @@ function fromTiming(timing: WireTiming): Timing {
 }
 
 /** Returns a copy that the caller can no longer modify, with the payload as bytes. Throws TypeError. */
-export function ownChanges(changes: ScheduleChanges): ScheduleChanges {
+export function ownChanges(changes: ScheduleChanges, isStrict: boolean): ScheduleChanges {
   rejectUnknown('changes', changes, { timing: true, payload: true, job: true });
   const { timing, job } = deepCopy({ timing: changes.timing, job: changes.job });
   if (job !== undefined) rejectUnknown('job', job, JOB_CHANGES);
   if (changes.payload === undefined) return { timing, job };
-  const { bytes, contentType } = ownPayload(changes.payload, job?.contentType ?? undefined);
+  const { bytes, contentType } = ownPayload(changes.payload, job?.contentType ?? undefined, {
+    subject: 'schedules.update',
+    part: 'payload',
+    isStrict,
+  });
   return { timing, payload: bytes, job: { ...job, contentType } };
 }
 

@@ -83,8 +83,16 @@ export class Schedules {
   readonly #level: LevelCheck;
   readonly #ids: JobIdGenerator;
   readonly #namespace: string;
+  readonly #strictValues: boolean;
 
-  constructor(calls: Calls, level: LevelCheck, ids: JobIdGenerator, namespace: string) {
+  constructor(
+    calls: Calls,
+    level: LevelCheck,
+    ids: JobIdGenerator,
+    namespace: string,
+    strictValues: boolean,
+  ) {
+    this.#strictValues = strictValues;
     this.#calls = calls;
     this.#level = level;
     this.#ids = ids;
@@ -114,7 +122,13 @@ export class Schedules {
       if (typeof set !== 'string') throw new TypeError('set: expected the name of the set');
       rejectUnknown('options', options, APPLY_OPTIONS);
       const [dryRun, allowEmpty] = [Boolean(options.dryRun), options.allowEmpty === true];
-      return { namespace: this.#namespace, set, schedules: toDeclared(schedules), dryRun, allowEmpty };
+      return {
+        namespace: this.#namespace,
+        set,
+        schedules: toDeclared(schedules, this.#strictValues),
+        dryRun,
+        allowEmpty,
+      };
     });
     const declared = await fields.schedules;
     return this.#withId('requestId', undefined, (requestId, retrySafety) => {
@@ -152,7 +166,7 @@ export class Schedules {
     else warnOfUnknown('schedules.create', options, CREATE_OPTIONS);
     if (!isTiming(times)) warnOfUnknown('schedules.create', times, CALENDAR);
     const calendar = toCalendar(isTiming(times) ? CALENDAR_OF_TIMING : times);
-    const job = await templateOf(fn, payload, rest, 'schedule');
+    const job = await templateOf(fn, payload, rest, 'schedule', this.#strictValues);
     if (timing !== undefined || paused || job.key !== undefined)
       await this.#level.require(job.function, options);
     const made = await this.#withId('scheduleId', id, (scheduleId, retrySafety) => {
@@ -171,7 +185,7 @@ export class Schedules {
    */
   async update(scheduleId: string, changes: ScheduleChanges, options: CallOptions = {}): Promise<Change> {
     warnOfUnknown('schedules.update', options, CALL_OPTIONS);
-    const own = converted(() => ownChanges(changes));
+    const own = converted(() => ownChanges(changes, this.#strictValues));
     warnOfUnknown('schedules.update', { retry: own.job?.retry }, { retry: RETRY_OPTIONS });
     const read = (): Promise<WireSchedule> => this.#read(scheduleId, { ...options, view: 'full' });
     let schedule = await read();

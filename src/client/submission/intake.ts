@@ -55,6 +55,7 @@ interface IntakeHost {
   readonly members: Members;
   readonly namespace: string;
   readonly timeoutMs: number;
+  readonly strictValues: boolean;
 }
 
 /** What is known of a job before its schema has answered. */
@@ -146,7 +147,8 @@ export class Intake {
     }
     const stream = streamOf(fn, payload);
     const decode = isDefinition(fn)
-      ? async (result: JobResult) => readJson(fn.name, 'result', fn.result, await result.text())
+      ? async (result: JobResult) =>
+          readJson(fn.name, 'result', fn.result, await result.text(), this.#host.strictValues)
       : undefined;
     const job = { stream, jobId, ownId: options.id === undefined, decode };
     if (this.#isDirect(spec)) return outlet.run({ ...job, spec }, options);
@@ -171,9 +173,9 @@ export class Intake {
       const table = tableName(name);
       if (!isDefinition(fn)) {
         draft = { table, isJson: typeof payload !== 'string' && bytesOf(payload) === null, options: own };
-        return specOf('', fn, payload as PayloadInput, own);
+        return specOf('', fn, payload as PayloadInput, own, this.#host.strictValues);
       }
-      return andThen(prepare(fn, payload, own, 'submit'), (job) => {
+      return andThen(prepare(fn, payload, own, 'submit', this.#host.strictValues), (job) => {
         draft = { table, isJson: true, options: { ...job.options, longRetry: true } };
         return specOf('', job.function, job.payload, job.options);
       });
@@ -205,8 +207,8 @@ export class Intake {
     options: JobOptions,
     use: 'submit' | 'run',
   ): Eventual<JobSpec> {
-    if (!isDefinition(fn)) return specOf(id, fn, payload as PayloadInput, options);
-    return andThen(prepare(fn, payload, options, use), (job) =>
+    if (!isDefinition(fn)) return specOf(id, fn, payload as PayloadInput, options, this.#host.strictValues);
+    return andThen(prepare(fn, payload, options, use, this.#host.strictValues), (job) =>
       specOf(id, job.function, job.payload, job.options),
     );
   }
@@ -217,7 +219,7 @@ export class Intake {
       warnOfUnknown('client.submitMany', job, JOB_INPUT);
       if (toStream(job.payload) !== null)
         throw new TypeError(`jobs[${index}].payload: a stream needs submit or run`);
-      return specOf(id, job.function, job.payload as PayloadInput, job);
+      return specOf(id, job.function, job.payload as PayloadInput, job, this.#host.strictValues);
     }
     rejectUnknown(`jobs[${index}]`, job, JOB_INPUT);
     return located(`jobs[${index}]`, () => this.#spec(id, job.function, job.payload, job, 'submit'));
@@ -304,10 +306,11 @@ export function specOf(
   fn: string,
   payload: PayloadInput | PayloadStream | undefined,
   options: JobOptions,
+  isStrict = false,
 ): JobSpec {
   try {
     if (toStream(payload) === null)
-      return withRules(toSpec(id, fn, payload as PayloadInput, options), options);
+      return withRules(toSpec(id, fn, payload as PayloadInput, options, isStrict), options);
     const contentType = options.contentType ?? streamType(payload);
     return withRules(toSpec(id, fn, NO_BYTES, { ...options, contentType }), options);
   } catch (cause) {

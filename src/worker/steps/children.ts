@@ -24,11 +24,11 @@ export interface Children {
 }
 
 /** Returns a hash of each payload. Rejects for an invalid argument. */
-export async function hashesOf({ fn, payloads, options }: Children): Promise<string[]> {
+export async function hashesOf({ fn, payloads, options }: Children, isStrict: boolean): Promise<string[]> {
   rejectUnknown('options', options, OPTIONS);
   const hashes: string[] = [];
   for (const one of payloads) {
-    const { payload } = await templateOf(fn, one, options, 'step');
+    const { payload } = await templateOf(fn, one, options, 'step', isStrict);
     hashes.push(createHash('sha256').update(payload).digest('hex').slice(0, 16));
   }
   return hashes;
@@ -79,6 +79,7 @@ export async function resultsOf(
   step: JournalEntry,
   { fn, payloads, options }: Children,
   members: AsyncIterable<Input>,
+  isStrict: boolean,
 ): Promise<unknown[] | { readonly code: string; readonly message: string } | null> {
   const byId = new Map<string, Input>();
   for await (const member of members) byId.set(member.jobId, member);
@@ -92,12 +93,14 @@ export async function resultsOf(
       return { code, message: `job ${childId(step, index)} (index ${index}) has no result: ${message}` };
     }
     results.push(
-      await (isDefinition(fn) ? readJson(fn.name, 'result', fn.result, await child.text()) : child.value()),
+      await (isDefinition(fn)
+        ? readJson(fn.name, 'result', fn.result, await child.text(), isStrict)
+        : child.value()),
     );
   }
   if (results.length < 2) return results;
   const before = children.map((child) => child!.metadata[HASH]);
-  return placesOf(step.name, before, await hashesOf({ fn, payloads, options })).map(
+  return placesOf(step.name, before, await hashesOf({ fn, payloads, options }, isStrict)).map(
     (place) => results[place],
   );
 }

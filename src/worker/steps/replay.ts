@@ -122,7 +122,7 @@ class Replay implements Steps {
 
   run<T>(name: string, action: (step: { readonly id: string }) => unknown, options?: unknown): Promise<T> {
     return this.#step(EntryKind.RUN, name, async (stored) => {
-      if (stored !== undefined) return { value: decoded(stored.value) };
+      if (stored !== undefined) return { value: this.#decoded(stored.value) };
       if (typeof action !== 'function') throw new TypeError('expected a function, not its result');
       if (options !== undefined)
         throw new TypeError('expected no options: set them for the job, or use step.call');
@@ -148,13 +148,15 @@ class Replay implements Steps {
           throw new AttemptError(name, code, error);
         return this.#failed(timed(), code, message, error.stack);
       }
-      const value = Buffer.from(writeJson('cannot be stored', 'result', result) ?? '');
+      const value = Buffer.from(
+        writeJson(this.#ctx.job.function, 'result', result, this.#ctx.strictValues, name) ?? '',
+      );
       if (value.length > VALUE_BYTES_MAX)
         throw new RangeError(
           `the result has ${value.length} bytes, and all steps of a job may have ${VALUE_BYTES_MAX}: use step.call`,
         );
       await this.#record({ ...timed(), value });
-      return { value: decoded(value) };
+      return { value: this.#decoded(value) };
     });
   }
 
@@ -183,7 +185,7 @@ class Replay implements Steps {
       const { state, signal, value } = step;
       if (state !== EntryState.ENDED) return null;
       if (signal === '') return { value: { timedOut: true } };
-      return { value: { timedOut: false, signal, value: decoded(this.#signals.get(signal) ?? value) } };
+      return { value: { timedOut: false, signal, value: this.#decoded(this.#signals.get(signal) ?? value) } };
     });
   }
 
@@ -205,20 +207,25 @@ class Replay implements Steps {
     return this.#step(kind, name, async (stored) => {
       if (!Array.isArray(children.payloads)) throw new TypeError('payloads: expected a list');
       const { length } = children.payloads;
-      const hashes = stored === undefined || stored.state === EntryState.OPEN ? await hashesOf(children) : [];
+      const hashes =
+        stored === undefined || stored.state === EntryState.OPEN
+          ? await hashesOf(children, this.#ctx.strictValues)
+          : [];
       const step = stored ?? (await this.#record({ kind, name, value: Buffer.from(`${length}`) }))!;
-      if (decoded(step.value) !== length)
+      if (this.#decoded(step.value) !== length)
         throw new StepError(
           name,
           'STEP_CHANGED',
-          `it began with ${decoded(step.value)} payloads, and now has ${length}`,
+          `it began with ${this.#decoded(step.value)} payloads, and now has ${length}`,
         );
       if (step.state === EntryState.OPEN) {
         const options = { traceparent: this.#ctx.job.traceparent, ...children.options };
         await this.#store.fill(step.groupId, jobsOf(step, { ...children, options }, hashes));
       }
       const results =
-        step.state === EntryState.ENDED ? await resultsOf(step, children, this.#store.children(name)) : null;
+        step.state === EntryState.ENDED
+          ? await resultsOf(step, children, this.#store.children(name), this.#ctx.strictValues)
+          : null;
       if (Array.isArray(results)) return { value: select(results) };
       return results && this.#failed({ kind, name }, results.code, results.message);
     });
@@ -275,6 +282,10 @@ class Replay implements Steps {
     promise.catch(() => {});
     promise.isAwaited = false;
     return promise;
+  }
+
+  #decoded(value: Uint8Array): unknown {
+    return readJson(this.#ctx.job.function, 'result', undefined, decodeText(value), this.#ctx.strictValues);
   }
 
   #mistake(kind: EntryKind, name: string, outer: string | null): StepError | null {
@@ -416,8 +427,4 @@ function isName(name: unknown): name is string {
   return (
     typeof name === 'string' && /^[^\p{Cc}\p{Cs}]+$/u.test(name) && Buffer.byteLength(name) <= NAME_BYTES_MAX
   );
-}
-
-function decoded(value: Uint8Array): unknown {
-  return readJson('cannot be read', 'result', undefined, decodeText(value));
 }
