@@ -13,7 +13,49 @@ interface Exception {
 /** Everything else that a release accepted is accepted, and arrives equal. */
 const EXCEPTIONS: readonly Exception[] = [
   // TypeScript
+  {
+    language: 'typescript',
+    releases: ['0.1.0', '0.2.0', '0.3.0'],
+    kinds: ['input: hidden content'],
+    reason: 'The job ran with {} in place of the content.',
+  },
+  {
+    language: 'typescript',
+    releases: ['0.1.0', '0.2.0', '0.3.0'],
+    kinds: ['input: Blob', 'result: Blob'],
+    reason: 'A Blob arrived as {}. Since 0.4.0, its bytes arrive.',
+  },
+  {
+    language: 'typescript',
+    releases: ['0.1.0', '0.2.0', '0.3.0'],
+    kinds: ['wraps NonRetryableError'],
+    reason: 'Programs of 0.4.0 rely on the cause to end the retries.',
+  },
+  {
+    language: 'typescript',
+    releases: ['0.1.0', '0.2.0'],
+    kinds: ['returns NonRetryableError'],
+    reason: 'The job succeeded although its handler reported a failure.',
+  },
   // Go
+  {
+    language: 'go',
+    releases: ['0.3.0'],
+    kinds: ['input: hidden content'],
+    reason: 'The job ran without the content.',
+  },
+  {
+    language: 'go',
+    releases: ['0.3.0'],
+    kinds: ['RetryAfter of nil', '64-bit integer in an interface'],
+    reason: 'Release 0.4.0 documents the opposite. RetryOnError and FloatNumbers have the earlier behaviour.',
+  },
+  {
+    language: 'go',
+    releases: ['0.3.0'],
+    kinds: ['Snooze joins Permanent'],
+    reason: 'Programs of 0.4.0 rely on Permanent to end the job.',
+  },
   // Python
   {
     language: 'python',

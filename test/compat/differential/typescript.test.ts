@@ -1,0 +1,100 @@
+/** Goal: what a released TypeScript SDK accepted is accepted and arrives equal, also between an old and a new process. */
+import { createRequire } from 'node:module';
+import { join } from 'node:path';
+import { afterAll, beforeAll, vi } from 'vitest';
+import * as clients from '../../../src/client/index.js';
+import * as workers from '../../../src/worker/index.js';
+import { RealCluster } from '../../support/real-cluster.js';
+import { releasesWithSdk, unpackSdk } from '../../support/releases/sdk-sources.js';
+import { compareReleases, type Observed, PRESENT } from './compare.js';
+import { HANDLERS, VALUES } from './typescript-cases.js';
+
+/** Releases before 0.3.0 have neither definitions nor checkpoints. */
+const sdks = new Map([[PRESENT, { client: clients, worker: workers }]]);
+let cluster: RealCluster;
+
+beforeAll(async () => {
+  vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
+  cluster = await RealCluster.start({ nodes: 1 });
+  // Unlike `import`, this bypasses the transformation by Vitest.
+  const load = createRequire(import.meta.url);
+  for (const version of releasesWithSdk('typescript'))
+    sdks.set(
+      version,
+      load(join(unpackSdk(version, 'typescript', join(cluster.directory, version)), 'sdk.mjs')),
+    );
+});
+
+afterAll(() => cluster.remove());
+
+const shown = (type: string, bytes: Uint8Array): string => `${type} ${Buffer.from(bytes).toString('latin1')}`;
+
+function workerOf(version: string): workers.Worker {
+  const {
+    client: { defineJob },
+    worker: sdk,
+  } = sdks.get(version)!;
+  const worker = new sdk.Worker({ endpoints: cluster.endpoints, concurrency: 200 });
+  worker.on('job', () => {});
+  worker.handle('input', (job) => shown(job.contentType, job.payload));
+  worker.handle('result', (job) => VALUES.get(job.text()) as never);
+  worker.handle('handler', (job, ctx) =>
+    ctx.attempt > 1 ? 'retried' : (HANDLERS[job.text()]!(sdk) as never),
+  );
+  if (defineJob === undefined) return worker;
+  worker.handle(defineJob<unknown>('typed input'), (job) => [job.input]);
+  worker.handle(defineJob<string>('typed result'), (job) => VALUES.get(job.input));
+  return worker.handle('checkpoint', async (job, ctx) => {
+    if (job.snoozes > 0) return JSON.stringify([job.checkpoint]);
+    await ctx.checkpoint(VALUES.get(job.text()) as never);
+    throw new sdk.Snooze(0);
+  });
+}
+
+async function observe(producer: string, consumer: string): Promise<Observed> {
+  const { Client, defineJob } = sdks.get(producer)!.client;
+  const client = new Client({ endpoints: cluster.endpoints });
+  const worker = workerOf(consumer);
+  await worker.start();
+  const options = { retry: { maxAttempts: 2, initialBackoffMs: 1 } };
+  const run = async (fn: string, payload: unknown) => {
+    const result = await client.run(fn, payload as never, options).result;
+    return shown(result.contentType, await result.bytes());
+  };
+  const typed = async (fn: string, input: unknown) =>
+    JSON.stringify([await client.run(defineJob<unknown>(fn), input, options).result]);
+  const cases: Promise<[string, string | null]>[] = [];
+  const add = (name: string, arrived: Promise<string | null>) =>
+    cases.push(Promise.all([name, arrived.catch(() => null)]));
+
+  for (const name of Object.keys(HANDLERS))
+    add(
+      name,
+      run('handler', name).catch(({ errorCode }) =>
+        errorCode === 'INVALID_RESULT' ? null : `failed: ${errorCode}`,
+      ),
+    );
+  for (const [name, value] of VALUES) {
+    add(`input: ${name}`, run('input', value));
+    add(`result: ${name}`, run('result', name));
+  }
+  if ([producer, consumer].every((version) => 'defineJob' in sdks.get(version)!.client)) {
+    add('input: 64-bit id', run('typed input', '{"order":7,"trace":9007199254740993}'));
+    for (const [name, value] of VALUES) {
+      add(`input: ${name} typed`, typed('typed input', value));
+      add(`result: ${name} typed`, typed('typed result', name));
+      add(`checkpoint: ${name}`, run('checkpoint', name));
+    }
+  }
+  const observed = Object.fromEntries(await Promise.all(cases));
+  await Promise.all([worker.stop(), client.close()]);
+  return observed;
+}
+
+compareReleases('typescript', observe, [
+  'returns a response',
+  'result: hidden content',
+  'input: NaN',
+  'input: 64-bit id',
+  'checkpoint: bytes',
+]);
