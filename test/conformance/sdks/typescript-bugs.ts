@@ -49,7 +49,9 @@ export const TYPESCRIPT_BUGS: Sdk['bugs'] = {
   exit: [inWorker('thrown', 'retryable: !(tooLarge', 'retryable: !(!thrown || tooLarge')],
   'late-success': [inWorker('worker', '|| mayHaveGivenUp')],
   cost: [inWorker('running', 'cost >= 0', 'cost > 0')],
-  steps: [inWorker('steps/replay', 'if (stored !== undefined) return { value: decoded(stored.value) };')],
+  steps: [
+    inWorker('steps/replay', 'if (stored !== undefined) return { value: this.#decoded(stored.value) };'),
+  ],
   replay: [inWorker('steps/replay', 'this.#signals.get(signal) ?? value', 'value')],
   children: [inWorker('steps/children', '0, 6)', '1, 6)')],
   'not-started': [inWorker('worker', 'running.isCalled ? STOPS : NOT_STARTED', 'NOT_STARTED')],
