@@ -1,7 +1,7 @@
 import { type Assignment, type JobOutcome, OutcomeKind } from '../../proto/gen/gearmesh/v1/worker.js';
 import { cutText } from '../base/cut-text.js';
 import { GearmeshError } from '../client/common/errors.js';
-import { warnOfUnknown, warnOnce } from '../client/common/known-options.js';
+import { warnOfUnknown } from '../client/common/known-options.js';
 import {
   bytesOf,
   type EncodedPayload,
@@ -11,6 +11,7 @@ import {
   streamType,
   toStream,
 } from '../client/common/payload.js';
+import { warnOnce } from '../client/common/warnings.js';
 import type { Cursor } from '../client/connection/endpoints.js';
 import { toDuration } from '../client/jobs/convert.js';
 import type { JobDefinition } from '../client/jobs/definition.js';

@@ -1,6 +1,6 @@
 /** Finds the data that `JSON.stringify` and `JSON.parse` would lose without an error. */
 import { isAnyArrayBuffer, isDate, isMap, isNativeError, isNumberObject, isSet } from 'node:util/types';
-import { warnOnce } from './known-options.js';
+import { warnOnce } from './warnings.js';
 
 /** Where a value belongs. */
 export interface Origin {

@@ -3,6 +3,7 @@ import { suggestion } from '../../base/similar.js';
 import type { JobRules } from './rule-types.js';
 import type { SecurityOptions } from './security-options.js';
 import type { CallOptions, CancelOptions, JobOptions, ReadOptions, RetryPolicy } from './types.js';
+import { warnOnce } from './warnings.js';
 
 /**
  * All fields of an object of options; the compiler reports a missing one. `true` permits any value, an array lists the permitted
@@ -96,9 +97,6 @@ const ADVICE: Readonly<Record<string, string>> = {
   limiter: 'use client.queues.limit',
   opts: 'put the options next to function and payload',
 };
-/** Number of different warnings after which no more are emitted. Bounds the memory if the names come from data. */
-const WARNINGS_MAX = 1_000;
-const warned = new Set<string>();
 
 type Fields = { readonly [name: string]: true | readonly unknown[] | Fields };
 
@@ -109,12 +107,6 @@ type Fields = { readonly [name: string]: true | readonly unknown[] | Fields };
 export function warnOfUnknown<Options>(call: string, options: Options, known: Known<NoInfer<Options>>): void {
   for (const problem of problemsOf('', options, known as Fields, false) ?? NONE)
     warnOnce(`${call} ignores ${problem}`, 'GEARMESH_UNKNOWN_OPTION');
-}
-
-export function warnOnce(message: string, code: string, key = message): void {
-  if (warned.has(key) || warned.size >= WARNINGS_MAX) return;
-  warned.add(key);
-  process.emitWarning(message, { type: 'GearmeshWarning', code });
 }
 
 /** Throws TypeError for an unknown field, even if its value is undefined. `name` is that of the argument. */

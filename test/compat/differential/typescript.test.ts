@@ -1,7 +1,7 @@
 /** Goal: what a released TypeScript SDK accepted is accepted and arrives equal, also between an old and a new process. */
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
-import { afterAll, beforeAll, vi } from 'vitest';
+import { afterAll, beforeAll, expect, it, vi } from 'vitest';
 import * as clients from '../../../src/client/index.js';
 import * as workers from '../../../src/worker/index.js';
 import { RealCluster } from '../../support/real-cluster.js';
@@ -98,3 +98,20 @@ compareReleases('typescript', observe, [
   'input: 64-bit id',
   'checkpoint: bytes',
 ]);
+
+it('a worker with strictValues fails a job as release 0.4.0 did', async () => {
+  const client = cluster.client();
+  const worker = new workers.Worker({ endpoints: cluster.endpoints, strictValues: true });
+  await worker.handle('strict', () => ({ mean: Number.NaN })).start();
+  const result = client.run('strict', '').result.finally(() => Promise.all([worker.stop(), client.close()]));
+  await expect(result).rejects.toMatchObject({ errorCode: 'INVALID_RESULT' });
+});
+
+it('inserts a row of the outbox whose key is a cut text, as release 0.3.0 did', async () => {
+  const query = vi.fn(async () => {});
+  for (const version of ['0.3.0', PRESENT]) {
+    const client = new (sdks.get(version)!.client.Client)({ endpoints: cluster.endpoints });
+    await client.submitInTransaction({ query }, 'f', 1, { key: '😀'.slice(1) }).finally(() => client.close());
+  }
+  expect(query.mock.calls).toEqual([query.mock.calls[0], query.mock.calls[0]]);
+});
