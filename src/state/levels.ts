@@ -50,6 +50,7 @@
  *   - A retry blocks the jobs again that the failure had released. `changeJobs` retries jobs in backoff.
  *   - A member joins, and is superseded by, only jobs of its group. New content does not inherit what could keep it from running.
  * - 7, open until the next release:
+ *   - A member can join a job outside its group, which becomes a guest: the pages `guests/N`.
  */
 export const FIRST_LEVEL = 1;
 

@@ -10,6 +10,7 @@ import { Lanes } from './flow/lanes.js';
 import { SharedTable } from './flow/shared-table.js';
 import { bytes, f64, list, u8 } from './format.js';
 import { type FunctionState, FunctionTable } from './functions.js';
+import { GuestTable } from './groups/guest-table.js';
 import { PredecessorTable } from './groups/predecessors.js';
 import { GroupTable } from './groups/table.js';
 import { GROUP_LEVEL } from './groups/types.js';
@@ -109,6 +110,7 @@ export class State {
   readonly cohorts = new CohortTable(this.pages);
   readonly groups = new GroupTable(this.pages);
   readonly predecessors = new PredecessorTable(this.pages);
+  readonly guests = new GuestTable(this.pages);
   readonly windows = new WindowTable(this.pages);
   readonly sessions = new SessionTable(this.pages);
   readonly nodes = new NodeTable(this.pages);

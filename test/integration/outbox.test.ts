@@ -351,17 +351,17 @@ describe.skipIf(NO_POSTGRES)('the outbox', () => {
     expect(relay.stderr).not.toContain('error:');
   });
 
-  it('lets the rows of a key pass a member whose unique key belongs to another job', async () => {
+  it('accepts a member whose unique key belongs to another job', async () => {
     const row = { table: 'duplicates', key: 'acme' };
     await db.query(schemaSql(row.table));
     const { id: groupId } = await client.groups.create();
     await client.submitInTransaction(db, 'invoice', 1, { ...row, uniqueKey: 'u' });
     await client.submitInTransaction(db, 'invoice', 2, { ...row, uniqueKey: 'u', groupId });
     await client.submitInTransaction(db, 'invoice', 3, row);
-    await relayOf(row.table).printed('row 2 of invoice is rejected: WRONG_STATE');
-    await client.submitInTransaction(db, 'invoice', 4, row);
-    await holds(1, row.table);
-    expect(await payloadsOf('invoice')).toEqual([1, 3, 4]);
+    relayOf(row.table);
+    await holds(0, row.table);
+    expect(await payloadsOf('invoice')).toEqual([1, 3]);
+    expect((await client.groups.get(groupId)).counts).toMatchObject({ live: 1, coalesced: 1 });
   });
 
   it('needs only the documented privileges, and defers a function without permission', async () => {

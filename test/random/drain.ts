@@ -52,7 +52,9 @@ export function expectNothingLeft(fixture: CoreFixture): void {
   const left = (): string[] => {
     const { jobs, keptJobs, cohorts, windows, blockedJobs, blobs, groups } = fixture.core.counts();
     const counts = Object.entries({ jobs, keptJobs, cohorts, windows, blockedJobs, blobs, ...groups });
-    const pages = [...fixture.core.pageHashes().keys()].filter((key) => /^(cohorts|predecessors)/.test(key));
+    const pages = [...fixture.core.pageHashes().keys()].filter((key) =>
+      /^(cohorts|predecessors|guests)/.test(key),
+    );
     return [...counts.filter(([, count]) => count !== 0).map(([name]) => name), ...pages];
   };
   for (let round = 0; round < 30 && left().length > 0; round++) fixture.advance(WEEK_MS);

@@ -14,6 +14,7 @@ import {
   ALL_ON,
   type Core,
   GROUP_LEVEL,
+  GUEST_LEVEL,
   JOB_STATES,
   type JobSpec,
   ON,
@@ -31,7 +32,16 @@ import { FUNCTIONS, History, type Step } from './history.js';
 
 const [namespace] = NAMESPACES;
 const GROUP_IDS = [...'abcdefghijkl'];
-const DAMAGED = [/^jobs\/0/, /^jobs\/1/, /^groups/, /^cohorts/, /^predecessors/, /^windows/, /^keys/];
+const DAMAGED = [
+  /^jobs\/0/,
+  /^jobs\/1/,
+  /^groups/,
+  /^cohorts/,
+  /^predecessors/,
+  /^guests/,
+  /^windows/,
+  /^keys/,
+];
 const NO_RULE: Unique = { waiting: false, replace: false, maxDelayMs: 0, windowMs: 0, fromEnd: false };
 
 /** A random history with groups, conditions and rules for unique keys, which the model of the checker follows. */
@@ -90,7 +100,7 @@ export class RelationHistory extends History {
     const { fixture } = this;
     if (fixture.core.lastBatch(fixture.incarnation) < 0) this.run(this.#step(36));
     const kind = this.#below(100);
-    if (kind < 4) fixture.do((b) => b.level(STEP_LEVEL));
+    if (kind < 4) fixture.do((b) => b.level(this.#isRaised ? GUEST_LEVEL : STEP_LEVEL));
     if (kind < 24) this.#submit();
     else if (kind < 36) this.#changeGroup();
     else if (kind < 54) this.#work();

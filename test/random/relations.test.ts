@@ -22,6 +22,7 @@ it.skipIf(ONLY_SEED !== undefined)('these histories reach each kind of end, join
     'retried',
     'replaced',
     'coalesced',
+    'joined',
     'cycle',
     'abandoned',
     'group-deleted',

@@ -7,7 +7,6 @@ import { type FunctionState, TOTAL } from '../functions.js';
 import { tiesOf } from '../groups/admission.js';
 import { SUPERSEDED } from '../groups/conditions.js';
 import { FROM_ACCEPTANCE, type Ties } from '../groups/format.js';
-import { recount } from '../groups/lifecycle.js';
 import { addMember } from '../groups/members.js';
 import { STEP_LEVEL } from '../groups/types.js';
 import { setTimer } from '../jobs/due.js';
@@ -31,7 +30,7 @@ import { CORRECTED_LEVEL } from '../levels.js';
 import { optionsDigest, repetitionDigest } from '../repetition.js';
 import type { State } from '../state.js';
 import { mixId, mixText } from '../tables/hash.js';
-import { supersededBy } from '../unique/holders.js';
+import { joinForGroup, supersededBy } from '../unique/holders.js';
 import type { SubmittedSpec } from './spec.js';
 import { answerSubmission, REPLACED, type Verdict } from './verdict.js';
 
@@ -67,7 +66,7 @@ export function acceptSubmission(
   recordSubmitter(state, answer.seq, submitterWaits(spec));
   if (outcome === REPLACED) replace(state, recordOf(state, answer.seq), spec);
   const group = relations && state.groups.find(fn.namespace, relations.groupId);
-  if (group !== null) recount(state, group, null, 'coalesced');
+  if (group !== null) joinForGroup(state, group, fn, spec.uniqueKey, answer.seq);
   answerSubmission(state, answer);
 }
 

@@ -3,6 +3,7 @@ import { keysFull, retryInKey } from '../flow/job-steps.js';
 import { count, f64, list, text } from '../format.js';
 import { TOTAL } from '../functions.js';
 import { decideConditions, isSuperseded, isUnmet, noteEnding } from '../groups/conditions.js';
+import { noteGuestEnding } from '../groups/guests.js';
 import { retryMember } from '../groups/members.js';
 import { isUndone, prepareRecall } from '../groups/repair.js';
 import { loseLease } from '../jobs/attempts.js';
@@ -142,6 +143,7 @@ export function queueAgain(state: State, job: JobRecord, isByHand = true): void 
   const recallReactions = prepareRecall(state, job);
   if (job.ties !== null) retryMember(state, job, isByHand);
   noteEnding(state, seq, 'live');
+  noteGuestEnding(state, seq, 'live');
   recallReactions();
   clearRunner(state, job);
   if (before !== null) {

@@ -1,6 +1,7 @@
 import type { ByteReader } from '../../base/bytes.js';
 import { blobLimit } from '../blob-claims.js';
 import { isKeyInUse, keysFull } from '../flow/job-steps.js';
+import { takesGuests } from '../groups/guests.js';
 import type { Group } from '../groups/table.js';
 import { STEP_LEVEL } from '../groups/types.js';
 import { recordSubmitter } from '../jobs/waiters.js';
@@ -112,7 +113,8 @@ function checkAll(state: State, namespace: string, items: readonly Item[]): bool
         const key = spec.uniqueKey === '' ? '' : `${name}\u0000${spec.uniqueKey}`;
         const { groupId = '', unique = null } = spec.relations ?? {};
         const isMixed = state.level >= STEP_LEVEL && (groupIds.get(key) ?? groupId) !== groupId;
-        if (isMixed && groupId !== '') refuseOutsider(verdict);
+        if (isMixed && groupId !== '' && !takesGuests(state, state.groups.find(namespace, groupId)))
+          refuseOutsider(verdict);
         if (key !== '') groupIds.set(key, isMixed ? '' : groupId);
         // An earlier item can start the job with the key at once. A submission with the scope `waiting` then creates another.
         const joins = keys.has(key)

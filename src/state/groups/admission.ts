@@ -58,7 +58,7 @@ function findPredecessor(state: State, namespace: string, after: After, reach: R
  * A job waits only for older jobs, but a group waits for younger ones. No cycle can form if, at the first difference between the
  * two paths of groups, the predecessor has the older element.
  */
-function mayWait(member: Group | null, within: Group | null, seq: number): boolean {
+export function mayWait(member: Group | null, within: Group | null, seq: number): boolean {
   const own = (member?.path ?? []).map((group) => group.seq);
   const other = [...(within?.path ?? []).map((group) => group.seq), seq];
   const at = other.findIndex((element, i) => element !== own[i]);

@@ -10,7 +10,7 @@ import { groupIdOf, ownedGroup } from '../steps/journal.js';
 import type { InputPage } from '../types.js';
 import { jobView } from '../views.js';
 import type { Condition, Ties } from './format.js';
-import { groupOf, hasGivenWay } from './members.js';
+import { groupOf, groupsAwaiting, hasGivenWay } from './members.js';
 import { type Group, reaches } from './table.js';
 import type { InputQuery } from './types.js';
 
@@ -41,11 +41,14 @@ export function listInputs(state: State, query: InputQuery): InputPage {
   checkStored(state, after);
   if (!after.isGroup) return page([after.seq]);
   const group = state.groups.get(after.seq)!;
-  const { seqs, next } = group.isStep
-    ? stepPage(state, group, query.after)
-    : members(state, group, query.after, PAGE_JOBS, PAGE_BUDGET);
+  const { seqs, next } =
+    group.isStep || group.counts.coalesced > 0
+      ? sortedPage(state, group, query.after)
+      : members(state, group, query.after, PAGE_JOBS, PAGE_BUDGET);
   const isShown = (member: JobRecord | null): boolean =>
-    member !== null && reaches(ties!.readable, member.fn.name) && !hasGivenWay(state, member);
+    member !== null &&
+    reaches(ties!.readable, member.fn.name) &&
+    !(member.ties && hasGivenWay(state, member));
   return page(
     seqs.filter((seq) => isShown(findRecord(state, seq))),
     next,
@@ -78,21 +81,26 @@ function members(
   });
 }
 
-/** The sorted members of steps that have been read, valid up to the seq `last`. Not replicated. */
-const sorted = new WeakMap<Group, { readonly last: number; readonly seqs: readonly number[] }>();
+/** The sorted inputs of groups that have been read, valid while `version` is that of the group. Not replicated. */
+const sorted = new WeakMap<Group, { readonly version: number; readonly seqs: readonly number[] }>();
 
-/** A step returns its jobs by their metadata `index`, because a repeated start can create them in any order. Other members follow. */
-function stepPage(state: State, group: Group, after: number): SeqPage {
-  if (sorted.get(group)?.last !== group.lastMember) {
-    const indexed = members(state, group, 0, Infinity, Infinity).seqs.map((seq) => {
-      const { metadata } = readSubmission(payloadBody(state, recordOf(state, seq)));
-      const index = Number(metadata.find(([name]) => name === 'index')?.[1]);
-      return { seq, index: Number.isSafeInteger(index) ? index : Number.MAX_SAFE_INTEGER };
-    });
-    sorted.set(group, {
-      last: group.lastMember,
-      seqs: indexed.sort((a, b) => a.index - b.index).map(({ seq }) => seq),
-    });
+/** The metadata `index` of a job, or a larger number if it has none. */
+function indexOf(state: State, seq: number): number {
+  const { metadata } = readSubmission(payloadBody(state, recordOf(state, seq)));
+  const index = Number(metadata.find(([name]) => name === 'index')?.[1]);
+  return Number.isSafeInteger(index) ? index : Number.MAX_SAFE_INTEGER;
+}
+
+/** Members and guests by their age. A step sorts its jobs by `indexOf`, because a repeated start can create them in any order. */
+function sortedPage(state: State, group: Group, after: number): SeqPage {
+  const version = group.lastMember + group.counts.coalesced;
+  if (sorted.get(group)?.version !== version) {
+    const guests = state.guests.within(group).map(({ seq }) => seq);
+    const seqs = [...new Set([...members(state, group, 0, Infinity, Infinity).seqs, ...guests])]
+      .map((seq) => ({ seq, index: group.isStep ? indexOf(state, seq) : 0 }))
+      .sort((a, b) => a.index - b.index || a.seq - b.seq)
+      .map(({ seq }) => seq);
+    sorted.set(group, { version, seqs });
   }
   const all = sorted.get(group)!.seqs;
   const from = all.indexOf(after) + 1;
@@ -103,7 +111,7 @@ function stepPage(state: State, group: Group, after: number): SeqPage {
 }
 
 function isInput(state: State, { after, readable }: Sources, job: JobRecord): boolean {
-  const seqs = [job.seq, ...(groupOf(state, job)?.path ?? []).map(({ seq }) => seq)];
+  const seqs = [job.seq, ...groupsAwaiting(state, job).map(({ seq }) => seq)];
   return reaches(readable, job.fn.name) && after.some(({ seq }) => seqs.includes(seq));
 }
 

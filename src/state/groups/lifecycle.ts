@@ -1,10 +1,11 @@
-import { findRecord } from '../jobs/record.js';
+import { findRecord, recordOf } from '../jobs/record.js';
 import type { State } from '../state.js';
 import { wakeIfReady } from '../steps/suspension.js';
 import { addSweep, SWEEP } from '../sweep.js';
-import { decide, noteEnding } from './conditions.js';
+import { decide, endingOf, noteEnding } from './conditions.js';
+import type { Guest } from './guest-table.js';
 import type { CountName, Group } from './table.js';
-import { GROUP_RETENTION_MS_MIN } from './types.js';
+import { GROUP_RETENTION_MS_MIN, type JobEnding } from './types.js';
 
 /*
  *     open ──> closed ──> ended: succeeded, failed or cancelled ──> deleted
@@ -40,6 +41,29 @@ export function recount(state: State, inner: Group, from: CountName | null, to: 
     reviewGroup(state, group);
     noteEnding(state, group.seq, group.ending);
     if (group.hasEnded && group.ownerSeq !== 0) wakeIfReady(state, findRecord(state, group.ownerSeq));
+  }
+}
+
+/** Counts a guest by the ending of its job. A stopped group does not wait for it. */
+export function recountGuest(state: State, guest: Guest, ofJob: JobEnding): void {
+  const group = state.groups.get(guest.groupSeq)!;
+  const isStopped = group.path.some(({ isCancelled, hasFailedFast }) => isCancelled || hasFailedFast);
+  const before = guest.ending;
+  const ending = ofJob === 'notNeeded' || (ofJob === 'live' && isStopped) ? 'skipped' : ofJob;
+  if (ending !== before) {
+    state.guests.rows.touch(guest);
+    guest.ending = ending;
+    recount(state, group, before === 'succeeded' ? null : before, ending === 'succeeded' ? null : ending);
+  }
+  if (ending === 'succeeded' && !group.keep) state.guests.remove(guest);
+}
+
+/** Call it when a group is stopped or resumed. */
+export function reviewGuests(state: State, outer: Group): void {
+  for (const guest of state.guests.within(outer)) {
+    state.stepsLeft--;
+    if (guest.ending === 'live' || guest.ending === 'skipped')
+      recountGuest(state, guest, endingOf(recordOf(state, guest.seq)));
   }
 }
 
@@ -123,19 +147,28 @@ export function resumeGroup(state: State, inner: Group, cleanUpDepth: number): v
     // The cursor goes on, because it also stands for nested groups that stay cancelled.
     recount(state, group, isCancelled ? 'faults' : null, null);
     decideAll(state, group.subtree);
+    reviewGuests(state, group);
   }
 }
 
 /** Deletes an ended group that no live job awaits, with its nested groups. */
 export function deleteGroup(state: State, outer: Group): void {
   const all = outer.subtree;
+  // The seqs of the jobs that the groups may have kept are above `first`, and at most `last`.
+  let { seq: first, lastMember: last } = outer;
+  const guests = state.guests.within(outer);
+  for (const guest of guests) {
+    state.guests.remove(guest);
+    first = Math.min(first, guest.seq - 1);
+    last = Math.max(last, guest.seq);
+  }
   for (const group of all) {
     leaveHeaps(state, group);
     state.groups.remove(group);
   }
   decideAll(state, all);
-  if (all.some((group) => group.ownJobs > 0))
-    addSweep(state, SWEEP.releaseKept, outer.lastMember, 0, outer.seq);
+  if (all.some((group) => group.ownJobs > 0 || (group.keep && guests.length > 0)))
+    addSweep(state, SWEEP.releaseKept, last, 0, first);
   state.stepsLeft -= DELETION_STEPS;
 }
 

@@ -17,6 +17,12 @@ export function groupOf(state: State, job: JobRecord): Group | null {
   return job.ties === null ? null : state.groups.get(job.ties.groupSeq);
 }
 
+/** The group of a job, the groups whose guest it is, and their enclosing groups. */
+export function groupsAwaiting(state: State, job: JobRecord): Group[] {
+  const hosts = state.guests.of(job.seq).map(({ groupSeq }) => state.groups.get(groupSeq));
+  return [groupOf(state, job), ...hosts].flatMap((group) => group?.path ?? []);
+}
+
 /**
  * True if an ended job must outlast its retention. A result also stays for a job that may be retried. Only a success is kept that
  * long, because a chain of failures would otherwise keep all its jobs.
@@ -25,6 +31,7 @@ export function mustKeep(state: State, job: JobRecord): boolean {
   const predecessor = state.predecessors.get(job.seq);
   if (predecessor !== undefined && (job.state === SUCCEEDED ? predecessor.unsucceeded : predecessor.live) > 0)
     return true;
+  if (state.guests.has(job.seq)) return groupsAwaiting(state, job).some(({ keep }) => keep);
   return groupOf(state, job)?.keep === true;
 }
 
@@ -106,13 +113,17 @@ export function addMember(state: State, job: JobRecord): void {
   if (inner === null) return;
   recount(state, inner, null, 'live');
   if (inner.lastMember === 0) inner.cleanUpDepth = Math.min(job.ties!.cleanUpDepth, inner.path.length - 1);
-  for (let group: Group | null = inner; group !== null; group = group.parent) {
-    group.lastMember = seq;
-    if (!group.functions.includes(fn.name)) group.functions.push(fn.name);
-  }
+  for (let group: Group | null = inner; group !== null; group = group.parent) group.lastMember = seq;
+  noteFunction(inner, fn.name);
   if (!inner.keep) return;
   state.groups.keptJobs++;
   if (inner.ownJobs++ < STEPS_MAX) inner.firstJobs.push(seq);
+}
+
+/** The group and its enclosing groups must have been touched. */
+export function noteFunction(inner: Group, name: string): void {
+  for (let group: Group | null = inner; group !== null; group = group.parent)
+    if (!group.functions.includes(name)) group.functions.push(name);
 }
 
 /** Call it when the job has entered its end state, and has its error. */

@@ -26,11 +26,14 @@ export function* rebuildGroups(state: State): Iterable<void> {
 
 /** Lost jobs and groups count as failed, so that nothing waits for them. */
 function repair(state: State): void {
+  for (const guest of state.guests.rows.after(0))
+    if (state.groups.get(guest.groupSeq) === null || !state.jobs.has(guest.seq)) state.guests.remove(guest);
   // Nested groups come first, and correct the counts of their enclosing groups too.
   for (const group of state.groups.all().reverse()) {
     const { counts, subtree } = group;
     const cohorts = subtree.flatMap((one) => [...(one.cohorts ?? [])]);
-    const live = cohorts.reduce((sum, cohort) => sum + cohort.live, 0);
+    const guests = state.guests.within(group).filter(({ ending }) => ending === 'live');
+    const live = cohorts.reduce((sum, cohort) => sum + cohort.live, guests.length);
     const open = subtree.filter((one) => one.isOpen).length;
     while (counts.live > live) recount(state, group, 'live', 'failed');
     while (counts.open > open) recount(state, group, 'open', 'faults');

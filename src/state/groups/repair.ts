@@ -5,7 +5,7 @@ import { block } from '../jobs/queueing.js';
 import { type JobRecord, recordOf } from '../jobs/record.js';
 import type { State } from '../state.js';
 import { purges } from '../sweep.js';
-import { groupOf } from './members.js';
+import { groupOf, groupsAwaiting } from './members.js';
 import { STEP_LEVEL } from './types.js';
 
 /* A retry and the reactions to the failure compete. A reaction that has not started waits again; an undo that has started wins. */
@@ -18,7 +18,7 @@ function hasStarted(job: JobRecord): boolean {
 /** The cohorts with jobs that a failure of this job, or of a group around it, has released. `seq` is that of the job or group. */
 function* reactions(state: State, job: JobRecord): Iterable<[cohort: Cohort, seq: number]> {
   if (state.level < STEP_LEVEL) return;
-  for (const { seq } of [job, ...(groupOf(state, job)?.path ?? [])]) {
+  for (const { seq } of [job, ...groupsAwaiting(state, job)]) {
     for (const cohort of state.predecessors.get(seq)?.dependents ?? []) {
       const { reacting, blocked, skipped } = cohort;
       if ((reacting?.size ?? 0) > (blocked?.size ?? 0) + (skipped?.size ?? 0)) yield [cohort, seq];

@@ -20,7 +20,7 @@ import {
 } from './conditions.js';
 import { fanOut } from './fan-out.js';
 import type { Ties } from './format.js';
-import { reviewGroup } from './lifecycle.js';
+import { reviewGroup, reviewGuests } from './lifecycle.js';
 import { groupOf, reviewKept } from './members.js';
 import { hasUndo } from './repair.js';
 import type { Group } from './table.js';
@@ -114,6 +114,7 @@ function stopGroup(state: State, group: Group): void {
     else cancelLive(state, job, reasonOf(state, job.ties!, 'skipped'), state.settings.cancelGraceMs);
     return true;
   });
+  if (isDone) reviewGuests(state, group);
   state.groups.rows.touch(group);
   group.cursor = isDone || group.counts.live === 0 ? 0 : place.cursor;
   reviewGroup(state, group);

@@ -2,6 +2,7 @@ import { releaseBlobs } from '../blob-claims.js';
 import { endInKey, releaseOwner } from '../flow/job-steps.js';
 import { TOTAL } from '../functions.js';
 import { endingOf, isUnmet, noteEnding, outcomeWord } from '../groups/conditions.js';
+import { noteGuestEnding, removeGuest } from '../groups/guests.js';
 import { endMember, mustKeep } from '../groups/members.js';
 import { CORRECTED_LEVEL, SCOPE_LEVEL } from '../levels.js';
 import { repetitionDigestOfJob } from '../repetition.js';
@@ -58,8 +59,9 @@ export function end(state: State, job: JobRecord, next: number): void {
     // Predecessors that are no longer kept have joined the lists meanwhile, and a restore sorts the lists by `order`.
     job.order = ++state.lastOrder;
   }
-  if (job.ties !== null || state.predecessors.get(job.seq) !== undefined) {
+  if (job.ties !== null || state.predecessors.get(job.seq) !== undefined || state.guests.has(job.seq)) {
     noteEnding(state, job.seq, endingOf(job));
+    noteGuestEnding(state, job.seq, endingOf(job));
     if (mustKeep(state, job)) job.flags |= FLAG_KEPT;
   }
   if (extras !== null && job.hasSteps) endSteps(state, job);
@@ -194,5 +196,6 @@ function replaceByTombstone(state: State, job: JobRecord): void {
   if (extras !== null) releaseBlobs(state, extras);
   if (was !== SUCCEEDED && job.hasSteps) stopChildren(state, job, true);
   if (job.key !== null || job.cohort !== null) releaseOwner(state, job);
+  if (state.guests.has(job.seq)) removeGuest(state, job.seq);
   state.jobs.remove(job);
 }

@@ -109,6 +109,7 @@ class StateRestorer implements Restorer {
       case 'cohorts':
       case 'groups':
       case 'predecessors':
+      case 'guests':
       case 'windows':
       case 'labels':
       case 'zones':
@@ -170,7 +171,15 @@ class StateRestorer implements Restorer {
       state.functions.restore(number, reader, version, state.lanes),
     );
     state.functions.restored();
-    for (const kind of ['keys', 'limits', 'cohorts', 'groups', 'predecessors', 'windows'] as const) {
+    for (const kind of [
+      'keys',
+      'limits',
+      'cohorts',
+      'groups',
+      'predecessors',
+      'guests',
+      'windows',
+    ] as const) {
       this.#readNumberedPages(kind, (number, reader, version) =>
         state[kind].restore(number, reader, version),
       );

@@ -2,6 +2,8 @@ import type { SubmittedSpec } from '../commands/spec.js';
 import type { FunctionState } from '../functions.js';
 import { decisionOf } from '../groups/conditions.js';
 import type { Condition } from '../groups/format.js';
+import { addGuest, mayAwait, takesGuests } from '../groups/guests.js';
+import { recount } from '../groups/lifecycle.js';
 import { groupOf } from '../groups/members.js';
 import type { Group } from '../groups/table.js';
 import { type After, endOf, STEP_LEVEL } from '../groups/types.js';
@@ -99,15 +101,21 @@ function hasSameFate(
   holders: readonly number[],
 ): boolean {
   if (state.level < STEP_LEVEL) return true;
+  const isHost = group !== null && takesGuests(state, group);
+  const becomesGuest = isHost && !maySupersede(state, job, group);
+  // A new member that followed these jobs could wait for its own group.
+  if (isHost && holders.some((seq) => (becomesGuest || seq !== job.seq) && !mayAwait(state, group, seq)))
+    return true;
   const isHarmless = (own: Condition): boolean =>
     after.some(({ id, on }) => id === own.id && on === own.on) ||
     (own.on === 'ended' && holders.includes(own.seq)) ||
     (endOf(own.on) !== 'failed' && decisionOf(state, own) === 'met');
-  return groupOf(state, job) === group && (job.ties?.after ?? []).every(isHarmless);
+  return (groupOf(state, job) === group || becomesGuest) && (job.ties?.after ?? []).every(isHarmless);
 }
 
-/** A member gives its place only to a job for which its group also waits. */
+/** A member gives its place only to a job for which its group also waits, and a guest to none. */
 function maySupersede(state: State, job: JobRecord, newGroup: Group | null): boolean {
+  if (state.guests.has(job.seq)) return false;
   const group = groupOf(state, job);
   return state.level < STEP_LEVEL || group === null || newGroup?.isWithin(group) === true;
 }
@@ -124,17 +132,39 @@ export function needsOutsider(
 ): boolean {
   const group =
     relations && state.level >= STEP_LEVEL ? state.groups.find(namespace, relations.groupId) : null;
-  if (group === null) return false;
+  if (group === null || takesGuests(state, group)) return false;
   const isMember = (job: JobRecord): boolean => groupOf(state, job)?.isWithin(group) === true;
   if (seq === 0)
     return follows.map((one) => recordOf(state, one)).some((job) => job.token === 0 && !isMember(job));
   const job = findRecord(state, seq);
   if (job !== null) return !isMember(job) && (group.keep || job.state !== SUCCEEDED);
-  // The group of a deleted job is unknown. Only a job from the time of the members can have been one of them.
-  const tomb = state.dedupe.findSeq(seq);
-  const mayBeMember =
-    seq > group.seq && seq <= group.lastMember && (tomb === null || group.counts.failed > 0);
-  return group.keep || (tomb?.state !== SUCCEEDED && !mayBeMember);
+  return (
+    group.keep || (state.dedupe.findSeq(seq)?.state !== SUCCEEDED && !mayHaveBeenMember(state, group, seq))
+  );
+}
+
+/** The group of a deleted job is unknown. Only a job from the time of the members can have been one of them. */
+function mayHaveBeenMember(state: State, { seq: first, lastMember, counts }: Group, seq: number): boolean {
+  return seq > first && seq <= lastMember && (state.dedupe.findSeq(seq) === null || counts.failed > 0);
+}
+
+/** Records that the submission of a member has joined the job `seq`, of which only its window may be left. */
+export function joinForGroup(
+  state: State,
+  group: Group,
+  fn: FunctionName,
+  uniqueKey: string,
+  seq: number,
+): void {
+  recount(state, group, null, 'coalesced');
+  if (!takesGuests(state, group)) return;
+  const job = findRecord(state, seq);
+  if (job !== null) addGuest(state, group, job);
+  else if (
+    state.windows.find(fn, uniqueKey, state.elapsedUs)?.state !== SUCCEEDED &&
+    !mayHaveBeenMember(state, group, seq)
+  )
+    recount(state, group, null, 'failed');
 }
 
 /** The job with the same unique key that waits for the end of this one, and can take its place. */

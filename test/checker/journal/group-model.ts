@@ -10,6 +10,8 @@ export class ModelGroup {
   /** The group and its nested groups, including deleted ones. */
   readonly subtree: ModelGroup[] = [];
   readonly counts: Record<Ending, number> = { live: 0, succeeded: 0, failed: 0, skipped: 0, notNeeded: 0 };
+  /** The outside jobs that members have joined. Null: the group may or may not count the job. */
+  readonly guests: ({ readonly ending: Ending } | null)[] = [];
   isOpen = true;
   isAbandoned = false;
   isDoomed = false;
@@ -37,38 +39,62 @@ export class ModelGroup {
     }
   }
 
-  get hasEnded(): boolean {
-    return this.counts.live === 0 && !this.subtree.some(({ isOpen }) => isOpen);
+  /** The ending of each guest, including those of nested groups; null if any is possible. */
+  get #guestEndings(): (Ending | null)[] {
+    return this.subtree.flatMap((group) =>
+      group.guests.map((job) => (job === null || group.isDeleted || group.mayBeStopped ? null : job.ending)),
+    );
+  }
+
+  guestsThatMayBe(ending: Ending): number {
+    return this.#guestEndings.filter((one) => (one ?? ending) === ending).length;
+  }
+
+  /** The possible answers to the question whether a member or guest has this ending. */
+  #has(ending: Ending): boolean[] {
+    const guests = this.#guestEndings;
+    if (this.counts[ending] > 0 || guests.includes(ending)) return [true];
+    return guests.includes(null) ? [false, true] : [false];
   }
 
   /** True if a cancellation or fail-fast may have stopped the members. */
   get mayBeStopped(): boolean {
-    return this.path.some(
-      (group) =>
-        group.isDoomed || (group.#failFast && (group.hasHadFailure || group.#failures().includes(true))),
-    );
+    const mayFail = (one: ModelGroup): boolean =>
+      one.hasHadFailure || one.isAbandoned || one.isDoomed || one.guests.length > 0;
+    return this.path.some((group) => group.isDoomed || (group.#failFast && group.subtree.some(mayFail)));
   }
 
   get possibleStates(): string[] {
-    if (!this.hasEnded) return [this.isOpen ? 'open' : 'closed'];
-    const states = this.#failures().map((has) => (has || this.counts.skipped > 0 ? 'failed' : 'succeeded'));
-    return this.path.some(({ isDoomed }) => isDoomed) ? [...states, 'cancelled'] : states;
+    const cancelled = this.path.some(({ isDoomed }) => isDoomed) ? ['cancelled'] : [];
+    return this.#endings().flatMap((ending) => {
+      if (ending === 'live' || ending === 'failing') return [this.isOpen ? 'open' : 'closed'];
+      return [ending === 'failed' || ending === 'skipped' ? 'failed' : 'succeeded', ...cancelled];
+    });
   }
 
   possibleDecisions(on: Condition['on']): Decision[] {
-    return this.#failures().map((hasFailure) => {
-      if (hasFailure && on === 'failed' && !this.#isStep) return 'met';
-      if (!this.hasEnded) return 'open';
-      const { skipped, notNeeded, succeeded } = this.counts;
-      const best = this.#isStep && notNeeded > 0 && succeeded === 0 ? 'notNeeded' : 'succeeded';
-      return decide(hasFailure ? 'failed' : skipped > 0 ? 'skipped' : best, on);
-    });
+    return this.#endings().map((ending) =>
+      ending !== 'failing' ? decide(ending, on) : on === 'failed' && !this.#isStep ? 'met' : 'open',
+    );
+  }
+
+  #endings(): (Ending | 'failing')[] {
+    const { notNeeded, succeeded } = this.counts;
+    const best = this.#isStep && notNeeded > 0 && succeeded === 0 ? 'notNeeded' : 'succeeded';
+    const lives = this.subtree.some(({ isOpen }) => isOpen) ? [true] : this.#has('live');
+    return lives.flatMap((isLive) =>
+      this.#failures().flatMap((hasFailure): (Ending | 'failing')[] => {
+        if (hasFailure) return [isLive ? 'failing' : 'failed'];
+        return isLive ? ['live'] : this.#has('skipped').map((has) => (has ? 'skipped' : best));
+      }),
+    );
   }
 
   /** The possible answers to the question whether the group has a failure. */
   #failures(): boolean[] {
-    if (this.counts.failed > 0 || this.subtree.some(({ isAbandoned }) => isAbandoned)) return [true];
-    return [...this.path, ...this.subtree].some(({ isDoomed }) => isDoomed) ? [false, true] : [false];
+    if (this.subtree.some(({ isAbandoned }) => isAbandoned)) return [true];
+    const isDoomed = [...this.path, ...this.subtree].some((group) => group.isDoomed);
+    return isDoomed ? [...this.#has('failed'), true] : this.#has('failed');
   }
 }
 

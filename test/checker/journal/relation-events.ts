@@ -40,6 +40,8 @@ export type RelationEvent =
   | GroupCreated
   /** The cluster has reached feature level 6. */
   | { readonly type: 'raised' }
+  /** From feature level 7: the submission of a member has joined this job. */
+  | { readonly type: 'joined'; readonly job: string; readonly group: number }
   | { readonly type: 'leased'; readonly job: string; readonly payload: string }
   | { readonly type: 'released' | 'deleted'; readonly job: string }
   /** `mayStopKey`: the job has a key and had failed. Its retry then may ignore the unique key. */

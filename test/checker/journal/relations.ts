@@ -90,6 +90,7 @@ export class RelationModel {
       if (event.type === 'leased') this.#lease(job, event.payload);
       else if (event.type === 'retried') this.#retry(job, event.mayStopKey);
       else if (event.type === 'ended') this.#end(job, event.ending, event.isSuperseded, nowUs);
+      else if (event.type === 'joined') this.#join(job, this.#groups.get(event.group)!);
       else if (event.type === 'released') job.hasLease = false;
       else this.#skipped.delete(job);
     } else {
@@ -114,6 +115,13 @@ export class RelationModel {
       this.#report('window', `${job.job} was created within the window of ${before.job.job}`);
     const endUs = job.fromEnd ? Number.POSITIVE_INFINITY : nowUs + job.windowMs * 1000;
     this.#windows.set(job.uniqueKey, { job, earliestUs: endUs, latestUs: endUs });
+  }
+
+  #join(job: Job, group: ModelGroup): void {
+    // An ended job may have been deleted, so that its group is unknown.
+    if (job.ending !== 'live' && job.ending !== 'succeeded') group.guests.push(null);
+    else if (!this.#groups.get(job.group)?.path.includes(group))
+      group.guests.push(job.after.length > 0 ? null : job);
   }
 
   #rivals(job: Job): Job[] {
@@ -197,9 +205,10 @@ export class RelationModel {
     for (const group of this.#groups.values()) {
       if (group.isDeleted) continue;
       const { seq, shown, counts, possibleStates } = group;
-      const isExact = Object.entries(counts).every(
-        ([name, count]) => shown!.counts[name as Ending] === count,
-      );
+      const isExact = Object.entries(counts).every(([name, count]) => {
+        const extra = shown!.counts[name as Ending] - count;
+        return extra >= 0 && extra <= (name === 'succeeded' ? 0 : group.guestsThatMayBe(name as Ending));
+      });
       if (isExact && possibleStates.includes(shown!.state)) continue;
       const expected = `${possibleStates.join(' or ')} with ${JSON.stringify(counts)}`;
       this.#report(

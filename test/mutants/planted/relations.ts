@@ -14,6 +14,13 @@ export const RELATED: readonly Mutant[] = [
   },
   {
     ...RELATIONS,
+    name: 'group ignores its guest',
+    rule: 'a group waits for the job that a member has joined',
+    foundBy: 'group',
+    edits: [{ text: '!mayAwait(state, group, job.seq)', replacement: 'true' }],
+  },
+  {
+    ...RELATIONS,
     name: 'follower does not wait',
     rule: 'an edit is never processed beside the running job of its key',
     foundBy: 'beside',

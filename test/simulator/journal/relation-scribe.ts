@@ -1,6 +1,6 @@
 import type { Core } from '../../../src/state/interface.js';
 import type { Effects, GroupView, JobEventKind, JobSpec, JobView } from '../../../src/state/types.js';
-import { endOf, STEP_LEVEL } from '../../../src/state/types.js';
+import { endOf, GUEST_LEVEL, STEP_LEVEL } from '../../../src/state/types.js';
 import type { JournalEntry } from '../../checker/journal/journal.js';
 import type { Ending, RelationEvent } from '../../checker/journal/relation-events.js';
 import type { Scribe } from './journal.js';
@@ -57,6 +57,9 @@ export class RelationScribe implements Scribe<RelationEvent> {
       },
       leaseLost: (_session, _epoch, _seq, token) => release(token),
       outcome: (_position, token, refusal) => refusal === null && release(token),
+      submitted: (_position, disposition, seq) => {
+        if (disposition !== 'created' && this.#jobs.has(seq)) this.#joined(core, events, seq);
+      },
       command: () => this.#readGroups(core, events),
     };
   }
@@ -73,6 +76,21 @@ export class RelationScribe implements Scribe<RelationEvent> {
         show(seq, { type: 'shown', group: seq, state, counts });
     const { blockedJobs, windows } = core.counts();
     show(0, { type: 'totals', blockedJobs, windows });
+  }
+
+  /** The group of the submission is the youngest one whose count `coalesced` has risen. */
+  #joined(core: Core, events: RelationEvent[], seq: number): void {
+    const before = new Map(this.#groups);
+    this.#readGroups(core, events);
+    const risen = [...this.#groups.values()].filter(
+      ({ id, counts }) => counts.coalesced > (before.get(id)?.counts.coalesced ?? 0),
+    );
+    if (risen.length > 0 && core.level >= GUEST_LEVEL)
+      events.push({
+        type: 'joined',
+        job: this.#jobs.get(seq)!.job,
+        group: Math.max(...risen.map((one) => one.seq)),
+      });
   }
 
   #changed(core: Core, events: RelationEvent[], seq: number, kind: JobEventKind): void {

@@ -4,6 +4,7 @@ import {
   ENDLESS_RETRY,
   GROUP_LEVEL,
   type GroupOptions,
+  GUEST_LEVEL,
   type JobSpec,
   ON,
   type On,
@@ -108,13 +109,19 @@ export class RelationClient {
     }
   }
 
-  /** A group with callbacks and a nested group. The client may cancel it, or die before it closes it. */
+  /** A group with callbacks, a guest and a nested group. The client may cancel it, or die before it closes it. */
   async #batch(): Promise<void> {
     const random = this.#random;
     const id = await this.#create('', { failFast: random.chance(300), keep: random.chance(300) });
     const callbacks = ON.map((on) => this.#spec({ after: [{ isGroup: true, id, on }] }));
     await this.#submit(callbacks);
     const members: string[] = [];
+    if (this.#context.hasLevel(GUEST_LEVEL) && random.chance(500)) {
+      const uniqueKey = this.#name();
+      const guest = this.#spec({}, { uniqueKey, delayMs: random.pick([0, 2_000]) });
+      members.push(guest.id);
+      await this.#submit([guest, this.#spec({ groupId: id }, { uniqueKey })]);
+    }
     for (const isNested of [false, random.chance(600)]) {
       const groupId = isNested ? await this.#create(id, { failFast: random.chance(300) }) : id;
       const specs = Array.from({ length: random.between(1, 3) }, () =>
@@ -207,7 +214,7 @@ export class RelationClient {
   /** Jobs for a group that was abandoned during an outage are refused, and so are those that name such a job. */
   async #submit(specs: readonly JobSpec[], allOrNothing = false): Promise<void> {
     const mustRepeat = ({ error }: SubmitResult): boolean =>
-      error !== null && (specs[0]!.uniqueKey !== '' || !FINAL.includes(error.code));
+      error !== null && (specs[0]!.relations!.unique !== null || !FINAL.includes(error.code));
     await this.#repeat(
       (node, { signal }) => node.submit(namespace, specs, { allOrNothing, signal: signal! }),
       ({ value }) => value !== null && !value.some(mustRepeat),
