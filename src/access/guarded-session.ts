@@ -206,6 +206,10 @@ class GuardedSession implements WorkerSession, SessionPort, Activity {
     if (this.#error === null) this.#port.redirect(endpoints, reason);
   }
 
+  get activity(): number | undefined {
+    return this.#port.activity;
+  }
+
   drain(reason: string): void {
     if (this.#error === null) this.#port.drain(reason);
   }

@@ -96,7 +96,7 @@ function isSnoozed({ snoozes, attempt, attempts, startedAt }: JobInfo): boolean 
 }
 
 function whereFailed(job: JobInfo, { command }: Formats): Reason[] {
-  const last = job.attempts.at(-1);
+  const last = job.attempts.findLast(({ number }) => number > 0);
   if (last?.error === undefined || job.state === 'cancelled' || job.state === 'expired') return [];
   const get = command({ name: 'jobs get', args: [job.id] });
   const text = `attempt ${last.number} failed on worker ${last.worker} (connected to ${last.node}); for its stack and log: ${get}`;

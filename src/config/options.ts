@@ -316,7 +316,7 @@ export const OPTIONS = {
   'workers.ack-timeout-ms': ms(initial.ackTimeoutMs, {
     section: 'Workers',
     ...SETTING_BOUNDS.ackTimeoutMs,
-    help: 'Time within which a worker must acknowledge that it received a job. Otherwise the job returns to its queue.',
+    help: 'Time after which a job returns to its queue if its worker is silent or disconnected, and has not acknowledged it. Large payloads get more time.',
   }),
 
   'gearman-job-retries': count(0, {

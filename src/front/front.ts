@@ -29,7 +29,15 @@ export async function openFront(options: FrontOptions): Promise<Front> {
     peer:
       peers === null
         ? plainPort()
-        : new PeerPort({ port: 'peer', requiresTls: !insecure, side: peers, budget: peerBudget, clock, log }),
+        : new PeerPort({
+            port: 'peer',
+            requiresTls: !insecure,
+            side: peers,
+            budget: peerBudget,
+            clock,
+            log,
+            timeoutMs: options.peerHandshakeMs,
+          }),
   };
 
   function activate(fresh: TlsSides, old: TlsSides): void {

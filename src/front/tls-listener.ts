@@ -54,6 +54,8 @@ export interface TlsListenerParts {
   readonly requiresTls: boolean;
   readonly side: TlsSide;
   readonly budget: HandshakeBudget;
+  /** Default: `TIMEOUT_MS`. */
+  readonly timeoutMs?: number | undefined;
   readonly clock: Clock;
   readonly log: Log;
 }
@@ -159,8 +161,9 @@ export abstract class TlsListener {
   }
 
   #setDeadline(arrival: Arrival): void {
-    arrival.timer = this.#parts.clock.setTimer(TIMEOUT_MS, () =>
-      this.#abandon(arrival, `the other end did not complete the handshake within ${TIMEOUT_MS} ms`),
+    const { clock, timeoutMs = TIMEOUT_MS } = this.#parts;
+    arrival.timer = clock.setTimer(timeoutMs, () =>
+      this.#abandon(arrival, `the other end did not complete the handshake within ${timeoutMs} ms`),
     );
   }
 

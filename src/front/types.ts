@@ -16,6 +16,8 @@ export interface TlsFiles {
 }
 
 export interface FrontOptions {
+  /** Time limit for the TLS handshake of a peer. Default: that of clients. */
+  readonly peerHandshakeMs?: number;
   /** The client ports use TLS if `cert` is set, the peer port if `peerCa` is set. */
   readonly files: TlsFiles;
   /** True: ports with TLS also accept plain text. */

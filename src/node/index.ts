@@ -4,5 +4,6 @@ export {
   DEFAULT_TIMINGS,
   type NodeObserver,
   type Stage,
+  slownessOf,
 } from './contract/options.js';
 export { GearmeshNode, startNode } from './node.js';

@@ -8,7 +8,7 @@ import type { ClusterFormation } from './cluster/formation.js';
 import type { MemberChange } from './contract/cluster.js';
 import type { NodeApi } from './contract/interface.js';
 import { type MemberList, peerAddresses } from './contract/members.js';
-import type { NodeOptions } from './contract/options.js';
+import { type NodeOptions, slownessOf } from './contract/options.js';
 import type { RunningEngine } from './engine/running.js';
 import { Discovery } from './members/discovery.js';
 import { JoinRequests } from './members/join-requests.js';
@@ -48,7 +48,12 @@ export class NodePeers {
 
   constructor(parts: NodePeersParts) {
     this.#parts = parts;
-    this.requests = new PeerRequests(parts.options.transport, parts.options.clock, this.#answer.bind(this));
+    this.requests = new PeerRequests(
+      parts.options.transport,
+      parts.options.clock,
+      this.#answer.bind(this),
+      slownessOf(parts.options.timings),
+    );
     this.joinRequests = new JoinRequests(parts.options.clock);
     this.discovery = new Discovery({
       options: parts.options,

@@ -10,6 +10,7 @@ import type { ServerConfig } from '../config/index.js';
 import { openFront } from '../front/front.js';
 import type { Front } from '../front/types.js';
 import type { GearmeshNode } from '../node/index.js';
+import { peerTimes } from './peer-times.js';
 
 /** Certificates and credentials of a node. */
 export interface Security {
@@ -52,7 +53,15 @@ export async function openSecurity(
     };
     const hosts = { grpc: advertise.grpc.host, peer: advertise.peer.host };
     const front = keep(
-      await openFront({ files, insecure, gearmanPlain: values['gearman-plain'], hosts, clock, log }),
+      await openFront({
+        files,
+        insecure,
+        gearmanPlain: values['gearman-plain'],
+        hosts,
+        clock,
+        log,
+        peerHandshakeMs: peerTimes(config).handshakeTimeoutMs,
+      }),
     );
     const path = values['admin-token-file'];
     const adminTokens = path === '' ? null : keep(await openAdminTokenFile({ path, clock, log }));

@@ -19,6 +19,7 @@ import { Recent, startDiagnosis } from './diagnosis.js';
 import { rolloutObstacle } from './kubernetes/safe-stop.js';
 import type { StatefulSet } from './kubernetes/stateful-set.js';
 import { metricsSource } from './metrics-source.js';
+import { peerTimes } from './peer-times.js';
 import { openSecurity } from './security.js';
 
 /** Services that a node uses: those of the machine in a server, simulated ones in tests. */
@@ -66,6 +67,7 @@ export async function startServer(config: ServerConfig, deps: ServerDependencies
     name: config.id,
     log,
     limits: {
+      ...peerTimes(config),
       unauthenticatedMax:
         filesMax === null
           ? unauthenticatedMax

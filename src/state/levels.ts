@@ -51,6 +51,8 @@
  *   - A member joins, and is superseded by, only jobs of its group. New content does not inherit what could keep it from running.
  * - 7, open until the next release:
  *   - A member can join a job outside its group, which becomes a guest: the pages `guests/N`.
+ *   - The command `returnUnacknowledged`. The state times acknowledgements only from the detach of a session on.
+ *   - The history of a job has the deliveries that were not acknowledged.
  */
 export const FIRST_LEVEL = 1;
 

@@ -1,6 +1,6 @@
 import { firstAtLeast } from '../base/search.js';
-import { loseLease, WORKER_LOST } from './jobs/attempts.js';
-import { holderOf, isUndelivered } from './jobs/leases.js';
+import { loseLease, loseUnacknowledged, WORKER_LOST } from './jobs/attempts.js';
+import { awaitAcknowledgements, holderOf, isUndelivered } from './jobs/leases.js';
 import { recordOf } from './jobs/record.js';
 import { isAtMostOnce } from './jobs/retry-policy.js';
 import { stopPoll, updateAvailability } from './matching/availability.js';
@@ -32,7 +32,11 @@ export function beginClose(state: State, session: Session): void {
  */
 export function releaseJobs(state: State, session: Session, counted: boolean): boolean {
   while (session.held.size > 0) {
-    loseLease(state, session.held.head, counted ? 'detached' : 'released', counted ? WORKER_LOST : null);
+    const job = recordOf(state, session.held.head);
+    // Only the node of a worker knows whether a reserved job has begun.
+    if (counted && job.isReserved && state.nodes.live(session.incarnation) === null)
+      loseUnacknowledged(state, job, 'detached');
+    else loseLease(state, job.seq, counted ? 'detached' : 'released', counted ? WORKER_LOST : null);
     if (state.stepsLeft-- <= 0) break;
   }
   return session.removed;
@@ -60,6 +64,8 @@ export function releaseUnclaimed(state: State, sweep: Sweep): boolean {
       sweep.cursor = token;
     } else if (isAtMostOnce(job) && isUndelivered(state, session, job)) {
       loseLease(state, seq, 'released', null, true);
+    } else if (!job.isAcknowledged && !job.isReserved) {
+      loseUnacknowledged(state, job, 'released');
     } else {
       loseLease(state, seq, 'released', job.isAcknowledged ? WORKER_LOST : null);
     }
@@ -124,5 +130,6 @@ export function detach(state: State, session: Session): void {
   session.assigned = 0;
   session.graceDueUs = state.elapsedUs + state.settings.sessionGraceMs * 1000;
   session.timer = state.elapsedTimers.add(session.graceDueUs, -session.id);
+  awaitAcknowledgements(state, session);
   updateAvailability(state, session);
 }

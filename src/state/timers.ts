@@ -3,7 +3,7 @@ import { gatesDueUs, reviewDue } from './flow/upkeep.js';
 import { fireGroups } from './groups/lifecycle.js';
 import { hasUnsettled } from './groups/settle.js';
 import type { NextDue } from './interface.js';
-import { LEASE_ENDED, loseLease, TIMED_OUT } from './jobs/attempts.js';
+import { LEASE_ENDED, loseLease, loseUnacknowledged, TIMED_OUT } from './jobs/attempts.js';
 import { deleteEnded, deleteOldest, endedCount, evictFrom, firstEndedWall } from './jobs/ended.js';
 import { EXPIRED, QUEUED, RUNNING, SCHEDULED } from './jobs/fields.js';
 import { unqueue } from './jobs/lifecycle.js';
@@ -17,6 +17,7 @@ import { fireSchedule } from './schedules/fire.js';
 import { beginClose, releaseJobs } from './sessions-end.js';
 import type { State } from './state.js';
 import { addSweep, SWEEP } from './sweep.js';
+import { DELIVERY_LEVEL } from './types.js';
 
 /** Minimum time for which an ended job is kept when `retainedBytesMax` is exceeded, so that its caller can fetch the result. */
 const FETCH_MS = 60_000;
@@ -122,10 +123,10 @@ function endGrace(state: State, session: Session): void {
   if (!session.removed) releaseJobs(state, session, true);
 }
 
-/** Seq of the job with this lease if the worker has not confirmed the assignment, else 0. */
+/** Seq of the job with this lease if the worker has not confirmed the assignment and the state times that, else 0. */
 function unacknowledged(state: State, token: number): number {
   const seq = state.tokens.get(token);
-  if (seq === 0) return 0;
+  if (seq === 0 || state.level >= DELIVERY_LEVEL) return 0;
   return recordOf(state, seq).isAcknowledged ? 0 : seq;
 }
 
@@ -140,7 +141,8 @@ function fireElapsed(state: State, seq: number): void {
   const runDueUs = job.dueUs;
   if (cancelDueUs !== 0 && cancelDueUs <= now) loseLease(state, seq, 'cancelled', null);
   else if (runDueUs !== 0 && runDueUs <= now) loseLease(state, seq, 'timeout', TIMED_OUT);
-  else loseLease(state, seq, 'timeout', LEASE_ENDED);
+  else if (job.isAcknowledged) loseLease(state, seq, 'timeout', LEASE_ENDED);
+  else loseUnacknowledged(state, job, 'unacknowledged');
 }
 
 function fireWall(state: State, seq: number): void {

@@ -470,3 +470,6 @@ export const AHEAD_LEVEL = 5;
 
 /** First feature level that undoes the start of a returned job. */
 export const UNDONE_START_LEVEL = 6;
+
+/** First feature level at which the node of a worker times its acknowledgements, and the history shows unacknowledged deliveries. */
+export const DELIVERY_LEVEL = 7;

@@ -41,6 +41,8 @@ export class SimNetwork {
   readonly #cut = new Map<string, number>();
   /** Nodes whose links lose packets. A frame then arrives late, and delays the later ones of its channel. */
   readonly lossy = new Set<string>();
+  /** Additional delay of the frames from and to a node. */
+  readonly distantMs = new Map<string, number>();
   #connections = 0;
   /** Called when the receiver of a frame throws an error. The error would end a real process. */
   onUncaught: (name: string, error: Error) => void = (_, error) => {
@@ -217,7 +219,7 @@ export class SimTransport implements Transport {
   send(to: string, channel: Channel, frame: PeerFrame): boolean {
     const link = this.#links.get(to);
     if (!this.alive || link === undefined) return false;
-    const { world, faults } = this.#network;
+    const { world, faults, distantMs } = this.#network;
     this.#network.frames += 1;
     this.#network.onSend(frame, this.name, to);
     const bytes = encodeFrame(frame);
@@ -227,7 +229,10 @@ export class SimTransport implements Transport {
       if (isRandomLoss) this.#network.randomlyLost += 1;
       return true;
     }
-    const delayMs = this.#network.delay() + this.#network.retransmissionsMs(this.name, to);
+    const delayMs =
+      this.#network.delay() +
+      (distantMs.get(this.name) ?? distantMs.get(to) ?? 0) +
+      this.#network.retransmissionsMs(this.name, to);
     const arrivalMs = Math.max(link.lastArrivals[channel], world.now + delayMs);
     link.lastArrivals[channel] = arrivalMs;
     const { control, data, bulk } = link.lastArrivals;

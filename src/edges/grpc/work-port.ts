@@ -45,6 +45,7 @@ export class WorkPort implements SessionPort {
   /** Jobs that have been sent to the worker. */
   #jobsWritten = 0;
   sessionClosed = false;
+  activity = 0;
   /**
    * Time without a frame after which the worker counts as lost, milliseconds. The worker may leave data unread for this time or
    * for `slowReaderMs`, whichever is longer.

@@ -224,6 +224,7 @@ class WorkStream {
   }
 
   #frameReceived(): void {
+    this.#port.activity++;
     this.#lastFrameMs = this.#deps.clock.monotonicMs();
   }
 

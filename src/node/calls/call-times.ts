@@ -2,7 +2,7 @@ import type { Core } from '../../state/interface.js';
 import type { Outcome } from '../../state/types.js';
 import type { Assignment, OutcomeResult } from '../contract/interface.js';
 import type { NodeObserver } from '../contract/options.js';
-import { hasEnded } from '../serving/local-session.js';
+import { hasEnded } from '../serving/session-parts.js';
 
 /**
  * Maximum number of lease tokens that are remembered in order to count each start once. If a request is repeated after more than

@@ -10,7 +10,7 @@ import { placeOutcome } from '../contract/outcome-parts.js';
 import type { Engine } from '../engine/engine.js';
 import type { ProposalQueue } from '../proposals/proposal-queue.js';
 import { propose, proposeCommand } from '../proposals/propose.js';
-import { deadlineOf } from '../serving/local-session.js';
+import { deadlineOf } from '../serving/session-parts.js';
 import type { CallParts } from './job-calls.js';
 
 /** Settles an attempt for a worker without a stream. If the result is a blob, first checks that a majority stores it. */

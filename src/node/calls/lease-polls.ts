@@ -7,7 +7,7 @@ import { inDoubt } from '../contract/in-doubt.js';
 import type { Assignment, CallOptions, LeaseRequest } from '../contract/interface.js';
 import type { ProposalQueue } from '../proposals/proposal-queue.js';
 import { proposeCommand, proposeForAnswer } from '../proposals/propose.js';
-import { deadlineOf } from '../serving/local-session.js';
+import { deadlineOf } from '../serving/session-parts.js';
 
 /** One waiting call. A repeated request adds another waiting call for the same session. */
 interface Poll {

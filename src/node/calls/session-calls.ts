@@ -5,7 +5,7 @@ import type { Core } from '../../state/interface.js';
 import type { AttachSession, OpenSession, SessionPort, WorkerSession } from '../contract/interface.js';
 import type { Engine } from '../engine/engine.js';
 import { proposeForAnswer } from '../proposals/propose.js';
-import { sessionContinues } from '../serving/local-session.js';
+import { sessionContinues } from '../serving/session-parts.js';
 
 const SECRET_BYTES = 16;
 

@@ -323,6 +323,8 @@ export interface SessionPort {
   closed(error: GearmeshError | null): void;
   /** Whether the worker may use a lease of another session, or one that has not begun on this node. Default: no. */
   mayUseLease?(token: number): boolean;
+  /** A number that changes with each sign of life of the worker, such as an arriving byte. */
+  readonly activity?: number | undefined;
 }
 
 export interface Assignment {

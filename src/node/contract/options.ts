@@ -53,6 +53,14 @@ export function hangMsOf({ sickMs, electionTimeoutMs, heartbeatMs }: NodeTimings
   return Math.max(sickMs, electionTimeoutMs * 1.5, heartbeatMs * 6);
 }
 
+/** Factor for the time limits between nodes. It is above 1 if operators have raised the timeouts for slow machines or lines. */
+export function slownessOf({
+  electionTimeoutMs,
+  nodeDownMs,
+}: Pick<NodeTimings, 'electionTimeoutMs' | 'nodeDownMs'>): number {
+  return Math.max(1, electionTimeoutMs / 750, nodeDownMs / DEFAULT_TIMINGS.nodeDownMs);
+}
+
 export const DEFAULT_TIMINGS: NodeTimings = {
   electionTimeoutMs: 400,
   heartbeatMs: 50,

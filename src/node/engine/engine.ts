@@ -6,6 +6,7 @@ import { Blobs } from '../blobs/blobs.js';
 import { type DiskSpace, findDiskSpace } from '../contract/disk-space.js';
 import { KnownCluster } from '../contract/known-cluster.js';
 import type { Member } from '../contract/members.js';
+import { hangMsOf } from '../contract/options.js';
 import { type LogCheck, type NodeStatus, StatusBoard } from '../contract/status.js';
 import { BatchRouter } from '../proposals/batch-router.js';
 import { BatchSequencer } from '../proposals/batch-sequencer.js';
@@ -141,7 +142,11 @@ export class Engine {
       appliedIndex: () => core.appliedIndex,
       readIndex: (context) => consensus.readIndex(context),
     });
-    this.#sequencer = new BatchSequencer({ ...common, clocks: board.clocks });
+    this.#sequencer = new BatchSequencer({
+      ...common,
+      clocks: board.clocks,
+      stallMs: hangMsOf(options.timings),
+    });
     this.#commitBroadcast = new CommitBroadcast({ ...common, board });
     this.#router = new BatchRouter({
       ...common,
@@ -378,8 +383,9 @@ export class Engine {
     this.#statusLoop.runOnce();
     this.#parts.history.writeIfDue();
     this.proposals.check();
+    this.sessions.checkAcknowledgements(STATUS_INTERVAL_MS);
     this.#contact.update();
-    if (this.#sequencer.isOpen) this.duties.check();
+    if (this.#sequencer.isOpen) this.duties.check(this.#sequencer.isStalled);
   }
 
   /** The work of one turn of the event loop: encodes and sends proposals, then writes, sends and applies log entries. */

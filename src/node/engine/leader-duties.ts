@@ -95,8 +95,8 @@ export class LeaderDuties {
   }
 
   /** Called a few times per second at the leader. */
-  check(): void {
-    this.#supervisor.check(this.#commitIndex());
+  check(isLogStalled: boolean): void {
+    this.#supervisor.check(this.#commitIndex(), isLogStalled);
     this.levels.check();
     this.#placement.check();
     this.#unused.check();

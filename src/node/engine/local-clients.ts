@@ -2,6 +2,7 @@ import { failuresDelivered } from '../../state/commands/jobs.js';
 import { createBatchBuilder } from '../../state/index.js';
 import type { Blobs } from '../blobs/blobs.js';
 import type { KnownCluster } from '../contract/known-cluster.js';
+import { hangMsOf } from '../contract/options.js';
 import type { BatchRouter } from '../proposals/batch-router.js';
 import { CommandBuffer } from '../proposals/command-buffer.js';
 import { NodeRegistration } from '../proposals/node-registration.js';
@@ -62,7 +63,15 @@ export class LocalClients {
       send: (peer, bytes) => transport.send(peer, 'data', { type: 'events', bytes }),
     });
     const { proposals, liveData } = this;
-    this.sessions = new Sessions({ core, clock, proposals, liveData, observer, blobs });
+    this.sessions = new Sessions({
+      core,
+      clock,
+      proposals,
+      liveData,
+      observer,
+      blobs,
+      stallMs: hangMsOf(options.timings),
+    });
     const delivered = new CommandBuffer(proposals, (failures) =>
       failuresDelivered(Array.from(failures, ([seq, revision]) => ({ seq, revision }))),
     );

@@ -67,7 +67,7 @@ export class Supervisor {
   }
 
   /** Called a few times per second at the leader while it accepts batches. `commit`: its commit index. */
-  check(commit: number): void {
+  check(commit: number, isLogStalled = false): void {
     const { core, board, timings } = this.#parts;
     const now = this.#advanceWatchedMs();
     const live = new Set<number>();
@@ -97,6 +97,8 @@ export class Supervisor {
         this.#parts.nodeDown(node.incarnation);
         continue;
       }
+      // A node that lags while the whole log stalls is no slower than the others, and keeps its workers.
+      if (isLogStalled) watch.behindMs = 0;
       this.#checkStalled(node, watch, known?.status, commit, now);
     }
     for (const incarnation of this.#watched.keys()) {

@@ -4,6 +4,7 @@ import type { Consensus } from '../../consensus/types.js';
 import { checkBatch, encodeEntry } from '../../state/index.js';
 import type { Core, NextDue } from '../../state/interface.js';
 import type { Clocks } from '../contract/clocks.js';
+import { ElapsedClock } from './elapsed-clock.js';
 
 /** Maximum size of the batches in one log entry. Only a single larger batch exceeds it. An entry stays below 1 MiB. */
 const ENTRY_BYTES = 512 * 1024;
@@ -31,6 +32,8 @@ export interface BatchSequencerParts {
   /** Source of the wall time in timestamps. */
   readonly clocks: Pick<Clocks, 'mayStamp' | 'wallMs'>;
   readonly scheduleTurn: () => void;
+  /** See `ElapsedClock`. */
+  readonly stallMs: number;
 }
 
 /**
@@ -47,9 +50,7 @@ export class BatchSequencer {
   #heldBytes = 0;
   /** For each incarnation, the number of its last batch that was accepted in this term. */
   readonly #lastAccepted = new Map<number, number>();
-  /** Elapsed time of the cluster at the moment when the monotonic clock showed `#baseMs`. */
-  #baseElapsedUs = 0;
-  #baseMs = 0;
+  readonly #elapsed: ElapsedClock;
   /** Timer for the next event of the state machine, and the monotonic ms at which it ends. */
   #tick: Timer | null = null;
   #tickAtMs = Number.POSITIVE_INFINITY;
@@ -58,6 +59,7 @@ export class BatchSequencer {
 
   constructor(parts: BatchSequencerParts) {
     this.#parts = parts;
+    this.#elapsed = new ElapsedClock(parts.clock, parts.core, parts.stallMs);
   }
 
   /**
@@ -77,8 +79,7 @@ export class BatchSequencer {
     this.#clearHeld();
     this.#lastAccepted.clear();
     // Elapsed time does not advance while the cluster has no leader.
-    this.#baseElapsedUs = this.#parts.core.elapsedUs + ledUs;
-    this.#baseMs = this.#parts.clock.monotonicMs();
+    this.#elapsed.start(ledUs);
     this.#isTickDue = false;
     this.afterApply();
   }
@@ -100,8 +101,12 @@ export class BatchSequencer {
 
   /** Current elapsed time of the cluster, microseconds. */
   elapsedUs(): number {
-    const passed = Math.floor((this.#parts.clock.monotonicMs() - this.#baseMs) * 1000);
-    return Math.max(this.#parts.core.elapsedUs, this.#baseElapsedUs + Math.max(0, passed));
+    return this.#elapsed.read();
+  }
+
+  /** True while a proposed entry is overdue. */
+  get isStalled(): boolean {
+    return this.#elapsed.isStalled;
   }
 
   /**
@@ -132,14 +137,14 @@ export class BatchSequencer {
   /** Proposes the accepted batches, several in one entry. */
   flush(): void {
     if (!this.#open) return;
+    const elapsedUs = this.elapsedUs();
     // `flush` is called again when the clock of another node was read, and with each heartbeat.
     if (this.#hasWork && !this.#parts.clocks.mayStamp) return;
     if (this.#held.length === 0) {
-      if (this.#isTickDue) this.#propose([encodeEntry(this.elapsedUs(), this.#wall(), [])]);
+      if (this.#isTickDue) this.#propose([encodeEntry(elapsedUs, this.#wall(), [])]);
       return;
     }
     if (this.#heldBytes < ENTRY_MIN_BYTES && this.#parts.consensus.uncommittedBytes >= BUSY_BYTES) return;
-    const elapsedUs = this.elapsedUs();
     const wall = this.#wall();
     const entries: Uint8Array[] = [];
     let batches: Uint8Array[] = [];
@@ -165,6 +170,7 @@ export class BatchSequencer {
   #propose(entries: readonly Uint8Array[]): void {
     const proposed = this.#parts.consensus.propose(entries);
     if (proposed === 'accepted') {
+      this.#elapsed.proposed();
       this.#clearHeld();
       this.#isTickDue = false;
     } else if (proposed === 'not-leader') {

@@ -46,9 +46,12 @@ export class PeerRequests {
   readonly #pending = new Map<number, PendingRequest>();
   /** Requests of other nodes that are being handled. The key combines the node's name and the request's number. */
   readonly #answering = new Map<string, AbortController>();
+  readonly #slowness: number;
   #next = 1;
 
-  constructor(transport: Transport, clock: Clock, handler: RequestHandler) {
+  /** @param slowness factor for all time limits: see `slownessOf` */
+  constructor(transport: Transport, clock: Clock, handler: RequestHandler, slowness = 1) {
+    this.#slowness = slowness;
     this.#transport = transport;
     this.#clock = clock;
     this.#handler = handler;
@@ -80,7 +83,7 @@ export class PeerRequests {
         this.#clock.setTimer(ms, () =>
           this.#pending.get(id)?.reject(outcomeUnknown(`${to} did not answer ${topic} in time`)),
         );
-      let timer = timeoutAfter(timeoutMs);
+      let timer = timeoutAfter(timeoutMs * this.#slowness);
       const cancel = (): void => {
         this.#transport.send(to, 'control', { type: 'unask', id });
         timer.cancel();

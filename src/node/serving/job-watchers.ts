@@ -327,7 +327,7 @@ function sendBuffered(entry: Watched): void {
 function failures(job: JobView, ended: boolean): JobView[] {
   const views: JobView[] = [];
   job.attempts.forEach(({ number, error }, i) => {
-    if (error === null) return;
+    if (error === null || number === 0) return;
     const isLast = number === job.attempt;
     if (isLast && ended) return;
     // The record does not contain the states between earlier attempts. They are reported as queued.

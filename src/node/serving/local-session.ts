@@ -1,12 +1,17 @@
-import type { Clock } from '../../base/clock.js';
 import { sendUnlessRefused } from '../../base/partial-batch.js';
 import { outcomesBytes } from '../../state/batch-outcome.js';
 import type { Command } from '../../state/commands/declare.js';
-import { acks, passReserved, progress, reserveAhead, returnAhead } from '../../state/commands/leases.js';
+import {
+  acks,
+  passReserved,
+  progress,
+  reserveAhead,
+  returnAhead,
+  returnUnacknowledged,
+} from '../../state/commands/leases.js';
 import { appendLog } from '../../state/commands/reports.js';
 import { credit, sessionClose, sessionDetach, sessionFunctions } from '../../state/commands/sessions.js';
-import { GearmeshError } from '../../state/errors.js';
-import type { Core } from '../../state/interface.js';
+import type { GearmeshError } from '../../state/errors.js';
 import {
   AHEAD_LEVEL,
   type FunctionSpec,
@@ -14,7 +19,7 @@ import {
   type Outcome,
   REPAIR_LEVEL,
 } from '../../state/types.js';
-import { type BlobReferences, proposeWithBlobs } from '../blobs/references.js';
+import { proposeWithBlobs } from '../blobs/references.js';
 import { leaseError, levelTooLow } from '../contract/answers.js';
 import type {
   Assignment,
@@ -23,48 +28,19 @@ import type {
   SessionPort,
   WorkerSession,
 } from '../contract/interface.js';
-import type { NodeObserver } from '../contract/options.js';
 import { placeOutcome, resultBlob, splitOutcomes, unsupported } from '../contract/outcome-parts.js';
-import type { ProposalQueue } from '../proposals/proposal-queue.js';
 import { proposeCommand, proposeForAnswer } from '../proposals/propose.js';
+import { AckWatch } from './ack-watch.js';
 import { Acknowledgements } from './acknowledgements.js';
 import { AssignmentQueue } from './assignment-queue.js';
 import { JobPace } from './job-pace.js';
-import type { LiveData } from './live-data.js';
+import { hasEnded, type SessionStart, type SessionsParts, sessionContinues } from './session-parts.js';
 import type { StartReports } from './start-reports.js';
 
 /** Age of a lease at which the worker's acknowledgement is written to the log. Most leases end earlier and need no entry. */
 const ACK_AFTER_MS = 1_000;
 /** Minimum interval between two log entries for the progress of one job. Watchers get every report directly. */
 const PROGRESS_MS = 1_000;
-
-export interface SessionsParts {
-  readonly core: Core;
-  readonly clock: Clock;
-  readonly proposals: ProposalQueue;
-  readonly liveData: LiveData;
-  readonly observer: NodeObserver;
-  readonly blobs: BlobReferences;
-}
-
-/** True if this accepted outcome ended its job, or if the job no longer exists. */
-export function hasEnded(core: Core, outcome: Outcome): boolean {
-  if (outcome.kind === 'complete') return true;
-  const state = core.stateOf(outcome.seq);
-  return state === null || state === 'failed' || state === 'cancelled' || state === 'expired';
-}
-
-/** A session at the moment when it is opened or attached. */
-export interface SessionStart {
-  readonly id: number;
-  readonly epoch: number;
-  readonly secret: Uint8Array;
-  readonly namespace: string;
-  readonly port: SessionPort;
-  readonly lostTokens: readonly number[];
-  readonly heldTokens: readonly number[];
-  readonly credit: number;
-}
 
 /**
  * A session whose worker is connected to this node. Turns messages of the worker into commands, and applied changes into
@@ -94,6 +70,7 @@ export class LocalSession implements WorkerSession {
   /** The worker was asked to move to another node, or will be after a delay. */
   isRedirected = false;
   readonly #acks = new Acknowledgements();
+  readonly #ackWatch = new AckWatch();
   /** Monotonic ms at which progress was last written to the log. The key is the lease token. */
   readonly #progressLogged = new Map<number, number>();
   /** Maps a lease token to the submission time of its job (elapsed µs). Used to measure the time from submission to end. */
@@ -200,6 +177,8 @@ export class LocalSession implements WorkerSession {
           // No lease has the token 0, so the answer is LEASE_LOST.
           placed.push(placeOutcome({ ...outcome, token: 0 }, 0, core.level));
         } else {
+          // An edge can release a job that has not reached its worker.
+          if (outcome.kind !== 'release') this.#ackWatch.named(outcome.token);
           this.#settleStart(outcome);
           const seq = core.seqToSettle(this.namespace, outcome.jobId, outcome.token);
           placed.push(placeOutcome(outcome, seq, core.level));
@@ -295,12 +274,14 @@ export class LocalSession implements WorkerSession {
 
   ack(tokens: readonly number[]): void {
     const upTo = this.#acks.confirm(tokens);
+    this.#ackWatch.named(upTo);
     while (this.#sentAhead.length > 0 && this.#sentAhead[0]! <= upTo) this.start(this.#sentAhead.shift()!);
   }
 
   start(token: number): void {
     const { core, observer } = this.#parts;
     if (this.#isForbidden(token)) return;
+    this.#ackWatch.named(token);
     this.#starts.add(token);
     if (this.#created.has(token)) observer.started(core.waitedUs(token));
   }
@@ -405,12 +386,13 @@ export class LocalSession implements WorkerSession {
     this.#queue.take((job, isAhead) => {
       const { token, attempt, runTimeoutMs } = job;
       this.#created.set(token, job.createdUs);
+      this.#ackWatch.sent(token, job.payload.length + (job.checkpoint?.value.length ?? 0));
       if (job.state === 'running') {
-        jobs.push({ token, attempt, deadlineWall: deadlineOf(job), job });
+        jobs.push({ token, attempt, deadlineWall: this.#deadline(runTimeoutMs, job.startedWall), job });
         tokens.push(token);
         observer.started(core.waitedUs(token));
       } else if (isAhead && !this.#reserves) {
-        const deadlineWall = deadlineOf({ runTimeoutMs, startedWall: core.wall });
+        const deadlineWall = this.#deadline(runTimeoutMs, core.wall);
         jobs.push({ token, attempt: attempt + 1, deadlineWall, job });
         this.#sentAhead.push(token);
       } else {
@@ -423,6 +405,19 @@ export class LocalSession implements WorkerSession {
     this.#pace.began(jobs[0]!.token, sinceMs);
     this.#acks.add(tokens, sinceMs);
     return jobs;
+  }
+
+  /** A stall of the log before the delivery does not count for the run timeout. */
+  #deadline(runTimeoutMs: number, startedWall: number): number {
+    const { clock, stallMs } = this.#parts;
+    return runTimeoutMs && Math.max(startedWall, Math.floor(clock.wallMs() - stallMs)) + runTimeoutMs;
+  }
+
+  checkAcknowledgements(passedMs: number): void {
+    const { core } = this.#parts;
+    const held = (): readonly number[] => core.heldTokens(this.id);
+    const tokens = this.#ackWatch.check(passedMs, core.settings.ackTimeoutMs, this.port.activity ?? 0, held);
+    if (tokens.length > 0) this.#propose(returnUnacknowledged({ ...this.#named, tokens }));
   }
 
   /** Acknowledges older leases in the log. Must be called about once a second. */
@@ -471,16 +466,4 @@ export class LocalSession implements WorkerSession {
   get #named(): { readonly session: number; readonly epoch: number } {
     return { session: this.id, epoch: this.epoch };
   }
-}
-
-/** The error for a connection that ends while its session continues: the worker keeps its jobs and can resume. */
-export function sessionContinues(why: string): GearmeshError {
-  return new GearmeshError('NO_LEADER', { message: `${why}: resume the session at any node` });
-}
-
-/** End of the run timeout or of a lease of fixed duration, whichever is earlier, in wall ms; 0 if the job has neither. */
-export function deadlineOf(job: { runTimeoutMs: number; startedWall: number }, leaseEndWall = 0): number {
-  if (job.runTimeoutMs <= 0) return leaseEndWall;
-  const timeoutWall = job.startedWall + job.runTimeoutMs;
-  return leaseEndWall > 0 ? Math.min(leaseEndWall, timeoutWall) : timeoutWall;
 }

@@ -1,7 +1,8 @@
 import { GearmeshError } from '../../state/errors.js';
-import type { LeaseLostReason } from '../../state/types.js';
+import { DELIVERY_LEVEL, type LeaseLostReason } from '../../state/types.js';
 import type { WorkerSession } from '../contract/interface.js';
-import { LocalSession, type SessionStart, type SessionsParts, sessionContinues } from './local-session.js';
+import { LocalSession } from './local-session.js';
+import { type SessionStart, type SessionsParts, sessionContinues } from './session-parts.js';
 import { StartReports } from './start-reports.js';
 
 /** The sessions whose workers are connected to this node. */
@@ -100,6 +101,12 @@ export class Sessions {
 
   acknowledge(): void {
     for (const session of this.#local.values()) session.acknowledge();
+  }
+
+  /** Returns the jobs that their workers have not acknowledged in time. Must be called every `passedMs`. */
+  checkAcknowledgements(passedMs: number): void {
+    if (this.#parts.core.level < DELIVERY_LEVEL) return;
+    for (const session of this.#local.values()) session.checkAcknowledgements(passedMs);
   }
 
   /** Writes all acknowledgements of a session to the log. */

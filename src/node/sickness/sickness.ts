@@ -3,7 +3,7 @@ import { roughly } from '../../base/phrases.js';
 import type { KnownCluster } from '../contract/known-cluster.js';
 import type { HealthStatus, NodeStatus, SicknessKind, StatusBoard } from '../contract/status.js';
 import { DiskComparison, type DiskComparisonParts } from './disk-comparison.js';
-import { Vitals, type VitalsParts } from './vitals.js';
+import { LASTING_MS, Vitals, type VitalsParts } from './vitals.js';
 
 /** Time of the recovery. It doubles with each relapse within `RECOVERY_MS_MAX`. */
 const RECOVERY_MS = 5_000;
@@ -52,6 +52,8 @@ export class Sickness {
   #recoveredAtMs = Number.NEGATIVE_INFINITY;
   #dispensableAtMs = 0;
   #isLoadUntilMs = 0;
+  /** The last time at which the symptoms would have made a well node sick. */
+  #confirmedAtMs = 0;
   /** True if this node leads, and already did so while no other node was starved. */
   #hasOwnLoad = false;
   /** Summary of the last status, to notice changes. */
@@ -108,6 +110,7 @@ export class Sickness {
     const isRelapse = now - this.#recoveredAtMs < RECOVERY_MS_MAX;
     this.#recoveryMs = isRelapse ? Math.min(this.#recoveryMs * 2, RECOVERY_MS_MAX) : RECOVERY_MS;
     this.#dispensableAtMs = now;
+    this.#confirmedAtMs = now;
     this.#cause = this.#describe(kind);
     this.#parts.log.warn('node.sick', { kind }, this.#cause);
     this.#enter(kind, true);
@@ -151,12 +154,19 @@ export class Sickness {
       this.#enter(null, false);
     } else if (!this.rejectsCalls) {
       return;
-    } else if (this.status.lags || this.#isCutOff(TO_CONTINUE, (name) => !this.vitals.link(name).isCalm)) {
+    } else if (this.#staysSick(now)) {
       this.#cause = this.#describe(kind);
     } else {
       this.#recoveredAtMs = now + this.#recoveryMs;
       this.#enter(kind, false);
     }
+  }
+
+  /** Symptoms that are too mild to make a node sick keep it sick only for `LASTING_MS`. */
+  #staysSick(now: number): boolean {
+    if (now - this.#confirmedAtMs > LASTING_MS / 2 && this.#findKind() !== null) this.#confirmedAtMs = now;
+    if (now - this.#confirmedAtMs > LASTING_MS) return false;
+    return this.status.lags || this.#isCutOff(TO_CONTINUE, (name) => !this.vitals.link(name).isCalm);
   }
 
   #enter(kind: SicknessKind | null, rejectsCalls: boolean): void {

@@ -12,11 +12,15 @@ interface Link {
   readonly lag: Lag;
   /** Times of the oldest messages without an answer, ascending. */
   unanswered: number[];
-  /** Shortest round trip. Only the time beyond it counts, so that a distant node is not slow. */
+  /** Shortest recent round trip. Only the time beyond it counts, so that a distant node is not slow. */
   shortestMs: number | null;
+  /** Shortest round trip since `sinceMs`. It replaces `shortestMs` after `LASTING_MS`. */
+  next: { ms: number; readonly sinceMs: number } | null;
 }
 
 const UNANSWERED_MAX = 16;
+/** Time after which a condition counts as permanent, and is judged as after a restart. */
+export const LASTING_MS = 30_000;
 
 export interface VitalsParts {
   readonly clock: Clock;
@@ -90,7 +94,13 @@ export class Vitals {
     if (link.unanswered.length < UNANSWERED_MAX) link.unanswered.push(sentMs);
     return () => {
       link.unanswered = link.unanswered.filter((ms) => ms > sentMs);
-      link.shortestMs = Math.min(link.shortestMs ?? Number.POSITIVE_INFINITY, this.#nowMs - sentMs);
+      const ms = this.#nowMs - sentMs;
+      link.shortestMs = Math.min(link.shortestMs ?? ms, ms);
+      link.next ??= { ms, sinceMs: this.#nowMs };
+      link.next.ms = Math.min(link.next.ms, ms);
+      if (this.#nowMs - link.next.sinceMs < LASTING_MS) return;
+      link.shortestMs = link.next.ms;
+      link.next = null;
     };
   }
 
@@ -123,7 +133,12 @@ export class Vitals {
   }
 
   #link(name: string): Link {
-    const link = this.#links.get(name) ?? { lag: this.#newLag(), unanswered: [], shortestMs: null };
+    const link = this.#links.get(name) ?? {
+      lag: this.#newLag(),
+      unanswered: [],
+      shortestMs: null,
+      next: null,
+    };
     this.#links.set(name, link);
     return link;
   }

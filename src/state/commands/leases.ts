@@ -1,8 +1,8 @@
 import { count, f64, list, type ReadOf, text } from '../format.js';
-import { returnUnstarted, revokeLease } from '../jobs/attempts.js';
+import { loseUnacknowledged, returnUnstarted, revokeLease } from '../jobs/attempts.js';
 import { setTimer } from '../jobs/due.js';
 import { acknowledge, assign, start } from '../jobs/leases.js';
-import { recordOf } from '../jobs/record.js';
+import { findRecord, recordOf } from '../jobs/record.js';
 import { emptyAhead, fillAhead } from '../matching/ahead.js';
 import { matchLater, stopPoll, updateAvailability } from '../matching/availability.js';
 import { joinClass, removeIfDone } from '../matching/classes.js';
@@ -10,7 +10,7 @@ import { record } from '../record-format.js';
 import { close } from '../sessions-end.js';
 import { FUNCTION_SPECS } from '../shared-formats.js';
 import type { State } from '../state.js';
-import { AHEAD_LEVEL, UNDONE_START_LEVEL } from '../types.js';
+import { AHEAD_LEVEL, DELIVERY_LEVEL, UNDONE_START_LEVEL } from '../types.js';
 import { declare } from './declare.js';
 import { answer, refuse } from './result.js';
 import { attachToOrigin, EPOCH, refusesSession } from './sessions.js';
@@ -30,6 +30,21 @@ export const acks = declare({
       if (seq === 0) continue;
       const job = recordOf(state, seq);
       if (job.session === session) acknowledge(state, job);
+    }
+  },
+});
+
+/** Ends the leases that a connected worker has not acknowledged in time. Ignored for an old epoch. */
+export const returnUnacknowledged = declare({
+  number: 85,
+  level: DELIVERY_LEVEL,
+  fields: record(EPOCH, TOKENS),
+  answers: 0,
+  apply(state, { session, epoch, tokens }) {
+    if (state.sessions.get(session)?.epoch !== epoch) return;
+    for (const token of tokens) {
+      const job = findRecord(state, state.tokens.get(token));
+      if (job?.session === session && !job.isAcknowledged) loseUnacknowledged(state, job, 'unacknowledged');
     }
   },
 });
@@ -146,7 +161,7 @@ export const leaseExtend = declare({
         continue;
       }
       const job = recordOf(state, seq);
-      if (job.leaseEndUs === 0) {
+      if (job.leaseEndUs === 0 || !job.isAcknowledged) {
         refuse(state, 'WRONG_STATE');
         continue;
       }

@@ -8,7 +8,13 @@ import { removeIfDone } from '../matching/classes.js';
 import type { State } from '../state.js';
 import { wakeWall } from '../steps/suspension.js';
 import { mix32 } from '../tables/hash.js';
-import type { JobError, JobEventKind, LeaseLostReason, RetryPolicy } from '../types.js';
+import {
+  DELIVERY_LEVEL,
+  type JobError,
+  type JobEventKind,
+  type LeaseLostReason,
+  type RetryPolicy,
+} from '../types.js';
 import { followerOf, supersededBy } from '../unique/holders.js';
 import { end } from './ended.js';
 import { CANCELLED, EXPIRED, FAILED, QUEUED } from './fields.js';
@@ -16,7 +22,7 @@ import { unassign, uncountStart } from './leases.js';
 import { addToTotal, enterState, NOT_STARTED } from './lifecycle.js';
 import { queue, returnReserved, schedule } from './queueing.js';
 import { type JobRecord, recordOf } from './record.js';
-import { recordAttempt } from './reports.js';
+import { recordAttempt, recordDelivery } from './reports.js';
 import { isAtMostOnce, retryOf } from './retry-policy.js';
 import { NO_WAITERS_LEFT } from './waiters.js';
 
@@ -67,6 +73,14 @@ export function loseLease(
   else if (lost === null) requeueReleased(state, job, keepsPlace);
   else failAttempt(state, job, lost.error, true, lost.retryAfterMs);
   removeIfDone(state, session);
+}
+
+/** Ends a lease whose job may or may not have reached its worker. That costs no attempt, but shows in the history. */
+export function loseUnacknowledged(state: State, job: JobRecord, reason: LeaseLostReason): void {
+  // The end of the other jobs adds their attempt to the history.
+  if (state.level >= DELIVERY_LEVEL && !job.isCancelRequested && !isAtMostOnce(job))
+    recordDelivery(state, job);
+  loseLease(state, job.seq, reason, null);
 }
 
 /** Ends the lease of a job and reports that to its session, which is returned. The job is then in no list. */

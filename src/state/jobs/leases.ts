@@ -3,7 +3,7 @@ import { type FunctionState, TOTAL } from '../functions.js';
 import { matchLater, rotate } from '../matching/availability.js';
 import type { Session } from '../matching/class.js';
 import type { State } from '../state.js';
-import { type PriorityRank, UNDONE_START_LEVEL } from '../types.js';
+import { DELIVERY_LEVEL, type PriorityRank, UNDONE_START_LEVEL } from '../types.js';
 import { clearTimer, setTimer } from './due.js';
 import { FLAG_ACKED, FLAG_AHEAD, RUNNING } from './fields.js';
 import { addToTotal, enterState, rank, unrank } from './lifecycle.js';
@@ -81,7 +81,7 @@ function createLease(state: State, session: Session, job: JobRecord): number {
     job.flags |= FLAG_ACKED;
   } else {
     job.flags &= ~FLAG_ACKED;
-    state.acks.push(token, state.elapsedUs);
+    if (state.level < DELIVERY_LEVEL) state.acks.push(token, state.elapsedUs);
   }
   state.jobs.push(session.held, job);
   state.tokens.add(token, job.seq);
@@ -200,4 +200,19 @@ export function acknowledge(state: State, job: JobRecord): void {
   if (job.isAcknowledged) return;
   state.pages.touch(job.page);
   job.flags |= FLAG_ACKED;
+  if (job.state !== RUNNING || job.leaseEndUs === 0) return;
+  job.leaseEndUs = 0;
+  setTimer(state, job);
+}
+
+/** Starts the acknowledgement timeout for the jobs of a session that has lost its node. */
+export function awaitAcknowledgements(state: State, session: Session): void {
+  if (state.level < DELIVERY_LEVEL) return;
+  for (let seq = session.held.head; seq !== 0; seq = state.jobs.next(session.held, seq)) {
+    const job = recordOf(state, seq);
+    if (job.isAcknowledged || job.state !== RUNNING) continue;
+    state.pages.touch(job.page);
+    job.leaseEndUs = state.elapsedUs + state.settings.ackTimeoutMs * 1000;
+    setTimer(state, job);
+  }
 }

@@ -11,23 +11,49 @@ import type { JobRecord } from './record.js';
 /** These marks are part of the replicated state. */
 const EARLIER_CUT = Buffer.from('[earlier lines were cut]\n');
 const LINES_MISSING = Buffer.from('[lines are missing here]\n');
+const UNACKNOWLEDGED: JobError = {
+  code: 'UNACKNOWLEDGED',
+  message:
+    'the cluster has no acknowledgement of this delivery: the job may have started, but no attempt is counted',
+  details: NO_BYTES,
+};
 const LINE_FEED = 0x0a;
 
 function attach({ page, seq }: JobRecord, content: Uint8Array): number {
   return page.attachments.add(seq - page.first, content);
 }
 
-/** Adds an attempt that ended without success to the history, which keeps the newest `attemptsKept`. Sets the error of the job. */
+/** Adds an attempt that ended without success to the history, and sets the error of the job. */
 export function recordAttempt(state: State, job: JobRecord, error: JobError): void {
+  addToHistory(state, job, error, job);
+  job.extras!.error = sharedError(error);
+}
+
+/** Adds the current lease to the history, with the number 0, because it is no attempt. The page need not have been touched. */
+export function recordDelivery(state: State, job: JobRecord): void {
+  state.pages.touch(job.page);
+  const { runner, startedWall } = job.isReserved
+    ? { runner: state.sessions.get(job.session)!.runner, startedWall: state.wall }
+    : job;
+  addToHistory(state, job, UNACKNOWLEDGED, { attempt: 0, runner, startedWall });
+}
+
+/** The history keeps the newest `attemptsKept` entries. */
+function addToHistory(
+  state: State,
+  job: JobRecord,
+  error: JobError,
+  start: Pick<JobRecord, 'attempt' | 'runner' | 'startedWall'>,
+): void {
   const { attachments } = job.page;
-  const runner = state.runners.get(job.runner);
+  const runner = state.runners.get(start.runner);
   const extras = job.ensureExtras();
   const attempts = attemptsIn(extras.history);
   attempts.push({
-    number: job.attempt,
+    number: start.attempt,
     worker: runner?.worker ?? '',
     node: runner?.node ?? '',
-    startedWall: job.startedWall,
+    startedWall: start.startedWall,
     endedWall: state.wall,
     error,
     stack: error.stack === undefined ? 0 : attach(job, error.stack),
@@ -40,7 +66,6 @@ export function recordAttempt(state: State, job: JobRecord, error: JobError): vo
   }
   if (extras.log !== null) cutOldLogs(job, attempts);
   extras.log = null;
-  extras.error = sharedError(error);
   job.page.setHistory(extras, historyOf(attempts));
 }
 

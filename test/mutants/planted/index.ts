@@ -5,6 +5,7 @@ import { AT_MOST_ONCE } from './at-most-once.js';
 import { BACKUPS } from './backups.js';
 import { CONSENSUS } from './consensus.js';
 import { CORE } from './core.js';
+import { DELAYED } from './delays.js';
 import { FLOW } from './flow.js';
 import { FLOW_EVENTS } from './flow-events.js';
 import { FLOW_BY_TESTS } from './flow-tests.js';
@@ -37,4 +38,5 @@ export const MUTANTS: readonly Mutant[] = [
   ...AHEAD,
   ...AT_MOST_ONCE,
   ...SICK,
+  ...DELAYED,
 ];

@@ -28,12 +28,8 @@ export const NODE: readonly Mutant[] = [
     rule: 'log time never runs backwards',
     edits: [
       {
-        text: 'this.#baseElapsedUs = this.#parts.core.elapsedUs + ledUs;',
-        replacement: 'this.#baseElapsedUs = 0;',
-      },
-      {
-        text: 'return Math.max(this.#parts.core.elapsedUs, this.#baseElapsedUs + Math.max(0, passed));',
-        replacement: 'return this.#baseElapsedUs + Math.max(0, passed);',
+        text: 'this.#nowUs = this.#core.elapsedUs + ledUs;',
+        replacement: 'this.#nowUs = 0;',
       },
       {
         text: 'state.elapsedUs = Math.max(state.elapsedUs, stamp(reader));',

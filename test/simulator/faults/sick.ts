@@ -8,7 +8,7 @@ type Condition = (cluster: SimCluster, node: SimNode) => () => void;
 const SLOW_MS = 300;
 
 /** Without `ms`, the operations hang. */
-function disk(matches: (operation: DiskOperation) => boolean, ms?: number): Condition {
+export function disk(matches: (operation: DiskOperation) => boolean, ms?: number): Condition {
   return ({ world }, node) => {
     let release = (): void => {};
     const released = new Promise<void>((resolve) => {
@@ -26,7 +26,7 @@ function disk(matches: (operation: DiskOperation) => boolean, ms?: number): Cond
   };
 }
 
-function repeated(condition: Condition, onMs: number, offMs: number): Condition {
+export function repeated(condition: Condition, onMs: number, offMs: number): Condition {
   return (cluster, node) => {
     let end: (() => void) | null = condition(cluster, node);
     const toggle = (): void => {
@@ -58,7 +58,7 @@ function cut(links: 'one' | 'all', ...directions: readonly ('out' | 'in')[]): Co
   };
 }
 
-const frozen: Condition = (_, node) => {
+export const frozen: Condition = (_, node) => {
   node.pause();
   return () => node.resume();
 };

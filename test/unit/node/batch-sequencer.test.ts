@@ -40,6 +40,7 @@ describe('the batch sequencer', () => {
       },
     };
     sequencer = new BatchSequencer({
+      stallMs: Number.POSITIVE_INFINITY,
       core: machine.core,
       consensus: consensus as never,
       clock: world.clock(0),
@@ -238,6 +239,7 @@ describe('the batch sequencer', () => {
       nextDue: () => ({ elapsedUs: Number.POSITIVE_INFINITY, wall, expiryWall, hasWork: false }),
     };
     const one = new BatchSequencer({
+      stallMs: Number.POSITIVE_INFINITY,
       core: core as never,
       consensus: {
         propose: (entries: Uint8Array[]) => {
