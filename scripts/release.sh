@@ -34,7 +34,7 @@ trap 'rm -rf "$temporary"' EXIT
 out=$temporary/release
 mkdir -p "$out" build
 
-cp -RL k8s/chart "$temporary/chart"
+cp -R k8s/chart "$temporary/chart"
 cp LICENSE "$temporary/chart"
 sed "s|^  repository: \"\"|  repository: \"$image\"|" k8s/chart/values.yaml >"$temporary/chart/values.yaml"
 helm package "$temporary/chart" --destination "$temporary" >/dev/null

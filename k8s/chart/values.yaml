@@ -120,6 +120,14 @@ preStopSeconds: 5
 # Longest time for a stop. A node that the majority needs delays its stop, so a shorter time can cause an outage in an update.
 terminationGracePeriodSeconds: 604800
 
+# Times that replace those of the chart: initialDelaySeconds, periodSeconds, timeoutSeconds and failureThreshold.
+# By default, a start may take 300 periods of 2 s.
+startupProbe: {}
+# By default, a pod leaves the Service after 2 failures, 2 s apart.
+readinessProbe: {}
+# By default, a node is restarted after 6 failures, 10 s apart.
+livenessProbe: {}
+
 # Further flags of "gearmesh server", e.g. --jobs-failed-retention-ms=14d: docs/reference/configuration.md.
 extraArgs: []
 # Further environment variables of the nodes, as in a container.
@@ -145,6 +153,8 @@ podLabels: {}
 podAnnotations: {}
 # The Service "gearmesh".
 service:
+  # Includes the port 7732, for the HTTP API, autoscalers and the dashboard.
+  http: true
   annotations: {}
 # The ServiceAccount "gearmesh", which the nodes and the pods for backups use.
 serviceAccount:

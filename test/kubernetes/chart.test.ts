@@ -1,6 +1,6 @@
 /** Goal: the chart renders the same objects as Kustomize, passes the rules for manifests, and rejects wrong values by name. */
 import { spawnSync } from 'node:child_process';
-import { cpSync, mkdtempSync, readdirSync, readFileSync, readlinkSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, relative } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -14,9 +14,9 @@ const NAMESPACE = 'some-namespace';
 const API_DEFAULTS = ['apiVersion=v1', 'kind=PersistentVolumeClaim', 'volumeMode=Filesystem', 'value='];
 const textOf = (path: string): string => readFileSync(join(ROOT, path), 'utf8');
 
-function helm(values: object, chart = 'k8s/chart') {
+function helm(values: object, chart = 'k8s/chart', command = ['template']) {
   const input = JSON.stringify({ image: { repository: 'gearmesh', tag: 'v1' }, ...values });
-  const args = ['template', 'gearmesh', chart, '-n', NAMESPACE, '-f', '-'];
+  const args = [...command, 'gearmesh', chart, '-n', NAMESPACE, '-f', '-'];
   // The empty configuration keeps Helm away from any cluster of this machine.
   return spawnSync('helm', args, {
     cwd: ROOT,
@@ -224,16 +224,12 @@ describe.skipIf(NO_HELM)('the chart', () => {
     expect(objectsOf(nested)).toEqual(objectsOf(helm(values)));
   });
 
-  const linked = { monitoring, grafanaDashboard: { enabled: true } };
-
-  it('has the alerts and the dashboard in its archive', () => {
-    const archives = join(folder, 'archives');
-    const packed = spawnSync('helm', ['package', 'k8s/chart', '-d', archives], {
-      cwd: ROOT,
-      encoding: 'utf8',
-    });
-    expect(packed.status, packed.stderr).toBe(0);
-    expect(comparable(objectsOf(helm(linked, join(archives, readdirSync(archives)[0]!))))).toMatchObject({
+  it('has the alerts and the dashboard of deploy/ in a copy of its folder', () => {
+    const chart = join(folder, 'copy');
+    cpSync(join(ROOT, 'k8s/chart'), chart, { recursive: true, verbatimSymlinks: true });
+    expect(
+      comparable(objectsOf(helm({ monitoring, grafanaDashboard: { enabled: true } }, chart))),
+    ).toMatchObject({
       'PrometheusRule/gearmesh': { spec: parse(textOf('deploy/prometheus-rules.yml')) },
       'ConfigMap/gearmesh-dashboard': {
         data: { 'gearmesh.json': textOf('deploy/grafana/dashboards/gearmesh.json') },
@@ -241,20 +237,37 @@ describe.skipIf(NO_HELM)('the chart', () => {
     });
   });
 
-  it.each(['dashboard.json', 'prometheus-rules.yml'])(
-    'rejects a checkout in which %s is not a link',
-    (name) => {
-      const chart = join(folder, `without-link-${name}`);
-      cpSync(join(ROOT, 'k8s/chart'), chart, { recursive: true });
-      rmSync(join(chart, 'files', name));
-      writeFileSync(join(chart, 'files', name), readlinkSync(join(ROOT, 'k8s/chart/files', name)));
-      const { status, stderr } = helm(linked, chart);
-      expect(status).toBe(1);
-      expect(stderr).toContain(`files/${name} is not a symbolic link`);
-    },
-  );
+  it('changes single times of the probes, and leaves out the HTTP port', () => {
+    const probes = {
+      startupProbe: { failureThreshold: 900 },
+      readinessProbe: { periodSeconds: 5 },
+      livenessProbe: { initialDelaySeconds: 30 },
+    };
+    const readinessProbe = { httpGet: { path: '/readyz' }, periodSeconds: 5, failureThreshold: 2 };
+    expect(comparable(objectsOf(helm({ ...probes, service: { http: false } })))).toMatchObject({
+      'StatefulSet/gearmesh': {
+        spec: { template: { spec: { containers: [{ ...probes, readinessProbe }] } } },
+      },
+      'Service/gearmesh': { spec: { ports: [{ port: 7730 }] } },
+    });
+  });
+
+  it('accepts own peers, variables that refer to others, and a restore from the store of its backups', () => {
+    const values = {
+      extraArgs: ['--peers=gearmesh-0=gearmesh-0.jobs.example:7731'],
+      extraEnv: [
+        { name: 'TRACE', value: '--trace-warnings' },
+        { name: 'NODE_OPTIONS', value: '$(TRACE)' },
+      ],
+      backup: { to: 's3://b', follow: true },
+      restore: { from: 's3://b/' },
+    };
+    const { stdout, stderr } = helm(values, 'k8s/chart', ['install', '--dry-run=client']);
+    expect(stdout, stderr).toMatch(/jobs\.example.*"TRACE".*"NODE_OPTIONS".*WARNING.*backup\.to/s);
+  });
 
   it.each<[string, object]>([
+    ['readinessProbe', { readinessProbe: { period: 5 } }],
     ['image.repository', { image: {} }],
     ['replicas', { replicas: 0 }],
     ['replicas', { replicas: 8 }],
@@ -269,7 +282,6 @@ describe.skipIf(NO_HELM)('the chart', () => {
     ['restore.from', { restore: { toTime: '2030-06-01T14:01:00Z' } }],
     ['serviceAccountTokens', { tls: { source: 'none' }, serviceAccountTokens: { enabled: true } }],
     ['backup.to', { backup: { verifySchedule: '@weekly' } }],
-    ['backup.to', { backup: { to: 's3://b', follow: true }, restore: { from: 's3://b/' } }],
     ['tls.issuerRef', { tls: { issuerRef: { name: 'jobs' } } }],
     ['gearman.enabled', { gearman: { plainText: true } }],
     ['gearman.principal', { gearman: { enabled: true, plainText: true, principal: '' } }],

@@ -32,12 +32,13 @@ labels: {{ merge (last .) ($values.podLabels | default dict) ($values.commonLabe
 
 {{/*
 The field "env". The arguments are the variables of the chart as YAML, and a list of further ones. These replace variables of the
-same name, because a server-side apply rejects duplicates.
+same name, because a server-side apply rejects duplicates. One that refers to other variables must come after them.
 */}}
 {{- define "gearmesh.env" -}}
 {{- $names := list -}}
 {{- $variables := dict -}}
 {{- range concat (first . | default "[]" | fromYamlArray) (last . | default list) }}
+  {{- if contains "$(" (toString .value) }}{{ $names = without $names .name }}{{ end }}
   {{- $names = append $names .name }}
   {{- $_ := set $variables .name . }}
 {{- end }}
@@ -59,18 +60,6 @@ env:
 {{/* Not empty if the nodes have certificates. */}}
 {{- define "gearmesh.tls" -}}
 {{ if ne .Values.tls.source "none" }}true{{ end }}
-{{- end }}
-
-{{/*
-The content of a file in files/, which holds symbolic links into deploy/. The arguments are the root context and the path.
-Without support for links, Git writes the target of a link as its content.
-*/}}
-{{- define "gearmesh.file" -}}
-{{- $content := (first .).Files.Get (last .) -}}
-{{- if hasPrefix "../" $content -}}
-{{ fail (printf "%s is not a symbolic link in this checkout: clone with git -c core.symlinks=true, or replace the file with a copy of %s" (last .) $content) }}
-{{- end -}}
-{{ $content }}
 {{- end }}
 
 {{/* The fields that all pods share. */}}

@@ -70,23 +70,9 @@ spec:
         - { name: gearman, containerPort: 4730 }
         {{- end }}
       lifecycle: { preStop: { exec: { command: [sleep, {{ quote .Values.preStopSeconds }}] } } }
-      startupProbe:
-        httpGet: { path: /startupz, port: http }
-        periodSeconds: 2
-        timeoutSeconds: 3
-        failureThreshold: 300
-        terminationGracePeriodSeconds: 45
-      readinessProbe:
-        httpGet: { path: /readyz, port: http }
-        periodSeconds: 2
-        timeoutSeconds: 3
-        failureThreshold: 2
-      livenessProbe:
-        httpGet: { path: /livez, port: http }
-        periodSeconds: 10
-        timeoutSeconds: 5
-        failureThreshold: 6
-        terminationGracePeriodSeconds: 45
+      {{- range $name, $probe := include "gearmesh.probes" . | fromYaml }}
+      {{ $name }}: {{ include "gearmesh.overridden" (list $probe (index $.Values $name)) }}
+      {{- end }}
       resources: {{ toJson .Values.resources }}
       volumeMounts:
         - { name: data, mountPath: /data }
@@ -122,6 +108,26 @@ spec:
     {{- include "gearmesh.storeVolumes" . | nindent 4 }}
     {{- end }}
     {{- include "gearmesh.items" .Values.extraVolumes | nindent 4 }}
+{{- end }}
+
+{{- define "gearmesh.probes" -}}
+startupProbe:
+  httpGet: { path: /startupz, port: http }
+  periodSeconds: 2
+  timeoutSeconds: 3
+  failureThreshold: 300
+  terminationGracePeriodSeconds: 45
+readinessProbe:
+  httpGet: { path: /readyz, port: http }
+  periodSeconds: 2
+  timeoutSeconds: 3
+  failureThreshold: 2
+livenessProbe:
+  httpGet: { path: /livez, port: http }
+  periodSeconds: 10
+  timeoutSeconds: 5
+  failureThreshold: 6
+  terminationGracePeriodSeconds: 45
 {{- end }}
 
 {{- define "gearmesh.nodeEnv" -}}

@@ -16,9 +16,6 @@
 {{- if and .Values.serviceAccountTokens.enabled (not (include "gearmesh.tls" .)) }}
   {{- fail "serviceAccountTokens.enabled needs TLS: set tls.source to secret or cert-manager" }}
 {{- end }}
-{{- if and $backup.to (eq (trimSuffix "/" $backup.to) (trimSuffix "/" .Values.restore.from)) }}
-  {{- fail "backup.to: expected another store than restore.from, because a restored cluster has a new id" }}
-{{- end }}
 {{- if and .Values.tls.issuerRef (ne .Values.tls.source "cert-manager") }}
   {{- fail "tls.issuerRef has no effect: set tls.source to cert-manager" }}
 {{- end }}
@@ -65,9 +62,7 @@
 {{- if $gearman.enabled }}{{ $_ := set $ports "--listen-gearman" ":4730" }}{{ end }}
 {{- range .Values.extraArgs }}
   {{- $flag := first (splitList "=" .) }}
-  {{- if has $flag (list "--id" "--peers") }}
-    {{- fail (printf "extraArgs: remove %s, because the names of the pods determine it" $flag) }}
-  {{- else if and (eq $flag "--data-dir") (not (regexMatch "=/data(/|$)" .)) }}
+  {{- if and (eq $flag "--data-dir") (not (regexMatch "=/data(/|$)" .)) }}
     {{- fail "extraArgs: expected a folder below /data for --data-dir, because only that volume belongs to the node" }}
   {{- else if not (hasSuffix (get $ports $flag) .) }}
     {{- fail (printf "extraArgs: expected the port of the Service (%s) for %s" (get $ports $flag) $flag) }}

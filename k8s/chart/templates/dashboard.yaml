@@ -4,5 +4,5 @@ kind: ConfigMap
 metadata:
   {{- include "gearmesh.metadata" (list . "gearmesh-dashboard" .Values.grafanaDashboard) | nindent 2 }}
 data:
-  gearmesh.json: {{ include "gearmesh.file" (list . "files/dashboard.json") | toJson }}
+  gearmesh.json: {{ .Files.Get "files/dashboard.json" | toJson }}
 {{- end }}

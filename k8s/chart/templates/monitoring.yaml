@@ -33,7 +33,7 @@ kind: PrometheusRule
 metadata:
   {{- include "gearmesh.metadata" (list . "gearmesh" .Values.monitoring) | nindent 2 }}
 spec:
-  {{- include "gearmesh.file" (list . "files/prometheus-rules.yml") | nindent 2 }}
+  {{- .Files.Get "files/prometheus-rules.yml" | nindent 2 }}
 {{- if .Values.backup.to }}
 ---
 apiVersion: monitoring.coreos.com/v1

@@ -12,10 +12,12 @@ spec:
       port: 7730
       targetPort: grpc
       appProtocol: {{ $protocol }}
+    {{- if dig "http" true (.Values.service | default dict) }}
     - name: http
       port: 7732
       targetPort: http
       appProtocol: {{ replace "kubernetes.io/h2c" "http" $protocol }}
+    {{- end }}
     {{- if (.Values.gearman).enabled }}
     - { name: gearman, port: 4730, targetPort: gearman, appProtocol: tcp }
     {{- end }}
