@@ -20,7 +20,7 @@ import {
 } from './s3-credentials.js';
 import { limited, type Store, type StoredFile, type StoreLimits } from './store.js';
 
-/** Longest wait for the next bytes of a response. */
+/** Longest wait for the next bytes of a response. It doubles with each repetition, so that a slow store still works. */
 const STALL_MS = 10_000;
 /** The progress of an upload is not visible, so its time limit assumes this speed. */
 const UPLOAD_BYTES_PER_MS = 64;
@@ -96,7 +96,7 @@ export class S3Store implements Store {
 
   /** Returns the body of the response, or null for a missing object. Repeats the request after a temporary error. */
   async #request(method: string, name: string, path: string, body?: Uint8Array): Promise<Buffer | null> {
-    const { signal } = this.#limits;
+    const { signal, stallMs = STALL_MS } = this.#limits;
     const request = `${method} ${this.location}/${name} failed at ${new URL(this.#bucket).host}`;
     let url = this.#bucket + path;
     let forceRefresh = false;
@@ -104,7 +104,7 @@ export class S3Store implements Store {
       const credentials = await limited(`get credentials for ${this.location}`, CREDENTIALS_MS, signal, () =>
         this.#credentials({ forceRefresh }),
       );
-      const answer = await this.#send(credentials, method, url, body);
+      const answer = await this.#send(credentials, method, url, stallMs * 2 ** tries, body);
       if (Buffer.isBuffer(answer)) return answer;
       if (answer.code === 'NoSuchKey' && method !== 'PUT') return null;
       const isRenewable = credentials.expiration !== undefined;
@@ -125,9 +125,10 @@ export class S3Store implements Store {
     credentials: Credentials,
     method: string,
     url: string,
+    stallMs: number,
     body?: Uint8Array,
   ): Promise<Buffer | Failure> {
-    const { signal, stallMs = STALL_MS } = this.#limits;
+    const { signal } = this.#limits;
     // The server checks the content against this header. Buckets with Object Lock require it.
     const headers =
       body === undefined ? {} : { 'content-md5': createHash('md5').update(body).digest('base64') };

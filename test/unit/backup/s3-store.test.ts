@@ -117,6 +117,12 @@ it.each([
   await expect(archive.read('log/1')).rejects.toMatchObject({ code, hint: expect.stringContaining(hint) });
 });
 
+it('gives a slow store more time with each repetition', async () => {
+  const slow: Answer = (response) => void setTimeout(() => response.end('whole'), 750);
+  const { store } = await limitedStore({ stallMs: 500 }, ...Array(5).fill(slow));
+  expect(String(await store.get('a'))).toBe('whole');
+});
+
 it('repeats a request whose response stalls, and gives up a stalled request when it is stopped', async () => {
   const stalls: Answer = (response) => response.write('half');
   const { store } = await limitedStore({ stallMs: 1_000 }, stalls, ...Array(4).fill(ok('whole')));
