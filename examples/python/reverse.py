@@ -8,7 +8,7 @@ extends the lease of a long job. To write your own worker, copy `connect`, `unti
 replace the handler `reverse`.
 
 The worker uses unary calls (LeaseJobs, ExtendLeases, CompleteJob, FailJob). For many jobs per second, use the stream
-WorkerService.Work, described in docs/using/grpc.md.
+WorkerService.Work, described in docs/reference/sdk-rules.md.
 """
 
 import os

@@ -25,7 +25,7 @@ afterAll(async () => {
 });
 
 it('each rule of the manual has a scenario, and each scenario a rule', () => {
-  const page = readFileSync(join(ROOT, 'docs/using/grpc.md'), 'utf8');
+  const page = readFileSync(join(ROOT, 'docs/reference/sdk-rules.md'), 'utf8');
   const rules = page.split('\n## Rules for clients and workers\n')[1]!.matchAll(/^\| `([\w-]+)` \|/gm);
   expect([...rules].map((match) => match[1]).sort()).toEqual(RULES);
 });

@@ -37,7 +37,7 @@ const README = readFileSync(join(ROOT, 'README.md'), 'utf8');
 
 /** Commands that cannot run here as printed: a pattern, the command that runs instead ('': none), and the reason. */
 const REPLACEMENTS: readonly (readonly [line: RegExp, instead: (line: string) => string, why: string])[] = [
-  [/^npm test$/, () => '', 'it takes minutes, and .ci/run runs the same command'],
+  [/^npm ci && npm test$/, () => '', 'it takes minutes, and .ci/run runs the same command'],
   [
     /^npm ci && npm start$/,
     () => 'npm start -- --base-port PORT',
@@ -400,7 +400,7 @@ const README_COMMANDS: Readonly<Record<string, Expected>> = {
   'npm pack': {},
   'npm install /path/to/gearmesh-0.5.0-dev.tgz': {},
   'npm run demo': DEMO,
-  'npm test': {},
+  'npm ci && npm test': {},
 };
 
 /** Replaces addresses, ports and ids of an example by those of this cluster. */

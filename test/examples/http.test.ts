@@ -43,7 +43,8 @@ it('each line of docs/using/http.md runs with curl, and the lines use every call
     expect(metrics).toContain(`gearmesh_http_calls_total{path="${path}",status="20`);
 });
 
-it('docs/using/http.md names every call and option', () => {
+it('docs/reference/http-api.md names every call and option', () => {
+  const reference = readFileSync(join(ROOT, 'docs/reference/http-api.md'), 'utf8');
   const names = ROUTES.flatMap(({ method, path, options }) => [`${method} ${path}`, ...options]);
-  expect(names.filter((name) => !PAGE.includes(`\`${name}\``))).toEqual([]);
+  expect(names.filter((name) => !reference.includes(`\`${name}\``))).toEqual([]);
 });
