@@ -3,9 +3,12 @@ import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { run } from '../../../src/cli/main.js';
 import type { JobWatcher } from '../../../src/node/contract/interface.js';
 import { GearmeshError } from '../../../src/state/errors.js';
+import { useSteadyTime } from '../../support/steady-time.js';
 import { jobView, queueView } from '../edges/grpc/fake-node.js';
 import { type GrpcFixture, startGrpcFixture } from '../edges/grpc/harness.js';
 import { gearmesh, testContext } from './context.js';
+
+useSteadyTime();
 
 const JOB_ID = '01ARZ3NDEKTSV4RRFFQ69G5FAV';
 /** Address without a listener: port 1 requires privileges. */

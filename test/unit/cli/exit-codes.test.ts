@@ -4,7 +4,10 @@ import { EXIT_CODES } from '../../../src/base/exit-codes.js';
 import { cliError, EXIT_OF_REASON } from '../../../src/cli/cluster-client.js';
 import { GearmeshError } from '../../../src/client/index.js';
 import { ERRORS } from '../../../src/state/errors.js';
+import { useSteadyTime } from '../../support/steady-time.js';
 import { gearmesh } from './context.js';
+
+useSteadyTime();
 
 /** Flags for an endpoint that refuses connections: port 1 is privileged and unused. */
 const UNREACHABLE = ['--endpoint', '127.0.0.1:1', '--timeout', '200ms'];

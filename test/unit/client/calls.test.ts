@@ -15,7 +15,10 @@ import {
 import { ErrorInfo } from '../../../proto/gen/google/rpc/error_details.js';
 import { errorOfCall } from '../../../src/client/connection/status.js';
 import { Client } from '../../../src/client/index.js';
+import { useSteadyTime } from '../../support/steady-time.js';
 import { noLeader, refusal, ScriptedNode, toServiceError } from './scripted-node.js';
+
+useSteadyTime();
 
 let a: ScriptedNode;
 let b: ScriptedNode;
@@ -145,7 +148,7 @@ describe('failover', () => {
   });
 
   test('a call without an answer rejects with TIMED_OUT', async () => {
-    await expect(client.get('j', { timeoutMs: 1_000 })).rejects.toMatchObject({ reason: 'TIMED_OUT' });
+    await expect(client.get('j', { timeoutMs: 300 })).rejects.toMatchObject({ reason: 'TIMED_OUT' });
     expect(a.calls).toEqual(['getJob']);
   });
 

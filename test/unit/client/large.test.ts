@@ -15,7 +15,10 @@ import {
 } from '../../../proto/gen/gearmesh/v1/job.js';
 import { PayloadPart } from '../../../proto/gen/gearmesh/v1/payloads.js';
 import { Client, GearmeshError, PayloadLostError, PayloadStreamError } from '../../../src/client/index.js';
+import { useSteadyTime } from '../../support/steady-time.js';
 import { created, noLeader, refusal, ScriptedNode } from './scripted-node.js';
+
+useSteadyTime();
 
 const LARGE_BYTES = 300 << 10;
 let a: ScriptedNode;
@@ -160,7 +163,7 @@ describe('a large payload', () => {
   });
 
   test('times out without an answer', async () => {
-    const done = client.submit('f', randomBytes(LARGE_BYTES), { timeoutMs: 1_500 });
+    const done = client.submit('f', randomBytes(LARGE_BYTES), { timeoutMs: 300 });
     await (await a.uploads.next()).whole;
     expect(await failure(done)).toMatchObject({ reason: 'TIMED_OUT', outcome: 'NOT_APPLIED' });
   });

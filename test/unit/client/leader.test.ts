@@ -5,7 +5,10 @@ import { Cluster } from '../../../proto/gen/gearmesh/v1/cluster.js';
 import { ServeFrame } from '../../../proto/gen/gearmesh/v1/worker.js';
 import { Client } from '../../../src/client/index.js';
 import { Worker } from '../../../src/worker/index.js';
+import { useSteadyTime } from '../../support/steady-time.js';
 import { accepted, refusal, ScriptedNode } from './scripted-node.js';
+
+useSteadyTime();
 
 let nodes: [ScriptedNode, ScriptedNode, ScriptedNode];
 /** Index of the leader in `nodes`; -1 if there is none. */

@@ -5,7 +5,10 @@ import type { Duplex } from 'node:stream';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { Client } from '../../../src/client/index.js';
+import { useSteadyTime } from '../../support/steady-time.js';
 import { accepted, ScriptedNode } from './scripted-node.js';
+
+useSteadyTime();
 
 let node: ScriptedNode;
 let proxy: Server;

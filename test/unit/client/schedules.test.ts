@@ -12,7 +12,10 @@ import {
   Schedule,
 } from '../../../proto/gen/gearmesh/v1/schedule.js';
 import { Client } from '../../../src/client/index.js';
+import { useSteadyTime } from '../../support/steady-time.js';
 import { noLeader, refusal, ScriptedNode } from './scripted-node.js';
+
+useSteadyTime();
 
 let a: ScriptedNode;
 let b: ScriptedNode;

@@ -3,7 +3,10 @@ import { status } from '@grpc/grpc-js';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { SubmitFrameResult } from '../../../proto/gen/gearmesh/v1/job.js';
 import { AbortedError, Client, GearmeshError } from '../../../src/client/index.js';
+import { useSteadyTime } from '../../support/steady-time.js';
 import { accepted, created, noLeader, refusal, ScriptedNode } from './scripted-node.js';
+
+useSteadyTime();
 
 let a: ScriptedNode;
 let b: ScriptedNode;
@@ -284,7 +287,7 @@ describe('errors', () => {
   });
 
   test('the outcome of a timeout is UNKNOWN if the job was sent, otherwise NOT_APPLIED', async () => {
-    const sent = client.submit('f', 'x', { timeoutMs: 1_500 });
+    const sent = client.submit('f', 'x', { timeoutMs: 300 });
     await (await a.submits.next()).frames.next();
     const late = await rejection(sent);
     expect([late.reason, late.outcome]).toEqual(['TIMED_OUT', 'UNKNOWN']);
@@ -300,8 +303,8 @@ describe('errors', () => {
   test('an error with an unknown outcome contains the job id for a retry', async () => {
     const [one, two] = ['01ARZ3NDEKTSV4RRFFQ69G5FAV', '01ARZ3NDEKTSV4RRFFQ69G5FAW'];
     const abort = new AbortController();
-    const late = client.submit('f', 'x', { timeoutMs: 1_500 });
-    const many = client.submitMany([{ function: 'f', id: one }, { function: 'f' }], { timeoutMs: 1_500 });
+    const late = client.submit('f', 'x', { timeoutMs: 300 });
+    const many = client.submitMany([{ function: 'f', id: one }, { function: 'f' }], { timeoutMs: 300 });
     const stopped = rejection(client.submit('f', 'x', { id: two, signal: abort.signal }));
     const { jobs } = await (await a.submits.next()).frames.next();
     abort.abort();
@@ -355,7 +358,7 @@ describe('abort and close', () => {
 
   // Closing would take 10 s if it waited for the answer.
   test('close does not wait for the answers to calls that have timed out', { timeout: 9_000 }, async () => {
-    const late = client.submit('f', 'x', { timeoutMs: 1_500 });
+    const late = client.submit('f', 'x', { timeoutMs: 300 });
     const stream = await a.submits.next();
     await stream.frames.next();
     await rejection(late);

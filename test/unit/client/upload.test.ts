@@ -6,7 +6,10 @@ import { Client, credentials } from '@grpc/grpc-js';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { bytesSource, type Source } from '../../../src/client/payloads/source.js';
 import { upload } from '../../../src/client/payloads/upload.js';
+import { useSteadyTime } from '../../support/steady-time.js';
 import { ScriptedNode } from './scripted-node.js';
+
+useSteadyTime();
 
 let node: ScriptedNode;
 let client: Client;

@@ -4,7 +4,10 @@ import { runInNewContext } from 'node:vm';
 import { afterEach, describe, expect, it } from 'vitest';
 import { MalformedBytesError } from '../../../src/base/bytes.js';
 import { encodeFrame } from '../../../src/peer/codec.js';
+import { useSteadyTime } from '../../support/steady-time.js';
 import { closed, Fixture, helloOf, numbered, type TestNode } from './fixture.js';
+
+useSteadyTime();
 
 let fixture = new Fixture();
 afterEach(async () => {

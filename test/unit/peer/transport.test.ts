@@ -1,7 +1,10 @@
 import { createServer, type Socket } from 'node:net';
 import { afterEach, describe, expect, it } from 'vitest';
 import { encodeFrame } from '../../../src/peer/codec.js';
+import { useSteadyTime } from '../../support/steady-time.js';
 import { events, Fixture, helloOf, numbered } from './fixture.js';
+
+useSteadyTime();
 
 const MIB = 1024 * 1024;
 let fixture = new Fixture();

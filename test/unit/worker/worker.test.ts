@@ -4,8 +4,11 @@ import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { LeaseLostReason, OutcomeKind } from '../../../proto/gen/gearmesh/v1/worker.js';
 import type { JobAbortedError, JobContext, JobReport } from '../../../src/worker/index.js';
 import { NonRetryableError, RetryAfter, Worker, type WorkerOptions } from '../../../src/worker/index.js';
+import { useSteadyTime } from '../../support/steady-time.js';
 import { noLeader, refusal, ScriptedNode } from '../client/scripted-node.js';
 import { assignment, result, serve, WorkSession, welcome } from './work-session.js';
+
+useSteadyTime();
 
 let a: ScriptedNode;
 let b: ScriptedNode;

@@ -13,8 +13,11 @@ import {
 } from '../../../../proto/gen/gearmesh/v1/job.js';
 import { GearmeshError } from '../../../../src/state/errors.js';
 import { sendInvalidInput } from '../../../support/bad-frames.js';
+import { useSteadyTime } from '../../../support/steady-time.js';
 import { JOB_ID } from './fake-node.js';
 import { Answers, detailsOf, errorOf, type GrpcFixture, startGrpcFixture, unary } from './harness.js';
+
+useSteadyTime();
 
 let fixture: GrpcFixture;
 beforeEach(async () => {

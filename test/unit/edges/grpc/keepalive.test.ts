@@ -7,7 +7,10 @@ import {
   WorkFrame,
 } from '../../../../proto/gen/gearmesh/v1/worker.js';
 import { type Link, startLink } from '../../../support/link.js';
+import { useSteadyTime } from '../../../support/steady-time.js';
 import { Answers, type GrpcFixture, startGrpcFixture } from './harness.js';
+
+useSteadyTime();
 
 /**
  * Goal: a connection is closed if the client does not answer pings, unless it has a Work stream. A worker may block its event

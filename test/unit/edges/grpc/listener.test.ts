@@ -3,8 +3,11 @@ import { connect, type Socket } from 'node:net';
 import { connectivityState, credentials } from '@grpc/grpc-js';
 import { afterEach, expect, test } from 'vitest';
 import { JobServiceClient, JobSpec, type SubmitResult } from '../../../../proto/gen/gearmesh/v1/job.js';
+import { useSteadyTime } from '../../../support/steady-time.js';
 import { Answers, type GrpcFixture, startGrpcFixture } from './harness.js';
 import { ManualClock } from './manual-clock.js';
+
+useSteadyTime();
 
 const PREFACE = Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n');
 /** Empty SETTINGS frame, the first frame of every client. */

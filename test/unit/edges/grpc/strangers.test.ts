@@ -17,7 +17,10 @@ import { DETAILS_TRAILER } from '../../../../src/edges/grpc/errors.js';
 import { type ApiLimits, DEFAULT_API_LIMITS } from '../../../../src/edges/grpc/limits.js';
 import { ADMIN_TOKEN } from '../../../support/access.js';
 import { startLink } from '../../../support/link.js';
+import { useSteadyTime } from '../../../support/steady-time.js';
 import { errorOf, startGrpcFixture, unary } from './harness.js';
+
+useSteadyTime();
 
 const UPLOAD = PayloadServiceService.uploadPayload.path;
 const WORK = WorkerServiceService.work.path;
