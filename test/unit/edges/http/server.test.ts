@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import { connect, type Socket } from 'node:net';
-import { afterEach, describe, expect, it } from 'vitest';
+import { connect, Socket } from 'node:net';
+import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import type { Clock } from '../../../../src/base/clock.js';
 import { systemClock } from '../../../../src/base/system-clock.js';
 import { createHttpServer, type HttpLimits, type HttpServer } from '../../../../src/edges/http/index.js';
@@ -256,12 +256,16 @@ describe('the HTTP server', () => {
   });
 
   it('keeps an idle connection for longer than proxies do, and not just for the idle timeout', async () => {
-    const { server } = await start({ idleTimeoutMs: 200 });
+    const { server } = await start();
+    const setTimeout = vi.spyOn(Socket.prototype, 'setTimeout');
+    onTestFinished(() => setTimeout.mockRestore());
     const { socket, end } = await connectTo(server);
     socket.write('GET /v1/none HTTP/1.1\r\nHost: localhost\r\n\r\n');
     await once(socket, 'data');
-    // A connection that was opened later, and has sent nothing, ends first.
-    await (await connectTo(server)).end;
+    const accepted = (setTimeout.mock.contexts as Socket[]).find(
+      (one) => one.remotePort === socket.localPort,
+    )!;
+    await expect.poll(() => accepted.timeout).toBeGreaterThanOrEqual(120_000);
     socket.write('GET /livez HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n');
     expect(await end).toMatch(/Keep-Alive: timeout=120\r\n.*200 OK/s);
   });
