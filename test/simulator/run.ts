@@ -110,7 +110,8 @@ export async function runPlan(plan: SimPlan, options: RunOptions = {}): Promise<
   } else if (plan.faults.includes('upgrade') && plan.loads.length > 0) {
     // Only one node is old, so that the level of the loads is reached during the run.
     const older = [FIRST_LEVEL, FLOW_LEVEL - 1, FLOW_LEVEL, CORRECTED_LEVEL, SCOPE_LEVEL].filter(
-      (level) => level !== plan.level,
+      // A level that came after a recorded run must not change its choice.
+      (level) => level !== plan.level && level <= Math.max(CORRECTED_LEVEL, plan.level ?? level),
     );
     world.random.pick(cluster.nodes).featureLevelMax = world.random.pick(older);
   } else if (plan.faults.includes('upgrade')) {
