@@ -6,6 +6,7 @@ import { SeededRandom } from '../../simulator/random.js';
 import { expectOrderOfSubmissions } from '../../support/order.js';
 import { type Contents, differences, readContents } from '../../support/releases/contents.js';
 import { type Administrator, useAccess, useKeys, useTimings } from '../../support/releases/features.js';
+import { useJournals } from '../../support/releases/journals.js';
 import {
   administrator,
   LEVELS,
@@ -28,6 +29,7 @@ const FEATURES: readonly (readonly [number, (admin: Administrator) => Promise<un
   [4, async (admin) => admin.client.schedules.pause(await useTimings(admin))],
   [5, useRepairs],
   [5, useRelations],
+  [6, useJournals],
 ];
 
 async function failOneJob(admin: Administrator): Promise<void> {

@@ -13,7 +13,7 @@ import {
   relayRows,
   TABLE,
 } from '../../support/releases/outbox-rows.js';
-import { RELEASES, releasesWith } from '../../support/releases/recorded.js';
+import { LEVELS, RELEASES, releasesWith } from '../../support/releases/recorded.js';
 
 it.skipIf(NO_POSTGRES).each(releasesWith('outbox'))(
   'the present relay moves the rows of release %s, and those that the present SDK inserts into its table',
@@ -36,7 +36,7 @@ it.skipIf(NO_POSTGRES).each(releasesWith('outbox'))(
     expect(differences(jobs, await relayRows(database, cluster, 'recorded', recordedAt))).toEqual([]);
     expect(await errors()).toEqual(rejected);
 
-    await insertRows(sdk, db, recordedAt);
+    await insertRows(sdk, db, recordedAt, LEVELS[version]!);
     // The clock of PostgreSQL is that of today.
     await db.query('UPDATE gearmesh_outbox SET created_at = $1', [recordedAt]);
     const withoutIds = jobs.map(({ id: _, ...job }) => job);

@@ -15,7 +15,7 @@ import { releases, unpackProgram } from '../../support/releases/recorded.js';
 import { ENTRY } from '../../support/root.js';
 import { SecureCluster } from '../../support/secure-cluster.js';
 
-/** The first release has no TLS, so its way is the longest. upgrade.test.ts restarts the other releases under load too. */
+/** The first release has no TLS, so its way is the longest. upgrade.test.ts restarts the last release under load too. */
 const VERSIONS = byLane(releases().slice(0, 1), releases());
 const FUNCTION = 'reverse';
 /** Number of jobs that the cluster must accept after each step. */

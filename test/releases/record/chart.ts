@@ -45,6 +45,43 @@ const VALUES = [
     },
     restore: { from: '/backups/old', toTime: '2030-06-01T14:01:00Z', tokens: 'drop' },
   },
+  {
+    image,
+    tls: { source: 'cert-manager', issuerRef: { kind: 'ClusterIssuer', name: 'own-issuer' } },
+    gearman: {
+      enabled: true,
+      principal: 'php',
+      plainText: true,
+      clients: [{ ipBlock: { cidr: '192.0.2.0/24' } }],
+    },
+    backup: {
+      to: 's3://bucket/jobs',
+      follow: true,
+      verifySchedule: '0 6 * * 0',
+      podAnnotations: { owner: 'storage' },
+      extraEnv: [{ name: 'AWS_REGION', value: 'eu-west-1' }],
+    },
+    terminationGracePeriodSeconds: 3_600,
+    extraEnvFrom: [{ configMapRef: { name: 'settings' } }],
+    extraVolumes: [{ name: 'roots', configMap: { name: 'roots' } }],
+    podSecurityContext: { supplementalGroups: [44] },
+    securityContext: { readOnlyRootFilesystem: false },
+    openShift: true,
+    commonLabels: { team: 'platform' },
+    commonAnnotations: { contact: 'oncall' },
+    podLabels: { tier: 'queue' },
+    service: { annotations: { balancer: 'internal' } },
+    serviceAccount: { annotations: { role: 'backups' } },
+    affinity: {
+      podAffinity: { requiredDuringSchedulingIgnoredDuringExecution: [{ topologyKey: 'region' }] },
+    },
+    topologySpreadConstraints: [{ maxSkew: 2, topologyKey: 'rack', whenUnsatisfiable: 'DoNotSchedule' }],
+  },
+  {
+    image,
+    extraVolumes: [{ name: 'roots', configMap: { name: 'roots' } }],
+    extraVolumeMounts: [{ name: 'roots', mountPath: '/etc/roots' }],
+  },
 ];
 
 /** Records the chart in the folder `chart`, its default values, and the effect of each value. */

@@ -16,6 +16,7 @@ import {
   useKeys,
   useTimings,
 } from '../../support/releases/features.js';
+import { useJournals } from '../../support/releases/journals.js';
 import { administrator, callerOf } from '../../support/releases/recorded.js';
 import { useRelations } from '../../support/releases/relations.js';
 import { useRepairs } from '../../support/releases/repairs.js';
@@ -69,6 +70,7 @@ export async function fill(cluster: RealCluster): Promise<Filled> {
   await useKeys(admin);
   await useRepairs(admin);
   await useRelations(admin);
+  await useJournals(admin);
   const backfilling = await useTimings(admin);
   const secrets = await useAccess(admin);
   const used = await callerOf(cluster, Object.keys(secrets)[0]!);

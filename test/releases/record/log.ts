@@ -1,13 +1,17 @@
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { JOURNAL_LEVEL } from '../../../src/state/steps/types.js';
+import { Worker } from '../../../src/worker/index.js';
 import { SeededRandom } from '../../simulator/random.js';
+import { stallEnvironment } from '../../support/disk-stall.js';
 import { type RealCluster, type RealNode, until } from '../../support/real-cluster.js';
 import { ADMIN } from '../../support/releases/contents.js';
 import { packTree } from '../../support/releases/packed-tree.js';
 import { DATA, HASHES, prepareAdministered } from '../../support/releases/recorded.js';
 import { snapshotsOf } from './directories.js';
 import { HashLog, sleep } from './hash-log.js';
-import { RandomWork } from './random-work.js';
+import { DURABLE, randomSteps } from './random-steps.js';
+import { FUNCTIONS, RandomWork } from './random-work.js';
 import { issueJwt, rareWork } from './rare-work.js';
 import { RandomWorker } from './workers.js';
 
@@ -57,7 +61,16 @@ export async function recordLog(
   print: (line: string) => void,
 ): Promise<void> {
   const random = new SeededRandom(seed);
-  const cluster = await prepareAdministered({ nodes: 3, program, flags: FLAGS });
+  const cluster = await prepareAdministered({
+    nodes: 3,
+    program,
+    flags: FLAGS,
+    // Only `rareWork` lets a node fall sick.
+    environmentOf: (name, directory) => ({
+      ...stallEnvironment(join(directory, name)),
+      GEARMESH_NODE_SICK_MS: '0',
+    }),
+  });
   const { flags, jwt } = await issueJwt(cluster.directory);
   // `raiseLevel` replaces the last flag.
   for (const node of cluster.nodes) node.flags = [...node.flags, ...flags, '--feature-level-max=1'];
@@ -71,9 +84,13 @@ export async function recordLog(
     for (let i = 0; i < PARALLEL; i++) {
       workers.push(await RandomWorker.start(`worker ${i}`, cluster, random.fork()));
     }
+    const durable = new Worker({ endpoints: cluster.endpoints, name: 'durable', printFailures: false });
+    durable.durable(DURABLE, randomSteps(random.fork(), FUNCTIONS[0]!));
     for (let round = 0; round < ROUNDS; round++) {
-      if (round > 0 && round % ROUNDS_PER_LEVEL === 0 && work.level < highestLevel)
+      if (round > 0 && round % ROUNDS_PER_LEVEL === 0 && work.level < highestLevel) {
         work.level = await raiseLevel(cluster, work.level + 1);
+        if (work.level === JOURNAL_LEVEL) await durable.start();
+      }
       const calls = async (): Promise<void> => {
         for (let i = 0; i < CALLS_PER_ROUND / PARALLEL; i++) await work.step();
       };
@@ -85,6 +102,7 @@ export async function recordLog(
       if (round % 10 === 9) print(`log: round ${round + 1} of ${ROUNDS}, index ${hashes.newest}`);
     }
     await Promise.all(workers.map((worker) => worker.stop(false)));
+    await durable.stop();
     await work.close();
     await rareWork(cluster, jwt, () => hashes.nextHash(RARE_HASH_WAIT_MS));
     const answers = [...work.answers].map(([reason, count]) => `${count} ${reason || 'accepted'}`);

@@ -4,9 +4,11 @@ import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { packTree } from '../../support/releases/packed-tree.js';
 import { LEVELS, PROGRAM, RELEASES } from '../../support/releases/recorded.js';
+import { ROOT } from '../../support/root.js';
 import { recordBackups } from './backups.js';
 import { recordChart } from './chart.js';
 import { recordCluster, recordTorn } from './directories.js';
+import { recordHandlers } from './handlers.js';
 import { recordImports } from './imports.js';
 import { recordLog } from './log.js';
 import { recordOutbox } from './outbox.js';
@@ -19,12 +21,27 @@ const HELP = `Records a release, so that later versions can be tested against it
   --commit REV    revision of the release: a tag, a branch or a hash
   --version V     version of the release, as in LEVELS; the recording is written to test/compat/releases/V
   --seed N        seed of the random work in the recorded log (1)
-  --only PARTS    records only these parts: program, one, three, torn, backup, outbox, chart, imports, log
+  --only PARTS    records only these parts: program, one, three, torn, backup, outbox, chart, imports, handlers, log
 
 The nodes of the release run as separate processes on loopback. The release is built with the npm packages of this checkout.
-If its dependencies differ, its own packages are installed. The part outbox needs PostgreSQL, and the part chart needs Helm.
+If its dependencies differ, its own packages are installed. The part outbox needs PostgreSQL, chart needs Helm,
+handlers needs Go and the environments of the Python SDK, and log needs Linux and a C compiler.
 `;
-const PARTS = ['program', 'one', 'three', 'torn', 'backup', 'outbox', 'chart', 'imports', 'log'] as const;
+const PARTS = [
+  'program',
+  'one',
+  'three',
+  'torn',
+  'backup',
+  'outbox',
+  'chart',
+  'imports',
+  'handlers',
+  'log',
+] as const;
+
+// Jobs store the stacks of their errors, which must not contain the path of this checkout.
+Error.prepareStackTrace = (error, frames) => [error, ...frames].join('\n    at ').replaceAll(ROOT, '');
 
 process.exitCode = await main();
 
@@ -59,9 +76,10 @@ async function main(): Promise<number> {
     if (parts.includes('three')) await recordCluster(program, 3, join(folder, 'three'));
     if (parts.includes('torn')) await recordTorn(program, join(folder, 'torn'));
     if (parts.includes('backup')) await recordBackups(program, join(folder, 'backup'));
-    if (parts.includes('outbox')) await recordOutbox(program, join(folder, 'outbox'));
+    if (parts.includes('outbox')) await recordOutbox(program, LEVELS[version]!, join(folder, 'outbox'));
     if (parts.includes('chart')) recordChart(join(CHECKOUT, 'k8s/chart'), join(folder, 'chart'));
     if (parts.includes('imports')) await recordImports(program, join(folder, 'imports'));
+    if (parts.includes('handlers')) await recordHandlers(program, join(folder, 'handlers'));
     if (parts.includes('log'))
       await recordLog(program, LEVELS[version]!, Number(seed), join(folder, 'log'), print);
   } finally {

@@ -5,7 +5,7 @@ import { insertRows, JOBS, nodeAt, relayRows, TABLE } from '../../support/releas
 import { importReleased, outputOf } from './program.js';
 
 /** Records the table as the release creates it, with rows of its SDK and a row that its relay has rejected, and the jobs of these rows. */
-export async function recordOutbox(program: string, folder: string): Promise<void> {
+export async function recordOutbox(program: string, level: number, folder: string): Promise<void> {
   const recordedAt = new Date().toISOString();
   const [postgres, cluster] = await Promise.all([Postgres.start(), nodeAt(recordedAt, program)]);
   const db = await postgres.connect();
@@ -14,7 +14,7 @@ export async function recordOutbox(program: string, folder: string): Promise<voi
     await db.query(await outputOf(program, ['outbox', 'schema']));
     await db.query(`INSERT INTO gearmesh_outbox (function, options) VALUES ('rejected', '{"priority": 5}')`);
     await relayRows(database, cluster, 'rejected', recordedAt);
-    await insertRows(await importReleased('src/client/index.ts'), db, recordedAt);
+    await insertRows(await importReleased('src/client/index.ts'), db, recordedAt, level);
     mkdirSync(folder, { recursive: true });
     writeFileSync(join(folder, TABLE), await postgres.dump());
     const jobs = await relayRows(database, cluster, 'recorded', recordedAt);

@@ -15,12 +15,14 @@ import {
   type Limit,
   type Timing,
 } from '../../../src/client/index.js';
+import { JOURNAL_LEVEL } from '../../../src/state/steps/types.js';
 import type { SeededRandom } from '../../simulator/random.js';
 import { RawGearman } from '../../support/gearman.js';
 import { rawCall } from '../../support/raw.js';
 import type { RealCluster } from '../../support/real-cluster.js';
 import { sleep } from './hash-log.js';
 import { randomChange, randomRules } from './random-relations.js';
+import { randomCallOfLevel6 } from './random-steps.js';
 
 export const FUNCTIONS = ['alpha', 'beta', 'gamma'];
 /** Time limit of a call. Timeouts are expected, because nodes are killed during the calls. */
@@ -88,6 +90,13 @@ export class RandomWork {
       () =>
         this.#from(RELATION_LEVEL, () =>
           randomChange(this.#random, this.#client, this.#function(), this.#job()),
+        ),
+    ],
+    [
+      30,
+      () =>
+        this.#from(JOURNAL_LEVEL, () =>
+          randomCallOfLevel6(this.#random, this.#client, this.#function(), this.#job()),
         ),
     ],
     [3, () => sleep(this.#random.below(150))],

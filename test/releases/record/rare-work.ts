@@ -3,15 +3,19 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { exportJWK, generateKeyPair, SignJWT } from 'jose';
 import { BackupServiceService, NoteBackupRequest } from '../../../proto/gen/gearmesh/v1/backup.js';
+import type { Client } from '../../../src/client/index.js';
 import { Worker } from '../../../src/worker/index.js';
+import { healDisk, stallDisk } from '../../support/disk-stall.js';
 import { rawCall } from '../../support/raw.js';
 import { type RealCluster, until } from '../../support/real-cluster.js';
 import { ADMIN } from '../../support/releases/contents.js';
 import { survivesEviction, useCorrections } from '../../support/releases/corrections.js';
 import { useAccess, useKeys, useTimings } from '../../support/releases/features.js';
+import { useJournals } from '../../support/releases/journals.js';
 import { administrator, callerOf } from '../../support/releases/recorded.js';
 import { useRelations } from '../../support/releases/relations.js';
 import { useRepairs } from '../../support/releases/repairs.js';
+import { sleep } from './hash-log.js';
 import { useReservations } from './reservations.js';
 
 const WAIT_MS = 30_000;
@@ -35,6 +39,24 @@ export async function issueJwt(directory: string): Promise<{ flags: string[]; jw
   return { flags: [...flags, '--oidc-groups-claim', 'groups'], jwt };
 }
 
+/** Lets a node fall sick while a long poll waits there, so that the node withdraws the poll. */
+async function interruptPoll(cluster: RealCluster, client: Client): Promise<void> {
+  const node = cluster.node('n3');
+  await node.end('SIGTERM');
+  node.flags = [...node.flags, '--node-sick-ms=700'];
+  node.start();
+  await node.ready();
+  const poll = fetch(`http://${node.http}/v1/lease?function=withdrawn&wait=20s`, { method: 'POST' }).catch(
+    () => {},
+  );
+  await sleep(1_000);
+  stallDisk(node.directory, { operation: 'sync' });
+  await client.submit('stalling');
+  await poll;
+  healDisk(node.directory);
+  await node.ready();
+}
+
 /** Needs the highest feature level. `hashed` resolves when the state so far has a recorded hash. */
 export async function rareWork(
   cluster: RealCluster,
@@ -50,15 +72,17 @@ export async function rareWork(
     retentionMs: 60_000,
     failedRetentionMs: 60_000,
   });
-  for (const use of [useKeys, useRepairs, useRelations, useCorrections, survivesEviction]) {
+  for (const use of [useKeys, useRepairs, useRelations, useJournals, useCorrections, survivesEviction]) {
     await use(admin);
     await hashed();
   }
   await useReservations(cluster);
+  await interruptPoll(cluster, client);
   const note = NoteBackupRequest.fromPartial({
     completeAt: { seconds: Math.floor(Date.now() / 1_000) - 60 },
   });
-  await rawCall(admin.endpoint, BackupServiceService.noteBackup, note, WAIT_MS, ADMIN);
+  for (const continuous of [false, true])
+    await rawCall(admin.endpoint, BackupServiceService.noteBackup, { ...note, continuous }, WAIT_MS, ADMIN);
   await client.queues.resumeRestored();
   await hashed();
   const backfilling = await useTimings(admin);
@@ -70,6 +94,16 @@ export async function rareWork(
   await oncall.queues.pause('timed');
   await oncall.close();
   await client.access.setEnforced(true);
+  // The change of a schedule by a caller with only some functions has its own command.
+  const { function: fn } = await client.schedules.get(backfilling);
+  await client.access.grant({
+    principal: 'anonymous',
+    role: 'operator',
+    namespace: admin.namespace,
+    function: fn,
+  });
+  const limited = cluster.client({ namespace: admin.namespace });
+  await limited.schedules.pause(backfilling).finally(() => limited.close());
   await hashed();
   await client.access.setEnforced(false);
 

@@ -20,8 +20,13 @@ const WAIT_MS = 120_000;
 const HOUR_MS = 3_600_000;
 const GROUP = 'order-17';
 
-/** Inserts rows with each option. `sdk` is that of a release, or the present one. */
-export async function insertRows(sdk: typeof Sdk, db: pg.Client, recordedAt: string): Promise<void> {
+/** Inserts rows with each option. `sdk` is that of a release, or the present one. `level` is the feature level of the release. */
+export async function insertRows(
+  sdk: typeof Sdk,
+  db: pg.Client,
+  recordedAt: string,
+  level: number,
+): Promise<void> {
   const inHours = (hours: number): Date => new Date(Date.parse(recordedAt) + hours * HOUR_MS);
   const client = new sdk.Client({ endpoints: '127.0.0.1:7730' });
   await client.submitInTransaction(db, 'empty');
@@ -48,6 +53,10 @@ export async function insertRows(sdk: typeof Sdk, db: pg.Client, recordedAt: str
     await client.submitInTransaction(db, 'debounced', turn, { debounce: { key: 'k', ms: 3 * HOUR_MS } });
     await client.submitInTransaction(db, 'throttled', turn, { throttle: { key: 'k', ms: HOUR_MS } });
     await client.submitInTransaction(db, 'once', turn, { idempotencyKey: 'k' });
+  }
+  if (level >= 6) {
+    await client.submitInTransaction(db, 'costly', 'x', { cost: 40, retry: { atMostOnce: true } });
+    await client.groups.closeInTransaction(db, GROUP);
   }
   await client.close();
 }

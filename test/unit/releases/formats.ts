@@ -22,4 +22,16 @@ export const FORMATS: Readonly<Record<string, Format>> = {
     commands: [...range(1, 24), ...range(26, 33), ...range(42, 51), ...range(55, 62), ...range(64, 69)],
     pages: `${SECOND_PAGES} groups predecessors windows`.split(' '),
   },
+  '0.4.0': {
+    commands: [
+      ...range(1, 24),
+      ...range(26, 33),
+      ...range(42, 51),
+      ...range(55, 62),
+      ...range(64, 73),
+      76,
+      ...range(81, 84),
+    ],
+    pages: `${SECOND_PAGES} groups predecessors windows limits`.split(' '),
+  },
 };

@@ -97,4 +97,13 @@ export const SHIPPED_LINKS: Readonly<Record<string, readonly string[]>> = {
     'docs/using/schedules.md',
     'docs/using/unique.md',
   ],
+  // Without the links of earlier releases.
+  '0.4.0': [
+    'docs/operating/autoscaling.md',
+    'docs/operating/backups.md#alerts',
+    'docs/operating/backups.md#s3',
+    'docs/operating/troubleshooting.md#a-node-is-sick',
+    'docs/using/outbox.md',
+    'docs/using/steps.md',
+  ],
 };

@@ -1,0 +1,50 @@
+import type { Client } from '../../../src/client/index.js';
+import type { DurableHandler } from '../../../src/worker/index.js';
+import type { SeededRandom } from '../../simulator/random.js';
+
+export const DURABLE = 'stepping';
+
+/** Returns a handler that takes each kind of step, and fails at random. `child` is the function of its children. */
+export function randomSteps(random: SeededRandom, child: string): DurableHandler {
+  return async (_job, step) => {
+    await step.run('run', () =>
+      random.chance(200) ? Promise.reject(new Error('by chance')) : random.below(100),
+    );
+    await Promise.all([
+      step.sleep('sleep', 1 + random.below(300)),
+      step.wait('go', { timeoutMs: 1 + random.below(1_000) }),
+    ]);
+    await step.map('children', child, ['a', 'b']);
+  };
+}
+
+/** Makes a random call of feature level 6. */
+export function randomCallOfLevel6(
+  random: SeededRandom,
+  client: Client,
+  fn: string,
+  jobId: string,
+): Promise<unknown> {
+  const uniqueKey = `order ${random.below(8)}`;
+  const groupId = `g${1 + random.below(4)}`;
+  const budget = { running: random.below(6), cost: 50 + random.below(200), perMs: 100 + random.below(500) };
+  const start = () => client.submit(DURABLE, 'x', { uniqueKey });
+  return random.pick<() => Promise<unknown>>([
+    start,
+    start,
+    () => client.signal({ function: DURABLE, uniqueKey }, 'go', random.below(2)),
+    () => client.cancelMany({ function: DURABLE, states: ['scheduled'] }),
+    () =>
+      client.retryMany({
+        function: random.pick([fn, DURABLE]),
+        states: [random.pick(['failed', 'scheduled'] as const)],
+      }),
+    () => client.limits.set('shared', { functions: [fn, DURABLE], ...budget, pauseMs: random.below(200) }),
+    () => client.limits.delete('shared'),
+    () => client.submit(fn, 'x', { cost: random.below(60) }),
+    () => client.submit(fn, 'x', { retry: { atMostOnce: true } }),
+    () => client.submit(fn, 'x', { groupId, uniqueKey: 'red' }),
+    () => client.submit(fn, 'x', { after: { jobId, on: 'undo' } }),
+    () => client.groups.cancel(groupId, { cleanUp: true }),
+  ])();
+}

@@ -1,0 +1,68 @@
+/** Runs the durable handlers in the folder `handlers` of a recording, with the SDKs of the release or with the present ones. */
+import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { build } from 'esbuild';
+import { go } from '../go.js';
+import { KEEP_BYTECODE, PYTHONS } from '../python.js';
+import { ROOT } from '../root.js';
+import { ShellLine } from '../shell.js';
+
+/** Extensions of the files `worker.*`. Each is also the namespace of that worker's jobs. */
+export const LANGUAGES = ['ts', 'py', 'go'] as const;
+/** Inputs of the function `order`. Each names the step in which its job waits in the recording. */
+export const WAITS = ['approval', 'rest', 'parcels'] as const;
+/** File with the time of the recording, ISO 8601. */
+export const TIME = 'time';
+
+/** Runs `use` beside a worker with the SDK in the checkout `sources`. Rejects with the output of the worker if either fails. */
+export async function withWorker(
+  folder: string,
+  language: (typeof LANGUAGES)[number],
+  sources: string,
+  endpoint: string,
+  use: () => Promise<void>,
+): Promise<void> {
+  // The program is inside the checkout, so that the dependencies of the SDK are found.
+  mkdirSync(join(sources, 'build'), { recursive: true });
+  const directory = mkdtempSync(join(sources, 'build/handlers-'));
+  const words = await commandOf(join(folder, `worker.${language}`), sources, join(directory, 'worker'));
+  const worker = new ShellLine(words.map((word) => `'${word}'`).join(' '), {
+    cwd: directory,
+    environment: {
+      ...KEEP_BYTECODE,
+      PYTHONPATH: join(sources, 'sdk/python/src'),
+      GEARMESH_ENDPOINT: endpoint,
+      GEARMESH_NAMESPACE: language,
+      SDK: sources === ROOT ? 'present' : 'released',
+    },
+  });
+  try {
+    await Promise.race([use(), worker.ended.then(() => Promise.reject(new Error('the worker has ended')))]);
+  } catch (cause) {
+    throw new Error(`worker.${language}: ${cause}\n${(await worker.stop()).stderr}`, { cause });
+  } finally {
+    await worker.stop();
+    rmSync(directory, { recursive: true });
+  }
+}
+
+/** Compiles a program to `output` if its language needs that. Returns the command that runs it. */
+async function commandOf(file: string, sources: string, output: string): Promise<string[]> {
+  if (file.endsWith('.py')) return [PYTHONS.newest, file];
+  if (file.endsWith('.go')) {
+    await go(join(sources, 'sdk/go'), ['build', '-ldflags=-s', '-o', output, file]);
+    return [output];
+  }
+  const outfile = `${output}.mjs`;
+  const alias = { gearmesh: join(sources, 'src') };
+  await build({
+    entryPoints: [file],
+    outfile,
+    alias,
+    bundle: true,
+    packages: 'external',
+    platform: 'node',
+    format: 'esm',
+  });
+  return [process.execPath, outfile];
+}
