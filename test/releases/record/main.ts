@@ -13,6 +13,7 @@ import { recordImports } from './imports.js';
 import { recordLog } from './log.js';
 import { recordOutbox } from './outbox.js';
 import { bundleProgram, CHECKOUT, checkOut, commitOf, removeCheckout } from './program.js';
+import { recordSdkSources } from './sdk-sources.js';
 
 const HELP = `Records a release, so that later versions can be tested against its program and its data.
 
@@ -21,7 +22,7 @@ const HELP = `Records a release, so that later versions can be tested against it
   --commit REV    revision of the release: a tag, a branch or a hash
   --version V     version of the release, as in LEVELS; the recording is written to test/compat/releases/V
   --seed N        seed of the random work in the recorded log (1)
-  --only PARTS    records only these parts: program, one, three, torn, backup, outbox, chart, imports, handlers, log
+  --only PARTS    records only these parts: program, one, three, torn, backup, outbox, chart, imports, handlers, sdk-sources, log
 
 The nodes of the release run as separate processes on loopback. The release is built with the npm packages of this checkout.
 If its dependencies differ, its own packages are installed. The part outbox needs PostgreSQL, chart needs Helm,
@@ -37,6 +38,7 @@ const PARTS = [
   'chart',
   'imports',
   'handlers',
+  'sdk-sources',
   'log',
 ] as const;
 
@@ -80,6 +82,7 @@ async function main(): Promise<number> {
     if (parts.includes('chart')) recordChart(join(CHECKOUT, 'k8s/chart'), join(folder, 'chart'));
     if (parts.includes('imports')) await recordImports(program, join(folder, 'imports'));
     if (parts.includes('handlers')) await recordHandlers(program, join(folder, 'handlers'));
+    if (parts.includes('sdk-sources')) recordSdkSources(version, commitOf(commit));
     if (parts.includes('log'))
       await recordLog(program, LEVELS[version]!, Number(seed), join(folder, 'log'), print);
   } finally {

@@ -57,7 +57,7 @@ describe.each(releasesWith('imports'))("the agent's file that release %s has imp
     ]);
     expect(code, err).toBe(0);
     expect((out + err).match(/^(created|changed|removed|unchanged)\b/gm)).toEqual(
-      Array(entries).fill('changed'),
+      Array(entries).fill(version === '0.3.0' ? 'changed' : 'unchanged'),
     );
     expect(err.match(/before for emulate(, start-retries)?$/gm)).toHaveLength(entries);
   });

@@ -103,6 +103,12 @@ test('the index lists each page once, under the heading of its folder', () => {
   );
 });
 
+test('the guides leave feature levels and releases to docs/operating/upgrades.md', () => {
+  const history = /feature[\s-]level|\blevels?\s\d|\breleases?\s\d+\.\d/i;
+  const guides = pages.filter(({ path }) => path.startsWith('docs/using/'));
+  expect(guides.filter(({ text }) => history.test(text)).map(({ path }) => path)).toEqual([]);
+});
+
 describe('the links that releases shipped', () => {
   const shipped = [...new Set(Object.values(SHIPPED_LINKS).flat())];
 
