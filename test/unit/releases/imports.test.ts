@@ -56,9 +56,10 @@ describe.each(releasesWith('imports'))("the agent's file that release %s has imp
       ...flags,
     ]);
     expect(code, err).toBe(0);
+    const lacksKeys = version === '0.3.0';
     expect((out + err).match(/^(created|changed|removed|unchanged)\b/gm)).toEqual(
-      Array(entries).fill(version === '0.3.0' ? 'changed' : 'unchanged'),
+      Array(entries).fill(lacksKeys ? 'changed' : 'unchanged'),
     );
-    expect(err.match(/before for emulate(, start-retries)?$/gm)).toHaveLength(entries);
+    expect(err.match(/before for emulate(, start-retries)?$/gm) ?? []).toHaveLength(lacksKeys ? entries : 0);
   });
 });
