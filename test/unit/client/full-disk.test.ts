@@ -3,7 +3,10 @@ import { status } from '@grpc/grpc-js';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { Disposition, type SubmitJobsRequest } from '../../../proto/gen/gearmesh/v1/job.js';
 import { Client, type GearmeshError } from '../../../src/client/index.js';
+import { useSteadyTime } from '../../support/steady-time.js';
 import { accepted, created, refusal, ScriptedNode } from './scripted-node.js';
+
+useSteadyTime();
 
 const full = () =>
   refusal(status.RESOURCE_EXHAUSTED, 'LIMIT_REACHED', {

@@ -9,7 +9,10 @@ import {
   type SubmitJobsRequest,
 } from '../../../proto/gen/gearmesh/v1/job.js';
 import { Client } from '../../../src/client/index.js';
+import { useSteadyTime } from '../../support/steady-time.js';
 import { accepted, created, noLeader, refusal, ScriptedNode } from './scripted-node.js';
+
+useSteadyTime();
 
 const LARGE = Buffer.alloc(300 << 10);
 let a: ScriptedNode;

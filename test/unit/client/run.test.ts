@@ -13,7 +13,10 @@ import {
   type Run,
   type RunEvent,
 } from '../../../src/client/index.js';
+import { useSteadyTime } from '../../support/steady-time.js';
 import { noLeader, refusal, ScriptedNode } from './scripted-node.js';
+
+useSteadyTime();
 
 let a: ScriptedNode;
 let b: ScriptedNode;

@@ -10,8 +10,11 @@ import {
   OutcomeKind,
 } from '../../../proto/gen/gearmesh/v1/worker.js';
 import { NonRetryableError, Worker, type WorkerOptions } from '../../../src/worker/index.js';
+import { useSteadyTime } from '../../support/steady-time.js';
 import { noLeader, refusal, ScriptedNode } from '../client/scripted-node.js';
 import { assignment, WorkSession } from './work-session.js';
+
+useSteadyTime();
 
 /**
  * Goal: a payload that is too large for a frame is loaded before the handler is called, or read as a stream. A large result is
