@@ -74,6 +74,9 @@ export const LOG_EVENTS = {
 
   'disk.low': 'the disk is nearly full: free some space',
   'disk.enough': 'the disk has enough free space again',
+  'memory.low':
+    'memory is low, so new functions, keys, groups and schedules are rejected: finish or delete work, or add memory',
+  'memory.enough': 'there is enough memory again',
   'disk.unknown': 'the free disk space could not be determined',
   'disk.damaged':
     'the data on the disk is damaged: it is set aside, and this node waits to be added again (gearmesh cluster replace)',

@@ -2,6 +2,8 @@ export { QueueBoard } from './calls/queue-board.js';
 export type * from './contract/interface.js';
 export {
   DEFAULT_TIMINGS,
+  MEMORY_LOW_SHARE,
+  type MemoryGauge,
   type NodeObserver,
   type Stage,
   slownessOf,

@@ -294,6 +294,11 @@ const storage: readonly ScrapedMetric[] = [
     (s) => s.storage.snapshot?.index ?? null,
   ),
   ofState(
+    'gearmesh_memory_used_ratio',
+    'Used share of the memory budget of this node. From 0.9 on, the node rejects what would stay in memory; from 1 on, all new jobs.',
+    (s) => s.storage.memoryShare,
+  ),
+  ofState(
     'gearmesh_disk_low',
     '1 while the free space on the disk of this node is below the reserve (--disk-reserve-bytes).',
     (s) => (s.storage.diskLow ? 1 : 0),

@@ -86,6 +86,7 @@ export interface StateReading {
     /** Newest snapshot; null if there is none. `takenWall`: milliseconds since 1970-01-01 UTC. */
     readonly snapshot: { readonly bytes: number; readonly takenWall: number; readonly index: number } | null;
     /** True if the free space on the disk of this node is below the reserve. */
+    readonly memoryShare: number;
     readonly diskLow: boolean;
     /** Age of the oldest pending disk operation; 0: none. */
     readonly diskPendingMs: number;

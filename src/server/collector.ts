@@ -21,6 +21,9 @@ const PERCENT_MAX = 1_000;
  * default growth applies, unless the server has a memory limit. That default lets the heap grow to four times its size.
  */
 const PERCENT_MIN = 30;
+const PERCENT_OF_V8 = 300;
+/** Growth of a heap that is nearly full. Its live size must then be known closely. */
+const PERCENT_WHEN_FULL = 8;
 
 /**
  * Returns how much a heap with `live` bytes may grow before the next major collection, percent; 0 selects V8's default.
@@ -51,13 +54,17 @@ type GcEntry = PerformanceEntry & { readonly detail?: NodeGCPerformanceDetail };
 /**
  * Lets about `slackBytes` of garbage accumulate between two major collections. V8 takes this amount as a percentage of the heap,
  * so the percentage is computed again after each major collection. Very small and very large heaps are exceptions: see
- * `PERCENT_MAX` and `PERCENT_MIN`.
+ * `PERCENT_MAX` and `PERCENT_MIN`. `collected` is called after each major collection, and returns a size that the heap should not
+ * pass before the next one.
  */
-export function paceCollector(slackBytes?: number): void {
+export function paceCollector(slackBytes?: number, collected = (): number => Infinity): void {
   for (const flag of bufferFlags(process.versions.v8, slackBytes)) setFlagsFromString(flag);
   let set = -1;
   const adapt = (): void => {
-    const percent = growingPercent(getHeapStatistics().used_heap_size, slackBytes);
+    const live = getHeapStatistics().used_heap_size;
+    const usual = growingPercent(live, slackBytes);
+    const most = Math.max(PERCENT_WHEN_FULL, Math.floor((collected() / live - 1) * 100));
+    const percent = most < (usual || PERCENT_OF_V8) ? most : usual;
     if (percent === set) return;
     set = percent;
     setFlagsFromString(`--heap-growing-percent=${percent}`);

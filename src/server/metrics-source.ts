@@ -75,6 +75,7 @@ function state(node: GearmeshNode, clock: Clock): StateReading | null {
               takenWall: clock.wallMs() - engine.snapshots.ageSeconds * 1_000,
               index: newest.mark.index,
             },
+      memoryShare: engine.memory.ownShare,
       diskLow: engine.status.diskLow,
       diskPendingMs: engine.status.diskPendingMs,
     },

@@ -11,6 +11,7 @@ import { heapFlags } from './engine-flags.js';
 import { disableFastApiCalls } from './fast-calls.js';
 import { safeToStop } from './kubernetes/safe-stop.js';
 import { StatefulSet } from './kubernetes/stateful-set.js';
+import { ProcessMemory } from './memory/memory-gauge.js';
 import type { ServerMemory } from './memory/server-memory.js';
 import { aborted, type ProcessContext } from './process-context.js';
 import { remedyOf } from './start-errors.js';
@@ -29,12 +30,20 @@ export async function runServer(memory: ServerMemory, context: ProcessContext): 
     node: config.id,
   });
   disableFastApiCalls();
-  paceCollector(memory.plan?.slackBytes);
+  const gauge = new ProcessMemory(
+    memory,
+    heapFlags(process.execArgv, context.environment.NODE_OPTIONS),
+    systemClock,
+  );
+  paceCollector(memory.plan?.slackBytes, () => gauge.collected());
   if (memory.plan !== null) log.info('process.memory', divisionOf(memory, context));
   for (const warning of config.warnings) log.warn('config.warning', {}, warning);
   // The default listener of Node.js would write warnings as plain text between the log lines.
   process.removeAllListeners('warning');
-  process.on('warning', (warning) => log.warn('process.warning', { err: warning }));
+  process.on('warning', (warning) => {
+    // `ProcessMemory` needs only a side effect of this experimental function.
+    if (!warning.message.startsWith('vm.measureMemory')) log.warn('process.warning', { err: warning });
+  });
   // After an uncaught exception the state of the process is unreliable: exit, and let the cluster continue without this node.
   process.on('uncaughtException', (error) => {
     log.error('process.defect', { err: error });
@@ -65,6 +74,7 @@ export async function runServer(memory: ServerMemory, context: ProcessContext): 
     version: version(),
     openFilesMax: openFilesMax(),
     memoryLimitBytes: memory.limitBytes,
+    memory: gauge,
     onFatal: (error: Error) => fail(error),
     onShutdown: () => shutDown(),
   };

@@ -8,6 +8,7 @@ import { createGrpcServer } from '../edges/grpc/index.js';
 import { createHttpServer } from '../edges/http/index.js';
 import type { FrontPort } from '../front/types.js';
 import { StartTimes } from '../live/board/start-times.js';
+import type { MemoryGauge } from '../node/index.js';
 import { type GearmeshNode, type NodeObserver, startNode } from '../node/index.js';
 import { createMetrics, type LimitReading, type NodeMetrics } from '../obs/index.js';
 import { createTransport, DEFAULT_PEER_LIMITS, type NetworkTransport } from '../peer/index.js';
@@ -33,6 +34,7 @@ export interface ServerDependencies {
   readonly openFilesMax: number | null;
   /** 0: none. */
   readonly memoryLimitBytes: number;
+  readonly memory?: MemoryGauge;
   /** The StatefulSet of the setting `scale-with`. */
   readonly statefulSet?: StatefulSet;
   /** Called after an unrecoverable error: the process must end. */
@@ -252,6 +254,7 @@ function wireNode(
     keepLogBytes: values['keep-log-bytes'],
     logMemoryBytes: values['log-memory-bytes'],
     jobsMemoryBytes: values['jobs-memory-bytes'],
+    memory: deps.memory,
     diskReserveBytes: values['disk-reserve-bytes'],
     pendingBytesMax: values['pending-bytes-max'],
     drainMs: values['drain-timeout-ms'],

@@ -32,8 +32,10 @@ import { mayFillAhead, mayStartAhead } from './matching/ahead.js';
 import { assignmentBytes } from './matching/assignment-bytes.js';
 import { startNewCluster, startRestoredCluster } from './new-cluster.js';
 import { listQueues, queueView, queueViews, tally } from './queue-views.js';
+import { useOf } from './reserves.js';
 import type { ScheduleSummary } from './schedules/types.js';
 import { listSchedules, scheduleView } from './schedules/views.js';
+import type { CommonLimit } from './setting-types.js';
 import { withDefaults } from './settings.js';
 import { beginSnapshot } from './snapshot/cursor.js';
 import { beginRestore } from './snapshot/restore.js';
@@ -351,6 +353,14 @@ class StateMachine implements Core {
 
   readQueueCounters(into: QueueCounters, most: number): boolean {
     return tally(this.#state, into, most);
+  }
+
+  hasFunction(namespace: string, fn: string): boolean {
+    return this.#state.functions.find(namespace, fn) !== null;
+  }
+
+  use(limit: CommonLimit, namespace: string): number {
+    return useOf(this.#state, limit, namespace);
   }
 
   unusedFunctions(most: number): number {

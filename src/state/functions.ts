@@ -242,6 +242,11 @@ export class FunctionTable {
     return this.#byName.get(namespace)?.get(name) ?? null;
   }
 
+  /** By name, without the dropped functions. */
+  inNamespace(namespace: string): ReadonlyMap<string, FunctionState> {
+    return this.#byName.get(namespace) ?? new Map();
+  }
+
   byId(id: number): FunctionState {
     return this.#byId[id - 1]!;
   }

@@ -4,6 +4,7 @@ import type { Scope } from './access/types.js';
 import type { Inspector } from './inspect/types.js';
 import type { JobFilter, JobQuery, SeqPage } from './job-filter.js';
 import type { ScheduleSummary } from './schedules/types.js';
+import type { CommonLimit } from './setting-types.js';
 import type { QueueCounters } from './tally.js';
 import type {
   AssignedJob,
@@ -287,6 +288,9 @@ export interface Core {
   readQueueCounters(into: QueueCounters, most: number): boolean;
   /** Number of functions without jobs, sessions and settings of their own; counts up to `most`. */
   unusedFunctions(most: number): number;
+  hasFunction(namespace: string, fn: string): boolean;
+  /** The amount of a limit that a namespace uses: see `reserves.ts`. */
+  use(limit: CommonLimit, namespace: string): number;
   readonly scheduleSummary: ScheduleSummary;
   schedule(seq: number): ScheduleView | null;
   findSchedule(namespace: string, id: string): ScheduleView | null;

@@ -53,6 +53,7 @@
  *   - A member can join a job outside its group, which becomes a guest: the pages `guests/N`.
  *   - The command `returnUnacknowledged`. The state times acknowledgements only from the detach of a session on.
  *   - The history of a job has the deliveries that were not acknowledged.
+ *   - A namespace that uses little of a common limit may exceed it (`reserves.ts`).
  */
 export const FIRST_LEVEL = 1;
 
@@ -67,6 +68,9 @@ export const FOLLOW_LEVEL = 6;
 
 /** First feature level that checks the namespace of a deleted predecessor, and the function of a schedule that is changed. */
 export const SCOPE_LEVEL = 6;
+
+/** First feature level at which the common limits have a reserve for namespaces that use little. */
+export const RESERVE_LEVEL = 7;
 
 /** Highest feature level that this version supports. */
 export const SUPPORTED_LEVEL = 7;

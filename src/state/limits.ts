@@ -4,6 +4,7 @@ import { DEFAULT_SETTINGS, type Settings } from './types.js';
 /** Limits that are not replicated settings: settings of a node, fixed sizes, and the limit of a single queue. */
 type OtherLimit =
   | 'diskReserveBytes'
+  | 'memoryLimitBytes'
   | 'pendingBytesMax'
   | 'allOrNothingBytesMax'
   | 'slowReaderMs'

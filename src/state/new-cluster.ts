@@ -107,7 +107,10 @@ function letTimePass(state: State, us: number): void {
 function pauseAll(state: State): void {
   const { functions } = state;
   for (const { content } of state.schedules.all()) {
-    if (functions.find(content.namespace, content.function) === null && !functionsFull(state, 0)) {
+    if (
+      functions.find(content.namespace, content.function) === null &&
+      !functionsFull(state, content.namespace, 0)
+    ) {
       functions.create(content.namespace, content.function);
     }
   }

@@ -1,4 +1,5 @@
 import type { ByteReader } from '../base/bytes.js';
+import { Counts } from '../base/counts.js';
 import { bytes, f64, list, text } from './format.js';
 import { Session, type SessionTerms } from './matching/class.js';
 import { bit, flags, record, unless } from './record-format.js';
@@ -18,6 +19,7 @@ const SESSION = record(
 
 /** All sessions. They can be looked up by id, and long polls also by their request id. */
 export class SessionTable {
+  readonly byNamespace = new Counts();
   readonly #byId = new Map<number, Session>();
   readonly #byRequest = new Map<string, Session>();
   /** Pages and rows are ascending, because session ids ascend and are never reused. */
@@ -61,6 +63,7 @@ export class SessionTable {
 
   remove(session: Session): void {
     this.#pages.remove(session.page, session);
+    this.byNamespace.add(session.namespace, -1);
     this.#byId.delete(session.id);
     if (session.isPoll) this.#byRequest.delete(`${session.namespace}\u0000${session.requestId}`);
     session.removed = true;
@@ -75,6 +78,7 @@ export class SessionTable {
 
   #insert(session: Session): Session {
     session.page.rows.push(session);
+    this.byNamespace.add(session.namespace, 1);
     this.#byId.set(session.id, session);
     if (session.isPoll) this.#byRequest.set(`${session.namespace}\u0000${session.requestId}`, session);
     return session;

@@ -76,3 +76,17 @@ export const DEFAULT_SETTINGS: Settings = {
   windowsMax: 1_000_000,
   cohortsMax: 100_000,
 };
+
+/** The limits that have a reserve for namespaces that use little. */
+export const COMMON_LIMITS = [
+  'functionsMax',
+  'sessionsMax',
+  'schedulesMax',
+  'groupsMax',
+  'keptJobsMax',
+  'cohortsMax',
+  'keysMax',
+  'jobsMax',
+  'windowsMax',
+] as const;
+export type CommonLimit = (typeof COMMON_LIMITS)[number];

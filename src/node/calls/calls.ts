@@ -12,11 +12,8 @@ import type {
 } from '../../state/interface.js';
 import { limitReached } from '../../state/limits.js';
 import {
-  AT_MOST_ONCE,
-  AT_MOST_ONCE_LEVEL,
   type BlobRef,
   DEFAULT_SETTINGS,
-  endOf,
   type FailureGroup,
   FLOW_LEVEL,
   GROUP_LEVEL,
@@ -32,7 +29,6 @@ import {
   type ScheduleView,
   type SessionView,
   type Settings,
-  STEP_LEVEL,
 } from '../../state/types.js';
 import type { ClusterRecovery } from '../cluster/cluster-recovery.js';
 import type { AccessApi } from '../contract/access.js';
@@ -79,13 +75,14 @@ import { hangMsOf, type NodeOptions } from '../contract/options.js';
 import { unsupported } from '../contract/outcome-parts.js';
 import type { Preview, PreviewQuery } from '../contract/schedules.js';
 import type { PeerRequests, RequestContext } from '../replication/peer-requests.js';
+import { admitJobs } from './admit-jobs.js';
 import { logRequest } from './audit.js';
 import { backupCalls } from './backup-calls.js';
 import { bulkStep } from './bulk-calls.js';
 import { CallTimes } from './call-times.js';
 import { clusterView } from './cluster-view.js';
 import { FlowCalls } from './flow-calls.js';
-import { type CallParts, submit, submitBelowLevel, waitForState } from './job-calls.js';
+import { type CallParts, waitForState } from './job-calls.js';
 import { LeaderCalls } from './leader-calls.js';
 import { extendLeases, reportProgress, sendData, settleOne } from './lease-calls.js';
 import { levelError, needsLevel } from './needs-level.js';
@@ -196,18 +193,7 @@ export abstract class NodeCalls implements NodeApi {
     options: SubmitOptions,
   ): Promise<SubmitResult[]> {
     const running = this.requireDiskSpace();
-    const parts = callParts(running);
-    const { level } = parts.core;
-    if (level >= AT_MOST_ONCE_LEVEL) return submit(parts, namespace, specs, options);
-    return submitBelowLevel(parts, namespace, specs, options, (spec) => {
-      if (spec.retry?.maxAttempts === AT_MOST_ONCE)
-        return levelError(running, AT_MOST_ONCE_LEVEL, 'at-most-once');
-      if (spec.relations?.after.some(({ on }) => on !== endOf(on)))
-        return levelError(running, STEP_LEVEL, 'a fan-out or an undo step');
-      if (spec.relations !== undefined && level < GROUP_LEVEL)
-        return levelError(running, GROUP_LEVEL, 'a group, a condition or a rule for a unique key');
-      return spec.key && level < FLOW_LEVEL ? levelError(running, FLOW_LEVEL, 'a key') : null;
-    });
+    return admitJobs(running, callParts(running), namespace, specs, options);
   }
 
   stopWaiting(seq: number): void {
@@ -292,6 +278,7 @@ export abstract class NodeCalls implements NodeApi {
     // Nothing may be awaited between reading the job and adding the watcher, or the watcher could miss the end of the job.
     const job = booted.core.findJob(namespace, id);
     if (job === null) throw new GearmeshError('NOT_FOUND', { message: `job ${id} not found` });
+    engine.memory.admitWatcher(engine.jobWatchers);
     return engine.jobWatchers.add(job, watcher);
   }
 
@@ -323,7 +310,9 @@ export abstract class NodeCalls implements NodeApi {
 
   async openSession(o: OpenSession, port: SessionPort): Promise<WorkerSession> {
     const { engine } = this.requireOpen();
-    return openSession(engine, this.options.random, o, port);
+    return engine.memory.forWorker(o.namespace, o.functions, () =>
+      openSession(engine, this.options.random, o, port),
+    );
   }
 
   async attachSession(o: AttachSession, port: SessionPort): Promise<WorkerSession> {
@@ -332,10 +321,12 @@ export abstract class NodeCalls implements NodeApi {
   }
 
   async leaseJobs(o: LeaseRequest, call: CallOptions): Promise<readonly Assignment[]> {
-    const { polls, booted } = this.requireOpen();
+    const { polls, booted, engine } = this.requireOpen();
     // A caller without a request id gets a unique one, so that each of its requests gets new leases.
     const request = o.requestId === '' ? { ...o, requestId: this.newJobId() } : o;
-    const jobs = await polls.lease(request, call, o.requestId !== '');
+    const jobs = await engine.memory.forWorker(o.namespace, o.functions, () =>
+      polls.lease(request, call, o.requestId !== ''),
+    );
     this.#times.leased(booted.core, jobs);
     return jobs;
   }

@@ -64,21 +64,21 @@ export function submit(
   });
 }
 
-/** As `submit`, for a cluster whose level lacks features. A job for which `levelError` returns an error never reaches the log. */
-export async function submitBelowLevel(
+/** As `submit`. A job for which `errorOf` returns an error never reaches the log. */
+export async function submitUnlessRefused(
   parts: CallParts,
   namespace: string,
   specs: readonly JobSpec[],
   options: SubmitOptions,
-  levelError: (spec: JobSpec) => GearmeshError | null,
+  errorOf: (spec: JobSpec) => GearmeshError | null,
 ): Promise<SubmitResult[]> {
-  const refused = specs.find((spec) => levelError(spec) !== null);
+  const refused = specs.find((spec) => errorOf(spec) !== null);
   if (refused === undefined) return submit(parts, namespace, specs, options);
-  if (options.allOrNothing) return specs.map((spec) => failedResult(spec, levelError(refused)!));
+  if (options.allOrNothing) return specs.map((spec) => failedResult(spec, errorOf(refused)!));
   return sendUnlessRefused(
     specs,
     (spec) => {
-      const error = levelError(spec);
+      const error = errorOf(spec);
       return error && failedResult(spec, error);
     },
     (others) => submit(parts, namespace, others, options),

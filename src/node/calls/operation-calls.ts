@@ -44,6 +44,12 @@ export class OperationCalls {
     const { command, target = {}, feature = 'this call', timings = [] } = plan;
     // Called again after each wait, because the node may have stopped or restarted its engine.
     const running = plan.needsDiskSpace === true ? requireDiskSpace : requireOpen;
+    const subject = operation.subject(request);
+    const refusal =
+      (plan.needsDiskSpace || plan.needsMemory) &&
+      'namespace' in subject &&
+      running().engine.memory.refusal(subject.namespace);
+    if (refusal) throw refusal;
     const isAtMostOnce = plan.jobs?.some((job) => job?.retry?.maxAttempts === AT_MOST_ONCE);
     const level = Math.max(command.level, isAtMostOnce ? AT_MOST_ONCE_LEVEL : 0);
     if (running().booted.core.level < level) {

@@ -78,7 +78,20 @@ export const DEFAULT_TIMINGS: NodeTimings = {
  */
 export type Stage = 'forming' | 'serving' | 'leaving' | 'removed';
 
+/** Measures the memory that the process cannot free by itself. */
+export interface MemoryGauge {
+  /** The limit from which the budget derives. */
+  readonly limitBytes: number;
+  /** The used share of the budget, and its rest. Above a share of 1, the process is at risk. */
+  read(): { readonly share: number; readonly freeBytes: number };
+}
+
+/** Share of the budget from which memory is low: see `MemoryRoom`. */
+export const MEMORY_LOW_SHARE = 0.9;
+
 export interface NodeOptions {
+  /** Absent: memory is unlimited. */
+  readonly memory?: MemoryGauge | undefined;
   readonly name: string;
   readonly clusterName: string;
   readonly version: string;

@@ -34,6 +34,8 @@ export interface NodeStatus extends HealthStatus {
   readonly logBytes: number;
   /** True if the free disk space is below the reserve: see `DiskSpace`. */
   readonly diskLow: boolean;
+  /** See `MemoryRoom.ownShare`. Absent up to release 0.4.0. */
+  readonly memoryShare?: number | undefined;
   /** True while the node is being stopped. Other nodes are then preferred as the next leader. */
   readonly draining: boolean;
   readonly snapshot: SnapshotStage;
@@ -70,6 +72,7 @@ export function readStatus(body: unknown): NodeStatus | null {
     ...known,
     commitTerm: integerOf(s.commitTerm),
     commitMark: integerOf(s.commitMark),
+    memoryShare: typeof s.memoryShare === 'number' ? s.memoryShare : undefined,
     draining: s.draining === true,
     attached: s.attached !== false,
     snapshot,

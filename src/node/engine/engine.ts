@@ -6,6 +6,7 @@ import { Blobs } from '../blobs/blobs.js';
 import { type DiskSpace, findDiskSpace } from '../contract/disk-space.js';
 import { KnownCluster } from '../contract/known-cluster.js';
 import type { Member } from '../contract/members.js';
+import { MemoryRoom } from '../contract/memory-room.js';
 import { hangMsOf } from '../contract/options.js';
 import { type LogCheck, type NodeStatus, StatusBoard } from '../contract/status.js';
 import { BatchRouter } from '../proposals/batch-router.js';
@@ -61,6 +62,7 @@ export class Engine {
   readonly blobs: Blobs;
   readonly archive: Archive;
   readonly sickness: Sickness;
+  readonly memory: MemoryRoom;
   #hasServed = false;
   #stopped = false;
 
@@ -91,6 +93,8 @@ export class Engine {
     this.#checks = checks;
     const board = new StatusBoard({ ...common, limitMs: options.timings.clockSkewMaxMs });
     this.board = board;
+    const memory = new MemoryRoom({ options, core, cluster, board });
+    this.memory = memory;
     this.sickness = new Sickness({
       ...parts,
       ...common,
@@ -127,6 +131,7 @@ export class Engine {
     const clients = new LocalClients({
       ...common,
       engine: parts,
+      memory,
       blobs: this.blobs,
       router: () => this.#router,
       isStopped: () => this.#stopped,
@@ -158,6 +163,7 @@ export class Engine {
     });
     this.duties = new LeaderDuties({
       engine: parts,
+      memory,
       board,
       proposals: this.proposals,
       cluster,
@@ -172,6 +178,7 @@ export class Engine {
       checks,
       hashes: this.hashes,
       sickness: this.sickness,
+      memory,
       sessions: this.sessions,
       leaderlessMs: () => this.leaderlessMs,
       transferTo: (name) => this.transferTo(name),
@@ -380,6 +387,7 @@ export class Engine {
   }
 
   #runPeriodicWork(): void {
+    this.memory.measure();
     this.#statusLoop.runOnce();
     this.#parts.history.writeIfDue();
     this.proposals.check();

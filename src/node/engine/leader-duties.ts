@@ -6,6 +6,7 @@ import { setZone } from '../../state/commands/zone.js';
 import type { BatchBuilder } from '../../state/interface.js';
 import type { Blobs } from '../blobs/blobs.js';
 import type { KnownCluster } from '../contract/known-cluster.js';
+import type { MemoryRoom } from '../contract/memory-room.js';
 import type { StatusBoard } from '../contract/status.js';
 import { Placement } from '../members/placement.js';
 import { Roster } from '../members/roster.js';
@@ -20,6 +21,7 @@ import { ZoneRefresh } from './zone-refresh.js';
 export interface LeaderDutiesParts {
   readonly engine: EngineParts;
   readonly board: StatusBoard;
+  readonly memory: MemoryRoom;
   readonly proposals: ProposalQueue;
   readonly cluster: KnownCluster;
   readonly blobs: Pick<Blobs, 'statistics'>;
@@ -39,7 +41,7 @@ export class LeaderDuties {
   readonly #zones: ZoneRefresh;
   readonly #commitIndex: () => number;
 
-  constructor({ engine, board, proposals, cluster, blobs, scheduleTurn }: LeaderDutiesParts) {
+  constructor({ engine, board, memory, proposals, cluster, blobs, scheduleTurn }: LeaderDutiesParts) {
     const { options, core, consensus } = engine;
     const { clock, log, timings, transport } = options;
     this.#commitIndex = () => consensus.status().commit;
@@ -66,6 +68,7 @@ export class LeaderDuties {
     this.#unused = new UnusedFunctions({
       core,
       clock,
+      memory,
       drop: (most) => decide(dropUnused({ most })),
     });
     this.#zones = new ZoneRefresh({

@@ -2,6 +2,7 @@ import { failuresDelivered } from '../../state/commands/jobs.js';
 import { createBatchBuilder } from '../../state/index.js';
 import type { Blobs } from '../blobs/blobs.js';
 import type { KnownCluster } from '../contract/known-cluster.js';
+import type { MemoryRoom } from '../contract/memory-room.js';
 import { hangMsOf } from '../contract/options.js';
 import type { BatchRouter } from '../proposals/batch-router.js';
 import { CommandBuffer } from '../proposals/command-buffer.js';
@@ -18,6 +19,7 @@ export interface LocalClientsParts {
   readonly engine: EngineParts;
   readonly cluster: Pick<KnownCluster, 'peerNames'>;
   readonly blobs: Blobs;
+  readonly memory: MemoryRoom;
   readonly router: () => Pick<BatchRouter, 'deliver' | 'leaderInReach'>;
   readonly isStopped: () => boolean;
   readonly scheduleTurn: () => void;
@@ -34,7 +36,7 @@ export class LocalClients {
   readonly waiters: WaitingClients;
   readonly effects: LocalEffects;
 
-  constructor({ engine, cluster, blobs, router, isStopped, scheduleTurn }: LocalClientsParts) {
+  constructor({ engine, cluster, blobs, memory, router, isStopped, scheduleTurn }: LocalClientsParts) {
     this.#engine = engine;
     const { options, core } = engine;
     const { clock, log, observer, transport } = options;
@@ -70,6 +72,7 @@ export class LocalClients {
       liveData,
       observer,
       blobs,
+      memory,
       stallMs: hangMsOf(options.timings),
     });
     const delivered = new CommandBuffer(proposals, (failures) =>

@@ -2,6 +2,7 @@ import type { Consensus } from '../../consensus/types.js';
 import type { Core } from '../../state/interface.js';
 import type { Wal } from '../../storage/types.js';
 import type { KnownCluster } from '../contract/known-cluster.js';
+import type { MemoryRoom } from '../contract/memory-room.js';
 import type { NodeOptions } from '../contract/options.js';
 import {
   type LogCheck,
@@ -40,6 +41,7 @@ export interface StatusLoopParts {
   readonly hashes: StateHashes;
   readonly sessions: Sessions;
   readonly sickness: Sickness;
+  readonly memory: MemoryRoom;
   readonly raftId: number;
   readonly cluster: KnownCluster;
   readonly leaderlessMs: () => number;
@@ -126,6 +128,7 @@ export class StatusLoop {
       lastIndex: status.lastIndex,
       logBytes: this.#parts.wal.bytes,
       diskLow: cluster.isDiskLow,
+      memoryShare: this.#parts.memory.ownShare,
       draining: cluster.isDraining,
       attached: this.#parts.attached(),
       snapshot: this.snapshotTurns.stage,

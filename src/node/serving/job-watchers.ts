@@ -68,6 +68,16 @@ export class JobWatchers implements LiveSink {
     return this.#watched.size;
   }
 
+  /** True if there are at least this many watchers. */
+  hasAtLeast(count: number): boolean {
+    let left = count;
+    for (const { watchers } of this.#watched.values()) {
+      left -= watchers.size;
+      if (left <= 0) return true;
+    }
+    return false;
+  }
+
   /**
    * Adds a watcher and reports the current state of the job. For an ended job it reports the end at once, unless the last
    * data can still arrive.

@@ -28,6 +28,7 @@ import type {
   SessionPort,
   WorkerSession,
 } from '../contract/interface.js';
+import { nameOf } from '../contract/memory-room.js';
 import { placeOutcome, resultBlob, splitOutcomes, unsupported } from '../contract/outcome-parts.js';
 import { proposeCommand, proposeForAnswer } from '../proposals/propose.js';
 import { AckWatch } from './ack-watch.js';
@@ -312,7 +313,9 @@ export class LocalSession implements WorkerSession {
   changeFunctions(functions: readonly FunctionSpec[]): Promise<void> {
     this.#queue.returnAhead();
     const command = sessionFunctions({ ...this.#named, functions });
-    return proposeForAnswer(this.#parts.proposals, command, { repeatable: 'same answer', result: () => {} });
+    return this.#parts.memory.forFunctions(this.namespace, functions, nameOf, () =>
+      proposeForAnswer(this.#parts.proposals, command, { repeatable: 'same answer', result: () => {} }),
+    );
   }
 
   detach(): void {

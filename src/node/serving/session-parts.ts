@@ -4,6 +4,7 @@ import type { Core } from '../../state/interface.js';
 import type { Outcome } from '../../state/types.js';
 import type { BlobReferences } from '../blobs/references.js';
 import type { SessionPort } from '../contract/interface.js';
+import type { MemoryRoom } from '../contract/memory-room.js';
 import type { NodeObserver } from '../contract/options.js';
 import type { ProposalQueue } from '../proposals/proposal-queue.js';
 import type { LiveData } from './live-data.js';
@@ -14,6 +15,7 @@ export interface SessionsParts {
   readonly proposals: ProposalQueue;
   readonly liveData: LiveData;
   readonly observer: NodeObserver;
+  readonly memory: MemoryRoom;
   readonly blobs: BlobReferences;
   /** See `ElapsedClock`. */
   readonly stallMs: number;

@@ -13,6 +13,8 @@ export interface MemoryPlan {
   readonly semiSpaceMiB: number;
   /** Garbage that may accumulate between two major collections of the heap, bytes. */
   readonly slackBytes: number;
+  /** Live objects and buffers together, including the jobs. The rest of the limit is for garbage, code and the allocator. */
+  readonly liveBytes: number;
   /** Environment variables for the allocator of glibc; empty if the limit is at least `PLENTY_BYTES`. */
   readonly allocator: Readonly<Record<string, string>>;
 }
@@ -49,6 +51,7 @@ export function planMemory(limitBytes: number): MemoryPlan {
     oldSpaceMiB: limitMiB - jobsMiB - 3 * semiSpaceMiB - othersMiB,
     semiSpaceMiB,
     slackBytes: Math.min(SLACK_MAX_BYTES, Math.floor(limitBytes / 16)),
+    liveBytes: (limitMiB - 3 * semiSpaceMiB - 64 - Math.floor(limitMiB / 10)) * MIB,
     allocator: limitBytes < PLENTY_BYTES ? ALLOCATOR : {},
   };
 }

@@ -61,7 +61,7 @@ export const keyFlow = declare({
         answer(state, {});
         return;
       }
-      if (keysFull(state)) {
+      if (keysFull(state, namespace)) {
         refuseLimit(state, 'keysMax');
         return;
       }

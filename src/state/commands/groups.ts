@@ -11,6 +11,7 @@ import {
   STEP_LEVEL,
 } from '../groups/types.js';
 import { record } from '../record-format.js';
+import { exceeds } from '../reserves.js';
 import type { State } from '../state.js';
 import type { Refusal } from '../types.js';
 import { declare } from './declare.js';
@@ -45,7 +46,7 @@ export const groupCreate = declare({
     if (parent === null && parentId !== '') object(state, 'NOT_FOUND', 'group');
     else if (parent?.hasEnded || parent?.isCancelled) object(state, 'WRONG_STATE', 'group');
     else if (parent?.path.length === GROUP_DEPTH_MAX) object(state, 'INVALID_FIELD', 'depth');
-    else if (state.lostData === null && groups.rows.size >= state.settings.groupsMax)
+    else if (state.lostData === null && exceeds(state, 'groupsMax', namespace, groups.rows.size))
       refuseLimit(state, 'groupsMax');
     else {
       const group = Object.assign(new Group(groups.rows.nextId), {

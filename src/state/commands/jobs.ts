@@ -20,6 +20,7 @@ import { findRecord, type JobRecord, recordOf } from '../jobs/record.js';
 import { changeWaiters } from '../jobs/waiters.js';
 import { CORRECTED_LEVEL } from '../levels.js';
 import { record } from '../record-format.js';
+import { exceeds } from '../reserves.js';
 import { ID } from '../shared-formats.js';
 import type { State } from '../state.js';
 import { mixText } from '../tables/hash.js';
@@ -121,13 +122,16 @@ export function retryRefusal(state: State, job: JobRecord): Partial<CommandResul
   // The jobs behind a stopped key can fill a limit or hold the unique key, and they end only after this retry.
   if (state.level >= CORRECTED_LEVEL && job.stopsKey) return null;
   if (uniqueHolder(state, fn, job.extras?.uniqueKey ?? '') !== 0) return { refusal: 'WRONG_STATE' };
-  if (countedJobs(state, null) >= state.settings.jobsMax) return limitRefusal(state, 'jobsMax');
+  if (exceeds(state, 'jobsMax', fn.namespace, countedJobs(state, null)))
+    return limitRefusal(state, 'jobsMax');
   if (countedJobs(state, fn) >= state.settings.jobsPerFunctionMax)
     return limitRefusal(state, 'jobsPerFunctionMax');
   const limit = fn.jobsMax[job.priority];
   if (limit !== 0 && countedJobs(state, fn) >= limit)
     return { refusal: 'LIMIT_REACHED', limit: QUEUE_LIMIT, limitValue: limit };
-  return job.key?.isCounted === false && keysFull(state) ? limitRefusal(state, 'keysMax') : null;
+  return job.key?.isCounted === false && keysFull(state, fn.namespace)
+    ? limitRefusal(state, 'keysMax')
+    : null;
 }
 
 /**

@@ -191,7 +191,7 @@ export const dropUnused = declare({
 export function findOrCreate(state: State, namespace: string, name: string): FunctionState | null {
   const known = state.functions.find(namespace, name);
   if (known !== null) return known;
-  if (!functionsFull(state, 0)) return state.functions.create(namespace, name);
+  if (!functionsFull(state, namespace, 0)) return state.functions.create(namespace, name);
   refuseLimit(state, 'functionsMax');
   return null;
 }

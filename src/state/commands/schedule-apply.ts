@@ -4,6 +4,7 @@ import type { Timing } from '../../base/cron-timing.js';
 import { ALIAS } from '../dedupe.js';
 import { bool, type Format, list, optional, type ReadOf, text } from '../format.js';
 import { record } from '../record-format.js';
+import { exceeds } from '../reserves.js';
 import { chosenText, type Declared, hasTiming, matches, redeclare } from '../schedules/declared.js';
 import { digestOf, TIMING } from '../schedules/format.js';
 import { plan } from '../schedules/plan.js';
@@ -160,7 +161,8 @@ function refusalOfSteps(
     for (const key of keys) taken.add(key);
     if (step.kind === 'created') growth++;
   }
-  const isTooMany = growth > 0 && state.schedules.size + growth > state.settings.schedulesMax;
+  const isTooMany =
+    growth > 0 && exceeds(state, 'schedulesMax', request.namespace, state.schedules.size, growth);
   return isTooMany ? limitRefusal(state, 'schedulesMax') : null;
 }
 

@@ -7,6 +7,7 @@ import { retryToStore } from '../jobs/retry-policy.js';
 import { CORRECTED_LEVEL } from '../levels.js';
 import { record } from '../record-format.js';
 import { digestWithTrace, untracedDigest } from '../repetition.js';
+import { exceeds } from '../reserves.js';
 import { digestOf } from '../schedules/format.js';
 import { plan } from '../schedules/plan.js';
 import { digestWith, type Schedule, type ScheduleContent } from '../schedules/table.js';
@@ -77,7 +78,7 @@ export function createOnce(state: State, creation: Creation, options: Options | 
     answer(state, { refusal: 'INVALID_FIELD', value: problem });
   } else if (spec.payloadBytes > settings.payloadBytesMax) {
     refuseLimit(state, 'payloadBytesMax');
-  } else if (state.schedules.size >= settings.schedulesMax) {
+  } else if (exceeds(state, 'schedulesMax', namespace, state.schedules.size)) {
     refuseLimit(state, 'schedulesMax');
   } else {
     const schedule = create(state, creation);

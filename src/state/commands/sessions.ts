@@ -5,6 +5,7 @@ import { matchLater, updateAvailability } from '../matching/availability.js';
 import type { Session } from '../matching/class.js';
 import { checkFunctions, clearGrace, joinClass, leaveClass } from '../matching/classes.js';
 import { bit, flags, record } from '../record-format.js';
+import { exceeds } from '../reserves.js';
 import { close, closeDisconnected, detach, releaseUnclaimed } from '../sessions-end.js';
 import { FUNCTION_SPECS } from '../shared-formats.js';
 import type { State } from '../state.js';
@@ -181,7 +182,7 @@ export const credit = declare({
 
 /** Refuses the command and returns true if a further session with these functions would exceed a limit. */
 export function refusesSession(state: State, namespace: string, functions: readonly FunctionSpec[]): boolean {
-  const isFull = state.sessions.size >= state.settings.sessionsMax;
+  const isFull = exceeds(state, 'sessionsMax', namespace, state.sessions.size);
   const limit = isFull ? 'sessionsMax' : checkFunctions(state, namespace, functions)?.limit;
   if (limit !== undefined) refuseLimit(state, limit);
   return limit !== undefined;

@@ -42,7 +42,8 @@ export const sharedLimitSet = declare({
     if (settings.perMs === 0 && settings.startsMax + settings.costMax > 0)
       return refuse(state, 'INVALID_FIELD');
     const missing = found.filter((fn) => fn === null).length;
-    if (missing > 0 && functionsFull(state, missing - 1)) return refuseLimit(state, 'functionsMax');
+    if (missing > 0 && functionsFull(state, namespace, missing - 1))
+      return refuseLimit(state, 'functionsMax');
 
     const limit = known ?? new SharedLimit(state.limits.rows.nextId, namespace, name);
     if (known === null) state.limits.rows.add(limit);

@@ -5,6 +5,7 @@ import { RUNNING } from '../jobs/fields.js';
 import { start } from '../jobs/leases.js';
 import { findRecord, type JobRecord } from '../jobs/record.js';
 import { record } from '../record-format.js';
+import { exceeds } from '../reserves.js';
 import { ID } from '../shared-formats.js';
 import type { State } from '../state.js';
 import {
@@ -116,7 +117,7 @@ function createOwned(state: State, job: JobRecord, name: string): Partial<Comman
   const { groups } = state;
   const [{ namespace }, id] = [job.fn, groupIdOf(job, name)];
   if (groups.find(namespace, id) !== null) return { refusal: 'ID_REUSED' };
-  if (groups.rows.size >= state.settings.groupsMax) return limitRefusal(state, 'groupsMax');
+  if (exceeds(state, 'groupsMax', namespace, groups.rows.size)) return limitRefusal(state, 'groupsMax');
   const group = Object.assign(new Group(groups.rows.nextId), {
     seq: ++state.lastJob,
     namespace,

@@ -6,6 +6,7 @@ import type { Group } from '../groups/table.js';
 import { STEP_LEVEL } from '../groups/types.js';
 import { recordSubmitter } from '../jobs/waiters.js';
 import { repeats, repetitionDigest } from '../repetition.js';
+import { exceeds } from '../reserves.js';
 import type { State } from '../state.js';
 import { ulidOf } from '../ulid-words.js';
 import { decideJoining } from '../unique/holders.js';
@@ -136,9 +137,9 @@ function checkAll(state: State, namespace: string, items: readonly Item[]): bool
           perFunction.set(name, before + 1);
           jobs++;
           const limit =
-            fn === null && before === 0 && functionsFull(state, functions)
+            fn === null && before === 0 && functionsFull(state, namespace, functions)
               ? 'functionsMax'
-              : countedJobs(state, null) + jobs > settings.jobsMax
+              : exceeds(state, 'jobsMax', namespace, countedJobs(state, null), jobs)
                 ? 'jobsMax'
                 : (fn === null ? 0 : countedJobs(state, fn)) + before + 1 > settings.jobsPerFunctionMax
                   ? 'jobsPerFunctionMax'
@@ -150,7 +151,7 @@ function checkAll(state: State, namespace: string, items: readonly Item[]): bool
             refuseByLimit(verdict, limit, settings[limit]);
           } else if (fn !== null && queueFull(state, fn, spec, before)) {
             refuseByLimit(verdict, QUEUE_LIMIT, jobsMaxFor(fn, spec));
-          } else if (hasNewKey && keysFull(state, newKeys.size - 1)) {
+          } else if (hasNewKey && keysFull(state, namespace, newKeys.size - 1)) {
             refuseByLimit(verdict, 'keysMax', settings.keysMax);
           } else if (blob !== null) {
             blobBytes += blob.size;

@@ -11,6 +11,7 @@ import { isYoungerThanGroup, type Pending, relationsDenial, relationsLimit } fro
 import { recordOf } from '../jobs/record.js';
 import { recordSubmitter } from '../jobs/waiters.js';
 import { repeats, repetitionDigestOfJob } from '../repetition.js';
+import { exceeds } from '../reserves.js';
 import type { State } from '../state.js';
 import { isLockedByOwner } from '../steps/suspension.js';
 import type { FunctionName } from '../tables/function-order.js';
@@ -146,15 +147,19 @@ export function checkRoom(
     } else if (into.seq !== 0) {
       // Within an all-or-nothing command, the rules for the unique key can still lead to a new job.
       if (spec.relations?.unique) checkBlob(state, spec, into);
-    } else if (fn === null && state.functions.find(namespace, name) === null && functionsFull(state, 0)) {
+    } else if (
+      fn === null &&
+      state.functions.find(namespace, name) === null &&
+      functionsFull(state, namespace, 0)
+    ) {
       refuseByLimit(into, 'functionsMax', settings.functionsMax);
-    } else if (countedJobs(state, null) >= settings.jobsMax) {
+    } else if (exceeds(state, 'jobsMax', namespace, countedJobs(state, null))) {
       refuseByLimit(into, 'jobsMax', settings.jobsMax);
     } else if (fn !== null && countedJobs(state, fn) >= settings.jobsPerFunctionMax) {
       refuseByLimit(into, 'jobsPerFunctionMax', settings.jobsPerFunctionMax);
     } else if (fn !== null && queueFull(state, fn, spec, 0)) {
       refuseByLimit(into, QUEUE_LIMIT, jobsMaxFor(fn, spec));
-    } else if (spec.key !== '' && keysFull(state) && !isKeyInUse(state, fn, spec.key)) {
+    } else if (spec.key !== '' && keysFull(state, namespace) && !isKeyInUse(state, fn, spec.key)) {
       refuseByLimit(into, 'keysMax', settings.keysMax);
     } else {
       const limit = spec.relations && relationsLimit(state, namespace, fn, spec, into.follows);
@@ -185,8 +190,8 @@ export function queueFull(state: State, fn: FunctionState, spec: SubmittedSpec, 
   return limit !== 0 && countedJobs(state, fn) + more >= limit;
 }
 
-export function functionsFull(state: State, more: number): boolean {
-  return state.functions.size + more >= state.settings.functionsMax;
+export function functionsFull(state: State, namespace: string, more: number): boolean {
+  return exceeds(state, 'functionsMax', namespace, state.functions.size, more + 1);
 }
 
 export function liveJobs(state: State): number {

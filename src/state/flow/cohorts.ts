@@ -1,4 +1,5 @@
 import type { ByteReader } from '../../base/bytes.js';
+import { Counts } from '../../base/counts.js';
 import { NewerStateError } from '../codec.js';
 import { converted, text, u32 } from '../format.js';
 import { TIES, type Ties } from '../groups/format.js';
@@ -85,9 +86,10 @@ export class CohortTable {
   /** Number of jobs with `FLAG_BLOCKED`, and the amount that `cohortsMax` limits. Derived. */
   blockedJobs = 0;
   liveWeight = 0;
+  readonly weightByNamespace = new Counts();
   readonly #byIdentity = new Map<string, Cohort>();
   /** Number of live jobs by the id of their schedule. Derived. */
-  readonly #live = new Map<string, number>();
+  readonly #live = new Counts();
 
   constructor(pages: Pages) {
     this.rows = new RowTable<Cohort>(pages, 'cohorts', COHORT);
@@ -109,15 +111,12 @@ export class CohortTable {
 
   /** Number of the schedule's jobs that have not ended. */
   liveOfSchedule(scheduleId: string): number {
-    return this.#live.get(scheduleId) ?? 0;
+    return this.#live.of(scheduleId);
   }
 
   /** Counts a job of the cohort that becomes live (1) or ends (-1). */
   countLive({ scheduleId }: Cohort, change: 1 | -1): void {
-    if (scheduleId === '') return;
-    const live = this.liveOfSchedule(scheduleId) + change;
-    if (live === 0) this.#live.delete(scheduleId);
-    else this.#live.set(scheduleId, live);
+    if (scheduleId !== '') this.#live.add(scheduleId, change);
   }
 
   remove(cohort: Cohort): void {

@@ -3,6 +3,7 @@ import type { Ties } from '../groups/format.js';
 import { removeMember } from '../groups/members.js';
 import { FAILED, FIRST_COHORT, FIRST_KEY, JOBS_PER_PAGE } from '../jobs/fields.js';
 import type { JobRecord } from '../jobs/record.js';
+import { exceeds } from '../reserves.js';
 import type { State } from '../state.js';
 import type { PriorityRank } from '../types.js';
 import type { Flow } from './flow.js';
@@ -28,8 +29,8 @@ export function isKeyInUse(state: State, fn: FunctionState | null, text: string)
 }
 
 /** True if `keysMax` allows no further key after `more` new ones. Never true after damage, for the reason given at `countedJobs`. */
-export function keysFull(state: State, more = 0): boolean {
-  return state.lostData === null && state.keys.inUse + more >= state.settings.keysMax;
+export function keysFull(state: State, namespace: string, more = 0): boolean {
+  return state.lostData === null && exceeds(state, 'keysMax', namespace, state.keys.inUse, more + 1);
 }
 
 /** Counts a new job with a key, a schedule or ties, and returns the value of its `U_OWNER`. */

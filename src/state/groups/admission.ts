@@ -3,6 +3,7 @@ import { Dedupe } from '../dedupe.js';
 import type { FunctionState } from '../functions.js';
 import { jobId } from '../inspect/by-id.js';
 import { findRecord, recordOf } from '../jobs/record.js';
+import { exceeds } from '../reserves.js';
 import type { State } from '../state.js';
 import type { FunctionName } from '../tables/function-order.js';
 import { mixId } from '../tables/hash.js';
@@ -106,12 +107,15 @@ export function relationsLimit(
   spec: SubmittedSpec,
   follows: readonly number[],
 ): keyof Settings | null {
-  const { groups, settings, cohorts } = state;
+  const { groups, cohorts } = state;
   const { groupId, unique } = spec.relations!;
   if (state.lostData !== null) return null;
-  if (groups.keptJobs >= settings.keptJobsMax && groups.find(namespace, groupId)?.keep) return 'keptJobsMax';
-  if (unique?.windowMs && state.windows.size >= settings.windowsMax) return 'windowsMax';
-  const ties = cohorts.liveWeight < settings.cohortsMax ? null : tiesOf(state, namespace, spec, follows);
+  if (exceeds(state, 'keptJobsMax', namespace, groups.keptJobs) && groups.find(namespace, groupId)?.keep)
+    return 'keptJobsMax';
+  if (unique?.windowMs && exceeds(state, 'windowsMax', namespace, state.windows.size)) return 'windowsMax';
+  const ties = exceeds(state, 'cohortsMax', namespace, cohorts.liveWeight)
+    ? tiesOf(state, namespace, spec, follows)
+    : null;
   if (ties === null) return null;
   const keyId = spec.key === '' ? 0 : fn && state.keys.find(fn.id, spec.key)?.id;
   const shared = fn === null || typeof keyId !== 'number' ? undefined : cohorts.find(fn.id, keyId, '', ties);

@@ -10,6 +10,7 @@ import { findRecord, type JobRecord, recordOf } from '../jobs/record.js';
 import { ownRetry } from '../jobs/retry-policy.js';
 import { payloadBody } from '../jobs/update.js';
 import { digestWithTrace } from '../repetition.js';
+import { exceeds } from '../reserves.js';
 import type { State } from '../state.js';
 import { mix32, mixId } from '../tables/hash.js';
 import { groupOf } from './members.js';
@@ -84,15 +85,16 @@ function lackOfRoom(state: State, template: JobRecord, jobs: number): string {
   const most = Math.min(JOBS_MAX, Math.floor(COPIED_BYTES_MAX / payloadBody(state, template).length));
   if (jobs > most)
     return `the list has ${jobs} elements, the limit is ${most}: put several items into each element`;
-  const room = {
-    'limits.jobs-max': settings.jobsMax - countedJobs(state, null),
-    'limits.jobs-per-function-max': settings.jobsPerFunctionMax - countedJobs(state, fn),
-    'the limit of the queue': (fn.jobsMax[priority] || Infinity) - countedJobs(state, fn),
-    'limits.kept-jobs-max': groupOf(state, template)?.keep
-      ? settings.keptJobsMax - groups.keptJobs
-      : Infinity,
+  const added = jobs - 1;
+  if (added <= 0) return '';
+  const isExceeded = {
+    'limits.jobs-max': exceeds(state, 'jobsMax', fn.namespace, countedJobs(state, null), added),
+    'limits.jobs-per-function-max': countedJobs(state, fn) + added > settings.jobsPerFunctionMax,
+    'the limit of the queue': countedJobs(state, fn) + added > (fn.jobsMax[priority] || Infinity),
+    'limits.kept-jobs-max':
+      groupOf(state, template)?.keep && exceeds(state, 'keptJobsMax', fn.namespace, groups.keptJobs, added),
   };
-  const limit = Object.entries(room).find(([, left]) => jobs - 1 > Math.max(0, left))?.[0];
+  const limit = Object.entries(isExceeded).find(([, is]) => is)?.[0];
   return limit === undefined ? '' : `${jobs} jobs would exceed ${limit}: retry this job when there is room`;
 }
 

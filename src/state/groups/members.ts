@@ -62,11 +62,16 @@ export function linkCohort(state: State, cohort: Cohort, ties: Ties): void {
 /** Counts the conditions of a cohort at their predecessors, when it gets its first such job (1) or loses its last one (-1). */
 export function countConditions(
   state: State,
-  ties: Ties,
+  cohort: Cohort,
   kind: 'live' | 'unsucceeded',
   change: 1 | -1,
 ): void {
-  if (kind === 'live') state.cohorts.liveWeight += change * Math.max(1, ties.after.length);
+  const ties = cohort.ties!;
+  if (kind === 'live') {
+    const weight = change * Math.max(1, ties.after.length);
+    state.cohorts.liveWeight += weight;
+    state.cohorts.weightByNamespace.add(state.functions.byId(cohort.functionId).namespace, weight);
+  }
   for (const { seq, isGroup } of ties.after) {
     state.predecessors.get(seq)![kind] += change;
     if (!isGroup || kind !== 'live') continue;
@@ -81,7 +86,7 @@ function countJob(state: State, job: JobRecord, kind: 'live' | 'unsucceeded', ch
   const cohort = job.cohort!;
   cohort[kind] += change;
   if (cohort[kind] !== (change === 1 ? 1 : 0)) return;
-  countConditions(state, job.ties!, kind, change);
+  countConditions(state, cohort, kind, change);
   for (const { seq, isGroup } of job.ties!.after) {
     const predecessor = isGroup ? null : findRecord(state, seq);
     if (predecessor !== null) reviewKept(state, predecessor);
@@ -116,7 +121,7 @@ export function addMember(state: State, job: JobRecord): void {
   for (let group: Group | null = inner; group !== null; group = group.parent) group.lastMember = seq;
   noteFunction(inner, fn.name);
   if (!inner.keep) return;
-  state.groups.keptJobs++;
+  state.groups.countKept(inner, 1);
   if (inner.ownJobs++ < STEPS_MAX) inner.firstJobs.push(seq);
 }
 

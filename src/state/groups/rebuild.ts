@@ -18,7 +18,7 @@ export function* rebuildGroups(state: State): Iterable<void> {
     if (ties === null) continue;
     linkCohort(state, cohort, ties);
     for (const kind of ['live', 'unsucceeded'] as const)
-      if (cohort[kind] > 0) countConditions(state, ties, kind, 1);
+      if (cohort[kind] > 0) countConditions(state, cohort, kind, 1);
     if (cohort.id % ROWS_PER_STEP === 0) yield;
   }
   if (state.lostData !== null) repair(state);

@@ -1,4 +1,5 @@
 import type { ByteReader } from '../../base/bytes.js';
+import { Counts } from '../../base/counts.js';
 import { matches } from '../access/names.js';
 import type { Cohort } from '../flow/cohorts.js';
 import { f64, list, text, u8 } from '../format.js';
@@ -164,6 +165,8 @@ export class GroupTable {
   };
   /** Number of members of all groups with `keep`. */
   keptJobs = 0;
+  readonly keptByNamespace = new Counts();
+  readonly byNamespace = new Counts();
   /** Ascending by seq. */
   readonly #bySeq = new Map<number, Group>();
   readonly #byText = new Map<string, Group>();
@@ -194,13 +197,19 @@ export class GroupTable {
     this.#index(group);
   }
 
+  countKept({ namespace }: Group, change: number): void {
+    this.keptJobs += change;
+    this.keptByNamespace.add(namespace, change);
+  }
+
   /** The group must be in no heap. */
   remove(group: Group): void {
     this.rows.remove(group);
     this.#bySeq.delete(group.seq);
     this.#byText.delete(`${group.namespace}\u0000${group.text}`);
     group.parent?.children?.delete(group);
-    this.keptJobs -= group.ownJobs;
+    this.countKept(group, -group.ownJobs);
+    this.byNamespace.add(group.namespace, -1);
     this.byState[group.countedAs!]--;
   }
 
@@ -216,7 +225,8 @@ export class GroupTable {
   #index(group: Group): void {
     this.#bySeq.set(group.seq, group);
     this.#byText.set(`${group.namespace}\u0000${group.text}`, group);
-    this.keptJobs += group.ownJobs;
+    this.countKept(group, group.ownJobs);
+    this.byNamespace.add(group.namespace, 1);
     group.parent = this.get(group.parentSeq);
     if (group.parent === null) return;
     group.parent.children ??= new Set();

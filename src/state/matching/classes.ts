@@ -1,4 +1,5 @@
 import type { FunctionState } from '../functions.js';
+import { exceeds } from '../reserves.js';
 import type { State } from '../state.js';
 import type { FunctionSpec, PriorityRank } from '../types.js';
 import { type Session, SessionClass } from './class.js';
@@ -19,7 +20,9 @@ export function checkFunctions(
   for (const spec of specs) {
     if (state.functions.find(namespace, spec.name) === null) fresh.add(spec.name);
   }
-  return state.functions.size + fresh.size > state.settings.functionsMax ? { limit: 'functionsMax' } : null;
+  return exceeds(state, 'functionsMax', namespace, state.functions.size, fresh.size)
+    ? { limit: 'functionsMax' }
+    : null;
 }
 
 /**

@@ -1,5 +1,6 @@
 import { type ByteReader, ByteWriter, MalformedBytesError } from '../../base/bytes.js';
 import type { Calendar } from '../../base/calendar.js';
+import { Counts } from '../../base/counts.js';
 import { firstAtLeast } from '../../base/search.js';
 import { hasContent } from '../bodies.js';
 import { type Format, f64, list, text, u8, u32 } from '../format.js';
@@ -199,6 +200,7 @@ class PayloadPage extends StatePage {
 
 /** All schedules. They can be looked up by seq, by id, by function and unique key, or by set and name. */
 export class ScheduleTable {
+  readonly byNamespace = new Counts();
   readonly shared: SharedByAll;
   readonly #pages: Pages;
   readonly #payloads: BodyStore;
@@ -297,6 +299,7 @@ export class ScheduleTable {
     const { page, content } = schedule;
     this.#schedulePages.remove(page, schedule);
     this.setPayload(schedule, null);
+    this.byNamespace.add(content.namespace, -1);
     this.#bySeq.delete(content.seq);
     this.#byTail.delete(tailKey(content));
     this.#removeNames(schedule);
@@ -356,6 +359,7 @@ export class ScheduleTable {
   #insert(schedule: Schedule): Schedule {
     const { content } = schedule;
     schedule.page.rows.push(schedule);
+    this.byNamespace.add(content.namespace, 1);
     this.#bySeq.set(content.seq, schedule);
     this.#byTail.set(tailKey(content), schedule);
     this.#seqs.push(content.seq);

@@ -84,6 +84,7 @@ export function stateOf(): StateReading {
       walSegments: 2,
       spillBytes: 4_000,
       snapshot: { bytes: 500, takenWall: 70_000, index: 50 },
+      memoryShare: 0.25,
       diskLow: false,
       diskPendingMs: 14_000,
     },

@@ -22,16 +22,18 @@ export interface Call {
   /** What the exchange takes from these budgets is returned at its end. */
   readonly waitingCalls: Budget;
   readonly bodyBytes: Budget;
+  /** The user of the budgets: the workers of a namespace, or its other callers. */
+  readonly user: string;
 }
 
 /** Resolves with the reply, or with null after streaming the response itself. */
 export type Handler = (call: Call) => Promise<Reply | null>;
 
 /** Returns the option `wait` in milliseconds. Throws if an option that was read so far is invalid, or if too many calls wait. */
-export function admitWait({ options, waitingCalls, exchange }: Call, defaultMs: number): number {
+export function admitWait({ options, waitingCalls, exchange, user }: Call, defaultMs: number): number {
   const waitMs = options.readMs('wait', 0, LEASE_WAIT_MS_MAX, defaultMs);
   options.throwIfInvalid();
-  if (waitMs > 0) waitingCalls.take(exchange, 1);
+  if (waitMs > 0) waitingCalls.take(exchange, user, 1);
   return waitMs;
 }
 

@@ -37,8 +37,8 @@ async function readSmall(
 }
 
 /** Takes the memory for a body from the budget of the node, until the end of the call. */
-export function reserveBody({ exchange, bodyBytes }: Call, bytesMax: number): void {
-  bodyBytes.take(exchange, exchange.bodySize < 0 ? bytesMax : Math.min(exchange.bodySize, bytesMax));
+export function reserveBody({ exchange, bodyBytes, user }: Call, bytesMax: number): void {
+  bodyBytes.take(exchange, user, exchange.bodySize < 0 ? bytesMax : Math.min(exchange.bodySize, bytesMax));
 }
 
 /** Reads a body that cannot be stored as a blob. Throws if it, or an option that was read so far, is invalid. */
@@ -129,7 +129,7 @@ class Intake {
     const needed = this.#size + chunk.length;
     if (needed > this.#buffer.length) {
       const capacity = Math.max(needed, this.#buffer.length * 2);
-      this.#call.bodyBytes.take(this.#call.exchange, capacity - this.#buffer.length);
+      this.#call.bodyBytes.take(this.#call.exchange, this.#call.user, capacity - this.#buffer.length);
       this.#buffer = Buffer.concat([this.#buffer], capacity);
     }
     chunk.copy(this.#buffer, this.#size);

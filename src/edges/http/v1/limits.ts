@@ -1,3 +1,4 @@
+import { Counts } from '../../../base/counts.js';
 import { GearmeshError } from '../../../state/errors.js';
 
 /** Limits of the plain HTTP API of one node. */
@@ -25,11 +26,16 @@ export const DEFAULT_PLAIN_LIMITS: PlainLimits = {
   lingerMs: 2_000,
 };
 
-/** An amount that all calls share. */
+/** Divisors of a budget: the part up to which a user may exceed it, and the reserve for all such users together. */
+const LITTLE = 16;
+const RESERVE = 2;
+
+/** An amount that all calls share. Above it lies a reserve for users that have little, so that no user can lock out the others. */
 export class Budget {
   readonly #max: number;
   readonly #unit: string;
-  readonly #taken = new Map<object, number>();
+  readonly #taken = new Map<object, { readonly user: string; readonly amount: number }>();
+  readonly #byUser = new Counts();
   #used = 0;
 
   constructor(max: number, unit: string) {
@@ -38,18 +44,23 @@ export class Budget {
   }
 
   /** Throws LIMIT_REACHED if less than `amount` is left. */
-  take(holder: object, amount: number): void {
-    if (this.#used + amount > this.#max) {
+  take(holder: object, user: string, amount: number): void {
+    const reserve = this.#byUser.of(user) + amount <= this.#max / LITTLE ? this.#max / RESERVE : 0;
+    if (this.#used + amount > this.#max + reserve) {
       const message = `this node has reached its limit of ${this.#max} ${this.#unit}: retry, or use another node`;
       throw new GearmeshError('LIMIT_REACHED', { message });
     }
     this.#used += amount;
-    this.#taken.set(holder, (this.#taken.get(holder) ?? 0) + amount);
+    this.#byUser.add(user, amount);
+    this.#taken.set(holder, { user, amount: (this.#taken.get(holder)?.amount ?? 0) + amount });
   }
 
   /** Returns everything that the holder has taken. */
   release(holder: object): void {
-    this.#used -= this.#taken.get(holder) ?? 0;
+    const taken = this.#taken.get(holder);
+    if (taken === undefined) return;
+    this.#used -= taken.amount;
+    this.#byUser.add(taken.user, -taken.amount);
     this.#taken.delete(holder);
   }
 }

@@ -155,7 +155,8 @@ export class PlainApi {
     // This check refuses a call before its body is read. `caller.api` checks again, and counts the call in the mode `count`.
     if (!caller.may(route.permission, scope)) await caller.admit(route.permission, scope);
     if (!route.takesBody) await requireNoBody(exchange);
-    return route.handler({ ...this.#budgets, exchange, api: caller.api, options, namespace, target });
+    const user = `${route.permission === 'work' ? 'workers' : 'callers'} of ${namespace}`;
+    return route.handler({ ...this.#budgets, user, exchange, api: caller.api, options, namespace, target });
   }
 
   #logDefect(error: unknown, route: Route | undefined): void {

@@ -50,8 +50,10 @@ export interface Plan<Result> {
   readonly target?: AuditTarget;
   /** Names the request in the error for a feature level below that of the command. */
   readonly feature?: string;
-  /** True if the request is rejected while too many disks are nearly full. */
+  /** True if the request is rejected while too many disks are nearly full, or memory is low. */
   readonly needsDiskSpace?: boolean;
+  /** True if the request is rejected only while memory is low. */
+  readonly needsMemory?: boolean;
   /** Templates of jobs in the command, whose options can need a higher feature level than the command. */
   readonly jobs?: readonly (JobSpec | null)[];
   /** The time zones of these timings that the state lacks are proposed before the command. */

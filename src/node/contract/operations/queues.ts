@@ -26,7 +26,8 @@ function onQueue<Request extends Scope>(
       const { namespace, fn } = request;
       const plan = row.plan(request, node);
       const target = { namespace, function: fn, ...plan.target };
-      return { ...plan, target, explain: (error) => queueError(error, fn) };
+      const needsMemory = plan.needsMemory || !node.core.hasFunction(namespace, fn);
+      return { ...plan, target, needsMemory, explain: (error) => queueError(error, fn) };
     },
   };
 }
@@ -119,6 +120,7 @@ export const QUEUE_OPERATIONS = {
         command: keyFlow(request),
         target: { key: request.key, ...limits, weight, pause_ms: pauseMs },
         feature: 'a change of a key',
+        needsMemory: Boolean(limit || weight || pauseMs),
       };
     },
   }),

@@ -36,6 +36,7 @@ const setSharedLimit: Operation<FieldsOf<typeof sharedLimitSet>, unknown> = {
     return {
       feature,
       command: sharedLimitSet(request),
+      needsMemory: functions.some((fn) => !core.hasFunction(namespace, fn)),
       target: {
         namespace,
         limit: name,

@@ -38,6 +38,16 @@ it('too many waiting calls get 429 before their job is submitted, and other call
   expect((await http.call('POST run/f?wait=1ms')).status).toBe(202);
 });
 
+it('the waiting calls of a namespace leave a reserve for its workers and for other namespaces', async () => {
+  const { node, http } = await start({ waitingCallsMax: 16 });
+  const waiting = Array.from({ length: 16 }, () => http.open('POST run/f').end());
+  await node.until(() => node.watchers.length === 16);
+  expect((await http.call('POST run/f')).status).toBe(429);
+  expect((await http.call('POST run/f?namespace=shop&wait=1ms')).status).toBe(202);
+  expect((await http.call('POST lease?function=f&wait=1ms')).status).toBeLessThan(300);
+  for (const call of waiting) call.destroy();
+});
+
 it('bodies share a limited amount of memory until they are submitted', async () => {
   const { node, http } = await start({ bodiesBytesMax: 10 });
   const gate = new Gate();

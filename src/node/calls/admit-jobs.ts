@@ -1,0 +1,55 @@
+import type { GearmeshError } from '../../state/errors.js';
+import {
+  AT_MOST_ONCE,
+  AT_MOST_ONCE_LEVEL,
+  endOf,
+  FLOW_LEVEL,
+  GROUP_LEVEL,
+  type JobSpec,
+  STEP_LEVEL,
+} from '../../state/types.js';
+import type { SubmitOptions, SubmitResult } from '../contract/interface.js';
+import { type CallParts, submit, submitUnlessRefused } from './job-calls.js';
+import { levelError } from './needs-level.js';
+import type { Running } from './running.js';
+
+const functionOf = (spec: JobSpec): string => spec.function;
+
+/** Submits the jobs that the feature level and the memory of the nodes allow. */
+export function admitJobs(
+  running: Running,
+  parts: CallParts,
+  namespace: string,
+  specs: readonly JobSpec[],
+  options: SubmitOptions,
+): Promise<SubmitResult[]> {
+  const { memory } = running.engine;
+  const send = (): Promise<SubmitResult[]> => {
+    if (parts.core.level >= AT_MOST_ONCE_LEVEL && !memory.isLow)
+      return submit(parts, namespace, specs, options);
+    const memoryError = memory.refusalOfJobs(namespace);
+    return submitUnlessRefused(
+      parts,
+      namespace,
+      specs,
+      options,
+      (spec) => levelErrorOf(running, spec) ?? memoryError(spec),
+    );
+  };
+  // With a refusal, `send` rejects only the jobs of new functions, not the whole call.
+  return memory.refusal(namespace) === null
+    ? memory.forFunctions(namespace, specs, functionOf, send)
+    : send();
+}
+
+function levelErrorOf(running: Running, spec: JobSpec): GearmeshError | null {
+  const { level } = running.booted.core;
+  if (level >= AT_MOST_ONCE_LEVEL) return null;
+  if (spec.retry?.maxAttempts === AT_MOST_ONCE)
+    return levelError(running, AT_MOST_ONCE_LEVEL, 'at-most-once');
+  if (spec.relations?.after.some(({ on }) => on !== endOf(on)))
+    return levelError(running, STEP_LEVEL, 'a fan-out or an undo step');
+  if (spec.relations !== undefined && level < GROUP_LEVEL)
+    return levelError(running, GROUP_LEVEL, 'a group, a condition or a rule for a unique key');
+  return spec.key && level < FLOW_LEVEL ? levelError(running, FLOW_LEVEL, 'a key') : null;
+}

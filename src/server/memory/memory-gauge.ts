@@ -1,0 +1,88 @@
+import { getHeapSpaceStatistics, getHeapStatistics } from 'node:v8';
+import { measureMemory } from 'node:vm';
+import type { Clock } from '../../base/clock.js';
+import { MEMORY_LOW_SHARE, type MemoryGauge } from '../../node/index.js';
+import type { ServerMemory } from './server-memory.js';
+
+const MIB = 1024 * 1024;
+/** Share of the old generation that live objects may fill. Above 80 %, V8 ends a process that spends most of its time collecting. */
+const HEAP_SHARE = 0.78;
+/** Growth of the heap that counts as garbage until a collection shows otherwise, as a share of its budget. */
+const GARBAGE_SHARE = 0.12;
+/** Buffers count with their minimum in this time, because most of them are garbage at once. */
+const BUFFER_WINDOW_MS = 1_000;
+
+function oldGenerationBytes(): number {
+  return getHeapSpaceStatistics().reduce(
+    (sum, { space_name: name, space_used_size: used }) => (name.startsWith('new_') ? sum : sum + used),
+    0,
+  );
+}
+
+/** Measures the live heap against its maximum size, and heap and buffers together against the memory limit. */
+export class ProcessMemory implements MemoryGauge {
+  readonly limitBytes: number;
+  readonly heapBudgetBytes: number;
+  readonly #totalBudgetBytes: number;
+  readonly #clock: Clock;
+  /** Smallest size of the old generation since the last major collection. */
+  #liveBytes = oldGenerationBytes();
+  /** Recent sizes of the buffers, ascending by time and by size. */
+  #buffers: { readonly atMs: number; readonly bytes: number }[] = [];
+  #isCollecting = false;
+
+  /** @param heapFlags the flags of V8 for the size of the heap with which the process runs */
+  constructor({ plan, limitBytes, config }: ServerMemory, heapFlags: readonly string[], clock: Clock) {
+    const heapBytes = getHeapStatistics().heap_size_limit;
+    const oldMiB = Number(/.*old.space.size=(\d+)/.exec(heapFlags.join(' '))?.[1]);
+    this.heapBudgetBytes = HEAP_SHARE * (oldMiB * MIB || heapBytes * 0.9);
+    this.limitBytes = limitBytes || heapBytes;
+    // The memory for jobs fills in any backlog, so a large setting must not use up the budget.
+    this.#totalBudgetBytes = Math.max(
+      plan?.liveBytes ?? Infinity,
+      config.values['jobs-memory-bytes'] + 160 * MIB,
+    );
+    this.#clock = clock;
+  }
+
+  /** Call it after each major collection. Returns the size of the heap at which the next one is needed. */
+  collected(): number {
+    this.#liveBytes = oldGenerationBytes();
+    return this.heapBudgetBytes * MEMORY_LOW_SHARE;
+  }
+
+  read(): { share: number; freeBytes: number } {
+    const usedBytes = oldGenerationBytes();
+    this.#liveBytes = Math.min(this.#liveBytes, usedBytes);
+    const heapBytes = Math.max(this.#liveBytes, usedBytes - this.heapBudgetBytes * GARBAGE_SHARE);
+    const totalBytes = this.#liveBytes + this.#bufferBytes();
+    const share = Math.max(heapBytes / this.heapBudgetBytes, totalBytes / this.#totalBudgetBytes);
+    if (share >= MEMORY_LOW_SHARE) this.#collectSoon();
+    return {
+      share,
+      freeBytes: Math.min(this.heapBudgetBytes - heapBytes, this.#totalBudgetBytes - totalBytes),
+    };
+  }
+
+  #bufferBytes(): number {
+    const now = { atMs: this.#clock.monotonicMs(), bytes: getHeapStatistics().external_memory };
+    this.#buffers = [
+      ...this.#buffers.filter(({ atMs, bytes }) => atMs > now.atMs - BUFFER_WINDOW_MS && bytes < now.bytes),
+      now,
+    ];
+    return this.#buffers[0]!.bytes;
+  }
+
+  /**
+   * A node that rejects calls allocates too little for a collection, and would not notice that memory was freed. A measurement is the
+   * only way to request one without a long pause. V8 begins it within 20 s.
+   */
+  #collectSoon(): void {
+    if (this.#isCollecting) return;
+    this.#isCollecting = true;
+    const done = (): void => {
+      this.#isCollecting = false;
+    };
+    measureMemory().then(done, done);
+  }
+}

@@ -1,0 +1,56 @@
+import type { FunctionState } from './functions.js';
+import { RESERVE_LEVEL } from './levels.js';
+import type { CommonLimit } from './setting-types.js';
+import type { State } from './state.js';
+
+/*
+ * All namespaces share the limits of the cluster. A namespace that uses little of a limit may exceed it, so that no other one can
+ * lock it out. The reserve lies above the limit, so a single namespace keeps its capacity.
+ */
+
+/** Divisors of a limit: the use that counts as little, and the reserve of all namespaces together. */
+const LITTLE = 100;
+const RESERVE = 10;
+/** A namespace with more functions counts as having many jobs. This bounds the time of a refusal. */
+const SUMMED_FUNCTIONS_MAX = 1_000;
+
+function sum(state: State, namespace: string, countOf: (fn: FunctionState) => number): number {
+  const functions = state.functions.inNamespace(namespace);
+  if (functions.size > SUMMED_FUNCTIONS_MAX) return Number.POSITIVE_INFINITY;
+  let total = 0;
+  for (const fn of functions.values()) total += countOf(fn);
+  return total;
+}
+
+const USE: Record<CommonLimit, (state: State, namespace: string) => number> = {
+  jobsMax: (state, namespace) => sum(state, namespace, (fn) => fn.live),
+  functionsMax: (state, namespace) => state.functions.inNamespace(namespace).size,
+  keysMax: (state, namespace) => sum(state, namespace, (fn) => fn.flow?.keysInUse ?? 0),
+  sessionsMax: (state, namespace) => state.sessions.byNamespace.of(namespace),
+  schedulesMax: (state, namespace) => state.schedules.byNamespace.of(namespace),
+  groupsMax: (state, namespace) => state.groups.byNamespace.of(namespace),
+  keptJobsMax: (state, namespace) => state.groups.keptByNamespace.of(namespace),
+  cohortsMax: (state, namespace) => state.cohorts.weightByNamespace.of(namespace),
+  // A window stores no namespace, so the stored jobs stand for the windows.
+  windowsMax: (state, namespace) => sum(state, namespace, (fn) => fn.counts.reduce((a, b) => a + b)),
+};
+
+export function useOf(state: State, limit: CommonLimit, namespace: string): number {
+  return USE[limit](state, namespace);
+}
+
+/** True if the limit, of which the cluster uses `used`, has no room for `added` more in this namespace. */
+export function exceeds(
+  state: State,
+  limit: CommonLimit,
+  namespace: string,
+  used: number,
+  added = 1,
+): boolean {
+  const max = state.settings[limit];
+  if (used + added <= max) return false;
+  if (state.level < RESERVE_LEVEL) return true;
+  return (
+    added > 0 && (used + added > max + max / RESERVE || useOf(state, limit, namespace) + added > max / LITTLE)
+  );
+}

@@ -1,0 +1,138 @@
+/**
+ * Goal: whatever a careless program creates, a node rejects it before it runs out of memory. The full node serves other namespaces
+ * and workers, and starts again. The long lane tries each kind, with the least memory and with the default of the chart.
+ */
+import { randomUUID } from 'node:crypto';
+import { readFileSync } from 'node:fs';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import type { Client, GearmeshError } from '../../src/client/index.js';
+import { planMemory } from '../../src/server/memory/memory-plan.js';
+import { Worker } from '../../src/worker/index.js';
+import { byLane } from '../support/lane.js';
+import { RealCluster, type RealNode, until, WAIT_MS } from '../support/real-cluster.js';
+
+const MIB = 2 ** 20;
+const namespace = 'careless';
+const longName = (): string => randomUUID().repeat(6);
+const times = <T>(length: number, make: () => T): T[] => Array.from({ length }, make);
+
+async function submitMany(client: Client, fields: () => object): Promise<void> {
+  await Promise.all(times(200, () => client.submit('f', '', fields())));
+}
+
+interface Careless {
+  readonly client: Client;
+  readonly node: RealNode;
+  readonly signal: AbortSignal;
+  /** Ends the filling if the call is rejected later. */
+  readonly leave: (call: Promise<unknown>) => void;
+}
+
+const KINDS: Record<string, (careless: Careless) => Promise<unknown>> = {
+  functions: ({ client }) => Promise.all(times(200, () => client.submit(randomUUID(), ''))),
+  keys: ({ client }) => submitMany(client, () => ({ key: longName() })),
+  windows: ({ client }) => submitMany(client, () => ({ idempotencyKey: randomUUID() })),
+  groups: ({ client }) =>
+    Promise.all(times(50, () => client.groups.create({ id: longName(), name: longName() }))),
+  workflows: ({ client }) =>
+    Promise.all(
+      times(20, () => {
+        const flow = client.workflow('order');
+        let after = flow.job('first', 'f');
+        for (let i = 0; i < 20; i++) after = flow.job(`step-${i}`, 'f', '', { after });
+        return flow.start();
+      }),
+    ),
+  schedules: ({ client }) => client.schedules.create({ cron: '0 0 1 1 *' }, 'f', Buffer.alloc(250_000)),
+  sessions: ({ node, signal }) =>
+    new Promise((resolve, reject) => {
+      const worker = new Worker({ endpoints: [node.grpc], namespace }).on('error', reject);
+      for (let i = 0; i < 4_000; i++) worker.handle(`${i}`.padEnd(200, 'f'), () => {}, { concurrency: 1 });
+      signal.addEventListener('abort', () => void worker.stop({ timeoutMs: 0 }));
+      worker.start().then(resolve, reject);
+    }),
+  uploads: ({ client, signal, leave }) => {
+    async function* endless() {
+      yield Buffer.alloc(2 * MIB);
+      await new Promise((resolve) => signal.addEventListener('abort', resolve));
+    }
+    leave(client.submit(randomUUID(), endless(), { signal }));
+    return client.submit('f', Buffer.alloc(MIB));
+  },
+  watchers: ({ client, leave }) => {
+    for (let i = 0; i < 200; i++) leave(client.run('f', '').result);
+    return client.submit('f', '');
+  },
+};
+
+/** The memory that the kernel cannot reclaim, and for which it would end a container. */
+function anonymousBytes(node: RealNode): number {
+  return Number(/RssAnon:\s*(\d+)/.exec(readFileSync(`/proc/${node.pid}/status`, 'utf8'))![1]) * 1024;
+}
+
+describe.runIf(process.platform === 'linux').each(byLane([384], [384, 2_048]))(
+  'a node with %i MiB',
+  (limitMiB) => {
+    it.each(byLane(['functions'], Object.keys(KINDS)))(
+      'rejects too many %s, and starts again',
+      async (kind) => {
+        const plan = planMemory(limitMiB * MIB);
+        const cluster = await RealCluster.start({
+          nodes: 1,
+          flags: ['--memory-limit-bytes', `${limitMiB}MiB`],
+          // Node.js 20 cannot set these itself.
+          nodeFlags: [
+            `--max-old-space-size=${plan.oldSpaceMiB}`,
+            `--max-semi-space-size=${plan.semiSpaceMiB}`,
+          ],
+          environment: plan.allocator,
+        });
+        onTestFinished(() => cluster.remove());
+        const node = cluster.node('n1');
+        const [client, other] = [cluster.client({ namespace }), cluster.client()];
+        const { jobId } = await client.submit('early', '');
+
+        const filling = new AbortController();
+        const errors: GearmeshError[] = [];
+        const leave = (call: Promise<unknown>) => call.catch((error) => errors.push(error));
+        let peakBytes = 0;
+        await Promise.all(
+          times(4, async () => {
+            while (errors.length === 0) {
+              await leave(KINDS[kind]!({ client, node, signal: filling.signal, leave }));
+              peakBytes = Math.max(peakBytes, anonymousBytes(node));
+            }
+          }),
+        );
+        console.log(
+          `${limitMiB} MiB, ${kind}: ${Math.round(peakBytes / MIB)} MiB used; ${errors[0]!.message}`,
+        );
+        expect(errors[0], node.log()).toMatchObject({ code: 'RESOURCE_EXHAUSTED' });
+        expect(await node.text('/metrics')).toContain('gearmesh_memory_used_ratio');
+        // A burst can fill the reserve with garbage for a moment.
+        const isAccepted = (by: Client) => () =>
+          by.submit(randomUUID(), '', { key: 'k' }).then(
+            () => true,
+            () => false,
+          );
+        await until(WAIT_MS, isAccepted(other));
+        filling.abort();
+        await client.close();
+
+        await node.end('SIGKILL');
+        node.start();
+        await node.ready();
+        const worker = new Worker({ endpoints: [node.grpc], namespace }).handle('early', () => 'done');
+        onTestFinished(() => worker.stop());
+        await worker.start();
+        const again = cluster.client({ namespace });
+        expect(await (await again.watch(jobId).result).text()).toBe('done');
+        expect(Math.max(peakBytes, anonymousBytes(node))).toBeLessThan(limitMiB * MIB);
+        if (kind !== 'functions') return;
+        await again.cancelMany({ states: ['queued'] }, { timeoutMs: WAIT_MS });
+        await again.deleteMany({ states: ['cancelled'] }, { timeoutMs: WAIT_MS });
+        await until(WAIT_MS, isAccepted(again));
+      },
+    );
+  },
+);
