@@ -1,15 +1,19 @@
 import type { FunctionState } from '../functions.js';
 import { RUNNING } from '../jobs/fields.js';
+import { recordOf } from '../jobs/record.js';
 import type { State } from '../state.js';
 import type { Flow } from './flow.js';
 import { HOLD } from './gate.js';
 import type { Key } from './keys.js';
+import { costOf } from './shared.js';
 import type { SharedLimit } from './shared-table.js';
 
 /** Maximum number of keys that one reading examines. Each further key that waits for its turn counts as one job. */
 const KEYS_MAX = 1_000;
+/** Maximum number of jobs whose costs one reading examines. */
+const COSTS_MAX = 64;
 
-/** Returns the number of jobs that would have a lease if workers had unlimited room. Changes nothing, and reads no job. */
+/** Returns the number of jobs that would have a lease if workers had unlimited room. Changes nothing. */
 export function demandOf(state: State, fn: FunctionState): number {
   const nowUs = state.elapsedUs;
   const leases = fn.counts[RUNNING]! + fn.reserved.size;
@@ -45,12 +49,13 @@ function startableOf(flow: Flow, key: Key, nowUs: number): number {
  */
 function shareOf(state: State, limit: SharedLimit, fn: FunctionState): number {
   if (limit.hold === HOLD.sharedPaused) return 0;
-  const { settings, costs, budget, lastCost } = limit;
-  const affordable = Math.floor(
-    costs.room(budget, state.elapsedUs) / (lastCost || settings.defaultCost || 1),
-  );
-  let room = limit.hold === HOLD.open ? Math.min(limit.room(settings, state.elapsedUs), affordable) : 0;
-  const wants = limit.members.map((id) => ({ id, jobs: wantedBy(state, state.functions.byId(id)) }));
+  const members = limit.members.map((id) => state.functions.byId(id));
+  const wants = members.map((one) => ({ id: one.id, jobs: wantedBy(state, one) }));
+  const waiting = members.filter((_, at) => wants[at]!.jobs > 0);
+  let room =
+    limit.hold === HOLD.open
+      ? Math.min(limit.room(limit.settings, state.elapsedUs), affordable(state, limit, waiting))
+      : 0;
   let share = 0;
   for (const [at, { id, jobs }] of wants.sort((a, b) => a.jobs - b.jobs).entries()) {
     share = Math.min(jobs, Math.floor(room / (wants.length - at)));
@@ -58,6 +63,33 @@ function shareOf(state: State, limit: SharedLimit, fn: FunctionState): number {
     room -= share;
   }
   return Math.max(share, fn.flow!.gate.leases === 0 ? 1 : 0);
+}
+
+/** Number of the next jobs of these functions that fit into the cost budget. Jobs behind the first `COSTS_MAX` have their mean cost. */
+function affordable(state: State, limit: SharedLimit, functions: readonly FunctionState[]): number {
+  const { costMax } = limit.settings;
+  if (costMax === 0) return Infinity;
+  const room = limit.costs.room(limit.budget, state.elapsedUs);
+  const turns = functions.map((fn) => nextJobs(state, fn));
+  let [jobs, cost] = [0, 0];
+  for (const turn of turns) {
+    const { done, value: seq } = turn.next();
+    if (done) continue;
+    cost += Math.min(costOf(state, limit, recordOf(state, seq)), costMax);
+    if (cost > room) return jobs;
+    if (++jobs === COSTS_MAX) break;
+    turns.push(turn);
+  }
+  return cost === 0 ? Infinity : Math.floor((room * jobs) / cost);
+}
+
+/** Seqs of the waiting jobs without a key, and of the first job of each key that may start one. */
+function* nextJobs(state: State, fn: FunctionState): Generator<number, void> {
+  const flow = fn.flow!;
+  for (const [priority, list] of fn.waiting.entries()) {
+    for (const key of flow.tiers[priority]!.turns.keys()) if (key !== flow.keyless) yield flow.firstJob(key);
+    for (let seq = list.head; seq !== 0; seq = state.jobs.next(list, seq)) yield seq;
+  }
 }
 
 /** Upper bound of the jobs that the own limits of a function admit. */

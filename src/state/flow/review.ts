@@ -7,6 +7,7 @@ import { Flow } from './flow.js';
 import { type Gate, HOLD } from './gate.js';
 import type { Key } from './keys.js';
 import { listOf } from './lanes.js';
+import { type FlowLimit, OPEN_GATE_LEVEL } from './types.js';
 
 /*
  * A review follows every change of a gate or a lane. It decides whether the gate is open, and updates the turn and the timer.
@@ -67,7 +68,12 @@ export function reviewFunction(state: State, fn: FunctionState): void {
   state.pages.touch(fn.page);
   gate.expireStarts(all, state.elapsedUs);
   gate.hold = gate.isFull(all) ? HOLD.running : gate.isAtRate(all) ? HOLD.rate : HOLD.open;
-  setDue(state, gate, -fn.id, gate.hold === HOLD.rate ? gate.rateFallsUs(all, all.startsMax) : 0);
+  setDue(
+    state,
+    gate,
+    -fn.id,
+    gate.hold === HOLD.rate ? gate.rateFallsUs(all, all.startsMax) : roomGrowsUs(state, gate, all),
+  );
   if (wasClosed) markOpened(state, fn);
 }
 
@@ -85,7 +91,7 @@ export function reviewKey(state: State, fn: FunctionState, key: Key): void {
   if (key.lock !== 0 && !(key.hasFailed ? flow.settings.stopAfterFailure : flow.settings.ordered))
     unlock(state, key);
   flow.setHold(key, holdOf(flow, key));
-  setDue(state, key, key.id, dueOf(flow, key));
+  setDue(state, key, key.id, dueOf(state, flow, key));
   setTurn(state, fn, key, key.hold === HOLD.open ? flow.firstPriority(key) : -1);
   countKey(state, fn, key);
 }
@@ -114,11 +120,19 @@ function holdOf(flow: Flow, key: Key): number {
 }
 
 /** Elapsed µs at which the gate of a key may open, or at which a key without jobs forgets its last start; 0: no such time. */
-function dueOf(flow: Flow, key: Key): number {
+function dueOf(state: State, flow: Flow, key: Key): number {
   if (key.pausedUntilUs !== 0 || key.starts === null) return key.pausedUntilUs;
   const limit = flow.limitOf(key);
   if (key.hold === HOLD.keyRate) return key.rateFallsUs(limit, limit.startsMax);
-  return key.live === 0 ? key.rateFallsUs(limit, 1) : 0;
+  if (key.live === 0) return key.rateFallsUs(limit, 1);
+  return key.waiting > 0 ? roomGrowsUs(state, key, limit) : 0;
+}
+
+/** Elapsed µs at which the oldest starts of an open gate expire; 0: none. Time passes only with entries, and the demand needs it. */
+function roomGrowsUs(state: State, { hold, starts }: Gate, { perMs }: FlowLimit): number {
+  return starts === null || hold !== HOLD.open || state.level < OPEN_GATE_LEVEL
+    ? 0
+    : starts[0]! + perMs * 1000;
 }
 
 export function setDue(state: State, gate: Gate, timerKey: number, dueUs: number): void {

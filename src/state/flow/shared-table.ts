@@ -34,7 +34,7 @@ export class SharedLimit extends Gate {
   readonly costs = new Gate();
   /** Cost of the job for which the window had no room; 0: none. All members wait for that room, so a large job cannot starve. */
   neededCost = 0;
-  /** Cost of the latest start, as an estimate for the demand. */
+  /** Cost of the latest start. It is a part of the released format. */
   lastCost = 0;
   /** Elapsed µs; 0: not paused. */
   pausedUntilUs = 0;

@@ -18,7 +18,7 @@ export function costIn({ settings }: SharedLimit, body: Uint8Array): number {
   return numberIn(body, COST_NAME, COST_DIGITS) ?? settings.defaultCost;
 }
 
-function costOf(state: State, limit: SharedLimit, job: JobRecord): number {
+export function costOf(state: State, limit: SharedLimit, job: JobRecord): number {
   const handle = job.body(PAYLOAD);
   return costIn(limit, handle === 0 ? NO_BYTES : state.payloads.get(handle));
 }

@@ -24,6 +24,8 @@ export const NO_LIMIT: FlowLimit = { runningMax: 0, startsMax: 0, perMs: 0 };
 
 /** First feature level with shared limits. */
 export const SHARED_LEVEL = 6;
+/** First feature level at which an open gate has a timer for the expiry of its starts. */
+export const OPEN_GATE_LEVEL = 7;
 
 /** The entry of a job's metadata with its estimated cost. As metadata, it passes through all edges, SDKs and stored formats. */
 export const COST_KEY = 'gearmesh-cost';

@@ -1,6 +1,7 @@
 /** Goal: the demand is the number of leases that a worker with unlimited room would bring about. */
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
+import { OPEN_GATE_LEVEL } from '../../../src/state/flow/types.js';
 import type { CoreFixture } from './fixture.js';
 import { setFlow, setKey, settle, submitKeys, submitMany, take, withFlow } from './flow-fixture.js';
 
@@ -36,6 +37,19 @@ it('predicts the assignments under each combination of limits', () => {
     expect([predicted, demand(f)]).toEqual([leases, leases]);
   });
   fc.assert(property, { seed: 1, numRuns: 300 });
+});
+
+it.each(['all', 'perKey'])('grows without a write when starts leave the window of the limit %s', (limit) => {
+  const f = withFlow({ [limit]: limitOf(0, 5) });
+  f.do((b) => b.level(OPEN_GATE_LEVEL));
+  submitKeys(f, 'aaa');
+  for (const seq of take(f, 3)) settle(f, seq);
+  submitKeys(f, 'aaaaaa');
+  expect(demand(f)).toBe(2);
+  const dueMs = (f.core.nextDue().elapsedUs - f.core.elapsedUs) / 1000;
+  expect(dueMs).toBeLessThan(1_100);
+  f.advance(dueMs);
+  expect(demand(f)).toBe(5);
 });
 
 it('counts only the running jobs of a paused queue', () => {

@@ -108,6 +108,20 @@ it('divides the demand, and asks for a worker of a function that waits for its t
   expect(demands()).toEqual([6, 1]);
 });
 
+it.each([
+  [1, 200, 4],
+  [500, 1, 100],
+  [200, 10, 80],
+])('after a job with the cost %i, 100 jobs with the cost %i have the demand %i', (last, cost, demand) => {
+  const f = limited({ costMax: 1_000, perMs: 60_000 });
+  f.open(1);
+  report(f, f.submit(costly(last)), {});
+  for (let i = 0; i < 100; i++) f.submit(costly(cost));
+  expect(f.core.queue('default', 'f')!.demand).toBe(demand);
+  f.open(200);
+  expect(f.core.counts().running).toBe(demand);
+});
+
 it('refuses a change as a whole, and deletes the limit with its last queue', () => {
   const f = limited({ runningMax: 1 });
   const refusal = (change: object, more: object) => set(f, change, more).results.get(0)!.refusal;
