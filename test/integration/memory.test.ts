@@ -35,7 +35,7 @@ describe('gearmesh server --memory-limit-bytes', () => {
       limitFrom: 'memory-limit-bytes',
       jobsMemoryBytes: 128 * MIB,
       // The server sets the heap size by restarting itself with `process.execve`, which Node.js 20 does not have.
-      heapFlags: 'execve' in process ? '--max-old-space-size=192 --max-semi-space-size=16' : '',
+      heapFlags: 'execve' in process ? '--max-old-space-size=320 --max-semi-space-size=16' : '',
     });
     expect(code).toBe(0);
   });

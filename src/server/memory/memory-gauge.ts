@@ -5,8 +5,14 @@ import { MEMORY_LOW_SHARE, type MemoryGauge } from '../../node/index.js';
 import type { ServerMemory } from './server-memory.js';
 
 const MIB = 1024 * 1024;
-/** Share of the old generation that live objects may fill. Above 80 %, V8 ends a process that spends most of its time collecting. */
-const HEAP_SHARE = 0.78;
+/**
+ * The budget is this share of the old generation, less a fixed room. The rest is for ending jobs, snapshots and lists: from 80 % on,
+ * V8 can end the process. A heap that an operator has made very small gets `SMALL_SHARE`, up to `SMALL_BYTES`.
+ */
+const HEAP_SHARE = 0.7;
+const ROOM_BYTES = 28 * MIB;
+const SMALL_SHARE = 0.8;
+const SMALL_BYTES = 96 * MIB;
 /** Growth of the heap that counts as garbage until a collection shows otherwise, as a share of its budget. */
 const GARBAGE_SHARE = 0.12;
 /** Buffers count with their minimum in this time, because most of them are garbage at once. */
@@ -22,7 +28,7 @@ function oldGenerationBytes(): number {
 /** Measures the live heap against its maximum size, and heap and buffers together against the memory limit. */
 export class ProcessMemory implements MemoryGauge {
   readonly limitBytes: number;
-  readonly heapBudgetBytes: number;
+  readonly #heapBudgetBytes: number;
   readonly #totalBudgetBytes: number;
   readonly #clock: Clock;
   /** Smallest size of the old generation since the last major collection. */
@@ -35,7 +41,11 @@ export class ProcessMemory implements MemoryGauge {
   constructor({ plan, limitBytes, config }: ServerMemory, heapFlags: readonly string[], clock: Clock) {
     const heapBytes = getHeapStatistics().heap_size_limit;
     const oldMiB = Number(/.*old.space.size=(\d+)/.exec(heapFlags.join(' '))?.[1]);
-    this.heapBudgetBytes = HEAP_SHARE * (oldMiB * MIB || heapBytes * 0.9);
+    const oldBytes = oldMiB * MIB || heapBytes;
+    this.#heapBudgetBytes = Math.max(
+      oldBytes * HEAP_SHARE - ROOM_BYTES,
+      Math.min(oldBytes * SMALL_SHARE, SMALL_BYTES),
+    );
     this.limitBytes = limitBytes || heapBytes;
     // The memory for jobs fills in any backlog, so a large setting must not use up the budget.
     this.#totalBudgetBytes = Math.max(
@@ -48,19 +58,19 @@ export class ProcessMemory implements MemoryGauge {
   /** Call it after each major collection. Returns the size of the heap at which the next one is needed. */
   collected(): number {
     this.#liveBytes = oldGenerationBytes();
-    return this.heapBudgetBytes * MEMORY_LOW_SHARE;
+    return this.#heapBudgetBytes * MEMORY_LOW_SHARE;
   }
 
   read(): { share: number; freeBytes: number } {
     const usedBytes = oldGenerationBytes();
     this.#liveBytes = Math.min(this.#liveBytes, usedBytes);
-    const heapBytes = Math.max(this.#liveBytes, usedBytes - this.heapBudgetBytes * GARBAGE_SHARE);
+    const heapBytes = Math.max(this.#liveBytes, usedBytes - this.#heapBudgetBytes * GARBAGE_SHARE);
     const totalBytes = this.#liveBytes + this.#bufferBytes();
-    const share = Math.max(heapBytes / this.heapBudgetBytes, totalBytes / this.#totalBudgetBytes);
+    const share = Math.max(heapBytes / this.#heapBudgetBytes, totalBytes / this.#totalBudgetBytes);
     if (share >= MEMORY_LOW_SHARE) this.#collectSoon();
     return {
       share,
-      freeBytes: Math.min(this.heapBudgetBytes - heapBytes, this.#totalBudgetBytes - totalBytes),
+      freeBytes: Math.min(this.#heapBudgetBytes - heapBytes, this.#totalBudgetBytes - totalBytes),
     };
   }
 

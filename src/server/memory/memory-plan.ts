@@ -38,8 +38,8 @@ const PLENTY_BYTES = 2048 * MIB;
 const OTHERS_MIB = 112;
 
 /**
- * Divides a limit of at least `MEMORY_MIN_BYTES`. The old generation gets the memory that remains after the jobs, the young
- * generation and the other needs of the node (`OTHERS_MIB`).
+ * Divides a limit of at least `MEMORY_MIN_BYTES`. The old generation may take what remains after the young generation and the other needs of
+ * the node (`OTHERS_MIB`). That includes the memory for jobs, of which any part can be on the heap. `liveBytes` bounds their sum.
  */
 export function planMemory(limitBytes: number): MemoryPlan {
   const limitMiB = Math.floor(limitBytes / MIB);
@@ -48,7 +48,7 @@ export function planMemory(limitBytes: number): MemoryPlan {
   const othersMiB = OTHERS_MIB + Math.floor(limitMiB / 16);
   return {
     jobsBytes: jobsMiB * MIB,
-    oldSpaceMiB: limitMiB - jobsMiB - 3 * semiSpaceMiB - othersMiB,
+    oldSpaceMiB: limitMiB - 3 * semiSpaceMiB - othersMiB,
     semiSpaceMiB,
     slackBytes: Math.min(SLACK_MAX_BYTES, Math.floor(limitBytes / 16)),
     liveBytes: (limitMiB - 3 * semiSpaceMiB - 64 - Math.floor(limitMiB / 10)) * MIB,

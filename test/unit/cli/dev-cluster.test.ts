@@ -111,7 +111,7 @@ test('each node is a separate process with its own ports, data directory and com
 test('nodes that share the memory of a container get a memory limit and matching heap flags', async () => {
   const cluster = await start({ memoryBytes: 512 * 2 ** 20, serverFlags: ['--memory-limit-bytes', '1GiB'] });
   const { args } = cluster.nodes[0]!;
-  expect(args.slice(1, 3)).toEqual(['--max-old-space-size=192', '--max-semi-space-size=16']);
+  expect(args.slice(1, 3)).toEqual(['--max-old-space-size=320', '--max-semi-space-size=16']);
   expect(args.join(' ')).toMatch(/ --memory-limit-bytes 536870912 --memory-limit-bytes 1GiB$/);
 });
 

@@ -7,7 +7,7 @@ const [OLD, YOUNG] = WANTED;
 
 describe('heap flags of Node.js', () => {
   it('depend on the memory limit', () => {
-    expect(WANTED).toEqual(['--max-old-space-size=192', '--max-semi-space-size=16']);
+    expect(WANTED).toEqual(['--max-old-space-size=320', '--max-semi-space-size=16']);
     expect(engineFlags(null)).toBe(ENGINE_FLAGS);
   });
 

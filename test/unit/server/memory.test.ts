@@ -86,10 +86,10 @@ describe('the memory limit of a container', () => {
 describe('the division of the memory', () => {
   it.each([384, 512, 700, 1_024, 2_048, 8_192, 65_536])('stays below a limit of %d MiB', (limitMiB) => {
     const plan = planMemory(limitMiB * MIB);
-    const parts = plan.jobsBytes / MIB + plan.oldSpaceMiB + 3 * plan.semiSpaceMiB;
+    const parts = plan.oldSpaceMiB + 3 * plan.semiSpaceMiB;
     // Memory that a server needs in addition to jobs and heap, in MiB, as measured with a limit of 512 MiB.
     expect(limitMiB - parts).toBeGreaterThanOrEqual(112);
-    expect(plan.oldSpaceMiB).toBeGreaterThanOrEqual(128);
+    expect(plan.oldSpaceMiB - plan.jobsBytes / MIB).toBeGreaterThanOrEqual(128);
     expect(plan.semiSpaceMiB).toBeGreaterThanOrEqual(8);
   });
 
