@@ -295,7 +295,7 @@ const storage: readonly ScrapedMetric[] = [
   ),
   ofState(
     'gearmesh_memory_used_ratio',
-    'Used share of the memory budget of this node. From 0.9 on, the node rejects what would stay in memory; from 1 on, all new jobs.',
+    'Used share of the memory budget of this node. From 0.8 on, the node rejects what would stay in memory; from 1 on, all new jobs.',
     (s) => s.storage.memoryShare,
   ),
   ofState(

@@ -87,7 +87,7 @@ export interface MemoryGauge {
 }
 
 /** Share of the budget from which memory is low: see `MemoryRoom`. */
-export const MEMORY_LOW_SHARE = 0.9;
+export const MEMORY_LOW_SHARE = 0.8;
 
 export interface NodeOptions {
   /** Absent: memory is unlimited. */

@@ -4,8 +4,9 @@ import type { MemoryRoom } from '../contract/memory-room.js';
 
 /** First feature level with the command `dropUnused`. */
 const LEVEL = 2;
-/** Unused functions are removed above this share of `functionsMax`, or of the memory. */
+/** Unused functions are removed above this share of `functionsMax`, and above this share of the memory. */
 const FULL_SHARE = 0.8;
+const MEMORY_SHARE = 0.7;
 /** Largest number of functions that one command removes. */
 const DROP_MAX = 1_000;
 /** Time between two checks: a check may read all functions. */
@@ -36,7 +37,7 @@ export class UnusedFunctions {
     this.#checkedMs = now;
     const kept = Math.min(
       core.settings.functionsMax * FULL_SHARE,
-      memory.ownShare > FULL_SHARE ? DROP_MAX : Infinity,
+      memory.ownShare > MEMORY_SHARE ? DROP_MAX : Infinity,
     );
     const excess = Math.ceil(core.counts().functions - kept);
     if (excess <= 0) return;

@@ -9,12 +9,14 @@ const MIB = 1024 * 1024;
  * The budget is this share of the old generation, less a fixed room. The rest is for ending jobs, snapshots and lists: from 80 % on,
  * V8 can end the process. A heap that an operator has made very small gets `SMALL_SHARE`, up to `SMALL_BYTES`.
  */
-const HEAP_SHARE = 0.7;
-const ROOM_BYTES = 28 * MIB;
-const SMALL_SHARE = 0.8;
+const HEAP_SHARE = 0.75;
+const ROOM_BYTES = 24 * MIB;
+const SMALL_SHARE = 0.9;
 const SMALL_BYTES = 96 * MIB;
 /** Growth of the heap that counts as garbage until a collection shows otherwise, as a share of its budget. */
-const GARBAGE_SHARE = 0.12;
+const GARBAGE_SHARE = 0.1;
+/** Likewise for growth beyond this factor, so that a burst of garbage in a nearly empty node rejects nothing. */
+const GROWTH_MAX = 1.5;
 /** Buffers count with their minimum in this time, because most of them are garbage at once. */
 const BUFFER_WINDOW_MS = 1_000;
 
@@ -64,9 +66,13 @@ export class ProcessMemory implements MemoryGauge {
   read(): { share: number; freeBytes: number } {
     const usedBytes = oldGenerationBytes();
     this.#liveBytes = Math.min(this.#liveBytes, usedBytes);
-    const heapBytes = Math.max(this.#liveBytes, usedBytes - this.#heapBudgetBytes * GARBAGE_SHARE);
+    const heapBytes = Math.max(
+      this.#liveBytes,
+      Math.min(usedBytes - this.#heapBudgetBytes * GARBAGE_SHARE, this.#liveBytes * GROWTH_MAX),
+    );
     const totalBytes = this.#liveBytes + this.#bufferBytes();
-    const share = Math.max(heapBytes / this.#heapBudgetBytes, totalBytes / this.#totalBudgetBytes);
+    // The program and the jobs take half of the total budget in any case.
+    const share = Math.max(heapBytes / this.#heapBudgetBytes, (2 * totalBytes) / this.#totalBudgetBytes - 1);
     if (share >= MEMORY_LOW_SHARE) this.#collectSoon();
     return {
       share,
