@@ -113,7 +113,7 @@ export const OPTIONS = {
     section: 'Cluster',
     min: 50,
     max: MINUTE,
-    help: 'Time without a heartbeat from the leader after which a node starts an election. Each node adds a random time of up to the same length.',
+    help: 'Time without a heartbeat from the leader after which a node starts an election. Each node adds a random time of up to the same length. Above 750 ms, the time limits for handshakes, silence and requests between nodes grow in proportion.',
   }),
   'heartbeat-ms': ms(50, {
     section: 'Cluster',
@@ -125,7 +125,7 @@ export const OPTIONS = {
     section: 'Cluster',
     min: 100,
     max: 10 * MINUTE,
-    help: 'Time without contact to a node after which the leader marks the node as down. The grace period of its workers (workers.session-grace-ms) then starts.',
+    help: 'Time without contact to a node after which the leader marks the node as down. The grace period of its workers (workers.session-grace-ms) then starts. Above the default, the time limits between nodes grow in proportion.',
   }),
   'node-stalled-ms': ms(SECOND, {
     section: 'Cluster',

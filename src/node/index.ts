@@ -2,7 +2,7 @@ export { QueueBoard } from './calls/queue-board.js';
 export type * from './contract/interface.js';
 export {
   DEFAULT_TIMINGS,
-  MEMORY_LOW_SHARE,
+  MEMORY_CROWDED_SHARE,
   type MemoryGauge,
   type NodeObserver,
   type Stage,

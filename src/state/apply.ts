@@ -17,6 +17,7 @@ import * as flow from './commands/flow.js';
 import * as groups from './commands/groups.js';
 import * as jobs from './commands/jobs.js';
 import * as leases from './commands/leases.js';
+import * as room from './commands/make-room.js';
 import { outcomes } from './commands/outcomes.js';
 import * as queues from './commands/queues.js';
 import * as reports from './commands/reports.js';
@@ -57,6 +58,7 @@ const FILES = [
   groups,
   jobs,
   leases,
+  room,
   queues,
   reports,
   scheduleAct,

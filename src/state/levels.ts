@@ -53,7 +53,7 @@
  *   - A member can join a job outside its group, which becomes a guest: the pages `guests/N`.
  *   - The command `returnUnacknowledged`. The state times acknowledgements only from the detach of a session on.
  *   - The history of a job has the deliveries that were not acknowledged.
- *   - A namespace that uses little of a common limit may exceed it (`reserves.ts`).
+ *   - A namespace that uses little of a common limit may exceed it (`reserves.ts`). The command `makeRoom`.
  *   - An open gate with starts has a timer.
  */
 export const FIRST_LEVEL = 1;

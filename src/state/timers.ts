@@ -20,7 +20,7 @@ import { addSweep, SWEEP } from './sweep.js';
 import { DELIVERY_LEVEL } from './types.js';
 
 /** Minimum time for which an ended job is kept when `retainedBytesMax` is exceeded, so that its caller can fetch the result. */
-const FETCH_MS = 60_000;
+export const FETCH_MS = 60_000;
 const WINDOW_PAGE_STEPS = 16;
 
 /**

@@ -7,6 +7,7 @@ import {
   groupDelete,
   groupWindDown,
 } from '../../src/state/commands/groups.js';
+import { makeRoom } from '../../src/state/commands/make-room.js';
 import { queueDefaults } from '../../src/state/commands/queues.js';
 import { updateJob } from '../../src/state/commands/update-job.js';
 import {
@@ -101,6 +102,7 @@ export class RelationHistory extends History {
     if (fixture.core.lastBatch(fixture.incarnation) < 0) this.run(this.#step(36));
     const kind = this.#below(100);
     if (kind < 4) fixture.do((b) => b.level(this.#isRaised ? GUEST_LEVEL : STEP_LEVEL));
+    if (kind > 96 && fixture.core.level >= GUEST_LEVEL) fixture.do(makeRoom({ spared: 0 }).encode);
     if (kind < 24) this.#submit();
     else if (kind < 36) this.#changeGroup();
     else if (kind < 54) this.#work();

@@ -91,6 +91,8 @@ export class SimNode {
   featureLevelMax = 0;
   /** See `NodeOptions.checksCallers`. */
   checksCallers = false;
+  /** See `MemoryGauge`. */
+  memoryShare = 0;
   /** Initial settings for this process; null: those in the options of the cluster. */
   settings: Partial<Settings> | null = null;
   /** Cluster name with which this process is started. */
@@ -204,6 +206,10 @@ export class SimNode {
       blobUploadsMax: options.blobUploadsMax ?? 64,
       featureLevelMax: this.featureLevelMax || (options.newestLevel ?? 0),
       checksCallers: this.checksCallers,
+      memory: {
+        limitBytes: 2 ** 30,
+        read: () => ({ share: this.memoryShare, freeBytes: (1 - this.memoryShare) * 2 ** 30 }),
+      },
       upgradeSettleMs: options.upgradeSettleMs ?? 2_000,
       log,
       observer: {

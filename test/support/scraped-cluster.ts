@@ -45,6 +45,7 @@ const PROCESS_SERIES: Readonly<Record<string, number>> = {
 /** Values of a healthy node for series that it exports once it has read its data. */
 const STATE_SERIES: Readonly<Record<string, number>> = {
   'gearmesh_disk_low{}': 0,
+  'gearmesh_memory_used_ratio{}': 0.3,
   'gearmesh_disk_pending_seconds{}': 0,
   'gearmesh_node_sick{cause="disk"}': 0,
   'gearmesh_state_hash_agreement{}': 1,

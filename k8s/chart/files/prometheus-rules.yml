@@ -116,6 +116,17 @@ groups:
             least half of the disks, the cluster accepts no jobs.
           runbook_url: docs/operating/troubleshooting.md#a-node-is-sick
 
+      - alert: GearmeshMemoryLow
+        expr: max by (job, instance) (gearmesh_memory_used_ratio) >= 0.8
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: The memory of {{ $labels.instance }} in {{ $labels.job }} is almost full.
+          description: >-
+            {{ $labels.instance }} rejects new functions, keys, groups and schedules, except those of small namespaces.
+          runbook_url: docs/operating/troubleshooting.md#memory-is-full
+
       - alert: GearmeshDiskLow
         expr: max by (job, instance) (gearmesh_disk_low) == 1
         for: 1m

@@ -88,6 +88,8 @@ export interface MemoryGauge {
 
 /** Share of the budget from which memory is low: see `MemoryRoom`. */
 export const MEMORY_LOW_SHARE = 0.8;
+/** Share from which the leader deletes unused functions and old ended work early. */
+export const MEMORY_CROWDED_SHARE = 0.7;
 
 export interface NodeOptions {
   /** Absent: memory is unlimited. */

@@ -1,7 +1,6 @@
 import { ICU_ZONE_DATA } from '../../base/zone-data.js';
 import { nodeDown, nodeStalled, raiseLevel } from '../../state/commands/cluster.js';
 import type { Command } from '../../state/commands/declare.js';
-import { dropUnused } from '../../state/commands/queues.js';
 import { setZone } from '../../state/commands/zone.js';
 import type { BatchBuilder } from '../../state/interface.js';
 import type { Blobs } from '../blobs/blobs.js';
@@ -13,9 +12,9 @@ import { Roster } from '../members/roster.js';
 import type { ProposalQueue } from '../proposals/proposal-queue.js';
 import { proposeCommand } from '../proposals/propose.js';
 import { FeatureLevels, supportedLevel } from '../replication/feature-levels.js';
+import { CleanUp } from './clean-up.js';
 import type { EngineParts } from './engine-parts.js';
 import { Supervisor } from './supervisor.js';
-import { UnusedFunctions } from './unused-functions.js';
 import { ZoneRefresh } from './zone-refresh.js';
 
 export interface LeaderDutiesParts {
@@ -37,7 +36,7 @@ export class LeaderDuties {
   readonly roster: Roster;
   readonly #placement: Placement;
   readonly #supervisor: Supervisor;
-  readonly #unused: UnusedFunctions;
+  readonly #cleanUp: CleanUp;
   readonly #zones: ZoneRefresh;
   readonly #commitIndex: () => number;
 
@@ -65,11 +64,11 @@ export class LeaderDuties {
     });
     this.roster = new Roster({ ...engine, board, cluster, blobs, scheduleTurn });
     this.#placement = new Placement(this.roster);
-    this.#unused = new UnusedFunctions({
+    this.#cleanUp = new CleanUp({
       core,
       clock,
       memory,
-      drop: (most) => decide(dropUnused({ most })),
+      propose: decide,
     });
     this.#zones = new ZoneRefresh({
       core,
@@ -102,7 +101,7 @@ export class LeaderDuties {
     this.#supervisor.check(this.#commitIndex(), isLogStalled);
     this.levels.check();
     this.#placement.check();
-    this.#unused.check();
+    this.#cleanUp.check();
     this.#zones.check();
   }
 }

@@ -1,7 +1,7 @@
 import { getHeapSpaceStatistics, getHeapStatistics } from 'node:v8';
 import { measureMemory } from 'node:vm';
 import type { Clock } from '../../base/clock.js';
-import { MEMORY_LOW_SHARE, type MemoryGauge } from '../../node/index.js';
+import { MEMORY_CROWDED_SHARE, type MemoryGauge } from '../../node/index.js';
 import type { ServerMemory } from './server-memory.js';
 
 const MIB = 1024 * 1024;
@@ -60,7 +60,7 @@ export class ProcessMemory implements MemoryGauge {
   /** Call it after each major collection. Returns the size of the heap at which the next one is needed. */
   collected(): number {
     this.#liveBytes = oldGenerationBytes();
-    return this.#heapBudgetBytes * MEMORY_LOW_SHARE;
+    return this.#heapBudgetBytes * MEMORY_CROWDED_SHARE;
   }
 
   read(): { share: number; freeBytes: number } {
@@ -73,7 +73,7 @@ export class ProcessMemory implements MemoryGauge {
     const totalBytes = this.#liveBytes + this.#bufferBytes();
     // The program and the jobs take half of the total budget in any case.
     const share = Math.max(heapBytes / this.#heapBudgetBytes, (2 * totalBytes) / this.#totalBudgetBytes - 1);
-    if (share >= MEMORY_LOW_SHARE) this.#collectSoon();
+    if (share >= MEMORY_CROWDED_SHARE) this.#collectSoon();
     return {
       share,
       freeBytes: Math.min(this.#heapBudgetBytes - heapBytes, this.#totalBudgetBytes - totalBytes),

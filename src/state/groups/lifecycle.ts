@@ -193,9 +193,9 @@ export function fireGroups(state: State): void {
 }
 
 /** Seq of the ended group that must make room next; 0: none. */
-function toEvict({ groups, settings, elapsedUs }: State): number {
+export function toEvict({ groups, settings, elapsedUs }: State, lacksMemory = false): number {
   const [plain, keeping] = groups.ended;
-  const hasManyGroups = groups.rows.size > settings.groupsMax * CROWDED;
+  const hasManyGroups = lacksMemory || groups.rows.size > settings.groupsMax * CROWDED;
   if (!hasManyGroups && groups.keptJobs <= settings.keptJobsMax * CROWDED) return 0;
   const oldest = hasManyGroups && plain.due < keeping.due ? plain : keeping;
   return oldest.due + GROUP_RETENTION_MS_MIN * 1000 <= elapsedUs ? oldest.key : 0;

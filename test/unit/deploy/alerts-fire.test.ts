@@ -278,6 +278,14 @@ const CASES: readonly Case[] = [
     ended: END + 1,
   },
   {
+    what: 'one node has little free memory',
+    alert: 'GearmeshMemoryLow',
+    clusters: clustersWith({ 'gearmesh_memory_used_ratio{}': onNode('n3', lasting(0.9, 0.3), 0.3) }),
+    at: BEGIN + 2 * MINUTE,
+    fired: [{ labels: { job: 'gearmesh', instance: 'n3' } }],
+    ended: END + 1,
+  },
+  {
     what: 'one node has little free disk space',
     alert: 'GearmeshDiskLow',
     clusters: clustersWith({ 'gearmesh_disk_low{}': onNode('n3', lasting(1, 0), 0) }),

@@ -38,6 +38,8 @@ describe('the alert rules', () => {
     const others = [...new Set(read)].filter((metric) => !watched.includes(metric) && !metric.includes(':'));
     expect(others.sort()).toEqual(
       [
+        // Absent up to release 0.4.0.
+        'gearmesh_memory_used_ratio',
         // Absent in release 0.2.0.
         'gearmesh_last_backup_timestamp_seconds',
         // Absent in a cluster of one node.

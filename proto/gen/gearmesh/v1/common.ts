@@ -286,7 +286,7 @@ export interface Checkpoint {
 
 /** One attempt to run a job. */
 export interface Attempt {
-  /** Number of the attempt, starting at 1. */
+  /** Number of the attempt, starting at 1. 0: a delivery that may have started, but does not count (error code UNACKNOWLEDGED). */
   number: number;
   /** Name of the worker that ran the attempt. */
   worker: string;

@@ -1,0 +1,43 @@
+import { u32 } from '../format.js';
+import { deleteGroup, toEvict } from '../groups/lifecycle.js';
+import { deleteEnded, endedCount } from '../jobs/ended.js';
+import { FAILED } from '../jobs/fields.js';
+import { recordOf } from '../jobs/record.js';
+import { RESERVE_LEVEL } from '../levels.js';
+import { record } from '../record-format.js';
+import type { State } from '../state.js';
+import { FETCH_MS } from '../timers.js';
+import { declare } from './declare.js';
+
+/** Divisor of the ended groups and jobs: the part that one command deletes. */
+const PART = 200;
+
+/** Number of keys and cohorts that only ended jobs keep in memory, or less. The jobs themselves can move to disk. */
+function pinnedRows({ keys, cohorts }: State): number {
+  return keys.rows.size - keys.inUse + Math.max(0, cohorts.rows.size - cohorts.liveWeight);
+}
+
+/**
+ * Deletes some of the oldest ended groups and jobs early, as their limits do, because memory is getting low. Up to `spared` groups, and
+ * as many keys and cohorts, are not worth that. Failed jobs stay, because they may need a retry.
+ */
+export const makeRoom = declare({
+  number: 86,
+  level: RESERVE_LEVEL,
+  fields: record({ spared: u32 }),
+  answers: 0,
+  apply(state, { spared }) {
+    const { ended, keptJobs } = state.groups;
+    const groups = ended[0].size + ended[1].size;
+    for (let left = Math.max(groups, keptJobs) > spared ? groups / PART : 0; left > 0; left--) {
+      const group = state.groups.get(toEvict(state, true));
+      if (group === null) break;
+      deleteGroup(state, group);
+    }
+    for (let left = endedCount(state) / PART; left > 0 && pinnedRows(state) > spared; left--) {
+      const job = recordOf(state, state.retained.most(state.functions)!.head);
+      if (job.state === FAILED || job.finishedWall + FETCH_MS > state.wall) break;
+      deleteEnded(state, job.seq);
+    }
+  },
+});
