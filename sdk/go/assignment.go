@@ -3,10 +3,13 @@ package gearmesh
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"iter"
 	"sync/atomic"
 	"time"
+
+	"google.golang.org/protobuf/proto"
 
 	"gearmesh.invalid/sdk/go/internal/pb"
 )
@@ -118,6 +121,24 @@ func (a *Assignment) whileLeased(parent context.Context) (context.Context, func(
 	return ctx, func() { stop(); cancel(nil) }
 }
 
+// call repeats a call after each timeout, until the context ends. A stall of the cluster thus does not fail the attempt.
+func (a *Assignment) call(leased context.Context, method string, request, response proto.Message, need string) *Error {
+	for inDoubt := false; ; {
+		err := a.worker.client.call(leased, method, request, response, need)
+		if err == nil {
+			return nil
+		}
+		if inDoubt = inDoubt || err.OutcomeUnknown; !isStall(leased, err) {
+			return err.withOutcome(inDoubt)
+		}
+	}
+}
+
+// isStall reports whether a call has failed only because of [Config.Timeout].
+func isStall(ctx context.Context, err error) bool {
+	return ctx.Err() == nil && errors.Is(err, ErrTimedOut)
+}
+
 // Progress reports how much of the job is done. A total of 0 means unknown. It never waits, and may be called often.
 func (a *Assignment) Progress(done, total int64, message string) {
 	clamp := func(n int64) uint64 { return uint64(min(max(n, 0), 1<<53-1)) }
@@ -189,7 +210,7 @@ func (a *Assignment) SaveCheckpoint(ctx context.Context, value any) error {
 		Number:     a.checkpoints.Add(1),
 	}
 	const need = "checkpoints need feature level 5"
-	return a.leaseError(a.worker.client.call(ctx, "WorkerService/SaveCheckpoint", request, new(pb.SaveCheckpointResponse), need))
+	return a.leaseError(a.call(ctx, "WorkerService/SaveCheckpoint", request, new(pb.SaveCheckpointResponse), need))
 }
 
 // LoadCheckpoint decodes the latest checkpoint of an earlier attempt into the value to which target points. Without a checkpoint,
@@ -233,7 +254,7 @@ func (a *Assignment) inputs(ctx context.Context, step *string) iter.Seq2[*Predec
 		request := &pb.ListInputsRequest{LeaseToken: a.wire.LeaseToken, Step: step}
 		for {
 			page := new(pb.ListInputsResponse)
-			if err := a.worker.client.call(ctx, "WorkerService/ListInputs", request, page, needsLevel5); err != nil {
+			if err := a.call(ctx, "WorkerService/ListInputs", request, page, needsLevel5); err != nil {
 				yield(nil, a.leaseError(err.withOutcome(false)))
 				return
 			}
@@ -270,7 +291,7 @@ func (p *Predecessor) content(ctx context.Context) (Payload, error) {
 	if p.wire.ResultBlob != nil {
 		request := &pb.DownloadPayloadRequest{JobId: p.wire.JobId, Part: pb.PayloadPart_PAYLOAD_PART_INPUT, LeaseToken: p.of.wire.LeaseToken}
 		var err *Error
-		if content.Data, err = p.of.worker.client.pool.download(ctx, request, p.wire.ResultBlob); err != nil {
+		if content.Data, err = p.of.worker.client.transfers.download(ctx, request, p.wire.ResultBlob); err != nil {
 			return content, p.of.leaseError(err)
 		}
 	}

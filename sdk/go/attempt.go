@@ -9,11 +9,11 @@ import (
 	"gearmesh.invalid/sdk/go/internal/pb"
 )
 
-// accept takes an assignment. It needs the mutex.
-func (w *Worker) accept(m *pb.Assignment) {
+// accept takes an assignment. It stops and returns the previous attempt of the job, if that is still here. It needs the mutex.
+func (w *Worker) accept(m *pb.Assignment) (earlier *Assignment) {
 	w.outbox.acks = append(w.outbox.acks, m.LeaseToken)
 	if w.running[m.LeaseToken] != nil || w.unanswered[m.LeaseToken] != nil {
-		return
+		return nil
 	}
 	w.outbox.assigned++
 	a := newAssignment(w, m)
@@ -27,8 +27,19 @@ func (w *Worker) accept(m *pb.Assignment) {
 		if m.Deadline != nil {
 			a.deadline = time.Now().Add(time.Until(m.Deadline.AsTime()) - w.session.skew)
 		}
-		w.running[m.LeaseToken] = a
+		earlier = w.latest[m.JobId]
+		w.lose(earlier)
+		w.running[m.LeaseToken], w.latest[m.JobId] = a, a
 		w.outbox.unstarted = append(w.outbox.unstarted, a)
+	}
+	return earlier
+}
+
+// free empties the slot of an attempt. It needs the mutex.
+func (w *Worker) free(a *Assignment) {
+	delete(w.running, a.wire.LeaseToken)
+	if w.latest[a.wire.JobId] == a {
+		delete(w.latest, a.wire.JobId)
 	}
 }
 
@@ -96,7 +107,7 @@ func (w *Worker) execute(a *Assignment) {
 			w.end(a, context.Canceled)
 			w.report(a, message)
 		}
-		delete(w.running, a.wire.LeaseToken)
+		w.free(a)
 		wake(w.sendable)
 		wake(w.changed)
 	}()
@@ -113,7 +124,7 @@ func (w *Worker) execute(a *Assignment) {
 func (a *Assignment) run(ctx context.Context) error {
 	if blob := a.wire.PayloadBlob; blob != nil {
 		request := &pb.DownloadPayloadRequest{JobId: a.wire.JobId, Part: pb.PayloadPart_PAYLOAD_PART_PAYLOAD, LeaseToken: a.wire.LeaseToken}
-		data, err := a.worker.client.pool.download(ctx, request, blob)
+		data, err := a.worker.client.transfers.download(ctx, request, blob)
 		if err != nil {
 			return a.leaseError(err)
 		}
@@ -173,7 +184,7 @@ func (w *Worker) completed(a *Assignment) (*pb.JobOutcome, error) {
 	// The result still counts after a cancellation, so only the end of the lease ends the upload.
 	ctx, cancel := a.whileLeased(context.Background())
 	defer cancel()
-	blob, err := w.client.pool.upload(ctx, a.result.Data)
+	blob, err := w.client.transfers.upload(ctx, a.result.Data)
 	message.Result, message.ResultBlob = nil, blob
 	return message, plain(err)
 }
@@ -207,7 +218,7 @@ func (w *Worker) end(a *Assignment, cause error) {
 		a.endLease()
 	}
 	if !a.started {
-		delete(w.running, a.wire.LeaseToken)
+		w.free(a)
 		wake(w.sendable)
 		wake(w.changed)
 	}

@@ -123,6 +123,15 @@ func (s *step) submitChildren(ctx context.Context, jobs []*Submission) error {
 	}
 	ctx, cancel := s.job.whileLeased(context.WithoutCancel(ctx))
 	defer cancel()
+	for {
+		if err := s.fill(ctx, jobs); !isStall(ctx, err) || !sleep(ctx, tick) {
+			return err
+		}
+	}
+}
+
+// fill submits the children, and closes their group. It is safe to repeat.
+func (s *step) fill(ctx context.Context, jobs []*Submission) error {
 	client := s.job.worker.client
 	results, err := client.submit(ctx, jobs, false)
 	for _, result := range results {

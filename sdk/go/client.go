@@ -18,7 +18,9 @@ import (
 //
 // If a node fails, calls continue at the next endpoint. A repeated submission keeps its id, so it creates no second job.
 type Client struct {
-	pool       *pool
+	pool *pool
+	// transfers carries the large payloads and results of workers, behind which their heartbeats would otherwise wait.
+	transfers  *pool
 	ids        ids
 	submitter  submitter
 	middleware []SubmitMiddleware
@@ -38,7 +40,10 @@ func Connect(config Config) (*Client, error) {
 	if err != nil {
 		return nil, newError(ErrInvalidField, "%w", err)
 	}
-	c := &Client{pool: newPool(s), middleware: slices.Clone(config.Middleware), checking: make(chan struct{}, 1)}
+	c := &Client{pool: newPool(context.Background(), s), middleware: slices.Clone(config.Middleware), checking: make(chan struct{}, 1)}
+	patient := *s
+	patient.timeout = max(s.timeout, stallMax)
+	c.transfers = newPool(c.pool.open, &patient)
 	c.values = &valueRules{strict: config.StrictValues, floatNumbers: config.FloatNumbers, warned: map[[3]string]bool{}}
 	c.submitter.init(c.pool, &c.ids)
 	return c, nil

@@ -18,8 +18,8 @@ import (
 	"time"
 )
 
-// pingInterval is both the silence after which a connection sends a ping, and the time limit of the answer. A frozen node is thus
-// detected well within the 10 s for which the cluster keeps a session.
+// pingInterval is both the silence after which a connection sends a ping, and the time limit for any byte after it. A frozen node is
+// thus detected well within the 10 s for which the cluster keeps a session.
 var pingInterval = 2 * time.Second
 
 // conn is an HTTP/2 connection to a node.
@@ -32,6 +32,10 @@ type conn struct {
 	openedAt    time.Time
 	// retired is true if the connection gets no further calls.
 	retired atomic.Bool
+	// received counts the bytes that have arrived, including those of incomplete TLS records.
+	received atomic.Int64
+	// greeted is true after the handshakes, which have their own time limit.
+	greeted atomic.Bool
 }
 
 // dial connects to one of the addresses of a node, and waits for its first bytes. Each turn begins with another address.
@@ -80,6 +84,7 @@ func (s *settings) connect(ctx context.Context, n *node, limit time.Duration, op
 		return nil, err
 	}
 	c := &conn{node: n, openedAt: time.Now()}
+	socket = &liveConn{socket, c}
 	if s.tls != nil {
 		secure := tls.Client(socket, c.tlsConfig(s.tls()))
 		if err := secure.HandshakeContext(ctx); err != nil {
@@ -101,7 +106,7 @@ func (s *settings) connect(ctx context.Context, n *node, limit time.Duration, op
 		if socket, err = open(ctx); err != nil {
 			return nil, err
 		}
-		if err = c.greet(ctx, socket); err == nil {
+		if err = c.greet(ctx, &liveConn{socket, c}); err == nil {
 			return c, nil
 		}
 		socket.Close()
@@ -143,7 +148,7 @@ func (c *conn) greet(ctx context.Context, socket net.Conn) (err error) {
 		// The socket is already encrypted if necessary.
 		DialContext:        func(context.Context, string, string) (net.Conn, error) { return watched, nil },
 		Protocols:          new(http.Protocols),
-		HTTP2:              &http.HTTP2Config{SendPingTimeout: pingInterval, PingTimeout: pingInterval},
+		HTTP2:              &http.HTTP2Config{SendPingTimeout: pingInterval, PingTimeout: time.Hour},
 		DisableCompression: true,
 	}
 	transport.Protocols.SetUnencryptedHTTP2(true)
@@ -155,10 +160,33 @@ func (c *conn) greet(ctx context.Context, socket net.Conn) (err error) {
 		if err != nil {
 			return fmt.Errorf("the connection was closed before the first answer: %w", err)
 		}
+		c.greeted.Store(true)
 		return nil
 	case <-ctx.Done():
 		return fmt.Errorf("the node does not answer: %w", ctx.Err())
 	}
+}
+
+// liveConn fails if nothing arrives for two ping intervals. The timeout of net/http would also end a slow connection, on which the
+// answer to a ping waits behind data.
+type liveConn struct {
+	net.Conn
+	of *conn
+}
+
+func (l *liveConn) Read(buffer []byte) (n int, err error) {
+	// Each interval has its own deadline, so that a suspended process does not blame its node.
+	for silent := 0; silent < 2; {
+		l.SetReadDeadline(time.Now().Add(pingInterval))
+		if n, err = l.Conn.Read(buffer); !errors.Is(err, os.ErrDeadlineExceeded) {
+			break
+		}
+		if l.of.greeted.Load() {
+			silent++
+		}
+	}
+	l.of.received.Add(int64(n))
+	return n, err
 }
 
 // firstRead reports the result of the first read of a connection.

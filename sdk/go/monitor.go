@@ -18,6 +18,11 @@ const (
 	lateMax = 400 * time.Millisecond
 	// unfitLate is the lateness that the report of an unfit node stands for. The rest of lateMax covers a usual election.
 	unfitLate = 200 * time.Millisecond
+	// arrivalCredit is the lateness that a tick with arrived bytes makes up for. The answers to pings alone are too rare to hide a
+	// silent node.
+	arrivalCredit = 500 * time.Millisecond
+	// usualInterval is the time between two reports of a node with few clients.
+	usualInterval = 250 * time.Millisecond
 	// linger is the time for which calls wait before reports are requested, and for which reports continue without calls.
 	linger = 200 * time.Millisecond
 	// reopenPause follows reports that have ended with a temporary error.
@@ -42,7 +47,10 @@ type monitor struct {
 	reports     *stream
 	ticking     bool
 	unsupported bool
-	fit         bool
+	// fit and unfit are both false before the first report.
+	fit, unfit bool
+	// received is the counter of the connection at the last check.
+	received int64
 	// patience doubles with each move in a row, because the cause of late reports can be the line of the client.
 	patience time.Duration
 	// late is the time since the next report of a fit node was due, and opensIn the time until reports are requested.
@@ -94,7 +102,7 @@ func (m *monitor) open() *stream {
 	}
 	// An empty request can always be encoded.
 	m.reports, _ = m.conn.open(m.pool.open, m.pool.tls != nil, fitnessMethod, m.token, new(pb.WatchFitnessRequest))
-	m.late = 0
+	m.late, m.fit, m.unfit, m.received = 0, false, false, m.conn.received.Load()
 	go m.read(m.reports)
 	return m.reports
 }
@@ -114,6 +122,9 @@ func (m *monitor) read(reports *stream) {
 		default:
 			m.fit, m.late = false, max(m.late, unfitLate)
 		}
+		if m.reports == reports {
+			m.unfit = !m.fit
+		}
 		m.mu.Unlock()
 	}
 }
@@ -122,6 +133,13 @@ func (m *monitor) isFit() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.fit
+}
+
+// isStillFit is isFit, but false if the next report is overdue.
+func (m *monitor) isStillFit() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.fit && m.reports != nil && m.late < lateMax
 }
 
 func (m *monitor) run() {
@@ -138,7 +156,12 @@ func (m *monitor) check() bool {
 		return m.rest()
 	}
 	m.mu.Lock()
-	m.late, m.opensIn = m.late+tick, m.opensIn-tick
+	// On a slow line, a report waits behind the data that is arriving.
+	received := m.conn.received.Load()
+	if received > m.received && !m.unfit {
+		m.late = min(m.late, max(-usualInterval, m.late-arrivalCredit))
+	}
+	m.received, m.late, m.opensIn = received, m.late+tick, m.opensIn-tick
 	if time.Since(m.conn.openedAt) > m.patience+settledAfter {
 		m.patience = lateMax
 	}

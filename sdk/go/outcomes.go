@@ -106,7 +106,7 @@ func (w *Worker) replace(o *outcome, err *Error) {
 func (w *Worker) uploadAgain(o *outcome, next *pb.JobOutcome) {
 	var err *Error
 	next.Result = nil
-	if next.ResultBlob, err = w.client.pool.upload(w.client.pool.open, o.job.result.Data); err != nil {
+	if next.ResultBlob, err = w.client.transfers.upload(w.client.pool.open, o.job.result.Data); err != nil {
 		next = failureInstead(next, string(err.Reason), err.Message)
 		next.Retryable = true
 	}

@@ -12,6 +12,10 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
+// stallMax is the longest time without progress in a transfer of an attempt. It is long because the failure would repeat the
+// job. Pings and reports of fitness detect a lost node much earlier.
+const stallMax = 5 * time.Minute
+
 // pool holds the connections of a client. All calls go to the current node until it fails.
 type pool struct {
 	*settings
@@ -43,9 +47,9 @@ type dialing struct {
 	err  *Error
 }
 
-func newPool(s *settings) *pool {
+func newPool(parent context.Context, s *settings) *pool {
 	p := &pool{settings: s}
-	p.open, p.close = context.WithCancel(context.Background())
+	p.open, p.close = context.WithCancel(parent)
 	for _, address := range s.addresses {
 		p.nodes = append(p.nodes, &node{address: address, turn: rand.IntN(1 << 16)})
 	}

@@ -12,7 +12,9 @@ import (
 )
 
 const (
-	welcomeTimeout = 5 * time.Second
+	// welcomeTimeout doubles after each stream that has missed it, up to welcomeDoublingsMax times, because the cluster may be slow.
+	welcomeTimeout      = 5 * time.Second
+	welcomeDoublingsMax = 3
 	// stableAfter is the time for which a stream must last to reset the backoff, so that an unstable node is not flooded.
 	stableAfter = time.Second
 	// refusedPause follows each round in which the endpoints have rejected the worker.
@@ -38,6 +40,10 @@ type session struct {
 	functionsChanged bool
 	// grace runs while the session has no stream.
 	grace *time.Timer
+	// stalled is the time by which grace must be extended.
+	stalled time.Duration
+	// missedWelcomes counts the streams that have timed out since the last welcome. Only serve uses it, without the mutex.
+	missedWelcomes int
 	// skew is the time of the cluster minus the local time.
 	skew time.Duration
 	// inlineBytes limits a result in a frame. The node checks an upload, because that limit can change.
@@ -102,17 +108,20 @@ func (w *Worker) stayConnected(ctx context.Context) *Error {
 // serve runs one stream to its end. attachedAt is zero if no welcome has arrived.
 func (w *Worker) serve(s *stream) (attachedAt time.Time, err *Error) {
 	var helpers sync.WaitGroup
-	var receivedAt time.Time
+	silenceMax := welcomeTimeout << min(welcomeDoublingsMax, w.session.missedWelcomes)
+	quiet, timedOut := &silence{limit: silenceMax}, false
 	defer func() {
 		s.close()
 		helpers.Wait()
 		if !attachedAt.IsZero() {
-			w.detach(receivedAt)
+			w.session.missedWelcomes = 0
+			w.detach(quiet.receivedAt)
+		} else if timedOut {
+			w.session.missedWelcomes++
 		}
 	}()
-	silenceMax := welcomeTimeout
-	silence := time.AfterFunc(silenceMax, func() { s.abort(connectionLost("%s has sent nothing for too long", s.conn.node.address)) })
-	defer silence.Stop()
+	helpers.Go(func() { timedOut = quiet.watch(s) })
+	helpers.Go(func() { w.extendGrace(s) })
 	first := w.hello()
 	needsSteps := first.Hello.Resume == nil && slices.ContainsFunc(first.Hello.Functions, (*pb.WorkerFunction).GetSteps)
 	s.send(first)
@@ -122,13 +131,13 @@ func (w *Worker) serve(s *stream) (attachedAt time.Time, err *Error) {
 		if err := s.next(frame); err != nil {
 			return attachedAt, err
 		}
-		receivedAt = time.Now()
+		quiet.reset(silenceMax)
 		welcomed := frame.Welcome != nil && attachedAt.IsZero()
 		if welcomed {
 			if needsSteps && frame.Welcome.Limits.GetJournalBytesMax() == 0 {
 				return attachedAt, stepsUnsupported()
 			}
-			attachedAt = receivedAt
+			attachedAt = time.Now()
 			w.attach(frame.Welcome, s.conn.node.address)
 		}
 		if err := w.receive(frame); err != nil {
@@ -138,9 +147,9 @@ func (w *Worker) serve(s *stream) (attachedAt time.Time, err *Error) {
 			// The writer starts handlers, so it begins after the lost leases of the first frame.
 			heartbeat := cmp.Or(max(0, frame.Welcome.HeartbeatInterval.AsDuration()), 5*time.Second)
 			silenceMax = 3 * heartbeat
+			quiet.reset(silenceMax)
 			helpers.Go(func() { w.write(s, heartbeat) })
 		}
-		silence.Reset(silenceMax)
 		switch redirect := frame.Redirect; {
 		case redirect != nil && len(redirect.Endpoints) == 0 && frame.Drain == nil:
 			if !renewing {
@@ -236,12 +245,29 @@ func (w *Worker) detach(receivedAt time.Time) {
 		w.mu.Lock()
 		var lost []*Assignment
 		if w.session.grace == timer {
-			lost = w.endAll()
+			if w.session.stalled == 0 {
+				lost = w.endAll()
+			} else {
+				timer.Reset(w.session.stalled + tick)
+				w.session.stalled = 0
+			}
 		}
 		w.mu.Unlock()
 		w.logLost("the worker was disconnected for longer than the cluster keeps a session", lost...)
 	})
-	w.session.grace = timer
+	w.session.grace, w.session.stalled = timer, 0
+}
+
+// extendGrace adds the time in which the hello waits at a fit node: the log is stalled then, and so is the grace period in the cluster.
+func (w *Worker) extendGrace(s *stream) {
+	for waits := true; waits && sleep(s.ctx, tick); {
+		fit := s.conn.monitor.isStillFit()
+		w.mu.Lock()
+		if waits = w.session.grace != nil; waits && fit {
+			w.session.stalled += tick
+		}
+		w.mu.Unlock()
+	}
 }
 
 func (s *session) stopGrace() {
@@ -289,15 +315,21 @@ func (w *Worker) receive(frame *pb.ServeFrame) *Error {
 		w.loseLease(lost.LeaseToken, lost.Reason.String())
 	}
 	err := w.answered(frame.OutcomeResults)
+	var overlaps []*Assignment
 	w.mu.Lock()
-	defer w.mu.Unlock()
 	for _, assignment := range frame.Assignments {
-		w.accept(assignment)
+		if earlier := w.accept(assignment); earlier != nil && earlier.started {
+			overlaps = append(overlaps, earlier)
+		}
 	}
 	for _, cancel := range frame.Cancels {
 		if a := w.running[cancel.LeaseToken]; a != nil {
 			a.cancel(&CancelledError{Reason: cancel.Reason, Deadline: time.Now().Add(cancel.Grace.AsDuration())})
 		}
+	}
+	w.mu.Unlock()
+	for _, a := range overlaps {
+		w.log.Warn("gearmesh: a job starts again while its earlier handler still runs: end a handler when its context ends", a.logAttributes()...)
 	}
 	if len(frame.Assignments) > 0 {
 		wake(w.sendable)

@@ -100,8 +100,10 @@ type Worker struct {
 	// running holds the jobs that use a slot, by lease token. A handler that has lost its lease keeps its slot until it returns.
 	running    map[uint64]*Assignment
 	unanswered map[uint64]*outcome
-	outbox     outbox
-	session    session
+	// latest has the newest attempt in running of each job id.
+	latest  map[string]*Assignment
+	outbox  outbox
+	session session
 }
 
 // NewWorker returns a worker that uses the connection and the namespace of the client.
@@ -122,6 +124,7 @@ func NewWorker(client *Client, config WorkerConfig) *Worker {
 		launched:   make(chan struct{}, 1),
 		handlers:   map[string]*handler{},
 		running:    map[uint64]*Assignment{},
+		latest:     map[string]*Assignment{},
 		unanswered: map[uint64]*outcome{},
 		outbox:     outbox{progress: map[uint64]*pb.Progress{}, dataBytesMax: 256 << 10},
 		session:    session{inlineBytes: inlineBytesMax},

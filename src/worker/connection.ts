@@ -1,9 +1,9 @@
 import type { ServeFrame, Welcome, WorkFrame } from '../../proto/gen/gearmesh/v1/worker.js';
 import { GearmeshError } from '../client/common/errors.js';
-import { timerMs } from '../client/common/timers.js';
 import { delay } from '../client/connection/backoff.js';
 import { TlsMismatchError } from '../client/connection/connect-error.js';
 import type { Cursor, EndpointPool, Opened } from '../client/connection/endpoints.js';
+import { TICK_MS } from '../client/connection/monitor.js';
 import { Renewal } from '../client/connection/renewal.js';
 import { isAccessError, isRetryable } from '../client/connection/status.js';
 import { fromDuration, timestampMs } from '../client/jobs/convert.js';
@@ -72,6 +72,7 @@ export class Connection {
   #isPinned = false;
   /** Number of refusals because of access since the last welcome. */
   #refusals = 0;
+  #missedWelcomes = 0;
   #graceMs = GRACE_MS;
   #graceTimer: NodeJS.Timeout | null = null;
   /** Time of the cluster in the latest welcome, milliseconds since 1970-01-01 UTC. */
@@ -230,7 +231,7 @@ export class Connection {
           new GearmeshError('UNAVAILABLE', 'CONNECTION_LOST', 'reconnecting with the next credential'),
         );
       };
-      const stream = new WorkStream(opened.client, this.#events.hello(resuming), {
+      const stream = new WorkStream(opened.client, this.#events.hello(resuming), this.#missedWelcomes, {
         welcome: (welcome) => {
           this.#welcomed = true;
           this.#welcome(welcome, opened.endpoint);
@@ -263,7 +264,7 @@ export class Connection {
           if (welcomed) {
             this.#startGrace(stream.receivedAt);
             this.#events.detached(error, endpoint);
-          }
+          } else if (stream.hasTimedOut) this.#missedWelcomes++;
           resolve({ error, welcomed, isNextChosen });
         },
       });
@@ -274,6 +275,7 @@ export class Connection {
   #welcome(welcome: Welcome, endpoint: number): void {
     this.#cancelGrace();
     this.#refusals = 0;
+    this.#missedWelcomes = 0;
     this.#isInherited = false;
     this.#cursor.succeeded(endpoint);
     this.#session = { id: welcome.sessionId, secret: welcome.secret };
@@ -306,14 +308,21 @@ export class Connection {
     return at >= 0;
   }
 
+  /** Time in which the hello waits at a fit node does not count: the log is stalled then, and so is the grace period in the cluster. */
   #startGrace(receivedAt: number): void {
     this.#cancelGrace();
-    const leftMs = Math.max(0, receivedAt + this.#graceMs - performance.now());
-    this.#graceTimer = setTimeout(() => this.#events.graceEnded(), timerMs(leftMs));
+    let endsAt = receivedAt + this.#graceMs;
+    this.#graceTimer = setInterval(() => {
+      if (this.#stream?.isNodeFit) endsAt += TICK_MS;
+      else if (performance.now() >= endsAt) {
+        this.#cancelGrace();
+        this.#events.graceEnded();
+      }
+    }, TICK_MS);
   }
 
   #cancelGrace(): void {
-    if (this.#graceTimer !== null) clearTimeout(this.#graceTimer);
+    if (this.#graceTimer !== null) clearInterval(this.#graceTimer);
     this.#graceTimer = null;
   }
 }

@@ -11,9 +11,7 @@ import { download } from '../client/payloads/download.js';
 import { bytesSource, type Source } from '../client/payloads/source.js';
 import { uploadAndUse } from '../client/submission/large.js';
 import type { JobLog } from './job-log.js';
-
-/** Longest time without progress at a node, milliseconds. */
-const IDLE_MS = 30_000;
+import { STALL_MS } from './lease-call.js';
 
 /** A result that is too large for a frame. */
 export interface LargeResult {
@@ -43,7 +41,7 @@ export class LargeTransfers {
     signal: AbortSignal,
   ): AsyncGenerator<Uint8Array, void, undefined> {
     const target = { namespace: this.#namespace, jobId, leaseToken, part };
-    return download(target, { cursor: this.#cursor, idleMs: IDLE_MS, signal });
+    return download(target, { cursor: this.#cursor, idleMs: STALL_MS, signal });
   }
 
   /**
@@ -55,7 +53,7 @@ export class LargeTransfers {
     return uploadAndUse(
       this.#cursor,
       source,
-      { timeoutMs: IDLE_MS, signal },
+      { timeoutMs: STALL_MS, signal },
       new Delivery(),
       async () => Infinity,
     ).catch((error: GearmeshError) => {
@@ -80,7 +78,7 @@ export class LargeTransfers {
     return uploadAndUse(
       this.#cursor,
       source,
-      { timeoutMs: IDLE_MS, allowsSilentSource: true, signal },
+      { timeoutMs: STALL_MS, allowsSilentSource: true, outlastsDelays: true, signal },
       delivery,
       async ({ client }, resultBlob, until) => {
         // The completion could overtake the last lines on the stream. A rejected log must not prevent it.

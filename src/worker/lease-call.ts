@@ -5,8 +5,13 @@ import type { Cursor } from '../client/connection/endpoints.js';
 import { unaryOfLevel5 } from '../client/connection/feature-level.js';
 import { isRetryable } from '../client/connection/status.js';
 
-/** Time after which a call that has no answer is repeated at the next node, milliseconds. */
+/** Time after which a call that has no answer is repeated at the next node, milliseconds. It doubles with each timeout. */
 const CALL_MS = 5_000;
+/**
+ * Longest time without progress in a call or transfer of an attempt, milliseconds. It is long because the failure would repeat the job.
+ * Pings and reports of fitness detect a lost node much earlier.
+ */
+export const STALL_MS = 300_000;
 /** Pause before that repetition, milliseconds. */
 const PAUSE_MS = 100;
 
@@ -30,10 +35,11 @@ export async function callWithLease<Q, R>(
   failure: string,
 ): Promise<R> {
   let outcome: GearmeshError['outcome'] = 'NOT_APPLIED';
+  let timeoutMs = CALL_MS;
   while (!signal.aborted) {
     const { endpoint } = cursor;
     try {
-      return await unaryOfLevel5({ cursor, timeoutMs: CALL_MS }, method, request, { signal }, retrySafety);
+      return await unaryOfLevel5({ cursor, timeoutMs }, method, request, { signal }, retrySafety);
     } catch (thrown) {
       const error = thrown as GearmeshError;
       if (error.outcome === 'UNKNOWN') outcome = 'UNKNOWN';
@@ -42,6 +48,7 @@ export async function callWithLease<Q, R>(
         const options = { outcome, metadata: error.metadata, violations: error.violations };
         throw new GearmeshError(error.code, error.reason, `${failure}: ${error.message}`, options);
       }
+      if (error.code === 'DEADLINE_EXCEEDED') timeoutMs = Math.min(STALL_MS, 2 * timeoutMs);
       cursor.failed(endpoint);
       await delay(PAUSE_MS, signal);
     }

@@ -44,6 +44,15 @@ export class Reporter {
     this.#lastWarning = reason;
   }
 
+  /** Warns of two handlers of one job. This is no `error` event, because the worker is in order. */
+  overlap(job: { readonly id: string; readonly function: string }): void {
+    const problem = `job ${job.id} of ${job.function} starts again while its earlier handler still runs`;
+    process.emitWarning(
+      `worker ${this.#name}: ${problem}: end a handler when its signal is aborted`,
+      'GearmeshWarning',
+    );
+  }
+
   /** Calls the listeners of an event. If one throws, its error is reported and the worker continues. */
   #safely(action: () => void): void {
     try {

@@ -7,6 +7,7 @@ import {
 } from '../../proto/gen/gearmesh/v1/worker.js';
 import { GearmeshError } from '../client/common/errors.js';
 import { duplex } from '../client/connection/calls.js';
+import { monitorOf, liveBytesOf } from '../client/connection/link.js';
 import { type CallStatus, errorOfCall } from '../client/connection/status.js';
 import { fromDuration } from '../client/jobs/convert.js';
 import { emptyFrame } from './outbox.js';
@@ -17,6 +18,10 @@ import { emptyFrame } from './outbox.js';
  * welcome is still unread.
  */
 const WELCOME_MS_MAX = 5_000;
+/** The time for the welcome doubles after each stream that missed it, up to this factor, because the cluster may be slow. */
+const WELCOME_FACTOR_MAX = 8;
+/** Bytes between two checks that show a frame on its way. The pings and reports of fitness on the same connection have fewer. */
+const ARRIVING_BYTES = 2_048;
 /** Number of heartbeat intervals without data after which the stream is considered broken. */
 const SILENT_INTERVALS = 3;
 /** Default heartbeat interval, milliseconds. */
@@ -40,6 +45,11 @@ export interface StreamEvents {
 export class WorkStream {
   readonly #call: ClientDuplexStream<WorkFrame, ServeFrame>;
   readonly #events: StreamEvents;
+  readonly #client: GrpcClient;
+  /** True if the stream has ended because its node was silent. */
+  hasTimedOut = false;
+  /** Total of the connection at the last check. */
+  #liveBytes: number;
   #isEnded = false;
   #blocked = false;
   #receivedAt = performance.now();
@@ -51,13 +61,16 @@ export class WorkStream {
   /** True if the node was silent at the last check. */
   #wasSilent = false;
 
-  constructor(client: GrpcClient, hello: WorkFrame, events: StreamEvents) {
+  /** @param missedWelcomes number of streams that have timed out since the last welcome */
+  constructor(client: GrpcClient, hello: WorkFrame, missedWelcomes: number, events: StreamEvents) {
+    this.#client = client;
+    this.#liveBytes = liveBytesOf(client);
     this.#events = events;
     const call = duplex(client, WorkerServiceService.work);
     this.#call = call;
     this.#timer = setInterval(
-      () => this.#checkSilence(true, 'the node did not open the session in time'),
-      WELCOME_MS_MAX / 2,
+      () => this.#checkSilence(!this.#checkArrivals(), 'the node did not open the session in time'),
+      (WELCOME_MS_MAX / 2) * Math.min(WELCOME_FACTOR_MAX, 2 ** missedWelcomes),
     );
     call.on('data', (frame: ServeFrame) => {
       if (this.#isEnded) return;
@@ -78,12 +91,16 @@ export class WorkStream {
     this.send(hello);
   }
 
+  get isNodeFit(): boolean {
+    return monitorOf(this.#client)?.isStillFit === true;
+  }
+
   get blocked(): boolean {
     return this.#blocked;
   }
 
   /**
-   * Time of the last received frame, by `performance.now()`. An overdue heartbeat timer shows that the event loop was blocked, so
+   * Time of the last received data, by `performance.now()`. An overdue heartbeat timer shows that the event loop was blocked, so
    * newer frames may still be unread. The time by which the timer is overdue is therefore added.
    */
   get receivedAt(): number {
@@ -109,15 +126,25 @@ export class WorkStream {
     const checkMs = everyMs / 2;
     this.#nextCheckAt = performance.now() + checkMs;
     this.#timer = setInterval(() => {
-      if (!this.#sent) this.send(emptyFrame());
+      const isArriving = this.#checkArrivals();
+      // The node waits for the acknowledgement of a long frame only while it gets signs of life.
+      if (!this.#sent || (isArriving && !this.#blocked)) this.send(emptyFrame());
       this.#sent = false;
       const now = performance.now();
+      if (isArriving) this.#receivedAt = Math.max(this.#receivedAt, now - checkMs);
       this.#nextCheckAt = now + checkMs;
       this.#checkSilence(
         now - this.#receivedAt > SILENT_INTERVALS * everyMs,
         'no data from the node for three heartbeat intervals',
       );
     }, checkMs);
+  }
+
+  /** Returns true if data has arrived since the last call, even if it completes no frame. */
+  #checkArrivals(): boolean {
+    const before = this.#liveBytes;
+    this.#liveBytes = liveBytesOf(this.#client);
+    return this.#liveBytes - before >= ARRIVING_BYTES;
   }
 
   /**
@@ -130,6 +157,7 @@ export class WorkStream {
   }
 
   #timeout(why: string): void {
+    this.hasTimedOut = true;
     this.#call.cancel();
     this.#end(new GearmeshError('UNAVAILABLE', 'CONNECTION_LOST', why, { outcome: 'UNKNOWN' }));
   }

@@ -29,6 +29,7 @@ import { Outcomes } from './outcomes.js';
 import { Reporter } from './reporter.js';
 import { LEASE_LOST_MESSAGES, reportOf } from './reports.js';
 import { Running, type RunningHost } from './running.js';
+import { RunningJobs } from './running-jobs.js';
 import { onStopSignals } from './signals.js';
 import { StartQueue } from './start-queue.js';
 import type { DurableHandler } from './steps/types.js';
@@ -78,8 +79,7 @@ export class Worker extends EventEmitter<WorkerEvents> {
   readonly #connection: Connection;
   readonly #outbox = new Outbox();
   readonly #outcomes: Outcomes;
-  /** The key is the lease token. A handler whose lease was lost counts towards `concurrency` until it returns. */
-  readonly #running = new Map<number, Running>();
+  readonly #running = new RunningJobs();
   readonly #starts = new StartQueue<Start>((start) => void this.#runGearmeshJob(start));
   readonly #host: RunningHost;
   readonly #credit = new Credit(this.#outbox);
@@ -382,7 +382,9 @@ export class Worker extends EventEmitter<WorkerEvents> {
       if (this.#phase === 'running') this.#credit.add(1);
       return;
     }
-    this.#running.set(assignment.leaseToken, running);
+    const earlier = this.#running.add(running);
+    if (earlier?.live) this.#lose(earlier, 'the job was assigned again');
+    if (earlier?.isCalled) this.#reporter.overlap(running.job);
     this.#starts.add({ running, handler });
   }
 
@@ -416,7 +418,7 @@ export class Worker extends EventEmitter<WorkerEvents> {
       if (running.live) outcome = running.outcomeOf(thrown);
     }
     running.finish();
-    this.#running.delete(running.leaseToken);
+    this.#running.remove(running);
     if (settled) this.#reporter.job(reportOf(running, 'succeeded'));
     if (outcome === null) this.#outbox.forget(running.leaseToken);
     else if (thrown?.type === 'failed') this.#outcomes.add(running, outcome, 'failed', thrown.error);

@@ -14,6 +14,7 @@ export const base64 = (content: string | Uint8Array): string => Buffer.from(cont
 
 /** A running adapter, as a scenario sees it. */
 export class Adapter {
+  readonly stderr: string[] = [];
   readonly events: Event[] = [];
   onEvent: (event: Event) => void = () => {};
   readonly #trial: Trial;
@@ -31,6 +32,7 @@ export class Adapter {
     child.on('error', (error) => trial.violate(`the adapter cannot be started: ${error.message}`));
     child.on('close', (code, signal) => trial.violate(`the adapter has exited with ${code ?? signal}`));
     createInterface(child.stderr).on('line', (line) => {
+      this.stderr.push(line);
       trial.note(`stderr ${line.slice(0, 300)}`);
       if (line.includes('WARNING: DATA RACE')) trial.violate('the race detector has found a data race');
     });

@@ -89,8 +89,8 @@ export class ScriptedNodes {
   /** Content of the reports of each node. */
   readonly fitness: ('fit' | 'unfit' | 'silent')[] = [];
   readonly fitnessStreams: { readonly node: number; readonly call: RawCall }[] = [];
-  /** Returns the error with which the stream ends. By default, the node sends a welcome. */
-  onHello: (stream: ScriptedStream) => Status | undefined = () => undefined;
+  /** Returns the error with which the stream ends, or 'hold' for no answer. By default, the node sends a welcome. */
+  onHello: (stream: ScriptedStream) => Status | 'hold' | undefined = () => undefined;
   /** Returns the error in the answer, or 'hold' for no answer. By default, the outcome is accepted. */
   onOutcome: (outcome: JobOutcome) => Status | 'hold' | undefined = () => undefined;
   onRequest: (call: Call, request: unknown) => void = () => {};
@@ -212,6 +212,7 @@ export class ScriptedNodes {
   #greet(stream: ScriptedStream): void {
     this.streams.push(stream);
     const error = this.onHello(stream);
+    if (error === 'hold') return;
     if (error !== undefined) {
       stream.fail(error);
       return;

@@ -1,6 +1,9 @@
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 
+/** Interval at which a slow link forwards bytes, milliseconds. */
+const STEP_MS = 50;
+
 /** A proxy on loopback between clients and one server. It counts the bytes that clients send. */
 export interface Link {
   readonly address: string;
@@ -11,6 +14,8 @@ export interface Link {
   /** Stops forwarding on the existing connections until `release`. They stay open. */
   hold(): void;
   release(): void;
+  /** Speed of each connection towards the client and towards the server, bytes per second. Further bytes wait in the proxy. */
+  readonly speed: { down: number; up: number };
   close(): void;
 }
 
@@ -25,10 +30,19 @@ export async function startLink(
   const sockets = new Set<Socket>();
   let sent = 0;
   let waiters: (() => void)[] = [];
-  const pass = (from: Socket, to: Socket, carried: (bytes: Buffer) => void): void => {
+  const speed = { down: Infinity, up: Infinity };
+  const pass = (from: Socket, to: Socket, way: 'down' | 'up', carried: (bytes: Buffer) => void): void => {
+    let waiting: Buffer | null = null;
+    const forward = (bytes: Buffer): void => {
+      const size = Math.ceil((speed[way] * STEP_MS) / 1_000);
+      to.write(bytes.subarray(0, size));
+      waiting = size === Infinity || bytes.length === 0 || to.destroyed ? null : bytes.subarray(size);
+      if (waiting !== null) setTimeout(() => forward(waiting!), STEP_MS);
+    };
     from.on('data', (bytes: Buffer) => {
       carried(bytes);
-      to.write(bytes);
+      if (waiting === null) forward(bytes);
+ else waiting = Buffer.concat([waiting, bytes]);
     });
     from.on('error', () => {});
     from.on('close', () => {
@@ -42,17 +56,18 @@ export async function startLink(
     void opened.then(() => {
       const [host, port] = (typeof target === 'string' ? target : target()).split(':') as [string, string];
       const far = connect({ host, port: Number(port), noDelay: true });
-      pass(near, far, (bytes) => {
+      pass(near, far, 'up', (bytes) => {
         sent += bytes.length;
         for (const wake of waiters.splice(0)) wake();
       });
-      pass(far, near, () => {});
+      pass(far, near, 'down', () => {});
     });
   });
   server.listen(0, '127.0.0.1');
   await once(server, 'listening');
   return {
     address: `127.0.0.1:${(server.address() as AddressInfo).port}`,
+    speed,
     get sent() {
       return sent;
     },

@@ -10,8 +10,11 @@ export class Handshakes {
   readonly credentials: ChannelCredentials;
   /** True once a server has accepted a TCP connection. */
   hasBegun = false;
+  readonly #connected: (socket: Socket, tcp: Socket) => void;
 
-  constructor(original: ChannelCredentials) {
+  /** @param connected called after each handshake; without TLS at once, with the same socket twice */
+  constructor(original: ChannelCredentials, connected: (socket: Socket, tcp: Socket) => void) {
+    this.#connected = connected;
     this.credentials = Object.create(original);
     this.credentials._createSecureConnector = (...args) =>
       this.#watch(original._createSecureConnector(...args));
@@ -22,12 +25,14 @@ export class Handshakes {
     const pending = new Set<Socket>();
     let isDestroyed = false;
     return {
-      connect: (socket) => {
+      connect: async (socket) => {
         // grpc-js closes the socket after a rejection.
-        if (isDestroyed) return Promise.reject(new Error('the channel is closed'));
+        if (isDestroyed) throw new Error('the channel is closed');
         this.hasBegun = true;
         pending.add(socket);
-        return connector.connect(socket).finally(() => pending.delete(socket));
+        const result = await connector.connect(socket).finally(() => pending.delete(socket));
+        this.#connected(result.socket, socket);
+        return result;
       },
       destroy: () => {
         isDestroyed = true;

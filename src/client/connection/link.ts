@@ -6,6 +6,7 @@ import { isLoopback } from './addresses.js';
 import { ConnectError, type ConnectFailure, connectFailureOf } from './connect-error.js';
 import type { Credentials } from './credentials.js';
 import { Handshakes } from './handshakes.js';
+import { Keepalive } from './keepalive.js';
 import { withLateCancel } from './late-cancel.js';
 import { Monitor, PATIENCE_MS, TICK_MS } from './monitor.js';
 import { TlsSettings } from './tls.js';
@@ -66,8 +67,8 @@ interface Usage {
   readonly credentials: Credentials;
   /** Certificates with which the connection was opened. */
   readonly tls: TlsSettings | null;
-  /** Null without TLS. */
-  readonly handshakes: Handshakes | null;
+  readonly handshakes: Handshakes;
+  readonly keepalive: Keepalive;
   readonly monitor: Monitor;
   /** Number of open long-running calls. */
   longCalls: number;
@@ -90,6 +91,11 @@ export function metadataFor(client: Client): Metadata {
 /** Undefined for a connection that belongs to no link. */
 export function monitorOf(client: Client): Monitor | undefined {
   return usages.get(client)?.monitor;
+}
+
+/** See `Keepalive.liveBytes`. */
+export function liveBytesOf(client: Client): number {
+  return usages.get(client)?.keepalive.liveBytes ?? 0;
 }
 
 /** A connection of a search. */
@@ -291,20 +297,28 @@ export class Link {
       'grpc.enable_http_proxy': usesProxy(this.address),
       ...channelOptions,
     });
-    const handshakes = transport.credentials._isSecure() ? new Handshakes(transport.credentials) : null;
-    const client = new Client(this.address, handshakes?.credentials ?? transport.credentials, {
-      ...transport.options,
-      callInvocationTransformer: (properties) =>
-        withLateCancel(channelOptions.callInvocationTransformer?.(properties) ?? properties),
+    const keepalive = new Keepalive(transport.options);
+    const handshakes = new Handshakes(transport.credentials, (socket, tcp) =>
+      keepalive.addSocket(socket, tcp),
+    );
+    const client = new Client(this.address, handshakes.credentials, {
+      ...keepalive.options,
+      callInvocationTransformer: (given) => {
+        const properties = channelOptions.callInvocationTransformer?.(given) ?? given;
+        keepalive.addCall(properties.call);
+        return withLateCancel(properties);
+      },
     });
     const monitor: Monitor = new Monitor(client, {
       metadata: () => credentials.metadata(),
+      liveBytes: () => keepalive.liveBytes,
       overdue: () => this.#leaveIfReplaced(client, monitor),
     });
     usages.set(client, {
       credentials,
       tls: credentials.tls,
       handshakes,
+      keepalive,
       monitor,
       longCalls: 0,
       isRetired: false,
@@ -333,7 +347,7 @@ export class Link {
       });
       if (changed) continue;
       const mayBeQueued =
-        usesProxy(this.address) || (credentials.isEncrypted && usages.get(client)!.handshakes?.hasBegun);
+        usesProxy(this.address) || (credentials.isEncrypted && usages.get(client)!.handshakes.hasBegun);
       if (!mayBeQueued || Date.now() >= handshakeUntil) break;
       // The callers continue with the next endpoint. If they return, they wait for the same connection.
       this.#endWait?.(this.#errorOf(failure));

@@ -23,11 +23,17 @@ const REOPEN_MS = 500;
 const LARGE_BYTES = 32 << 10;
 /** Time after a move after which the new connection returns to the usual patience, milliseconds. */
 const SETTLED_MS = 5_000;
+/** Lateness that a check with arrived bytes makes up for, milliseconds. The answers to pings alone are too rare to hide a silent node. */
+const ARRIVAL_MS = 500;
+/** Usual interval of the reports, milliseconds. */
+const REPORT_MS = 250;
 
 type Call = EventEmitter & { readonly call?: { cancelWithStatus(code: status, details: string): void } };
 
 export interface MonitorHost {
   metadata(): Metadata;
+  /** See `Keepalive.liveBytes`. */
+  liveBytes(): number;
   /** Called at each check while calls wait and the report of a fit node is overdue. */
   overdue(): void;
 }
@@ -38,7 +44,9 @@ const always = (): boolean => true;
 export class Monitor {
   /** Doubles with each move in a row, because the cause of late reports can be the line of the client. */
   #patience = { ms: PATIENCE_MS, until: 0 };
-  #isFit = false;
+  /** Content of the latest report. Null: the present request has none yet. */
+  #isFit: boolean | null = null;
+  #liveBytes = 0;
   readonly #client: Client;
   readonly #host: MonitorHost;
   readonly #calls = new Map<Call, () => boolean>();
@@ -56,7 +64,12 @@ export class Monitor {
   }
 
   get isFit(): boolean {
-    return this.#isFit;
+    return this.#isFit === true;
+  }
+
+  /** As `isFit`, but false if the next report is overdue. */
+  get isStillFit(): boolean {
+    return this.isFit && this.#reports !== null && this.#lateMs < PATIENCE_MS;
   }
 
   get patienceMs(): number {
@@ -102,6 +115,8 @@ export class Monitor {
     );
     this.#reports = reports;
     this.#lateMs = 0;
+    this.#isFit = null;
+    this.#liveBytes = this.#host.liveBytes();
     reports.on('data', ({ fit, interval }: WatchFitnessResponse) => {
       if (this.#reports !== reports) return;
       this.#isFit = fit;
@@ -140,6 +155,11 @@ export class Monitor {
   }
 
   #tick(): void {
+    // On a slow line, a report waits behind the data that is arriving.
+    const bytes = this.#host.liveBytes();
+    if (bytes > this.#liveBytes && this.#isFit !== false && this.#lateMs > -REPORT_MS)
+      this.#lateMs = Math.max(-REPORT_MS, this.#lateMs - ARRIVAL_MS);
+    this.#liveBytes = bytes;
     this.#lateMs += TICK_MS;
     if (!this.#isWaiting()) {
       this.answered();

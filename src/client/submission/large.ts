@@ -38,6 +38,8 @@ export interface TransferOptions {
   readonly timeoutMs: number;
   /** True if time spent waiting for data from the source does not count towards `timeoutMs`. */
   readonly allowsSilentSource?: boolean;
+  /** True if any number of tries may fail because the cluster is stalled or busy. */
+  readonly outlastsDelays?: boolean;
   readonly signal?: AbortSignal;
   /** Turn for which the call waits after the upload. */
   readonly turn?: Turn | null;
@@ -72,10 +74,12 @@ export async function uploadAndUse<R>(
   }
 }
 
+const DELAYS = new Set(['NO_LEADER', 'LIMIT_REACHED']);
+
 async function tryNodes<R>(
   cursor: Cursor,
   source: Source,
-  { timeoutMs, allowsSilentSource, signal, turn }: TransferOptions,
+  { timeoutMs, allowsSilentSource, outlastsDelays, signal, turn }: TransferOptions,
   delivery: Delivery,
   use: UseBlob<R>,
 ): Promise<R> {
@@ -108,7 +112,7 @@ async function tryNodes<R>(
       const canRetry =
         (isUploadRetryable(error, source) ||
           (source.repeatable && full.mayFitElsewhere(error, opened.endpoint))) &&
-        tries < TRIES_MAX &&
+        (tries < TRIES_MAX || (outlastsDelays && DELAYS.has(error.reason))) &&
         performance.now() < until &&
         !signal?.aborted;
       if (canRetry || isRetryable(error)) cursor.failed(opened.endpoint);

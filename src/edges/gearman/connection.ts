@@ -1,5 +1,6 @@
 import type { Socket } from 'node:net';
 import type { Timer } from '../../base/clock.js';
+import { sentBytes } from '../../base/sent-bytes.js';
 import { errorOf, textRequest } from './admin.js';
 import { type Answer, Answers } from './answers.js';
 import { ConnectionAccess } from './connection-access.js';
@@ -19,7 +20,6 @@ import { type Outgoing, OutQueue } from './out-queue.js';
 import { ruleOfPacket } from './packet-rules.js';
 import { argumentsOf, PACKET_TYPE, packetTypeName, TYPE_MAX } from './packets.js';
 import { REQUESTS, type RequestContext } from './requests.js';
-import { sentBytes } from './sent-bytes.js';
 import { SUBMIT_KINDS } from './submissions.js';
 import { Submitter, type SubmitterPort } from './submitter.js';
 import { Upload } from './upload.js';
@@ -345,8 +345,8 @@ export class Connection
     large.end();
   }
 
-  upload(size: number, permitted: Promise<void> | null): Upload {
-    const upload = new Upload(this.deps, size, permitted, {
+  upload(size: number, permitted: Promise<void> | null, waitMs: number): Upload {
+    const upload = new Upload(this.deps, size, permitted, waitMs, {
       drained: () => this.updateReading(),
       timedOut: (reason) => this.#drop(reason),
       ended: () => this.#uploads.delete(upload),

@@ -20,8 +20,8 @@ export interface LargePort {
   readonly worker: GearmanWorker;
   /** Sends an error as the answer to a request. */
   refuse(error: WireError): void;
-  /** Starts an upload of `size` bytes. For `permitted`, see `Upload`. */
-  upload(size: number, permitted: Promise<void> | null): Upload;
+  /** Starts an upload of `size` bytes. For the other arguments, see `Upload`. */
+  upload(size: number, permitted: Promise<void> | null, waitMs: number): Upload;
 }
 
 const DISCARDED: LargeBody = { chunk() {}, end() {} };
@@ -92,7 +92,11 @@ function submission(port: LargePort, kind: SubmitKind, size: number, head: Buffe
   }
   const slot = port.submitter.slot();
   return uploadBody(
-    port.upload(payloadBytes, checkFunction(port.deps, 'submit', checked.function)),
+    port.upload(
+      payloadBytes,
+      checkFunction(port.deps, 'submit', checked.function),
+      port.deps.limits.submitWaitMs,
+    ),
     first,
     (blob, upload) => {
       const spec = jobSpec(port.deps, kind, args, blob);
@@ -159,7 +163,7 @@ function complete(port: LargePort, handle: string, size: number): LargeBody | nu
   const { worker } = port;
   let held: HeldJob | null = null;
   const body = uploadBody(
-    port.upload(size, null),
+    port.upload(size, null, port.deps.limits.resultWaitMs),
     NO_BYTES,
     (blob, upload) => worker.resultStored(held, blob, upload),
     (error) => worker.resultNotStored(held, error),

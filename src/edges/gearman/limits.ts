@@ -28,6 +28,8 @@ export interface GearmanLimits {
   readonly idleUploadMs: number;
   /** Time for which a submission or another change waits for a leader, milliseconds. */
   readonly submitWaitMs: number;
+  /** Time for which a large result waits for a leader or a free upload, milliseconds. After it, the job runs again. */
+  readonly resultWaitMs: number;
   /** Time for which a read waits for a leader, milliseconds. */
   readonly readWaitMs: number;
   /** Time after which an unanswered GRAB_JOB gets NO_JOB, milliseconds. Some workers close the connection after 500 ms. */
@@ -58,6 +60,7 @@ export const DEFAULT_GEARMAN_LIMITS: GearmanLimits = {
   slowWriterMs: 60_000,
   idleUploadMs: 1_000,
   submitWaitMs: 10_000,
+  resultWaitMs: 300_000,
   readWaitMs: 5_000,
   grabTimeoutMs: 400,
   reserveMs: 10,
@@ -98,7 +101,8 @@ export const WAKE_GRACE_MS = 4;
 
 /**
  * Replaces `reserveMs` for a job that began for a GRAB_JOB, but arrived after the NO_JOB of `grabTimeoutMs`. Applies below
- * `UNDONE_START_LEVEL`, where the release of such a job moves it to the end of its queue.
+ * `UNDONE_START_LEVEL`, where the release of such a job moves it to the end of its queue. Also applies to a worker that has missed such
+ * a job: in a slow cluster, a worker with a longer round trip than `reserveMs` would miss every job.
  */
 export const BEGUN_RESERVE_MS = 1_000;
 

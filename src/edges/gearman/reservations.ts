@@ -17,6 +17,8 @@ interface ReservedJob {
 
 /** The worker for which a job is reserved. Both methods end the reservation. */
 export interface Reserver {
+  /** True from a missed reservation of a begun job until a job arrives in time for its GRAB_JOB. */
+  isLate: boolean;
   releaseReserved(reason: string): void;
   /** Moves the job to this session. Resolves after that. */
   passReserved(session: number): Promise<unknown>;
@@ -37,8 +39,9 @@ export class Reservation<Job extends ReservedJob = ReservedJob> {
     this.sinceMs = clock.monotonicMs();
     this.#all = reservations;
     if (!job.begun) reservations.add(this);
-    const losesPlace = job.begun && api.featureLevel() < UNDONE_START_LEVEL;
-    this.#timer = clock.setTimer(losesPlace ? BEGUN_RESERVE_MS : limits.reserveMs, () => {
+    const waitsLong = job.begun && (worker.isLate || api.featureLevel() < UNDONE_START_LEVEL);
+    this.#timer = clock.setTimer(waitsLong ? BEGUN_RESERVE_MS : limits.reserveMs, () => {
+      worker.isLate ||= job.begun;
       api.wakeWorkers(job.function);
       this.#timer = clock.setTimer(WAKE_GRACE_MS, () =>
         worker.releaseReserved('the worker did not send GRAB_JOB in time'),

@@ -37,12 +37,22 @@ export class Upload implements EvictableUpload {
   #idleTimer: Timer | null = null;
   #state: 'open' | 'received' | 'closed' = 'open';
 
-  /** `size` is the length of the blob, bytes. Unless `permitted` is null, nothing is stored before it has resolved. */
-  constructor(deps: Deps, size: number, permitted: Promise<void> | null, events: UploadEvents) {
+  /**
+   * `size` is the length of the blob, bytes. Unless `permitted` is null, nothing is stored before it has resolved. `waitMs` limits the
+   * wait for a leader and for a free upload.
+   */
+  constructor(
+    deps: Deps,
+    size: number,
+    permitted: Promise<void> | null,
+    waitMs: number,
+    events: UploadEvents,
+  ) {
     this.#deps = deps;
     this.#events = events;
     this.#receivedMs = deps.clock.monotonicMs();
-    this.#writer = permitted === null ? this.#create(size) : permitted.then(() => this.#create(size));
+    this.#writer =
+      permitted === null ? this.#create(size, waitMs) : permitted.then(() => this.#create(size, waitMs));
     this.#written = this.#writer.then(() => {});
     this.#written.catch(() => {});
     this.#watchIdle(deps.limits.slowWriterMs);
@@ -110,9 +120,9 @@ export class Upload implements EvictableUpload {
     this.#discard();
   }
 
-  async #create(size: number): Promise<BlobWriter> {
-    const { api, clock, limits } = this.#deps;
-    const timeout = timeoutSignal(clock, limits.submitWaitMs);
+  async #create(size: number, waitMs: number): Promise<BlobWriter> {
+    const { api, clock } = this.#deps;
+    const timeout = timeoutSignal(clock, waitMs);
     const call = { signal: AbortSignal.any([timeout.signal, this.#abort.signal]) };
     let evicted = false;
     try {

@@ -67,6 +67,7 @@ export class GearmanWorker implements SessionPort, Grabber, Reserver {
   readonly #grabs: GrabQueue;
   #isDraining = false;
   #isEnded = false;
+  isLate = false;
 
   constructor(deps: Deps, port: WorkerPort) {
     this.#deps = deps;
@@ -278,6 +279,7 @@ export class GearmanWorker implements SessionPort, Grabber, Reserver {
         continue;
       }
       this.#held.set(held.handle, held);
+      this.isLate &&= this.#grabs.count === 0;
       if (this.#grabs.count > 0) this.#assign(held);
       else if (this.#reserved === null) this.#reserved = new Reservation(this.#deps, held, this);
       else this.#release(held, 'the worker takes one job at a time');

@@ -16,6 +16,7 @@ import { limitRequest } from './open-requests.js';
 
 /** Key of the caller among the opaque values of a call's metadata. These values are local: no header can set them. */
 const CALLER_KEY = 'caller';
+const STREAM_KEY = 'stream';
 
 /** Connection and credential of a call. */
 interface Origin {
@@ -86,6 +87,7 @@ export class Admission {
             ...listener,
             onReceiveMetadata(metadata) {
               metadata.setOpaque(CALLER_KEY, caller);
+              metadata.setOpaque(STREAM_KEY, origin.stream);
               listener.onReceiveMetadata(metadata);
             },
           });
@@ -137,6 +139,11 @@ export class Admission {
     // The connection accepts no further calls. It still delivers this status, and running calls continue.
     if (origin.authenticator.isExhausted) origin.session.close();
   }
+}
+
+/** Returns the HTTP/2 stream of an admitted call. */
+export function streamOf(metadata: Metadata): ServerHttp2Stream {
+  return metadata.getOpaque(STREAM_KEY) as ServerHttp2Stream;
 }
 
 function identify({ authenticator, authorization }: Origin): Caller | Promise<Caller> {

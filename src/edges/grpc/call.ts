@@ -12,6 +12,7 @@ import {
 import type { Timer } from '../../base/clock.js';
 import { inDoubt } from '../../node/contract/in-doubt.js';
 import { GearmeshError } from '../../state/errors.js';
+import { streamOf } from './admission.js';
 import { checkAgain, holdPermission } from './call-permission.js';
 import type { Deps } from './deps.js';
 import { type CallStatus, reportCallError } from './errors.js';
@@ -30,6 +31,7 @@ export class MalformedMessage {
 }
 
 interface AnyCall {
+  readonly metadata: Metadata;
   getDeadline(): Deadline;
   once(event: string, fn: () => void): unknown;
 }
@@ -44,6 +46,7 @@ export class Call {
   /** While this returns true, every error that ends the call has the outcome UNKNOWN. A handler with several steps sets it. */
   mayBeApplied: (() => boolean) | null = null;
   readonly #deps: Deps;
+  readonly #metadata: Metadata;
   /** Milliseconds since 1970-01-01 UTC. Infinity: the call has no deadline. */
   readonly #deadline: number;
   readonly #abortController = new AbortController();
@@ -55,6 +58,7 @@ export class Call {
   constructor(deps: Deps, method: string, call: AnyCall) {
     this.method = method;
     this.#deps = deps;
+    this.#metadata = call.metadata;
     this.#deadline = Number(call.getDeadline());
     if (Number.isFinite(this.#deadline)) this.#setTimer();
     call.once('cancelled', () => this.#cancelled());
@@ -76,6 +80,11 @@ export class Call {
   onEnd(fn: () => void): void {
     if (this.#isEnded) fn();
     else this.#endListeners.push(fn);
+  }
+
+  /** Calls `fn` whenever bytes of this call arrive, also in the middle of a message. */
+  onBytes(fn: () => void): void {
+    streamOf(this.#metadata).on('data', fn);
   }
 
   /** Ends the call and counts its status. Returns false if it had ended before. */

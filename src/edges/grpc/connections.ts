@@ -9,6 +9,7 @@ import { systemClock } from '../../base/system-clock.js';
 import { keepAlive } from './keepalive.js';
 import type { ApiLimits } from './limits.js';
 import { allowLongDeadlines } from './long-deadlines.js';
+import { receipts } from './receipts.js';
 import { trySendShutdownNotice } from './shutdown-notice.js';
 import { type ConnectionFlow, newFlow, UploadWindows } from './upload-windows.js';
 
@@ -28,6 +29,7 @@ interface Connection {
   /** Set once the client was asked to use another connection. */
   retired: Promise<void> | null;
   readonly flow: ConnectionFlow;
+  readonly onData: (data: Buffer) => void;
   /** True if a call began since the last check for idle connections. */
   hadCalls: boolean;
   /** Number of open Work streams that were admitted. */
@@ -76,12 +78,13 @@ export class Connections {
     this.#accepting = null;
   }
 
-  /** Gives streams with much data their large windows, and a Work stream its exemption from the keepalive timeout. */
+  /** Gives streams with much data their large windows and receipts, and a Work stream its exemption from the keepalive timeout. */
   callAdmitted(stream: ServerHttp2Stream, path: string): void {
     if (path !== UPLOAD_PATH && path !== WORK_PATH && path !== SUBMIT_PATH) return;
     // The call may have ended while it waited for its admission. A destroyed stream has no session.
     const connection = stream.session && this.#all.get(stream.session);
     if (connection === undefined || stream.writableEnded) return;
+    stream.on('data', connection.onData);
     if (path === WORK_PATH) {
       connection.workStreams++;
       stream.once('close', () => connection.workStreams--);
@@ -165,13 +168,14 @@ export class Connections {
       isReady: false,
       retired: null,
       flow: newFlow(session),
+      onData: receipts(session, this.#clock),
       hadCalls: true,
       workStreams: 0,
     };
     this.#all.set(session, connection);
     // A connection with a Work stream stays open even if pings are not answered, because a job may be blocking the worker's event
     // loop. The heartbeats of the Work stream detect the loss of such a connection.
-    keepAlive(session, systemClock, this.#limits, () => connection.workStreams > 0);
+    keepAlive(session, socket, systemClock, this.#limits, () => connection.workStreams > 0);
     session.once('localSettings', () => {
       connection.isReady = true;
       onReady();

@@ -1,13 +1,15 @@
 import type { ServerHttp2Session } from 'node:http2';
+import type { Socket } from 'node:net';
 import type { Clock, Timer } from '../../base/clock.js';
 import type { ApiLimits } from './limits.js';
 
 /**
  * Sends an HTTP/2 ping `keepaliveMs` after the previous answer, and closes the connection if the client does not answer within
- * `keepaliveTimeoutMs`. While `isLateAllowed` returns true, a late answer does not close the connection.
+ * `keepaliveTimeoutMs`. The wait continues while bytes arrive, which the answer may follow, or `isLateAllowed` returns true.
  */
 export function keepAlive(
   session: ServerHttp2Session,
+  socket: Socket,
   clock: Clock,
   { keepaliveMs, keepaliveTimeoutMs }: ApiLimits,
   isLateAllowed: () => boolean,
@@ -17,8 +19,9 @@ export function keepAlive(
     timer = clock.setTimer(keepaliveMs, ping);
   };
   const awaitAnswer = (): void => {
+    const { bytesRead } = socket;
     timer = clock.setTimer(keepaliveTimeoutMs, () => {
-      if (isLateAllowed()) awaitAnswer();
+      if (socket.bytesRead > bytesRead || isLateAllowed()) awaitAnswer();
       else session.destroy();
     });
   };

@@ -19,7 +19,7 @@ export interface ApiLimits {
    * cluster only after these jobs have been sent.
    */
   readonly assignmentsWaitingMax: number;
-  /** Size at which a frame to a worker is finished and the next one begins, bytes. */
+  /** Size at which a frame to a worker is finished and the next one begins, bytes. A worker acknowledges only whole frames. */
   readonly serveFrameBytes: number;
   /** Longest time for which a client may leave waiting data unread, milliseconds. Then its call fails. */
   readonly slowReaderMs: number;
@@ -51,7 +51,7 @@ export interface ApiLimits {
   readonly uploadWindowBytes: number;
   /** Maximum total size of the windows of all uploads, bytes. Further uploads keep the usual window of 64 KiB. */
   readonly uploadWindowsBytesMax: number;
-  /** Time without a message after which an upload fails, milliseconds. */
+  /** An upload fails after a period of this length without a byte, milliseconds. */
   readonly slowWriterMs: number;
   /** Maximum number of bytes of a download that wait for a slow client. */
   readonly downloadBytesWaiting: number;
@@ -76,7 +76,7 @@ export const DEFAULT_API_LIMITS: ApiLimits = {
   submitFramesInFlightMax: 256,
   submitBytesInFlightMax: 8 << 20,
   assignmentsWaitingMax: 256,
-  serveFrameBytes: 1 << 20,
+  serveFrameBytes: 56 << 10,
   slowReaderMs: 30_000,
   heartbeatMs: 5_000,
   followBytesMax: 1 << 20,

@@ -36,11 +36,16 @@ class Upload {
   #declaredSize = 0;
   #receivedBytes = 0;
   #timeout: Timer | null = null;
+  /** True if bytes have arrived since `#timeout` was set. */
+  #hasProgressed = false;
   #rejectUpload!: (error: GearmeshError) => void;
 
   constructor(deps: Deps, requests: RequestStream<UploadPayloadRequest>) {
     this.#deps = deps;
     this.#requests = requests;
+    requests.onBytes(() => {
+      this.#hasProgressed = true;
+    });
   }
 
   async run(): Promise<UploadPayloadResponse> {
@@ -91,10 +96,17 @@ class Upload {
     return invalid('size', `is ${this.#declaredSize}, but ${this.#receivedBytes} bytes were received`);
   }
 
-  /** Starts the timeout for the next message. It does not run while the node stores a message. */
+  /** Starts the timeout for the next bytes. It does not run while the node stores a message. */
   #startTimeout(): void {
     const { clock, limits } = this.#deps;
+    this.#hasProgressed = false;
     this.#timeout = clock.setTimer(limits.slowWriterMs, () => {
+      if (this.#hasProgressed) {
+        // The node has its own limit for idle uploads.
+        this.#writer?.write(NO_BYTES).catch(this.#rejectUpload);
+        this.#startTimeout();
+        return;
+      }
       const message = `no message of the upload was received for ${limits.slowWriterMs} ms`;
       this.#rejectUpload(new GearmeshError('CANCELLED', { message }));
     });

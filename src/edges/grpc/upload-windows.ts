@@ -100,10 +100,9 @@ export class UploadWindows {
   #announce(flow: ConnectionFlow): void {
     const { session, wantedBytes } = flow;
     if (session.destroyed) return;
-    // The connection as a whole has a window too. It is set to the largest total that the large windows may reach. A smaller
-    // value would not limit the memory use, because Node.js extends the connection's window as soon as bytes arrive.
-    if (wantedBytes > DEFAULT_WINDOW_BYTES)
-      session.setLocalWindowSize(this.#largeWindowsMax * this.#windowBytes);
+    // The connection as a whole has a window too, which `receipts` extends further. It does not limit the memory use, because
+    // Node.js renews it as soon as bytes arrive.
+    if (wantedBytes > session.state.effectiveLocalWindowSize!) session.setLocalWindowSize(wantedBytes);
     flow.isAnnouncing = true;
     flow.announcedBytes = wantedBytes;
     session.settings({ initialWindowSize: wantedBytes }, () => {

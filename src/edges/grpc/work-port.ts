@@ -19,9 +19,12 @@ import { toRevision } from './revision.js';
 import { ServeFrames } from './serve-frames.js';
 import { toDuration } from './time.js';
 
+/** Number of results of outcomes that may wait for a slow reader. Above it, the stream is not read. */
+const RESULTS_WAITING_MAX = 1_024;
+
 /**
  * Sends messages to one worker. The messages of one turn are packed into as few frames as possible. While the send buffer is full
- * because the worker reads slowly, the stream is neither written nor read. The credit of the worker is passed to its session in
+ * because the worker reads slowly, further messages wait here. The credit of the worker is passed to its session in
  * steps, so that at most `assignmentsWaitingMax` jobs wait here.
  */
 export class WorkPort implements SessionPort {
@@ -32,6 +35,8 @@ export class WorkPort implements SessionPort {
   #isFlushScheduled = false;
   #isBlocked = false;
   #slowReaderTimer: Timer | null = null;
+  /** Outcomes that were received since the send buffer became full. */
+  #resultsWaiting = 0;
   #isEnding = false;
   /** Number of received frames whose outcomes have no results yet. */
   #pendingOutcomes = 0;
@@ -60,10 +65,28 @@ export class WorkPort implements SessionPort {
     duplex.onDrain(() => this.#drained());
   }
 
-  /** True while the worker reads slowly. Its frames are not read during this time. */
+  /** True while the worker reads slowly. */
   get blocked(): boolean {
     return this.#isBlocked;
   }
+
+  /** Call this for all outcomes that are received. */
+  expectResults(count: number): void {
+    if (this.#isBlocked) this.#resultsWaiting += count;
+    if (this.#resultsWaiting > RESULTS_WAITING_MAX) this.#duplex.pause();
+  }
+
+  /** The worker has read a frame. If the send buffer is full, its time limit begins again. */
+  readonly progressed = (): void => {
+    if (!this.#isBlocked || this.#duplex.isEnded) return;
+    this.#slowReaderTimer?.cancel();
+    const slowReaderMs = Math.max(this.#deps.limits.slowReaderMs, this.silenceMaxMs);
+    this.#slowReaderTimer = this.#deps.clock.setTimer(slowReaderMs, () => {
+      this.#duplex.fail(
+        limitReached('slowReaderMs', slowReaderMs, `the worker has read nothing for ${slowReaderMs} ms`),
+      );
+    });
+  };
 
   /** Sends `welcome`, then all messages that are already waiting. */
   start(session: WorkerSession, welcome: Welcome): void {
@@ -215,7 +238,7 @@ export class WorkPort implements SessionPort {
   #write(frames: readonly Buffer[]): void {
     for (const frame of frames) {
       this.#lastSentMs = this.#deps.clock.monotonicMs();
-      if (!this.#duplex.sendBytes(frame)) this.#block();
+      if (!this.#duplex.sendBytes(frame, this.progressed)) this.#block();
     }
   }
 
@@ -229,19 +252,14 @@ export class WorkPort implements SessionPort {
   #block(): void {
     if (this.#isBlocked) return;
     this.#isBlocked = true;
-    this.#duplex.pause();
-    const slowReaderMs = Math.max(this.#deps.limits.slowReaderMs, this.silenceMaxMs);
-    this.#slowReaderTimer = this.#deps.clock.setTimer(slowReaderMs, () => {
-      this.#duplex.fail(
-        limitReached('slowReaderMs', slowReaderMs, `the worker has read nothing for ${slowReaderMs} ms`),
-      );
-    });
+    this.progressed();
   }
 
   #drained(): void {
     if (!this.#isBlocked) return;
     this.#isBlocked = false;
     this.#slowReaderTimer?.cancel();
+    this.#resultsWaiting = 0;
     this.#duplex.resume();
     this.#jobsSent();
     this.#flush();

@@ -14,7 +14,7 @@ import { Checker } from './validate.js';
 import { checkData, checkFunctions, checkLog, checkOutcome, checkProgress } from './validate-worker.js';
 import { WorkPort } from './work-port.js';
 
-/** Number of heartbeat intervals without a frame after which a worker counts as lost. */
+/** Number of heartbeat intervals without a byte after which a worker counts as lost. */
 const HEARTBEATS_MISSED_MAX = 3;
 
 /**
@@ -38,7 +38,7 @@ class WorkStream {
   #heartbeat: Timer | null = null;
   /** Interval between the heartbeats of the worker, milliseconds. The worker can set it in its hello. */
   #workerIntervalMs: number;
-  #lastFrameMs = 0;
+  #activeMs = 0;
   /** Limit for data chunks in the welcome, bytes. It stays valid, because the worker is not notified of a lower one. */
   #chunkBytesMax = 0;
   /** Leases from earlier streams. Their chunks may have been queued under any earlier limit. */
@@ -52,7 +52,8 @@ class WorkStream {
   }
 
   start(): void {
-    this.#frameReceived();
+    this.#noteActivity();
+    this.#duplex.onBytes(() => this.#noteActivity());
     this.#duplex.onEnd(() => this.#ended());
     this.#duplex.listen(
       (frame) => this.#receive(frame),
@@ -62,7 +63,6 @@ class WorkStream {
   }
 
   #receive(frame: WorkFrame): void {
-    this.#frameReceived();
     if (this.#state === 'hello') {
       if (frame.hello === undefined) throw this.#invalid('hello', 'is required in the first frame');
       this.#open(frame.hello, frame);
@@ -153,7 +153,7 @@ class WorkStream {
       },
       serverTime: toTimestamp(api.wallMs()),
     });
-    if (!this.#port.blocked) this.#duplex.resume();
+    this.#duplex.resume();
     this.#port.guard(() => this.#process(frame, session));
   }
 
@@ -161,7 +161,10 @@ class WorkStream {
   #process(frame: WorkFrame, session: WorkerSession): void {
     const checker = this.#checker;
     const settings = this.#deps.api.settings();
-    if (frame.acks.length > 0) session.ack(frame.acks);
+    if (frame.acks.length > 0) {
+      session.ack(frame.acks);
+      this.#port.progressed();
+    }
     for (const [i, progress] of frame.progress.entries()) {
       checker.within('progress', i);
       const { numerator, denominator, message } = checkProgress(checker, progress);
@@ -198,6 +201,7 @@ class WorkStream {
   #outcomes(frame: WorkFrame, session: WorkerSession): void {
     const settings = this.#deps.api.settings();
     const valid: SessionOutcome[] = [];
+    this.#port.expectResults(frame.outcomes.length);
     for (const [i, outcome] of frame.outcomes.entries()) {
       this.#checker.within('outcomes', i);
       const checked = checkOutcome(this.#checker, outcome, settings);
@@ -223,19 +227,23 @@ class WorkStream {
     );
   }
 
-  #frameReceived(): void {
+  #noteActivity(): void {
     this.#port.activity++;
-    this.#lastFrameMs = this.#deps.clock.monotonicMs();
+    this.#activeMs = this.#deps.clock.monotonicMs();
   }
 
   /** Sends heartbeats, and ends the stream if the heartbeats of the worker are missing. */
   #scheduleHeartbeat(): void {
     const intervalMs = Math.min(this.#deps.limits.heartbeatMs, this.#workerIntervalMs);
+    const dueMs = this.#deps.clock.monotonicMs() + intervalMs;
     this.#heartbeat = this.#deps.clock.setTimer(intervalMs, () => {
       if (this.#state === 'ended') return;
-      // While the stream is not read, heartbeats of the worker do not arrive here.
-      if (this.#port.blocked || this.#state === 'opening') this.#frameReceived();
-      const silentMs = this.#deps.clock.monotonicMs() - this.#lastFrameMs;
+      // While the stream is not read, heartbeats of the worker do not arrive here. Node.js reads no socket that is full.
+      if (this.#port.blocked || this.#state === 'opening') this.#noteActivity();
+      const nowMs = this.#deps.clock.monotonicMs();
+      // The same holds while this process is stalled.
+      this.#activeMs = Math.min(nowMs, this.#activeMs + nowMs - dueMs);
+      const silentMs = nowMs - this.#activeMs;
       if (silentMs > HEARTBEATS_MISSED_MAX * this.#workerIntervalMs) {
         const message = `no heartbeat for ${Math.round(silentMs)} ms`;
         this.#duplex.fail(new GearmeshError('CANCELLED', { message }));

@@ -10,7 +10,7 @@ import { type BlobEnd, type BlobSource, type BlobTransfers, WINDOW_CHUNKS } from
 
 /** Maximum number of received bytes that a majority has not written yet. */
 const WINDOW_BYTES = 2 * WINDOW_CHUNKS * BLOB_CHUNK_BYTES;
-/** Time without progress after which an upload that waits for the disks is cancelled, milliseconds. */
+/** Time without progress after which an upload that waits for other nodes is cancelled, milliseconds. */
 const STALL_MS = 30_000;
 /** Time without data from the caller after which an upload is cancelled, milliseconds. */
 const IDLE_MS = 120_000;
@@ -51,6 +51,8 @@ export class Upload implements BlobWriter {
   #error: GearmeshError | null = null;
   /** Number of calls that wait for this disk or other nodes. */
   #waits = 0;
+  /** Number of unfinished operations of this disk. */
+  #diskCalls = 0;
   /** Monotonic ms at which the caller last sent data, or a node last wrote some. */
   #progressMs: number;
 
@@ -105,7 +107,7 @@ export class Upload implements BlobWriter {
     const end = { size: this.#received, digest: this.#hash.digest() };
     this.#end = end;
     this.#spread.resume();
-    await this.#untilDone(this.#draft.seal(end.digest));
+    await this.#untilDone(this.#onDisk(this.#draft.seal(end.digest)));
     this.#throwIfFailed();
     this.#host.sealedHere(this.id);
     this.#spread.sealedHere = true;
@@ -150,6 +152,8 @@ export class Upload implements BlobWriter {
   check(): void {
     this.#spread.startStreams();
     const { clock, cluster, diskReserveBytes } = this.#host.parts;
+    // A stall of this disk is no fault of the caller, which may be unable to repeat the upload.
+    if (this.#diskCalls > 0) this.#progressMs = clock.monotonicMs();
     const idleMs = clock.monotonicMs() - this.#progressMs;
     if (cluster.isDiskLow) this.fail(diskFullError(diskReserveBytes));
     else if (this.#waits > 0 && idleMs > STALL_MS) this.fail(noMajority());
@@ -208,12 +212,19 @@ export class Upload implements BlobWriter {
         if (this.#error !== null) return;
         // Hashed chunk by chunk, so that a large write does not block the event loop.
         this.#hash.update(chunk);
-        await this.#draft.append(chunk);
+        await this.#onDisk(this.#draft.append(chunk));
         this.#remember(this.#draft.chunks - 1, chunk);
         this.#spread.resume();
         this.#progressed();
       })
       .catch((error: unknown) => this.#failed(error));
+  }
+
+  #onDisk(work: Promise<void>): Promise<void> {
+    const done = (): void => void this.#diskCalls--;
+    this.#diskCalls++;
+    work.then(done, done);
+    return work;
   }
 
   #remember(number: number, chunk: Uint8Array): void {

@@ -5,7 +5,7 @@ import { GearmeshError } from '../../client/common/errors.js';
 import { errorOfStatus } from '../../client/connection/status.js';
 import type { JobDefinition } from '../../client/jobs/definition.js';
 import type { JobInput } from '../../client/submission/intake.js';
-import { callWithLease, type Lease } from '../lease-call.js';
+import { callWithLease, type Lease, STALL_MS } from '../lease-call.js';
 import type { WorkerOptions } from '../types.js';
 
 /** Limits of one call. */
@@ -50,12 +50,13 @@ export class StepCalls {
     for (let from = 0; from < jobs.length; from += CHILDREN_MAX) {
       const results = await this.#client.submitMany(jobs.slice(from, from + CHILDREN_MAX) as JobInput[], {
         signal,
+        timeoutMs: STALL_MS,
       });
       // The child of an earlier attempt stays, even if a deploy has changed its payload.
       for (const result of results)
         if (result instanceof GearmeshError && result.reason !== 'ID_REUSED') throw result;
     }
-    await this.#client.groups.close(groupId, { signal, ignoreRejected: true });
+    await this.#client.groups.close(groupId, { signal, timeoutMs: STALL_MS, ignoreRejected: true });
   }
 
   async close(): Promise<void> {

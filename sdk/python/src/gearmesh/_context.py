@@ -276,19 +276,23 @@ class Context:
 
     def _fill(self, group_id: str, jobs: Sequence[Submission]) -> None:
         """Submits the children of a step, and closes their group."""
-        Submitter(self._transport, level=6).submit(jobs)
+        Submitter(self._transport, level=6, timeout=self._transport.stall_seconds).submit(jobs)
         for job in jobs:
             # The child of an earlier attempt stays, even if a deploy has changed its input.
             if job._error is not None and job._error.reason != "ID_REUSED":
                 raise job._error
         request = group_pb2.CloseGroupRequest(namespace=self.namespace, group_id=group_id)
-        self._transport.call("GroupService/CloseGroup", request, group_pb2.Group)
+        tries = Tries(self._transport, changes=True, timeout=self._transport.stall_seconds)
+        self._transport.call("GroupService/CloseGroup", request, group_pb2.Group, tries)
 
     def _result_of(self, wire: worker_pb2.Input) -> bytes:
         if not wire.HasField("result_blob"):
             return wire.result
         part = payloads_pb2.PAYLOAD_PART_INPUT
-        return download(self._transport, wire.job_id, part, wire.result_blob, lease_token=self.lease_token)
+        tries = Tries(self._transport, changes=False, timeout=self._transport.stall_seconds)
+        return download(
+            self._transport, wire.job_id, part, wire.result_blob, lease_token=self.lease_token, tries=tries
+        )
 
     def _call(self, method: str, request: Message, response: type[M]) -> M:
         """Tries until the handler is interrupted, and at least once: a cancelled job can save its state."""

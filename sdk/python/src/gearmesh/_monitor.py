@@ -20,6 +20,8 @@ from gearmesh.v1.fitness_pb2 import WatchFitnessResponse
 TICK_SECONDS = 0.1
 #: Ticks by which a report may be late before the search for another node begins.
 _PATIENCE = 4
+#: Usual number of ticks between two reports.
+_INTERVAL = 2.5
 #: Lateness that the report of an unfit node stands for. The rest of the patience covers a usual election.
 _UNFIT = 2
 #: Ticks for which calls wait before reports are requested, and for which reports wait for the first call.
@@ -53,7 +55,9 @@ class Link:
         self.successor: int | None = None
         self.is_fit = False
         self.has_answered = False
-        self._patience = _PATIENCE
+        #: Unlike `not is_fit`, this is false before the first report.
+        self._is_unfit = False
+        self._patience: float = _PATIENCE
         self._settles_at = 0.0
         self._metadata = metadata
         self._calls = 0
@@ -68,9 +72,28 @@ class Link:
     def needs_ticks(self) -> bool:
         return self._calls > 0 or self._reports is not None
 
+    @property
+    def is_still_fit(self) -> bool:
+        """As `is_fit`, but false if the next report is overdue."""
+        return self.is_fit and self._reports is not None and self._late < _PATIENCE
+
+    def received(self, size: int) -> None:
+        """Counts a large message as a sign of life, because a report may wait behind it. Needs no lock.
+
+        gRPC shows only whole messages, so the patience grows to twice the time that a late one has taken.
+        """
+        if size < _LARGE_BYTES or self._is_unfit or self._reports is None:
+            return
+        if self._late > 0:
+            self._set_patience(max(self._patience, 2 * self._late))
+        self._late = min(self._late, -_INTERVAL)
+
     def follow(self, left: "Link") -> None:
         """Doubles the patience with each move in a row, because the line of the client can delay reports."""
-        self._patience = 2 * left._patience
+        self._set_patience(2 * left._patience)
+
+    def _set_patience(self, ticks: float) -> None:
+        self._patience = ticks
         self._settles_at = time.monotonic() + self._patience * TICK_SECONDS + _SETTLED_SECONDS
 
     def begin_call(self, size: int) -> None:
@@ -88,7 +111,7 @@ class Link:
         if self._reports is not None:
             return
         invoke: Any = self.channel.unary_stream("/gearmesh.v1.FitnessService/WatchFitness")
-        self._late = 0
+        self._late, self._is_unfit = 0, False
         # No thread can start while the interpreter exits.
         with contextlib.suppress(RuntimeError):
             self._reports = reports = invoke(b"", metadata=self._metadata())
@@ -126,6 +149,7 @@ class Link:
                 report = WatchFitnessResponse.FromString(body)
                 self.has_answered = True
                 self.is_fit = report.fit
+                self._is_unfit = not report.fit
                 if report.fit:
                     self._late = -to_seconds(report.interval) / TICK_SECONDS
                 else:

@@ -23,11 +23,6 @@ INLINE_BYTES = 256 << 10
 _CHUNK_BYTES = 128 << 10
 
 
-def _time_limit(size: int) -> float:
-    """Seconds for one try, at 100 kB/s. Pings detect a lost node much earlier."""
-    return 60 + size / 100_000
-
-
 def upload(transport: Transport, data: bytes, tries: Tries) -> Blob:
     """After a failure, begins again at the next node."""
 
@@ -38,9 +33,11 @@ def upload(transport: Transport, data: bytes, tries: Tries) -> Blob:
 
     while True:
         try:
-            with transport.calling(tries.link("waits"), len(data)) as channel:
+            with transport.calling(tries.link(tries.transfer_lane), len(data)) as channel:
                 invoke: Any = channel.stream_unary("/gearmesh.v1.PayloadService/UploadPayload")
-                call = invoke.future(requests(), timeout=_time_limit(len(data)), metadata=tries.metadata)
+                call = invoke.future(
+                    requests(), timeout=tries.transfer_seconds(len(data)), metadata=tries.metadata
+                )
                 tries.stop.attach(call)
                 try:
                     return UploadPayloadResponse.FromString(call.result()).blob
@@ -74,7 +71,8 @@ def download(
                 request,
                 DownloadPayloadResponse,
                 tries,
-                _time_limit(blob.size),
+                tries.transfer_seconds(blob.size),
+                tries.transfer_lane,
             ):
                 if chunk := response.data:
                     chunks.append(chunk)

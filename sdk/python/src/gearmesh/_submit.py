@@ -80,8 +80,9 @@ class Submitter:
     #: True if it also takes the jobs that are meant for the outbox.
     is_recorder = False
 
-    def __init__(self, transport: Transport, level: int = 1) -> None:
+    def __init__(self, transport: Transport, level: int = 1, timeout: float | None = None) -> None:
         self.transport = transport
+        self._timeout = timeout
         #: Feature level that the cluster is known to have.
         self._level = level
         self._queued: deque[tuple[Sequence[Submission], Future[None]]] = deque()
@@ -134,7 +135,7 @@ class Submitter:
 
     def _submit_batch(self, jobs: list[Submission], atomic: bool) -> None:
         transport = self.transport
-        tries = Tries(transport, changes=True)
+        tries = Tries(transport, changes=True, timeout=self._timeout)
         while jobs := self.prepare(jobs, tries, atomic=atomic):
             request = job_pb2.SubmitJobsRequest(
                 namespace=transport.settings.namespace,
@@ -187,7 +188,7 @@ class Submitter:
                 if job._upload is None and spec.ByteSize() > INLINE_BYTES:
                     _move_to_upload(job)
                 if job._upload is not None and not spec.HasField("payload_blob"):
-                    transfer = Tries(self.transport, changes=False, stop=tries.stop)
+                    transfer = Tries(self.transport, changes=False, timeout=self._timeout, stop=tries.stop)
                     spec.payload_blob.CopyFrom(upload(self.transport, job._upload, transfer))
                     tries.restart()
             except GearmeshError as error:

@@ -24,7 +24,8 @@ from gearmesh._values import to_seconds, ulids
 
 M = TypeVar("M", bound=Message)
 #: Each lane has its own connection, because a connection carries at most 1,000 calls at a time.
-Lane = Literal["calls", "waits", "work"]
+#: Transfers continue in "slow" after a lost connection, because the answers to pings may wait behind data.
+Lane = Literal["calls", "waits", "work", "slow"]
 
 #: Seconds after which an unanswered call is repeated at the next node. It doubles with each timeout.
 _TRY_SECONDS = 5.0
@@ -86,6 +87,8 @@ class Transport:
         #: Index of the endpoint for the next call.
         self.current = random.randrange(len(settings.endpoints))
         self.is_closed = False
+        #: Time limit for a call of an attempt. It is long because the failure would repeat the job.
+        self.stall_seconds = max(settings.timeout, 300)
         #: Time of the cluster minus the local time, seconds.
         self._skew = 0.0
         #: Reentrant, because the garbage collector can end an abandoned stream in any thread.
@@ -205,7 +208,7 @@ class Transport:
         # http_proxy and https_proxy are meant for web traffic.
         uses_proxy = bool(os.environ.get("grpc_proxy")) and not is_loopback(endpoint)  # noqa: SIM112
         options: list[tuple[str, Any]] = [*_OPTIONS, ("grpc.enable_http_proxy", int(uses_proxy))]
-        if lane != "work":
+        if lane in ("calls", "waits"):
             options += _PINGS
         tls, pem = self.settings.tls, self.credentials
         if tls is None:
@@ -227,15 +230,23 @@ class Transport:
                 tries.failed(error)
 
     def stream(
-        self, method: str, request: Message, response: type[M], tries: "Tries", timeout: float | None
+        self,
+        method: str,
+        request: Message,
+        response: type[M],
+        tries: "Tries",
+        timeout: float | None,
+        lane: Lane = "waits",
     ) -> Iterator[M]:
         """Yields the responses of one call at one node. The caller decides how to continue after an error."""
-        with self.calling(tries.link("waits"), request.ByteSize()) as channel:
+        link = tries.link(lane)
+        with self.calling(link, request.ByteSize()) as channel:
             invoke: Any = channel.unary_stream(f"/gearmesh.v1.{method}")
             call = invoke(request.SerializeToString(), timeout=timeout, metadata=tries.metadata)
             tries.stop.attach(call)
             try:
                 for body in call:
+                    link.received(len(body))
                     yield response.FromString(body)
             finally:
                 call.cancel()
@@ -261,6 +272,7 @@ class Tries:
     ) -> None:
         self.stop = stop or Stop()
         self.in_doubt = False
+        self.transfer_lane: Lane = "waits"
         self._transport = transport
         self._changes = changes
         self._timeout = transport.settings.timeout if timeout is None else timeout
@@ -297,6 +309,10 @@ class Tries:
         """Time limit of the next try."""
         return max(0.05, min(self._try_seconds, self._until - time.monotonic()))
 
+    def transfer_seconds(self, size: int) -> float:
+        """Time limit of the next try of a transfer. It allows for 100 kB/s, and doubles with each timeout."""
+        return (60 + size / 100_000) * self._try_seconds / _TRY_SECONDS
+
     def failed(self, error: GearmeshError) -> None:
         """Prepares the next try, or raises if there is none."""
         transport = self._transport
@@ -321,6 +337,8 @@ class Tries:
             self._try_seconds *= 2
         self._failures += 1
         successor = self._link.successor if self._link else None
+        if error.reason == "CONNECTION_LOST" and successor is None:
+            self.transfer_lane = "slow"
         self._index = transport.current = (self._index + 1) % count if successor is None else successor
         pause = backoff(self._failures, count)
         if time.monotonic() + pause >= self._until:

@@ -1,6 +1,7 @@
 import type { EventEmitter } from 'node:events';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Clock } from '../../../base/clock.js';
+import { sentBytes } from '../../../base/sent-bytes.js';
 import type { CallOptions } from '../../../node/contract/interface.js';
 import { GearmeshError } from '../../../state/errors.js';
 import { contentCoding, decode } from './codings.js';
@@ -124,12 +125,22 @@ export class Exchange {
       if (!response.headersSent) writeHead(response, 200, headers, size);
       if (request.method === 'HEAD') break;
       // A client may disconnect as soon as it has the last chunk, so the wait comes before each write.
-      if (response.writableNeedDrain && !(await this.#event(response, 'drain', this.#limits.clientMs)))
-        this.#failSlow('reads');
+      if (response.writableNeedDrain) await this.#drained();
       this.signal.throwIfAborted();
       response.write(chunk);
     }
     response.end();
+  }
+
+  /** Throws unless the client reads one byte per millisecond, the same rate as for a body. */
+  async #drained(): Promise<void> {
+    const { socket } = this.request;
+    const { clientMs } = this.#limits;
+    for (;;) {
+      const before = sentBytes(socket);
+      if (await this.#event(this.response, 'drain', clientMs)) return;
+      if (sentBytes(socket) - before < clientMs) this.#failSlow('reads');
+    }
   }
 
   /** Node.js sets `complete` only after it has delivered the last chunk. */

@@ -25,6 +25,9 @@ log = logging.getLogger("gearmesh.worker")
 
 _TICK_SECONDS = 0.1
 _WELCOME_SECONDS = 5.0
+#: The time limits double after each stream that ends in silence, up to this factor. The cluster may be slow,
+#: or a frame may need that long: gRPC shows only whole messages.
+_PATIENCE_MAX = 8
 #: A stream that ends earlier counts as a failure, so that an unstable node is not flooded.
 _STABLE_SECONDS = 1.0
 #: Longest pause after every node has refused the worker, and shortest time between two warnings.
@@ -33,14 +36,17 @@ _ACCESS = ("UNAUTHENTICATED", "PERMISSION_DENIED")
 
 
 class _Stream:
-    def __init__(self, index: int, transport: Transport) -> None:
+    def __init__(self, index: int, transport: Transport, patience: int) -> None:
         self.index = index
+        self.link = transport.link(index, "work")
         self.endpoint = transport.settings.endpoints[index]
         self.credentials = transport.credentials
         self.stop = Stop()
         self.opened_at = self.received_at = time.monotonic()
         self.is_welcomed = False
         self.silence_max = _WELCOME_SECONDS
+        self.patience = patience
+        self.has_timed_out = False
         #: Why the worker ends the stream, and the time until which it may still send.
         self.leaving: GearmeshError | None = None
         self.leave_by = 0.0
@@ -90,16 +96,20 @@ class Connection:
     def _reconnect(self) -> None:
         transport, session = self._transport, self._session
         count = len(transport.settings.endpoints)
-        index, failures, refusals = transport.current, 0, 0
+        index, failures, refusals, patience = transport.current, 0, 0, 1
         warn_at = time.monotonic() + 1
         while not self.closed.is_set() and not self._is_last_stream:
-            stream = _Stream(index, transport)
+            stream = _Stream(index, transport, patience)
             error = self._attach(stream)
             if self.closed.is_set() or self._is_last_stream:
                 return
             now = time.monotonic()
             failures = 0 if stream.is_welcomed and now - stream.opened_at >= _STABLE_SECONDS else failures + 1
             index = transport.current = stream.successor
+            if stream.has_timed_out:
+                patience = min(_PATIENCE_MAX, 2 * patience)
+            elif stream.is_welcomed:
+                patience = 1
             if stream.is_welcomed:
                 refusals = 0
                 log.info("disconnected from %s: %s", stream.endpoint, error)
@@ -137,8 +147,7 @@ class Connection:
 
     def _attach(self, stream: _Stream) -> GearmeshError:
         """Reads one stream to its end, and returns the reason for the end."""
-        session = self._session
-        link = self._transport.link(stream.index, "work")
+        session, link = self._session, stream.link
         with session.lock:
             if self.closed.is_set():
                 return connection_lost("the worker stops")
@@ -151,6 +160,7 @@ class Connection:
                 call = invoke(self._frames(stream, hello), metadata=metadata_of(stream.credentials))
                 stream.stop.attach(call)
                 for body in call:
+                    link.received(len(body))
                     frame = ServeFrame.FromString(body)
                     with session.lock:
                         self._receive(stream, frame)
@@ -247,20 +257,25 @@ class Connection:
         previous = time.monotonic()
         while not self.closed.wait(_TICK_SECONDS):
             now = time.monotonic()
+            passed, previous = now - previous, now
             # While the process was blocked, frames may have arrived that are still unread.
-            blocked, previous = max(0.0, now - previous - 5 * _TICK_SECONDS), now
+            blocked = max(0.0, passed - 5 * _TICK_SECONDS)
             with session.lock:
                 session.tick(now)
+                stream = self._stream
+                if self._grace_ends_at is not None and stream is not None and stream.link.is_still_fit:
+                    # The hello waits for a stalled log, and so does the grace period in the cluster.
+                    self._grace_ends_at += passed
                 if self._grace_ends_at is not None and now >= self._grace_ends_at:
                     self._grace_ends_at = None
                     session.lose_all(
                         "the worker was disconnected for longer than the cluster keeps a session"
                     )
-                stream = self._stream
                 if stream is None:
                     continue
                 stream.received_at = min(now, stream.received_at + blocked)
-                if now - stream.received_at > stream.silence_max:
+                if now - stream.received_at > stream.silence_max * stream.patience:
+                    stream.has_timed_out = True
                     stream.leaving, stream.leave_by = (
                         connection_lost(f"{stream.endpoint} does not answer"),
                         now,

@@ -33,6 +33,7 @@ log = logging.getLogger("gearmesh.worker")
 _DATA_BYTES = 1 << 20
 _REPAIRS_MAX = 3
 _SNOOZE_UNSUPPORTED = "a snooze needs feature level 5, so this attempt counts: upgrade the cluster"
+_OVERLAP = "job %s of %s starts again while its earlier handler still runs: end a handler that is interrupted"
 _LOST_MESSAGES: dict[int, str] = {
     worker_pb2.LEASE_LOST_REASON_TIMEOUT: "the run timeout has passed",
     worker_pb2.LEASE_LOST_REASON_CANCELLED: "the job was cancelled, and its grace period has passed",
@@ -58,6 +59,8 @@ class Session:
         #: Jobs that occupy a slot. A handler keeps its slot after the loss of its lease.
         self.running: dict[int, Lease] = {}
         self.unanswered: dict[int, Lease] = {}
+        #: The newest lease in `running` of each job id.
+        self._latest: dict[str, Lease] = {}
         self.welcome: Welcome | None = None
         self.is_stopping = False
         self._transport = transport
@@ -252,6 +255,11 @@ class Session:
             lease.is_live = False
             return
         self.running[lease.token] = lease
+        earlier, self._latest[job.job_id] = self._latest.get(job.job_id), lease
+        if earlier is not None:
+            self._lose(earlier, "the job was assigned again")
+            if earlier.is_started and earlier.transfer is None and job.function in self._functions:
+                log.warning(_OVERLAP, job.job_id, job.function)
         if job.function not in self._functions:
             self._end(lease, outcomes.released(job, has_started=False))
         elif job.HasField("deadline"):
@@ -264,6 +272,8 @@ class Session:
         elif lease.token not in self.unanswered:
             self._settle(lease, None)
         del self.running[lease.token]
+        if self._latest.get(lease.job.job_id) is lease:
+            del self._latest[lease.job.job_id]
         if self.is_stopping:
             self.changed.notify_all()
         elif lease.has_slot:

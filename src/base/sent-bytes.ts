@@ -13,7 +13,16 @@ interface StreamHandle {
  * therefore reads the counters of the internal TCP handle.
  */
 export function sentBytes(socket: Socket): number {
-  const { _handle: outer } = socket as { _handle?: StreamHandle | null };
-  const handle = outer?._parent ?? outer;
+  const handle = tcpHandle(socket);
   return handle ? handle.bytesWritten - handle.writeQueueSize : 0;
+}
+
+/** Returns the number of bytes of the current write for which the kernel has no room yet. */
+export function unsentBytes(socket: Socket): number {
+  return tcpHandle(socket)?.writeQueueSize ?? 0;
+}
+
+function tcpHandle(socket: Socket): StreamHandle | null | undefined {
+  const { _handle: outer } = socket as { _handle?: StreamHandle | null };
+  return outer?._parent ?? outer;
 }
