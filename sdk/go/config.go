@@ -39,8 +39,8 @@ type Config struct {
 	// TLS turns TLS on. Use its GetClientCertificate for a certificate that changes. Default: GEARMESH_TLS_CA (a file, or "system"),
 	// GEARMESH_CLIENT_CERT and GEARMESH_CLIENT_KEY.
 	TLS *tls.Config
-	// Timeout limits the time for which a call tries the nodes without progress. It does not limit the wait for a result.
-	// Default: 30 s.
+	// Timeout limits the time for which a call tries the nodes without progress. It does not limit the wait for a result,
+	// or the calls of a running job. Default: 30 s.
 	Timeout time.Duration
 	// Middleware wraps all submissions. The first one is the outermost.
 	Middleware []SubmitMiddleware

@@ -7,7 +7,7 @@ import {
 } from '../../proto/gen/gearmesh/v1/worker.js';
 import { GearmeshError } from '../client/common/errors.js';
 import { duplex } from '../client/connection/calls.js';
-import { monitorOf, liveBytesOf } from '../client/connection/link.js';
+import { liveBytesOf, monitorOf } from '../client/connection/link.js';
 import { type CallStatus, errorOfCall } from '../client/connection/status.js';
 import { fromDuration } from '../client/jobs/convert.js';
 import { emptyFrame } from './outbox.js';

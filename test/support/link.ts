@@ -33,16 +33,17 @@ export async function startLink(
   const speed = { down: Infinity, up: Infinity };
   const pass = (from: Socket, to: Socket, way: 'down' | 'up', carried: (bytes: Buffer) => void): void => {
     let waiting: Buffer | null = null;
-    const forward = (bytes: Buffer): void => {
-      const size = Math.ceil((speed[way] * STEP_MS) / 1_000);
+    const forward = (bytes: Buffer, ms = STEP_MS): void => {
+      const at = performance.now();
+      const size = Math.ceil((speed[way] * ms) / 1_000);
       to.write(bytes.subarray(0, size));
       waiting = size === Infinity || bytes.length === 0 || to.destroyed ? null : bytes.subarray(size);
-      if (waiting !== null) setTimeout(() => forward(waiting!), STEP_MS);
+      if (waiting !== null) setTimeout(() => forward(waiting!, performance.now() - at), STEP_MS);
     };
     from.on('data', (bytes: Buffer) => {
       carried(bytes);
       if (waiting === null) forward(bytes);
- else waiting = Buffer.concat([waiting, bytes]);
+      else waiting = Buffer.concat([waiting, bytes]);
     });
     from.on('error', () => {});
     from.on('close', () => {

@@ -1,7 +1,7 @@
 import type { EventEmitter } from 'node:events';
 import type { Socket } from 'node:net';
 import type { ChannelOptions } from '@grpc/grpc-js';
-import { unsentBytes, sentBytes } from '../../base/sent-bytes.js';
+import { sentBytes, unsentBytes } from '../../base/sent-bytes.js';
 import { timerMs } from '../common/timers.js';
 
 /** Number of checks within the time limit. Time is counted in checks, so that a blocked event loop does not look like a silent node. */

@@ -22,7 +22,10 @@ export function receipts(session: ServerHttp2Session, clock: Clock): (data: Buff
     bytes += length;
     const passedMs = clock.monotonicMs() - sentMs;
     if (bytes < RECEIPT_BYTES || passedMs < RECEIPT_MS || session.destroyed) return;
-    const wanted = Math.max(session.state.effectiveLocalWindowSize! + 1, Math.ceil((bytes * WINDOW_MS) / passedMs));
+    const wanted = Math.max(
+      session.state.effectiveLocalWindowSize! + 1,
+      Math.ceil((bytes * WINDOW_MS) / passedMs),
+    );
     session.setLocalWindowSize(Math.min(WINDOW_BYTES_MAX, wanted));
     sentMs += passedMs;
     bytes = 0;

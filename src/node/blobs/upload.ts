@@ -12,6 +12,8 @@ import { type BlobEnd, type BlobSource, type BlobTransfers, WINDOW_CHUNKS } from
 const WINDOW_BYTES = 2 * WINDOW_CHUNKS * BLOB_CHUNK_BYTES;
 /** Time without progress after which an upload that waits for other nodes is cancelled, milliseconds. */
 const STALL_MS = 30_000;
+/** The same while this disk stalls. It is long because the caller may be unable to repeat the upload. */
+const DISK_STALL_MS = 300_000;
 /** Time without data from the caller after which an upload is cancelled, milliseconds. */
 const IDLE_MS = 120_000;
 
@@ -152,11 +154,11 @@ export class Upload implements BlobWriter {
   check(): void {
     this.#spread.startStreams();
     const { clock, cluster, diskReserveBytes } = this.#host.parts;
-    // A stall of this disk is no fault of the caller, which may be unable to repeat the upload.
-    if (this.#diskCalls > 0) this.#progressMs = clock.monotonicMs();
     const idleMs = clock.monotonicMs() - this.#progressMs;
     if (cluster.isDiskLow) this.fail(diskFullError(diskReserveBytes));
-    else if (this.#waits > 0 && idleMs > STALL_MS) this.fail(noMajority());
+    else if (this.#diskCalls > 0) {
+      if (idleMs > DISK_STALL_MS) this.fail(noMajority());
+    } else if (this.#waits > 0 && idleMs > STALL_MS) this.fail(noMajority());
     else if (idleMs > IDLE_MS) {
       this.fail(
         new GearmeshError('CANCELLED', { message: `the upload received no data for ${IDLE_MS / 1_000} s` }),
@@ -221,7 +223,10 @@ export class Upload implements BlobWriter {
   }
 
   #onDisk(work: Promise<void>): Promise<void> {
-    const done = (): void => void this.#diskCalls--;
+    const done = (): void => {
+      this.#diskCalls--;
+      this.#progressMs = this.#host.parts.clock.monotonicMs();
+    };
     this.#diskCalls++;
     work.then(done, done);
     return work;

@@ -9,24 +9,24 @@ export const DELAYS: Record<string, Scenario> = {
     const nodes = await scene.scripted({ count: 1, heartbeatMs: 1_000 });
     const line = await startLink(nodes.endpoints[0]!);
     scene.defer(() => line.close());
-    (await scene.adapter({ GEARMESH_ENDPOINT: line.address })).work(8);
+    (await scene.adapter({ GEARMESH_ENDPOINT: line.address })).work(24);
     const stream = await nodes.next();
-    await stream.until('credit', () => stream.credit >= 8);
+    await stream.until('credit', () => stream.credit >= 24);
     // The jobs need 6 s, which exceeds the limits for pings and for silence. Python's gRPC library shows only whole messages.
     line.speed.down = 8_000;
-    const count = scene.language === 'python' ? 8 : 1;
-    const tokens = Array.from({ length: count }, () => stream.assign({ payload: Buffer.alloc(48_000 / count) }));
+    const count = scene.language === 'python' ? 24 : 1;
+    const tokens = Array.from({ length: count }, () =>
+      stream.assign({ payload: Buffer.alloc(48_000 / count) }),
+    );
     await scene.rule(() => stream.acknowledged(tokens.at(-1)!));
   },
 
   async 'stalled-resume'(scene) {
     const w = await Working.start(scene, { reportsFitness: true, graceMs: 6_000 });
     const token = await w.job();
-    w.nodes.fitness[1 - w.stream.node] = 'fit';
-    w.nodes.onHello = () => {
-      w.nodes.fitness.fill('fit');
-      return 'hold';
-    };
+    w.nodes.fitness.fill('fit');
+    w.nodes.onHello = () => 'hold';
+    w.stream.fail();
     await scene.observe(7_000);
     await scene.rule(() => expect(w.adapter.all('aborted')).toEqual([]));
     w.nodes.onHello = () => undefined;

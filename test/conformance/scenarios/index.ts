@@ -14,7 +14,7 @@ import { STEPS } from './steps.js';
 export const SCENARIOS: Readonly<Record<string, Scenario>> = {
   ...FAULTS,
   ...DELAYS,
-...FITNESS,
+  ...FITNESS,
   ...SESSION,
   ...OUTCOMES,
   ...CONNECTING,

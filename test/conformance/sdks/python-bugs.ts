@@ -96,5 +96,8 @@ export const PYTHON_BUGS: Record<string, readonly Edit[]> = {
   'no-fit-node': [monitor('self.is_fit = report.fit', 'self.is_fit = True')],
   'one-address': [monitor('_BALANCED_TRIES = 6', '_BALANCED_TRIES = 0')],
   'stalled-call': [transport('if link.tick()', 'if lane == "work" and link.tick()')],
-  'paused-node': [transport('if link.tick()', 'if False'), transport('if lane != "work":', 'if False:')],
+  'paused-node': [
+    transport('if link.tick()', 'if False'),
+    transport('if lane in ("calls", "waits"):', 'if False:'),
+  ],
 };

@@ -32,7 +32,9 @@ export const TYPESCRIPT_BUGS: Sdk['bugs'] = {
   grace: [inWorker('connection', 'this.#startGrace(stream.receivedAt);')],
   'stalled-resume': [inWorker('connection', 'this.#stream?.isNodeFit', 'false')],
   'slow-line': [inClient('connection/link', '...keepalive.options,', '...transport.options,')],
-  'second-lease': [inWorker('worker', "if (earlier?.live) this.#lose(earlier, 'the job was assigned again');")],
+  'second-lease': [
+    inWorker('worker', "if (earlier?.live) this.#lose(earlier, 'the job was assigned again');"),
+  ],
   cancellation: [
     inWorker('running', "if (kind === 'lease-lost') this.#deactivate();", 'this.#deactivate();'),
   ],

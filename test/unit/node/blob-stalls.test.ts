@@ -42,6 +42,15 @@ async function withMissingCopy() {
   return { fixture, lacking, holders: fixture.others(lacking), ref, readMs };
 }
 
+it('an upload outlasts a stall of all disks', async () => {
+  const fixture = await BlobFixture.started(61);
+  const stall = fixture.world.sleep(40_000);
+  for (const { disk } of [fixture.leader, ...fixture.others(fixture.leader)])
+    disk.before = ({ kind, path }) => (kind === 'write' && path.includes('/blobs/') ? stall : undefined);
+  const bytes = content(4_000_000);
+  expect((await fixture.upload(fixture.leader, bytes)).digest).toEqual(sha256(bytes));
+});
+
 describe('a node without a blob', () => {
   it.each([
     ['hangs', HANG_MS, 0],

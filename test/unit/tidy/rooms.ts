@@ -359,7 +359,15 @@ export const ROOMS: Readonly<Record<string, Room>> = {
   'src/client': {
     purpose: 'the SDK for clients, `gearmesh/client`',
     // package.json lists these files of `base` for the package.
-    imports: ['proto', 'type base/fields', 'base/decode-text', 'base/random', 'base/sent-bytes', 'base/similar', 'base/ulid'],
+    imports: [
+      'proto',
+      'type base/fields',
+      'base/decode-text',
+      'base/random',
+      'base/sent-bytes',
+      'base/similar',
+      'base/ulid',
+    ],
     packages: ['node:*', '@grpc/grpc-js', '@bufbuild/protobuf'],
   },
   'src/worker': {

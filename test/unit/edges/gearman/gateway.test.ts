@@ -9,7 +9,7 @@ import { PACKET_TYPE, packet, REQUEST_MAGIC } from '../../../../src/edges/gearma
 import { plainPort } from '../../../../src/front/plain-port.js';
 import type { SubmitResult } from '../../../../src/node/contract/interface.js';
 import { GearmeshError } from '../../../../src/state/errors.js';
-import type { SessionView } from '../../../../src/state/types.js';
+import { type SessionView, UNDONE_START_LEVEL } from '../../../../src/state/types.js';
 import { testGate } from '../../../support/access.js';
 import { argsOf, RawGearman } from '../../../support/gearman.js';
 import { assignment, FakeNode, type FakeSession, JOB_ID, jobView, reservation } from '../grpc/fake-node.js';
@@ -581,6 +581,23 @@ describe('a worker', () => {
     raw.end();
     await gateway.node.until(() => session.calls.at(-1)?.[0] === 'detach');
     expect(session.calls.slice(1)).toEqual([['settle', ['release 11'], 0], ['detach']]);
+  });
+
+  it('with a long round trip gets a job although a slow cluster assigns each one after NO_JOB', async () => {
+    const gateway = await startGateway();
+    gateway.node.featureLevel = () => UNDONE_START_LEVEL;
+    const { raw, session, port } = await sleepingWorker(gateway);
+    for (const [token, answer] of [
+      [11, 'NO_JOB'],
+      [12, 'JOB_ASSIGN'],
+    ] as const) {
+      port.assigned([assignment(token)]);
+      await raw.expect('NOOP');
+      gateway.clock.advance(200);
+      await raw.send('GRAB_JOB').expect(answer);
+      await raw.send('PRE_SLEEP').packetsSoFar();
+    }
+    expect(session.calls).toContainEqual(['ack', [12]]);
   });
 
   it('that removes a function releases its reserved job', async () => {

@@ -217,6 +217,19 @@ describe('a Work stream', () => {
     expect(callsOf(session, 'detach')).toEqual([]);
   });
 
+  test('reads acknowledgements and outcomes while its jobs wait, and counts them as progress', async () => {
+    const { stream, session, port } = await attach();
+    stream.pause();
+    port.assigned(Array.from({ length: 100 }, (_, k) => assignment(k + 1, 'x'.repeat(60_000))));
+    for (const token of [1, 2, 3]) {
+      send(stream, { acks: [token], outcomes: [outcome(token)] });
+      await fixture.node.until(() => callsOf(session, 'settle').length === token);
+      clock.advance(20_000);
+      expect(callsOf(session, 'detach')).toEqual([]);
+    }
+    stream.cancel();
+  });
+
   test('fails if the worker stops reading', async () => {
     const stream: Stream = fixture.worker.work();
     send(stream, { hello: HELLO, credit: 10 });
