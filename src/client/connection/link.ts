@@ -38,6 +38,8 @@ const LONG_CALLS_MAX = 900;
  * queues them. If each attempt began at the end of that queue, hardly any would succeed.
  */
 const HANDSHAKE_MS = 10_000;
+/** Time without an answer after which attempts in plain text continue too, because the node or the line may be slow, milliseconds. */
+const SLOW_MS = 3_000;
 
 /** Options of all connections. */
 const CHANNEL_OPTIONS: ChannelOptions = {
@@ -346,8 +348,8 @@ export class Link {
         channel.watchConnectivityState(state, until, (error) => resolve(error === undefined));
       });
       if (changed) continue;
-      const mayBeQueued =
-        usesProxy(this.address) || (credentials.isEncrypted && usages.get(client)!.handshakes.hasBegun);
+      const isSlow = credentials.isEncrypted || this.#silentMs >= SLOW_MS;
+      const mayBeQueued = usesProxy(this.address) || (isSlow && usages.get(client)!.handshakes.hasBegun);
       if (!mayBeQueued || Date.now() >= handshakeUntil) break;
       // The callers continue with the next endpoint. If they return, they wait for the same connection.
       this.#endWait?.(this.#errorOf(failure));

@@ -46,7 +46,7 @@ it('an upload outlasts a stall of all disks', async () => {
   const fixture = await BlobFixture.started(61);
   const stall = fixture.world.sleep(40_000);
   for (const { disk } of [fixture.leader, ...fixture.others(fixture.leader)])
-    disk.before = ({ kind, path }) => (kind === 'write' && path.includes('/blobs/') ? stall : undefined);
+    disk.before = ({ kind }) => (kind === 'write' ? stall : undefined);
   const bytes = content(4_000_000);
   expect((await fixture.upload(fixture.leader, bytes)).digest).toEqual(sha256(bytes));
 });
