@@ -43,10 +43,10 @@ async function withMissingCopy() {
 }
 
 it('an upload outlasts a stall of all disks', async () => {
-  const fixture = await BlobFixture.started(61);
+  const fixture = await BlobFixture.started(61, { timings: { sickMs: 0 } });
   const stall = fixture.world.sleep(40_000);
   for (const { disk } of [fixture.leader, ...fixture.others(fixture.leader)])
-    disk.before = ({ kind }) => (kind === 'write' ? stall : undefined);
+    disk.before = ({ kind, path }) => (kind === 'write' && path.includes('/blobs/') ? stall : undefined);
   const bytes = content(4_000_000);
   expect((await fixture.upload(fixture.leader, bytes)).digest).toEqual(sha256(bytes));
 });
