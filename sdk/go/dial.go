@@ -2,6 +2,7 @@ package gearmesh
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"encoding/base64"
@@ -271,7 +272,7 @@ func tunnel(ctx context.Context, proxy *url.URL, address string) (net.Conn, erro
 	}
 	if err != nil {
 		socket.Close()
-		return nil, fmt.Errorf("proxy %s: %w", proxy.Host, err)
+		return nil, fmt.Errorf("proxy %s: %w", proxy.Host, cmp.Or(ctx.Err(), err))
 	}
 	return &bufferedConn{socket, reader}, nil
 }
