@@ -11,6 +11,8 @@ export interface Credentials {
 /** Returns cached credentials, and renews them before they expire or on request. */
 export type CredentialSource = (options: { readonly forceRefresh: boolean }) => Promise<Credentials>;
 
+type Provider = () => Promise<Credentials>;
+
 /** Returns a variable of the environment, unless it is empty. Throws BackupError if it does not have the form. */
 export type Variables = (name: string, form?: RegExp) => string | undefined;
 
@@ -53,7 +55,7 @@ export function credentialSource(location: string, variable: Variables, region: 
           ...(endpoint !== undefined && { endpoint }),
           requestHandler: { requestTimeout: TIMEOUT_MS, throwOnRequestTimeout: true },
         },
-      }) as CredentialSource; // its type lacks the option `forceRefresh`
+      });
     });
   }
   const relative = variable('AWS_CONTAINER_CREDENTIALS_RELATIVE_URI', /^\/[!-~]*$/);
@@ -80,13 +82,15 @@ export function credentialSource(location: string, variable: Variables, region: 
 }
 
 /** Loads a provider at its first use, and converts its errors. `name`: the variable that has selected it. */
-function loaded(name: string, load: () => Promise<CredentialSource>): CredentialSource {
-  let loading: Promise<CredentialSource> | undefined;
-  return async (options) => {
+function loaded(name: string, load: () => Promise<Provider>): CredentialSource {
+  let loading: Promise<Provider> | undefined;
+  return async ({ forceRefresh }) => {
+    // After a failed renewal, a provider pauses and returns its expired credentials. A new one asks again, and reports errors.
+    if (forceRefresh) loading = undefined;
     loading ??= load().catch((error: Error) => {
       throw new BackupError('INVALID', `${name}: ${error.message}`);
     });
-    return (await loading)(options).catch((error: Error) => {
+    return (await loading)().catch((error: Error) => {
       const isRefusal =
         /^(AccessDenied|InvalidIdentityToken|IDPRejectedClaim)/.test(error.name) ||
         /status: 40[13]$/.test(error.message);

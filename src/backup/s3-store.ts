@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { AwsV4Signer } from 'aws4fetch';
-import { BackupError } from './errors.js';
+import { BackupError, isStoreFailure } from './errors.js';
 import { inOrder } from './in-order.js';
 import {
   errorOf,
@@ -96,14 +96,12 @@ export class S3Store implements Store {
 
   /** Returns the body of the response, or null for a missing object. Repeats the request after a temporary error. */
   async #request(method: string, name: string, path: string, body?: Uint8Array): Promise<Buffer | null> {
-    const { signal, stallMs = STALL_MS } = this.#limits;
+    const { stallMs = STALL_MS } = this.#limits;
     const request = `${method} ${this.location}/${name} failed at ${new URL(this.#bucket).host}`;
     let url = this.#bucket + path;
     let forceRefresh = false;
     for (let tries = 0; ; tries++) {
-      const credentials = await limited(`get credentials for ${this.location}`, CREDENTIALS_MS, signal, () =>
-        this.#credentials({ forceRefresh }),
-      );
+      const credentials = await this.#getCredentials(forceRefresh);
       const answer = await this.#send(credentials, method, url, stallMs * 2 ** tries, body);
       if (Buffer.isBuffer(answer)) return answer;
       if (answer.code === 'NoSuchKey' && method !== 'PUT') return null;
@@ -112,13 +110,35 @@ export class S3Store implements Store {
       url = redirect ?? url;
       forceRefresh = isRenewable && isExpired(answer);
       const error = errorOf(answer, request, isRenewable);
-      if (tries === BACKOFFS_MS.length || !(forceRefresh || redirect !== null || isTemporary(answer)))
-        throw error;
+      if (!(forceRefresh || redirect !== null || isTemporary(answer))) throw error;
       const askedMs = Math.min(1000 * (Number(answer.headers.get('retry-after')) || 0), RETRY_AFTER_MS_MAX);
-      await sleep(Math.max(BACKOFFS_MS[tries]!, askedMs), undefined, { signal }).catch(() =>
-        Promise.reject(error),
-      );
+      await this.#backOff(error, tries, askedMs);
     }
+  }
+
+  async #getCredentials(forceRefresh: boolean): Promise<Credentials> {
+    for (let tries = 0; ; tries++) {
+      try {
+        return await limited(
+          `get credentials for ${this.location}`,
+          CREDENTIALS_MS,
+          this.#limits.signal,
+          () => this.#credentials({ forceRefresh }),
+        );
+      } catch (error) {
+        if (!isStoreFailure(error)) throw error;
+        await this.#backOff(error, tries);
+      }
+    }
+  }
+
+  /** Waits before a repetition. Rejects with the error if none is left, or if the command was stopped. */
+  async #backOff(error: Error, tries: number, askedMs = 0): Promise<void> {
+    if (tries === BACKOFFS_MS.length) throw error;
+    const { signal } = this.#limits;
+    await sleep(Math.max(BACKOFFS_MS[tries]!, askedMs), undefined, { signal }).catch(() =>
+      Promise.reject(error),
+    );
   }
 
   async #send(

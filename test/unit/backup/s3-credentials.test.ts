@@ -16,7 +16,7 @@ describe.each(['web identity', 'container'])('credentials of a %s', (kind) => {
   async function prepare() {
     const folder = mkdtempSync(join(tmpdir(), 'gearmesh-aws-'));
     const file = join(folder, 'token');
-    const seen = { issued: 0, expired: '' };
+    const seen = { issued: 0, expired: '', failures: 0 };
     const server = createServer(async (request, response) => {
       const { authorization = '', 'x-amz-security-token': session } = request.headers;
       const token = new URLSearchParams(await text(request)).get('WebIdentityToken') ?? authorization;
@@ -25,6 +25,7 @@ describe.each(['web identity', 'container'])('credentials of a %s', (kind) => {
           return response.writeHead(400).end('<Error><Code>ExpiredToken</Code></Error>');
         return response.end(`${/Credential=(\w+)/.exec(authorization)![1]} ${session}`);
       }
+      if (seen.failures-- > 0) return response.writeHead(503).end();
       if (token === 'wrong')
         return response
           .writeHead(403)
@@ -74,6 +75,23 @@ describe.each(['web identity', 'container'])('credentials of a %s', (kind) => {
     expect(await getWith('two')).toBe('two two');
     seen.expired = 'two';
     expect([await getWith('three'), seen.issued]).toEqual(['three three', 3]);
+  });
+
+  // The client of STS tries three times by itself.
+  const failures = kind === 'container' ? 1 : 3;
+
+  it('are requested again after a temporary error', async () => {
+    const { seen, getWith } = await prepare();
+    seen.failures = failures;
+    expect(await getWith('one')).toBe('one one');
+  });
+
+  it('are replaced after their renewal has failed and they have expired', async () => {
+    const { seen, getWith } = await prepare();
+    await getWith('one');
+    vi.useFakeTimers({ toFake: ['Date'], now: Date.now() + HOUR });
+    Object.assign(seen, { expired: 'one', failures });
+    expect(await getWith('two')).toBe('two two');
   });
 
   it('report a refusal with their variable', async () => {
