@@ -2,7 +2,7 @@
 import { spawnSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { parse, stringify } from 'yaml';
 import { EXIT_CODES } from '../../src/base/exit-codes.js';
@@ -30,6 +30,10 @@ describe('the systemd unit of the server', () => {
   it('is in the package, where the manual expects it', () => {
     expect(JSON.parse(source('package.json')).files).toContain(PATH);
     expect(MANUAL).toContain(`/usr/local/lib/node_modules/gearmesh/${PATH}`);
+  });
+
+  it('stops after an agent on the same host', () => {
+    expect(source('deploy/gearmesh-agent.service')).toContain(`\nAfter=${basename(PATH)}\n`);
   });
 
   it('waits longer than a drain', () => {
