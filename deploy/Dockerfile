@@ -1,4 +1,4 @@
-# Image of a node. It adds only the bundled program to the base image of Node.js.
+# Image of a node. It adds only the bundled program and tini to the base image of Node.js.
 #   docker build -f deploy/Dockerfile -t gearmesh .          (in the root of the repository)
 #   docker run -p 127.0.0.1:7730:7730 -v gearmesh:/data gearmesh server --insecure
 # The second command starts a node without TLS and authentication. deploy/compose.yaml starts a cluster with both.
@@ -21,6 +21,9 @@ RUN npm run bundle
 RUN mkdir data
 
 FROM ${NODE_IMAGE}
+# A NODE_IMAGE that is based on neither Debian nor Alpine must contain tini.
+RUN if command -v tini; then true; elif command -v apk; then apk add --no-cache tini; \
+    else apt-get update && apt-get install -y --no-install-recommends tini && rm -rf /var/lib/apt/lists/*; fi
 COPY --from=build /src/build/bundle /opt/gearmesh
 COPY --from=build --chown=10001:10001 /src/data /data
 # gRPC and HTTP listen on all addresses, because clients and probes connect from outside the container. The peer port is on
@@ -40,7 +43,8 @@ EXPOSE 7730 7732
 # The probes answer in plain text and without a credential, also at a port with TLS.
 HEALTHCHECK --interval=10s --timeout=5s --start-period=30s --retries=3 \
   CMD ["node", "-e", "fetch('http://127.0.0.1:' + process.env.GEARMESH_LISTEN_HTTP.split(':').pop() + '/livez').then((answer) => process.exit(answer.ok ? 0 : 1), () => process.exit(1))"]
-# The program is started without a shell, so that signals reach the node, and its exit code reaches the container runtime. The
-# server sets the flags for its heap from the memory limit of the container.
-ENTRYPOINT ["node", "/opt/gearmesh/gearmesh.mjs"]
+# Linux drops the signals for process 1 while it has no handler, as during each start of Node.js. So tini is process 1, and passes
+# on signals and the exit code. With -s, it also works below another init process.
+# The server sets the flags for its heap from the memory limit of the container.
+ENTRYPOINT ["tini", "-s", "--", "node", "/opt/gearmesh/gearmesh.mjs"]
 CMD ["server"]

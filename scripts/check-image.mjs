@@ -1,5 +1,6 @@
 // Checks deploy/Dockerfile without a container engine: runs its steps in an empty folder, and starts the node from there as the
 // user of the image with a read-only root. It cannot check the base image.
+import { spawnSync } from 'node:child_process';
 import { randomInt } from 'node:crypto';
 import { once } from 'node:events';
 import { chmodSync, existsSync, lstatSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
@@ -132,7 +133,7 @@ async function checkRunningNode(folder) {
       const uids = /^Uid:\s+(.*)$/m.exec(status)[1].split(/\s+/);
       expect(
         uids.every((uid) => uid === image.user.split(':')[0]),
-        `the node is the started process and runs as user ${uids[0]}`,
+        `the entry point runs as user ${uids[0]}`,
       );
     }
     const places = ['/opt/gearmesh', ...(folder.isIsolated ? ['', '/tmp', '/usr'] : []), ...image.volumes];
@@ -164,7 +165,8 @@ async function checkRunningNode(folder) {
     error.message += `\nlog of the node:\n${node.output}`;
     throw error;
   } finally {
-    node.child.kill('SIGKILL');
+    // SIGKILL would end only tini. It passes this signal on, for which the node has no handler.
+    node.child.kill('SIGALRM');
     await node.ended;
   }
 }
@@ -207,6 +209,12 @@ try {
   const stages = parseDockerfile(readFileSync(join(root, 'deploy/Dockerfile'), 'utf8'));
   const image = stages.at(-1);
   print(`using Node.js ${process.version} instead of that of ${image.base}`);
+  // The Dockerfile must not install a package on this machine.
+  image.steps = image.steps.filter((step) => step.name !== 'RUN');
+  if (spawnSync('tini', ['--version']).error) {
+    print('skipped: the init process, because tini is not installed');
+    image.entrypoint = image.entrypoint.slice(image.entrypoint.indexOf('node'));
+  }
   const built = buildStages(stages, root, directory, print);
   checkContents(built, image);
   const volumes = join(directory, 'volumes');

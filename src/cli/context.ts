@@ -15,6 +15,11 @@ export interface CliContext extends ProcessContext {
    * in tests.
    */
   readonly replaceProcess?: (start: ProcessStart) => void;
+  /**
+   * Present if SIGINT and SIGTERM still end the process; after the call they abort `signal`. `replaceProcess` must come first,
+   * because it would lose a caught signal whose listener has not run yet.
+   */
+  readonly catchSignals?: () => void;
   /** Exit code of the process if the command does not fail. */
   exitCode: number;
   /** True if a call of the file system has not returned. `process.exit` would wait for it. */

@@ -1,6 +1,7 @@
 import { setMaxListeners } from 'node:events';
 import { type Command, CommanderError } from 'commander';
 import { stopWithNpm } from '../agent/launcher/npm-parent.js';
+import { onStopSignal } from '../agent/launcher/stop-signals.js';
 import { EXIT_CODES, type ExitName } from '../base/exit-codes.js';
 import { ConfigError } from '../config/index.js';
 import { CliError } from './cli-error.js';
@@ -90,8 +91,10 @@ export async function main(entry: string): Promise<void> {
     if (stop.signal.aborted) exitAtOnce(signal);
     stop.abort(signal);
   };
-  process.on('SIGINT', onSignal);
-  process.on('SIGTERM', onSignal);
+  const args = process.argv.slice(2);
+  const catchSignals = (): void => onStopSignal(onSignal);
+  const isServer = withoutSelf(args, entry)[0] === 'server';
+  if (!isServer) catchSignals();
   stopWithNpm(() => stop.abort('SIGTERM'));
   process.stdout.on('error', (error: NodeJS.ErrnoException) => {
     // The reader of a pipe has closed it, as in `gearmesh jobs list | head`.
@@ -106,9 +109,10 @@ export async function main(entry: string): Promise<void> {
     entry,
     signal: stop.signal,
     replaceProcess,
+    ...(isServer && { catchSignals }),
     exitCode: EXIT_CODES.OK.code,
   };
-  const code = await run(process.argv.slice(2), context);
+  const code = await run(args, context);
   const exit = (): void => (context.hasStalledCall ? exitAtOnce('SIGTERM') : process.exit(code));
   // Output to a pipe is asynchronous on some systems: exit only after it is written.
   process.stdout.write('', () => process.stderr.write('', exit));

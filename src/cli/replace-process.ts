@@ -1,3 +1,5 @@
+import { exitIfSignalled } from '../agent/launcher/stop-signals.js';
+
 /** Flags and variables that Node.js reads only when a process starts. */
 export interface ProcessStart {
   /** Flags of Node.js, in addition to those of the process. */
@@ -7,7 +9,7 @@ export interface ProcessStart {
 }
 
 /**
- * Restarts this program in the same process with other flags of Node.js. Process id, signals, standard streams and arguments stay
+ * Restarts this program in the same process with other flags of Node.js. Process id, standard streams and arguments stay
  * the same. Returns only if that is impossible: before Node.js 22.15, on Windows, and in a process with an IPC channel to its
  * parent (the restart would lose the channel).
  */
@@ -16,5 +18,6 @@ export function replaceProcess({ flags, environment }: ProcessStart): void {
   const { execve } = process as { execve?: (file: string, args: string[], env: NodeJS.ProcessEnv) => void };
   if (execve === undefined || process.platform === 'win32' || process.channel !== undefined) return;
   const args = [process.execPath, ...flags, ...process.execArgv, ...process.argv.slice(1)];
+  exitIfSignalled();
   execve.call(process, process.execPath, args, { ...process.env, ...environment });
 }

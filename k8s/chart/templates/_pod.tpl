@@ -165,6 +165,7 @@ cluster if it lost its disk later.
     - sh
     - -c
     - |
+      trap 'exit 143' TERM
       [ "$HOSTNAME" = gearmesh-0 ] || exit 0
       if node /opt/gearmesh/gearmesh.mjs whoami --endpoint gearmesh:7730 --timeout 5s >/dev/null 2>&1; then
         echo "The cluster runs, so nothing is restored."

@@ -9,6 +9,7 @@ import { log, messageOf } from './log.js';
 import { stopWithNpm } from './npm-parent.js';
 import { DEFAULT_FILE, defaultRuntimeDirectory } from './places.js';
 import { RuntimeDirectory } from './runtime-directory.js';
+import { onStopSignal } from './stop-signals.js';
 import { ifPossible } from './tools.js';
 
 const O_CLOEXEC = 0o2000000;
@@ -17,10 +18,8 @@ const O_CLOEXEC = 0o2000000;
 export async function runLauncher(entry: string, flags: LauncherFlags): Promise<number> {
   let launcher: Launcher | undefined;
   const stop = (): void => (launcher === undefined ? process.exit(EXIT_CODES.OK.code) : launcher.stop());
-  process
-    .on('SIGTERM', stop)
-    .on('SIGINT', stop)
-    .on('SIGHUP', () => launcher?.reload());
+  onStopSignal(stop);
+  process.on('SIGHUP', () => launcher?.reload());
   // Ctrl-C also ends the shell of npm, which must not count as a second signal.
   stopWithNpm(() => {
     if (!launcher?.isStopping) stop();

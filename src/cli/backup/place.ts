@@ -50,7 +50,8 @@ export async function withPlace(
       setTimeout(() => closed.abort(), GRACE_MS).unref();
       setTimeout(() => folder.running > 0 && reject(context.signal.reason), 2 * GRACE_MS).unref();
     };
-    context.signal.addEventListener('abort', stop, limits);
+    if (context.signal.aborted) stop();
+    else context.signal.addEventListener('abort', stop, limits);
   });
   try {
     const key = keyFile === undefined ? null : parseKey(keyFile, readTextFile('--key-file', keyFile));

@@ -1,7 +1,6 @@
 import { statSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { Option } from 'commander';
-import { nextTurn } from '../../base/clock.js';
 import { type Log, SILENT_LOG } from '../../base/log.js';
 import { logMessage } from '../../base/log-events.js';
 import { systemClock } from '../../base/system-clock.js';
@@ -55,11 +54,8 @@ export function serverCommand(context: CliContext): CliCommand {
       loadServerConfig({ flags, environment: context.environment, file }, hostname()),
     );
     if (given.check === true) return check(context, memory.config);
-    // A restart by `restartIfNeeded` would lose a signal that has just arrived. Wait a turn, so that its handler runs first.
-    await nextTurn(systemClock);
-    if (!context.signal.aborted && canReadAgain(file ?? context.environment.GEARMESH_CONFIG)) {
-      restartIfNeeded(context, memory.plan);
-    }
+    if (canReadAgain(file ?? context.environment.GEARMESH_CONFIG)) restartIfNeeded(context, memory.plan);
+    context.catchSignals?.();
     // Loaded only here, so that the other commands start faster.
     const { runServer } = await import('../../server/server-main.js');
     context.exitCode = await runServer(memory, context);

@@ -7,7 +7,7 @@ import { dirname, join } from 'node:path';
 import { API_PORT, type ControlPlane, until } from './control-plane.js';
 import type { Container, Items, Pod, Volume } from './objects.js';
 
-/** `ENTRYPOINT` of deploy/Dockerfile. */
+/** `ENTRYPOINT` of deploy/Dockerfile, without the init process: a sandbox has no process 1 of its own. */
 const ENTRYPOINT = ['node', '/opt/gearmesh/gearmesh.mjs'];
 
 export interface Machine {

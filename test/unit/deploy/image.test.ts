@@ -50,7 +50,7 @@ describe('the parser for Dockerfiles', () => {
 
 describe('deploy/Dockerfile', () => {
   it('sets no heap flags, which the server would treat as settings of the user', () => {
-    expect(image.entrypoint).toEqual(['node', '/opt/gearmesh/gearmesh.mjs']);
+    expect(image.entrypoint).toEqual(['tini', '-s', '--', 'node', '/opt/gearmesh/gearmesh.mjs']);
     expect(image.env.NODE_OPTIONS).toBeUndefined();
   });
 
@@ -62,8 +62,9 @@ describe('deploy/Dockerfile', () => {
     expect(image.base).toBe(`node:${major}-bookworm-slim`);
   });
 
-  it('copies only the bundle and an empty volume into the image', () => {
+  it('adds only tini, the bundle and an empty volume to the image', () => {
     expect(image.steps.map((step) => step.text)).toEqual([
+      expect.stringContaining('--no-install-recommends tini &&'),
       '/src/build/bundle /opt/gearmesh',
       '/src/data /data',
       '/data',
