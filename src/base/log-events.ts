@@ -76,6 +76,7 @@ export const LOG_EVENTS = {
   'disk.enough': 'the disk has enough free space again',
   'memory.low':
     'memory is low, so new functions, keys, groups and schedules are rejected: finish or delete work, or add memory',
+  'memory.large_namespace': 'memory is low, and this namespace holds too much to use the reserve',
   'memory.enough': 'there is enough memory again',
   'disk.unknown': 'the free disk space could not be determined',
   'disk.damaged':

@@ -89,6 +89,7 @@ export function checkFiles(node: string, { filesMax, connections, connectionsMax
 }
 
 export interface MemoryFacts {
+  readonly isLow?: boolean | undefined;
   /** Memory limit of the node, or else the memory of the machine. */
   readonly limitBytes: number;
   readonly residentBytes: number;
@@ -96,11 +97,21 @@ export interface MemoryFacts {
   readonly jobsBytes: number;
 }
 
-export function checkMemory(node: string, { limitBytes, residentBytes, jobsBytes }: MemoryFacts): Finding[] {
-  const { ok, warning } = findingsOf('memory', node);
+export function checkMemory(
+  node: string,
+  { limitBytes, residentBytes, jobsBytes, isLow }: MemoryFacts,
+): Finding[] {
+  const { ok, warning, error } = findingsOf('memory', node);
   const use = `${size(residentBytes)} of ${size(limitBytes)}`;
   const action = 'give the node more memory, or lower jobs-memory-bytes: docs/operating/sizes.md#memory';
   const problems: Finding[] = [];
+  if (isLow)
+    problems.push(
+      error(
+        'the node rejects new work for lack of memory',
+        'delete work, or add memory: docs/operating/troubleshooting.md#memory-is-full',
+      ),
+    );
   if (residentBytes > limitBytes * MEMORY_SHARE) problems.push(warning(`the process uses ${use}`, action));
   if (jobsBytes > limitBytes / 2) {
     const text = `jobs-memory-bytes is ${size(jobsBytes)}, more than half of the memory of ${size(limitBytes)}`;

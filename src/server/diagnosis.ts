@@ -158,6 +158,7 @@ async function report(parts: DiagnosisParts): Promise<NodeReport> {
     ...checkFiles(name, connections.usage),
     ...checkMemory(name, {
       limitBytes: parts.memoryLimitBytes || totalmem(),
+      isLow: node.engine?.memory.isLow,
       residentBytes: process.memoryUsage.rss(),
       jobsBytes: values['jobs-memory-bytes'],
     }),

@@ -288,7 +288,7 @@ class StateMachine implements Core {
   }
 
   listJobs(query: JobQuery): JobPage {
-    const { seqs, next } = this.selectJobs(query);
+    const { seqs, next } = this.selectJobs({ ...query, withGuests: true });
     return { jobs: seqs.map((seq) => jobView(this.#state, seq)!), next };
   }
 

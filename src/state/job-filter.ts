@@ -20,6 +20,8 @@ export interface JobFilter {
   readonly scheduleId?: string | undefined;
   /** A group that contains the job, directly or through nested groups. Of a deleted group, only the direct members match. */
   readonly groupId?: string | undefined;
+  /** True if `groupId` also selects the guests that the group counts. */
+  readonly withGuests?: boolean;
   /** Of the job's latest error. */
   readonly errorCode?: string;
   readonly errorSignature?: string;
@@ -74,6 +76,8 @@ export class Matcher {
   readonly states: number;
   /** Work done so far, in the unit of `JobQuery.budget`. */
   cost = 0;
+  /** Seqs of the guests that `groupId` selects. */
+  readonly guests: ReadonlySet<number>;
   readonly #state: State;
   readonly #filter: Conditions;
   readonly #hasError: ReturnType<typeof errorTest>;
@@ -81,6 +85,9 @@ export class Matcher {
   constructor(state: State, filter: Conditions) {
     this.#state = state;
     this.#filter = filter;
+    const group = filter.withGuests ? state.groups.find(filter.namespace ?? '', filter.groupId ?? '') : null;
+    const guests = group === null ? [] : state.guests.within(group);
+    this.guests = new Set(guests.flatMap(({ seq, ending }) => (ending === 'succeeded' ? [] : seq)));
     this.states = stateMask(filter.states.length === 0 ? JOB_STATES : filter.states);
     this.#hasError = errorTest(filter.errorCode ?? '', filter.errorSignature ?? '');
   }
@@ -98,13 +105,18 @@ export class Matcher {
     );
   }
 
-  #hasOwner({ fn, key, cohort }: JobRecord): boolean {
+  #hasOwner({ seq, fn, key, cohort }: JobRecord): boolean {
     const filter = this.#filter;
     if (fn.namespace !== (filter.namespace ?? fn.namespace) || fn.dropped) return false;
     if (filter.function !== '' && fn.name !== filter.function) return false;
     if (filter.key && key?.text !== filter.key) return false;
     if (filter.scheduleId && cohort?.scheduleId !== filter.scheduleId) return false;
-    if (filter.groupId && !this.#isMember(fn.namespace, cohort?.ties ?? null, filter.groupId)) return false;
+    if (
+      filter.groupId &&
+      !this.guests.has(seq) &&
+      !this.#isMember(fn.namespace, cohort?.ties ?? null, filter.groupId)
+    )
+      return false;
     return filter.among?.(fn.name) ?? true;
   }
 
@@ -145,8 +157,10 @@ export function selectJobs(state: State, query: JobQuery): SeqPage {
   const seqs: number[] = [];
   const step = query.newestFirst ? -1 : 1;
   const group = query.groupId ? state.groups.find(query.namespace, query.groupId) : null;
-  const seqMin = group?.seq ?? 0;
-  const seqMax = Math.min(query.seqMax ?? state.lastJob, group?.lastMember ?? state.lastJob);
+  const guests = [...matcher.guests];
+  const seqMin = guests.reduce((a, b) => Math.min(a, b), group?.seq ?? 0);
+  const lastSeq = guests.reduce((a, b) => Math.max(a, b), group?.lastMember ?? state.lastJob);
+  const seqMax = Math.min(query.seqMax ?? state.lastJob, lastSeq);
   let seq = query.newestFirst && query.after === 0 ? seqMax : Math.max(seqMin, query.after + step);
   const number = Math.floor(seq / JOBS_PER_PAGE);
   const first = query.newestFirst ? jobs.indexFrom(number + 1) - 1 : jobs.indexFrom(number);

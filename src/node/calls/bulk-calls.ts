@@ -59,6 +59,7 @@ async function takeStep(running: () => Running, request: BulkRequest, call: Call
     seqMax: before.asOf.lastJob,
     revisionMax,
     onlyBackoff,
+    withGuests: action === 'retry',
     ...(action === 'acknowledge' && { unacknowledged: true }),
   };
   const found = core.selectJobs({

@@ -38,6 +38,8 @@ export class MemoryRoom {
   #freeBytes = Number.POSITIVE_INFINITY;
   /** Namespaces and names of the functions that pending calls create. */
   readonly #pending = new Set<string>();
+  /** The large namespaces that were logged since memory became low. */
+  readonly #logged = new Set<string>();
 
   constructor(parts: MemoryRoomParts) {
     this.#parts = parts;
@@ -60,6 +62,7 @@ export class MemoryRoom {
     const shares = cluster.voterNames.map((name) => board.current(name)?.status.memoryShare ?? 0);
     this.#commonShare = shares.sort((a, b) => a - b)[shares.length >> 1] ?? 0;
     if (this.isLow === wasLow) return;
+    this.#logged.clear();
     const fields = { percent: Math.round(this.ownShare * 100), limitBytes: options.memory.limitBytes };
     if (wasLow) options.log.info('memory.enough', fields);
     else options.log.error('memory.low', fields);
@@ -73,6 +76,10 @@ export class MemoryRoom {
         this.#parts.core.use(limit, namespace) >
         (limit === 'jobsMax' || limit === 'windowsMax' ? FEW_JOBS : FEW_OTHERS),
     );
+    if (isMuch && !this.#logged.has(namespace)) {
+      this.#logged.add(namespace);
+      this.#parts.options.log.warn('memory.large_namespace', { namespace });
+    }
     return isMuch || this.#isFull ? this.#error() : null;
   }
 

@@ -21,13 +21,18 @@ export function takesGuests(state: State, group: Group | null): boolean {
   return state.level >= GUEST_LEVEL && !group?.path[0]?.ownerSeq;
 }
 
+/** Such a group gets no member, and none of its members can wait again. */
+function hasSucceeded({ ending, counts }: Group): boolean {
+  return ending === 'succeeded' && counts.notNeeded === 0;
+}
+
 /** False if the job waits for the group, or for a younger group, which can still get a member that does. */
 export function mayAwait(state: State, group: Group, seq: number): boolean {
   const seqs = [seq];
   for (const one of seqs) {
     if (seqs.length > SEARCHED_MAX) return false;
     const other = state.groups.get(one);
-    if (other !== null && !mayWait(group, other.parent, one)) return false;
+    if (other !== null && !hasSucceeded(other) && !mayWait(group, other.parent, one)) return false;
     const job = findRecord(state, one);
     if (job === null || job.state === SUCCEEDED || mayWait(group, groupOf(state, job), one)) continue;
     for (const condition of job.ties?.after ?? []) seqs.push(condition.seq);

@@ -101,6 +101,18 @@ it('a group with keep offers the result of a guest until its own deletion', () =
   expect(f.core.job(guest)).toBeNull();
 });
 
+it('lists show a guest, and bulk changes leave it out', () => {
+  const f = withGroup();
+  createGroup(f, 'younger');
+  onGroup(f, 'close', 'younger');
+  const guest = join(f, { after: [on(f, 'younger')] });
+  const all = { function: '', states: [], uniqueKey: '', pageSize: 9, after: 0, budget: 99 };
+  const query = { ...all, namespace: 'default', groupId: 'g' };
+  for (const newestFirst of [false, true])
+    expect(f.core.listJobs({ ...query, newestFirst }).jobs).toMatchObject([{ seq: guest }]);
+  expect(f.core.selectJobs(query).seqs).toEqual([]);
+});
+
 it('a group does not wait for its own callback', () => {
   const f = withGroup();
   expect(fate(f, join(f, { after: [on(f, callback(f))] }))).toBe('scheduled');
