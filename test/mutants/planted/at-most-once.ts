@@ -10,7 +10,12 @@ export const AT_MOST_ONCE: readonly Mutant[] = [
     edits: [{ text: 'isAtMostOnce(job) && !keepsPlace && !isUnstarted', replacement: 'false' }],
   },
   ...shownBy('test/unit/node/at-most-once.test.ts', [
-    ['at-most-once jobs are reserved', 'at most once - fails', '&& !isAtMostOnce(job)', ''],
+    [
+      'at-most-once jobs are reserved',
+      'at most once - fails',
+      'startsAtOnce && !isAtMostOnce(job)',
+      'startsAtOnce',
+    ],
     ['an attach hides a delivery', 'at most once - fails', '?.acknowledge(0)', ''],
   ]),
 ];

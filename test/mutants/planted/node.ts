@@ -14,12 +14,12 @@ export const NODE: readonly Mutant[] = [
     faults: ['clock-jump', 'transfer'],
     edits: [
       {
-        text: 'this.#baseMs = this.#parts.clock.monotonicMs();',
-        replacement: 'this.#baseMs = this.#parts.clock.wallMs();',
+        text: 'this.#readMs = this.#clock.monotonicMs();',
+        replacement: 'this.#readMs = this.#clock.wallMs();',
       },
       {
-        text: '(this.#parts.clock.monotonicMs() - this.#baseMs) * 1000',
-        replacement: '(this.#parts.clock.wallMs() - this.#baseMs) * 1000',
+        text: 'this.#clock.monotonicMs(); const passedUs = Math.min((nowMs - this.#readMs) * 1000, this.#stallUs);',
+        replacement: 'this.#clock.wallMs(); const passedUs = (nowMs - this.#readMs) * 1000;',
       },
     ],
   },

@@ -187,3 +187,8 @@ test('the text joins equal findings, ends with the errors, and escapes what node
     '2 errors, 0 warnings',
   ]);
 });
+
+it('reports a node that rejects work for lack of memory, although its process is small', () => {
+  const findings = checkMemory('n', { limitBytes: 100, residentBytes: 50, jobsBytes: 25, isLow: true });
+  expect(findings).toMatchObject([{ severity: 'error' }]);
+});
