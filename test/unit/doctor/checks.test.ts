@@ -188,7 +188,7 @@ test('the text joins equal findings, ends with the errors, and escapes what node
   ]);
 });
 
-it('reports a node that rejects work for lack of memory, although its process is small', () => {
+test('reports a node that rejects work for lack of memory, although its process is small', () => {
   const findings = checkMemory('n', { limitBytes: 100, residentBytes: 50, jobsBytes: 25, isLow: true });
   expect(findings).toMatchObject([{ severity: 'error' }]);
 });
