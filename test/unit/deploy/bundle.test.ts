@@ -130,8 +130,8 @@ describe('the bundle', () => {
     };
     // The length stays the same, so only the digest in the last line shows the change.
     const changed = readFileSync(file, 'utf8').replace(
-      'Time within which a worker',
-      'TIME within which a worker',
+      'Time within which a repeated',
+      'TIME within which a repeated',
     );
     expect(helpWith(changed)).not.toContain('TIME within');
     expect(helpWith(`${changed.slice(0, -1)}x`)).toContain('TIME within');

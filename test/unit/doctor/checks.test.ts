@@ -190,5 +190,5 @@ test('the text joins equal findings, ends with the errors, and escapes what node
 
 test('reports a node that rejects work for lack of memory, although its process is small', () => {
   const findings = checkMemory('n', { limitBytes: 100, residentBytes: 50, jobsBytes: 25, isLow: true });
-  expect(findings).toMatchObject([{ severity: 'error' }]);
+  expect(findings).toMatchObject([{ status: FindingStatus.ERROR }]);
 });
