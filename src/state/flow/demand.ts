@@ -49,12 +49,10 @@ function startableOf(flow: Flow, key: Key, nowUs: number): number {
  */
 function shareOf(state: State, limit: SharedLimit, fn: FunctionState): number {
   if (limit.hold === HOLD.sharedPaused) return 0;
-  const members = limit.members.map((id) => state.functions.byId(id));
-  const wants = members.map((one) => ({ id: one.id, jobs: wantedBy(state, one) }));
-  const waiting = members.filter((_, at) => wants[at]!.jobs > 0);
+  const wants = limit.members.map((id) => ({ id, jobs: wantedBy(state, state.functions.byId(id)) }));
   let room =
     limit.hold === HOLD.open
-      ? Math.min(limit.room(limit.settings, state.elapsedUs), affordable(state, limit, waiting))
+      ? Math.min(limit.room(limit.settings, state.elapsedUs), affordable(state, limit, wants))
       : 0;
   let share = 0;
   for (const [at, { id, jobs }] of wants.sort((a, b) => a.jobs - b.jobs).entries()) {
@@ -65,18 +63,33 @@ function shareOf(state: State, limit: SharedLimit, fn: FunctionState): number {
   return Math.max(share, fn.flow!.gate.leases === 0 ? 1 : 0);
 }
 
-/** Number of the next jobs of these functions that fit into the cost budget. Jobs behind the first `COSTS_MAX` have their mean cost. */
-function affordable(state: State, limit: SharedLimit, functions: readonly FunctionState[]): number {
+/**
+ * Returns the number of the next jobs that fit into the cost budget. Jobs behind the first `COSTS_MAX` have their mean cost. If the
+ * budget ends earlier, each of `wants` is lowered to its jobs that fit.
+ */
+function affordable(
+  state: State,
+  limit: SharedLimit,
+  wants: readonly { id: number; jobs: number }[],
+): number {
   const { costMax } = limit.settings;
   if (costMax === 0) return Infinity;
   const room = limit.costs.room(limit.budget, state.elapsedUs);
-  const turns = functions.map((fn) => nextJobs(state, fn));
+  const turns = wants.map((want) => ({
+    want,
+    fitting: 0,
+    seqs: nextJobs(state, state.functions.byId(want.id)),
+  }));
   let [jobs, cost] = [0, 0];
   for (const turn of turns) {
-    const { done, value: seq } = turn.next();
-    if (done) continue;
+    const { done, value: seq } = turn.seqs.next();
+    if (done || turn.fitting >= turn.want.jobs) continue;
     cost += Math.min(costOf(state, limit, recordOf(state, seq)), costMax);
-    if (cost > room) return jobs;
+    if (cost > room) {
+      for (const { want, fitting } of turns) want.jobs = fitting;
+      return jobs;
+    }
+    turn.fitting++;
     if (++jobs === COSTS_MAX) break;
     turns.push(turn);
   }

@@ -122,6 +122,13 @@ it.each([
   expect(f.core.counts().running).toBe(demand);
 });
 
+it('gives the demand for a cheap job to no function with a costly one', () => {
+  const f = limited({ costMax: 100, perMs: 60_000 });
+  f.open(1);
+  for (const spec of [costly(75), costly(60), costly(7, 'g')]) f.submit(spec);
+  expect(['f', 'g'].map((fn) => f.core.queue('default', fn)!.demand)).toEqual([1, 1]);
+});
+
 it('refuses a change as a whole, and deletes the limit with its last queue', () => {
   const f = limited({ runningMax: 1 });
   const refusal = (change: object, more: object) => set(f, change, more).results.get(0)!.refusal;
