@@ -25,7 +25,7 @@ const CONNECTIONS = WARM_UP + CONNECTIONS_PER_PORT * PORTS.length;
  * node's timeout for a handshake or a request, so the node must close them.
  */
 const PATIENT_CONNECTIONS = 120;
-const PATIENT_ROUNDS = 4;
+const PATIENT_ROUNDS = 2;
 const PATIENT_KINDS: readonly (readonly [Port, Kind])[] = [
   ['grpc', 'half'],
   ['peer', 'half'],

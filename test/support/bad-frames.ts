@@ -30,9 +30,9 @@ const RANDOM_BYTES = 4_096;
 const PATIENCE_MS = 400;
 /**
  * Replaces `PATIENCE_MS` for a patient client (`isPatient`). It is longer than any port waits for the handshake or the request
- * headers of a new connection, so the server must be the first to close.
+ * headers of a new connection, so the server must be the first to close. With an election timeout of 2 s, a peer has 13 s.
  */
-const LONG_PATIENCE_MS = 10_000;
+const LONG_PATIENCE_MS = 20_000;
 /** A client that does not read cannot see the end of the connection, so a patient client starts to read after this time. */
 const READ_AFTER_MS = 8_000;
 
