@@ -92,7 +92,10 @@ export async function startServer(config: ServerConfig, deps: ServerDependencies
     const starts = new StartTimes();
     const recent = new Recent();
     const observer = recent.observer(withStartTimes(metrics, starts));
-    const nodeDeps = { ...deps, log: recent.log(log) };
+    const { memory: gauge } = deps;
+    let dueBytes = (): number => 0;
+    const memory = gauge && { limitBytes: gauge.limitBytes, read: () => gauge.read(dueBytes()) };
+    const nodeDeps = { ...deps, memory, log: recent.log(log) };
     const node = await wireNode(config, nodeDeps, transport, observer, ports, security.checksCallers);
     opened.push(() => node.halt());
     const gate = security.gateOf(node);
@@ -118,6 +121,7 @@ export async function startServer(config: ServerConfig, deps: ServerDependencies
     const limits = (): LimitReading[] => source.limits().filter(({ name }) => name.startsWith('limits.'));
     const { names, dashboard } = startDashboard({ ...deps, config, node, front, starts, limits });
     opened.push(async () => dashboard?.live.close());
+    dueBytes = () => dashboard?.live.board.functions.dueBytes(node.booted?.core.counts().functions ?? 0) ?? 0;
     const parts = { config, node, transport, front, gate, connections, source, limits, recent };
     const diagnose = startDiagnosis({ ...deps, ...parts });
     const http = createHttpServer({

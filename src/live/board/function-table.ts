@@ -11,6 +11,8 @@ const HISTORIES_MAX = 2_000;
 const SPARE_HISTORIES = 200;
 /** Time without activity after which a function loses its history if others need the room. */
 const IDLE_MS = 600_000;
+/** Heap of the figures of an active function. */
+const FIGURES_BYTES = 1_800;
 
 /** The figures of all functions. */
 export class FunctionTable {
@@ -18,6 +20,11 @@ export class FunctionTable {
   all: readonly FunctionFigures[] = [];
   #last: Pick<QueueReading, 'number' | 'names'> | null = null;
   #histories = 0;
+
+  /** Returns the heap that the next reading will add if the state has this number of functions. That can be ten seconds away. */
+  dueBytes(functions: number): number {
+    return Math.max(0, functions - this.all.length) * FIGURES_BYTES;
+  }
 
   find(name: FunctionName): FunctionFigures | undefined {
     let [low, high] = [0, this.all.length];

@@ -82,8 +82,8 @@ export type Stage = 'forming' | 'serving' | 'leaving' | 'removed';
 export interface MemoryGauge {
   /** The limit from which the budget derives. */
   readonly limitBytes: number;
-  /** The used share of the budget, and its rest. Above a share of 1, the process is at risk. */
-  read(): { readonly share: number; readonly freeBytes: number };
+  /** The used share of the budget, and its rest. Above a share of 1, the process is at risk. `dueBytes` of heap count as used. */
+  read(dueBytes?: number): { readonly share: number; readonly freeBytes: number };
 }
 
 /** Share of the budget from which memory is low: see `MemoryRoom`. */

@@ -63,14 +63,16 @@ export class ProcessMemory implements MemoryGauge {
     return this.#heapBudgetBytes * MEMORY_CROWDED_SHARE;
   }
 
-  read(): { share: number; freeBytes: number } {
+  read(dueBytes = 0): { share: number; freeBytes: number } {
     const usedBytes = oldGenerationBytes();
     this.#liveBytes = Math.min(this.#liveBytes, usedBytes);
-    const heapBytes = Math.max(
-      this.#liveBytes,
-      Math.min(usedBytes - this.#heapBudgetBytes * GARBAGE_SHARE, this.#liveBytes * GROWTH_MAX),
-    );
-    const totalBytes = this.#liveBytes + this.#bufferBytes();
+    const heapBytes =
+      dueBytes +
+      Math.max(
+        this.#liveBytes,
+        Math.min(usedBytes - this.#heapBudgetBytes * GARBAGE_SHARE, this.#liveBytes * GROWTH_MAX),
+      );
+    const totalBytes = dueBytes + this.#liveBytes + this.#bufferBytes();
     // The program and the jobs take half of the total budget in any case.
     const share = Math.max(heapBytes / this.#heapBudgetBytes, (2 * totalBytes) / this.#totalBudgetBytes - 1);
     if (share >= MEMORY_CROWDED_SHARE) this.#collectSoon();
