@@ -10,7 +10,7 @@ import { type CheckName, type Finding, findingsOf } from '../doctor/finding.js';
 import { checkClock, checkFiles, checkMemory, checkSpace, checkSync } from '../doctor/machine-checks.js';
 import { checkData, checkLimits, checkPeerList, checkPeers, checkRestore } from '../doctor/member-checks.js';
 import { checkAccess, checkCertificates, checkMounts } from '../doctor/security-checks.js';
-import { toCluster } from '../edges/grpc/cluster.js';
+import { toCluster } from '../edges/grpc/services/cluster.js';
 import type { Front } from '../front/types.js';
 import type { GearmeshNode, NodeObserver } from '../node/index.js';
 import type { LimitReading, MetricsSource } from '../obs/index.js';

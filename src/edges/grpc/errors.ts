@@ -4,8 +4,8 @@ import { Status } from '../../../proto/gen/google/rpc/status.js';
 import { toBuffer } from '../../../proto/gen/to-buffer.js';
 import { ERRORS, type ErrorCode, GearmeshError } from '../../state/errors.js';
 import { tooLarge } from '../../state/limits.js';
+import { toDuration } from './convert/time.js';
 import type { Deps } from './deps.js';
-import { toDuration } from './time.js';
 
 /** gRPC status of each error. UNAVAILABLE means that the call was not applied. */
 export const GRPC_STATUS: { readonly [code in ErrorCode]: status } = {

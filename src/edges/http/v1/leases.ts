@@ -12,7 +12,12 @@ import {
   type Outcome,
   STACK_BYTES_MAX,
 } from '../../../state/types.js';
-import { findJob, releaseAll } from '../../grpc/job-steps.js';
+import {
+  checkCheckpoint,
+  checkFunctions,
+  checkLog,
+  checkOutcome,
+} from '../../grpc/checks/validate-worker.js';
 import {
   LEASE_BYTES_DEFAULT,
   LEASE_MS_DEFAULT,
@@ -21,7 +26,7 @@ import {
   NAME_BYTES_MAX,
   TEXT_BYTES_MAX,
 } from '../../grpc/limits.js';
-import { checkCheckpoint, checkFunctions, checkLog, checkOutcome } from '../../grpc/validate-worker.js';
+import { findJob, releaseAll } from '../../grpc/services/job-steps.js';
 import { admitWait, type Call } from './call.js';
 import { readInline, readMessage, readReport, reserveBody, sendContent, withContent } from './content.js';
 import { assignmentHeaders } from './job-fields.js';

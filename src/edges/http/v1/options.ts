@@ -3,8 +3,8 @@ import type { Timestamp } from '../../../../proto/gen/google/protobuf/timestamp.
 import { parseTime } from '../../../base/date-time.js';
 import { parseMs } from '../../../base/durations.js';
 import { GearmeshError } from '../../../state/errors.js';
-import { toDuration, toTimestamp } from '../../grpc/time.js';
-import { Checker, invalid } from '../../grpc/validate.js';
+import { Checker, invalid } from '../../grpc/checks/validate.js';
+import { toDuration, toTimestamp } from '../../grpc/convert/time.js';
 
 /** Names in this API of the fields that the checks of the gRPC edge report. */
 const OPTION_OF_FIELD: ReadonlyMap<string, string> = new Map([

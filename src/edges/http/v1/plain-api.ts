@@ -3,7 +3,7 @@ import type { Socket } from 'node:net';
 import type { Clock } from '../../../base/clock.js';
 import type { Log } from '../../../base/log.js';
 import { GearmeshError } from '../../../state/errors.js';
-import { invalid } from '../../grpc/validate.js';
+import { invalid } from '../../grpc/checks/validate.js';
 import type { RequestAccess } from '../request-access.js';
 import type { Call } from './call.js';
 import { codingRefusal } from './codings.js';

@@ -9,8 +9,8 @@ import {
   readDeclaration,
 } from '../../../schedule-file/declaration.js';
 import { GearmeshError } from '../../../state/errors.js';
-import { applySchedules } from '../../grpc/schedule-sets.js';
-import { invalid } from '../../grpc/validate.js';
+import { invalid } from '../../grpc/checks/validate.js';
+import { applySchedules } from '../../grpc/services/schedule-sets.js';
 import type { Call } from './call.js';
 import { readInline } from './content.js';
 import { json, type Reply } from './responses.js';

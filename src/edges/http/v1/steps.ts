@@ -3,7 +3,7 @@ import { EntryKind } from '../../../../proto/gen/gearmesh/v1/common.js';
 import { fromEntry } from '../../../client/jobs/convert.js';
 import { entryJson, signalJson } from '../../../client/json-shapes.js';
 import { JOURNAL_BYTES_MAX, SIGNAL_BYTES_MAX } from '../../../state/types.js';
-import { recordStep, signalJob, toJournal } from '../../grpc/journal.js';
+import { recordStep, signalJob, toJournal } from '../../grpc/services/journal.js';
 import type { Call } from './call.js';
 import { readInline } from './content.js';
 import { leasedJob, readToken } from './leases.js';

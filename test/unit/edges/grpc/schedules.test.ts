@@ -10,7 +10,7 @@ import {
   ScheduleServiceService,
 } from '../../../../proto/gen/gearmesh/v1/schedule.js';
 import { formatCalendar } from '../../../../src/base/calendar.js';
-import { toRevision } from '../../../../src/edges/grpc/revision.js';
+import { toRevision } from '../../../../src/edges/grpc/convert/revision.js';
 import { GearmeshError } from '../../../../src/state/errors.js';
 import { JOB_ID, OTHER_ID, scheduleView } from './fake-node.js';
 import { errorOf, type GrpcFixture, startGrpcFixture, unary } from './harness.js';

@@ -1,0 +1,237 @@
+import { JobState as ProtoState } from '../../../../proto/gen/gearmesh/v1/common.js';
+import {
+  Disposition,
+  type JobEvent,
+  JobEventKind,
+  type RunJobRequest,
+  type WatchJobRequest,
+} from '../../../../proto/gen/gearmesh/v1/job.js';
+import type { JobEventKindForWatchers, JobWatcher, ReadOptions } from '../../../node/contract/interface.js';
+import { GearmeshError } from '../../../state/errors.js';
+import type { JobView } from '../../../state/types.js';
+import { readOptions } from '../checks/read-options.js';
+import { Checker } from '../checks/validate.js';
+import { DISPOSITIONS, hasProgress, STATES, toBlob, toJobError } from '../convert/convert.js';
+import { toRevision } from '../convert/revision.js';
+import { toTimestamp, toTimestampIfSet } from '../convert/time.js';
+import type { Deps } from '../deps.js';
+import { type ResponseStream, shuttingDownError } from '../transport/call.js';
+import { submitOne } from './submit.js';
+
+export async function runJob(
+  deps: Deps,
+  request: RunJobRequest,
+  out: ResponseStream<JobEvent>,
+): Promise<void> {
+  const { namespace, result } = await submitOne(deps, request, true, out);
+  out.mayBeApplied = () => true;
+  // This node has already applied the submission, so a local read is sufficient.
+  const read: ReadOptions = {
+    consistency: 'eventual',
+    minRevision: result.revision,
+    signal: out.signal,
+  };
+  try {
+    await follow(deps, namespace, result.jobId, read, DISPOSITIONS[result.disposition], out);
+  } catch (error) {
+    const isGone = error instanceof GearmeshError && error.code === 'NOT_FOUND';
+    if (!isGone || result.disposition !== 'coalesced' || request.job?.unique?.window === undefined)
+      throw error;
+    out.mayBeApplied = null;
+    const message = `job.unique_key: the submission joined job ${result.jobId}, which is no longer stored`;
+    throw new GearmeshError('NOT_FOUND', { message, metadata: { field: 'unique_key' } });
+  }
+}
+
+export async function watchJob(
+  deps: Deps,
+  request: WatchJobRequest,
+  out: ResponseStream<JobEvent>,
+): Promise<void> {
+  const checker = new Checker();
+  const namespace = checker.namespace('namespace', request.namespace);
+  const id = checker.jobId('job_id', request.jobId);
+  const read = readOptions(checker, request, out);
+  checker.throwIfInvalid();
+  await follow(deps, namespace, id, read, Disposition.UNSPECIFIED, out);
+}
+
+async function follow(
+  deps: Deps,
+  namespace: string,
+  id: string,
+  read: ReadOptions,
+  disposition: Disposition,
+  out: ResponseStream<JobEvent>,
+): Promise<void> {
+  const drain = () => out.fail(shuttingDownError());
+  deps.draining.addEventListener('abort', drain, { once: true });
+  out.onEnd(() => deps.draining.removeEventListener('abort', drain));
+  const watch = await deps.api.watchJob(namespace, id, new JobEventSender(deps, id, disposition, out), read);
+  out.onEnd(() => watch.close());
+}
+
+const KINDS: { readonly [kind in JobEventKindForWatchers]: JobEventKind } = {
+  accepted: JobEventKind.ACCEPTED,
+  queued: JobEventKind.QUEUED,
+  started: JobEventKind.STARTED,
+  'attempt-failed': JobEventKind.ATTEMPT_FAILED,
+  cancelling: JobEventKind.CANCELLING,
+  ended: JobEventKind.ENDED,
+};
+
+const NO_BYTES = new Uint8Array(0);
+
+/** Receiver of the events of one job: its own call, or its share of a SubmitStream. */
+export interface EventReceiver
+  extends Pick<ResponseStream<JobEvent>, 'waitingBytes' | 'onDrain' | 'end' | 'fail'> {
+  send(event: JobEvent): void;
+}
+
+/** Data chunks of one attempt that a slow client will not receive, `from` and `to` included. */
+interface Gap {
+  readonly attempt: number;
+  readonly from: number;
+  to: number;
+}
+
+/**
+ * Sends the events of one job to a client. While at least `followBytesMax` bytes are waiting because the client reads slowly,
+ * progress is dropped, and data chunks are replaced by a gap, which is sent when there is room again. Changes of the job's state
+ * are always sent.
+ */
+export class JobEventSender implements JobWatcher {
+  readonly #deps: Deps;
+  readonly #id: string;
+  readonly #disposition: Disposition;
+  readonly #out: EventReceiver;
+  #gap: Gap | null = null;
+  /** Attempt of the latest change of state. Progress events belong to it. */
+  #attempt = 0;
+
+  constructor(deps: Deps, id: string, disposition: Disposition, out: EventReceiver) {
+    this.#deps = deps;
+    this.#id = id;
+    this.#disposition = disposition;
+    this.#out = out;
+    out.onDrain(() => this.#sendGap());
+  }
+
+  state(kind: JobEventKindForWatchers, job: JobView): void {
+    this.#sendGap();
+    const event = this.#event(KINDS[kind]);
+    event.state = STATES[job.state];
+    event.revision = toRevision(job.revision);
+    event.attempt = job.attempt;
+    this.#attempt = job.attempt;
+    const last = job.attempts.at(-1);
+    switch (kind) {
+      case 'accepted':
+        event.disposition = this.#disposition;
+        event.serverTime = toTimestamp(this.#deps.api.wallMs());
+        if (hasProgress(job)) event.progress = { ...job.progress };
+        if (job.state === 'running') event.worker = last?.worker ?? '';
+        break;
+      case 'started':
+        event.worker = last?.worker ?? '';
+        break;
+      case 'attempt-failed':
+        event.worker = last?.worker ?? '';
+        event.error = toJobError(last?.error ?? job.error);
+        event.retryAt = job.state === 'scheduled' ? toTimestampIfSet(job.dueWall) : undefined;
+        break;
+      case 'ended':
+        event.result = job.result;
+        event.resultBlob = toBlob(job.resultBlob);
+        event.resultContentType = job.resultContentType;
+        event.dataCount = job.dataCount;
+        event.error = toJobError(job.error);
+        break;
+      case 'queued':
+      case 'cancelling':
+        break;
+    }
+    this.#out.send(event);
+    if (kind === 'ended') this.#out.end();
+  }
+
+  progress(numerator: number, denominator: number, message: string): void {
+    if (this.#isBufferFull) return;
+    const event = this.#event(JobEventKind.PROGRESS);
+    event.attempt = this.#attempt;
+    event.progress = { numerator, denominator, message };
+    this.#out.send(event);
+  }
+
+  data(attempt: number, first: number, chunks: readonly Uint8Array[]): void {
+    if (chunks.length === 0) return;
+    if (this.#isBufferFull || this.#gap !== null) {
+      this.#extendGap(attempt, first, first + chunks.length - 1);
+      return;
+    }
+    const event = this.#event(JobEventKind.DATA);
+    event.attempt = attempt;
+    event.dataFirst = first;
+    event.data = chunks as Uint8Array[];
+    this.#out.send(event);
+  }
+
+  dataGap(attempt: number, from: number, to: number): void {
+    this.#extendGap(attempt, from, to);
+    if (!this.#isBufferFull) this.#sendGap();
+  }
+
+  failed(error: GearmeshError): void {
+    this.#sendGap();
+    this.#out.fail(error);
+  }
+
+  get #isBufferFull(): boolean {
+    return this.#out.waitingBytes >= this.#deps.limits.followBytesMax;
+  }
+
+  #extendGap(attempt: number, from: number, to: number): void {
+    const gap = this.#gap;
+    if (gap !== null && gap.attempt === attempt && gap.to + 1 === from) {
+      gap.to = to;
+      return;
+    }
+    this.#sendGap();
+    this.#gap = { attempt, from, to };
+  }
+
+  #sendGap(): void {
+    const gap = this.#gap;
+    if (gap === null) return;
+    this.#gap = null;
+    const event = this.#event(JobEventKind.DATA_GAP);
+    event.attempt = gap.attempt;
+    event.gapFrom = gap.from;
+    event.gapTo = gap.to;
+    this.#out.send(event);
+  }
+
+  #event(kind: JobEventKind): JobEvent {
+    return {
+      kind,
+      jobId: this.#id,
+      state: ProtoState.UNSPECIFIED,
+      revision: '',
+      attempt: 0,
+      worker: '',
+      progress: undefined,
+      dataFirst: 0,
+      data: [],
+      gapFrom: 0,
+      gapTo: 0,
+      error: undefined,
+      retryAt: undefined,
+      result: NO_BYTES,
+      resultContentType: '',
+      dataCount: 0,
+      disposition: Disposition.UNSPECIFIED,
+      serverTime: undefined,
+      resultBlob: undefined,
+    };
+  }
+}

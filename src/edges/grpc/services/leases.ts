@@ -1,0 +1,267 @@
+import type { JobError } from '../../../../proto/gen/gearmesh/v1/common.js';
+import {
+  type AppendLogRequest,
+  type AppendLogResponse,
+  type CompleteJobRequest,
+  type CompleteJobResponse,
+  type ExtendLeasesRequest,
+  type ExtendLeasesResponse,
+  type FailJobRequest,
+  type FailJobResponse,
+  type JobOutcome,
+  type LeaseExtension,
+  type LeaseJobsRequest,
+  type LeaseJobsResponse,
+  OutcomeKind,
+  type ReleaseJobRequest,
+  type ReleaseJobResponse,
+  type ReportProgressRequest,
+  type ReportProgressResponse,
+  type SaveCheckpointRequest,
+  type SaveCheckpointResponse,
+  type SendDataRequest,
+  type SendDataResponse,
+  type SnoozeJobRequest,
+  type SnoozeJobResponse,
+  type WorkerServiceService,
+} from '../../../../proto/gen/gearmesh/v1/worker.js';
+import type { Duration } from '../../../../proto/gen/google/protobuf/duration.js';
+import { GearmeshError } from '../../../state/errors.js';
+import type { Outcome } from '../../../state/types.js';
+import { Checker } from '../checks/validate.js';
+import {
+  checkCheckpoint,
+  checkData,
+  checkFunctions,
+  checkLog,
+  checkOutcome,
+  checkProgress,
+} from '../checks/validate-worker.js';
+import { toAssignment } from '../convert/convert.js';
+import { toRevision } from '../convert/revision.js';
+import { toTimestamp } from '../convert/time.js';
+import type { Deps } from '../deps.js';
+import { toItemStatus } from '../errors.js';
+import {
+  DURATION_MS_MAX,
+  LEASE_BYTES_DEFAULT,
+  LEASE_BYTES_MAX,
+  LEASE_HEAD_BYTES,
+  LEASE_MS_DEFAULT,
+  LEASE_MS_MAX,
+  LEASE_MS_MIN,
+  LEASE_WAIT_MS_MAX,
+  LEASES_MAX,
+  NAME_BYTES_MAX,
+} from '../limits.js';
+import type { Handlers } from '../transport/add-service.js';
+import type { Call } from '../transport/call.js';
+import { listInputs } from './inputs.js';
+import { releaseAll } from './job-steps.js';
+import { recordSteps } from './journal.js';
+import { work } from './work.js';
+
+export const workerHandlers: Handlers<typeof WorkerServiceService> = {
+  work,
+  leaseJobs,
+  extendLeases,
+  completeJob,
+  failJob,
+  releaseJob,
+  snoozeJob,
+  saveCheckpoint,
+  recordSteps,
+  appendLog,
+  listInputs: ({ api, limits }, request, { signal }) =>
+    listInputs(api, new Checker(), request, limits.pageBytes, { signal }),
+  reportProgress,
+  sendData,
+};
+
+function leaseMs(checker: Checker, duration: Duration | undefined): number {
+  const unset = duration === undefined || (duration.seconds === 0 && duration.nanos === 0);
+  if (unset) return LEASE_MS_DEFAULT;
+  return checker.duration('lease_duration', duration, LEASE_MS_MIN, LEASE_MS_MAX, LEASE_MS_DEFAULT);
+}
+
+async function leaseJobs(deps: Deps, request: LeaseJobsRequest, call: Call): Promise<LeaseJobsResponse> {
+  const checker = new Checker();
+  const namespace = checker.namespace('namespace', request.namespace);
+  const worker = checker.name('worker_name', request.workerName);
+  if (request.functions.length === 0) checker.add('functions', 'is required');
+  const wanted = request.functions.map((name) => ({
+    name,
+    concurrency: 0,
+    runTimeout: undefined,
+    steps: request.steps,
+  }));
+  const functions = checkFunctions(checker, 'functions', wanted, deps.api);
+  const maxJobs = checker.count('max_jobs', request.maxJobs, 0, LEASES_MAX) || 1;
+  const maxBytes = checker.count('max_bytes', request.maxBytes, 0, LEASE_BYTES_MAX) || LEASE_BYTES_DEFAULT;
+  const bytesMax = Math.max(1, maxBytes - LEASE_HEAD_BYTES);
+  const waitMs = checker.duration('wait', request.wait, 0, LEASE_WAIT_MS_MAX, 0);
+  const durationMs = leaseMs(checker, request.leaseDuration);
+  const requestId = checker.text('request_id', request.requestId, NAME_BYTES_MAX);
+  checker.throwIfInvalid();
+  const assignments = await deps.api.leaseJobs(
+    { namespace, worker, functions, maxJobs, bytesMax, waitMs, durationMs, requestId },
+    { signal: call.signal },
+  );
+  // If the client has disconnected, it can get these leases only by a retry with the same request id. Without an id, they are
+  // released.
+  if (call.isEnded && requestId === '') await releaseAll(deps.api, assignments);
+  return {
+    assignments: assignments.map(toAssignment),
+    serverTime: toTimestamp(deps.api.wallMs()),
+    revision: assignments.length === 0 ? '' : toRevision(Math.max(...assignments.map((a) => a.job.revision))),
+  };
+}
+
+async function extendLeases(
+  deps: Deps,
+  request: ExtendLeasesRequest,
+  call: Call,
+): Promise<ExtendLeasesResponse> {
+  const checker = new Checker();
+  const tokens = request.leaseTokens;
+  if (tokens.length === 0) checker.add('lease_tokens', 'is required');
+  if (tokens.length > LEASES_MAX) checker.add('lease_tokens', `has more than ${LEASES_MAX} elements`);
+  const durationMs = leaseMs(checker, request.leaseDuration);
+  checker.throwIfInvalid();
+  const { ends, revision } = await deps.api.extendLeases(tokens, durationMs, { signal: call.signal });
+  const extensions = tokens.map((leaseToken, i): LeaseExtension => {
+    const end = ends[i]!;
+    return end instanceof GearmeshError
+      ? { leaseToken, deadline: undefined, error: toItemStatus(deps, end) }
+      : { leaseToken, deadline: toTimestamp(end), error: undefined };
+  });
+  const isAnyExtended = extensions.some(({ error }) => error === undefined);
+  return { extensions, revision: isAnyExtended ? toRevision(revision) : '' };
+}
+
+interface JobLease {
+  readonly namespace: string;
+  readonly jobId: string;
+  readonly leaseToken: number;
+}
+
+const NO_BYTES = new Uint8Array(0);
+const NO_ERROR: JobError | undefined = undefined;
+
+/**
+ * Checks the outcome in a unary call by the same rules as an outcome in a Work stream, and applies it. Throws if it is rejected.
+ */
+async function settle(
+  deps: Deps,
+  request: JobLease,
+  fields: Partial<JobOutcome> & { readonly kind: OutcomeKind },
+  call: Call,
+): Promise<{ revision: string }> {
+  const checker = new Checker();
+  const namespace = checker.namespace('namespace', request.namespace);
+  const checked = checkOutcome(
+    checker,
+    {
+      leaseToken: request.leaseToken,
+      jobId: request.jobId,
+      result: NO_BYTES,
+      resultContentType: '',
+      error: NO_ERROR,
+      retryable: false,
+      retryAfter: undefined,
+      reason: '',
+      dataCount: 0,
+      resultBlob: undefined,
+      pauseKey: undefined,
+      ...fields,
+    },
+    deps.api.settings(),
+  );
+  if (checked instanceof GearmeshError) throw checked;
+  const { jobId, ...rest } = checked;
+  const result = await deps.api.settle(namespace, jobId, { ...rest, seq: 0 } as Outcome, {
+    signal: call.signal,
+  });
+  if (result.error !== null) throw result.error;
+  return { revision: toRevision(result.revision) };
+}
+
+function completeJob(deps: Deps, request: CompleteJobRequest, call: Call): Promise<CompleteJobResponse> {
+  const { result, resultContentType, dataCount, resultBlob, cost } = request;
+  const fields = { kind: OutcomeKind.COMPLETE, result, resultContentType, dataCount, resultBlob, cost };
+  return settle(deps, request, fields, call);
+}
+
+function failJob(deps: Deps, request: FailJobRequest, call: Call): Promise<FailJobResponse> {
+  const { error, retryable, retryAfter, dataCount, pauseKey, cost, pauseLimit } = request;
+  const fields = {
+    kind: OutcomeKind.FAIL,
+    error,
+    retryable,
+    retryAfter,
+    dataCount,
+    pauseKey,
+    cost,
+    pauseLimit,
+  };
+  return settle(deps, request, fields, call);
+}
+
+function releaseJob(deps: Deps, request: ReleaseJobRequest, call: Call): Promise<ReleaseJobResponse> {
+  return settle(deps, request, { kind: OutcomeKind.RELEASE, reason: request.reason }, call);
+}
+
+function snoozeJob(deps: Deps, request: SnoozeJobRequest, call: Call): Promise<SnoozeJobResponse> {
+  const { delay, pauseKey, cost, pauseLimit, suspension } = request;
+  const checker = new Checker();
+  checker.duration('delay', delay, 0, DURATION_MS_MAX, 0);
+  checker.throwIfInvalid();
+  return settle(
+    deps,
+    request,
+    { kind: OutcomeKind.SNOOZE, retryAfter: delay, pauseKey, cost, pauseLimit, suspension },
+    call,
+  );
+}
+
+async function saveCheckpoint(
+  deps: Deps,
+  request: SaveCheckpointRequest,
+  call: Call,
+): Promise<SaveCheckpointResponse> {
+  const checker = new Checker();
+  const checkpoint = checkCheckpoint(checker, request);
+  checker.throwIfInvalid();
+  const { revision } = await deps.api.change('saveCheckpoint', checkpoint, { signal: call.signal });
+  return { revision: toRevision(revision) };
+}
+
+async function appendLog(deps: Deps, request: AppendLogRequest, call: Call): Promise<AppendLogResponse> {
+  const checker = new Checker();
+  const log = checkLog(checker, request);
+  checker.throwIfInvalid();
+  const { revision } = await deps.api.change('appendLog', log, { signal: call.signal });
+  return { revision: toRevision(revision) };
+}
+
+async function reportProgress(
+  deps: Deps,
+  request: ReportProgressRequest,
+  call: Call,
+): Promise<ReportProgressResponse> {
+  const checker = new Checker();
+  const { numerator, denominator, message } = checkProgress(checker, request);
+  checker.throwIfInvalid();
+  await deps.api.reportProgress(request.leaseToken, numerator, denominator, message, {
+    signal: call.signal,
+  });
+  return {};
+}
+
+async function sendData(deps: Deps, request: SendDataRequest, call: Call): Promise<SendDataResponse> {
+  const checker = new Checker();
+  checkData(checker, request, deps.api.settings());
+  checker.throwIfInvalid();
+  await deps.api.sendData(request.leaseToken, request.first, request.chunks, { signal: call.signal });
+  return {};
+}

@@ -1,0 +1,183 @@
+import {
+  type DownloadPayloadRequest,
+  type DownloadPayloadResponse,
+  PayloadPart,
+  type PayloadServiceService,
+  type UploadPayloadRequest,
+  type UploadPayloadResponse,
+} from '../../../../proto/gen/gearmesh/v1/payloads.js';
+import type { Timer } from '../../../base/clock.js';
+import type { BlobWriter, JobReadOptions } from '../../../node/contract/interface.js';
+import { GearmeshError } from '../../../state/errors.js';
+import { limitReached } from '../../../state/limits.js';
+import type { BlobRef, JobView } from '../../../state/types.js';
+import { Checker, invalid } from '../checks/validate.js';
+import { blobTooLarge } from '../checks/validate-payload.js';
+import { toBlob } from '../convert/convert.js';
+import type { Deps } from '../deps.js';
+import { CHUNK_BYTES_MAX } from '../limits.js';
+import type { Handlers } from '../transport/add-service.js';
+import type { RequestStream, ResponseStream } from '../transport/call.js';
+import { findInput } from './inputs.js';
+import { findJob } from './job-steps.js';
+
+export const payloadHandlers: Handlers<typeof PayloadServiceService> = {
+  uploadPayload: (deps, requests) => new Upload(deps, requests).run(),
+  downloadPayload,
+};
+
+/** One upload. Only its latest message is in memory. */
+class Upload {
+  readonly #deps: Deps;
+  readonly #requests: RequestStream<UploadPayloadRequest>;
+  #writer: BlobWriter | null = null;
+  #messageCount = 0;
+  /** Size that the first message announced, bytes. 0: unknown. */
+  #declaredSize = 0;
+  #receivedBytes = 0;
+  #timeout: Timer | null = null;
+  /** True if bytes have arrived since `#timeout` was set. */
+  #hasProgressed = false;
+  #rejectUpload!: (error: GearmeshError) => void;
+
+  constructor(deps: Deps, requests: RequestStream<UploadPayloadRequest>) {
+    this.#deps = deps;
+    this.#requests = requests;
+    requests.onBytes(() => {
+      this.#hasProgressed = true;
+    });
+  }
+
+  async run(): Promise<UploadPayloadResponse> {
+    const failed = new Promise<never>((_, reject) => {
+      this.#rejectUpload = reject;
+    });
+    try {
+      this.#startTimeout();
+      await this.#requests.handleEach((message) => this.#receive(message), failed);
+      this.#timeout?.cancel();
+      const blob = toBlob(await this.#finish());
+      // A client that has disconnected never learns the id of the blob, so the blob is deleted.
+      if (this.#requests.isEnded) this.#writer?.abort();
+      return { blob };
+    } catch (error) {
+      this.#writer?.abort();
+      throw error;
+    } finally {
+      this.#timeout?.cancel();
+    }
+  }
+
+  async #receive({ size, data }: UploadPayloadRequest): Promise<void> {
+    this.#timeout?.cancel();
+    const { api } = this.#deps;
+    const settings = api.settings();
+    if (this.#messageCount++ === 0) this.#declaredSize = size;
+    else if (size !== 0) throw invalid('size', 'may only be in the first message');
+    if (data.length > CHUNK_BYTES_MAX) throw invalid('data', `is larger than ${CHUNK_BYTES_MAX} bytes`);
+    this.#receivedBytes += data.length;
+    const tooLarge =
+      blobTooLarge('size', this.#declaredSize, settings) ??
+      blobTooLarge('data', this.#receivedBytes, settings, true);
+    if (tooLarge !== null) throw tooLarge;
+    if (this.#declaredSize > 0 && this.#receivedBytes > this.#declaredSize) throw this.#sizeMismatch();
+    this.#writer ??= await api.createBlob(this.#declaredSize || -1, { signal: this.#requests.signal });
+    await this.#writer.write(data);
+    this.#startTimeout();
+  }
+
+  #finish(): Promise<BlobRef> {
+    if (this.#writer === null || this.#receivedBytes === 0) throw invalid('data', 'is required');
+    if (this.#declaredSize > 0 && this.#receivedBytes !== this.#declaredSize) throw this.#sizeMismatch();
+    return this.#writer.finish();
+  }
+
+  #sizeMismatch(): GearmeshError {
+    return invalid('size', `is ${this.#declaredSize}, but ${this.#receivedBytes} bytes were received`);
+  }
+
+  /** Starts the timeout for the next bytes. It does not run while the node stores a message. */
+  #startTimeout(): void {
+    const { clock, limits } = this.#deps;
+    this.#hasProgressed = false;
+    this.#timeout = clock.setTimer(limits.slowWriterMs, () => {
+      if (this.#hasProgressed) {
+        // The node has its own limit for idle uploads.
+        this.#writer?.write(NO_BYTES).catch(this.#rejectUpload);
+        this.#startTimeout();
+        return;
+      }
+      const message = `no message of the upload was received for ${limits.slowWriterMs} ms`;
+      this.#rejectUpload(new GearmeshError('CANCELLED', { message }));
+    });
+  }
+}
+
+async function downloadPayload(
+  deps: Deps,
+  request: DownloadPayloadRequest,
+  out: ResponseStream<DownloadPayloadResponse>,
+): Promise<void> {
+  const checker = new Checker();
+  const namespace = checker.namespace('namespace', request.namespace);
+  const id = checker.jobId('job_id', request.jobId);
+  const { part, offset, leaseToken } = request;
+  if (part === PayloadPart.INPUT) checker.token('lease_token', leaseToken);
+  else if (part !== PayloadPart.PAYLOAD && part !== PayloadPart.RESULT) {
+    checker.add('part', 'must be PAYLOAD, RESULT or INPUT');
+  }
+  checker.throwIfInvalid();
+  const payloadOnly = part === PayloadPart.PAYLOAD;
+  const read: JobReadOptions = { consistency: 'eventual', minRevision: 0, signal: out.signal, payloadOnly };
+  const job =
+    part === PayloadPart.INPUT
+      ? await findInput(deps.api, leaseToken, id, read)
+      : await findJob(deps.api, namespace, id, read, (found) => checkPart(found, part, leaseToken));
+  const ref = payloadOnly ? job.payloadBlob : job.resultBlob;
+  // Copied, because a view of the payload is valid only in this turn.
+  const inline = Buffer.from(payloadOnly ? job.payload : job.result);
+  const size = ref?.size ?? inline.length;
+  if (offset > size) throw invalid('offset', `is ${offset}, but the size is ${size} bytes`);
+  const sha256 = ref?.digest ?? NO_BYTES;
+  out.send({ size, sha256, data: NO_BYTES });
+  const chunks =
+    ref === null ? chunksOf(inline, offset) : deps.api.readBlob(ref, offset, { signal: out.signal });
+  for await (const data of chunks) {
+    if (out.isEnded) return;
+    out.send({ size: 0, sha256: NO_BYTES, data });
+    await waitForReader(deps, out);
+  }
+  out.end();
+}
+
+const NO_BYTES = new Uint8Array(0);
+
+function* chunksOf(bytes: Buffer, offset: number): Iterable<Uint8Array> {
+  for (let at = offset; at < bytes.length; at += CHUNK_BYTES_MAX) {
+    yield bytes.subarray(at, at + CHUNK_BYTES_MAX);
+  }
+}
+
+/** Returns an error if the job lacks the requested part, or if `leaseToken` is neither 0 nor the token of its lease. */
+function checkPart(job: JobView, part: PayloadPart, leaseToken: number): GearmeshError | null {
+  if (leaseToken !== 0 && job.token !== leaseToken) return new GearmeshError('LEASE_LOST');
+  if (part === PayloadPart.PAYLOAD || job.state === 'succeeded') return null;
+  return new GearmeshError('NOT_FOUND', { message: `the job has no result: it is ${job.state}` });
+}
+
+/** Waits while the client reads slowly. Ends the call with LIMIT_REACHED if the client reads nothing for `slowReaderMs`. */
+export async function waitForReader<Answer>(deps: Deps, out: ResponseStream<Answer>): Promise<void> {
+  const { clock, limits } = deps;
+  if (out.waitingBytes <= limits.downloadBytesWaiting) return;
+  const timeout = clock.setTimer(limits.slowReaderMs, () =>
+    out.fail(
+      limitReached(
+        'slowReaderMs',
+        limits.slowReaderMs,
+        `the client has read nothing for ${limits.slowReaderMs} ms`,
+      ),
+    ),
+  );
+  await out.waitForRoom(limits.downloadBytesWaiting);
+  timeout.cancel();
+}
