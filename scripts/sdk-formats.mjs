@@ -38,8 +38,8 @@ async function writeCommonJs(dist) {
 }
 
 /**
- * grpc-js calls `require` for modules of Node.js, and an ES bundle of esbuild has no such function. These entries provide a global one
- * while grpc-js is loaded.
+ * grpc-js and ws call `require` for modules of Node.js, and an ES bundle of esbuild has no such function. These entries provide a global one
+ * while they are loaded.
  */
 function writeBundlerEntries(folder) {
   mkdirSync(folder, { recursive: true });
@@ -48,7 +48,7 @@ function writeBundlerEntries(folder) {
     'load-grpc.cjs',
     "const isMissing = !('require' in globalThis);",
     'if (isMissing) globalThis.require = process.getBuiltinModule;',
-    "try { require('@grpc/grpc-js'); } finally { if (isMissing) delete globalThis.require; }",
+    "try { require('@grpc/grpc-js'); require('ws'); } finally { if (isMissing) delete globalThis.require; }",
   );
   for (const name of ENTRIES)
     write(`${name}.js`, "import './load-grpc.cjs';", `export * from '../src/${name}/index.js';`);

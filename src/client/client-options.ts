@@ -40,6 +40,7 @@ export const CLIENT_OPTIONS: Known<ClientOptions> = {
   refusedMs: true,
   payloadBytesMax: true,
   channelOptions: true,
+  transport: ['auto', 'grpc'],
   strictValues: true,
 };
 export const GET_OPTIONS: Known<GetOptions> = { ...READ_OPTIONS, view: VIEWS };

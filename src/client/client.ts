@@ -46,6 +46,7 @@ import { withEnvironment } from './connection/environment.js';
 import { LevelCheck, olderNodeError, unaryOfLevel5 } from './connection/feature-level.js';
 import { routeOf } from './connection/leader.js';
 import { pages, toRead, toView } from './connection/reads.js';
+import { allowsWebSockets } from './connection/websocket-offer.js';
 import { Groups, type GroupsHost } from './groups/groups.js';
 import { Workflow, type WorkflowOptions } from './groups/workflow.js';
 import { converted, fromFailures, fromJob, toDuration } from './jobs/convert.js';
@@ -133,6 +134,7 @@ export class Client {
     this.#pool = new EndpointPool({
       endpoints,
       seeksFitNode: true,
+      allowsWebSockets: allowsWebSockets(options),
       credentials: new Credentials(options, endpoints),
       channelOptions: { ...options.channelOptions },
       connectTimeoutMs: positive('connectTimeoutMs', options.connectTimeoutMs ?? CONNECT_TIMEOUT_MS),

@@ -4,7 +4,7 @@ import { SCRAPED_METRICS } from './definitions.js';
 import { FunctionFold } from './fold.js';
 import { Counter, Histogram, LabelledCounter, type Sample } from './instruments.js';
 import { LoopDelay } from './loop-delay.js';
-import { COUNTERS, EVENT_LOOP, EVENT_LOOP_QUANTILES, HISTOGRAMS } from './recorded-metrics.js';
+import { COUNTERS, EVENT_LOOP, EVENT_LOOP_QUANTILES, HISTOGRAMS, STREAMS } from './recorded-metrics.js';
 import { type MetricInfo, plain, type Scrape } from './scraped-metric.js';
 import type { MetricsSource } from './source.js';
 
@@ -49,6 +49,7 @@ export class NodeMetrics implements NodeObserver {
   readonly #elections = new Counter();
   readonly #snapshotsFailed = new Counter();
   readonly #rpc: LabelledCounter;
+  readonly #streams = { grpc: 0, websocket: 0 };
   readonly #errors: LabelledCounter;
   readonly #httpCalls: LabelledCounter;
   readonly #gearmanPackets: LabelledCounter;
@@ -76,6 +77,9 @@ export class NodeMetrics implements NodeObserver {
     this.#registerCounter(COUNTERS.elections, this.#elections);
     this.#registerCounter(COUNTERS.snapshotsFailed, this.#snapshotsFailed);
     this.#rpc = this.#labelledCounter(COUNTERS.rpc, seriesMax);
+    this.#register(STREAMS, () =>
+      Object.entries(this.#streams).map(([transport, value]) => ({ labels: { transport }, value })),
+    );
     this.#errors = this.#labelledCounter(COUNTERS.errors, seriesMax);
     this.#httpCalls = this.#labelledCounter(COUNTERS.httpCalls, seriesMax);
     this.#gearmanPackets = this.#labelledCounter(COUNTERS.gearmanPackets, seriesMax);
@@ -183,6 +187,10 @@ export class NodeMetrics implements NodeObserver {
 
   error(reason: string): void {
     this.#errors.inc(reason);
+  }
+
+  streams(transport: 'grpc' | 'websocket', change: number): void {
+    this.#streams[transport] += change;
   }
 
   httpCall(path: string, status: number): void {

@@ -114,3 +114,10 @@ export const EVENT_LOOP_QUANTILES = [
   ...rest,
   help: `${what} of the delay of the event loop since the previous scrape.`,
 }));
+
+export const STREAMS = {
+  name: 'gearmesh_streams',
+  type: 'gauge',
+  help: 'Open streams of clients (SubmitStream) and workers (Work) at this node, by transport: "grpc" or "websocket".',
+  labels: ['transport'],
+} as const satisfies MetricInfo;

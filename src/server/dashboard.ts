@@ -46,7 +46,10 @@ export function withStartTimes(observer: NodeObserver, starts: StartTimes): Node
 }
 
 /** Starts the dashboard of a node, and returns what its HTTP server needs. */
-export function startDashboard(parts: DashboardParts): Required<Pick<HttpOptions, 'names' | 'dashboard'>> {
+export function startDashboard(parts: DashboardParts): {
+  readonly names: HttpOptions['names'];
+  readonly dashboard: { readonly live: Live; readonly directory: string } | null;
+} {
   const { config, node, starts } = parts;
   const { values, advertise } = config;
   const source = liveSource(parts);

@@ -231,7 +231,7 @@ export class Connection {
           new GearmeshError('UNAVAILABLE', 'CONNECTION_LOST', 'reconnecting with the next credential'),
         );
       };
-      const stream = new WorkStream(opened.client, this.#events.hello(resuming), this.#missedWelcomes, {
+      const stream = new WorkStream(opened, this.#events.hello(resuming), this.#missedWelcomes, {
         welcome: (welcome) => {
           this.#welcomed = true;
           this.#welcome(welcome, opened.endpoint);

@@ -6,6 +6,7 @@ import { ENDPOINT_ORDERS, type Known, SECURITY_OPTIONS } from '../client/common/
 import { Credentials } from '../client/connection/credentials.js';
 import { Cursor, EndpointPool } from '../client/connection/endpoints.js';
 import type { routeOf } from '../client/connection/leader.js';
+import { allowsWebSockets } from '../client/connection/websocket-offer.js';
 import { toDuration } from '../client/jobs/convert.js';
 import { INLINE_BYTES, PAYLOAD_BYTES_MAX } from '../client/submission/large.js';
 import { LargeTransfers } from './large.js';
@@ -36,6 +37,7 @@ export const WORKER_OPTIONS: Known<WorkerOptions> = {
   payloadBytesMax: true,
   blockedMsMax: true,
   channelOptions: true,
+  transport: ['auto', 'grpc'],
   strictValues: true,
   printFailures: true,
   resume: { id: true, secret: true },
@@ -66,6 +68,7 @@ export function poolOf(options: WorkerOptions): EndpointPool {
   return new EndpointPool({
     endpoints,
     seeksFitNode: true,
+    allowsWebSockets: allowsWebSockets(options),
     credentials: new Credentials(options, endpoints),
     channelOptions: { 'grpc-node.flow_control_window': WINDOW_BYTES, ...options.channelOptions },
     connectTimeoutMs: positive('connectTimeoutMs', options.connectTimeoutMs ?? CONNECT_TIMEOUT_MS),

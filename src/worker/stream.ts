@@ -1,4 +1,3 @@
-import type { ClientDuplexStream, Client as GrpcClient } from '@grpc/grpc-js';
 import {
   type ServeFrame,
   type Welcome,
@@ -6,9 +5,9 @@ import {
   type WorkFrame,
 } from '../../proto/gen/gearmesh/v1/worker.js';
 import { GearmeshError } from '../client/common/errors.js';
-import { duplex } from '../client/connection/calls.js';
-import { liveBytesOf, monitorOf } from '../client/connection/link.js';
+import type { Opened } from '../client/connection/endpoints.js';
 import { type CallStatus, errorOfCall } from '../client/connection/status.js';
+import type { Stream } from '../client/connection/stream.js';
 import { fromDuration } from '../client/jobs/convert.js';
 import { emptyFrame } from './outbox.js';
 
@@ -43,9 +42,8 @@ export interface StreamEvents {
  *   greeting --welcome--> open --end, error, silence, or `leave`--> ended
  */
 export class WorkStream {
-  readonly #call: ClientDuplexStream<WorkFrame, ServeFrame>;
+  readonly #call: Stream<WorkFrame>;
   readonly #events: StreamEvents;
-  readonly #client: GrpcClient;
   /** True if the stream has ended because its node was silent. */
   hasTimedOut = false;
   /** Total of the connection at the last check. */
@@ -62,11 +60,10 @@ export class WorkStream {
   #wasSilent = false;
 
   /** @param missedWelcomes number of streams that have timed out since the last welcome */
-  constructor(client: GrpcClient, hello: WorkFrame, missedWelcomes: number, events: StreamEvents) {
-    this.#client = client;
-    this.#liveBytes = liveBytesOf(client);
+  constructor({ link, client }: Opened, hello: WorkFrame, missedWelcomes: number, events: StreamEvents) {
     this.#events = events;
-    const call = duplex(client, WorkerServiceService.work);
+    const call = link.duplex(client, WorkerServiceService.work);
+    this.#liveBytes = call.liveBytes();
     this.#call = call;
     this.#timer = setInterval(
       () => this.#checkSilence(!this.#checkArrivals(), 'the node did not open the session in time'),
@@ -86,13 +83,12 @@ export class WorkStream {
       this.#blocked = false;
       if (!this.#isEnded) events.drain();
     });
-    call.on('error', () => {}); // the 'status' event always follows, with the same error
     call.on('status', (status: CallStatus) => this.#end(status.code === 0 ? null : errorOfCall(status)));
     this.send(hello);
   }
 
   get isNodeFit(): boolean {
-    return monitorOf(this.#client)?.isStillFit === true;
+    return this.#call.monitor.isStillFit;
   }
 
   get blocked(): boolean {
@@ -143,7 +139,7 @@ export class WorkStream {
   /** Returns true if data has arrived since the last call, even if it completes no frame. */
   #checkArrivals(): boolean {
     const before = this.#liveBytes;
-    this.#liveBytes = liveBytesOf(this.#client);
+    this.#liveBytes = this.#call.liveBytes();
     return this.#liveBytes - before >= ARRIVING_BYTES;
   }
 

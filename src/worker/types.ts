@@ -45,6 +45,11 @@ export interface WorkerOptions extends SecurityOptions {
   /** Channel options of @grpc/grpc-js, which override those of the SDK. */
   readonly channelOptions?: ChannelOptions;
   /**
+   * Transport of the stream of jobs. `auto`: a WebSocket if the node offers one, which needs less CPU time; otherwise gRPC.
+   * Default: `GEARMESH_TRANSPORT`, or `auto`.
+   */
+  readonly transport?: 'auto' | 'grpc';
+  /**
    * `worker.session` of a process that has ended. The worker takes the session over, so that its jobs are queued again without
    * the grace period. If the session no longer exists, a new one is opened.
    */

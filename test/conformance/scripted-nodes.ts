@@ -1,8 +1,10 @@
 import { randomBytes } from 'node:crypto';
-import { promisify } from 'node:util';
+import { once } from 'node:events';
+import { createServer } from 'node:net';
 import {
   Client,
   credentials,
+  Metadata,
   type MethodDefinition,
   Server,
   ServerCredentials,
@@ -18,7 +20,14 @@ import { PayloadServiceService } from '../../proto/gen/gearmesh/v1/payloads.js';
 import { QueueServiceService } from '../../proto/gen/gearmesh/v1/queue.js';
 import { type JobOutcome, WorkerServiceService, type WorkFrame } from '../../proto/gen/gearmesh/v1/worker.js';
 import type { Status } from '../../proto/gen/google/rpc/status.js';
+import { OFFER } from '../../src/base/stream-protocol.js';
+import { systemClock } from '../../src/base/system-clock.js';
 import { toDuration } from '../../src/client/jobs/convert.js';
+import { DEFAULT_API_LIMITS } from '../../src/edges/grpc/limits.js';
+import { http2ServerOf } from '../../src/edges/grpc/transport/connections.js';
+import { readOpening } from '../../src/edges/grpc/transport/opening.js';
+import type { StreamMethod } from '../../src/edges/grpc/transport/stream.js';
+import { WebSockets } from '../../src/edges/grpc/transport/websockets.js';
 import { freePorts } from '../support/ports.js';
 import { failCall, type RawCall, ScriptedStream, tokenOf } from './scripted-stream.js';
 import type { Trial } from './trial.js';
@@ -98,7 +107,7 @@ export class ScriptedNodes {
   onResponse: (call: Call, response: unknown) => void = () => {};
   readonly #trial: Trial;
   readonly #options: ScriptOptions;
-  readonly #servers: Server[] = [];
+  readonly #kills: (() => void)[] = [];
   readonly #real: Client;
   readonly #welcomed: ScriptedStream[] = [];
   #taken = 0;
@@ -115,7 +124,7 @@ export class ScriptedNodes {
       clearInterval(timer);
       // A scenario can end within the callback for a reset stream. See `withLateCancel`.
       await new Promise((resolve) => setImmediate(resolve));
-      for (const server of this.#servers) server.forceShutdown();
+      for (const kill of this.#kills) kill();
       this.#real.close();
     });
   }
@@ -159,29 +168,53 @@ export class ScriptedNodes {
   kill(node: number): void {
     for (const stream of this.streams) if (stream.node === node) stream.isEnded = true;
     this.#trial.note(`node ${node} is killed`);
-    this.#servers[node]!.forceShutdown();
+    this.#kills[node]!();
   }
 
   async #listen(address: string): Promise<void> {
     const node = this.endpoints.push(address) - 1;
     const server = new Server();
-    this.#servers.push(server);
+    const methods = new Map<string, StreamMethod>();
     // On the wire, every call is a stream in both directions.
+    const register = (path: string, serve: (call: RawCall) => void): void => {
+      server.register(path, serve, unchanged, unchanged, 'bidi');
+      methods.set(path, { decode: unchanged, serve });
+    };
     for (const [name, { path }] of Object.entries(METHODS)) {
       const handle = (call: RawCall): void => {
         call.on('error', () => {});
         if (name === 'work' && !this.#options.passesWork) this.#play(node, call);
         else this.#pass(node, name as MethodName, call);
       };
-      server.register(path, handle, unchanged, unchanged, 'bidi');
+      register(path, handle);
     }
     // A slow start can begin a search. It must find no node before the scenario has chosen one.
     this.fitness.push('unfit');
-    if (this.#options.reportsFitness) {
-      const handle = (call: RawCall): void => this.#report(node, call);
-      server.register(FitnessServiceService.watchFitness.path, handle, unchanged, unchanged, 'bidi');
-    }
-    await promisify(server.bindAsync.bind(server))(address, ServerCredentials.createInsecure());
+    if (this.#options.reportsFitness)
+      register(FitnessServiceService.watchFitness.path, (call) => this.#report(node, call));
+    const injector = server.createConnectionInjector(ServerCredentials.createInsecure());
+    http2ServerOf(server).updateSettings({ maxHeaderListSize: OFFER });
+    const webSockets = new WebSockets({
+      clock: systemClock,
+      limits: { ...DEFAULT_API_LIMITS, keepaliveMs: 3_600_000 },
+      metrics: null,
+      methods,
+      isFit: () => this.fitness[node] === 'fit',
+      admit: async (_path, _socket, authorization) => Metadata.fromHttp2Headers({ authorization }),
+    });
+    const listener = createServer({ noDelay: true }, (socket) =>
+      readOpening(socket, (isWebSocket) => {
+        if (!listener.listening) socket.destroy();
+        else if (isWebSocket) webSockets.serve(socket, () => {});
+        else injector.injectConnection(socket);
+      }),
+    );
+    this.#kills.push(() => {
+      listener.close();
+      server.forceShutdown();
+      void webSockets.close(0);
+    });
+    await once(listener.listen(Number(address.split(':')[1]), '127.0.0.1'), 'listening');
   }
 
   #report(node: number, call: RawCall): void {

@@ -136,6 +136,11 @@ export interface ClientOptions extends SecurityOptions {
    * `http_proxy`.
    */
   readonly channelOptions?: ChannelOptions;
+  /**
+   * Transport of the stream of submissions. `auto`: a WebSocket if the node offers one, which needs less CPU time; otherwise gRPC.
+   * Default: `GEARMESH_TRANSPORT`, or `auto`.
+   */
+  readonly transport?: 'auto' | 'grpc';
   /** True: a value that JSON would change, such as `NaN`, is rejected. Default false: it causes a process warning. */
   readonly strictValues?: boolean;
 }

@@ -1,9 +1,4 @@
-import type {
-  ClientDuplexStream,
-  ClientReadableStream,
-  Client as GrpcClient,
-  ServiceError,
-} from '@grpc/grpc-js';
+import type { ClientReadableStream, Client as GrpcClient, ServiceError } from '@grpc/grpc-js';
 import { AbortedError, type GearmeshError, timedOut } from '../common/errors.js';
 import { timerMs } from '../common/timers.js';
 import type { CallOptions } from '../common/types.js';
@@ -134,21 +129,5 @@ export function serverStream<Q, R>(
   );
   countLongCall(client, stream);
   if (canMove) monitorOf(client)?.add(stream);
-  return stream;
-}
-
-/** Opens a stream that can move to another node (see `callOnce`) while `isWaiting` returns true. Default: always. */
-export function duplex<Q, R>(
-  client: GrpcClient,
-  method: Method<Q, R>,
-  isWaiting?: () => boolean,
-): ClientDuplexStream<Q, R> {
-  const stream = client.makeBidiStreamRequest(
-    method.path,
-    method.requestSerialize,
-    method.responseDeserialize,
-    metadataFor(client),
-  );
-  monitorOf(client)?.add(stream, isWaiting);
   return stream;
 }

@@ -1,5 +1,16 @@
-import type { Socket } from 'node:net';
+import { once } from 'node:events';
+import { connect, type Socket } from 'node:net';
 import type { ChannelCredentials, experimental } from '@grpc/grpc-js';
+import { offersWebSockets } from './websocket-offer.js';
+
+/** A further connection to the address of an HTTP/2 connection, with the same certificates and checks. */
+export interface Twin {
+  readonly tcp: Socket;
+  /** Resolves after the TLS handshake, if there is one. May stay pending if `tcp` closes. */
+  readonly socket: Promise<Socket>;
+  /** Ignores the offer of that HTTP/2 connection from now on. */
+  giveUp(): void;
+}
 
 /**
  * TLS handshakes of one channel. If a channel is closed during a handshake, grpc-js completes the handshake and then leaves the
@@ -11,6 +22,8 @@ export class Handshakes {
   /** True once a server has accepted a TCP connection. */
   hasBegun = false;
   readonly #connected: (socket: Socket, tcp: Socket) => void;
+  /** Open connections that may offer WebSockets, oldest first. */
+  readonly #open = new Map<Socket, experimental.SecureConnector>();
 
   /** @param connected called after each handshake; without TLS at once, with the same socket twice */
   constructor(original: ChannelCredentials, connected: (socket: Socket, tcp: Socket) => void) {
@@ -18,6 +31,16 @@ export class Handshakes {
     this.credentials = Object.create(original);
     this.credentials._createSecureConnector = (...args) =>
       this.#watch(original._createSecureConnector(...args));
+  }
+
+  /** Opens a connection for a WebSocket. Null unless the server of the channel offers them. */
+  twin(): Twin | null {
+    const [original, connector] = [...this.#open].findLast(([socket]) => offersWebSockets(socket)) ?? [];
+    if (original?.remotePort === undefined) return null;
+    const tcp = connect({ host: original.remoteAddress, port: original.remotePort, noDelay: true });
+    tcp.on('error', () => {}); // 'close' follows
+    const socket = once(tcp, 'connect').then(async () => (await connector!.connect(tcp)).socket);
+    return { tcp, socket, giveUp: () => void this.#open.delete(original) };
   }
 
   /** grpc-js creates a connector for each address, and destroys it when the channel no longer needs that address. */
@@ -32,6 +55,8 @@ export class Handshakes {
         pending.add(socket);
         const result = await connector.connect(socket).finally(() => pending.delete(socket));
         this.#connected(result.socket, socket);
+        this.#open.set(result.socket, connector);
+        result.socket.once('close', () => this.#open.delete(result.socket));
         return result;
       },
       destroy: () => {

@@ -25,7 +25,10 @@ interface Line {
 export class Keepalive {
   /** Options with which the channel must be created. */
   readonly options: ChannelOptions;
-  /** 0: the channel sends no pings. */
+  /** Interval of the pings. 0: none are sent. */
+  readonly pingMs: number;
+  /** Number of calls so far. */
+  begunCalls = 0;
   readonly #checkMs: number;
   readonly #sockets = new Map<Socket, Line>();
   #calls = 0;
@@ -37,6 +40,7 @@ export class Keepalive {
   constructor(options: ChannelOptions) {
     const { 'grpc.keepalive_time_ms': intervalMs = 0, 'grpc.keepalive_timeout_ms': timeoutMs = ANSWER_MS } =
       options;
+    this.pingMs = intervalMs > 0 ? timerMs(intervalMs) : 0;
     this.#checkMs = intervalMs > 0 ? timerMs((intervalMs + timeoutMs) / CHECKS) : 0;
     // Only grpc-js checks a connection without calls.
     const checksIdle = options['grpc.keepalive_permit_without_calls'] === 1;
@@ -67,6 +71,7 @@ export class Keepalive {
 
   addCall(call: EventEmitter): void {
     this.#calls++;
+    this.begunCalls++;
     call.on('status', this.#callEnded);
     if (this.#checkMs > 0) this.#timer ??= this.#startChecks();
   }

@@ -1,15 +1,19 @@
 import type { EventEmitter } from 'node:events';
 import { type ChannelOptions, Client, connectivityState, Metadata } from '@grpc/grpc-js';
+import { FitnessServiceService } from '../../../proto/gen/gearmesh/v1/fitness.js';
 import { closedError } from '../common/errors.js';
 import { timerMs } from '../common/timers.js';
 import { isLoopback } from './addresses.js';
+import type { Method } from './calls.js';
 import { ConnectError, type ConnectFailure, connectFailureOf } from './connect-error.js';
 import type { Credentials } from './credentials.js';
 import { Handshakes } from './handshakes.js';
 import { Keepalive } from './keepalive.js';
 import { withLateCancel } from './late-cancel.js';
-import { Monitor, PATIENCE_MS, TICK_MS } from './monitor.js';
+import { Monitor, PATIENCE_MS, type Reports, TICK_MS } from './monitor.js';
+import type { Stream } from './stream.js';
 import { TlsSettings } from './tls.js';
+import { WebSocketStream } from './websocket-stream.js';
 
 export interface PoolOptions {
   /** `host:port` of the endpoints, in the order in which they are tried. */
@@ -25,6 +29,8 @@ export interface PoolOptions {
   readonly callsPerConnection?: number | undefined;
   /** True if calls leave a silent node as soon as another node is fit. */
   readonly seeksFitNode?: boolean;
+  /** True if streams use WebSockets at nodes that offer them. */
+  readonly allowsWebSockets?: boolean;
 }
 
 /**
@@ -40,6 +46,8 @@ const LONG_CALLS_MAX = 900;
 const HANDSHAKE_MS = 10_000;
 /** Time without an answer after which attempts in plain text continue too, because the node or the line may be slow, milliseconds. */
 const SLOW_MS = 3_000;
+/** Time without a call after which the connection beside a WebSocket closes, so that a node has room for as many clients, milliseconds. */
+const UNUSED_MS = 5_000;
 
 /** Options of all connections. */
 const CHANNEL_OPTIONS: ChannelOptions = {
@@ -76,6 +84,7 @@ interface Usage {
   longCalls: number;
   /** True if the link no longer offers the connection. */
   isRetired: boolean;
+  unusedTimer?: NodeJS.Timeout;
 }
 
 const usages = new WeakMap<Client, Usage>();
@@ -95,9 +104,29 @@ export function monitorOf(client: Client): Monitor | undefined {
   return usages.get(client)?.monitor;
 }
 
-/** See `Keepalive.liveBytes`. */
-export function liveBytesOf(client: Client): number {
-  return usages.get(client)?.keepalive.liveBytes ?? 0;
+function isReady(client: Client): boolean {
+  return client.getChannel().getConnectivityState(false) === connectivityState.READY;
+}
+
+/** Null if the channel is not ready, because a call would make it connect. */
+function watchFitness(client: Client): Reports | null {
+  if (!isReady(client)) return null;
+  const { path, requestSerialize, responseDeserialize } = FitnessServiceService.watchFitness;
+  return client.makeServerStreamRequest(path, requestSerialize, responseDeserialize, {}, metadataFor(client));
+}
+
+function grpcStream<Q, R>(
+  client: Client,
+  method: Method<Q, R>,
+  metadata: Metadata,
+  isWaiting?: () => boolean,
+): Stream<Q> {
+  const { monitor, keepalive } = usages.get(client)!;
+  const { path, requestSerialize, responseDeserialize } = method;
+  const call = client.makeBidiStreamRequest(path, requestSerialize, responseDeserialize, metadata);
+  call.on('error', () => {}); // the 'status' event always follows, with the same error
+  monitor.add(call, isWaiting);
+  return Object.assign(call, { monitor, liveBytes: () => keepalive.liveBytes });
 }
 
 /** A connection of a search. */
@@ -109,6 +138,7 @@ export interface Probe {
 }
 
 function closeClient(client: Client): void {
+  clearTimeout(usages.get(client)!.unusedTimer);
   monitorOf(client)!.stop();
   client.close();
 }
@@ -167,10 +197,7 @@ export class Link {
 
   /** A connected client that has room for a long-running call, or null. */
   get connected(): Client | null {
-    for (const client of this.#clients) {
-      const isReady = client.getChannel().getConnectivityState(false) === connectivityState.READY;
-      if (isReady && this.hasRoom(client)) return client;
-    }
+    for (const client of this.#clients) if (isReady(client) && this.hasRoom(client)) return client;
     return null;
   }
 
@@ -196,6 +223,30 @@ export class Link {
       this.#opening = null;
     });
     return this.#opening;
+  }
+
+  /** Opens a stream at the node of `client`. It can move to another node (see `callOnce`) while `isWaiting` returns true. Default: always. */
+  duplex<Q, R>(client: Client, method: Method<Q, R>, isWaiting?: () => boolean): Stream<Q> {
+    const { allowsWebSockets, channelOptions, endpoints } = this.#options;
+    const { handshakes, monitor } = usages.get(client)!;
+    const metadata = metadataFor(client);
+    const twin = allowsWebSockets && !usesProxy(this.address) ? handshakes.twin() : null;
+    if (twin === null) return grpcStream(client, method, metadata, isWaiting);
+    return new WebSocketStream(method, {
+      twin,
+      monitor,
+      isWaiting,
+      authorization: metadata.get('authorization')[0] as string | undefined,
+      keepalive: new Keepalive({ ...CHANNEL_OPTIONS, ...channelOptions }),
+      isBalanced: endpoints.length === 1,
+      opened: () => this.#retireWhenUnused(client),
+      overdue: (own) => this.#leaveIfReplaced(client, own),
+      fallBack: () => {
+        twin.giveUp();
+        const encoded = { ...method, requestSerialize: (bytes: Buffer) => bytes };
+        return isReady(client) ? grpcStream(client, encoded, metadata, isWaiting) : null;
+      },
+    });
   }
 
   /** Stops offering the connections that were opened with other certificates. Each closes when its calls have ended. */
@@ -235,6 +286,18 @@ export class Link {
     const usage = usages.get(client)!;
     usage.isRetired = true;
     closeIfUnused(client, usage);
+  }
+
+  #retireWhenUnused(client: Client): void {
+    const usage = usages.get(client)!;
+    const { begunCalls } = usage.keepalive;
+    clearTimeout(usage.unusedTimer);
+    if (!this.#clients.includes(client)) return;
+    usage.unusedTimer = setTimeout(() => {
+      const isUnused = usage.keepalive.begunCalls === begunCalls && !usage.monitor.hasCalls;
+      if (isUnused && this.#clients.includes(client)) this.#retire(client);
+      else this.#retireWhenUnused(client);
+    }, UNUSED_MS).unref();
   }
 
   #leaveIfReplaced(client: Client, monitor: Monitor): void {
@@ -311,8 +374,8 @@ export class Link {
         return withLateCancel(properties);
       },
     });
-    const monitor: Monitor = new Monitor(client, {
-      metadata: () => credentials.metadata(),
+    const monitor: Monitor = new Monitor({
+      reports: () => watchFitness(client),
       liveBytes: () => keepalive.liveBytes,
       overdue: () => this.#leaveIfReplaced(client, monitor),
     });

@@ -1,12 +1,6 @@
 import type { EventEmitter } from 'node:events';
-import {
-  type Client,
-  type ClientReadableStream,
-  connectivityState,
-  type Metadata,
-  status,
-} from '@grpc/grpc-js';
-import { FitnessServiceService, type WatchFitnessResponse } from '../../../proto/gen/gearmesh/v1/fitness.js';
+import { status } from '@grpc/grpc-js';
+import type { WatchFitnessResponse } from '../../../proto/gen/gearmesh/v1/fitness.js';
 import { fromDuration } from '../jobs/convert.js';
 
 /** Interval of the checks, milliseconds. Time is counted in checks, so that a blocked event loop does not look like a silent node. */
@@ -30,8 +24,12 @@ const REPORT_MS = 250;
 
 type Call = EventEmitter & { readonly call?: { cancelWithStatus(code: status, details: string): void } };
 
+/** A call of WatchFitness. */
+export type Reports = EventEmitter & { cancel(): void };
+
 export interface MonitorHost {
-  metadata(): Metadata;
+  /** Null while there is no connection. */
+  reports(): Reports | null;
   /** See `Keepalive.liveBytes`. */
   liveBytes(): number;
   /** Called at each check while calls wait and the report of a fit node is overdue. */
@@ -47,10 +45,9 @@ export class Monitor {
   /** Content of the latest report. Null: the present request has none yet. */
   #isFit: boolean | null = null;
   #liveBytes = 0;
-  readonly #client: Client;
   readonly #host: MonitorHost;
   readonly #calls = new Map<Call, () => boolean>();
-  #reports: ClientReadableStream<WatchFitnessResponse> | null = null;
+  #reports: Reports | null = null;
   #timer: NodeJS.Timeout | null = null;
   /** Time since the next report of a fit node was due, milliseconds. */
   #lateMs = 0;
@@ -58,8 +55,7 @@ export class Monitor {
   /** Time until reports are requested, milliseconds. Infinity: the node offers none. */
   #opensInMs = LINGER_MS;
 
-  constructor(client: Client, host: MonitorHost) {
-    this.#client = client;
+  constructor(host: MonitorHost) {
     this.#host = host;
   }
 
@@ -70,6 +66,10 @@ export class Monitor {
   /** As `isFit`, but false if the next report is overdue. */
   get isStillFit(): boolean {
     return this.isFit && this.#reports !== null && this.#lateMs < PATIENCE_MS;
+  }
+
+  get hasCalls(): boolean {
+    return this.#calls.size > 0;
   }
 
   get patienceMs(): number {
@@ -87,6 +87,10 @@ export class Monitor {
     this.wake();
   }
 
+  delete(call: Call): void {
+    this.#calls.delete(call);
+  }
+
   /** Starts the checks. `bytes` is the size of a request that is about to be sent. */
   wake(bytes = 0): void {
     if (this.#opensInMs === Infinity) return;
@@ -102,17 +106,8 @@ export class Monitor {
 
   /** Requests the reports now. */
   open(): void {
-    // A call on a channel that is not ready would make it connect.
-    const isReady = this.#client.getChannel().getConnectivityState(false) === connectivityState.READY;
-    if (this.#reports !== null || !isReady) return;
-    const { path, requestSerialize, responseDeserialize } = FitnessServiceService.watchFitness;
-    const reports = this.#client.makeServerStreamRequest(
-      path,
-      requestSerialize,
-      responseDeserialize,
-      {},
-      this.#host.metadata(),
-    );
+    const reports = this.#reports === null ? this.#host.reports() : null;
+    if (reports === null) return;
     this.#reports = reports;
     this.#lateMs = 0;
     this.#isFit = null;

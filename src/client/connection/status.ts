@@ -10,7 +10,7 @@ import {
 } from '../common/errors.js';
 
 const DOMAIN = 'gearmesh';
-const TRAILER = 'grpc-status-details-bin';
+export const TRAILER = 'grpc-status-details-bin';
 
 /** End of a call as reported by grpc-js. A `ServiceError` has these fields too. */
 export interface CallStatus {
@@ -32,6 +32,7 @@ const CONNECTION_LOST_CODES = new Set<number>([
  * if the request was still being written.
  */
 const REFUSED = /^Stream refused by server$|^Write error: .*\bNGHTTP2_REFUSED_STREAM$/;
+export const REFUSED_DETAILS = 'Stream refused by server';
 
 /** Message of a node's gRPC library for a method that its release lacks. No handler has run. */
 const NO_METHOD = 'The server does not implement the method';

@@ -1,4 +1,3 @@
-import type { ClientDuplexStream } from '@grpc/grpc-js';
 import {
   type FollowedEvent,
   JobEventKind,
@@ -7,11 +6,9 @@ import {
   type SubmitFrameResult,
 } from '../../../proto/gen/gearmesh/v1/job.js';
 import type { GearmeshError } from '../common/errors.js';
-import { duplex } from '../connection/calls.js';
 import type { Opened } from '../connection/endpoints.js';
-import { monitorOf } from '../connection/link.js';
-import type { Monitor } from '../connection/monitor.js';
 import { type CallStatus, endedEarlyError, errorOfCall, errorOfStatus } from '../connection/status.js';
+import type { Stream } from '../connection/stream.js';
 import type { Follower } from './pending-jobs.js';
 
 export interface ChannelListener {
@@ -31,8 +28,7 @@ export class SubmitChannel {
   canFollow: boolean | undefined;
   /** True while the stream's buffer is full. */
   isBlocked = false;
-  readonly #stream: ClientDuplexStream<SubmitFrame, SubmitFrameResult>;
-  readonly #monitor: Monitor | undefined;
+  readonly #stream: Stream<SubmitFrame>;
   readonly #followers = new Map<number, Follower>();
   /** Null once the lane has left the stream. */
   #listener: ChannelListener | null;
@@ -44,8 +40,7 @@ export class SubmitChannel {
   constructor(opened: Opened, listener: ChannelListener) {
     this.opened = opened;
     this.#listener = listener;
-    this.#monitor = monitorOf(opened.client);
-    this.#stream = duplex(
+    this.#stream = opened.link.duplex(
       opened.client,
       JobServiceService.submitStream,
       () => this.#followers.size > 0 || this.#listener?.isWaiting() === true,
@@ -54,14 +49,13 @@ export class SubmitChannel {
       for (const event of result.events) this.#deliver(event);
       if (result.events.length > 0) return;
       this.canFollow ??= result.payloadBytesMax > 0;
-      this.#monitor?.answered();
+      this.#stream.monitor.answered();
       this.#listener?.result(result);
     });
     this.#stream.on('drain', () => {
       this.isBlocked = false;
       this.#listener?.drain();
     });
-    this.#stream.on('error', () => {}); // the 'status' event always follows, with the same error
     this.#stream.on('status', (status: CallStatus) => {
       const error = status.code === 0 ? null : errorOfCall(status);
       this.#isEnded = true;
@@ -71,7 +65,7 @@ export class SubmitChannel {
   }
 
   send(frame: SubmitFrame): void {
-    this.#monitor?.wake(frame.jobs.reduce((bytes, job) => bytes + job.payload.length, 0));
+    this.#stream.monitor.wake(frame.jobs.reduce((bytes, job) => bytes + job.payload.length, 0));
     this.isBlocked = !this.#stream.write(frame);
   }
 

@@ -11,6 +11,8 @@ export interface ApiMetrics {
    * Counts an error that was returned for a whole call or for one item of it. `reason`: an `ErrorCode`, for example `NOT_FOUND`.
    */
   error(reason: string): void;
+  /** Counts the beginning or the end of a call of SubmitStream or Work. */
+  streams(transport: 'grpc' | 'websocket', change: 1 | -1): void;
 }
 
 /** Dependencies of the handlers. */

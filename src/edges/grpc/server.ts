@@ -1,4 +1,5 @@
 import { setMaxListeners } from 'node:events';
+import type { Socket } from 'node:net';
 import {
   getChannelzServiceDefinition,
   type MethodDefinition,
@@ -21,7 +22,7 @@ import { WorkerServiceService } from '../../../proto/gen/gearmesh/v1/worker.js';
 import { HealthService } from '../../../proto/gen/grpc/health/v1/health.js';
 import { ServerReflectionService } from '../../../proto/gen/grpc/reflection/v1/reflection.js';
 import { ServerReflectionService as ServerReflectionServiceAlpha } from '../../../proto/gen/grpc/reflection/v1alpha/reflection.js';
-import type { Gate } from '../../access/types.js';
+import type { Authenticator, Gate } from '../../access/types.js';
 import type { Clock } from '../../base/clock.js';
 import type { Log } from '../../base/log.js';
 import { systemClock } from '../../base/system-clock.js';
@@ -49,6 +50,8 @@ import { addService, type ServiceHost } from './transport/add-service.js';
 import { Admission } from './transport/admission.js';
 import { Connections } from './transport/connections.js';
 import { Listener, type ListenerParts } from './transport/listener.js';
+import type { StreamMethod } from './transport/stream.js';
+import { WebSockets } from './transport/websockets.js';
 
 export interface GrpcServerOptions {
   /** The node without access checks, for the health status. All other methods use the node through `gate`. */
@@ -114,13 +117,21 @@ export function createGrpcServer(options: GrpcServerOptions): GrpcServer {
     interceptors: [addErrorDetails(deps, permissions), admission.intercept],
   });
   const health = new Health(deps, SERVICES.map(serviceName));
-  addServices({ server, deps, permissions }, health, options.diagnose);
+  const methods = new Map<string, StreamMethod>();
+  addServices({ server, deps, permissions, methods }, health, options.diagnose);
 
+  const authenticatorOf = (socket: Socket): Authenticator => gate.connect('grpc', front.remoteOf(socket));
   const connections = new Connections({
+    ...deps,
     server,
-    clock: deps.clock,
-    limits,
-    onSession: (session, socket) => admission.watch(session, gate.connect('grpc', front.remoteOf(socket))),
+    onSession: (session, socket) => admission.watch(session, authenticatorOf(socket)),
+  });
+  const webSockets = new WebSockets({
+    ...deps,
+    methods,
+    isFit: () => deps.api.isFit,
+    admit: (path, socket, authorization) =>
+      admission.admitSocket(path, socket, { authenticator: authenticatorOf(socket), authorization }),
   });
   const listener = new Listener({
     front,
@@ -128,7 +139,7 @@ export function createGrpcServer(options: GrpcServerOptions): GrpcServer {
     log: deps.log,
     limits,
     limitConnections: options.limitConnections,
-    serve: (socket, onReady) => connections.serve(socket, onReady),
+    serve: (socket, isWebSocket, onReady) => (isWebSocket ? webSockets : connections).serve(socket, onReady),
   });
 
   let address = options.listen;
@@ -154,7 +165,7 @@ export function createGrpcServer(options: GrpcServerOptions): GrpcServer {
       draining.abort();
       health.stop();
       listener.close();
-      await connections.close(graceMs);
+      await Promise.all([connections.close(graceMs), webSockets.close(graceMs)]);
       server.forceShutdown();
     },
   };

@@ -1,6 +1,6 @@
 import type { Sdk } from '../sdk.js';
 import { GO } from './go.js';
 import { PYTHON } from './python.js';
-import { TYPESCRIPT } from './typescript.js';
+import { TYPESCRIPT, TYPESCRIPT_GRPC } from './typescript.js';
 
-export const SDKS: readonly Sdk[] = [TYPESCRIPT, ...PYTHON, GO];
+export const SDKS: readonly Sdk[] = [TYPESCRIPT, TYPESCRIPT_GRPC, ...PYTHON, GO];

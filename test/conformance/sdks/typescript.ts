@@ -27,3 +27,14 @@ export const TYPESCRIPT: Sdk = {
   bugs: TYPESCRIPT_BUGS,
   bugsInCi: ['held-leases', 'job-id', 'checksum'],
 };
+
+export const TYPESCRIPT_GRPC: Sdk = {
+  ...TYPESCRIPT,
+  name: 'typescript-grpc',
+  build: async (root, out) => ({
+    ...(await TYPESCRIPT.build(root, out)),
+    environment: { GEARMESH_TRANSPORT: 'grpc' },
+  }),
+  bugs: {},
+  bugsInCi: [],
+};

@@ -225,7 +225,7 @@ export const ROOMS: Readonly<Record<string, Room>> = {
       CONTRACT,
       ...SECURITY,
     ],
-    packages: ['node:*', '@grpc/grpc-js', '@bufbuild/protobuf'],
+    packages: ['node:*', '@grpc/grpc-js', '@bufbuild/protobuf', 'ws'],
   },
   'src/edges/gearman': {
     purpose: "Gearman's packets and text commands, answered through `NodeApi`",
@@ -365,10 +365,11 @@ export const ROOMS: Readonly<Record<string, Room>> = {
       'base/decode-text',
       'base/random',
       'base/sent-bytes',
+      'base/stream-protocol',
       'base/similar',
       'base/ulid',
     ],
-    packages: ['node:*', '@grpc/grpc-js', '@bufbuild/protobuf'],
+    packages: ['node:*', '@grpc/grpc-js', '@bufbuild/protobuf', 'ws'],
   },
   'src/worker': {
     purpose: 'the SDK for workers, `gearmesh/worker`',

@@ -20,6 +20,7 @@ import {
   serveUnary,
   type UnaryHandler,
 } from './call.js';
+import type { StreamMethod } from './stream.js';
 
 interface Shape<Q, A> {
   readonly requestDeserialize: (bytes: Buffer) => Q;
@@ -45,6 +46,8 @@ export interface ServiceHost {
   readonly server: Server;
   readonly deps: Deps;
   readonly permissions: MethodPermissions;
+  /** Gets the methods with a stream of answers, by path. */
+  readonly methods: Map<string, StreamMethod>;
 }
 
 /**
@@ -53,7 +56,7 @@ export interface ServiceHost {
  * method has no permission.
  */
 export function addService<S extends object>(
-  { server, deps, permissions }: ServiceHost,
+  { server, deps, permissions, methods }: ServiceHost,
   service: S,
   handlers: Handlers<S>,
 ): void {
@@ -61,9 +64,10 @@ export function addService<S extends object>(
   const implementation: Record<string, UntypedHandleCall> = {};
   const depsOfCaller = depsOfCallers(deps);
   for (const [name, method] of Object.entries(service) as [keyof S & string, AnyMethod][]) {
+    const decode = decodeOrMalformed(method);
     definition[name] = {
       ...method,
-      requestDeserialize: decodeOrMalformed(method),
+      requestDeserialize: decode,
       responseSerialize: (bytes) => bytes as Buffer,
     };
     const permission = permissions.get(method.path);
@@ -75,6 +79,8 @@ export function addService<S extends object>(
       depsOf: permission === 'open' ? () => deps : depsOfCaller,
     };
     implementation[name] = serve(served, method, handlers[name]);
+    if (method.responseStream)
+      methods.set(method.path, { decode, serve: implementation[name] as StreamMethod['serve'] });
   }
   server.addService(definition as ServiceDefinition, implementation as UntypedServiceImplementation);
 }

@@ -1,6 +1,7 @@
 import type { IncomingHttpHeaders, ServerHttp2Session, ServerHttp2Stream } from 'node:http2';
+import type { Readable } from 'node:stream';
 import {
-  type Metadata,
+  Metadata,
   type ServerInterceptingCall,
   type ServerInterceptingCallInterface,
   type ServerInterceptor,
@@ -10,7 +11,7 @@ import type { Authenticator, Caller, Gate } from '../../../access/types.js';
 import type { Permission } from '../../../node/contract/permissions.js';
 import { GearmeshError } from '../../../state/errors.js';
 import type { Deps } from '../deps.js';
-import { reportCallError } from '../errors.js';
+import { type CallStatus, reportCallError } from '../errors.js';
 import type { MethodPermissions } from '../method-permissions.js';
 import { limitRequest } from './open-requests.js';
 
@@ -18,14 +19,17 @@ import { limitRequest } from './open-requests.js';
 const CALLER_KEY = 'caller';
 const STREAM_KEY = 'stream';
 
+interface Credential {
+  readonly authenticator: Authenticator;
+  readonly authorization: string | undefined;
+}
+
 /** Connection and credential of a call. */
-interface Origin {
+interface Origin extends Credential {
   readonly session: ServerHttp2Session;
   readonly stream: ServerHttp2Stream;
   /** Running calls of open methods on the connection. */
   readonly openCalls: { count: number };
-  readonly authenticator: Authenticator;
-  readonly authorization: string | undefined;
 }
 
 export interface AdmissionParts {
@@ -86,9 +90,7 @@ export class Admission {
           start({
             ...listener,
             onReceiveMetadata(metadata) {
-              metadata.setOpaque(CALLER_KEY, caller);
-              metadata.setOpaque(STREAM_KEY, origin.stream);
-              listener.onReceiveMetadata(metadata);
+              listener.onReceiveMetadata(withCaller(metadata, caller, origin.stream));
             },
           });
         };
@@ -102,6 +104,16 @@ export class Admission {
     };
     return call as ServerInterceptingCall;
   };
+
+  /** Admits a call that has a connection to itself. Resolves with its metadata, or with its status if it is rejected. */
+  async admitSocket(path: string, socket: Readable, credential: Credential): Promise<Metadata | CallStatus> {
+    try {
+      const caller = await admit(identify(credential), this.#permissions.get(path) as Permission);
+      return withCaller(new Metadata(), caller, socket);
+    } catch (error) {
+      return this.#countRejection(path, error);
+    }
+  }
 
   /** Counts a call of an open method. Throws if its connection has too many. */
   #admitOpen({ stream, openCalls }: Origin): void {
@@ -129,11 +141,15 @@ export class Admission {
     stream.once('close', () => timer.cancel());
   }
 
-  #reject(path: string, call: ServerInterceptingCallInterface, origin: Origin | null, error: unknown): void {
+  #countRejection(path: string, error: unknown): CallStatus {
     const method = path.slice(1);
     const callStatus = reportCallError(this.#deps, method, error);
     this.#deps.metrics?.rpc(method, status[callStatus.code]);
-    call.sendStatus(callStatus);
+    return callStatus;
+  }
+
+  #reject(path: string, call: ServerInterceptingCallInterface, origin: Origin | null, error: unknown): void {
+    call.sendStatus(this.#countRejection(path, error));
     if (origin === null) return;
     this.#closeSoon(origin.stream);
     // The connection accepts no further calls. It still delivers this status, and running calls continue.
@@ -141,12 +157,18 @@ export class Admission {
   }
 }
 
-/** Returns the HTTP/2 stream of an admitted call. */
-export function streamOf(metadata: Metadata): ServerHttp2Stream {
-  return metadata.getOpaque(STREAM_KEY) as ServerHttp2Stream;
+function withCaller(metadata: Metadata, caller: Caller, stream: Readable): Metadata {
+  metadata.setOpaque(CALLER_KEY, caller);
+  metadata.setOpaque(STREAM_KEY, stream);
+  return metadata;
 }
 
-function identify({ authenticator, authorization }: Origin): Caller | Promise<Caller> {
+/** Returns the HTTP/2 stream or the socket of an admitted call. */
+export function streamOf(metadata: Metadata): Readable {
+  return metadata.getOpaque(STREAM_KEY) as Readable;
+}
+
+function identify({ authenticator, authorization }: Credential): Caller | Promise<Caller> {
   return authorization === undefined ? authenticator.caller() : authenticator.caller(authorization);
 }
 

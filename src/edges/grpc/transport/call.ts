@@ -1,11 +1,8 @@
 import { setMaxListeners } from 'node:events';
 import {
-  type Deadline,
   type Metadata,
-  type ServerDuplexStream,
   type ServerReadableStream,
   type ServerUnaryCall,
-  type ServerWritableStream,
   type sendUnaryData,
   status,
 } from '@grpc/grpc-js';
@@ -17,6 +14,7 @@ import { type CallStatus, reportCallError } from '../errors.js';
 import type { MethodPermission } from '../method-permissions.js';
 import { streamOf } from './admission.js';
 import { checkAgain, holdPermission } from './call-permission.js';
+import type { AnyCall, DuplexCall, WritableCall } from './stream.js';
 
 /** Takes the place of a request message that could not be decoded. The call then ends with `error`. */
 export class MalformedMessage {
@@ -28,12 +26,6 @@ export class MalformedMessage {
       violations: [{ field: '', description: why }],
     });
   }
-}
-
-interface AnyCall {
-  readonly metadata: Metadata;
-  getDeadline(): Deadline;
-  once(event: string, fn: () => void): unknown;
 }
 
 export function shuttingDownError(): GearmeshError {
@@ -168,21 +160,16 @@ export function serveUnary<Q, A>(
 
 /** Stream of answers to one client. */
 export class ResponseStream<A> extends Call {
-  readonly #grpc: ServerWritableStream<unknown, Buffer> | ServerDuplexStream<unknown, Buffer>;
+  readonly #call: WritableCall;
   readonly #encode: Encode<A>;
   #waitingBytes = 0;
   #checkRoom: (() => void) | null = null;
   /** True once `waitForRoom` has registered its listener for the end of the call. */
   #checksRoomAtEnd = false;
 
-  constructor(
-    deps: Deps,
-    method: string,
-    encode: Encode<A>,
-    grpc: ServerWritableStream<unknown, Buffer> | ServerDuplexStream<unknown, Buffer>,
-  ) {
-    super(deps, method, grpc);
-    this.#grpc = grpc;
+  constructor(deps: Deps, method: string, encode: Encode<A>, call: WritableCall) {
+    super(deps, method, call);
+    this.#call = call;
     this.#encode = encode;
   }
 
@@ -200,7 +187,7 @@ export class ResponseStream<A> extends Call {
   sendBytes(bytes: Buffer, onWritten?: () => void): boolean {
     if (this.isEnded) return true;
     this.#waitingBytes += bytes.length;
-    return this.#grpc.write(bytes, () => {
+    return this.#call.write(bytes, () => {
       this.#waitingBytes -= bytes.length;
       this.#checkRoom?.();
       onWritten?.();
@@ -224,16 +211,16 @@ export class ResponseStream<A> extends Call {
   }
 
   onDrain(fn: () => void): void {
-    this.#grpc.on('drain', fn);
+    this.#call.on('drain', fn);
   }
 
   end(): void {
-    if (this.finish(status.OK)) this.#grpc.end();
+    if (this.finish(status.OK)) this.#call.end();
   }
 
   fail(error: unknown): void {
     const callStatus = this.reportError(error);
-    if (this.finish(callStatus.code)) this.#grpc.emit('error', callStatus);
+    if (this.finish(callStatus.code)) this.#call.emit('error', callStatus);
   }
 }
 
@@ -243,16 +230,16 @@ export type StreamHandler<Q, A> = (deps: Deps, request: Q, out: ResponseStream<A
 export function serveStream<Q, A>(
   { method, encode, permission, depsOf }: ServedMethod<A>,
   handler: StreamHandler<Q, A>,
-): (call: ServerWritableStream<Q | MalformedMessage, Buffer>) => void {
-  return (grpc) => {
-    const deps = depsOf(grpc.metadata);
-    const out = new ResponseStream<A>(deps, method, encode, grpc);
+): (call: WritableCall & { readonly request: Q | MalformedMessage }) => void {
+  return (call) => {
+    const deps = depsOf(call.metadata);
+    const out = new ResponseStream<A>(deps, method, encode, call);
     const run = async (): Promise<void> => {
       try {
         checkStart(deps, permission);
-        if (grpc.request instanceof MalformedMessage) throw grpc.request.error;
+        if (call.request instanceof MalformedMessage) throw call.request.error;
         holdPermission(deps, permission, out, (error) => out.fail(error));
-        await handler(deps, grpc.request, out);
+        await handler(deps, call.request, out);
       } catch (error) {
         out.fail(error);
       }
@@ -263,23 +250,18 @@ export function serveStream<Q, A>(
 
 /** Bidirectional stream. */
 export class Duplex<Q, A> extends ResponseStream<A> {
-  readonly #grpc: ServerDuplexStream<Q | MalformedMessage, Buffer>;
+  readonly #call: DuplexCall<Q | MalformedMessage>;
 
-  constructor(
-    deps: Deps,
-    method: string,
-    encode: Encode<A>,
-    grpc: ServerDuplexStream<Q | MalformedMessage, Buffer>,
-  ) {
-    super(deps, method, encode, grpc);
-    this.#grpc = grpc;
+  constructor(deps: Deps, method: string, encode: Encode<A>, call: DuplexCall<Q | MalformedMessage>) {
+    super(deps, method, encode, call);
+    this.#call = call;
     // Each unanswered message adds a listener to the signal. 0 disables the warning about many listeners.
     setMaxListeners(0, this.signal);
   }
 
   /** Starts to read. The call ends with an error if `onMessage` throws or a message cannot be decoded. */
   listen(onMessage: (message: Q) => void, onEnd: () => void): void {
-    this.#grpc.on('data', (message: Q | MalformedMessage) => {
+    this.#call.on('data', (message: Q | MalformedMessage) => {
       if (this.isEnded) return;
       try {
         if (message instanceof MalformedMessage) throw message.error;
@@ -288,17 +270,17 @@ export class Duplex<Q, A> extends ResponseStream<A> {
         this.fail(error);
       }
     });
-    this.#grpc.on('end', () => {
+    this.#call.on('end', () => {
       if (!this.isEnded) onEnd();
     });
   }
 
   pause(): void {
-    this.#grpc.pause();
+    this.#call.pause();
   }
 
   resume(): void {
-    this.#grpc.resume();
+    this.#call.resume();
   }
 }
 
@@ -308,10 +290,10 @@ export type DuplexHandler<Q, A> = (deps: Deps, duplex: Duplex<Q, A>) => void;
 export function serveDuplex<Q, A>(
   { method, encode, permission, depsOf }: ServedMethod<A>,
   handler: DuplexHandler<Q, A>,
-): (call: ServerDuplexStream<Q | MalformedMessage, Buffer>) => void {
-  return (grpc) => {
-    const deps = depsOf(grpc.metadata);
-    const duplex = new Duplex<Q, A>(deps, method, encode, grpc);
+): (call: DuplexCall<Q | MalformedMessage>) => void {
+  return (call) => {
+    const deps = depsOf(call.metadata);
+    const duplex = new Duplex<Q, A>(deps, method, encode, call);
     try {
       checkStart(deps, permission);
       holdPermission(deps, permission, duplex, (error) => duplex.fail(error));

@@ -5,7 +5,9 @@ import { JobServiceService } from '../../../../proto/gen/gearmesh/v1/job.js';
 import { PayloadServiceService } from '../../../../proto/gen/gearmesh/v1/payloads.js';
 import { WorkerServiceService } from '../../../../proto/gen/gearmesh/v1/worker.js';
 import type { Clock, Timer } from '../../../base/clock.js';
+import { OFFER } from '../../../base/stream-protocol.js';
 import { systemClock } from '../../../base/system-clock.js';
+import type { ApiMetrics } from '../deps.js';
 import type { ApiLimits } from '../limits.js';
 import { keepAlive } from './keepalive.js';
 import { allowLongDeadlines } from './long-deadlines.js';
@@ -40,6 +42,7 @@ export interface ConnectionsParts {
   readonly server: Server;
   readonly clock: Clock;
   readonly limits: ApiLimits;
+  readonly metrics: ApiMetrics | null;
   /** Called for each connection before its first call. */
   readonly onSession: (session: ServerHttp2Session, socket: Socket) => void;
 }
@@ -48,6 +51,7 @@ export interface ConnectionsParts {
 export class Connections {
   readonly #clock: Clock;
   readonly #limits: ApiLimits;
+  readonly #metrics: ApiMetrics | null;
   readonly #injector: ConnectionInjector;
   readonly #windows: UploadWindows;
   readonly #all = new Map<Http2Session, Connection>();
@@ -57,9 +61,10 @@ export class Connections {
   #diverts = false;
   #onEmpty: (() => void) | null = null;
 
-  constructor({ server, clock, limits, onSession }: ConnectionsParts) {
+  constructor({ server, clock, limits, metrics, onSession }: ConnectionsParts) {
     this.#clock = clock;
     this.#limits = limits;
+    this.#metrics = metrics;
     this.#windows = new UploadWindows(limits);
     this.#injector = server.createConnectionInjector(ServerCredentials.createInsecure());
     const http2 = http2ServerOf(server);
@@ -67,6 +72,7 @@ export class Connections {
       onSession(session, this.#accepting!.socket);
       this.#sessionOpened(session);
     });
+    http2.updateSettings({ maxHeaderListSize: OFFER });
     allowLongDeadlines(http2);
     this.#idleTimer = this.#scheduleIdleCheck();
   }
@@ -90,6 +96,8 @@ export class Connections {
       stream.once('close', () => connection.workStreams--);
     }
     if (path !== UPLOAD_PATH) {
+      this.#metrics?.streams('grpc', 1);
+      stream.once('close', () => this.#metrics?.streams('grpc', -1));
       this.#lendWindow(stream, connection.flow);
       return;
     }
@@ -234,7 +242,7 @@ function retire(connection: Connection): Promise<void> {
 }
 
 /** Returns the HTTP/2 server inside grpc-js. There is no public API for it. */
-function http2ServerOf(server: Server): Http2Server {
+export function http2ServerOf(server: Server): Http2Server {
   const servers: unknown = Reflect.get(server, 'http2Servers');
   const [found] = servers instanceof Map ? (servers as Map<Http2Server, unknown>).keys() : [];
   if (found === undefined)

@@ -1,5 +1,6 @@
 import type { ServerHttp2Session } from 'node:http2';
 import type { Socket } from 'node:net';
+import type { WebSocket } from 'ws';
 import type { Clock, Timer } from '../../../base/clock.js';
 import type { ApiLimits } from '../limits.js';
 
@@ -40,4 +41,23 @@ export function keepAlive(
   };
   schedulePing();
   session.once('close', () => timer.cancel());
+}
+
+/** As `keepAlive`. No answer can arrive while the WebSocket is paused. */
+export function keepWebSocketAlive(
+  ws: WebSocket,
+  socket: Socket,
+  clock: Clock,
+  { keepaliveMs, keepaliveTimeoutMs }: ApiLimits,
+): void {
+  const ping = (): void => {
+    const { bytesRead } = socket;
+    ws.ping();
+    timer = clock.setTimer(keepaliveTimeoutMs, () => {
+      if (socket.bytesRead > bytesRead || ws.isPaused) timer = clock.setTimer(keepaliveMs, ping);
+      else ws.terminate();
+    });
+  };
+  let timer = clock.setTimer(keepaliveMs, ping);
+  ws.once('close', () => timer.cancel());
 }

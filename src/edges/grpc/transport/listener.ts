@@ -3,6 +3,7 @@ import type { Clock, Timer } from '../../../base/clock.js';
 import type { Log } from '../../../base/log.js';
 import type { FrontPort } from '../../../front/types.js';
 import type { ApiLimits } from '../limits.js';
+import { readOpening } from './opening.js';
 
 /** Minimum interval between log messages about dropped connections, milliseconds. */
 const LOG_INTERVAL_MS = 10_000;
@@ -14,12 +15,14 @@ export interface ListenerParts {
   readonly limits: ApiLimits;
   /** Adds this server to the common limit and count of the connections of all ports. */
   readonly limitConnections: ((server: Server) => void) | undefined;
-  /** Serves a connection. Calls `onReady` once the client has completed the HTTP/2 handshake. */
-  readonly serve: (socket: Socket, onReady: () => void) => void;
+  /** Serves a connection. Calls `onReady` once the client has completed its handshake. */
+  readonly serve: (socket: Socket, isWebSocket: boolean, onReady: () => void) => void;
 }
 
 /**
- * Accepts connections to the gRPC port. The handshake of a connection ends when its client has confirmed the HTTP/2 SETTINGS.
+ * Accepts connections to the gRPC port. The handshake of a connection ends when its client has confirmed the HTTP/2 SETTINGS,
+ * or has been admitted to a WebSocket.
+ *
  * The duration and the number of handshakes are limited, so that clients of other protocols occupy sockets only briefly. After
  * the handshake, a connection may stay idle for a long time (`connectionIdleMs`), because gRPC channels keep connections open for
  * future calls.
@@ -27,8 +30,10 @@ export interface ListenerParts {
 export class Listener {
   readonly #parts: ListenerParts;
   readonly #server: Server;
-  /** Connections that are still in the HTTP/2 handshake, oldest first, each with its timeout. */
+  /** Connections that are still in the handshake, oldest first, each with its timeout. */
   readonly #handshakes = new Map<Socket, Timer>();
+  /** Those of them whose transport is not known yet. */
+  readonly #silent = new Set<Socket>();
   /** Number of connections that were dropped since the last log message. */
   #dropped = 0;
   #loggedMs = Number.NEGATIVE_INFINITY;
@@ -60,6 +65,7 @@ export class Listener {
   close(): void {
     this.#server.close();
     this.#parts.front.dropPending();
+    for (const socket of this.#silent) socket.destroy();
   }
 
   #connected(socket: Socket): void {
@@ -74,12 +80,17 @@ export class Listener {
     );
     this.#handshakes.set(socket, timer);
     socket.once('close', () => this.#endHandshake(socket));
-    serve(socket, () => this.#endHandshake(socket));
+    this.#silent.add(socket);
+    readOpening(socket, (isWebSocket) => {
+      this.#silent.delete(socket);
+      serve(socket, isWebSocket, () => this.#endHandshake(socket));
+    });
   }
 
   #endHandshake(socket: Socket): void {
     this.#handshakes.get(socket)?.cancel();
     this.#handshakes.delete(socket);
+    this.#silent.delete(socket);
   }
 
   #drop(socket: Socket, why: string): void {

@@ -2,9 +2,9 @@ import type { ServerHttp2Session } from 'node:http2';
 import type { Clock } from '../../../base/clock.js';
 
 /** Shortest interval between two receipts, milliseconds. */
-const RECEIPT_MS = 200;
+export const RECEIPT_MS = 200;
 /** Amount of data from which a receipt is sent, bytes. Heartbeats are smaller, and a full TCP segment is larger. */
-const RECEIPT_BYTES = 500;
+export const RECEIPT_BYTES = 500;
 /** The window of a connection grows to the amount of data that arrives in this time, milliseconds. */
 const WINDOW_MS = 2_000;
 /** Half of what HTTP/2 allows. */

@@ -27,6 +27,7 @@ import { FakeNode } from './fake-node.js';
 export async function startGrpcFixture(options: Partial<GrpcServerOptions> = {}) {
   const node = new FakeNode();
   const counted: string[] = [];
+  const streams = { grpc: 0, websocket: 0 };
   const source = new MemoryAccessSource();
   const gate = testGate(options.api ?? node, { source });
   const callers: GrpcCaller[] = [];
@@ -39,6 +40,9 @@ export async function startGrpcFixture(options: Partial<GrpcServerOptions> = {})
     log: SILENT_LOG,
     metrics: {
       rpc: (method, code) => counted.push(`${method.split('/')[1]} ${code}`),
+      streams: (transport, change) => {
+        streams[transport] += change;
+      },
       error: (reason) => counted.push(`error ${reason}`),
     },
     ...options,
@@ -61,6 +65,7 @@ export async function startGrpcFixture(options: Partial<GrpcServerOptions> = {})
     node,
     server,
     counted,
+    streams,
     source,
     ...clients,
     /** Creates a client with its own connection and credentials. */

@@ -23,13 +23,14 @@ afterEach(async () => {
   await fixture.stop();
 });
 
-/** Opens a connection that sends nothing. Resolves when the server has sent its first bytes. */
+/** Opens a connection that sends only the preface. Resolves when the server has sent its first bytes. */
 async function connectSilently(): Promise<{ socket: Socket; closed: Promise<unknown> }> {
   const [host, port] = fixture.server.address.split(':') as [string, string];
   const socket = connect(Number(port), host);
   sockets.push(socket);
   socket.on('error', () => {});
   const closed = once(socket, 'close');
+  socket.write(PREFACE);
   await once(socket, 'data');
   return { socket, closed };
 }
@@ -38,7 +39,7 @@ async function connectSilently(): Promise<{ socket: Socket; closed: Promise<unkn
 async function connectIdle(): Promise<{ socket: Socket }> {
   const { socket } = await connectSilently();
   const answered = once(socket, 'data');
-  socket.write(Buffer.concat([PREFACE, SETTINGS, SETTINGS_ACK]));
+  socket.write(Buffer.concat([SETTINGS, SETTINGS_ACK]));
   await answered;
   return { socket };
 }
@@ -55,7 +56,7 @@ test('a connection without a complete HTTP/2 handshake is closed, an idle connec
   const { socket } = await connectIdle();
   await (await connectSilently()).closed;
   const half = await connectSilently();
-  half.socket.write(Buffer.concat([PREFACE, SETTINGS]));
+  half.socket.write(SETTINGS);
   await half.closed;
   expect(socket.destroyed).toBe(false);
 });

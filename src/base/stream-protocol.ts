@@ -1,0 +1,40 @@
+/**
+ * `SubmitStream` and `Work` on a WebSocket at the gRPC port. One WebSocket is one call, and its path is that of the method. Each binary
+ * message is one message of the method. Text messages are a `Request` or a `Notice`.
+ */
+
+/**
+ * A node offers WebSockets by this value of SETTINGS_MAX_HEADER_LIST_SIZE. SETTINGS need no round trip, and no proxy of gRPC passes
+ * them on. A client of grpc-js can read only the standard ones. The value is just below the limit that Node.js has in any case.
+ */
+export const OFFER = 16_773_000;
+
+/** Required header of the handshake, which no web page can set. With the value `IF_FIT`, a node that is not fit declines. */
+export const STREAM_HEADER = 'gearmesh-stream';
+export const IF_FIT = 'if-fit';
+/** Header of the answer to a rejected call: its `Ending` as JSON, in base64. Any other refusal means that the call should use gRPC. */
+export const STATUS_HEADER = 'gearmesh-status';
+
+/** Number of unwritten messages at which a stream is full, as in grpc-js. */
+export const UNWRITTEN_MAX = 16;
+
+/** From the client. `end` is the half close. `watch` and `unwatch` begin and cancel a call of `WatchFitness` on this WebSocket. */
+export type Request = 'end' | 'watch' | 'unwatch';
+
+/** The status of a call. */
+export interface Ending {
+  readonly code: number;
+  readonly details: string;
+  /** `grpc-status-details-bin`, in base64. */
+  readonly trailer?: string | undefined;
+}
+
+/** From the node, as JSON. */
+export interface Notice {
+  /** The last message of a WebSocket. */
+  readonly status?: Ending;
+  /** A message of `WatchFitness`, in base64. */
+  readonly report?: string;
+  /** The status code with which `WatchFitness` has ended. */
+  readonly reportsEnded?: number;
+}

@@ -1,0 +1,15 @@
+import type { EventEmitter } from 'node:events';
+import type { Monitor } from './monitor.js';
+
+/** A call with messages in both directions, on either transport. It emits `data` and `drain`, and at last `status`. */
+export interface Stream<Q> extends EventEmitter {
+  /** Reads the reports of the node that carries the stream. */
+  readonly monitor: Monitor;
+  /** See `Keepalive.liveBytes`. */
+  liveBytes(): number;
+  /** Returns false if the caller should wait for `drain`. */
+  write(message: Q): boolean;
+  /** The half close. */
+  end(): void;
+  cancel(): void;
+}

@@ -1,0 +1,35 @@
+/** Decides whether the streams of a connection may use WebSockets. */
+import type { Http2Session } from 'node:http2';
+import type { Socket } from 'node:net';
+import { OFFER } from '../../base/stream-protocol.js';
+import type { ClientOptions } from '../common/types.js';
+
+/** Channel options that apply to a WebSocket too, or have no meaning for it. */
+const HONOURED = new Set([
+  'grpc.keepalive_time_ms',
+  'grpc.keepalive_timeout_ms',
+  'grpc.ssl_target_name_override',
+  'grpc-node.flow_control_window',
+]);
+
+/** Credentials of grpc-js can add headers. Bun and Deno have their own implementations of WebSockets or of their handshake. */
+export function allowsWebSockets({
+  transport = process.env.GEARMESH_TRANSPORT === 'grpc' ? 'grpc' : 'auto',
+  credentials,
+  channelOptions,
+}: Pick<ClientOptions, 'transport' | 'credentials' | 'channelOptions'>): boolean {
+  return (
+    transport !== 'grpc' &&
+    credentials === undefined &&
+    Object.keys(channelOptions ?? {}).every((name) => HONOURED.has(name)) &&
+    !('bun' in process.versions || 'deno' in process.versions)
+  );
+}
+
+/** True if the server of this HTTP/2 connection offers WebSockets. Only a private field of the socket leads to its session. */
+export function offersWebSockets(socket: Socket): boolean {
+  return Reflect.ownKeys(socket).some(
+    (key) =>
+      (Reflect.get(socket, key) as Partial<Http2Session> | null)?.remoteSettings?.maxHeaderListSize === OFFER,
+  );
+}

@@ -1,0 +1,31 @@
+import type { Deadline, Metadata, StatusObject } from '@grpc/grpc-js';
+
+/** A call as its transport provides it. The calls of grpc-js have these members, and so does `WebSocketCall`. */
+export interface AnyCall {
+  readonly metadata: Metadata;
+  getDeadline(): Deadline;
+  once(event: 'cancelled', fn: () => void): unknown;
+}
+
+export interface WritableCall extends AnyCall {
+  /** Returns false if the caller should wait for `drain`. */
+  write(bytes: Buffer, onWritten: () => void): boolean;
+  on(event: 'drain', fn: () => void): unknown;
+  /** Ends the call with OK, after all written messages. */
+  end(): unknown;
+  /** Ends the call with this status, after all written messages. */
+  emit(event: 'error', status: StatusObject): unknown;
+}
+
+export interface DuplexCall<Q> extends WritableCall {
+  on(event: 'data', fn: (message: Q) => void): unknown;
+  on(event: 'drain' | 'end', fn: () => void): unknown;
+  pause(): unknown;
+  resume(): unknown;
+}
+
+/** A method with a stream of answers, for any transport. */
+export interface StreamMethod {
+  decode(bytes: Buffer): unknown;
+  serve(call: WritableCall): void;
+}
