@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import { createServer } from 'node:net';
+import { createServer, type Socket } from 'node:net';
 import {
   Client,
   credentials,
@@ -202,17 +202,22 @@ export class ScriptedNodes {
       isFit: () => this.fitness[node] === 'fit',
       admit: async (_path, _socket, authorization) => Metadata.fromHttp2Headers({ authorization }),
     });
+    const injected = new Set<Socket>();
     const listener = createServer({ noDelay: true }, (socket) =>
       readOpening(socket, (isWebSocket) => {
-        if (!listener.listening) socket.destroy();
-        else if (isWebSocket) webSockets.serve(socket, () => {});
-        else injector.injectConnection(socket);
+        if (isWebSocket) webSockets.serve(socket, () => {});
+        else {
+          injected.add(socket);
+          injector.injectConnection(socket);
+        }
       }),
     );
+    const sockets: Socket[] = [];
+    listener.on('connection', (socket) => sockets.push(socket));
     this.#kills.push(() => {
       listener.close();
       server.forceShutdown();
-      void webSockets.close(0);
+      for (const socket of sockets) if (!injected.has(socket)) socket.destroy();
     });
     await once(listener.listen(Number(address.split(':')[1]), '127.0.0.1'), 'listening');
   }

@@ -35,7 +35,10 @@ export const FITNESS: Record<string, Scenario> = {
   async 'one-address'(scene) {
     const nodes = await scene.scripted({ reportsFitness: true });
     let connections = 0;
-    const balancer = await startLink(() => nodes.endpoints[++connections > 3 ? 1 : 0]!);
+    // Two more connections reach the silent node after the stream.
+    const balancer = await startLink(
+      () => nodes.endpoints[nodes.streams.length > 0 && ++connections > 2 ? 1 : 0]!,
+    );
     scene.defer(() => balancer.close());
     nodes.fitness[0] = 'silent';
     (await scene.adapter({ GEARMESH_ENDPOINT: balancer.address })).work();
