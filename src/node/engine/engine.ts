@@ -220,6 +220,13 @@ export class Engine {
     this.#replica = new Replica({
       ...common,
       wal,
+      observer: {
+        applied: (entries) => common.observer.applied(entries),
+        synced: (ms) => {
+          common.observer.synced(ms);
+          this.#sequencer.pace.synced(ms);
+        },
+      },
       send: (messages) => this.#router.sendRaft(messages),
       apply: (entry) => {
         applier.apply(entry);

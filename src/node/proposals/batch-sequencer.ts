@@ -5,16 +5,10 @@ import { checkBatch, encodeEntry } from '../../state/index.js';
 import type { Core, NextDue } from '../../state/interface.js';
 import type { Clocks } from '../contract/clocks.js';
 import { ElapsedClock } from './elapsed-clock.js';
+import { EntryPace } from './entry-pace.js';
 
 /** Maximum size of the batches in one log entry. Only a single larger batch exceeds it. An entry stays below 1 MiB. */
 const ENTRY_BYTES = 512 * 1024;
-/**
- * While at least `BUSY_BYTES` of log entries are uncommitted, batches wait until they reach `ENTRY_MIN_BYTES` together. Fewer,
- * larger entries are cheaper, because the overhead of one entry equals the cost of about a hundred jobs. With fewer uncommitted
- * bytes, batches are proposed regardless of their size.
- */
-const BUSY_BYTES = 16 * 1024;
-const ENTRY_MIN_BYTES = 64 * 1024;
 /** Maximum number of batches that wait to be proposed. Further ones are refused, and their nodes send them again. */
 const HELD_MAX = 1_024;
 /** Expired records may be deleted up to a second late, so that the deletion can share a log entry with other work. */
@@ -42,6 +36,7 @@ export interface BatchSequencerParts {
  * and no batch is waiting, it proposes a Tick: an entry with only the two times.
  */
 export class BatchSequencer {
+  readonly pace = new EntryPace();
   readonly #parts: BatchSequencerParts;
   #open = false;
   #term = 0;
@@ -144,7 +139,9 @@ export class BatchSequencer {
       if (this.#isTickDue) this.#propose([encodeEntry(elapsedUs, this.#wall(), [])]);
       return;
     }
-    if (this.#heldBytes < ENTRY_MIN_BYTES && this.#parts.consensus.uncommittedBytes >= BUSY_BYTES) return;
+    const nowMs = this.#parts.clock.monotonicMs();
+    if (this.pace.shouldWait(this.#heldBytes, this.#parts.consensus.uncommittedBytes, nowMs)) return;
+    this.pace.proposed(elapsedUs, nowMs);
     const wall = this.#wall();
     const entries: Uint8Array[] = [];
     let batches: Uint8Array[] = [];
@@ -186,6 +183,7 @@ export class BatchSequencer {
   /** Called after entries were applied: waiting batches may be proposed now, and the next timer may have changed. */
   afterApply(): void {
     if (!this.#open) return;
+    this.pace.applied(this.#parts.core.elapsedUs, this.#parts.clock.monotonicMs());
     if (this.#held.length > 0) this.#parts.scheduleTurn();
     const due = this.#parts.core.nextDue();
     if (due.hasWork) {

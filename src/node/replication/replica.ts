@@ -10,7 +10,7 @@ export interface ReplicaParts {
   readonly consensus: Consensus;
   readonly wal: Wal;
   readonly clock: Clock;
-  readonly observer: NodeObserver;
+  readonly observer: Pick<NodeObserver, 'synced' | 'applied'>;
   /** Sends messages to other members, including those that require a snapshot. */
   readonly send: (messages: readonly RaftMessage[]) => void;
   /** Applies one committed entry. Called in the order of the log. */
