@@ -34,7 +34,7 @@ size is given. Other installed systems run the same workloads in turn.
   W3   time from submission to start, one job at a time
   W3h  like W3, with whole cycles at half the rate of W2 in the background
   Repeated, the loads of applications (connections × pending calls), with counts per job; "apps" selects them all:
-  W28  64 × 1 of 1 KiB: W28a acknowledged submissions, W28c whole cycles
+  W28  64 × 1 of 1 KiB: W28a acknowledged submissions, W28c whole cycles; also with gRPC instead of WebSockets, and with TLS
   W29  8 × 8 of 16 KiB, for twice --seconds: W29a acknowledged submissions, W29c whole cycles
   W30  like W28a, with 4 ms added to each sync
   W31  64 × 1 without an SDK, only for Gearmesh: W31g SubmitJob, W31h HTTP

@@ -4,7 +4,7 @@ import { fileURLToPath } from 'node:url';
 import { ENGINE_FLAGS } from '../../src/server/engine-flags.js';
 import { type RealCluster, type RealClusterOptions, type RealNode, until } from '../support/real-cluster.js';
 import type { Probed } from './children/probe-data.js';
-import { startCluster } from './clusters.js';
+import { startCluster, startSecureCluster } from './clusters.js';
 
 const ANSWER_MS = 30_000;
 const PROBE = fileURLToPath(new URL('./children/probe.js', import.meta.url));
@@ -13,8 +13,9 @@ const PROBE = fileURLToPath(new URL('./children/probe.js', import.meta.url));
 export async function probedCluster(
   flags: readonly string[] = [],
   options: RealClusterOptions = {},
+  isSecure = false,
 ): Promise<RealCluster> {
-  return await startCluster({
+  return await (isSecure ? startSecureCluster : startCluster)({
     ...options,
     flags,
     nodeFlags: [...ENGINE_FLAGS, '--import', PROBE, ...(options.nodeFlags ?? [])],

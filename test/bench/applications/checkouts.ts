@@ -15,7 +15,16 @@ import { probe, probedCluster } from '../probe.js';
 export interface Checkout {
   readonly side: string;
   readonly root: string;
+  readonly transport?: 'grpc';
+  /** True: with TLS on all ports, and with access control. */
+  readonly isSecure?: boolean;
 }
+
+/** The other ways to connect to this checkout. */
+export const VARIANTS: readonly Checkout[] = [
+  { side: 'grpc', root: ROOT, transport: 'grpc' },
+  { side: 'tls', root: ROOT, isSecure: true },
+];
 
 export function checkouts({ against }: Options): Checkout[] {
   return [{ side: '', root: ROOT }, ...(against === undefined ? [] : [{ side: 'against', root: against }])];
@@ -23,16 +32,20 @@ export function checkouts({ against }: Options): Checkout[] {
 
 /** Starts the nodes of a checkout. The counters need no code in the checkout besides its metrics. */
 export async function countedCluster(
-  { root }: Checkout,
+  { root, isSecure }: Checkout,
   options: RealClusterOptions,
 ): Promise<{ cluster: RealCluster; counters: () => Promise<Counters> }> {
   const countsFiles = whyNoStalls() === '';
-  const cluster = await probedCluster(options.flags, {
-    ...options,
-    program: join(root, 'dist/cmd/gearmesh.js'),
-    wrap: syncPrefix,
-    environmentOf: (name, directory) => (countsFiles ? stallEnvironment(join(directory, name)) : {}),
-  });
+  const cluster = await probedCluster(
+    options.flags,
+    {
+      ...options,
+      program: join(root, 'dist/cmd/gearmesh.js'),
+      wrap: syncPrefix,
+      environmentOf: (name, directory) => (countsFiles ? stallEnvironment(join(directory, name)) : {}),
+    },
+    isSecure,
+  );
   const { nodes } = cluster;
   const counters = async (): Promise<Counters> => {
     const total: Counters = {};
@@ -68,7 +81,10 @@ export async function startCheckout(checkout: Checkout, { places, profile }: Opt
     version: checkout.root,
     batches: '',
     driver: 'sdk',
-    checkout: checkout.root,
+    sdk: {
+      checkout: checkout.root,
+      options: { ...cluster.credentials, ...(checkout.transport && { transport: checkout.transport }) },
+    },
     clients: { submit: 1, work: 1 },
     counters,
     pids: () => cluster.nodes.map(({ pid }) => pid),

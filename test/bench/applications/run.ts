@@ -4,13 +4,15 @@ import { quiet } from '../gauge.js';
 import type { Load, Peer, ShapedPeer } from '../peers/peer.js';
 import { withSlowSyncs } from '../peers/slow-syncs.js';
 import { measureLoad } from '../turn.js';
-import { checkouts, startCheckout } from './checkouts.js';
+import { type Checkout, checkouts, startCheckout, VARIANTS } from './checkouts.js';
 import { APPLICATIONS, type Application } from './table.js';
 
 /** Time that W30 adds to each sync. */
 const SYNC_MS = 4;
-/** Duration of the warm-up before the first run of each load, as a share of `--seconds`. */
-const WARM_SHARE = 0.25;
+/** Number of turns into which a run of `--seconds` is divided. The speed of a machine varies less between short turns. */
+const TURNS = 2;
+/** Duration of the warm-up of Gearmesh, as a multiple of `--seconds`. */
+const WARM_LOADS = 5;
 
 /** Runs W28 to W32 on all systems. Returns the names of those that failed. */
 export async function applications(context: Context, peers: readonly Peer[]): Promise<string[]> {
@@ -40,17 +42,21 @@ async function inTurns(
       await Promise.allSettled([running.get(side)?.stop()]);
       running.delete(side);
     });
-  const own = checkouts(options).map((one) => ({ name: one.side, start: () => startCheckout(one, options) }));
+  const asPeer = (one: Checkout) => ({ name: one.side, start: () => startCheckout(one, options) });
+  const own = checkouts(options).map(asPeer);
+  const variants = VARIANTS.map(asPeer);
   const start = async (peer: Pick<Peer, 'name' | 'start'>): Promise<ShapedPeer> => {
     const system = await peer.start(options.places);
     running.set(peer.name, system);
     // V8 needs longer to compile the nodes than the warm-up of one load takes.
-    if (own.some((one) => one === peer)) await system.cyclesFor(options.seconds * 2, APPLICATIONS[0]!.shape);
+    if (!peers.some((one) => one === peer))
+      await system.cyclesFor(options.seconds * WARM_LOADS, APPLICATIONS[0]!.shape);
     return system;
   };
-  for (let run = 1; run <= options.runs; run++) {
-    for (const load of loads) {
-      for (const peer of load.shape.driver === undefined ? [...own, ...peers] : own) {
+  for (const load of loads) {
+    const others = [...(load.shape.driver === undefined ? peers : []), ...(load.hasVariants ? variants : [])];
+    for (let run = 1; run <= options.runs * TURNS; run++) {
+      for (const peer of [...own, ...others]) {
         const side = peer.name;
         if ((failures.get(side) ?? 0) > 1) continue;
         await attempt(side, load.workload, async () => {
@@ -73,7 +79,7 @@ async function measure(
 ): Promise<void> {
   const work = (seconds: number): Promise<Load> =>
     hasWorkers ? system.cyclesFor(seconds, shape) : system.submitFor(seconds, shape);
-  if (run === 1) await work(options.seconds * WARM_SHARE);
+  if (run === 1) await work(options.seconds);
   const { connections, inFlight, payloadBytes, driver } = shape;
   const details = [
     `${connections} × ${inFlight} of ${payloadBytes < 1024 ? `${payloadBytes} B` : `${payloadBytes / 1024} KiB`}`,
@@ -81,8 +87,8 @@ async function measure(
     ...(hasSlowSyncs ? [`syncs + ${SYNC_MS} ms`] : []),
   ];
   const unit = `${hasWorkers ? 'whole cycles' : 'acknowledged submissions'}/s (${details.join(', ')})`;
-  const seconds = options.seconds * duration;
+  const seconds = (options.seconds * duration) / TURNS;
   await measureLoad({ report, side, running: system, run, seconds }, workload, unit, work);
   if (!hasWorkers) await system.purge();
-  await quiet(system.pids, options.seconds * 1_000);
+  await quiet(system.pids, (options.seconds * 1_000) / TURNS);
 }

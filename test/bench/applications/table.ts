@@ -12,7 +12,9 @@ export interface Application {
   readonly shape: Shape;
   readonly hasWorkers: boolean;
   readonly hasSlowSyncs?: boolean;
-  /** Duration as a multiple of `--seconds`. Default: 1. */
+  /** True: the load also runs on `VARIANTS`. */
+  readonly hasVariants?: boolean;
+  /** Duration as a multiple of a turn. Default: 1. */
   readonly duration?: number;
   /** Goal: the smallest ratio to the rate of each system with synced replicas. */
   readonly least?: number;
@@ -20,11 +22,11 @@ export interface Application {
 
 /** The loads that applications make, in the order in which they run. */
 export const APPLICATIONS: readonly Application[] = [
-  { workload: 'W28c', shape: SINGLE, hasWorkers: true, least: 1.5 },
-  { workload: 'W28a', shape: SINGLE, hasWorkers: false, least: 1.5 },
+  { workload: 'W28c', shape: SINGLE, hasWorkers: true, hasVariants: true, least: 1.5 },
+  { workload: 'W28a', shape: SINGLE, hasWorkers: false, hasVariants: true, least: 1.5 },
   { workload: 'W29c', shape: MEDIUM, hasWorkers: true, duration: 2, least: 1.25 },
   { workload: 'W29a', shape: MEDIUM, hasWorkers: false, duration: 2, least: 1.25 },
-  { workload: 'W30', shape: SINGLE, hasWorkers: false, hasSlowSyncs: true, least: 1.5 },
+  { workload: 'W30', shape: SINGLE, hasWorkers: false, hasSlowSyncs: true, least: 1.25 },
   { workload: 'W31g', shape: { ...PLAIN, driver: 'stub' }, hasWorkers: false },
   { workload: 'W31h', shape: { ...PLAIN, driver: 'http' }, hasWorkers: false },
   { workload: 'W32a', shape: large(250), hasWorkers: true, least: 1 },

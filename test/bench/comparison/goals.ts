@@ -1,6 +1,6 @@
 import { APPLICATIONS } from '../applications/table.js';
 
-/** Required ratio of Gearmesh's median to the median of another system. */
+/** Required ratio of Gearmesh to another system. */
 export interface Goal {
   readonly workload: string;
   /** Jobs per second, or the median latency in milliseconds. */

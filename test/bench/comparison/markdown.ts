@@ -1,7 +1,7 @@
 import { median, sorted } from '../gauge.js';
 import { checkLimit, LIMITS } from '../limits.js';
 import { digits, type Report } from '../report.js';
-import { type Compared, range } from './ratios.js';
+import { type Compared, range, ratioRange } from './ratios.js';
 
 const OURS = '**Gearmesh**, three nodes, synced on a majority';
 
@@ -57,7 +57,7 @@ function comparisonTables(lines: readonly Compared[], durability: ReadonlyMap<st
       range(line),
       shown(line.tail, digits),
       ...(hasCpu ? cpu(line) : []),
-      line.side === '' ? '' : digits(line.ratio),
+      line.side === '' ? '' : ratioRange(line),
       line.goal === '' ? '' : `${line.goal}${line.reached === true ? '' : ', not met'}`,
     ]);
     const columns = ['median (range)', workload === 'W6' ? 'longest, ms' : 'p99 latency, ms'];

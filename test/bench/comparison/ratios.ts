@@ -30,7 +30,9 @@ export interface Compared {
   readonly clientUs: number;
   /** Share of a core that the busiest client process used; NaN if not measured. */
   readonly busiestClient: number;
-  /** Value of Gearmesh divided by the value of this system; 1 for Gearmesh. */
+  /** For each turn, the value of Gearmesh divided by that of this system, ascending. */
+  readonly ratios: ArrayLike<number>;
+  /** Their median. */
   readonly ratio: number;
   /** Text of the goal for the ratio; '' if there is none. */
   readonly goal: string;
@@ -43,12 +45,18 @@ export function compared(report: Report): Compared[] {
   const sides = [...new Set(['', ...report.rows.map((row) => row.side)])];
   const lines: Compared[] = [];
   for (const { workload, figure, unit, tail } of COMPARED) {
-    const ours = report.median(workload, figure);
+    const ours = report.values(workload, figure);
     for (const side of sides) {
       const values = sorted(report.values(workload, figure, side));
       if (values.length === 0) continue;
       const middle = median(values);
-      const ratio = ours / middle;
+      const theirs = report.values(workload, figure, side);
+      // After a failed or omitted turn, the turns no longer form pairs.
+      const isPaired = theirs.length === ours.length;
+      const ratios = sorted(
+        theirs.map((value, i) => (isPaired ? ours[i]! : report.median(workload, figure)) / value),
+      );
+      const ratio = median(ratios);
       const goal = side === '' ? null : goalOf(workload, figure, side);
       lines.push({
         workload,
@@ -61,6 +69,7 @@ export function compared(report: Report): Compared[] {
         serversUs: report.median(workload, 'serversUs', side),
         clientUs: report.median(workload, 'clientUs', side),
         busiestClient: report.median(workload, 'busiestClient', side),
+        ratios,
         ratio,
         goal: goal === null ? '' : shownGoal(goal),
         reached: goal === null ? null : reached(goal, ratio),
@@ -79,12 +88,16 @@ export function ratioLines(lines: readonly Compared[]): string[] {
       const goal = line.goal === '' ? '' : ` (${line.goal}: ${line.reached === true ? 'met' : 'not met'})`;
       return (
         `${line.workload.padEnd(6)}${line.side}: ours ${range(ours.get(line.workload)!)}, ` +
-        `theirs ${range(line)}: ratio ${digits(line.ratio)}${goal}`
+        `theirs ${range(line)}: ratio ${ratioRange(line)}${goal}`
       );
     });
 }
 
-export function range(line: Compared): string {
+export function range(line: Pick<Compared, 'median' | 'least' | 'most' | 'unit'>): string {
   const median = `${digits(line.median)}${line.unit}`;
   return line.least === line.most ? median : `${median} (${digits(line.least)} to ${digits(line.most)})`;
+}
+
+export function ratioRange({ ratio, ratios }: Compared): string {
+  return range({ median: ratio, least: ratios[0]!, most: ratios[ratios.length - 1]!, unit: '' });
 }

@@ -5,15 +5,22 @@ import { join } from 'node:path';
 import { SubmitJobRequest } from '../../../proto/gen/gearmesh/v1/job.js';
 import type { Driver, Producer } from './driver.js';
 
+export interface Sdk {
+  /** The folder from which the SDK is loaded. */
+  readonly checkout: string;
+  /** For clients and workers. They must survive JSON. */
+  readonly options: object;
+}
+
 /** Gearmesh with the SDK of a built checkout. Servers are given as `GRPC HTTP`, their two addresses. */
-export function sdkDriver(checkout: string): Driver {
+export function sdkDriver({ checkout, options }: Sdk): Driver {
   const load = (name: string) => import(join(checkout, 'dist/src', name, 'index.js'));
   return {
     async producer(server, queue) {
       const { Client }: typeof import('../../../src/client/index.js') = await load('client');
-      const client = new Client({ endpoints: [addressesOf(server).grpc] });
-      // The SDK connects at its first call.
-      await client.queues.list();
+      const client = new Client({ ...options, endpoints: [addressesOf(server).grpc] });
+      // The SDK opens its stream at the first submission. The node rejects this one.
+      await client.submit('x'.repeat(300), '').catch(() => {});
       return singly(
         (payload, accepted) => void client.submit(queue, payload).then(accepted),
         () => client.close(),
@@ -22,7 +29,7 @@ export function sdkDriver(checkout: string): Driver {
 
     async consumer(server, queue, concurrency, listener) {
       const { Worker }: typeof import('../../../src/worker/index.js') = await load('worker');
-      const worker = new Worker({ endpoints: [addressesOf(server).grpc], concurrency });
+      const worker = new Worker({ ...options, endpoints: [addressesOf(server).grpc], concurrency });
       worker.handle(queue, () => {
         listener.started();
         listener.done();

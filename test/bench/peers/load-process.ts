@@ -2,6 +2,7 @@ import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
 import { cleanUpAtExit } from './clean-up.js';
+import type { Sdk } from './gearmesh-drivers.js';
 import type { LoadCommand, LoadConfig, LoadReport } from './load-messages.js';
 
 const SCRIPT = fileURLToPath(new URL('./load.js', import.meta.url));
@@ -20,10 +21,9 @@ export class LoadProcess {
   /** Error message that describes how the process ended; null while it runs. */
   #ended: string | null = null;
 
-  /** `checkout`: the folder from which the process takes the SDK of Gearmesh. */
-  constructor(checkout = '') {
+  constructor(sdk: Sdk = { checkout: '', options: {} }) {
     // The format `advanced` can transfer typed arrays.
-    const child = fork(SCRIPT, [checkout], { serialization: 'advanced' });
+    const child = fork(SCRIPT, [JSON.stringify(sdk)], { serialization: 'advanced' });
     this.#child = child;
     this.#cancelCleanUp = cleanUpAtExit(() => child.kill('SIGKILL'));
     child.on('message', (message: LoadReport) => {

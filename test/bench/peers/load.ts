@@ -14,7 +14,7 @@ import { WorkTask } from './work-task.js';
 // itself. For each load, the parent sends `open` with a configuration. The process opens connections, replies `ready`, and starts
 // the load at `go`. The process is reused, so that all loads after the first run code that is already compiled.
 
-const sdk = sdkDriver(process.argv[2]!);
+const sdk = sdkDriver(JSON.parse(process.argv[2]!));
 const DRIVERS: Readonly<Record<DriverName, Driver>> = {
   amqp: amqpDriver,
   beanstalk: beanstalkDriver,

@@ -1,6 +1,7 @@
 import { until } from '../../support/real-cluster.js';
 import { type Counters, kernelCounters, perJob } from '../counts.js';
 import { QUEUES } from './driver.js';
+import type { Sdk } from './gearmesh-drivers.js';
 import type { LoadCommand, LoadResult, SubmitConfig, WorkConfig } from './load-messages.js';
 import { LoadProcess } from './load-process.js';
 import type { Load, ShapedPeer, StartsOptions } from './peer.js';
@@ -35,8 +36,8 @@ export interface PeerServers {
    * become the bottleneck.
    */
   readonly clients: { readonly submit: number; readonly work: number };
-  /** For Gearmesh: the checkout whose SDK the clients use. */
-  readonly checkout?: string;
+  /** Only for Gearmesh. */
+  readonly sdk?: Sdk;
   counters?(): Promise<Counters>;
   pids(): readonly number[];
   /** `host:port` of each server that is used, the leader first. */
@@ -80,11 +81,8 @@ export class Loads implements ShapedPeer {
     this.version = servers.version;
     this.batches = servers.batches;
     if (servers.failover !== undefined) this.failover = (times) => servers.failover!(times);
-    this.#submitters = Array.from(
-      { length: servers.clients.submit },
-      () => new LoadProcess(servers.checkout),
-    );
-    this.#workers = Array.from({ length: servers.clients.work }, () => new LoadProcess(servers.checkout));
+    this.#submitters = Array.from({ length: servers.clients.submit }, () => new LoadProcess(servers.sdk));
+    this.#workers = Array.from({ length: servers.clients.work }, () => new LoadProcess(servers.sdk));
   }
 
   static async start(servers: PeerServers): Promise<Loads> {

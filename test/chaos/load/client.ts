@@ -72,7 +72,11 @@ export class LoadClient {
     this.#observations = observations;
     this.#random = random;
     const options = { ...sdkOptions(place.credentials), timeoutMs: CALL_MS };
-    this.#client = new Client({ ...options, endpoints: place.endpoints });
+    this.#client = new Client({
+      ...options,
+      endpoints: place.endpoints,
+      transport: random.pick(['auto', 'grpc']),
+    });
     this.#readers = new Map(
       place.nodes.map(({ name, grpc }) => [name, new Client({ ...options, endpoints: grpc })]),
     );

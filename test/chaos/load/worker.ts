@@ -152,7 +152,13 @@ class WorkerRun {
     this.#random = random;
     this.#isReliable = isReliable;
     const endpoints = proxies.map(({ proxy }) => proxy.address);
-    this.#worker = new Worker({ ...sdkOptions(credentials), endpoints, concurrency: CONCURRENCY, name });
+    this.#worker = new Worker({
+      ...sdkOptions(credentials),
+      endpoints,
+      concurrency: CONCURRENCY,
+      name,
+      transport: random.pick(['auto', 'grpc']),
+    });
     for (const fn of FUNCTIONS) this.#worker.handle(fn, (job, ctx) => this.#handle(job, ctx));
     this.#worker.on('job', (report) => this.#handleReport(report));
     this.#worker.on('session', (report) => {

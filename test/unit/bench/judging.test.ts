@@ -67,9 +67,9 @@ describe('ratios', () => {
     return report;
   };
 
-  test('compare medians, and include the goal', () => {
+  test('compare the turns in pairs, and include the goal', () => {
     expect(ratioLines(compared(bench()))).toEqual([
-      'W1    nats-always: ours 200/s (100 to 300), theirs 40.00/s (10.00 to 41.00): ratio 5.00 (≥ 1.2: met)',
+      'W1    nats-always: ours 200/s (100 to 300), theirs 40.00/s (10.00 to 41.00): ratio 7.50 (2.44 to 20.00) (≥ 1.2: met)',
       'W3    nats-always: ours 2.00 ms, theirs 1.00 ms: ratio 2.00',
       'W3    rabbitmq: ours 2.00 ms, theirs 2.00 ms: ratio 1.00 (≤ 0.8: not met)',
     ]);
@@ -82,7 +82,7 @@ describe('ratios', () => {
       new Map([['nats-always', 'files of two nodes']]),
     ).split('\n');
     expect(lines).toContain(
-      '| nats-always: files of two nodes | 40.00/s (10.00 to 41.00) | – | 50.0 + – | – | 5.00 | ≥ 1.2 |',
+      '| nats-always: files of two nodes | 40.00/s (10.00 to 41.00) | – | 50.0 + – | – | 7.50 (2.44 to 20.00) | ≥ 1.2 |',
     );
     expect(lines).toContain('| rabbitmq:  | 2.00 ms | – | 1.00 | ≤ 0.8, not met |');
     expect(lines).toContain('| W1 | serversUs | ≤ 14.00 µs | 10.00 | 10.00 to 10.00 | 3 of 3 |');
