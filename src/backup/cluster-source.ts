@@ -6,10 +6,11 @@ import {
 import { ClusterServiceService, GetClusterRequest } from '../../proto/gen/gearmesh/v1/cluster.js';
 import { Consistency } from '../../proto/gen/gearmesh/v1/common.js';
 import { GearmeshError } from '../client/common/errors.js';
-import { type Method, serverStream, unary } from '../client/connection/calls.js';
+import { serverStream, unary } from '../client/connection/calls.js';
 import { Credentials } from '../client/connection/credentials.js';
 import { Cursor, EndpointPool } from '../client/connection/endpoints.js';
 import { isRetryable } from '../client/connection/status.js';
+import type { Method } from '../client/connection/stream.js';
 import { toTimestamp } from '../client/jobs/convert.js';
 import { isSlowReader, messages } from '../client/payloads/download.js';
 import type { BlobRef } from '../state/types.js';

@@ -5,10 +5,11 @@ import {
   FindingStatus,
   type NodeReport,
 } from '../../proto/gen/gearmesh/v1/diagnosis.js';
-import { callOnce, type Method } from '../client/connection/calls.js';
+import { callOnce } from '../client/connection/calls.js';
 import { Credentials } from '../client/connection/credentials.js';
 import { Cursor, EndpointPool } from '../client/connection/endpoints.js';
 import { toRead } from '../client/connection/reads.js';
+import type { Method } from '../client/connection/stream.js';
 import { type ClusterInfo, GearmeshError, type SecurityOptions } from '../client/index.js';
 import { fromCluster } from '../client/jobs/convert.js';
 import { bestView, checkCluster, checkOneCluster } from '../doctor/cluster-checks.js';

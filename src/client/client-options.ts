@@ -5,6 +5,7 @@ import {
   type Known,
   READ_OPTIONS,
   SECURITY_OPTIONS,
+  TRANSPORTS,
   VIEWS,
 } from './common/known-options.js';
 import type { ClientOptions, ReadOptions } from './common/types.js';
@@ -40,7 +41,7 @@ export const CLIENT_OPTIONS: Known<ClientOptions> = {
   refusedMs: true,
   payloadBytesMax: true,
   channelOptions: true,
-  transport: ['auto', 'grpc'],
+  transport: TRANSPORTS,
   strictValues: true,
 };
 export const GET_OPTIONS: Known<GetOptions> = { ...READ_OPTIONS, view: VIEWS };

@@ -2,7 +2,7 @@
 import { hostname } from 'node:os';
 import type { WorkerHello } from '../../proto/gen/gearmesh/v1/worker.js';
 import { endpointList, positive } from '../client/client.js';
-import { ENDPOINT_ORDERS, type Known, SECURITY_OPTIONS } from '../client/common/known-options.js';
+import { ENDPOINT_ORDERS, type Known, SECURITY_OPTIONS, TRANSPORTS } from '../client/common/known-options.js';
 import { Credentials } from '../client/connection/credentials.js';
 import { Cursor, EndpointPool } from '../client/connection/endpoints.js';
 import type { routeOf } from '../client/connection/leader.js';
@@ -37,7 +37,7 @@ export const WORKER_OPTIONS: Known<WorkerOptions> = {
   payloadBytesMax: true,
   blockedMsMax: true,
   channelOptions: true,
-  transport: ['auto', 'grpc'],
+  transport: TRANSPORTS,
   strictValues: true,
   printFailures: true,
   resume: { id: true, secret: true },

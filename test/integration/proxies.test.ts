@@ -73,6 +73,8 @@ for (const name of ['nginx', 'traefik'] as const) {
       await sleep(SILENCE_MS);
       expect(await (await client.run(fn, 'a').result).text()).toBe('aaa');
       expect(sessions).toEqual(['opened']);
+      const metrics = await Promise.all(secure.cluster.nodes.map((node) => node.text('/metrics')));
+      expect(metrics.join()).toMatch(/^gearmesh_streams{transport="grpc"} [1-9]/m);
       await client.submit(`${fn}-http`, 'late');
       expect(await waiting).toMatchObject({ status: 200, body: 'late' });
     });

@@ -8,8 +8,8 @@ import { log, messageOf } from './log.js';
 import type { RuntimeDirectory } from './runtime-directory.js';
 import { tool } from './tools.js';
 
-/** Variables of the launcher that the agent process needs: for large results, CAs, proxies and the diagnosis of gRPC. */
-const INHERITED = /^(TMPDIR|NODE_EXTRA_CA_CERTS|GRPC_\w+|(grpc|https?|no|no_grpc)_proxy)$/;
+/** Variables of the launcher that the agent process needs: for large results, CAs, the transport, proxies and the diagnosis of gRPC. */
+const INHERITED = /^(TMPDIR|NODE_EXTRA_CA_CERTS|GEARMESH_TRANSPORT|GRPC_\w+|(grpc|https?|no|no_grpc)_proxy)$/;
 
 /** Shortest time between two starts of the guard. */
 const GUARD_INTERVAL_MS = 1_000;

@@ -23,6 +23,7 @@ export const READ_OPTIONS: Known<ReadOptions> = {
   minRevision: true,
 };
 export const VIEWS = ['basic', 'full'] as const;
+export const TRANSPORTS = ['auto', 'grpc'] as const;
 export const ENDPOINT_ORDERS = ['listed', 'random', 'leader'] as const;
 /** `TlsSettings` rejects unknown fields of `tls`. */
 export const SECURITY_OPTIONS: Known<SecurityOptions> = { tls: true, token: true, credentials: true };

@@ -8,13 +8,7 @@ import { FullDisks } from './full-disks.js';
 import { countLongCall, metadataFor, monitorOf } from './link.js';
 import { Renewal } from './renewal.js';
 import { errorOfCall, isRetryable } from './status.js';
-
-/** Method of a generated service definition. */
-export interface Method<Q, R> {
-  readonly path: string;
-  readonly requestSerialize: (value: Q) => Buffer;
-  readonly responseDeserialize: (value: Buffer) => R;
-}
+import type { Method } from './stream.js';
 
 /**
  * Whether a call may be retried after its connection was lost. `read`: the call changes nothing. `repeatable`: a

@@ -4,14 +4,13 @@ import { FitnessServiceService } from '../../../proto/gen/gearmesh/v1/fitness.js
 import { closedError } from '../common/errors.js';
 import { timerMs } from '../common/timers.js';
 import { isLoopback } from './addresses.js';
-import type { Method } from './calls.js';
 import { ConnectError, type ConnectFailure, connectFailureOf } from './connect-error.js';
 import type { Credentials } from './credentials.js';
 import { Handshakes } from './handshakes.js';
 import { Keepalive } from './keepalive.js';
 import { withLateCancel } from './late-cancel.js';
 import { Monitor, PATIENCE_MS, type Reports, TICK_MS } from './monitor.js';
-import type { Stream } from './stream.js';
+import type { Method, Stream } from './stream.js';
 import { TlsSettings } from './tls.js';
 import { WebSocketStream } from './websocket-stream.js';
 

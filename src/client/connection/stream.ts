@@ -1,6 +1,13 @@
 import type { EventEmitter } from 'node:events';
 import type { Monitor } from './monitor.js';
 
+/** Method of a generated service definition. */
+export interface Method<Q, R> {
+  readonly path: string;
+  readonly requestSerialize: (value: Q) => Buffer;
+  readonly responseDeserialize: (value: Buffer) => R;
+}
+
 /** A call with messages in both directions, on either transport. It emits `data` and `drain`, and at last `status`. */
 export interface Stream<Q> extends EventEmitter {
   /** Reads the reports of the node that carries the stream. */

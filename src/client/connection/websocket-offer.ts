@@ -2,6 +2,7 @@
 import type { Http2Session } from 'node:http2';
 import type { Socket } from 'node:net';
 import { OFFER } from '../../base/stream-protocol.js';
+import { TRANSPORTS, warnOfUnknown } from '../common/known-options.js';
 import type { ClientOptions } from '../common/types.js';
 
 /** Channel options that apply to a WebSocket too, or have no meaning for it. */
@@ -12,9 +13,17 @@ const HONOURED = new Set([
   'grpc-node.flow_control_window',
 ]);
 
+function defaultTransport(): ClientOptions['transport'] {
+  const GEARMESH_TRANSPORT = (process.env.GEARMESH_TRANSPORT?.trim().toLowerCase() || 'auto') as
+    | 'auto'
+    | 'grpc';
+  warnOfUnknown('the SDK', { GEARMESH_TRANSPORT }, { GEARMESH_TRANSPORT: TRANSPORTS });
+  return GEARMESH_TRANSPORT;
+}
+
 /** Credentials of grpc-js can add headers. Bun and Deno have their own implementations of WebSockets or of their handshake. */
 export function allowsWebSockets({
-  transport = process.env.GEARMESH_TRANSPORT === 'grpc' ? 'grpc' : 'auto',
+  transport = defaultTransport(),
   credentials,
   channelOptions,
 }: Pick<ClientOptions, 'transport' | 'credentials' | 'channelOptions'>): boolean {

@@ -4,12 +4,11 @@ import { Metadata, status } from '@grpc/grpc-js';
 import type { WebSocket } from 'ws';
 import { WatchFitnessResponse } from '../../../proto/gen/gearmesh/v1/fitness.js';
 import { type Ending, type Notice, type Request, UNWRITTEN_MAX } from '../../base/stream-protocol.js';
-import type { Method } from './calls.js';
 import type { Twin } from './handshakes.js';
 import type { Keepalive } from './keepalive.js';
 import { Monitor, type Reports, TICK_MS } from './monitor.js';
 import { type CallStatus, REFUSED_DETAILS, TRAILER } from './status.js';
-import type { Stream } from './stream.js';
+import type { Method, Stream } from './stream.js';
 import { shakeHands } from './websocket-handshake.js';
 
 /** Time for the handshake, after which the call uses gRPC, milliseconds. */

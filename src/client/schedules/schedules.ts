@@ -15,9 +15,10 @@ import {
 } from '../common/known-options.js';
 import type { PayloadInput } from '../common/payload.js';
 import type { CallOptions, Change, ReadOptions } from '../common/types.js';
-import { type Calls, type Method, type RetrySafety, unary } from '../connection/calls.js';
+import { type Calls, type RetrySafety, unary } from '../connection/calls.js';
 import { type LevelCheck, unaryOfLevel4, unaryOfLevel5 } from '../connection/feature-level.js';
 import { pages, toRead, toView } from '../connection/reads.js';
+import type { Method } from '../connection/stream.js';
 import { converted, fromDisposition, fromTimestamp, toCount, toTimestamp } from '../jobs/convert.js';
 import { isDefinition, type JobDefinition, type PayloadAnd, type WithInput } from '../jobs/definition.js';
 import { rejectRules } from '../jobs/job-rules.js';

@@ -31,7 +31,7 @@ export const TYPESCRIPT_BUGS: Sdk['bugs'] = {
   'lost-session': [inWorker('connection', 'this.#events.sessionLost(); continue;', 'continue;')],
   grace: [inWorker('connection', 'this.#startGrace(stream.receivedAt);')],
   'stalled-resume': [inWorker('connection', 'this.#stream?.isNodeFit', 'false')],
-  'slow-line': [inClient('connection/link', '...keepalive.options,', '...transport.options,')],
+  'slow-line': [inClient('connection/keepalive', 'bytes === this.#checkedBytes && bytes > 0', 'bytes > 0')],
   'second-lease': [
     inWorker('worker', "if (earlier?.live) this.#lose(earlier, 'the job was assigned again');"),
   ],

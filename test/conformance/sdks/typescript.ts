@@ -35,6 +35,8 @@ export const TYPESCRIPT_GRPC: Sdk = {
     ...(await TYPESCRIPT.build(root, out)),
     environment: { GEARMESH_TRANSPORT: 'grpc' },
   }),
-  bugs: {},
+  bugs: {
+    'slow-line': [['src/client/connection/link.ts', '...keepalive.options,', '...transport.options,']],
+  },
   bugsInCi: [],
 };

@@ -10,6 +10,7 @@ import { IF_FIT, type Notice, STREAM_HEADER } from '../../../../src/base/stream-
 import { Client, type ClientOptions } from '../../../../src/client/index.js';
 import { Worker } from '../../../../src/worker/index.js';
 import { SeededRandom } from '../../../simulator/random.js';
+import { openTestFront, TestCertificates } from '../../../support/certificates.js';
 import { Gate } from '../../../support/gate.js';
 import { startLink } from '../../../support/link.js';
 import { useSteadyTime } from '../../../support/steady-time.js';
@@ -106,7 +107,7 @@ test('a client and a worker use WebSockets, and keep one connection each', async
 
 test.each<[string, Partial<ClientOptions>, string?]>([
   ['the option', { transport: 'grpc' }],
-  ['the variable', {}, 'grpc'],
+  ['the variable', {}, 'gRPC'],
   ['credentials of grpc-js', { credentials: credentials.createInsecure() }],
   ['compression', { channelOptions: { 'grpc.default_compression_algorithm': 2 } }],
 ])('with %s, a client opens no WebSocket', async (_, options, variable) => {
@@ -147,6 +148,28 @@ test('rule: own fitness - behind one address, a stream leaves the unfit node tha
   const front = await balancer((connection) => (connection % 2 === 1 ? fit : unfit).address);
   await clientOf(front.address, { timeoutMs: 5_000 }).submit('f', '');
   expect([unfit.node.submitted.length, fit.node.submitted.length]).toEqual([1, 1]);
+});
+
+test('a misspelt variable causes a warning', async () => {
+  vi.stubEnv('GEARMESH_TRANSPORT', 'grcp');
+  clientOf((await start()).address);
+  expect(String(await once(process, 'warning'))).toMatch('ignores GEARMESH_TRANSPORT: expected auto or grpc');
+});
+
+test('a WebSocket uses TLS, and verifies the certificate of its own node', async () => {
+  const certificates = new TestCertificates();
+  cleanUps.push(() => certificates.remove());
+  const startSecure = async (name: string) => {
+    const ca = await certificates.ca(name);
+    const own = await ca.node(name);
+    const front = await openTestFront({ cert: own.certFile, key: own.keyFile });
+    cleanUps.push(() => front.close());
+    return { ...(await start({ front: front.grpc })), tls: { ca: ca.cert } };
+  };
+  const [trusted, foreign] = [await startSecure('trusted'), await startSecure('foreign')];
+  const mixed = await balancer((connection) => (connection === 1 ? trusted : foreign).address);
+  for (const { address } of [trusted, mixed]) await clientOf(address, { tls: trusted.tls }).submit('f', '');
+  expect([trusted.streams, foreign.sockets.length]).toEqual([{ grpc: 1, websocket: 1 }, 1]);
 });
 
 test('a client leaves a WebSocket on which nothing arrives', async () => {
