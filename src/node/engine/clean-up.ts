@@ -17,6 +17,8 @@ const SPARED = 5_000;
 const DROP_MAX = 1_000;
 /** Time between two checks: a check may read all functions. */
 const CHECK_INTERVAL_MS = 1_000;
+/** Time for which room is made after memory was crowded. Snapshots cause short peaks, and the next one must not reject calls. */
+const PEAK_MS = 30_000;
 
 export interface CleanUpParts {
   readonly core: Pick<Core, 'level' | 'settings' | 'counts' | 'unusedFunctions'>;
@@ -29,6 +31,7 @@ export interface CleanUpParts {
 export class CleanUp {
   readonly #parts: CleanUpParts;
   #checkedMs = Number.NEGATIVE_INFINITY;
+  #crowdedMs = Number.NEGATIVE_INFINITY;
 
   constructor(parts: CleanUpParts) {
     this.#parts = parts;
@@ -38,10 +41,11 @@ export class CleanUp {
   check(): void {
     const { core, clock, memory, propose } = this.#parts;
     const now = clock.monotonicMs();
+    const isCrowded = memory.ownShare >= MEMORY_CROWDED_SHARE;
+    if (isCrowded) this.#crowdedMs = now;
     if (core.level < LEVEL || now - this.#checkedMs < CHECK_INTERVAL_MS) return;
     this.#checkedMs = now;
-    const isCrowded = memory.ownShare >= MEMORY_CROWDED_SHARE;
-    if (isCrowded && core.level >= RESERVE_LEVEL) propose(makeRoom({ spared: SPARED }));
+    if (now - this.#crowdedMs < PEAK_MS && core.level >= RESERVE_LEVEL) propose(makeRoom({ spared: SPARED }));
     const kept = Math.min(core.settings.functionsMax * FULL_SHARE, isCrowded ? DROP_MAX : Infinity);
     const excess = Math.ceil(core.counts().functions - kept);
     if (excess <= 0) return;
