@@ -35,7 +35,8 @@ export const DELAYS = {
     return [() => Object.assign(faults, before)];
   },
   'narrow lines to the workers': (run) => {
-    run.transferMs = run.between(2_000, 12_000);
+    // Longer than the time for an acknowledgement.
+    run.transferMs = run.between(6_000, 12_000);
     return [() => Object.assign(run, { transferMs: 0 })];
   },
 } satisfies Record<string, Delay>;
