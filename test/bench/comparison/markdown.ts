@@ -82,7 +82,7 @@ function syncsTable(report: Report, durability: ReadonlyMap<string, string>): st
 }
 
 function named(side: string, durability: ReadonlyMap<string, string>): string {
-  return side === '' ? OURS : `${side}: ${durability.get(side) ?? ''}`;
+  return side === '' ? OURS : [side, durability.get(side)].filter(Boolean).join(': ');
 }
 
 function cpu(line: Compared): string[] {
