@@ -84,7 +84,7 @@ describe('ratios', () => {
     expect(lines).toContain(
       '| nats-always: files of two nodes | 40.00/s (10.00 to 41.00) | – | 50.0 + – | – | 7.50 (2.44 to 20.00) | ≥ 1.2 |',
     );
-    expect(lines).toContain('| rabbitmq:  | 2.00 ms | – | 1.00 | ≤ 0.8, not met |');
+    expect(lines).toContain('| rabbitmq | 2.00 ms | – | 1.00 | ≤ 0.8, not met |');
     expect(lines).toContain('| W1 | serversUs | ≤ 14.00 µs | 10.00 | 10.00 to 10.00 | 3 of 3 |');
   });
 });
