@@ -1,7 +1,7 @@
 import type { Socket } from 'node:net';
 import type { WebSocket } from 'ws';
-import { lengthOf } from '../base/bytes.js';
 import type { Clock } from '../base/clock.js';
+import { writeMessage } from '../base/websocket-message.js';
 import { decodeFrame, MalformedFrameError, type WireFrame } from './codec.js';
 import type { PeerLimits } from './limits.js';
 import type { Channel } from './types.js';
@@ -84,9 +84,7 @@ export class ChannelSocket {
       this.socket.cork();
       process.nextTick(this.flush);
     }
-    // `ws.send` takes only one buffer. Without compression, `ws` queues nothing that these writes could overtake.
-    this.socket.write(messageHead(lengthOf(parts), this.#isClient));
-    for (const part of parts) this.socket.write(part);
+    writeMessage(this.socket, parts, this.#isClient);
   }
 
   /** Writes the collected frames. */
@@ -145,20 +143,6 @@ export class ChannelSocket {
     this.#isEnded = true;
     this.onEnd(end);
   }
-}
-
-/**
- * Returns the head of a binary WebSocket message (RFC 6455 section 5.2). A client must mask its messages, to protect proxies against
- * scripts in browsers (section 10.3). None are involved here, so the mask is zero and leaves the bytes as they are.
- */
-function messageHead(length: number, isMasked: boolean): Buffer {
-  const lengthBytes = length < 126 ? 0 : length <= 0xffff ? 2 : 8;
-  const head = Buffer.allocUnsafe(2 + lengthBytes + (isMasked ? 4 : 0)).fill(0);
-  head[0] = 0x82;
-  head[1] = (isMasked ? 0x80 : 0) | (lengthBytes === 0 ? length : lengthBytes === 2 ? 126 : 127);
-  if (lengthBytes === 2) head.writeUInt16BE(length, 2);
-  if (lengthBytes === 8) head.writeUInt32BE(length, 6);
-  return head;
 }
 
 /** Truncates a text to at most `bytes` bytes of UTF-8 without splitting a character. */

@@ -14,10 +14,8 @@ const CHUNK_BYTES = 1024 * 1024;
  */
 const SMALL_CHUNK_BYTES = [64 * 1024, 256 * 1024] as const;
 const SMALL_CHUNKS = 4;
-/**
- * Maximum number of empty chunk buffers that are kept for reuse, for each buffer size. Reuse avoids page faults.
- */
-const SPARES_MAX = 4;
+/** The size of a chunk with a single body is a multiple of this, so that its buffer can be used again. */
+const DEDICATED_STEP = 8 * 1024;
 
 /** Factor of the chunk number in a handle. A handle is chunk · 2^32 + slot · 2^16 + generation: 20 + 16 + 16 bits. */
 const CHUNK_FACTOR = 2 ** 32;
@@ -76,8 +74,8 @@ class SlabBodies implements OffHeapBodyStore {
   /** First chunk with a free slot, by class. */
   readonly #open: (Chunk | null)[] = CLASS_BYTES.map(() => null);
   readonly #chunksOfClass: number[] = CLASS_BYTES.map(() => 0);
-  /** Empty buffers for reuse, by size. */
-  readonly #spares = new Map<number, Buffer[]>([...SMALL_CHUNK_BYTES, CHUNK_BYTES].map((size) => [size, []]));
+  /** Empty buffers by size, until the next major collection. Jobs are deleted in bursts, and new buffers would start such collections. */
+  readonly #spares = new Map<number, WeakRef<Buffer>[]>();
   #generation = 0;
   #bytes = 0;
   #reserved = 0;
@@ -151,16 +149,24 @@ class SlabBodies implements OffHeapBodyStore {
       slotBytes <= SMALL_CHUNK_BYTES[0] / 8
         ? SMALL_CHUNK_BYTES[Math.floor(this.#chunksOfClass[sizeClass]! / SMALL_CHUNKS)]
         : undefined;
-    const size = small ?? CHUNK_BYTES;
-    const buffer = this.#spares.get(size)!.pop() ?? Buffer.allocUnsafeSlow(size);
-    const chunk = this.#add(sizeClass, slotBytes, buffer);
+    const chunk = this.#add(sizeClass, slotBytes, this.#buffer(small ?? CHUNK_BYTES));
     this.#chunksOfClass[sizeClass]!++;
     this.#link(chunk);
     return chunk;
   }
 
   #dedicatedChunk(length: number): Chunk {
-    return this.#add(-1, length, Buffer.allocUnsafeSlow(length));
+    return this.#add(-1, length, this.#buffer(Math.ceil(length / DEDICATED_STEP) * DEDICATED_STEP));
+  }
+
+  #buffer(size: number): Buffer {
+    const spares = this.#spares.get(size) ?? [];
+    this.#spares.set(size, spares);
+    while (spares.length > 0) {
+      const buffer = spares.pop()!.deref();
+      if (buffer !== undefined) return buffer;
+    }
+    return Buffer.allocUnsafeSlow(size);
   }
 
   #add(sizeClass: number, slotBytes: number, buffer: Buffer): Chunk {
@@ -178,12 +184,11 @@ class SlabBodies implements OffHeapBodyStore {
     this.#chunks[chunk.id] = null;
     this.#freeIds.push(chunk.id);
     this.#reserved -= chunk.buffer.length;
+    this.#spares.get(chunk.buffer.length)!.push(new WeakRef(chunk.buffer));
     if (chunk.sizeClass < 0) return;
     // A chunk with a single slot was full, so it is in no list.
     if (chunk.slots > 1) this.#unlink(chunk);
     this.#chunksOfClass[chunk.sizeClass]!--;
-    const spares = this.#spares.get(chunk.buffer.length)!;
-    if (spares.length < SPARES_MAX) spares.push(chunk.buffer);
   }
 
   #link(chunk: Chunk): void {

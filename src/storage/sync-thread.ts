@@ -31,7 +31,7 @@ export class SyncThread {
   readonly #shared = {
     isRequested: new Int32Array(new SharedArrayBuffer(4)),
     request: new Float64Array(new SharedArrayBuffer(24)),
-    bytes: new Uint8Array(new SharedArrayBuffer(BYTES_MAX)),
+    bytes: Buffer.from(new SharedArrayBuffer(BYTES_MAX)),
   };
   /** The thread while it waits for a request. */
   #idle: Worker | null = null;
@@ -45,7 +45,8 @@ export class SyncThread {
     if (this.#idle === null || lengthOf(parts) > BYTES_MAX) return null;
     let length = 0;
     for (const part of parts) {
-      bytes.set(part, length);
+      // `set` and `copy` can move single bytes into shared memory, which takes eight times as long.
+      if (part.length > 0) bytes.fill(part, length, length + part.length);
       length += part.length;
     }
     request.set([fd, position, length]);

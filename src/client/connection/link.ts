@@ -242,7 +242,7 @@ export class Link {
       overdue: (own) => this.#leaveIfReplaced(client, own),
       fallBack: () => {
         twin.giveUp();
-        const encoded = { ...method, requestSerialize: (bytes: Buffer) => bytes };
+        const encoded = { ...method, requestParts: undefined, requestSerialize: (bytes: Buffer) => bytes };
         return isReady(client) ? grpcStream(client, encoded, metadata, isWaiting) : null;
       },
     });

@@ -5,6 +5,8 @@ import type { Monitor } from './monitor.js';
 export interface Method<Q, R> {
   readonly path: string;
   readonly requestSerialize: (value: Q) => Buffer;
+  /** Returns the bytes of a message without a copy of its payloads. */
+  readonly requestParts?: (value: Q) => Uint8Array[];
   readonly responseDeserialize: (value: Buffer) => R;
 }
 

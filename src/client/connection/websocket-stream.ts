@@ -1,9 +1,10 @@
 import { EventEmitter } from 'node:events';
 import type { Socket } from 'node:net';
 import { Metadata, status } from '@grpc/grpc-js';
-import type { WebSocket } from 'ws';
+import { WebSocket } from 'ws';
 import { WatchFitnessResponse } from '../../../proto/gen/gearmesh/v1/fitness.js';
 import { type Ending, type Notice, type Request, UNWRITTEN_MAX } from '../../base/stream-protocol.js';
+import { writeMessage } from '../../base/websocket-message.js';
 import type { Twin } from './handshakes.js';
 import type { Keepalive } from './keepalive.js';
 import { Monitor, type Reports, TICK_MS } from './monitor.js';
@@ -51,6 +52,7 @@ export class WebSocketStream<Q, R> extends EventEmitter implements Stream<Q> {
   /** Messages that wait for the handshake. Null once it has ended in any way. */
   #early: Buffer[] | null = [];
   #ws: WebSocket | null = null;
+  #socket: Socket | null = null;
   #grpc: Stream<Buffer> | null = null;
   #reports: Reports | null = null;
   #timer: NodeJS.Timeout | undefined;
@@ -92,16 +94,17 @@ export class WebSocketStream<Q, R> extends EventEmitter implements Stream<Q> {
   }
 
   write(message: Q): boolean {
-    let bytes: Buffer;
+    const { requestParts, requestSerialize } = this.#method;
+    let parts: Uint8Array[];
     try {
-      bytes = this.#method.requestSerialize(message);
+      parts = requestParts?.(message) ?? [requestSerialize(message)];
     } catch (error) {
       this.#end({ code: status.INTERNAL, details: `the message cannot be encoded: ${error}` });
       return true;
     }
-    if (this.#grpc !== null) return this.#grpc.write(bytes);
-    this.#ws?.send(bytes, this.#written);
-    this.#early?.push(bytes);
+    if (this.#grpc !== null) return this.#grpc.write(Buffer.concat(parts));
+    if (this.#ws?.readyState === WebSocket.OPEN) writeMessage(this.#socket!, parts, true, this.#written);
+    this.#early?.push(Buffer.concat(parts));
     if (++this.#unwritten >= UNWRITTEN_MAX) this.#needsDrain = true;
     return !this.#needsDrain;
   }
@@ -142,6 +145,7 @@ export class WebSocketStream<Q, R> extends EventEmitter implements Stream<Q> {
     const host = this.#host;
     const { keepalive } = host;
     this.#ws = ws;
+    this.#socket = socket;
     ws.on('message', (bytes: Buffer, isBinary) => this.#receive(bytes, isBinary));
     ws.on('close', () => this.#end({ code: status.UNAVAILABLE, details: 'Connection dropped' }));
     keepalive.addSocket(socket, host.twin.tcp);

@@ -1,7 +1,6 @@
 import {
   type FollowedEvent,
   JobEventKind,
-  JobServiceService,
   type SubmitFrame,
   type SubmitFrameResult,
 } from '../../../proto/gen/gearmesh/v1/job.js';
@@ -10,6 +9,7 @@ import type { Opened } from '../connection/endpoints.js';
 import { type CallStatus, endedEarlyError, errorOfCall, errorOfStatus } from '../connection/status.js';
 import type { Stream } from '../connection/stream.js';
 import type { Follower } from './pending-jobs.js';
+import { SUBMIT_STREAM } from './submit-method.js';
 
 export interface ChannelListener {
   result(result: SubmitFrameResult): void;
@@ -42,7 +42,7 @@ export class SubmitChannel {
     this.#listener = listener;
     this.#stream = opened.link.duplex(
       opened.client,
-      JobServiceService.submitStream,
+      SUBMIT_STREAM,
       () => this.#followers.size > 0 || this.#listener?.isWaiting() === true,
     );
     this.#stream.on('data', (result: SubmitFrameResult) => {

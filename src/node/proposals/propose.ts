@@ -1,4 +1,5 @@
 /** Ways to propose commands, and to wait for them. */
+import { onAbort } from '../../base/abort-listeners.js';
 import { GearmeshError } from '../../state/errors.js';
 import type { CommandResult } from '../../state/types.js';
 import { refusalError } from '../contract/answers.js';
@@ -31,7 +32,7 @@ export function propose(proposals: ProposalQueue, proposal: Proposal, signal: Ab
     return;
   }
   let withdraw = (): boolean => false;
-  const onAbort = (): void => {
+  const giveUp = (): void => {
     if (withdraw()) {
       proposal.failed(
         new GearmeshError('NO_LEADER', {
@@ -48,8 +49,7 @@ export function propose(proposals: ProposalQueue, proposal: Proposal, signal: Ab
     }
   };
   // The signal of a stream outlives its calls, so the listener of a finished call must be removed.
-  signal.addEventListener('abort', onAbort, { once: true });
-  const settled = (): void => signal.removeEventListener('abort', onAbort);
+  const settled = onAbort(signal, giveUp);
   withdraw = proposals.propose({
     ...proposal,
     isInterruptible: true,

@@ -10,6 +10,7 @@ import {
   ServeFrame,
   Welcome,
 } from '../../../../proto/gen/gearmesh/v1/worker.js';
+import { payloadField } from '../../../base/payload-field.js';
 
 /** Maximum number of UTF-8 bytes for one UTF-16 code unit of a string. */
 const UTF8_BYTES_MAX = 3;
@@ -28,6 +29,8 @@ export const SERVE_FRAME_TAGS = {
   drain: 50,
   redirect: 58,
 } as const;
+
+const assignmentParts = payloadField(Assignment, { field: 2, payloadField: 5 });
 
 /**
  * Collects the messages of one turn for a worker in as few frames as possible. Each part is encoded at once, because payloads
@@ -53,6 +56,11 @@ export class ServeFrames {
   }
 
   assignment(part: Assignment): void {
+    if (part.payload.length >= this.#frameBytes) {
+      this.#finished.push(Buffer.concat([this.#writer.finish(), ...assignmentParts(part)]));
+      this.#pendingBytes = 0;
+      return;
+    }
     let chars =
       part.function.length + part.namespace.length + part.contentType.length + part.uniqueKey.length;
     chars += part.key.length + part.scheduleId.length;
@@ -116,6 +124,6 @@ export class ServeFrames {
     const bytes = this.#writer.finish();
     this.#finished.push(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength));
     this.#pendingBytes = 0;
-    if (bytes.length > this.#frameBytes) this.#writer = new BinaryWriter();
+    if (bytes.length > 2 * this.#frameBytes) this.#writer = new BinaryWriter();
   }
 }

@@ -6,6 +6,7 @@ import {
   type sendUnaryData,
   status,
 } from '@grpc/grpc-js';
+import { shareListener } from '../../../base/abort-listeners.js';
 import type { Timer } from '../../../base/clock.js';
 import { inDoubt } from '../../../node/contract/in-doubt.js';
 import { GearmeshError } from '../../../state/errors.js';
@@ -255,8 +256,9 @@ export class Duplex<Q, A> extends ResponseStream<A> {
   constructor(deps: Deps, method: string, encode: Encode<A>, call: DuplexCall<Q | MalformedMessage>) {
     super(deps, method, encode, call);
     this.#call = call;
-    // Each unanswered message adds a listener to the signal. 0 disables the warning about many listeners.
+    // Each unanswered message can add a listener to the signal. 0 disables the warning about many listeners.
     setMaxListeners(0, this.signal);
+    shareListener(this.signal);
   }
 
   /** Starts to read. The call ends with an error if `onMessage` throws or a message cannot be decoded. */

@@ -81,7 +81,7 @@ export class Listener {
     this.#handshakes.set(socket, timer);
     socket.once('close', () => this.#endHandshake(socket));
     this.#silent.add(socket);
-    readOpening(socket, (isWebSocket) => {
+    readOpening(socket, clock, (isWebSocket) => {
       this.#silent.delete(socket);
       serve(socket, isWebSocket, () => this.#endHandshake(socket));
     });

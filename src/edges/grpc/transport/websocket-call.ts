@@ -4,6 +4,7 @@ import { type Metadata, type StatusObject, status } from '@grpc/grpc-js';
 import type { WebSocket } from 'ws';
 import type { Clock, Timer } from '../../../base/clock.js';
 import { type Ending, type Notice, type Request, UNWRITTEN_MAX } from '../../../base/stream-protocol.js';
+import { writeMessage } from '../../../base/websocket-message.js';
 import { DETAILS_TRAILER } from '../errors.js';
 import { RECEIPT_BYTES, RECEIPT_MS } from './receipts.js';
 import type { DuplexCall, StreamMethod, WritableCall } from './stream.js';
@@ -70,10 +71,12 @@ export class WebSocketCall extends EventEmitter implements DuplexCall<unknown> {
   }
 
   write(bytes: Buffer, onWritten?: () => void): boolean {
+    const { ws, socket } = this.#parts;
+    if (ws.readyState !== ws.OPEN) return false;
     this.#unansweredBytes = 0;
     this.#needsDrain ||= this.#unwritten + 1 >= UNWRITTEN_MAX;
     this.#unwritten++;
-    this.#parts.ws.send(bytes, () => {
+    writeMessage(socket, [bytes], false, () => {
       const isDrained = --this.#unwritten === 0 && this.#needsDrain;
       if (isDrained) {
         this.#needsDrain = false;

@@ -110,3 +110,13 @@ test('an idle connection is closed after a long time, and a call at that moment 
   clock.advance(1);
   await stopped;
 });
+
+test('a probe that only listens receives the SETTINGS, and can continue', async () => {
+  fixture = await startGrpcFixture();
+  const [host, port] = fixture.server.address.split(':') as [string, string];
+  const socket = connect(Number(port), host);
+  sockets.push(socket);
+  expect((await once(socket, 'data'))[0][3]).toBe(SETTINGS[3]);
+  socket.write(Buffer.concat([PREFACE, SETTINGS, SETTINGS_ACK]));
+  while (!(await once(socket, 'data'))[0].includes(SETTINGS_ACK));
+});
