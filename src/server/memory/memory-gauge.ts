@@ -19,6 +19,8 @@ const GARBAGE_SHARE = 0.1;
 const GROWTH_MAX = 1.5;
 /** Buffers count with their minimum in this time, because most of them are garbage at once. */
 const BUFFER_WINDOW_MS = 1_000;
+/** Growth of the buffers that counts as garbage until a collection shows otherwise. V8 can wait for 64 MiB before it starts one. */
+const BUFFER_GARBAGE_BYTES = 48 * MIB;
 
 function oldGenerationBytes(): number {
   return getHeapSpaceStatistics().reduce(
@@ -35,6 +37,8 @@ export class ProcessMemory implements MemoryGauge {
   readonly #clock: Clock;
   /** Smallest size of the old generation since the last major collection. */
   #liveBytes = oldGenerationBytes();
+  /** Likewise for the buffers. */
+  #liveBufferBytes = Infinity;
   /** Recent sizes of the buffers, ascending by time and by size. */
   #buffers: { readonly atMs: number; readonly bytes: number }[] = [];
   #isCollecting = false;
@@ -60,6 +64,7 @@ export class ProcessMemory implements MemoryGauge {
   /** Call it after each major collection. Returns the size of the heap at which the next one is needed. */
   collected(): number {
     this.#liveBytes = oldGenerationBytes();
+    this.#liveBufferBytes = getHeapStatistics().external_memory;
     return this.#heapBudgetBytes * MEMORY_CROWDED_SHARE;
   }
 
@@ -88,7 +93,9 @@ export class ProcessMemory implements MemoryGauge {
       ...this.#buffers.filter(({ atMs, bytes }) => atMs > now.atMs - BUFFER_WINDOW_MS && bytes < now.bytes),
       now,
     ];
-    return this.#buffers[0]!.bytes;
+    const recent = this.#buffers[0]!.bytes;
+    this.#liveBufferBytes = Math.min(this.#liveBufferBytes, now.bytes);
+    return Math.max(Math.min(this.#liveBufferBytes, recent), recent - BUFFER_GARBAGE_BYTES);
   }
 
   /**
