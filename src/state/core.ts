@@ -15,6 +15,7 @@ import type {
   Core,
   JobPage,
   JobQuery,
+  LeaseView,
   NextDue,
   QueuePage,
   QueueQuery,
@@ -64,7 +65,7 @@ import {
   type Settings,
 } from './types.js';
 import { uniqueHolder } from './unique/holders.js';
-import { assignedJob, endedView, jobState, jobView, leaseEndWall, sessionView, waitedUs } from './views.js';
+import { assignedJob, endedView, jobState, jobView, leaseView, sessionView, waitedUs } from './views.js';
 
 export interface CoreOptions {
   readonly payloads: BodyStore;
@@ -281,14 +282,12 @@ class StateMachine implements Core {
     return seq === 0 ? 0 : waitedUs(this.#state, seq);
   }
 
-  leaseEndWall(token: number): number {
-    const state = this.#state;
-    const seq = state.tokens.get(token);
-    return seq === 0 ? 0 : leaseEndWall(state, seq);
+  lease(token: number): LeaseView | null {
+    return leaseView(this.#state, token);
   }
 
   listJobs(query: JobQuery): JobPage {
-    const { seqs, next } = this.selectJobs({ ...query, withGuests: true });
+    const { seqs, next } = this.selectJobs({ ...query, withGuests: true, withBodies: true });
     return { jobs: seqs.map((seq) => jobView(this.#state, seq)!), next };
   }
 

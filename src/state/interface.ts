@@ -5,6 +5,7 @@ import type { Inspector } from './inspect/types.js';
 import type { JobFilter, JobQuery, SeqPage } from './job-filter.js';
 import type { ScheduleSummary } from './schedules/types.js';
 import type { CommonLimit } from './setting-types.js';
+import type { SpillRecord } from './stores.js';
 import type { QueueCounters } from './tally.js';
 import type {
   AssignedJob,
@@ -73,16 +74,26 @@ export interface BatchBuilder {
   finish(incarnation: number, batchNumber: number): Buffer;
 }
 
+export interface LeaseView extends Pick<JobView, 'seq' | 'session' | 'createdUs' | 'startedWall'> {
+  /** Of the session. */
+  readonly epoch: number;
+  /** As in the assignment. */
+  readonly runTimeoutMs: number;
+  /** Wall ms at which a lease of fixed duration ends; 0 if the lease lasts as long as its session. */
+  readonly endWall: number;
+}
+
 /** A running snapshot of the state at `index`. Entries can be applied meanwhile. */
 export interface SnapshotCursor {
   readonly index: number;
   /**
    * Returns the next page, null at the end. If `skip(key, version)` returns true, the page is returned as a reference only, with
-   * `bytes` null.
+   * `bytes` null. With `mayShare`, so is a page that the spill store has: `spilled` is its record, valid in this turn.
    */
   next(
     skip: (key: string, version: number) => boolean,
-  ): { readonly key: string; readonly version: number; readonly bytes: Uint8Array | null } | null;
+    mayShare?: boolean,
+  ): { key: string; version: number; bytes: Uint8Array | null; spilled?: SpillRecord } | null;
   /** Ends the snapshot early and drops the copies that were made for it. */
   cancel(): void;
 }
@@ -252,8 +263,8 @@ export interface Core {
   stateOf(seq: number): JobState | null;
   /** Time in µs that the job with this lease waited in its queue before it started. For a reserved job: the time so far. */
   waitedUs(token: number): number;
-  /** Wall ms at which a long poll's lease ends; 0 if the lease lasts as long as its session, or has ended. */
-  leaseEndWall(token: number): number;
+  /** Null if the lease has ended. */
+  lease(token: number): LeaseView | null;
   readonly inspector: Inspector;
   listJobs(query: JobQuery): JobPage;
   /** As `listJobs`, without building views. */

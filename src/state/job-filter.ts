@@ -5,7 +5,7 @@ import { converted, u32 } from './format.js';
 import { endingOf } from './groups/conditions.js';
 import type { Ties } from './groups/format.js';
 import { errorTest } from './jobs/error-signature.js';
-import { JOBS_PER_PAGE, PAYLOAD, SCHEDULED } from './jobs/fields.js';
+import { JOBS_PER_PAGE, PAYLOAD, RESULT, SCHEDULED } from './jobs/fields.js';
 import { findRecord, type JobRecord, recordIn } from './jobs/record.js';
 import type { State } from './state.js';
 import { JOB_STATES, type JobState } from './types.js';
@@ -49,6 +49,8 @@ export interface JobQuery extends JobFilter {
   readonly budget: number;
   /** True: from the newest job to the oldest. Default: from the oldest to the newest. */
   readonly newestFirst?: boolean;
+  /** True if the caller reads the bodies of the selected jobs. Those on disk then count towards `budget`. */
+  readonly withBodies?: boolean;
 }
 
 export interface SeqPage {
@@ -60,6 +62,13 @@ export interface SeqPage {
 /** Costs of reading the message of an error, and the metadata of a job, in records of `JobQuery.budget`. */
 const MESSAGE_COST = 20;
 const METADATA_COST = 10;
+/** Bytes from disk that cost as much as one record. */
+const READ_BYTES = 256;
+
+/** Cost of reading the payload and the result of a job, in records of `JobQuery.budget`. */
+export function readCost({ payloads }: State, job: JobRecord): number {
+  return (payloads.bytesOnDisk(job.body(PAYLOAD)) + payloads.bytesOnDisk(job.body(RESULT))) / READ_BYTES;
+}
 
 /** Returns one bit for each state. */
 function stateMask(states: readonly JobState[]): number {
@@ -145,7 +154,7 @@ export class Matcher {
     const body = job.body(PAYLOAD);
     if (body === 0) return false;
     const pairs = readSubmission(this.#state.payloads.get(body)).metadata;
-    this.cost += METADATA_COST * (1 + pairs.length);
+    this.cost += METADATA_COST * (1 + pairs.length) + this.#state.payloads.bytesOnDisk(body) / READ_BYTES;
     return metadata.every(([name, value]) => pairs.some((pair) => pair[0] === name && pair[1] === value));
   }
 }
@@ -178,7 +187,10 @@ export function selectJobs(state: State, query: JobQuery): SeqPage {
     for (seq = Math.min(Math.max(seq, page.first), last); seq >= page.first && seq <= last; seq += step) {
       const job = recordIn(state, page, seq);
       if (job === null) continue;
-      if (matcher.matches(job)) seqs.push(seq);
+      if (matcher.matches(job)) {
+        seqs.push(seq);
+        if (query.withBodies) matcher.cost += readCost(state, job);
+      }
       if (matcher.cost >= query.budget || seqs.length >= query.pageSize) return { seqs, next: seq };
     }
   }

@@ -11,6 +11,7 @@ import { CORRECTED_LEVEL } from './levels.js';
 import { SUBMITTED_RETRY } from './shared-formats.js';
 import type { State } from './state.js';
 import type { FunctionName } from './tables/function-order.js';
+import { withoutTrace } from './trace-share.js';
 import { FOLLOWED_RETENTION_MS_MIN } from './types.js';
 
 /*
@@ -25,18 +26,24 @@ type Content = Pick<SubmittedSpec, 'body' | 'uniqueKey' | 'key' | 'priority'> & 
 
 const scratch = new ByteWriter(1024);
 
+function crcBeforeBody(fn: FunctionName, { uniqueKey = '', payloadBlob = null }: Partial<Content>): number {
+  scratch.reset();
+  if (uniqueKey !== '') scratch.string(uniqueKey);
+  if (payloadBlob !== null) BLOB_CONTENT.write(scratch, payloadBlob);
+  const names = namesCrc(fn.namespace, fn.name);
+  return scratch.length === 0 ? names : crc32(scratch.view(), names);
+}
+
 /** The digest that a submission would have with this traceparent. */
 export function digestWithTrace(fn: FunctionName, content: Content, traceparent: string): number {
   const submission = readSubmission(content.body);
   const { payload } = submission;
+  const before = crcBeforeBody(fn, content);
   scratch.reset();
-  if (content.uniqueKey !== '') scratch.string(content.uniqueKey);
-  if (content.payloadBlob !== null) BLOB_CONTENT.write(scratch, content.payloadBlob);
-  const bodyAt = scratch.length;
   scratch.u32(0);
   writeMeta(scratch, { ...submission, traceparent });
-  scratch.u32At(bodyAt, scratch.length - bodyAt - 4 + payload.length);
-  const head = crc32(scratch.view(), namesCrc(fn.namespace, fn.name));
+  scratch.u32At(0, scratch.length - 4 + payload.length);
+  const head = crc32(scratch.view(), before);
   const crc = payload.length === 0 ? head : crc32(payload, head);
   return (crc ^ content.priority ^ keyDigest(content.key)) >>> 0;
 }
@@ -45,13 +52,11 @@ export function untracedDigest(fn: FunctionName, spec: SubmittedSpec): number {
   return hasTraceparent(spec.body) ? digestWithTrace(fn, spec, '') : spec.digest;
 }
 
-function untracedDigestOfJob(job: JobRecord): number {
+function untracedDigestOfJob({ payloads }: State, job: JobRecord): number {
   const handle = job.body(PAYLOAD);
-  const body = handle === 0 ? null : job.page.payloads.get(handle);
-  if (body === null || !hasTraceparent(body)) return job.digest;
-  const { uniqueKey = '', payloadBlob = null } = job.extras ?? {};
-  const key = job.key?.text ?? '';
-  return digestWithTrace(job.fn, { body, uniqueKey, key, priority: job.priority, payloadBlob }, '');
+  const share = handle === 0 ? null : payloads.traceShare(handle);
+  if (share === null) return job.digest;
+  return withoutTrace(job.digest, crcBeforeBody(job.fn, job.extras ?? {}), payloads.length(handle), share);
 }
 
 /** Digest of the times, the retry policy, the retention and the relations, from 1 (no such option) to `OPTIONS_DIGEST_MAX`. */
@@ -88,7 +93,7 @@ export function repetitionDigest(state: State, fn: FunctionName, spec: Submitted
 /** As `repetitionDigest`, for the submission that created a job. */
 export function repetitionDigestOfJob(state: State, job: JobRecord): number {
   if (state.level < CORRECTED_LEVEL) return job.digest;
-  return job.extras?.submissionDigest ?? withOptions(untracedDigestOfJob(job), job.optionsDigest);
+  return job.extras?.submissionDigest ?? withOptions(untracedDigestOfJob(state, job), job.optionsDigest);
 }
 
 /** True if the submission repeats the one with the digest `known`, which can date from a lower feature level. */

@@ -18,8 +18,8 @@ export interface BodyStore {
 export interface SpillStore {
   /** False while the disk is full or too slow: no further page may be stored. */
   readonly accepts: boolean;
-  /** Copies the bytes. */
-  put(bytes: Uint8Array): number;
+  /** Copies the bytes. The content of the handle begins with `head`. */
+  put(bytes: Uint8Array, head?: Uint8Array): number;
   /** Returns a view on the `length` bytes of this handle, valid until the next `get`. Throws if the disk fails. */
   get(handle: number, length: number): Uint8Array;
   release(handle: number, length: number): void;
@@ -27,6 +27,15 @@ export interface SpillStore {
   readonly isWasteful: boolean;
   /** True if the file with this content is mostly unused. Put the content again and release this handle to free the file. */
   isScattered(handle: number): boolean;
+}
+
+/** A body above this size has a snapshot page of its own, which a snapshot can share with the spill store. */
+export const OWN_PAGE_BYTES = 8 * 1024;
+
+/** Content of a `SpillStore`. */
+export interface SpillRecord {
+  readonly handle: number;
+  readonly length: number;
 }
 
 export interface SpillOptions {

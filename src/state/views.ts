@@ -5,6 +5,7 @@ import { readResult, readSubmission } from './bodies.js';
 import { ALIAS, Dedupe } from './dedupe.js';
 import { heldOfJob } from './flow/views.js';
 import { afterView } from './groups/views.js';
+import type { LeaseView } from './interface.js';
 import { dueOf } from './jobs/due.js';
 import { FLAG_FOREGROUND, PAYLOAD, RESULT, RUNNING, SCHEDULED, SUCCEEDED } from './jobs/fields.js';
 import { attemptsIn } from './jobs/history.js';
@@ -141,6 +142,22 @@ export function assignedJob(state: State, seq: number): Complete<AssignedJob> | 
   };
 }
 
+/** Reads no body. Null if the lease has ended. */
+export function leaseView(state: State, token: number): LeaseView | null {
+  const job = findRecord(state, state.tokens.get(token));
+  if (job === null) return null;
+  const { seq, session, createdUs, startedWall, leaseEndUs } = job;
+  return {
+    seq,
+    session,
+    epoch: state.sessions.get(session)?.epoch ?? 0,
+    createdUs,
+    startedWall,
+    runTimeoutMs: assignedTimeoutMs(state, job),
+    endWall: leaseEndUs === 0 ? 0 : Math.floor(state.wall + (leaseEndUs - state.elapsedUs) / 1000),
+  };
+}
+
 function assignedTimeoutMs(state: State, job: JobRecord): number {
   if (job.isAhead) return runTimeoutOf(state.sessions.get(job.session)!, job);
   return job.state === RUNNING && job.dueUs !== 0 ? (job.dueUs - job.startedUs) / 1000 : job.runTimeoutMs;
@@ -202,12 +219,6 @@ export function waitedUs(state: State, seq: number): number {
       ? (isRunning ? job.startedUs : state.elapsedUs) - job.createdUs
       : ((isRunning ? job.startedWall : state.wall) - queued) * 1000;
   return Math.max(0, us);
-}
-
-/** Wall ms at which a running job's lease of fixed duration ends; 0 if the lease lasts as long as its session. */
-export function leaseEndWall(state: State, seq: number): number {
-  const due = recordOf(state, seq).leaseEndUs;
-  return due === 0 ? 0 : Math.floor(state.wall + (due - state.elapsedUs) / 1000);
 }
 
 export function endedView(

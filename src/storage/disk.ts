@@ -45,6 +45,8 @@ export interface Disk {
   /** Creates the directory and missing parents, durably. */
   makeDirectory(path: string): Promise<void>;
   rename(from: string, to: string): Promise<void>;
+  /** Gives a file the further name `to`, which must not exist. Some file systems reject this. */
+  link(from: string, to: string): Promise<void>;
   remove(path: string): Promise<void>;
   /** Makes created, renamed and removed names in this directory durable. */
   syncDirectory(path: string): Promise<void>;

@@ -22,6 +22,7 @@ export function readOnlyDisk(disk: Disk): Disk {
     list: async (path) => ((await disk.exists(path)) ? disk.list(path) : []),
     makeDirectory: nothing,
     rename: nothing,
+    link: nothing,
     remove: nothing,
     syncDirectory: nothing,
     lock: (path) => disk.lock(path),

@@ -164,6 +164,7 @@ export function realDisk(): Disk {
     },
     makeDirectory: (path) => makeDirectory(resolve(path)),
     rename: (from, to) => fs.rename(from, to),
+    link: (from, to) => fs.link(from, to),
     remove: (path) => fs.unlink(path),
     syncDirectory: sharedSyncs(syncDirectory),
     lock: lockPath,

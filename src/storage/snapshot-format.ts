@@ -1,6 +1,6 @@
 /**
  * Format of snapshots: a manifest and the packs that it refers to. A pack (`pack-0000000000000007`) contains pages one
- * after the other. It is written by the snapshot with the same number and never changes. The manifest
+ * after the other. It is written by the snapshot with the same number, or is a link to a spill file, and never changes. The manifest
  * (`manifest-0000000000000007`) lists every page of its snapshot with pack, offset and checksum. A page that has not
  * changed since an earlier snapshot is listed again instead of written again.
  */

@@ -3,9 +3,9 @@ import { invariant } from '../base/invariant.js';
 import type { SnapshotMark } from '../consensus/types.js';
 import { type Disk, type DiskFile, SYNC_BYTES } from './disk.js';
 import { replaceFile, TEMPORARY } from './durable-file.js';
-import { diskError } from './errors.js';
+import { diskError, StorageError } from './errors.js';
 import { encodeManifest, type Manifest, manifestName, type PageRef, packName } from './snapshot-format.js';
-import type { SnapshotPage, SnapshotWriter } from './types.js';
+import type { SharedFile, SharedPage, SnapshotPage, SnapshotWriter } from './types.js';
 
 /** Small pages are buffered until this many bytes can be written at once. */
 const BUFFER_BYTES = 256 * 1024;
@@ -20,10 +20,21 @@ export interface WriterHost {
   readonly base: Manifest | null;
   /** Keys of damaged pages in `base`. */
   readonly damaged: ReadonlySet<string>;
+  /** Pack numbers of the spill files that earlier snapshots have used. */
+  readonly sharedPacks: WeakMap<SharedFile, number>;
+  mayShare(): boolean;
+  newPackNumber(): number;
   readPage(page: PageRef): Promise<Buffer>;
   finished(manifest: Manifest): Promise<void>;
   /** Called when the writer has finished or was aborted. */
   ended(): void;
+}
+
+/** A spill file that becomes a pack when the snapshot is finished. */
+interface NewLink {
+  readonly pack: number;
+  readonly pages: PageRef[];
+  readonly release: () => void;
 }
 
 export class PackWriter implements SnapshotWriter {
@@ -31,6 +42,9 @@ export class PackWriter implements SnapshotWriter {
   readonly #number: number;
   readonly #mark: SnapshotMark;
   readonly #pages = new Map<string, PageRef>();
+  readonly #links = new Map<SharedFile, NewLink>();
+  /** Sizes of the packs that these files have become. */
+  readonly #linkedBytes = new Map<number, number>();
   #file: DiskFile | null = null;
   #buffer: Buffer | null = null;
   #bufferedBytes = 0;
@@ -74,21 +88,41 @@ export class PackWriter implements SnapshotWriter {
     }
   }
 
+  get mayShare(): boolean {
+    return this.#host.mayShare();
+  }
+
+  share(key: string, version: number, { file, offset, length, crc }: SharedPage): void {
+    invariant(this.#state === 'open', 'the snapshot is still being written', { state: this.#state });
+    const { sharedPacks, base } = this.#host;
+    let pack = sharedPacks.get(file) ?? 0;
+    if (base?.packs.has(pack) !== true && !this.#links.has(file)) {
+      pack = this.#host.newPackNumber();
+      sharedPacks.set(file, pack);
+      this.#links.set(file, { pack, pages: [], release: file.hold() });
+    }
+    const page = { key, version, pack, offset, length, crc };
+    this.#add(page);
+    this.#links.get(file)?.pages.push(page);
+  }
+
   async finish(): Promise<void> {
     invariant(this.#state === 'open', 'the snapshot is still being written', { state: this.#state });
     this.#state = 'finishing';
     const { disk, directory } = this.#host;
     try {
+      await this.#linkFiles();
       await this.#copyFromSparsePacks();
       await this.#flush();
       if (this.#file !== null) {
         await this.#file.sync();
         await this.#file.close();
         await disk.rename(this.#packPath() + TEMPORARY, this.#packPath());
-        // A pack must be durable before the manifest that refers to it.
-        await disk.syncDirectory(directory);
         this.#file = null;
       }
+      // A pack must be durable before the manifest that refers to it.
+      if (this.#end > 0 || this.#linkedBytes.size > 0) await disk.syncDirectory(directory);
+      this.#checkNotAborted();
       const manifest = this.#manifest();
       await replaceFile(disk, directory, manifestName(this.#number), [encodeManifest(manifest)]);
       this.#state = 'ended';
@@ -105,6 +139,7 @@ export class PackWriter implements SnapshotWriter {
     if (this.#state === 'ended') return;
     this.#state = 'ended';
     this.#host.ended();
+    this.#releaseFiles();
     const file = this.#file;
     this.#file = null;
     try {
@@ -125,13 +160,38 @@ export class PackWriter implements SnapshotWriter {
       // The manifest must be deleted first. A manifest without its pack would count as damage after a crash.
       await disk.syncDirectory(directory);
     }
-    for (const path of [manifest + TEMPORARY, pack + TEMPORARY, pack]) {
+    const links = [...this.#linkedBytes.keys()].map((number) => this.#packPath(number));
+    for (const path of [manifest + TEMPORARY, pack + TEMPORARY, pack, ...links]) {
       if (await disk.exists(path)) await disk.remove(path);
     }
   }
 
-  #packPath(): string {
-    return `${this.#host.directory}/${packName(this.#number)}`;
+  #packPath(number = this.#number): string {
+    return `${this.#host.directory}/${packName(number)}`;
+  }
+
+  /** If a file cannot be linked, for example on a file system without hard links, its pages are copied. */
+  async #linkFiles(): Promise<void> {
+    for (const [file, { pack, pages }] of this.#links) {
+      const bytes = await file.linkAs(this.#packPath(pack)).catch(() => null);
+      if (bytes !== null) this.#linkedBytes.set(pack, bytes);
+      for (const { key, version, offset, length } of bytes === null ? pages : []) {
+        this.#checkNotAborted();
+        this.#pages.set(key, await this.#put(key, version, file.read(offset, length)));
+      }
+      this.#checkNotAborted();
+    }
+    this.#releaseFiles();
+  }
+
+  /** An abort releases the spill files and deletes their links. */
+  #checkNotAborted(): void {
+    if (this.#state === 'ended') throw new StorageError('CLOSED', 'the snapshot was aborted');
+  }
+
+  #releaseFiles(): void {
+    for (const { release } of this.#links.values()) release();
+    this.#links.clear();
   }
 
   #add(page: PageRef): void {
@@ -181,7 +241,7 @@ export class PackWriter implements SnapshotWriter {
   async #copyFromSparsePacks(): Promise<void> {
     const live = new Map<number, PageRef[]>();
     for (const page of this.#pages.values()) {
-      if (page.pack === this.#number || page.length === 0) continue;
+      if (page.pack >= this.#number || page.length === 0) continue;
       const pages = live.get(page.pack);
       if (pages === undefined) live.set(page.pack, [page]);
       else pages.push(page);
@@ -210,7 +270,8 @@ export class PackWriter implements SnapshotWriter {
     for (const page of this.#pages.values()) {
       // An empty page needs no pack, and its pack may not exist.
       if (page.length === 0) continue;
-      packs.set(page.pack, page.pack === this.#number ? this.#end : this.#host.base!.packs.get(page.pack)!);
+      const sizes = page.pack < this.#number ? this.#host.base!.packs : this.#linkedBytes;
+      packs.set(page.pack, page.pack === this.#number ? this.#end : sizes.get(page.pack)!);
       bytes += page.length;
     }
     return { number: this.#number, mark: this.#mark, pages: this.#pages, packs, bytes };

@@ -14,7 +14,14 @@ import {
   packName,
 } from './snapshot-format.js';
 import { PackWriter } from './snapshot-writer.js';
-import type { Damage, SnapshotInfo, SnapshotPage, SnapshotStore, SnapshotWriter } from './types.js';
+import type {
+  Damage,
+  SharedFile,
+  SnapshotInfo,
+  SnapshotPage,
+  SnapshotStore,
+  SnapshotWriter,
+} from './types.js';
 import { WindowReader } from './window-reader.js';
 
 export interface SnapshotOptions {
@@ -26,6 +33,8 @@ export interface SnapshotOptions {
 const ADVICE =
   'the state cannot be restored from this snapshot, and the log entries before it were deleted: replace this node with ' +
   '"gearmesh cluster replace NODE"';
+
+const WINDOWS_MAX = 16;
 
 interface OpenPack {
   readonly file: DiskFile;
@@ -44,10 +53,14 @@ class PackedSnapshots implements SnapshotStore {
   #newest: Manifest | null;
   #damage: Damage | null;
   readonly #damagedKeys = new Set<string>();
+  #hasSeenDamage = false;
+  readonly #sharedPacks = new WeakMap<SharedFile, number>();
   #lastNumber: number;
   #writer: SnapshotWriter | null = null;
   /** Open packs, by number. They are read by `pages`, and by a writer that copies pages out of them. */
   readonly #files = new Map<number, Promise<OpenPack>>();
+  /** Packs that keep what they have read ahead, in the order of their last use. */
+  readonly #recent = new Set<WindowReader>();
   #readers = 0;
   /** Removal of old files that the last reader has started; null: none. */
   #removing: Promise<void> | null = null;
@@ -83,6 +96,9 @@ class PackedSnapshots implements SnapshotStore {
       directory: this.#directory,
       base: this.#newest,
       damaged: this.#damagedKeys,
+      sharedPacks: this.#sharedPacks,
+      mayShare: () => !this.#hasSeenDamage,
+      newPackNumber: () => ++this.#lastNumber,
       readPage: (page: PageRef) => this.#readPage(page),
       finished: (manifest: Manifest) => this.#adopt(manifest),
       ended: () => {
@@ -147,6 +163,12 @@ class PackedSnapshots implements SnapshotStore {
     if (page.length === 0) return Buffer.alloc(0);
     const path = `${this.#directory}/${packName(page.pack)}`;
     const reader = (await this.#open(page.pack, path)).reader;
+    this.#recent.delete(reader);
+    for (const oldest of this.#recent.add(reader)) {
+      if (this.#recent.size <= WINDOWS_MAX) break;
+      this.#recent.delete(oldest);
+      oldest.release();
+    }
     let bytes: Buffer;
     try {
       bytes = await reader.view(page.offset, page.length);
@@ -155,6 +177,7 @@ class PackedSnapshots implements SnapshotStore {
     }
     if (bytes.length === page.length && crc32(bytes) === page.crc) return bytes;
     this.#damagedKeys.add(page.key);
+    this.#hasSeenDamage = true;
     this.#damage = {
       file: path,
       offset: page.offset,
@@ -202,6 +225,7 @@ class PackedSnapshots implements SnapshotStore {
   async #closeFiles(): Promise<void> {
     const opened = [...this.#files.values()];
     this.#files.clear();
+    this.#recent.clear();
     for (const one of await Promise.allSettled(opened)) {
       if (one.status === 'fulfilled') await one.value.file.close();
     }

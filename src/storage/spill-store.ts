@@ -1,10 +1,13 @@
 import { crc32 } from 'node:zlib';
+import { NO_BYTES } from '../base/bytes.js';
 import type { Clock, Timer } from '../base/clock.js';
 import { invariant } from '../base/invariant.js';
 import type { Log } from '../base/log.js';
-import type { SpillStore } from '../state/stores.js';
+import { firstAtLeast } from '../base/search.js';
+import { OWN_PAGE_BYTES, type SpillRecord, type SpillStore } from '../state/stores.js';
 import type { Disk, DiskFile } from './disk.js';
 import { diskError, StorageError } from './errors.js';
+import type { SharedFile, SharedPage } from './types.js';
 
 /** Size in bytes at which a new file is started. */
 const FILE_BYTES = 64 * 1024 * 1024;
@@ -35,7 +38,7 @@ const CRC_BYTES = 4;
 /** A handle is file number · 2^32 + offset. */
 const FILE_FACTOR = 2 ** 32;
 
-interface SpillFile {
+interface SpillFile extends SharedFile {
   readonly number: number;
   readonly path: string;
   /** Null until the first write. */
@@ -45,6 +48,13 @@ interface SpillFile {
   live: number;
   /** Bytes whose write has ended. */
   written: number;
+  /** Offsets and checksums of the records that can be pages of a snapshot. */
+  readonly offsets: number[];
+  readonly crcs: number[];
+  /** Number of snapshots that are about to use the file. */
+  holds: number;
+  /** After a failed write or sync, no later sync proves that the file is durable. */
+  failure: Error | null;
 }
 
 /** Bytes that are not written to their file yet. Reads of this range are served from here. */
@@ -71,15 +81,17 @@ export interface OpenSpill extends SpillStore {
   onRead: (() => void) | null;
   /** While `low` is true, the store accepts nothing more, because the disk space is needed for other data. */
   setLow(low: boolean): void;
-  /** Resolves when the store accepts data again, or when waiting is useless because no background write is running. */
+  /** Resolves when few bytes wait for the disk, or when waiting is useless because no background write is running. */
   whenAccepting(): Promise<void>;
+  /** Returns the place of a record above `OWN_PAGE_BYTES`. */
+  pageOf(record: SpillRecord): SharedPage;
   /** Waits for the running write and closes the files. Unwritten data is discarded. */
   close(): Promise<void>;
 }
 
 /**
  * Files for data that does not fit into memory. Data is appended, and a file is deleted as a whole when none of its data is
- * in use. The files are useless after the process has ended: a snapshot and the log restore the data.
+ * in use. After the process has ended, a snapshot and the log restore the data: a snapshot has its own names for the files that it shares.
  * Writes are collected and run in the background. Reads are synchronous.
  */
 class SpillFiles implements OpenSpill {
@@ -100,6 +112,7 @@ class SpillFiles implements OpenSpill {
   /** Files to be deleted. */
   readonly #deletable: SpillFile[] = [];
   #work: Promise<void> | null = null;
+  readonly #waiters: (() => void)[] = [];
   /** Timer for the retry of a failed write. */
   #retry: Timer | null = null;
   #low = false;
@@ -135,15 +148,21 @@ class SpillFiles implements OpenSpill {
     this.#low = low;
   }
 
-  put(bytes: Uint8Array): number {
-    const need = CRC_BYTES + bytes.length;
+  put(bytes: Uint8Array, head: Uint8Array = NO_BYTES): number {
+    const need = CRC_BYTES + head.length + bytes.length;
     const file = this.#fileFor();
     const chunk = this.#chunkFor(file, need);
     const at = chunk.used;
-    chunk.bytes.writeUInt32LE(crc32(bytes), at);
-    chunk.bytes.set(bytes, at + CRC_BYTES);
+    chunk.bytes.set(head, at + CRC_BYTES);
+    chunk.bytes.set(bytes, at + CRC_BYTES + head.length);
+    const crc = crc32(chunk.bytes.subarray(at + CRC_BYTES, at + need));
+    chunk.bytes.writeUInt32LE(crc, at);
     chunk.used += need;
     const offset = chunk.offset + at;
+    if (need > OWN_PAGE_BYTES) {
+      file.offsets.push(offset);
+      file.crcs.push(crc);
+    }
     file.length = offset + need;
     file.live += need;
     this.#length += need;
@@ -161,11 +180,11 @@ class SpillFiles implements OpenSpill {
     const bytes = this.#unwrittenBytes(file, offset, need) ?? this.#writtenBytes(file, handle, need);
     const content = bytes.subarray(CRC_BYTES);
     if (crc32(content) !== bytes.readUInt32LE(0)) {
-      // Not reported as `DAMAGED`, because the durable data of this node is intact.
+      // Not reported as `DAMAGED`: the next start checks whether the snapshot has the same bytes.
       throw new StorageError(
         'FAILED',
         `${file.path} returned wrong data at byte ${offset}: check the disk and its controller. ` +
-          'No data is lost: after a restart the node restores it from its snapshot and log',
+          'After a restart the node restores it from its snapshot and log, or reports that the snapshot is damaged too',
       );
     }
     return content;
@@ -177,8 +196,15 @@ class SpillFiles implements OpenSpill {
     file.live -= need;
     this.#live -= need;
     invariant(file.live >= 0, 'only stored bytes are released', { file: file.number });
-    if (file.live > 0 || file === this.#current) return;
-    this.#discard(file);
+    this.#discardIfUnused(file);
+  }
+
+  pageOf({ handle, length }: SpillRecord): SharedPage {
+    const file = this.#fileOf(handle);
+    const offset = handle % FILE_FACTOR;
+    const at = firstAtLeast(file.offsets, offset);
+    invariant(file.offsets[at] === offset, 'only large records are pages', { length });
+    return { file, offset: offset + CRC_BYTES, length, crc: file.crcs[at]! };
   }
 
   get isWasteful(): boolean {
@@ -190,7 +216,7 @@ class SpillFiles implements OpenSpill {
   }
 
   async whenAccepting(): Promise<void> {
-    while (!this.accepts && this.#work !== null) await this.#work;
+    while (this.#unwritten > SYNC_BYTES && this.#work !== null) await this.#progress();
   }
 
   close(): Promise<void> {
@@ -215,12 +241,55 @@ class SpillFiles implements OpenSpill {
     if (current !== null && current.length < this.#fileMax) return current;
     const number = ++this.#lastNumber;
     const path = `${this.#directory}/${PREFIX}${String(number).padStart(8, '0')}`;
-    const next: SpillFile = { number, path, file: null, length: 0, live: 0, written: 0 };
+    const next: SpillFile = {
+      number,
+      path,
+      file: null,
+      length: 0,
+      live: 0,
+      written: 0,
+      offsets: [],
+      crcs: [],
+      holds: 0,
+      failure: null,
+      linkAs: (to) => this.#link(next, to),
+      read: (offset, length) => Buffer.from(this.get(number * FILE_FACTOR + offset - CRC_BYTES, length)),
+      hold: () => {
+        next.holds++;
+        return () => {
+          next.holds--;
+          this.#discardIfUnused(next);
+        };
+      },
+    };
     this.#files.set(number, next);
     this.#current = next;
-    if (current !== null && current.live === 0) this.#discard(current);
+    if (current !== null) this.#discardIfUnused(current);
     this.#selectScattered();
     return next;
+  }
+
+  async #link(file: SpillFile, path: string): Promise<number> {
+    // A later write could tear the last sector.
+    if (this.#current === file) this.#current = null;
+    this.#startWork();
+    while (this.#work !== null && this.#chunks.some(({ to }) => to === file)) await this.#progress();
+    if (file.written < file.length) throw new StorageError('FAILED', `${file.path} cannot be written`);
+    await file.file!.sync().catch((error: Error) => {
+      file.failure = error;
+    });
+    if (file.failure !== null) throw file.failure;
+    await this.#disk.link(file.path, path);
+    return file.length;
+  }
+
+  /** Resolves when the background task has written a chunk, or has ended. Under load, it may never end. */
+  #progress(): Promise<void> {
+    return new Promise((resolve) => this.#waiters.push(resolve));
+  }
+
+  #wake(): void {
+    for (const resolve of this.#waiters.splice(0)) resolve();
   }
 
   #chunkFor(file: SpillFile, need: number): Chunk {
@@ -294,7 +363,8 @@ class SpillFiles implements OpenSpill {
     this.#scattered = emptiest?.number ?? 0;
   }
 
-  #discard(file: SpillFile): void {
+  #discardIfUnused(file: SpillFile): void {
+    if (file.live > 0 || file.holds > 0 || file === this.#current) return;
     this.#files.delete(file.number);
     this.#deletable.push(file);
     this.#length -= file.length;
@@ -317,15 +387,18 @@ class SpillFiles implements OpenSpill {
       .finally(() => {
         this.#work = null;
         // New data may have arrived just before the task ended.
-        if (this.#nextChunk() !== null) this.#startWork();
+        if (this.#nextChunk() !== null || this.#deletable.length > 0) this.#startWork();
+        this.#wake();
       });
   }
 
   /** Returns the oldest chunk that is ready to be written. */
   #nextChunk(): Chunk | null {
     const chunk = this.#chunks[0];
-    if (chunk === undefined || (this.#chunks.length === 1 && chunk.used < chunk.bytes.length)) return null;
-    return chunk;
+    if (chunk === undefined) return null;
+    const canGrow =
+      this.#chunks.length === 1 && chunk.to === this.#current && chunk.used < chunk.bytes.length;
+    return canGrow ? null : chunk;
   }
 
   async #runWork(): Promise<void> {
@@ -340,6 +413,7 @@ class SpillFiles implements OpenSpill {
       if (this.#files.has(chunk.to.number)) await this.#store(chunk);
       this.#chunks.shift();
       this.#unwritten -= chunk.used;
+      this.#wake();
       if (chunk.bytes.length === this.#writeBytes && this.#spare.length < SPARE_MAX)
         this.#spare.push(chunk.bytes);
     }
@@ -354,7 +428,8 @@ class SpillFiles implements OpenSpill {
       to.written = offset + used;
       if ((offset % SYNC_BYTES) + used >= SYNC_BYTES) await to.file.sync();
     } catch (error) {
-      throw diskError(`writing ${to.path}`, error);
+      to.failure = diskError(`writing ${to.path}`, error);
+      throw to.failure;
     }
   }
 

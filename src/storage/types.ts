@@ -89,6 +89,24 @@ export interface SnapshotPage {
   readonly bytes: Uint8Array;
 }
 
+/** A spill file that a snapshot can use as a pack. */
+export interface SharedFile {
+  /** Ends the writes to the file, makes it durable, and gives it the further name `path`. Returns its size in bytes. */
+  linkAs(path: string): Promise<number>;
+  /** Returns a copy of a page. */
+  read(offset: number, length: number): Uint8Array;
+  /** Keeps the file until the returned function is called. */
+  hold(): () => void;
+}
+
+/** Place and checksum of a page in a spill file. */
+export interface SharedPage {
+  readonly file: SharedFile;
+  readonly offset: number;
+  readonly length: number;
+  readonly crc: number;
+}
+
 /**
  * Writes one snapshot, which is valid and durable only after `finish` has resolved. After a rejected `write` the caller must call
  * `abort`. `abort` has no effect after `finish` or a previous `abort`.
@@ -99,6 +117,10 @@ export interface SnapshotWriter {
   reuse(key: string, version: number): void;
   /** Writes one page. Write pages one at a time; `bytes` must not change until the promise resolves. */
   write(page: SnapshotPage): Promise<void>;
+  /** False once a page was found damaged, because its copy in a spill file may be the same bytes. */
+  readonly mayShare: boolean;
+  /** Adds a page without writing it again. */
+  share(key: string, version: number, page: SharedPage): void;
   finish(): Promise<void>;
   abort(): Promise<void>;
 }
@@ -106,7 +128,7 @@ export interface SnapshotWriter {
 export interface SnapshotInfo {
   readonly mark: SnapshotMark;
   readonly bytes: number;
-  /** Bytes written for this snapshot. The other bytes are in files of earlier snapshots. */
+  /** Bytes written for this snapshot. The other bytes are in spill files, or in files of earlier snapshots. */
   readonly written: number;
   readonly pages: number;
 }

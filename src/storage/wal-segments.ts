@@ -16,9 +16,9 @@ export interface Segment extends SegmentHeader {
 const SPARE = 'spare-';
 /**
  * Maximum number of released segment files kept for recycling, besides the prepared one. With the default settings, one snapshot
- * releases this many segments. So a log that has run for a while reuses files instead of filling new ones with zeroes.
+ * releases up to this many segments. So a log that has run for a while reuses files instead of filling new ones with zeroes.
  */
-const SPARES_MAX = 4;
+const SPARES_MAX = 6;
 /** Number of zero bytes written and synced at once. A small number keeps the log's own syncs from waiting long. */
 const FILL_BYTES = 1024 * 1024;
 

@@ -47,6 +47,7 @@ export function withDelayedSyncs(disk: Disk, world: World): Disk {
     exists: (path) => disk.exists(path),
     list: (path) => disk.list(path),
     makeDirectory: (path) => disk.makeDirectory(path),
+    link: (from, to) => disk.link(from, to),
     rename: (from, to) => after(() => disk.rename(from, to)),
     remove: (path) => after(() => disk.remove(path)),
     syncDirectory: (path) => after(() => disk.syncDirectory(path)),

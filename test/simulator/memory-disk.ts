@@ -11,6 +11,7 @@ export interface DiskOperation {
     | 'list'
     | 'makeDirectory'
     | 'rename'
+    | 'link'
     | 'remove'
     | 'syncDirectory'
     | 'lock'
@@ -59,6 +60,7 @@ const CHANGING_OPERATIONS: ReadonlySet<DiskOperation['kind']> = new Set([
   'open',
   'makeDirectory',
   'rename',
+  'link',
   'remove',
   'syncDirectory',
   'write',
@@ -212,7 +214,7 @@ export class MemoryDisk implements Disk {
   /** Total size of all files. */
   get bytes(): number {
     let bytes = 0;
-    for (const file of this.#names.values()) bytes += file.size;
+    for (const file of new Set(this.#names.values())) bytes += file.size;
     return bytes;
   }
 
@@ -233,6 +235,11 @@ export class MemoryDisk implements Disk {
       // files.
       makeDirectory: (path) => perform('makeDirectory', path, () => this.#makeFolders(path)),
       rename: (from, to) => perform('rename', from, () => this.#rename(from, to)),
+      link: (from, to) =>
+        perform('link', to, () => {
+          if (this.#names.has(to)) throw systemError('EEXIST', to);
+          this.#change(folderOf(to), [{ removed: null, added: to, file: this.#fileAt(from) }]);
+        }),
       remove: (path) =>
         perform('remove', path, () =>
           this.#change(folderOf(path), [{ removed: path, added: null, file: this.#fileAt(path) }]),
@@ -262,6 +269,10 @@ export class MemoryDisk implements Disk {
 
   rename(from: string, to: string): Promise<void> {
     return this.mount().rename(from, to);
+  }
+
+  link(from: string, to: string): Promise<void> {
+    return this.mount().link(from, to);
   }
 
   remove(path: string): Promise<void> {

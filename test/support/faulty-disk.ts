@@ -53,6 +53,7 @@ export class FaultyDisk {
       list: (path) => call('list', path, () => inner.list(path)),
       makeDirectory: (path) => call('makeDirectory', path, () => inner.makeDirectory(path)),
       rename: (from, to) => call('rename', from, () => inner.rename(from, to)),
+      link: (from, to) => call('link', to, () => inner.link(from, to)),
       remove: (path) => call('remove', path, () => inner.remove(path)),
       syncDirectory: (path) => call('syncDirectory', path, () => inner.syncDirectory(path)),
       lock: (path) => call('lock', path, () => inner.lock(path)),

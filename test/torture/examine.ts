@@ -2,8 +2,9 @@
 
 import type { Random } from '../../src/base/random.js';
 import type { Disk } from '../../src/storage/index.js';
-import { openDataDirectory, openSnapshots, openWal } from '../../src/storage/index.js';
+import { openDataDirectory, openSnapshots, openSpill, openWal } from '../../src/storage/index.js';
 import { logTo } from '../support/log.js';
+import { ManualClock } from '../unit/edges/grpc/manual-clock.js';
 import { type Expected, type Models, type Opened, PARTS, type PartName } from './models.js';
 
 export const DIRECTORY = '/data';
@@ -33,16 +34,23 @@ export async function openAll(
   try {
     const store = await openSnapshots(disk, directory.snapshotsPath, { log });
     const { wal, recovery } = await openWal(disk, directory.walPath, { segmentBytes, random, log });
-    return { directory, store, wal, recovery };
+    const spill = await openSpill(disk, directory.spillPath, {
+      clock: new ManualClock(),
+      log,
+      fileBytes: 16_000,
+      writeBytes: 10_000,
+    });
+    return { directory, store, spill, wal, recovery };
   } catch (error) {
     await directory.close();
     throw error;
   }
 }
 
-export async function closeAll({ directory, store, wal }: Opened): Promise<void> {
+export async function closeAll({ directory, store, spill, wal }: Opened): Promise<void> {
   await wal.close();
   await store.close();
+  await spill.close();
   await directory.close();
 }
 

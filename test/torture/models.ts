@@ -1,6 +1,6 @@
 /** Expected content of a data directory, with a plain value for each part, and the comparison with the content found. */
 import type { HardState, LogEntry } from '../../src/consensus/types.js';
-import type { DataDirectory, SnapshotStore, Wal, WalRecovery } from '../../src/storage/index.js';
+import type { DataDirectory, OpenSpill, SnapshotStore, Wal, WalRecovery } from '../../src/storage/index.js';
 
 export interface IdentityModel {
   /** Null before the directory was created. Then any id is allowed. */
@@ -50,6 +50,7 @@ export type PartName = keyof Models;
 export interface Opened {
   readonly directory: DataDirectory;
   readonly store: SnapshotStore;
+  readonly spill: OpenSpill;
   readonly wal: Wal;
   readonly recovery: WalRecovery;
 }

@@ -81,6 +81,7 @@ const PLANTED: readonly (readonly [string, (disk: Disk) => Disk, RegExp])[] = [
     /damage|log: /,
   ],
   ['a sync of packs that does nothing', (disk) => withoutSync(disk, /pack-/), /damage|page|read/],
+  ['a sync of spill files that does nothing', (disk) => withoutSync(disk, /spill-/), /damage|page|read/],
   ['a sync of manifests that does nothing', (disk) => withoutSync(disk, /manifest-/), /manifest|snapshot/],
   ['a sync of the identity that does nothing', (disk) => withoutSync(disk, /identity/), /identity/],
   ['a sync of notes that does nothing', (disk) => withoutSync(disk, /\/notes\//), /note/],

@@ -2,6 +2,7 @@
 import type { Random } from '../../src/base/random.js';
 import type { HardState, LogEntry, SnapshotMark } from '../../src/consensus/types.js';
 import type { Disk } from '../../src/storage/index.js';
+import type { SnapshotWriter } from '../../src/storage/types.js';
 import { closeAll, compare, openAll, type Setting } from './examine.js';
 import {
   type Expected,
@@ -17,8 +18,10 @@ import {
 
 /** Sizes of log entries. A size that is listed twice is picked twice as often. */
 const ENTRY_BYTES = [0, 10, 10, 500, 4_000, 9_000, 20_000];
+/** Size of the pages that a snapshot shares with the spill files. */
+const SHARED_PAGE_BYTES = 8_500;
 /** Sizes of snapshot pages. */
-const PAGE_BYTES = [0, 40, 40, 700, 3_000, 9_000];
+const PAGE_BYTES = [0, 40, SHARED_PAGE_BYTES, 700, 3_000, 9_000];
 /** Size of a page that does not fit into the write buffer of snapshots. */
 const LARGE_PAGE_BYTES = 270_000;
 const MEMBERSHIP = { voters: [1], outgoing: [], learners: [], learnersNext: [], autoLeave: false };
@@ -283,6 +286,7 @@ export class Workload {
       try {
         for (const page of pages) {
           if (writer.has(page.key, page.version)) writer.reuse(page.key, page.version);
+          else if (page.bytes.length === SHARED_PAGE_BYTES) this.#share(writer, page);
           else await writer.write(page);
         }
         await writer.finish();
@@ -290,6 +294,14 @@ export class Workload {
         await writer.abort();
       }
     });
+  }
+
+  /** The job of every second page is deleted before the snapshot is finished. */
+  #share(writer: SnapshotWriter, { key, version, bytes }: PageModel): void {
+    const { spill } = this.opened;
+    const handle = spill.put(bytes);
+    writer.share(key, version, spill.pageOf({ handle, length: bytes.length }));
+    if (version % 2 === 0) spill.release(handle, bytes.length);
   }
 
   /** Writes a snapshot and appends to the log at the same time. Both have ended when the promise resolves. */

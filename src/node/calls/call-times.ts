@@ -38,8 +38,7 @@ export class CallTimes {
 
   /** Counts an outcome that ends its job. A repeated outcome finds no lease, and is not counted again. */
   async settled(core: Core, outcome: Outcome, answer: Promise<OutcomeResult>): Promise<OutcomeResult> {
-    const seq = core.seqOfToken(outcome.token);
-    const createdUs = core.assignedJob(seq)?.createdUs ?? 0;
+    const { seq = 0, createdUs = 0 } = core.lease(outcome.token) ?? {};
     const result = await answer;
     if (seq !== 0 && result.error === null && hasEnded(core, { ...outcome, seq })) {
       this.#observer.ended(Math.max(0, core.elapsedUs - createdUs));

@@ -1,7 +1,7 @@
 import { outcomesBytes } from '../../state/batch-outcome.js';
 import { leaseExtend, progress } from '../../state/commands/leases.js';
 import { GearmeshError } from '../../state/errors.js';
-import type { Core } from '../../state/interface.js';
+import type { Core, LeaseView } from '../../state/interface.js';
 import type { Outcome } from '../../state/types.js';
 import { proposeWithBlobs } from '../blobs/references.js';
 import { leaseError, refusalError } from '../contract/answers.js';
@@ -51,12 +51,10 @@ async function proposeOutcome(
     await reads.linearizable(call.signal);
     seq = find();
   }
-  const running = core.seqOfToken(outcome.token);
+  const { seq: running = 0, session = 0, epoch = 0 } = core.lease(outcome.token) ?? {};
   if (call.checksJobId === true && running !== 0 && running !== core.seqOf(namespace, jobId)) {
     return { token: outcome.token, revision: 0, error: new GearmeshError('LEASE_LOST') };
   }
-  const session = running === 0 ? 0 : (core.job(running)?.session ?? 0);
-  const epoch = session === 0 ? 0 : (core.session(session)?.epoch ?? 0);
   return new Promise((resolve, reject) => {
     let answer: OutcomeResult | null = null;
     propose(
@@ -103,9 +101,8 @@ export function extendLeases(
             return;
           }
           const end = core.wall + durationMs;
-          const seq = core.seqOfToken(tokens[position]!);
-          const job = seq === 0 ? null : core.assignedJob(seq);
-          ends[position] = job === null ? end : deadlineOf(job, end);
+          const lease = core.lease(tokens[position]!);
+          ends[position] = lease === null ? end : deadlineOf(lease, end);
         },
         done: (revision) => resolve({ ends, revision }),
         failed: reject,
@@ -124,7 +121,7 @@ export async function reportProgress(
   message: string,
   call: CallOptions,
 ): Promise<ReportedProgress> {
-  const { seq, session, epoch } = holderHere(core, token) ?? (await holder(engine, core, token, call));
+  const { seq, session, epoch } = core.lease(token) ?? (await holder(engine, core, token, call));
   engine.liveData.progress(seq, token, numerator, denominator, message);
   const command = progress({ session, epoch, token, numerator, denominator, message });
   const applied = proposeCommand(engine.proposals, command, { repeatable: false, hasCaller: false });
@@ -139,33 +136,17 @@ export async function sendData(
   chunks: readonly Uint8Array[],
   call: CallOptions,
 ): Promise<void> {
-  const { seq } = holderHere(core, token) ?? (await holder(engine, core, token, call));
+  const { seq } = core.lease(token) ?? (await holder(engine, core, token, call));
   engine.liveData.data(seq, token, first, chunks);
 }
 
-interface Holder {
-  readonly seq: number;
-  readonly session: number;
-  readonly epoch: number;
-}
-
 /**
- * Job and session of a lease in this node's state; null if unknown. Synchronous, because data and progress of a worker
- * must keep their order.
+ * Lets this node catch up, because the lease may be newer than its state. Throws LEASE_LOST if the lease is still unknown then. A known
+ * lease must not wait for this, because data and progress of a worker must keep their order.
  */
-function holderHere(core: Core, token: number): Holder | null {
-  const seq = core.seqOfToken(token);
-  const job = seq === 0 ? null : core.job(seq);
-  return job === null ? null : { seq, session: job.session, epoch: core.session(job.session)?.epoch ?? 0 };
-}
-
-/**
- * As `holderHere`, but first lets this node catch up, because the lease may be newer than the state of this node. Throws
- * LEASE_LOST if the lease is still unknown then.
- */
-async function holder(engine: Engine, core: Core, token: number, call: CallOptions): Promise<Holder> {
+async function holder(engine: Engine, core: Core, token: number, call: CallOptions): Promise<LeaseView> {
   await engine.reads.linearizable(call.signal);
-  const found = holderHere(core, token);
+  const found = core.lease(token);
   if (found === null) throw new GearmeshError('LEASE_LOST');
   return found;
 }

@@ -231,7 +231,7 @@ export class LeasePolls {
       const seq = core.seqOfToken(token);
       const job = seq === 0 ? null : core.assignedJob(seq);
       if (job === null) continue;
-      const deadlineWall = deadlineOf(job, core.leaseEndWall(token));
+      const deadlineWall = deadlineOf(job, core.lease(token)?.endWall);
       jobs.push({ token, attempt: job.attempt, deadlineWall, job });
     }
     return jobs;

@@ -193,6 +193,7 @@ export class Engine {
       ...common,
       wal,
       store: parts.store,
+      spill: parts.spill,
       turns: this.#statusLoop.snapshotTurns,
       everyLogBytes: options.snapshotLogBytes,
       keepLogBytes: options.keepLogBytes,

@@ -83,6 +83,7 @@ export class TimedDisk implements Disk {
   readonly list: Disk['list'] = (path) => this.#disk.list(path);
   readonly makeDirectory: Disk['makeDirectory'] = (path) => this.#timed(this.#disk.makeDirectory(path));
   readonly rename: Disk['rename'] = (from, to) => this.#timed(this.#disk.rename(from, to));
+  readonly link: Disk['link'] = (from, to) => this.#timed(this.#disk.link(from, to));
   readonly remove: Disk['remove'] = (path) => this.#disk.remove(path);
   readonly syncDirectory: Disk['syncDirectory'] = (path) =>
     this.#timed(this.#disk.syncDirectory(path), 'sync');

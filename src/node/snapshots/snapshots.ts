@@ -5,6 +5,7 @@ import type { Consensus, RaftMessage, SnapshotMark } from '../../consensus/types
 import type { PeerFrame, Transport } from '../../peer/types.js';
 import type { Core } from '../../state/interface.js';
 import { FIRST_LEVEL } from '../../state/levels.js';
+import type { OpenSpill } from '../../storage/index.js';
 import type { SnapshotStore, Wal } from '../../storage/types.js';
 import type { KnownCluster } from '../contract/known-cluster.js';
 import type { NodeObserver } from '../contract/options.js';
@@ -15,6 +16,8 @@ import type { SnapshotTurns } from './snapshot-turns.js';
 
 /** Maximum time of work on a snapshot in one turn of the event loop. */
 const SLICE_MS = 2;
+/** First feature level at which snapshots use spill files as packs. */
+const SHARING_LEVEL = 7;
 /**
  * A snapshot is due when the log has grown by as many bytes as the previous snapshot wrote. The required growth is at least
  * `everyLogBytes`, and at most this multiple of `everyLogBytes`.
@@ -26,6 +29,7 @@ export interface SnapshotsParts {
   readonly consensus: Consensus;
   readonly wal: Wal;
   readonly store: SnapshotStore;
+  readonly spill: Pick<OpenSpill, 'pageOf' | 'whenAccepting'>;
   readonly transport: Transport;
   readonly clock: Clock;
   readonly log: Log;
@@ -177,7 +181,7 @@ export class Snapshots {
   }
 
   async #take(): Promise<void> {
-    const { core, clock, store, consensus, wal, keepLogBytes } = this.#parts;
+    const { core, clock, store, consensus, wal, spill, keepLogBytes } = this.#parts;
     const began = clock.monotonicMs();
     await this.#receiver.idle;
     // The format of the data directory must be raised first. During that wait, an entry can raise the level again.
@@ -186,6 +190,7 @@ export class Snapshots {
       await this.#parts.allowLevel(allowed);
     }
     this.#parts.begins();
+    const mayShare = core.level >= SHARING_LEVEL;
     const cursor = core.beginSnapshot();
     const mark: SnapshotMark = {
       index: cursor.index,
@@ -197,8 +202,12 @@ export class Snapshots {
     try {
       let sliceEnd = clock.monotonicMs() + SLICE_MS;
       const skip = (key: string, version: number): boolean => writer.has(key, version);
-      for (let page = cursor.next(skip); page !== null; page = cursor.next(skip)) {
-        if (page.bytes === null) writer.reuse(page.key, page.version);
+      const next = () => cursor.next(skip, mayShare && writer.mayShare);
+      for (let page = next(); page !== null; page = next()) {
+        if (page.spilled !== undefined) {
+          writer.share(page.key, page.version, spill.pageOf(page.spilled));
+          await spill.whenAccepting();
+        } else if (page.bytes === null) writer.reuse(page.key, page.version);
         else await writer.write({ key: page.key, version: page.version, bytes: page.bytes });
         if (this.#stopped) throw new Error('the node is stopping');
         if (clock.monotonicMs() < sliceEnd) continue;

@@ -2,7 +2,7 @@ import { readSubmission } from '../bodies.js';
 import { findJob } from '../commands/job-id.js';
 import { GearmeshError } from '../errors.js';
 import { jobId } from '../inspect/by-id.js';
-import { type SeqPage, selectJobs } from '../job-filter.js';
+import { readCost, type SeqPage, selectJobs } from '../job-filter.js';
 import { findRecord, type JobRecord, recordOf } from '../jobs/record.js';
 import { payloadBody } from '../jobs/update.js';
 import type { State } from '../state.js';
@@ -78,6 +78,7 @@ function members(
     after,
     pageSize,
     budget,
+    withBodies: true,
   });
 }
 
@@ -106,8 +107,14 @@ function sortedPage(state: State, group: Group, after: number): SeqPage {
   const from = all.indexOf(after) + 1;
   if (from === 0 && after !== 0)
     throw new GearmeshError('NOT_FOUND', { message: `a member of group ${group.text} was deleted` });
-  const seqs = all.slice(from, from + PAGE_JOBS);
-  return { seqs, next: from + PAGE_JOBS < all.length ? seqs.at(-1)! : 0 };
+  let cost = 0;
+  const seqs = all.slice(from, from + PAGE_JOBS).filter((seq) => {
+    if (cost >= PAGE_BUDGET) return false;
+    const job = findRecord(state, seq);
+    if (job !== null) cost += readCost(state, job);
+    return true;
+  });
+  return { seqs, next: from + seqs.length < all.length ? seqs.at(-1)! : 0 };
 }
 
 function isInput(state: State, { after, readable }: Sources, job: JobRecord): boolean {

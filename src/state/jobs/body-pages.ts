@@ -1,16 +1,12 @@
 import { ByteReader, type ByteWriter } from '../../base/bytes.js';
 import type { PagePart } from '../snapshot/page.js';
-import type { BodyStore } from '../stores.js';
+import { type BodyStore, OWN_PAGE_BYTES } from '../stores.js';
 import { JOBS_PER_PAGE } from './fields.js';
 import type { Numbers } from './row-pool.js';
 
 /** Bodies up to this size are stored in the page of their job. */
 export const INLINE_BODY_BYTES = 512;
-/**
- * Bodies above `INLINE_BODY_BYTES` and up to this size share one snapshot page for each group of 16 jobs. A larger body has a
- * snapshot page of its own.
- */
-const SHARED_BODY_BYTES = 8 * 1024;
+/** Larger ones up to `OWN_PAGE_BYTES` share one snapshot page for each group of jobs. */
 const JOBS_PER_GROUP = 16;
 /** Number of groups in a page of jobs. */
 export const BODY_GROUPS = JOBS_PER_PAGE / JOBS_PER_GROUP;
@@ -24,6 +20,22 @@ export interface BodySource {
   readonly payloads: BodyStore;
   /** Handle of a job's body, 0: none. */
   body(row: number, column: number): number;
+}
+
+/** Identifies a body within its page of jobs. */
+export function bodyName(place: number, column: number): number {
+  return place * 2 + column;
+}
+
+export const OWN_HEAD_BYTES = 12;
+
+/** Returns the bytes that precede a body in a page of its own. */
+export function ownHead(name: number, length: number): Buffer {
+  const head = Buffer.allocUnsafe(OWN_HEAD_BYTES);
+  head.writeUInt32LE(1, 0);
+  head.writeUInt32LE(name, 4);
+  head.writeUInt32LE(length, 8);
+  return head;
 }
 
 /** Returns the parts of a snapshot for bodies that are too large for the page of their jobs. */
@@ -42,9 +54,12 @@ export function freezeBodies(source: BodySource): PagePart[] {
         if (handle === 0) continue;
         const size = payloads.length(handle);
         if (size <= INLINE_BODY_BYTES) continue;
-        const name = place * 2 + column;
-        if (size <= SHARED_BODY_BYTES) shared.push({ name, handle });
-        else parts.push(part(`blob/${source.number}/${name}`, version, payloads, [{ name, handle }]));
+        const name = bodyName(place, column);
+        if (size <= OWN_PAGE_BYTES) shared.push({ name, handle });
+        else {
+          const body = { name, handle };
+          parts.push({ ...part(`blob/${source.number}/${name}`, version, payloads, [body]), body });
+        }
       }
     }
     if (shared.length > 0) parts.push(part(`blobs/${source.number}/${group}`, version, payloads, shared));

@@ -381,12 +381,12 @@ export class JobPage extends StatePage implements BodySource {
 
   /** Writes a small body as its length + 1, then its bytes. Writes only 0 for a body that is stored in another page. */
   #inline(writer: ByteWriter, handle: number): void {
-    const bytes = this.payloads.get(handle);
-    if (bytes.length > INLINE_BODY_BYTES) {
+    const length = this.payloads.length(handle);
+    if (length > INLINE_BODY_BYTES) {
       writer.u32(0);
     } else {
-      writer.u32(bytes.length + 1);
-      writer.raw(bytes);
+      writer.u32(length + 1);
+      writer.raw(this.payloads.get(handle));
     }
   }
 

@@ -4,6 +4,11 @@ import type { JobTable } from './table.js';
 /** Maximum numbers of pages that one call of `run` examines and moves to disk. */
 const EXAMINED_MAX = 64;
 const UNLOADED_MAX = 16;
+/** Bytes of large bodies that one call moves: the excess over the limit, within these bounds. */
+const MOVED_BYTES_MIN = 1 << 20;
+const MOVED_BYTES_MAX = 8 << 20;
+/** At this excess, even the newest and the busy pages give up their large bodies. One page can have more than the whole limit. */
+const URGENT_BYTES = 16 << 20;
 /**
  * Share of the memory limit for the newest pages, which stay in memory. They are needed often: a new job is added to the newest
  * page, and is linked to the last job of its queue.
@@ -42,6 +47,8 @@ export class SpillPolicy {
   /** After a round that moved no page, the next round waits until the memory use or the log index reaches its value here. */
   #retryBytes = 0;
   #retryIndex = 0;
+  /** Bytes of large bodies that the present call may still move. */
+  #movableBytes = 0;
 
   constructor(jobs: JobTable, bytesMax: number) {
     this.#jobs = jobs;
@@ -73,6 +80,7 @@ export class SpillPolicy {
     const isTidying = payloads.tidy();
     let examinable = EXAMINED_MAX;
     let unloaded = 0;
+    this.#movableBytes = Math.min(Math.max(MOVED_BYTES_MIN, this.#excessBytes), MOVED_BYTES_MAX);
     const { pageNumbers } = this.#jobs;
     const newest = pageNumbers.length - 1 - this.#newestPages();
     for (
@@ -80,13 +88,15 @@ export class SpillPolicy {
       at <= newest && examinable > 0 && unloaded < UNLOADED_MAX;
       at++, examinable--
     ) {
+      if (this.#tryUnload(pageNumbers[at]!, all)) unloaded++;
+      if (this.#movableBytes <= 0) return this.#interrupt();
       this.#upTo = pageNumbers[at]!;
-      if (this.#tryUnload(this.#upTo, all)) unloaded++;
     }
     let at = (this.#downFrom < 0 ? pageNumbers.length : this.#jobs.indexFrom(this.#downFrom)) - 1;
     for (; at >= 0 && examinable > 0 && unloaded < UNLOADED_MAX && this.hasWork; at--, examinable--) {
+      if (this.#tryUnload(pageNumbers[at]!, all, at <= newest)) unloaded++;
+      if (this.#movableBytes <= 0) return this.#interrupt();
       this.#downFrom = pageNumbers[at]!;
-      if (this.#tryUnload(this.#downFrom, all, at <= newest)) unloaded++;
     }
     if (at < 0) this.#downFrom = -1;
     this.#examinedSinceUnload = unloaded > 0 ? 0 : this.#examinedSinceUnload + EXAMINED_MAX - examinable;
@@ -94,6 +104,17 @@ export class SpillPolicy {
     const hasMore = (isTidying || this.#examinedSinceUnload < 2 * pageNumbers.length) && this.hasWork;
     if (!hasMore) this.#endRound();
     return hasMore;
+  }
+
+  get #excessBytes(): number {
+    return this.#jobs.memoryBytes - this.#bytesMax;
+  }
+
+  /** The next call continues with the same page. */
+  #interrupt(): boolean {
+    this.#examinedSinceUnload = 0;
+    this.#endRound();
+    return this.hasWork;
   }
 
   /** Ends a round over all pages. If the round moved no page, the next round waits until the memory use or the log has grown. */
@@ -115,12 +136,16 @@ export class SpillPolicy {
     if (page === null) return false;
     this.#jobs.spill.tidy(page);
     if (page.spilledTo !== null || !this.isOverLimit) return false;
-    if (page.more === NO_MORE) return mayUnload && this.#jobs.unload(page);
-    const isQuiet = all || page.seenVersion === page.version;
-    page.seenVersion = page.version;
-    if (!isQuiet) return false;
     const { spill, memoryUse } = this.#jobs;
-    if (spill.unloadBodies(page)) return true;
+    const onlyWaits = page.more === NO_MORE;
+    const mayGo = onlyWaits ? mayUnload : all || page.seenVersion === page.version;
+    if (!onlyWaits) page.seenVersion = page.version;
+    if (!mayGo && this.#excessBytes < URGENT_BYTES) return false;
+    const moved = spill.unloadLargeBodies(page, this.#movableBytes);
+    this.#movableBytes -= moved;
+    if (!mayGo || this.#movableBytes <= 0) return moved > 0;
+    if (onlyWaits) return this.#jobs.unload(page);
+    if (spill.unloadBodies(page) || moved > 0) return true;
     return mayUnload && memoryUse.bytes > this.#bytesMax * (1 - NEWEST_SHARE) && this.#jobs.unload(page);
   }
 

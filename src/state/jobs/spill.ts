@@ -1,6 +1,7 @@
 import { ByteReader, ByteWriter } from '../../base/bytes.js';
 import type { Pages } from '../snapshot/page.js';
 import type { SpillStore } from '../stores.js';
+import { bodyName } from './body-pages.js';
 import { readImage, writeImage } from './image.js';
 import { type JobPage, NO_MORE, type PageLoader } from './page.js';
 import type { SpilledBodies } from './spilled-bodies.js';
@@ -97,27 +98,37 @@ export class Spill implements PageLoader {
 
   /** Moves the bodies of a page to disk, and leaves its records in memory. Returns false if it moved none. */
   unloadBodies(page: JobPage): boolean {
-    if (!this.accepts || page.frozen !== null || page === this.#pages.beingWritten) return false;
+    if (!this.#canFreeBodies(page)) return false;
     this.#bodiless.add(page);
-    return this.#moveBodies(page, 0);
+    return this.#moveBodies(page, 0) > 0;
   }
 
-  #moveBodies(page: JobPage, bytesMin: number): boolean {
+  /** Moves large bodies of a page to disk until they add up to `bytesMax`. Returns their size. */
+  unloadLargeBodies(page: JobPage, bytesMax: number): number {
+    return this.#canFreeBodies(page) ? this.#moveBodies(page, LARGE_BODY_BYTES, bytesMax) : 0;
+  }
+
+  #canFreeBodies(page: JobPage): boolean {
+    return this.accepts && page.frozen === null && page !== this.#pages.beingWritten;
+  }
+
+  #moveBodies(page: JobPage, bytesMin: number, totalMax = Infinity): number {
     const bodies = this.#bodies;
-    let hasMoved = false;
-    for (const row of page.rows) {
+    let total = 0;
+    for (let place = 0; place < page.rows.length && total < totalMax; place++) {
+      const row = page.rows[place]!;
       if (row < 0) continue;
       for (let column = 0; column < 2; column++) {
         const handle = page.body(row, column);
         if (handle <= 0 || bodies.length(handle) < bytesMin) continue;
-        page.setBody(row, column, bodies.copyToDisk(handle));
+        total += bodies.length(handle);
+        page.setBody(row, column, bodies.copyToDisk(handle, bodyName(place, column)));
         if (page.frozen === null) bodies.release(handle);
         else this.#releaseAfterSnapshot(handle);
-        hasMoved = true;
       }
     }
-    if (hasMoved) this.releaseImage(page);
-    return hasMoved;
+    if (total > 0) this.releaseImage(page);
+    return total;
   }
 
   load(page: JobPage): void {

@@ -1,5 +1,8 @@
 import { invariant } from '../../base/invariant.js';
-import type { BodyStore, SpillStore } from '../stores.js';
+import { type BodyStore, OWN_PAGE_BYTES, type SpillRecord, type SpillStore } from '../stores.js';
+import { type TraceShare, traceShareOf } from '../trace-share.js';
+import { OWN_HEAD_BYTES, ownHead } from './body-pages.js';
+import { PAYLOAD } from './fields.js';
 
 const FIRST_SLOTS = 256;
 /** Maximum number of slots that one call of `tidy` examines, and of bytes that it moves. */
@@ -7,6 +10,13 @@ const TIDIED_SLOTS = 4_096;
 const TIDIED_BYTES = 1024 * 1024;
 /** A smaller body counts with this size, because it needs a read of its own. */
 const READ_BYTES = 4_096;
+/** Positions of the notes of a slot: the name of a large body, and the `TraceShare` of a payload. */
+const [NAME, TRACE_BYTES, TRACE_CRC, NOTES] = [0, 1, 2, 3];
+
+/** A large body is stored in the form of its snapshot page. */
+function headBytes(length: number): number {
+  return length > OWN_PAGE_BYTES ? OWN_HEAD_BYTES : 0;
+}
 
 /**
  * A body store whose bodies can move to disk, where each is read on its own. The handle of such a body is the negated number of
@@ -19,6 +29,10 @@ export class SpilledBodies implements BodyStore {
   #places = new Float64Array(FIRST_SLOTS);
   /** For a used slot: the length of the body. For a free slot: the next free one; 0: none. */
   #lengths = new Uint32Array(FIRST_SLOTS);
+  /** Ends before slots that never had a note. */
+  #notes = new Uint32Array(0);
+  /** Slots with the copies that a snapshot has made of bodies in memory, by the handles of these bodies. */
+  readonly #copies = new Map<number, number>();
   #firstFree = 0;
   #lastSlot = 0;
   #count = 0;
@@ -52,24 +66,42 @@ export class SpilledBodies implements BodyStore {
     return handle > 0 ? this.#memory.length(handle) : this.#lengthIn(-handle);
   }
 
-  release(handle: number): void {
-    if (handle > 0) this.#memory.release(handle);
-    else this.#free(-handle);
+  /** Bytes that `get` would read. The handle may be 0. */
+  bytesOnDisk(handle: number): number {
+    return handle < 0 ? this.#lengthIn(-handle) : 0;
   }
 
-  /** Copies a body from memory to disk, and returns the handle of the copy. */
-  copyToDisk(handle: number): number {
-    const bytes = this.#memory.get(handle);
-    const slot = this.#firstFree || ++this.#lastSlot;
-    if (slot === this.#places.length) this.#resize(2 * slot, slot);
-    if (slot === this.#firstFree) this.#firstFree = this.#lengths[slot]!;
-    this.#places[slot] = this.#store!.put(bytes);
-    this.#lengths[slot] = bytes.length;
-    this.#count++;
-    return -slot;
+  /** As `traceShareOf`, without a read from disk. */
+  traceShare(handle: number): TraceShare | null {
+    if (handle > 0) return traceShareOf(this.#memory.get(handle));
+    const bytes = this.#notes[-handle * NOTES + TRACE_BYTES];
+    return bytes ? { bytes, crc: this.#notes[-handle * NOTES + TRACE_CRC]! } : null;
+  }
+
+  release(handle: number): void {
+    if (handle > 0) this.#memory.release(handle);
+    const slot = handle > 0 ? this.#takeCopy(handle) : -handle;
+    if (slot !== 0) this.#free(slot);
+  }
+
+  /** Copies a body from memory to disk, and returns the handle of the copy. `name`: see `bodyName`. */
+  copyToDisk(handle: number, name: number): number {
+    return -(this.#takeCopy(handle) || this.#write(handle, name));
+  }
+
+  /** Returns the snapshot page of a large body in the spill store; null if it cannot be there. A body in memory stays there too. */
+  pageOnDisk(handle: number, name: number): SpillRecord | null {
+    if (handle > 0 && !this.#copies.has(handle)) {
+      if (this.#store?.accepts !== true) return null;
+      this.#copies.set(handle, this.#write(handle, name));
+    }
+    const slot = this.#copies.get(handle) ?? -handle;
+    if (this.#notes[slot * NOTES + NAME] !== name) return null;
+    return { handle: this.#places[slot]!, length: this.#storedBytes(slot) };
   }
 
   releaseAllOnDisk(): void {
+    this.#copies.clear();
     for (let slot = 1; slot <= this.#lastSlot; slot++) if (this.#places[slot] !== 0) this.#free(slot);
   }
 
@@ -82,13 +114,45 @@ export class SpilledBodies implements BodyStore {
       const slot = ++this.#tidied;
       const place = this.#places[slot]!;
       if (place === 0 || !store.isScattered(place)) continue;
-      const length = this.#lengths[slot]!;
+      const length = this.#storedBytes(slot);
       this.#places[slot] = store.put(store.get(place, length));
       store.release(place, length);
       moved += Math.max(length, READ_BYTES);
     }
     if (this.#tidied >= this.#lastSlot) this.#tidied = 0;
     return this.#tidied !== 0;
+  }
+
+  /** Returns the slot of the copy, which then belongs to the caller; 0 if there is none. */
+  #takeCopy(handle: number): number {
+    const slot = this.#copies.size === 0 ? 0 : (this.#copies.get(handle) ?? 0);
+    if (slot !== 0) this.#copies.delete(handle);
+    return slot;
+  }
+
+  #write(handle: number, name: number): number {
+    const bytes = this.#memory.get(handle);
+    const slot = this.#firstFree || ++this.#lastSlot;
+    if (slot === this.#places.length) this.#resize(2 * slot, slot);
+    if (slot === this.#firstFree) this.#firstFree = this.#lengths[slot]!;
+    const head = headBytes(bytes.length) === 0 ? undefined : ownHead(name, bytes.length);
+    const trace = name % 2 === PAYLOAD ? traceShareOf(bytes) : null;
+    this.#places[slot] = this.#store!.put(bytes, head);
+    this.#lengths[slot] = bytes.length;
+    this.#count++;
+    if ((head || trace) && slot * NOTES >= this.#notes.length) {
+      const notes = new Uint32Array(this.#places.length * NOTES);
+      notes.set(this.#notes);
+      this.#notes = notes;
+    }
+    if (slot * NOTES < this.#notes.length)
+      this.#notes.set([name, trace?.bytes ?? 0, trace?.crc ?? 0], slot * NOTES);
+    return slot;
+  }
+
+  #storedBytes(slot: number): number {
+    const length = this.#lengthIn(slot);
+    return headBytes(length) + length;
   }
 
   #lengthIn(slot: number): number {
@@ -100,8 +164,9 @@ export class SpilledBodies implements BodyStore {
     const length = this.#lengthIn(slot);
     this.bytesRead += length;
     try {
+      const stored = this.#store!.get(this.#places[slot]!, this.#storedBytes(slot));
       // `slice` of a Buffer would not copy.
-      return Uint8Array.prototype.slice.call(this.#store!.get(this.#places[slot]!, length));
+      return Uint8Array.prototype.slice.call(stored, headBytes(length));
     } catch (error) {
       this.failure ??= error as Error;
       throw error;
@@ -109,13 +174,14 @@ export class SpilledBodies implements BodyStore {
   }
 
   #free(slot: number): void {
-    this.#store!.release(this.#places[slot]!, this.#lengthIn(slot));
+    this.#store!.release(this.#places[slot]!, this.#storedBytes(slot));
     this.#places[slot] = 0;
     this.#lengths[slot] = this.#firstFree;
     this.#firstFree = slot;
     if (--this.#count > 0) return;
     this.#firstFree = 0;
     this.#lastSlot = 0;
+    this.#notes = new Uint32Array(0);
     this.#resize(FIRST_SLOTS, 0);
   }
 

@@ -27,9 +27,7 @@ class Cursor implements SnapshotCursor {
     this.#pages = state.pages.beginSnapshot().reverse();
   }
 
-  next(
-    skip: Skip,
-  ): { readonly key: string; readonly version: number; readonly bytes: Uint8Array | null } | null {
+  next(skip: Skip, mayShare = false): ReturnType<SnapshotCursor['next']> {
     if (this.#ended) return null;
     const { pages, jobs } = this.#state;
     while (this.#part === this.#parts.length) {
@@ -53,6 +51,8 @@ class Cursor implements SnapshotCursor {
     const part = this.#parts[this.#part++]!;
     const { key, version } = part;
     if (skip(key, version)) return { key, version, bytes: null };
+    const spilled = mayShare && part.body && jobs.payloads.pageOnDisk(part.body.handle, part.body.name);
+    if (spilled) return { key, version, bytes: null, spilled };
     part.encode(this.#writer);
     return { key, version, bytes: this.#writer.take() };
   }

@@ -18,6 +18,8 @@ export interface PartName {
 }
 
 export interface PagePart extends PartName {
+  /** Set if the part is the page of one large body. */
+  readonly body?: { readonly name: number; readonly handle: number };
   encode(writer: ByteWriter): void;
 }
 

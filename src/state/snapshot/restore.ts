@@ -89,6 +89,9 @@ class StateRestorer implements Restorer {
           if (page !== null) this.#setBody(page, body);
           else if (early === undefined) this.#earlyBodies.set(number, [body]);
           else early.push(body);
+          // One page can have more large bodies than fit into memory.
+          if (kind === 'blob' && page !== null && this.#state.spillPolicy.isOverLimit)
+            this.#state.jobs.spill.unloadLargeBodies(page, Infinity);
         });
         return;
       case 'ended':

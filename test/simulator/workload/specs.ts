@@ -1,5 +1,6 @@
 import { UlidSource } from '../../../src/base/ulid.js';
 import { CORRECTED_LEVEL } from '../../../src/state/levels.js';
+import { OWN_PAGE_BYTES } from '../../../src/state/stores.js';
 import {
   AT_MOST_ONCE,
   AT_MOST_ONCE_LEVEL,
@@ -131,7 +132,9 @@ export class SpecSource {
 
   #payload(): Buffer {
     this.#count += 1;
-    return Buffer.from(`${this.#client} ${this.#count} ${'-'.repeat(this.#random.below(FILLER_MAX))}`);
+    // Snapshots share the large ones with the spill files.
+    const length = this.#random.below(FILLER_MAX) + (this.#count % 50 === 0 ? OWN_PAGE_BYTES : 0);
+    return Buffer.from(`${this.#client} ${this.#count} ${'-'.repeat(length)}`);
   }
 
   #retry(): RetryPolicy {

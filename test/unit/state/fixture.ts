@@ -67,9 +67,9 @@ export class MapSpill implements SpillStore {
     return this.#images.size;
   }
 
-  put(bytes: Uint8Array): number {
+  put(bytes: Uint8Array, head: Uint8Array = new Uint8Array(0)): number {
     this.puts++;
-    this.#images.set(++this.#last, Uint8Array.from(bytes));
+    this.#images.set(++this.#last, Buffer.concat([head, bytes]));
     if (this.isScattered(this.#last)) this.#scattered++;
     return this.#last;
   }
@@ -77,7 +77,7 @@ export class MapSpill implements SpillStore {
   get(handle: number, length: number): Uint8Array {
     const image = this.#images.get(handle);
     if (image?.length !== length) throw new Error(`no image ${handle} of ${length} bytes`);
-    return Uint8Array.from(image);
+    return new Uint8Array(image);
   }
 
   release(handle: number, length: number): void {

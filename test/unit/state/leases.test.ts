@@ -218,7 +218,7 @@ describe('long polls', () => {
     const extended = fixture.do((builder) => builder.leaseExtend([second!, 12345], 1_000));
     expect(extended.results.get(0)!.value).toBe(fixture.elapsedUs + 1_000_000);
     expect(extended.results.get(1)!.refusal).toBe('LEASE_LOST');
-    expect(fixture.core.leaseEndWall(second!)).toBe(fixture.wall + 1_000);
+    expect(fixture.core.lease(second!)?.endWall).toBe(fixture.wall + 1_000);
     const effects = fixture.advance(100);
     expect(effects.of('lease lost')).toEqual([`lease lost ${session}/1 job ${a} token ${first} timeout`]);
     expect(fixture.core.job(a)).toMatchObject({ state: 'queued', error: { code: 'LEASE_LOST' } });

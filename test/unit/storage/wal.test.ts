@@ -167,7 +167,7 @@ describe('release() and reset()', () => {
     expect(disk.bytes).toBeGreaterThan(10 * SMALL_SEGMENT_BYTES);
     await wal.release({ index: 199, term: 1 });
     expect(wal.segments).toBe(1);
-    expect(disk.bytes).toBeLessThanOrEqual(6 * SMALL_SEGMENT_BYTES);
+    expect(disk.bytes).toBeLessThanOrEqual(8 * SMALL_SEGMENT_BYTES);
     const { recovery } = await reopened(disk);
     expect(recovery.damage).toBeNull();
     expect(recovery.mark).toEqual({ index: 199, term: 1 });
