@@ -10,6 +10,8 @@ const started = new Set<RealCluster>();
  * With the default of one day, no job would reach the end of its retention during the benchmark.
  */
 const RETENTION_MS = 500;
+const RETENTION_FLAG = '--jobs-retention-ms';
+export const DEFAULT_RETENTION = [RETENTION_FLAG, '86400000'];
 const TOKEN_LIFETIME_MS = 86_400_000;
 /** Exit code for each signal: 128 plus the number of the signal. */
 const SIGNALS = { SIGHUP: 129, SIGINT: 130, SIGTERM: 143 } as const;
@@ -43,7 +45,8 @@ export async function startSecureCluster(options: RealClusterOptions = {}): Prom
 
 /** The nodes are not bundled, so that their CPU profiles name the file of each function. */
 function withDefaults(options: RealClusterOptions): RealClusterOptions {
-  const flags = ['--jobs-retention-ms', String(RETENTION_MS), ...(options.flags ?? [])];
+  const given = options.flags ?? [];
+  const flags = given.includes(RETENTION_FLAG) ? given : [RETENTION_FLAG, String(RETENTION_MS), ...given];
   return { program: UNBUNDLED_ENTRY, ...options, flags };
 }
 

@@ -15,7 +15,8 @@ export function sorted(values: readonly number[]): number[] {
 
 /** Returns the median; NaN for an empty list. */
 export function median(values: readonly number[]): number {
-  return percentile(sorted(values), 50);
+  const all = sorted(values);
+  return (all[(all.length - 1) >> 1]! + all[all.length >> 1]!) / 2;
 }
 
 /** Measures the current speed of the machine: the duration of a fixed calculation, in milliseconds. */

@@ -94,6 +94,10 @@ export const LIMITS: Readonly<Record<string, readonly Limit[]>> = {
   ],
   W27: ['acceptPause', 'startPause'].map((figure) => ({ figure, unit: ' ms', most: 2_000 })),
   W33: [{ figure: 'ratio', unit: ' × in order', most: 2 }],
+  W38: [
+    { figure: 'writes', unit: ' × payloads', most: 2.2 },
+    { figure: 'ratio', unit: ' × without', most: 3 },
+  ],
   W34: [{ figure: 'cycleCpu', unit: ' × plain job', most: 1.2 }],
   W35: [
     { figure: 'ratio', unit: ' × DBOS', least: 3 },

@@ -1,4 +1,5 @@
 import { cpus } from 'node:os';
+import { backlog } from './applications/backlog.js';
 import { dueFromDisk } from './applications/due.js';
 import { applications } from './applications/run.js';
 import { chosenPeers } from './comparison/chosen.js';
@@ -65,6 +66,7 @@ const ONCE: readonly (readonly [readonly string[], (context: Context) => Promise
   [['W25'], idle],
   [['W26'], sdkWorkers],
   [['W33'], dueFromDisk],
+  [['W38'], backlog],
   [['W34'], sharedLimitCost],
   [['W35'], tenSteps],
   [['W36'], sleepers],

@@ -35,11 +35,12 @@ size is given. Other installed systems run the same workloads in turn.
   W3h  like W3, with whole cycles at half the rate of W2 in the background
   Repeated, the loads of applications (connections × pending calls), with counts per job; "apps" selects them all:
   W28  64 × 1 of 1 KiB: W28a acknowledged submissions, W28c whole cycles; also with gRPC instead of WebSockets, and with TLS
-  W29  8 × 8 of 16 KiB, for twice --seconds: W29a acknowledged submissions, W29c whole cycles
+  W29  8 × 8 of 16 KiB, for twice --seconds: W29a acknowledged submissions, W29c whole cycles, also with a short retention
   W30  like W28a, with 4 ms added to each sync
   W31  64 × 1 without an SDK, only for Gearmesh: W31g SubmitJob, W31h HTTP
-  W32  whole cycles, 8 × 4: W32a of 250 KiB, W32b of 270 KiB
+  W32  whole cycles, 8 × 4: W32s of 64 KiB, W32a of 250 KiB, W32b of 270 KiB, W32c of 500 KiB; 4 × 2: W32d of 2 MiB
   W33  other submissions while jobs on disk (15 % of --scale, 2 KiB) become due in order and in random order; only for Gearmesh
+  W38  a backlog of 2 GiB: bytes written, and other submissions during its purge; only for Gearmesh
   Repeated, for Gearmesh (W10 also for gearmand):
   W3f  foreground round trip by gRPC, one job at a time
   W10  Gearman protocol, in turn with a gearmand that keeps its jobs in memory, if installed:
@@ -81,7 +82,7 @@ size is given. Other installed systems run the same workloads in turn.
   bare  time and CPU of a bare commit: three processes, plain TCP, one write and fdatasync each
 `;
 
-const APPS = [...APPLICATIONS.map(({ workload }) => workload), 'W33'];
+const APPS = [...APPLICATIONS.map(({ workload }) => workload), 'W33', 'W38'];
 const APP_FAMILIES = ['W28', 'W29', 'W31', 'W32'];
 const WORKLOADS = [
   ...[

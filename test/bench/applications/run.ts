@@ -54,7 +54,10 @@ async function inTurns(
     return system;
   };
   for (const load of loads) {
-    const others = [...(load.shape.driver === undefined ? peers : []), ...(load.hasVariants ? variants : [])];
+    const others = [
+      ...(load.shape.driver === undefined ? peers : []),
+      ...variants.filter(({ name }) => load.variants?.includes(name)),
+    ];
     for (let run = 1; run <= options.runs * TURNS; run++) {
       for (const peer of [...own, ...others]) {
         const side = peer.name;

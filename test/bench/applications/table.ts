@@ -12,8 +12,8 @@ export interface Application {
   readonly shape: Shape;
   readonly hasWorkers: boolean;
   readonly hasSlowSyncs?: boolean;
-  /** True: the load also runs on `VARIANTS`. */
-  readonly hasVariants?: boolean;
+  /** Those of `VARIANTS` on which the load also runs. */
+  readonly variants?: readonly string[];
   /** Duration as a multiple of a turn. Default: 1. */
   readonly duration?: number;
   /** Goal: the smallest ratio to the rate of each system with synced replicas. */
@@ -22,13 +22,21 @@ export interface Application {
 
 /** The loads that applications make, in the order in which they run. */
 export const APPLICATIONS: readonly Application[] = [
-  { workload: 'W28c', shape: SINGLE, hasWorkers: true, hasVariants: true, least: 1.5 },
-  { workload: 'W28a', shape: SINGLE, hasWorkers: false, hasVariants: true, least: 1.5 },
-  { workload: 'W29c', shape: MEDIUM, hasWorkers: true, duration: 2, least: 1.25 },
+  { workload: 'W28c', shape: SINGLE, hasWorkers: true, variants: ['grpc', 'tls'], least: 1.5 },
+  { workload: 'W28a', shape: SINGLE, hasWorkers: false, variants: ['grpc', 'tls'], least: 1.5 },
+  { workload: 'W29c', shape: MEDIUM, hasWorkers: true, variants: ['short'], duration: 2, least: 1.25 },
   { workload: 'W29a', shape: MEDIUM, hasWorkers: false, duration: 2, least: 1.25 },
   { workload: 'W30', shape: SINGLE, hasWorkers: false, hasSlowSyncs: true, least: 1.25 },
   { workload: 'W31g', shape: { ...PLAIN, driver: 'stub' }, hasWorkers: false },
   { workload: 'W31h', shape: { ...PLAIN, driver: 'http' }, hasWorkers: false },
+  { workload: 'W32s', shape: large(64), hasWorkers: true, least: 1 },
   { workload: 'W32a', shape: large(250), hasWorkers: true, least: 1 },
   { workload: 'W32b', shape: large(270), hasWorkers: true, least: 1 },
+  { workload: 'W32c', shape: large(500), hasWorkers: true, least: 1 },
+  {
+    workload: 'W32d',
+    shape: { connections: 4, inFlight: 2, payloadBytes: 2_048 * KiB },
+    hasWorkers: true,
+    least: 0.8,
+  },
 ];

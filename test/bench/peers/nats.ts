@@ -55,6 +55,7 @@ class NatsCluster {
       const config = [
         `server_name: ${name}`,
         `listen: "127.0.0.1:${ports[i]}"`,
+        'max_payload: 4MB',
         `jetstream { store_dir: "${file('data')}"${interval} }`,
         `cluster { name: bench, listen: "127.0.0.1:${ports[NODES + i]}", routes: [${routes.map((one) => `"${one}"`).join(', ')}] }`,
       ];
