@@ -94,7 +94,7 @@ export async function startServer(config: ServerConfig, deps: ServerDependencies
     const observer = recent.observer(withStartTimes(metrics, starts));
     const { memory: gauge } = deps;
     let dueBytes = (): number => 0;
-    const memory = gauge && { limitBytes: gauge.limitBytes, read: () => gauge.read(dueBytes()) };
+    const memory = gauge && { ...gauge, read: () => gauge.read(dueBytes()) };
     const nodeDeps = { ...deps, memory, log: recent.log(log) };
     const node = await wireNode(config, nodeDeps, transport, observer, ports, security.checksCallers);
     opened.push(() => node.halt());

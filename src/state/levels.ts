@@ -54,6 +54,7 @@
  *   - The command `returnUnacknowledged`. The state times acknowledgements only from the detach of a session on.
  *   - The history of a job has the deliveries that were not acknowledged.
  *   - A namespace that uses little of a common limit may exceed it (`reserves.ts`). The command `makeRoom`.
+ *   - Snapshots can have spill files as packs.
  *   - An open gate with starts has a timer.
  */
 export const FIRST_LEVEL = 1;

@@ -177,7 +177,7 @@ export class State {
     this.level = level;
     this.payloads = new SpilledBodies(payloads, spill?.store ?? null);
     this.jobs = new JobTable(this.pages, this.payloads, spill?.store ?? null);
-    this.spillPolicy = new SpillPolicy(this.jobs, spill?.memoryBytes ?? Number.POSITIVE_INFINITY);
+    this.spillPolicy = new SpillPolicy(this.jobs, spill?.memoryBytes ?? Infinity, spill?.bodyShare);
     this.schedules = new ScheduleTable(this.pages, payloads);
     this.meta = new MetaPage(this);
   }

@@ -42,4 +42,6 @@ export interface SpillOptions {
   readonly store: SpillStore;
   /** Approximate memory limit for records and payloads of jobs. Above it, pages move to `store`. */
   readonly memoryBytes: number;
+  /** Share of the memory beside the records that bodies may use now. Default: 1. */
+  readonly bodyShare?: (() => number) | undefined;
 }

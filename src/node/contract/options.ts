@@ -82,6 +82,8 @@ export type Stage = 'forming' | 'serving' | 'leaving' | 'removed';
 export interface MemoryGauge {
   /** The limit from which the budget derives. */
   readonly limitBytes: number;
+  /** See `SpillOptions`. */
+  readonly bodyShare?: () => number;
   /** The used share of the budget, and its rest. Above a share of 1, the process is at risk. `dueBytes` of heap count as used. */
   read(dueBytes?: number): { readonly share: number; readonly freeBytes: number };
 }

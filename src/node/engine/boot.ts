@@ -82,7 +82,7 @@ export async function boot(options: NodeOptions, directory: DataDirectory): Prom
   });
   const core = createCore({
     payloads: createBodyStore(),
-    spill: { store: spill, memoryBytes: options.jobsMemoryBytes },
+    spill: { store: spill, memoryBytes: options.jobsMemoryBytes, bodyShare: options.memory?.bodyShare },
     settings: formation?.settings ?? {},
     clusterName: options.clusterName,
     level: formation?.level,

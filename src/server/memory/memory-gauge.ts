@@ -21,6 +21,9 @@ const GROWTH_MAX = 1.5;
 const BUFFER_WINDOW_MS = 1_000;
 /** Growth of the buffers that counts as garbage until a collection shows otherwise. V8 can wait for 64 MiB before it starts one. */
 const BUFFER_GARBAGE_BYTES = 48 * MIB;
+/** From this share of the budget on, payloads give up their memory. When memory is crowded, they keep only `BODY_SHARE_MIN` of it. */
+const YIELD_SHARE = 0.35;
+const BODY_SHARE_MIN = 0.2;
 
 function oldGenerationBytes(): number {
   return getHeapSpaceStatistics().reduce(
@@ -42,6 +45,8 @@ export class ProcessMemory implements MemoryGauge {
   /** Recent sizes of the buffers, ascending by time and by size. */
   #buffers: { readonly atMs: number; readonly bytes: number }[] = [];
   #isCollecting = false;
+  #bodyShare = 1;
+  readonly bodyShare: (() => number) | undefined;
 
   /** @param heapFlags the flags of V8 for the size of the heap with which the process runs */
   constructor({ plan, limitBytes, config }: ServerMemory, heapFlags: readonly string[], clock: Clock) {
@@ -59,6 +64,7 @@ export class ProcessMemory implements MemoryGauge {
       config.values['jobs-memory-bytes'] + 160 * MIB,
     );
     this.#clock = clock;
+    if (config.origins['jobs-memory-bytes'] === 'default') this.bodyShare = () => this.#bodyShare;
   }
 
   /** Call it after each major collection. Returns the size of the heap at which the next one is needed. */
@@ -79,7 +85,10 @@ export class ProcessMemory implements MemoryGauge {
       );
     const totalBytes = dueBytes + this.#liveBytes + this.#bufferBytes();
     // The program and the jobs take half of the total budget in any case.
-    const share = Math.max(heapBytes / this.#heapBudgetBytes, (2 * totalBytes) / this.#totalBudgetBytes - 1);
+    const totalShare = (2 * totalBytes) / this.#totalBudgetBytes - 1;
+    const share = Math.max(heapBytes / this.#heapBudgetBytes, totalShare);
+    const pressure = (totalShare - YIELD_SHARE) / (MEMORY_CROWDED_SHARE - YIELD_SHARE);
+    this.#bodyShare = Math.max(BODY_SHARE_MIN, Math.min(1, 1 - pressure));
     if (share >= MEMORY_CROWDED_SHARE) this.#collectSoon();
     return {
       share,

@@ -35,6 +35,7 @@ const PAGE_BYTES = 64 * 1024;
 export class SpillPolicy {
   readonly #jobs: JobTable;
   readonly #bytesMax: number;
+  readonly #bodyShare: () => number;
   /**
    * `run` scans the pages first in ascending, then in descending order. This is the page at which the ascending scan stopped.
    * That scan visits each page only once, after the page has dropped out of the newest pages (see `NEWEST_SHARE`).
@@ -50,7 +51,8 @@ export class SpillPolicy {
   /** Bytes of large bodies that the present call may still move. */
   #movableBytes = 0;
 
-  constructor(jobs: JobTable, bytesMax: number) {
+  constructor(jobs: JobTable, bytesMax: number, bodyShare = (): number => 1) {
+    this.#bodyShare = bodyShare;
     this.#jobs = jobs;
     this.#bytesMax = bytesMax;
   }
@@ -64,7 +66,7 @@ export class SpillPolicy {
 
   /** True if jobs exceed their memory limit, whether or not the disk accepts pages now. */
   get isOverLimit(): boolean {
-    return this.#jobs.memoryBytes > this.#bytesMax;
+    return this.#excessBytes > 0;
   }
 
   /**
@@ -107,7 +109,8 @@ export class SpillPolicy {
   }
 
   get #excessBytes(): number {
-    return this.#jobs.memoryBytes - this.#bytesMax;
+    const { payloads, memoryUse } = this.#jobs;
+    return payloads.bytes - (this.#bytesMax - memoryUse.bytes) * this.#bodyShare();
   }
 
   /** The next call continues with the same page. */
@@ -152,7 +155,7 @@ export class SpillPolicy {
   #newestPages(): number {
     const { memoryUse, payloads, pageCount, spill } = this.#jobs;
     const inMemory = pageCount - spill.pages;
-    const bodyBytes = payloads.bytes / Math.max(1, inMemory - spill.bodilessPages);
+    const bodyBytes = payloads.bytes / this.#bodyShare() / Math.max(1, inMemory - spill.bodilessPages);
     const pageBytes = inMemory <= 0 ? PAGE_BYTES : memoryUse.bytes / inMemory + bodyBytes;
     return 1 + Math.floor((this.#bytesMax * NEWEST_SHARE) / pageBytes);
   }

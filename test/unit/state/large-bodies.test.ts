@@ -133,6 +133,18 @@ describe('payloads on disk', () => {
     expect(f.payloads.bytes).toBeLessThan(18 * MiB);
   });
 
+  it('grow in number when the heap needs their memory, while the records stay', () => {
+    let share = 1;
+    const f = new CoreFixture({}, { store: new MapSpill(), memoryBytes: 8 * MiB, bodyShare: () => share });
+    for (let i = 0; i < 400; i++)
+      f.do((b) => b.submit('default', f.spec({ payload: Buffer.alloc(16 * KiB), delayMs: 100 })));
+    expect(f.core.needsSpilling).toBe(false);
+    share = 0.25;
+    while (f.core.spillPages());
+    expect(f.payloads.bytes).toBeLessThan(2 * MiB);
+    expect(f.core.counts().spilledJobs).toBe(0);
+  });
+
   it('leave a tombstone that matches a repetition with another traceparent, and no other payload', () => {
     const specs = fc.record({
       payload: fc.integer({ min: 0, max: 20_000 }).map((length) => Buffer.alloc(length, `${length}`)),
