@@ -1,4 +1,4 @@
-import type { Writable } from 'node:stream';
+import type { Socket } from 'node:net';
 
 /** Size up to which a copy of a message costs less than a write of its parts. */
 const JOINED_BYTES_MAX = 4_000;
@@ -11,7 +11,7 @@ const JOINED_BYTES_MAX = 4_000;
  * is zero and leaves the bytes as they are.
  */
 export function writeMessage(
-  socket: Writable,
+  socket: Socket,
   parts: readonly Uint8Array[],
   isMasked: boolean,
   onWritten?: () => void,

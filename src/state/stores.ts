@@ -30,7 +30,7 @@ export interface SpillStore {
 }
 
 /** A body above this size has a snapshot page of its own, which a snapshot can share with the spill store. */
-export const OWN_PAGE_BYTES = 8 * 1024;
+export const OWN_PAGE_BYTES = 8_192;
 
 /** Content of a `SpillStore`. */
 export interface SpillRecord {

@@ -4,7 +4,7 @@ import type { Clock, Timer } from '../base/clock.js';
 import { invariant } from '../base/invariant.js';
 import type { Log } from '../base/log.js';
 import { firstAtLeast } from '../base/search.js';
-import { OWN_PAGE_BYTES, type SpillRecord, type SpillStore } from '../state/stores.js';
+import type { OWN_PAGE_BYTES, SpillRecord, SpillStore } from '../state/stores.js';
 import type { Disk, DiskFile } from './disk.js';
 import { diskError, StorageError } from './errors.js';
 import type { SharedFile, SharedPage } from './types.js';
@@ -32,6 +32,8 @@ const READ_MAX = 1024 * 1024;
 /** A read that starts at most `GAP_MAX` bytes after the previous one is part of a series, and fetches `READ_AHEAD` bytes. */
 const GAP_MAX = 4 * 1024;
 const READ_AHEAD = 64 * 1024;
+/** A larger record can be a page of a snapshot. The type ties it to the size that the state uses. */
+const PAGE_BYTES_MIN: typeof OWN_PAGE_BYTES = 8_192;
 const PREFIX = 'spill-';
 const CRC_BYTES = 4;
 
@@ -83,7 +85,7 @@ export interface OpenSpill extends SpillStore {
   setLow(low: boolean): void;
   /** Resolves when few bytes wait for the disk, or when waiting is useless because no background write is running. */
   whenAccepting(): Promise<void>;
-  /** Returns the place of a record above `OWN_PAGE_BYTES`. */
+  /** Returns the place of a record above `PAGE_BYTES_MIN`. */
   pageOf(record: SpillRecord): SharedPage;
   /** Waits for the running write and closes the files. Unwritten data is discarded. */
   close(): Promise<void>;
@@ -159,7 +161,7 @@ class SpillFiles implements OpenSpill {
     chunk.bytes.writeUInt32LE(crc, at);
     chunk.used += need;
     const offset = chunk.offset + at;
-    if (need > OWN_PAGE_BYTES) {
+    if (need > PAGE_BYTES_MIN) {
       file.offsets.push(offset);
       file.crcs.push(crc);
     }

@@ -21,7 +21,7 @@ export const ROOMS: Readonly<Record<string, Room>> = {
   'src/base': {
     purpose: 'bytes, ids, calendars, log events; the interfaces `Clock`, `Random` and `Log`',
     imports: [],
-    packages: ['node:crypto', 'node:net'],
+    packages: ['node:crypto', 'node:net', '@bufbuild/protobuf'],
   },
   'src/state': {
     purpose:
@@ -366,6 +366,8 @@ export const ROOMS: Readonly<Record<string, Room>> = {
       'base/random',
       'base/sent-bytes',
       'base/stream-protocol',
+      'base/payload-field',
+      'base/websocket-message',
       'base/similar',
       'base/ulid',
     ],
