@@ -3,8 +3,8 @@ import { cutBytes, cutText } from './cut-text.js';
 
 const HEADLINE_BYTES_MAX = 1_024;
 const PYTHON_FRAME = /^ +File ".*, line \d/;
-/** The line of an uncaught error in the output of Node.js, Java, PHP and Go programs. */
-const ERROR_LINE = /(?:Error|Exception)(?: \[\w+\])?: |^panic: /;
+/** The line of an uncaught error in the output of Node.js, Java, PHP, Go and Ruby programs. */
+const ERROR_LINE = /(?:Error|Exception)(?: \[\w+\])?: |^panic: |^\S+:\d+:in [`'][^']*': /;
 
 /** Collects a text and keeps only its start and its end, in about 1.5 times `bytesMax` of memory. */
 export class TextEnds {

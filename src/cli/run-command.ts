@@ -4,6 +4,7 @@ import type { Socket } from 'node:net';
 import { PassThrough, type Readable, type Writable } from 'node:stream';
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
 import { IGNORE_REAL_TIME_SIGNALS } from '../agent/launcher/real-time-signals.js';
+import { ErrorOutput } from '../agent/process/error-output.js';
 import { InputAnswers, requestedInput } from '../agent/process/input-answers.js';
 import { JobLines } from '../agent/process/job-lines.js';
 import type { JobContext } from '../worker/index.js';
@@ -27,7 +28,7 @@ export interface CommandResult {
   /** Exit code; null if a signal ended the command. */
   readonly code: number | null;
   readonly signal: NodeJS.Signals | null;
-  /** Last 4 KiB of standard error. */
+  /** The part of standard error that names the failure. */
   readonly errorTail: string;
 }
 
@@ -41,7 +42,6 @@ export interface RunningCommand {
 }
 
 const SHELL = '/bin/sh';
-const TAIL_BYTES = 4_096;
 /** Interval between checks whether a process group has ended after SIGTERM. */
 const CHECK_INTERVAL_MS = 50;
 const runningGroups = new Set<number>();
@@ -66,11 +66,11 @@ export function runCommand(run: CommandRun): RunningCommand {
   if (child.pid !== undefined) runningGroups.add(child.pid);
   const output = new PassThrough();
   child.stdout.pipe(output).once('close', () => discard(child.stdout));
-  let tail: Buffer = Buffer.alloc(0);
+  const errors = new ErrorOutput();
   const lines = new JobLines(run.log);
   child.stderr.on('data', (chunk: Buffer) => {
     lines.write(chunk);
-    tail = Buffer.concat([tail, chunk]).subarray(-TAIL_BYTES);
+    errors.write(chunk);
   });
   let broken: { readonly error: unknown } | null = null;
   const breakOff = (error: unknown): void => {
@@ -103,7 +103,7 @@ export function runCommand(run: CommandRun): RunningCommand {
       output.end();
       // Without its complete input, the command has failed regardless of its exit code.
       if (broken !== null) reject(broken.error);
-      else resolve({ code, signal, errorTail: tail.toString('utf8').trim() });
+      else resolve({ code, signal, errorTail: errors.message });
     });
   });
   result.catch(() => {}); // the caller awaits it after the output

@@ -1,8 +1,8 @@
 import { StringDecoder } from 'node:string_decoder';
 import { log } from '../launcher/log.js';
+import { ErrorOutput } from './error-output.js';
 import type { JobLines } from './job-lines.js';
 
-const TAIL_BYTES = 4_096;
 const LINE_CHARS_MAX = 2_000;
 const LINES_PER_SECOND_MAX = 200;
 
@@ -12,7 +12,7 @@ export class CommandLog {
   job: JobLines | undefined;
   readonly #decoder = new StringDecoder();
   #prefix: string;
-  #tail: Buffer = Buffer.alloc(0);
+  #tail = new ErrorOutput();
   #line = '';
   #second = 0;
   /** Number of lines in `#second`. */
@@ -23,23 +23,19 @@ export class CommandLog {
   }
 
   get tail(): string {
-    // The cut may have split a character.
-    return this.#tail
-      .toString()
-      .replace(/^\ufffd+/, '')
-      .trim();
+    return this.#tail.message;
   }
 
   /** Begins the log of another job. */
   restart(prefix: string): void {
     this.flush();
     this.#prefix = prefix;
-    this.#tail = Buffer.alloc(0);
+    this.#tail = new ErrorOutput();
   }
 
   write(chunk: Buffer): void {
     this.job?.write(chunk);
-    this.#tail = Buffer.concat([this.#tail, chunk.subarray(-TAIL_BYTES)]).subarray(-TAIL_BYTES);
+    this.#tail.write(chunk);
     const second = Math.floor(performance.now() / 1_000);
     if (second !== this.#second) this.#lines = 0;
     this.#second = second;

@@ -1,6 +1,7 @@
+import { errorMessage, textEnd } from './error-output.js';
+
 const KEPT_BYTES = 16 << 10;
 const LINES_MAX = 100;
-const MESSAGE_BYTES = 4_096;
 
 /** End of the standard output of a command. A failed attempt has no result, but many programs print their errors there. */
 export class OutputTail {
@@ -12,23 +13,16 @@ export class OutputTail {
 
   /** Message of a failure without any error output. */
   get message(): string {
-    return this.#text(MESSAGE_BYTES);
+    return this.#isBinary ? '' : errorMessage(this.#bytes);
   }
 
   /** Lines for the log of a failed attempt; '' if there are none. */
   get lines(): string {
-    const text = this.#text(KEPT_BYTES);
+    const text = this.#isBinary ? '' : textEnd(this.#bytes, KEPT_BYTES);
     return text && ['standard output:', ...text.split('\n').slice(-LINES_MAX)].join('\n');
   }
 
-  /** Returns '' for binary data. */
-  #text(bytesMax: number): string {
-    if (this.#bytes.includes(0)) return '';
-    // The cut may have split a character.
-    return this.#bytes
-      .subarray(-bytesMax)
-      .toString()
-      .replace(/^\ufffd+/, '')
-      .trim();
+  get #isBinary(): boolean {
+    return this.#bytes.includes(0);
   }
 }

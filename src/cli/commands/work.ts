@@ -38,8 +38,9 @@ const LAST_OUTCOMES_MS = 1_000;
 
 const NOTES = `The command runs once for each job. It reads the payload from standard input. Its standard output is the result of
 the job. Payload and result are streamed. Their maximum size is the cluster setting limits.blob-bytes-max. Standard error becomes
-the log of the job, which keeps the newest 64 KiB. If the command fails, the last 4 KiB also become the error message, and
-the end of its standard output is added to the log. That output is also the message if standard error is empty.
+the log of the job, which keeps the newest 64 KiB. If the command fails, the error message is the exception of a final stack trace,
+or else the last 4 KiB. The end of its standard output is added to the log. That output is also the message if standard error
+is empty.
 
     exit code 0    the job succeeds
     exit code 65   (EX_DATAERR) the job fails and is not retried
