@@ -99,7 +99,7 @@ function whereFailed(job: JobInfo, { command }: Formats): Reason[] {
   const last = job.attempts.findLast(({ number }) => number > 0);
   if (last?.error === undefined || job.state === 'cancelled' || job.state === 'expired') return [];
   const get = command({ name: 'jobs get', args: [job.id] });
-  const text = `attempt ${last.number} failed on worker ${last.worker} (connected to ${last.node}); for its stack and log: ${get}`;
+  const text = `attempt ${last.number} failed on worker ${last.worker} (leased through ${last.node}); for its stack and log: ${get}`;
   return [{ code: 'FAILED_ON', text }];
 }
 
@@ -134,8 +134,12 @@ function ownReasons(job: JobInfo, { time, command }: Formats): Reason[] {
       return [{ code: 'BACKOFF', text }];
     }
     case 'running': {
-      const where = last === undefined ? '' : ` on worker ${last.worker} (connected to ${last.node})`;
-      const text = `attempt ${attempt} has been running${where} since ${time(job.startedAt)}`;
+      const where = last === undefined ? '' : ` on worker ${last.worker} (leased through ${last.node})`;
+      const end =
+        job.leaseEndsAt === undefined
+          ? ''
+          : `; its lease now ends at ${time(job.leaseEndsAt)}, and a lost worker can keep the job until then`;
+      const text = `attempt ${attempt} has been running${where} since ${time(job.startedAt)}${end}`;
       const cancel = `the worker was asked to stop${cancelReason === '' ? '' : `: ${cancelReason}`}`;
       return [
         { code: 'RUNNING', text },

@@ -133,6 +133,7 @@ export function jobJson(job: JobInfo, full: boolean): object {
     start_deadline: iso(job.startDeadline),
     result_retention_ms: job.resultRetentionMs ?? null,
     lease_token: job.leaseToken === 0 ? null : job.leaseToken,
+    lease_ends_at: iso(job.leaseEndsAt),
     created_at: iso(job.createdAt),
     due_at: iso(job.dueAt),
     started_at: iso(job.startedAt),

@@ -282,6 +282,8 @@ export interface ErrorText {
 export interface JobRow extends FunctionName {
   readonly id: string;
   readonly state: JobStateName;
+  /** The metadata `class`, which tells apart the kinds of jobs in the queue of a framework. */
+  readonly class?: string | undefined;
   readonly key: string;
   readonly uniqueKey: string;
   readonly attempt: number;

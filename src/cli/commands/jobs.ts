@@ -92,10 +92,12 @@ function listCommand(context: CliContext): CliCommand {
 
 function jobTable(context: CliContext, jobs: readonly JobInfo[]): string {
   const hasKeys = jobs.some(({ key }) => key !== '');
+  const hasClasses = jobs.some(({ metadata }) => metadata.class);
   const hasEnded = jobs.some(({ finishedAt }) => finishedAt !== undefined);
   const rows = jobs.map((job) => [
     job.id,
     job.function,
+    ...(hasClasses ? [job.metadata.class ?? ''] : []),
     ...(hasKeys ? [job.key] : []),
     stateCell(context, job.state),
     job.priority,
@@ -108,6 +110,7 @@ function jobTable(context: CliContext, jobs: readonly JobInfo[]): string {
     [
       'id',
       'function',
+      ...(hasClasses ? ['class'] : []),
       ...(hasKeys ? ['key'] : []),
       'state',
       'priority',

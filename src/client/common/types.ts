@@ -240,6 +240,8 @@ export interface JobInfo extends SubmittedFields {
   readonly unacknowledged: boolean;
   /** Token of the current lease; 0 if there is none. */
   readonly leaseToken: number;
+  /** Time at which the running attempt loses its lease. Not set if the lease lasts as long as the session of its worker. */
+  readonly leaseEndsAt?: Date | undefined;
   /** Time of acceptance. */
   readonly createdAt: Date | undefined;
   /** Time at which the job will be queued. Set only while the job is `scheduled` and its conditions are met. */

@@ -354,6 +354,7 @@ export function fromJob(job: Exhaustive<WireJob, keyof JobInfo, 'atMostOnce'>): 
     earlierAttempts: job.earlierAttempts.map(fromAttempt),
     createdAt: fromTimestamp(job.createdAt),
     dueAt: fromTimestamp(job.dueAt),
+    leaseEndsAt: fromTimestamp(job.leaseEndsAt),
     nominalAt: fromTimestamp(job.nominalAt),
     held: fromHeld(job.held),
     journal: job.journal?.entries.map(fromEntry),

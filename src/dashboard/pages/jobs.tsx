@@ -53,6 +53,11 @@ const COLUMNS: readonly Column<JobRow>[] = [
         <span class="clipped" title={labelOf(job)}>
           {labelOf(job)}
         </span>
+        {job.class && (
+          <small class="clipped" title={`Class ${job.class}`}>
+            {job.class.split('\\').at(-1)}
+          </small>
+        )}
         {[job.key, job.uniqueKey].map(
           (key, isUnique) =>
             key !== '' && (

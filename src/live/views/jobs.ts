@@ -134,11 +134,13 @@ function editsOf(context: ViewContext, job: JobView): JobEdit[] {
 
 function jobRow(context: ViewContext, job: JobView): JobRow {
   const last = job.attempts.at(-1);
+  const kind = job.metadata.find(([name]) => name === 'class')?.[1];
   return {
     id: job.id,
     namespace: job.namespace,
     function: job.function,
     state: job.state,
+    class: kind && cut(kind, LISTED_MESSAGE_LENGTH),
     key: job.key ?? '',
     uniqueKey: cut(job.uniqueKey, LISTED_MESSAGE_LENGTH),
     attempt: job.attempt,

@@ -503,7 +503,14 @@ export interface Job {
     | boolean
     | undefined;
   /** Durable steps and signals. Their values need the view FULL. Absent: none. */
-  journal?: Journal | undefined;
+  journal?:
+    | Journal
+    | undefined;
+  /**
+   * Time at which the RUNNING attempt loses its lease, rounded up to seconds: the first of the end of a lease with a fixed
+   * duration, the run timeout, and the grace of a cancellation. Absent: none of these. Changes without a new `revision`.
+   */
+  leaseEndsAt?: Timestamp | undefined;
 }
 
 export interface Job_MetadataEntry {
@@ -1475,6 +1482,7 @@ function createBaseJob(): Job {
     groupId: "",
     atMostOnce: undefined,
     journal: undefined,
+    leaseEndsAt: undefined,
   };
 }
 
@@ -1629,6 +1637,9 @@ export const Job: MessageFns<Job> = {
     }
     if (message.journal !== undefined) {
       Journal.encode(message.journal, writer.uint32(450).fork()).join();
+    }
+    if (message.leaseEndsAt !== undefined) {
+      Timestamp.encode(message.leaseEndsAt, writer.uint32(458).fork()).join();
     }
     return writer;
   },
@@ -2049,6 +2060,14 @@ export const Job: MessageFns<Job> = {
             message.journal = Journal.decode(reader, reader.uint32());
             continue;
           }
+          case 57: {
+            if (tag !== 458) {
+              break;
+            }
+
+            message.leaseEndsAt = Timestamp.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2155,6 +2174,9 @@ export const Job: MessageFns<Job> = {
     message.atMostOnce = object.atMostOnce ?? undefined;
     message.journal = (object.journal !== undefined && object.journal !== null)
       ? Journal.fromPartial(object.journal)
+      : undefined;
+    message.leaseEndsAt = (object.leaseEndsAt !== undefined && object.leaseEndsAt !== null)
+      ? Timestamp.fromPartial(object.leaseEndsAt)
       : undefined;
     return message;
   },

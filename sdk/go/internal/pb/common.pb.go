@@ -1267,6 +1267,7 @@ type Job struct {
 	GroupId           string                 `protobuf:"bytes,38,opt,name=group_id,json=groupId,proto3" json:"group_id,omitempty"`
 	AtMostOnce        *bool                  `protobuf:"varint,55,opt,name=at_most_once,json=atMostOnce,proto3,oneof" json:"at_most_once,omitempty"`
 	Journal           *Journal               `protobuf:"bytes,56,opt,name=journal,proto3,oneof" json:"journal,omitempty"`
+	LeaseEndsAt       *timestamppb.Timestamp `protobuf:"bytes,57,opt,name=lease_ends_at,json=leaseEndsAt,proto3,oneof" json:"lease_ends_at,omitempty"`
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -1651,6 +1652,13 @@ func (x *Job) GetJournal() *Journal {
 	return nil
 }
 
+func (x *Job) GetLeaseEndsAt() *timestamppb.Timestamp {
+	if x != nil {
+		return x.LeaseEndsAt
+	}
+	return nil
+}
+
 type Journal struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Entries       []*JournalEntry        `protobuf:"bytes,1,rep,name=entries,proto3" json:"entries,omitempty"`
@@ -1890,7 +1898,7 @@ const file_gearmesh_sdk_common_proto_rawDesc = "" +
 	"\x06job_id\x18\x01 \x01(\tR\x05jobId\x12\x19\n" +
 	"\bgroup_id\x18\x02 \x01(\tR\agroupId\x12 \n" +
 	"\x02on\x18\x03 \x01(\x0e2\x10.gearmesh.sdk.OnR\x02on\x122\n" +
-	"\x05state\x18\x04 \x01(\x0e2\x1c.gearmesh.sdk.ConditionStateR\x05state\"\x9f\x11\n" +
+	"\x05state\x18\x04 \x01(\x0e2\x1c.gearmesh.sdk.ConditionStateR\x05state\"\xf6\x11\n" +
 	"\x03Job\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x1a\n" +
@@ -1958,13 +1966,15 @@ const file_gearmesh_sdk_common_proto_rawDesc = "" +
 	"\bgroup_id\x18& \x01(\tR\agroupId\x12%\n" +
 	"\fat_most_once\x187 \x01(\bH\x00R\n" +
 	"atMostOnce\x88\x01\x01\x124\n" +
-	"\ajournal\x188 \x01(\v2\x15.gearmesh.sdk.JournalH\x01R\ajournal\x88\x01\x01\x1a;\n" +
+	"\ajournal\x188 \x01(\v2\x15.gearmesh.sdk.JournalH\x01R\ajournal\x88\x01\x01\x12C\n" +
+	"\rlease_ends_at\x189 \x01(\v2\x1a.google.protobuf.TimestampH\x02R\vleaseEndsAt\x88\x01\x01\x1a;\n" +
 	"\rMetadataEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\x0f\n" +
 	"\r_at_most_onceB\n" +
 	"\n" +
-	"\b_journal\"?\n" +
+	"\b_journalB\x10\n" +
+	"\x0e_lease_ends_at\"?\n" +
 	"\aJournal\x124\n" +
 	"\aentries\x18\x01 \x03(\v2\x1a.gearmesh.sdk.JournalEntryR\aentries\"\xcb\x03\n" +
 	"\fJournalEntry\x12+\n" +
@@ -2124,17 +2134,18 @@ var file_gearmesh_sdk_common_proto_depIdxs = []int32{
 	14, // 30: gearmesh.sdk.Job.checkpoint:type_name -> gearmesh.sdk.Checkpoint
 	18, // 31: gearmesh.sdk.Job.after:type_name -> gearmesh.sdk.After
 	20, // 32: gearmesh.sdk.Job.journal:type_name -> gearmesh.sdk.Journal
-	21, // 33: gearmesh.sdk.Journal.entries:type_name -> gearmesh.sdk.JournalEntry
-	8,  // 34: gearmesh.sdk.JournalEntry.kind:type_name -> gearmesh.sdk.EntryKind
-	9,  // 35: gearmesh.sdk.JournalEntry.state:type_name -> gearmesh.sdk.EntryState
-	24, // 36: gearmesh.sdk.JournalEntry.started_at:type_name -> google.protobuf.Timestamp
-	24, // 37: gearmesh.sdk.JournalEntry.due_at:type_name -> google.protobuf.Timestamp
-	24, // 38: gearmesh.sdk.JournalEntry.ended_at:type_name -> google.protobuf.Timestamp
-	39, // [39:39] is the sub-list for method output_type
-	39, // [39:39] is the sub-list for method input_type
-	39, // [39:39] is the sub-list for extension type_name
-	39, // [39:39] is the sub-list for extension extendee
-	0,  // [0:39] is the sub-list for field type_name
+	24, // 33: gearmesh.sdk.Job.lease_ends_at:type_name -> google.protobuf.Timestamp
+	21, // 34: gearmesh.sdk.Journal.entries:type_name -> gearmesh.sdk.JournalEntry
+	8,  // 35: gearmesh.sdk.JournalEntry.kind:type_name -> gearmesh.sdk.EntryKind
+	9,  // 36: gearmesh.sdk.JournalEntry.state:type_name -> gearmesh.sdk.EntryState
+	24, // 37: gearmesh.sdk.JournalEntry.started_at:type_name -> google.protobuf.Timestamp
+	24, // 38: gearmesh.sdk.JournalEntry.due_at:type_name -> google.protobuf.Timestamp
+	24, // 39: gearmesh.sdk.JournalEntry.ended_at:type_name -> google.protobuf.Timestamp
+	40, // [40:40] is the sub-list for method output_type
+	40, // [40:40] is the sub-list for method input_type
+	40, // [40:40] is the sub-list for extension type_name
+	40, // [40:40] is the sub-list for extension extendee
+	0,  // [0:40] is the sub-list for field type_name
 }
 
 func init() { file_gearmesh_sdk_common_proto_init() }

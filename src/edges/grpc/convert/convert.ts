@@ -189,6 +189,8 @@ export function toJob(
     leaseToken: job.state === 'queued' ? 0 : job.token,
     createdAt: toTimestamp(job.createdWall),
     dueAt: job.state === 'scheduled' ? toTimestampIfSet(job.dueWall) : undefined,
+    leaseEndsAt:
+      job.state === 'running' ? toTimestampIfSet(Math.ceil(job.dueWall / 1_000) * 1_000) : undefined,
     startedAt: toTimestampIfSet(job.startedWall),
     finishedAt: toTimestampIfSet(job.finishedWall),
     progress: hasProgress(job)
