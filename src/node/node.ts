@@ -241,7 +241,12 @@ export class GearmeshNode extends NodeCalls {
         spillScheduler.check();
       },
     });
-    const polls = new LeasePolls({ core: booted.core, clock, proposals: engine.proposals });
+    const polls = new LeasePolls({
+      core: booted.core,
+      clock,
+      proposals: engine.proposals,
+      reads: engine.reads,
+    });
     const queues = new QueueBoard({ clock, core: () => this.requireServing().booted.core });
     const running: Running = { booted, engine, polls, queues };
     this.running = running;

@@ -784,6 +784,108 @@ describe('rules and groups', () => {
   });
 });
 
+describe('an adapter of a framework', () => {
+  const many = (fn: string, jobs: unknown, headers = {}) =>
+    http.call(`POST bulk/submit/${fn}`, JSON.stringify(jobs), headers);
+  const cli = async (...args: string[]): Promise<string> => {
+    const environment = {
+      GEARMESH_ENDPOINT: node.grpc,
+      GEARMESH_TOKEN: secure.adminToken,
+      GEARMESH_TLS_CA: secure.ca.certFile,
+    };
+    return (await gearmesh(args, { environment })).out;
+  };
+
+  it('submits many jobs, repeats that safely, and counts them', async () => {
+    const jobs = [
+      { payload: 'ä', content_type: 'text/csv', key: 'a +&b', attempts: 2, 'meta.class': 'App\\Bill' },
+      { payload_base64: '/wA=', delay: '1h' },
+    ];
+    const ids = ((await many('batch', jobs)).json.jobs as { id: string }[]).map(({ id }) => id);
+    expect(await Promise.all(ids.map((id) => client.get(id, { view: 'full' })))).toMatchObject([
+      { payload: Buffer.from('ä'), contentType: 'text/csv', key: 'a +&b', retry: { maxAttempts: 2 } },
+      { payload: Buffer.from([255, 0]), contentType: '', state: 'scheduled' },
+    ]);
+    const repeated = await many(
+      'batch',
+      jobs.map((job, at) => ({ ...job, id: ids[at] })),
+    );
+    expect(repeated.json.jobs).toMatchObject(ids.map((id) => ({ id, disposition: 'same-id' })));
+    expect((await http.call('GET queues/batch')).json).toMatchObject({
+      waiting: { normal: 1 },
+      scheduled: 1,
+      running: 0,
+    });
+    expect(await cli('jobs', 'list', '--function', 'batch')).toMatch(/function +class.*batch +App\\Bill/s);
+    expect(
+      (await many('m'.repeat(100), Array(1_000).fill({ payload: 'x'.repeat(490), attempts: 2 }))).status,
+    ).toBe(201);
+  });
+
+  it.each([
+    [{ priority: 'urgent' }, '[1].priority: must be one of'],
+    [{ prio: 'high' }, '[1].prio: is not an option'],
+    [{ key: null }, '[1].key: must be a string'],
+    [{ payload: { a: 1 } }, '[1].payload: must be a string'],
+    [{ payload_base64: '!' }, '[1].payload_base64: must be base 64'],
+    [{ payload: 'x'.repeat(300_000) }, 'submit this job alone'],
+    ['text', '[1]: must be an object'],
+    [{ group: 'missing' }, 'missing'],
+    [{}, 'Idempotency-Key: would join'],
+  ])('submits none of many jobs if one is refused: %#', async (job, message) => {
+    const headers = message.startsWith('Idempotency') ? { 'idempotency-key': 'k' } : {};
+    expect((await many('none', [{}, job], headers)).json.message).toContain(message);
+    expect((await http.call('GET jobs?function=none')).json.jobs).toEqual([]);
+  });
+
+  it('leases in the order of its functions, past jobs that a limit holds back', async () => {
+    const take = async (query = '') =>
+      (
+        await http.call(
+          `POST lease?function=o.new&function=o.1&function=o.2&function=o.3&ordered=true${query}`,
+        )
+      ).body;
+    await client.queues.limit('o.1', { perKey: { running: 1 } });
+    await http.submit('o.3?priority=high', 'third');
+    await http.submit('o.2', 'second');
+    for (const payload of ['first', 'held']) await http.submit('o.1?key=k&priority=low', payload);
+    expect([await take(), await take('&once=o'), await take('&once=o'), await take(), await take()]).toEqual([
+      'first',
+      'second',
+      'second',
+      'third',
+      '',
+    ]);
+    await client.queues.pause('o.1');
+    expect(await take('&once=o')).toBe('second');
+    const waiting = take('&wait=1m');
+    await hasCredits('o.3', 1);
+    await http.submit('o.3', 'late');
+    expect(await waiting).toBe('late');
+  });
+
+  it('learns the limits of an attempt, and `jobs explain` shows the end of its lease', async () => {
+    await http.call('POST defaults/bounds?run-timeout=1h');
+    await http.submit('bounds?attempts=7');
+    const { id, headers } = await http.lease('bounds');
+    expect(headers).toMatchObject({ 'gearmesh-max-attempts': '7', 'gearmesh-run-timeout-ms': '3600000' });
+    const { leaseEndsAt } = await client.get(id);
+    expect(leaseEndsAt!.getTime()).toBeCloseTo(Date.parse(String(headers['gearmesh-ends'])), -4);
+    expect(await cli('jobs', 'explain', id)).toMatch(/leased through n1.*its lease now ends at \d/);
+  });
+
+  it.each([
+    ['code=E%FC%00x&message=M%FCller+100%+%C3%A4%C3', 'stack', 'E\ufffd x', /^M\ufffdller 100% ä\ufffd$/],
+    ['message-bytes=200006', `SQL${'ä'.repeat(100_000)}endstack`, 'ERROR', /^SQLä+ \[\d+ bytes cut\] ä+end$/],
+  ])('reports an exception with %s', async (query, body, code, message) => {
+    await http.submit('quoted?attempts=1');
+    const { id, to } = await http.lease('quoted');
+    await http.call(`${to('fail')}&${query}`, body);
+    const { error } = await client.get(id, { view: 'full' });
+    expect(error).toMatchObject({ code, message: expect.stringMatching(message), stack: 'stack' });
+  });
+});
+
 describe('access', () => {
   const READS = [
     'GET ID',
@@ -793,6 +895,7 @@ describe('access', () => {
     'GET failures',
     'GET defaults',
     'GET demand',
+    'GET queues',
     'GET groups',
     'GET groups/GROUP',
   ];
@@ -806,6 +909,7 @@ describe('access', () => {
       ...CANCELS,
       'run',
       'submit',
+      'bulk/submit',
       'payload',
       'signal',
       'signal',
@@ -862,7 +966,7 @@ describe('access', () => {
             .slice('/v1/'.length)
             .replace('ID', id)
             .replace(/FUNCTION|GROUP/, fn)}?${query}`;
-      const { status, body } = await caller.call(call, name === 'payload' ? 'new' : '');
+      const { status, body } = await caller.call(call, { payload: 'new', 'bulk/submit': '[{}]' }[name]);
       return status < 300 && !/^\{"(jobs|groups)":\[\]/.test(body) ? [name] : [];
     });
     return (await Promise.all(names)).flat().sort();

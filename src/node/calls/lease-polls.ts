@@ -7,6 +7,7 @@ import { inDoubt } from '../contract/in-doubt.js';
 import type { Assignment, CallOptions, LeaseRequest } from '../contract/interface.js';
 import type { ProposalQueue } from '../proposals/proposal-queue.js';
 import { proposeCommand, proposeForAnswer } from '../proposals/propose.js';
+import type { LinearizableReads } from '../replication/linearizable-reads.js';
 import { deadlineOf } from '../serving/session-parts.js';
 
 /** One waiting call. A repeated request adds another waiting call for the same session. */
@@ -19,6 +20,7 @@ export interface LeasePollsParts {
   readonly core: Core;
   readonly clock: Clock;
   readonly proposals: ProposalQueue;
+  readonly reads: LinearizableReads;
 }
 
 /**
@@ -55,7 +57,7 @@ export class LeasePolls {
         reject(error);
       };
       this.#calls.add(interrupt);
-      this.#lease(o, call)
+      (o.isOrdered ? this.#leaseInOrder(o, call, () => this.#calls.has(interrupt)) : this.#lease(o, call))
         .then(resolve, reject)
         .finally(() => this.#calls.delete(interrupt));
     });
@@ -68,11 +70,35 @@ export class LeasePolls {
     this.#endWaits();
   }
 
-  async #lease(o: LeaseRequest, call: CallOptions): Promise<readonly Assignment[]> {
+  /**
+   * Requests the functions with waiting jobs one by one, because limits may hold their jobs back, and then waits for all of them.
+   * A call without a wait writes nothing to the log if no job waits. `isOpen` is false after an interruption.
+   */
+  async #leaseInOrder(
+    o: LeaseRequest,
+    call: CallOptions,
+    isOpen: () => boolean,
+  ): Promise<readonly Assignment[]> {
+    const { core, reads } = this.#parts;
+    const hasJobs = (fn: string): boolean => {
+      const queue = core.queue(o.namespace, fn);
+      return queue !== null && !queue.paused && queue.waiting.some((count) => count > 0);
+    };
+    if (!hasJobs(o.functions[0]!.name)) await reads.linearizable(call.signal);
+    for (const fn of o.functions) {
+      if (!isOpen() || !hasJobs(fn.name)) continue;
+      const jobs = await this.#lease({ ...o, waitMs: 0 }, call, [fn]);
+      if (jobs.length > 0) return jobs;
+    }
+    const isRepeated = core.sessionOfRequest(o.namespace, o.requestId) !== 0;
+    return isOpen() && (o.waitMs > 0 || isRepeated) ? this.#lease(o, call) : [];
+  }
+
+  async #lease(o: LeaseRequest, call: CallOptions, functions = o.functions): Promise<readonly Assignment[]> {
     const { core, clock, proposals } = this.#parts;
     // The command would move an existing session to this node.
     this.#requirePermitted(core.sessionOfRequest(o.namespace, o.requestId), o, call);
-    const fields = { ...o, name: o.worker, max: o.maxJobs };
+    const fields = { ...o, functions, name: o.worker, max: o.maxJobs };
     const within = leaseWithin(fields);
     const command = o.bytesMax > 0 && core.level >= within.level ? within : leaseRequest(fields);
     const session = await proposeForAnswer(proposals, command, {

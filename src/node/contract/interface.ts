@@ -382,6 +382,8 @@ export interface LeaseRequest {
   readonly namespace: string;
   readonly worker: string;
   readonly functions: readonly FunctionSpec[];
+  /** True: the jobs of an earlier function come first, whatever their priority and age. */
+  readonly isOrdered?: boolean | undefined;
   readonly maxJobs: number;
   /** Maximum size of all assignments in the answer together, bytes. A single job may exceed it. */
   readonly bytesMax: number;

@@ -51,7 +51,12 @@ describe('a call that leases jobs without a stream', () => {
         return () => false;
       },
     };
-    polls = new LeasePolls({ core: core as never, clock: world.clock(0), proposals: proposals as never });
+    polls = new LeasePolls({
+      core: core as never,
+      clock: world.clock(0),
+      proposals: proposals as never,
+      reads: {} as never,
+    });
   });
 
   function lease(name: string, waitMs: number, signal?: AbortSignal): void {

@@ -144,6 +144,8 @@ async function repairOfJob(api: Responses): Promise<void> {
   const fn = 'http-repair';
   await api.call('POST /v1/defaults/FUNCTION', fn, 'attempts=1&backoff=1s');
   await api.call('GET /v1/defaults/FUNCTION', fn);
+  await api.call('POST /v1/bulk/submit/FUNCTION', 'http-bulk', '', '[{"payload":"text"}]');
+  await api.call('GET /v1/queues/FUNCTION', 'http-bulk');
   await api.call('GET /v1/demand', '', `function=${fn}`);
   await api.call('POST /v1/submit/FUNCTION', 'durable', 'unique=u');
   const [durable, lease] = await api.lease('durable');

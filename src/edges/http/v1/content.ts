@@ -49,17 +49,38 @@ export function readInline(call: Call, bytesMax: number, what: string): Promise<
   return readSmall(call.exchange, bytesMax, () => new GearmeshError('PAYLOAD_TOO_LARGE', { message }));
 }
 
-/** Reads a text of any length, and keeps `bytesMax` of it. Throws if an option that was read so far is invalid. */
-export async function readReport({ exchange, options }: Call, bytesMax: number): Promise<string> {
+export function parseJson(body: Buffer): unknown {
+  try {
+    return JSON.parse(new TextDecoder('utf-8', { fatal: true }).decode(body));
+  } catch (error) {
+    throw invalid('body', `is not JSON in UTF-8: ${(error as Error).message}`);
+  }
+}
+
+/**
+ * Reads a body of any length. Its first `messageBytes` are a message; of the `text` after them, `bytesMax` are kept. Throws if an
+ * option that was read so far is invalid.
+ */
+export async function readReport(
+  { exchange, options }: Call,
+  bytesMax: number,
+  messageBytes = 0,
+): Promise<{ message: string; text: string }> {
   options.throwIfInvalid();
   const ends = new TextEnds(bytesMax);
+  const message = new TextEnds(TEXT_BYTES_MAX);
+  let left = messageBytes;
   try {
-    for await (const chunk of exchange.body()) ends.add(chunk);
+    for await (const chunk of exchange.body()) {
+      message.add(chunk.subarray(0, left));
+      ends.add(chunk.subarray(left));
+      left = Math.max(0, left - chunk.length);
+    }
   } catch (error) {
     // A compressed body that grows too much is decoded no further.
     if (!(error instanceof GearmeshError && error.code === 'PAYLOAD_TOO_LARGE')) throw error;
   }
-  return ends.text();
+  return { message: message.text(), text: ends.text() };
 }
 
 export async function requireNoBody(exchange: Exchange): Promise<void> {

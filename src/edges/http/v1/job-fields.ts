@@ -97,13 +97,14 @@ export function readSpec(call: Call, foreground: boolean): JobSpec {
 type Reshaped =
   | 'id'
   | 'token'
+  | 'maxAttempts'
   | 'scheduleId'
   | 'groupId'
   | 'metadata'
   | 'payload'
   | 'payloadBlob'
   | 'contentType';
-type LeftOut = 'journal' | 'namespace' | 'priority' | 'uniqueKey' | 'maxAttempts' | 'createdWall';
+type LeftOut = 'journal' | 'namespace' | 'priority' | 'uniqueKey' | 'createdWall';
 
 export function assignmentHeaders({ job, token, attempt, deadlineWall }: Assignment): Headers {
   const meta = job.metadata.map((pair) => pair.map(encodeURIComponent).join('=')).join('&');
@@ -112,6 +113,8 @@ export function assignmentHeaders({ job, token, attempt, deadlineWall }: Assignm
     'Gearmesh-Lease': String(token),
     'Gearmesh-Function': headerText(job.function),
     'Gearmesh-Attempt': String(attempt),
+    'Gearmesh-Max-Attempts': String(job.maxAttempts),
+    'Gearmesh-Run-Timeout-Ms': String(Math.round(job.runTimeoutMs) || ''),
     'Gearmesh-Ends': isoTime(deadlineWall) ?? '',
     'Gearmesh-Key': headerText(job.key ?? ''),
     'Gearmesh-Group': headerText(job.groupId ?? ''),

@@ -56,6 +56,7 @@ function readLeaseRequest(call: Call): LeaseRequest {
     namespace,
     worker: options.name('worker', options.read('worker') ?? `http@${exchange.request.socket.remoteAddress}`),
     functions: checkFunctions(options, 'function', wanted, api),
+    isOrdered: options.readFlag('ordered'),
     maxJobs: 1,
     bytesMax: LEASE_BYTES_DEFAULT,
     durationMs: readLeaseMs(call),
@@ -131,13 +132,17 @@ export function done(call: Call): Promise<Reply> {
 /** A short body is the message, unless an option declares it a stack. Of a stack, one line becomes the message. */
 async function readError(call: Call): Promise<JobError> {
   const { options } = call;
-  const code = options.read('code') ?? 'ERROR';
-  const message = options.read('message');
-  const isStack = options.readChoice('stack', { true: true }) ?? message !== undefined;
-  const body = await readReport(call, STACK_BYTES_MAX);
+  // The name of an anonymous class of PHP contains a null character.
+  const code = options.read('code')?.replace(/[^ -~\xa0-\uffff]/g, ' ') ?? 'ERROR';
+  const inQuery = options.read('message');
+  const messageBytes = options.readNumber('message-bytes', 0);
+  if (inQuery !== undefined && messageBytes !== undefined)
+    options.add('message-bytes', 'cannot be combined with message');
+  const isStack = options.readChoice('stack', { true: true }) ?? (inQuery ?? messageBytes) !== undefined;
+  const { message, text: body } = await readReport(call, STACK_BYTES_MAX, messageBytes);
   return JobError.fromPartial(
     isStack || Buffer.byteLength(body) > TEXT_BYTES_MAX
-      ? { code, message: message || headline(body), stack: body }
+      ? { code, message: inQuery || message || headline(body), stack: body }
       : { code, message: body },
   );
 }
@@ -230,7 +235,7 @@ export async function log(call: Call): Promise<Reply> {
   const { exchange, api, options } = call;
   const leaseToken = readToken(call);
   reserveBody(call, LOG_BODY_BYTES_MAX);
-  const body = await readReport(call, LOG_BODY_BYTES_MAX);
+  const { text: body } = await readReport(call, LOG_BODY_BYTES_MAX);
   const text = body === '' || body.endsWith('\n') ? body : `${body}\n`;
   const headers = await checkLease(call, leaseToken);
   await exchange.step((step) => api.change('appendLog', checkLog(options, { leaseToken, text }), step));

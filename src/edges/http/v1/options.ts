@@ -44,6 +44,8 @@ const OPTION_OF_FIELD: ReadonlyMap<string, string> = new Map([
   ['unique_key', 'unique'],
 ]);
 
+/** Options with the text of an error, which can quote any bytes. */
+const REPORT_OPTIONS = ['code', 'message'];
 const META = 'meta.';
 const TIME = 'a date and time with a zone, for example 2030-01-31T12:00:00Z';
 
@@ -60,6 +62,11 @@ export function percentDecode(field: string, text: string): string {
   } catch {
     throw invalid(field, 'is not percent-encoded UTF-8: write % as %25');
   }
+}
+
+/** Replaces invalid UTF-8, and keeps a % that begins no escape. */
+function decodeReport(text: string): string {
+  return text.replace(/(?:%[\da-f]{2})+/gi, (run) => Buffer.from(run.replaceAll('%', ''), 'hex').toString());
 }
 
 /** Throws an error of the cluster again. The field of gRPC with which its message names a group is replaced by the option. */
@@ -92,7 +99,9 @@ export class Options extends Checker {
       if (!known.includes(isMeta ? `${META}NAME` : name)) {
         throw invalid(name, `is not an option of this call; its options are ${known.join(', ')}`);
       }
-      const value = percentDecode(name, rest.join('='));
+      const value = REPORT_OPTIONS.includes(name)
+        ? decodeReport(rest.join('='))
+        : percentDecode(name, rest.join('='));
       // An empty value usually comes from a shell variable that is not set. Many errors have an empty message.
       if (value === '' && !isMeta && name !== 'message') throw invalid(name, 'has no value');
       const earlier = this.#values.get(name);

@@ -1,9 +1,9 @@
 import { JobAction } from '../../../../proto/gen/gearmesh/v1/job.js';
 import type { Permission } from '../../../node/contract/permissions.js';
 import { BULK_OPTIONS, bulk } from './bulk.js';
+import { submitMany } from './bulk-submit.js';
 import type { Handler } from './call.js';
 import { DEFAULTS_OPTIONS, getDefaults, setDefaults } from './defaults.js';
-import { getDemand } from './demand.js';
 import { FILTER_OPTIONS } from './filter.js';
 import { createGroup, deleteGroup, endGroup, GROUP_OPTIONS, getGroup, listGroups } from './groups.js';
 import { getInput, listInputs } from './inputs.js';
@@ -31,6 +31,7 @@ import {
   snooze,
 } from './leases.js';
 import { listFailures, listJobs } from './lists.js';
+import { getDemand, getQueue } from './queues.js';
 import { APPLY_OPTIONS, applySet } from './schedules.js';
 import { addStep, getSteps, signal } from './steps.js';
 import { run, submit } from './submissions.js';
@@ -74,6 +75,7 @@ export const ROUTES: readonly Route[] = [
   post('/v1/jobs/ID/payload', 'submit', setPayload, UPDATE_OPTIONS),
   get('/v1/jobs', 'readJobs', listJobs, [...FILTER_OPTIONS, 'order', 'limit', 'view', 'page', 'wait']),
   get('/v1/failures', 'readJobs', listFailures, ['function']),
+  post('/v1/bulk/submit/FUNCTION', 'submit', submitMany, []),
   postEmpty('/v1/bulk/retry', 'operate', bulk(JobAction.RETRY), BULK_OPTIONS),
   postEmpty('/v1/bulk/acknowledge', 'operate', bulk(JobAction.ACKNOWLEDGE), BULK_OPTIONS),
   postEmpty('/v1/bulk/delete', 'operate', bulk(JobAction.DELETE), BULK_OPTIONS),
@@ -85,16 +87,18 @@ export const ROUTES: readonly Route[] = [
   postEmpty('/v1/groups/GROUP/cancel', 'cancel', endGroup('cancel'), ['clean-up']),
   postEmpty('/v1/groups/GROUP/delete', 'operate', deleteGroup, []),
   get('/v1/groups/GROUP', 'readJobs', getGroup, ['wait']),
+  get('/v1/queues/FUNCTION', 'readQueues', getQueue, []),
   get('/v1/demand', 'readQueues', getDemand, ['function']),
   get('/v1/defaults/FUNCTION', 'readQueues', getDefaults, []),
   postEmpty('/v1/defaults/FUNCTION', 'operate', setDefaults, DEFAULTS_OPTIONS),
   post('/v1/schedules/apply', 'submit', applySet, APPLY_OPTIONS),
-  postEmpty('/v1/lease', 'work', lease, ['function', 'wait', 'for', 'once', 'worker', 'steps']),
+  postEmpty('/v1/lease', 'work', lease, ['function', 'wait', 'for', 'once', 'worker', 'steps', 'ordered']),
   post('/v1/jobs/ID/done', 'work', done, ['lease', 'cost']),
   post('/v1/jobs/ID/fail', 'work', fail, [
     'lease',
     'code',
     'message',
+    'message-bytes',
     'stack',
     'retry',
     'after',

@@ -12,7 +12,7 @@ import { GearmeshError } from '../../../state/errors.js';
 import { invalid } from '../../grpc/checks/validate.js';
 import { applySchedules } from '../../grpc/services/schedule-sets.js';
 import type { Call } from './call.js';
-import { readInline } from './content.js';
+import { parseJson, readInline } from './content.js';
 import { json, type Reply } from './responses.js';
 
 export const APPLY_OPTIONS = ['dry-run', 'allow-empty', 'id'];
@@ -33,12 +33,7 @@ export async function applySet(call: Call): Promise<Reply> {
 }
 
 function declarationOf(body: Buffer): Declaration {
-  let content: { readonly schedules?: unknown } | null;
-  try {
-    content = JSON.parse(new TextDecoder('utf-8', { fatal: true }).decode(body));
-  } catch (error) {
-    throw invalid('body', `is not JSON in UTF-8: ${(error as Error).message}`);
-  }
+  const content = parseJson(body) as { readonly schedules?: unknown } | null;
   if (Array.isArray(content?.schedules) && content.schedules.length > SET_SCHEDULES_MAX)
     throw invalid('schedules', `has more than ${SET_SCHEDULES_MAX} entries: divide the set`);
   return readDeclaration(content, (path, problem) => {

@@ -1,3 +1,6 @@
+import { fromQueue } from '../../../client/jobs/queue-convert.js';
+import { queueJson } from '../../../client/json-shapes.js';
+import { toQueue } from '../../grpc/convert/convert.js';
 import { type Call, LATEST } from './call.js';
 import { json, type Reply } from './responses.js';
 
@@ -8,4 +11,9 @@ export async function getDemand({ exchange, api, options, namespace }: Call): Pr
   options.throwIfInvalid();
   const demand = await exchange.step((step) => api.flow.demand(namespace, functions, { ...LATEST, ...step }));
   return json(200, { demand });
+}
+
+export async function getQueue({ exchange, api, namespace, target }: Call): Promise<Reply> {
+  const queue = await exchange.step((step) => api.getQueue(namespace, target, { ...LATEST, ...step }));
+  return json(200, queueJson(fromQueue(toQueue(queue))));
 }
