@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Writes the npm tarball, the wheel, the chart package and SHA256SUMS to build/release. Publishes nothing.
+# Writes the npm tarball, the wheel, the Composer archive, the chart package and SHA256SUMS to build/release. Publishes nothing.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -48,6 +48,8 @@ KUBECONFIG=/dev/null helm template gearmesh "$chart" --set "$values" >/dev/null
 python3 -m pip wheel --quiet --disable-pip-version-check --no-deps --wheel-dir "$out" ./sdk/python
 python_version=$(echo "$version" | sed 's/-dev$/.dev0/; s/-rc\./rc/')
 [ -f "$out/gearmesh-$python_version-py3-none-any.whl" ] || fail "sdk/python/pyproject.toml: expected the version $python_version"
+
+sdk/php/tools/pack.sh "$out"
 
 npm run --silent prepare
 npm pack --loglevel=error --pack-destination "$out" >/dev/null

@@ -92,6 +92,10 @@ export const LIMITS: Readonly<Record<string, readonly Limit[]>> = {
     { figure: 'goRatio', unit: ' × TypeScript', least: 1 },
     { figure: 'memoryRatio', unit: ' × after a tenth of the jobs', most: 1.1 },
   ],
+  W37: [
+    ...['oneRatio', 'threeRatio'].map((figure) => ({ figure, unit: ' × Redis', least: 1 })),
+    { figure: 'memoryRatio', unit: ' × after a tenth of the jobs', most: 1.1 },
+  ],
   W27: ['acceptPause', 'startPause'].map((figure) => ({ figure, unit: ' ms', most: 2_000 })),
   W33: [{ figure: 'ratio', unit: ' × in order', most: 2 }],
   W38: [

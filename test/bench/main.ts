@@ -24,6 +24,7 @@ import { PARTS } from './workloads/gearman.js';
 import { startsByTurns } from './workloads/gearman-starts.js';
 import { growth } from './workloads/growth.js';
 import { idle } from './workloads/idle.js';
+import { laravelWorker } from './workloads/laravel.js';
 import { midnight } from './workloads/midnight.js';
 import { outage } from './workloads/outage.js';
 import { outbox } from './workloads/outbox.js';
@@ -65,6 +66,7 @@ const ONCE: readonly (readonly [readonly string[], (context: Context) => Promise
   [['W24'], backupAndRestore],
   [['W25'], idle],
   [['W26'], sdkWorkers],
+  [['W37'], laravelWorker],
   [['W33'], dueFromDisk],
   [['W38'], backlog],
   [['W34'], sharedLimitCost],

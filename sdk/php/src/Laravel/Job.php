@@ -1,0 +1,133 @@
+<?php
+
+declare(strict_types=1);
+
+namespace Gearmesh\Laravel;
+
+use Gearmesh\GearmeshException;
+use Gearmesh\Internal\Lease;
+use Illuminate\Container\Container;
+use Illuminate\Contracts\Debug\ExceptionHandler;
+use Illuminate\Contracts\Queue\Job as JobContract;
+use Illuminate\Queue\ManuallyFailedException;
+use Illuminate\Queue\MaxAttemptsExceededException;
+
+/**
+ * Laravel deletes a job after a success and after a failure, and a handler can throw after `delete` or `release`. These calls
+ * therefore take effect when the handler has ended.
+ *
+ * @internal
+ */
+final class Job extends \Illuminate\Queue\Jobs\Job implements JobContract
+{
+    /** Seconds for Laravel's own handling of a timeout, which cannot run during a blocking call. */
+    private const TIMEOUT_GRACE = 3;
+
+    public ?\Throwable $error = null;
+    private bool $isRunning = false;
+    private int $delayMs = 0;
+
+    public function __construct(private readonly Lease $lease, Container $container, string $connectionName, string $queue)
+    {
+        $this->container = $container;
+        $this->connectionName = $connectionName;
+        $this->queue = $queue;
+    }
+
+    public function getJobId(): string
+    {
+        return $this->lease->id;
+    }
+
+    public function getRawBody(): string
+    {
+        return $this->lease->response->body;
+    }
+
+    /** A release without an exception is a snooze in the cluster, but a try in Laravel. */
+    public function attempts(): int
+    {
+        return $this->lease->attempt + (int) $this->lease->response->header('Gearmesh-Snoozes');
+    }
+
+    public function fire(): void
+    {
+        // The checkpoint is the number of a try that the heartbeat has killed.
+        if ($this->lease->checkpoint()?->body === (string) ($this->attempts() - 1) && $this->shouldFailOnTimeout()) {
+            $this->fail($error = new MaxAttemptsExceededException("{$this->resolveName()} has timed out."));
+            throw $error;
+        }
+        // The pending alarm is the timeout that the worker has chosen for this job.
+        $timeout = function_exists('pcntl_alarm') ? pcntl_alarm(0) : 0;
+        if ($timeout > 0) {
+            pcntl_alarm($timeout);
+            $this->lease->killAfter($timeout + self::TIMEOUT_GRACE, (string) $this->attempts());
+        }
+        $this->isRunning = true;
+        try {
+            parent::fire();
+        } catch (\Throwable $error) {
+            throw $this->error = $error;
+        } finally {
+            $this->isRunning = false;
+            $this->settle();
+        }
+    }
+
+    public function delete(): void
+    {
+        parent::delete();
+        $this->lease->forbidRetry();
+        $this->settle();
+    }
+
+    public function release(mixed $delay = 0): void
+    {
+        parent::release($delay);
+        $this->delayMs = (int) ($this->secondsUntil($delay) * 1000);
+        $this->settle();
+    }
+
+    public function fail(mixed $e = null): void
+    {
+        $this->error = $e instanceof \Throwable ? $e : new ManuallyFailedException((string) $e);
+        parent::fail($e);
+    }
+
+    /** A worker stops during a job only at its timeout, and then kills itself. */
+    public function workerStops(): void
+    {
+        if ($this->isRunning) {
+            $stack = (new \Exception())->getTraceAsString();
+            $this->report(fn () => $this->lease->fail('TIMEOUT', 'the job exceeded its timeout', $stack, $this->deleted ? null : 1_000));
+        }
+    }
+
+    private function settle(): void
+    {
+        if (!$this->isDeletedOrReleased() || ($this->isRunning && !$this->failed)) {
+            return;
+        }
+        $this->report(fn () => match (true) {
+            $this->failed => $this->lease->failWith($this->error ?? new ManuallyFailedException(), null),
+            $this->error !== null => $this->lease->failWith($this->error, $this->released ? $this->delayMs : null),
+            $this->released => $this->lease->snooze($this->delayMs),
+            default => $this->lease->done(),
+        });
+    }
+
+    /**
+     * Logs an error of the call instead of throwing it, because Laravel would take it for a failure of the job.
+     *
+     * @param \Closure(): void $outcome
+     */
+    private function report(\Closure $outcome): void
+    {
+        try {
+            $outcome();
+        } catch (GearmeshException $error) {
+            $message = "The outcome of job {$this->lease->id} was not confirmed, so it may run again. {$error->getMessage()}";
+            $this->container->make(ExceptionHandler::class)->report(new \RuntimeException($message, 0, $error));
+        }
+    }
+}

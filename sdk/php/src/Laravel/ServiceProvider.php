@@ -1,0 +1,26 @@
+<?php
+
+declare(strict_types=1);
+
+namespace Gearmesh\Laravel;
+
+use Illuminate\Contracts\Config\Repository;
+use Illuminate\Contracts\Events\Dispatcher;
+use Illuminate\Queue\QueueManager;
+
+/** Adds the queue driver `gearmesh`, and a connection of that name unless the application has one. */
+final class ServiceProvider extends \Illuminate\Support\ServiceProvider
+{
+    public function register(): void
+    {
+        $config = $this->app->make(Repository::class);
+        // `config:cache` stores this connection with the value of the variable.
+        if (!$config->has('queue.connections.gearmesh')) {
+            $url = env('GEARMESH_URL', 'gearmesh://127.0.0.1');
+            $config->set('queue.connections.gearmesh', ['driver' => 'gearmesh', 'url' => $url, 'queue' => 'default']);
+        }
+        $this->callAfterResolving('queue', function (QueueManager $manager): void {
+            $manager->addConnector('gearmesh', fn (): Connector => new Connector($this->app->make(Dispatcher::class)));
+        });
+    }
+}
