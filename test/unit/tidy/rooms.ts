@@ -401,6 +401,7 @@ export const ROOMS: Readonly<Record<string, Room>> = {
       'worker',
       'edges/gearman/packets',
       'edges/gearman/text',
+      'base/cut-text',
       'base/durations',
       'base/exit-codes',
       'type base/address',

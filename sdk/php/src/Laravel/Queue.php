@@ -101,7 +101,7 @@ final class Queue extends \Illuminate\Queue\Queue implements QueueContract, Clea
             throw new \InvalidArgumentException('Gearmesh: a job in a batch cannot set unique: the batch would wait for a job that was merged');
         }
         $payload = $this->createPayload($job, $this->getQueue($queue), $data, $delay);
-        $submit = fn (string $payload): string => $this->submit($payload, $queue, $options, $delay === null ? 0 : (int) ($this->secondsUntil($delay) * 1000));
+        $submit = fn (string $payload): string => $this->submit($payload, $queue, $options, (int) ($this->secondsUntil($delay ?? 0) * 1000));
         return $this->enqueueUsing($job, $payload, $queue, $delay, $submit);
     }
 
