@@ -204,7 +204,7 @@ export class ScriptedNodes {
     });
     const injected = new Set<Socket>();
     const listener = createServer({ noDelay: true }, (socket) =>
-      readOpening(socket, (isWebSocket) => {
+      readOpening(socket, systemClock, (isWebSocket) => {
         if (isWebSocket) webSockets.serve(socket, () => {});
         else {
           injected.add(socket);
