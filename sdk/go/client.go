@@ -209,6 +209,36 @@ func (c *Client) send(ctx context.Context, jobs []*pending, atomic bool) *Error 
 			return probe.err.withOutcome(false)
 		}
 	}
+	// An atomic call uploads its medium payloads, because it must fit into one log entry.
+	sent := 0
+	for i, job := range jobs {
+		size := len(job.submission.Payload.Data)
+		if atomic || size <= inlineBytesMax || size > mediumPayloadMax {
+			continue
+		}
+		// The later jobs wait, because this one may yet need an upload.
+		c.sendInRounds(ctx, jobs[sent:i], false)
+		sent = i
+		if !c.pool.medium.take(size, c.pool.timeout) {
+			continue
+		}
+		job.medium = true
+		c.submitter.send(ctx, jobs[i:i+1], false)
+		job.medium = false
+		again := job.err != nil && (job.err == errNeedsUpload || job.err.limit() == "pending-bytes-max" || c.correct(job))
+		c.pool.medium.release(size, again || job.inDoubt)
+		if again {
+			job.err = nil
+		} else {
+			sent++
+		}
+	}
+	c.sendInRounds(ctx, jobs[sent:], atomic)
+	return nil
+}
+
+// sendInRounds uploads large payloads and sends the jobs. It repeats the jobs that it can correct.
+func (c *Client) sendInRounds(ctx context.Context, jobs []*pending, atomic bool) {
 	for round := 0; len(jobs) > 0; round++ {
 		for _, job := range jobs {
 			data := job.submission.Payload.Data
@@ -220,7 +250,7 @@ func (c *Client) send(ctx context.Context, jobs []*pending, atomic bool) *Error 
 				for _, other := range jobs {
 					other.err = job.err
 				}
-				return nil
+				return
 			}
 		}
 		jobs = withoutErrors(jobs)
@@ -241,7 +271,6 @@ func (c *Client) send(ctx context.Context, jobs []*pending, atomic bool) *Error 
 			job.err = nil
 		}
 	}
-	return nil
 }
 
 // correct changes a rejected job if that avoids its error.

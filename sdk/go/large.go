@@ -20,7 +20,7 @@ func (p *pool) upload(ctx context.Context, data []byte) (*pb.Blob, *Error) {
 	r := route{pool: p}
 	var failingSince time.Time
 	for {
-		response := new(pb.UploadPayloadResponse)
+		response, start := new(pb.UploadPayloadResponse), time.Now()
 		stream, err := r.open(ctx, "PayloadService/UploadPayload", nil)
 		if err == nil {
 			err = sendChunks(stream, data, response, extend)
@@ -29,6 +29,7 @@ func (p *pool) upload(ctx context.Context, data []byte) (*pb.Blob, *Error) {
 			err = connectionLost("%s has received other bytes than were uploaded", r.node.address)
 		}
 		if err == nil {
+			p.medium.uploaded(len(data), time.Since(start), response.PayloadBytesMax)
 			return response.Blob, nil
 		}
 		if err.limit() == "blob-uploads-max" {

@@ -24,6 +24,7 @@ type pool struct {
 	open   context.Context
 	close  context.CancelFunc
 	search search
+	medium medium
 
 	mu      sync.Mutex
 	current *node

@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// inlineBytesMax is the size above which a payload is uploaded, even if the cluster permits more in a message.
+	// inlineBytesMax is the size up to which a payload is sent in a message on any line, unless the cluster has a lower limit.
 	inlineBytesMax = 256 << 10
 	// inlineLimit is the name of the cluster's limit for payloads and results in a message.
 	inlineLimit = "limits.payload-bytes-max"
@@ -29,6 +29,8 @@ const (
 // answerTimeout detects a node that answers pings, but no frames.
 var answerTimeout = 10 * time.Second
 
+var errNeedsUpload = connectionLost("the stream has ended before the answer to a medium payload")
+
 // pending is a job on its way to the cluster. Between submitter.send and its return, the mutex of the submitter guards it.
 type pending struct {
 	submission *Submission
@@ -41,8 +43,10 @@ type pending struct {
 	inFlight bool
 	// inDoubt is true if a transmission without an answer may have created the job.
 	inDoubt bool
-	result  *pb.SubmitResult
-	err     *Error
+	// medium is true if the job is settled with errNeedsUpload instead of being sent on another stream.
+	medium bool
+	result *pb.SubmitResult
+	err    *Error
 }
 
 // submitCall is one call of submitter.send.
@@ -166,9 +170,11 @@ func (s *submitter) run() {
 		// A node that refuses a new stream has read none of its frames.
 		s.requeue(answered || err.OutcomeUnknown)
 		s.lastError = err
-		if !retry {
-			for _, job := range s.queue {
+		for _, job := range s.queue {
+			if !retry {
 				job.settle(nil, err.withOutcome(false))
+			} else if job.medium {
+				job.settle(nil, errNeedsUpload)
 			}
 		}
 		s.queue = slices.DeleteFunc(s.queue, func(job *pending) bool { return !job.waiting })

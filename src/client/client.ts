@@ -394,7 +394,7 @@ export class Client {
   delete(jobId: string, options: CallOptions = {}): Promise<Change> {
     warnOfUnknown('client.delete', options, CALL_OPTIONS);
     const request = { namespace: this.namespace, jobId };
-    return unary(this.#calls, JobServiceService.deleteJob, request, options, 'repeatable');
+    return unary(this.#calls, JobServiceService.deleteJob, request, options, 'consuming');
   }
 
   /**

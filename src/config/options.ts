@@ -11,11 +11,13 @@ const SECOND = 1_000;
 const MINUTE = 60 * SECOND;
 const DAY = 24 * 60 * MINUTE;
 
-/**
- * Default settings of a new cluster. Two values differ from `DEFAULT_SETTINGS`, because those defaults must preserve the
- * behaviour of clusters that an older version formed.
- */
-const initial: Settings = { ...DEFAULT_SETTINGS, retentionMs: DAY, retainedBytesMax: 512 * MiB };
+/** Default settings of a new cluster. `DEFAULT_SETTINGS` must preserve the behaviour of clusters that an older version formed. */
+const initial: Settings = {
+  ...DEFAULT_SETTINGS,
+  retentionMs: DAY,
+  retainedBytesMax: 512 * MiB,
+  payloadBytesMax: SETTING_BOUNDS.payloadBytesMax.max,
+};
 
 /**
  * Table of all settings of a server. The key is the name in YAML, where a dot is one level of nesting. The names of the flag

@@ -2,13 +2,14 @@ import { randomUUID } from 'node:crypto';
 import type { Client, JobInput } from '../client/client.js';
 import { GearmeshError } from '../client/common/errors.js';
 import { isRetryable } from '../client/connection/status.js';
+import { INLINE_BYTES } from '../client/submission/large.js';
 import { CLOSE_GROUP } from '../client/submission/outbox.js';
 import { jobIdOf, parseOptions, type Row, toJob } from './row.js';
 import { DUPLICATE_MEMBER, type Refusal, type Table } from './table.js';
 
-/** Limits of an all-or-nothing list, which must fit into one log entry. */
+/** Limits of an all-or-nothing list, which must fit into one log entry. A larger row goes alone, so that it can be uploaded. */
 const LIST_JOBS_MAX = 1_000;
-const LIST_BYTES_MAX = 400 << 10;
+const LIST_BYTES_MAX = INLINE_BYTES;
 const JOB_BYTES = 100;
 /** Wait of a deferred function, milliseconds. It is short if the cluster still accepts some of its rows. */
 const RETRY_MS = 1_000;

@@ -241,7 +241,7 @@ describe.skipIf(lacks())('commands (tested only as root)', () => {
       const work = new CliProcess(['work', name, '--endpoint', at.cluster.endpoints[0]!, '--', 'sh']);
       onTestFinished(async () => void (await work.stop()));
     }
-    const script = `printf '%%s 1\\n\\nüber ' >&2; head -c 300000 /dev/zero; printf "$GEARMESH_ATTEMPT" >&2
+    const script = `printf '%%s 1\\n\\nüber ' >&2; head -c 600000 /dev/zero; printf "$GEARMESH_ATTEMPT" >&2
       [ "$GEARMESH_ATTEMPT" = 2 ]`;
     const retry = { maxAttempts: 2, initialBackoffMs: 1 };
     const { jobId } = await at.client.run(name, script, { retry, resultRetentionMs: 60_000 }).result;

@@ -782,7 +782,7 @@ describe('gearman', () => {
     const echo = packet(REQUEST_MAGIC, PACKET_TYPE.ECHO_REQ, [Buffer.alloc(200_000)]);
     for (let i = 0; i < 50; i++) silent.bytes(echo);
 
-    const limit = 256 * 1024;
+    const limit = 512 * 1024;
     const payload = Buffer.alloc(limit, 'p');
     const handle = await client.submit('SUBMIT_JOB', fn, '', payload);
     const assigned = await worker.grab();

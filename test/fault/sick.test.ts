@@ -77,7 +77,7 @@ describe.skipIf(!REQUIRED && whyNoStalls() !== '')('a cluster with hung disks', 
       stallDisk(sick.directory, { operation });
       gearmanClient.send('SUBMIT_JOB', 'other', '', 'x');
       // 409 is OUTCOME_UNKNOWN. The second body is too large for the log, so its call waits for a payload file.
-      for (const answer of await Promise.all([post(sick), post(sick, 300_000)]))
+      for (const answer of await Promise.all([post(sick), post(sick, 600_000)]))
         expect(String(answer)).toMatch(/^(409|503|closed)$/);
       await gearmanClient.closed();
       expect(await post(sick)).toBe(503);

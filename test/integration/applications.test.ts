@@ -54,7 +54,7 @@ describe('a definition', () => {
       .worker()
       .handle(shift, ({ input }) => ({ ...input, at: new Date(input.at.getTime() + 1) }))
       .start();
-    for (const note of ['short', 'x'.repeat(400 << 10)])
+    for (const note of ['short', 'x'.repeat(520 << 10)])
       expect(await client.run(shift, { at: new Date(1), note }).result).toEqual({ at: new Date(2), note });
   });
 

@@ -38,12 +38,12 @@ async function failNext(fn: string, error: JsonObject, retryable = false): Promi
 it('a report of any length is cut, and a long message stays whole as the stack', async () => {
   const { jobId } = await client.submit('long');
   const traceback = `Traceback ${'ü'.repeat(2_300)} OSError`;
-  const details = Buffer.alloc(300_000).toString('base64');
+  const details = Buffer.alloc(600_000).toString('base64');
   await failNext('long', { code: 'C'.repeat(300), message: traceback, details });
   const { error } = await client.get(jobId, { view: 'full' });
   expect(error).toMatchObject({ stack: traceback, code: expect.stringContaining('bytes cut') });
   expect(error!.message).toMatch(/^Traceback ü+ \[\d+ bytes cut\] ü+ OSError$/);
-  expect(error!.details.length).toBeLessThanOrEqual(256 * 1024);
+  expect(error!.details.length).toBeLessThanOrEqual(512 * 1024);
 
   await client.retry(jobId);
   await failNext('long', { code: 'E', stack: `top${'x'.repeat(1e6)}cause` });
@@ -163,7 +163,7 @@ it('invalid updates and defaults are rejected with the name of the field', async
     [() => client.update(jobId, { delayMs: -1 }), /^delay/],
     [() => client.update(jobId, { delayMs: 1, runAt: new Date() }), /^delay/],
     [() => client.update(jobId, { contentType: 'a/b' }), /^content_type/],
-    [() => client.update(jobId, { payload: Buffer.alloc(300_000) }), /payload/],
+    [() => client.update(jobId, { payload: Buffer.alloc(600_000) }), /payload/],
     [() => client.update(jobId, { delay: 0 } as never), /did you mean delayMs/],
     [() => client.acknowledge(jobId), /its state must be failed/],
     [() => client.retryMany({ function: 'steer', unacknowledged: false } as never), /unacknowledged/],

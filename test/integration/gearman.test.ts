@@ -72,7 +72,7 @@ describe('names and ids that are not text', () => {
 });
 
 describe('a job', () => {
-  it.each([1, 300 << 10])(
+  it.each([1, 600 << 10])(
     'has ended at every node once its worker has ECHO_RES after a result of %i bytes',
     async (bytes) => {
       const fn = newFunction();
@@ -142,7 +142,7 @@ describe('a failure', () => {
     for (const text of ['port 25 closed', traceback(2), traceback(40_000), fromPerl, '']) {
       const handle = await client.submit('SUBMIT_JOB', fn, '', 'x');
       await answer(worker, 'WORK_EXCEPTION', text);
-      const received = text.slice(0, 256 << 10) || 'the worker raised an exception';
+      const received = text.slice(0, 512 << 10) || 'the worker raised an exception';
       expect(await client.expect('WORK_EXCEPTION')).toBe(`${handle}\0${received}`);
     }
     expect((await jobsOf(fn)).map(({ error }) => [error!.message, error!.stack])).toEqual([

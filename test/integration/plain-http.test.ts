@@ -423,7 +423,7 @@ it('an update changes a waiting job at the given revision', async () => {
   const id = await http.submit('updated', 'old');
   const { revision } = (await http.call(`GET jobs/${id}`)).json;
   const change = `POST jobs/${id}/payload?priority=high&if-revision=${revision}`;
-  expect((await http.call(change, Buffer.alloc(256 * 1024 + 1))).status).toBe(413);
+  expect((await http.call(change, Buffer.alloc(512 * 1024 + 1))).status).toBe(413);
   expect((await http.call(change, '')).status).toBe(400);
   expect((await http.call(change, 'new', { 'content-type': 'text/x' })).status).toBe(200);
   expect((await http.call(change, 'newer')).status).toBe(409);
@@ -547,7 +547,7 @@ describe('large bodies', () => {
     await expect(client.queues.get('broken')).rejects.toMatchObject({ reason: 'NOT_FOUND' });
   });
 
-  it.each([0, 256 * 1024, 256 * 1024 + 1])(
+  it.each([0, 512 * 1024, 512 * 1024 + 1])(
     'arrive unchanged as payload and result: %i bytes',
     async (size) => {
       const content = randomBytes(size).toString('base64').slice(0, size);

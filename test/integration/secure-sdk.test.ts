@@ -48,7 +48,7 @@ test('a submitter and a worker exchange small and large payloads at an IP addres
   const client = clientOf({ token: await secure.token('shop', [{ role: 'submitter', function: 'echo' }]) });
   const worker = workerOf({ token: await secure.token('echo', [{ role: 'worker', function: 'echo' }]) });
   await worker.handle('echo', (job) => job.text()).start();
-  for (const text of ['small', 'x'.repeat(400_000)]) {
+  for (const text of ['small', 'x'.repeat(600_000)]) {
     expect(await (await client.run('echo', text).result).text()).toBe(text);
     const { jobId } = await client.submit('echo', text);
     expect(await (await client.watch(jobId).result).text()).toBe(text);

@@ -22,7 +22,7 @@ it('takes costs, corrections and pauses from the SDK and from HTTP, and keeps th
     return 'x'.repeat(input);
   });
   await worker.start();
-  for (const bytes of [1, 300_000]) await client.run(ask, bytes).result;
+  for (const bytes of [1, 600_000]) await client.run(ask, bytes).result;
   await client.submit(ask, 429);
   await expect.poll(limit).toMatchObject({ used: { cost: 21 }, pausedUntil: expect.any(Date) });
   await worker.stop();

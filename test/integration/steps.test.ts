@@ -33,7 +33,7 @@ it('runs a job and its children on one slot, with early and late signals, throug
       (await step.wait<number>('paid', { timeoutMs: 0 })).value!,
       (await step.wait<string>('approval', { timeoutMs })).value!,
       (await step.wait('never', { timeoutMs: 20 })).timedOut,
-      (await step.map('labels', label, [300_000, 2])).map(({ length }) => length),
+      (await step.map('labels', label, [600_000, 2])).map(({ length }) => length),
       await step.map('none', label, []),
     ])
     .start();
@@ -45,7 +45,7 @@ it('runs a job and its children on one slot, with early and late signals, throug
     jobId,
     step: 'approval',
   });
-  expect(await resultOf(jobId)).toEqual([`${jobId}/charge`, 5, 'ada', true, [300_000, 2], []]);
+  expect(await resultOf(jobId)).toEqual([`${jobId}/charge`, 5, 'ada', true, [600_000, 2], []]);
   expect(charge).toHaveBeenCalledOnce();
   expect(await client.signal(jobId, 'approval', 'ada')).toMatchObject({ duplicate: true });
   await expect(client.signal(jobId, 'approval', 'bob')).rejects.toMatchObject({ reason: 'ID_REUSED' });

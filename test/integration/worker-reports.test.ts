@@ -75,7 +75,7 @@ it('each attempt has its whole log, also if its result is uploaded', async () =>
     for (let turn = 0; turn < 3; turn++) await nextTurn();
     log({ last: true });
     if (attempt === 1) throw new Error('again');
-    return new Uint8Array(300_000);
+    return new Uint8Array(600_000);
   });
   const { attempts } = await ended('log', 2);
   expect(attempts.map(({ log }) => log)).toEqual([1, 2].map((n) => `attempt ${n}\n{ last: true }\n`));

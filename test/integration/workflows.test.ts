@@ -11,7 +11,7 @@ import { type Handler, NonRetryableError, Worker } from '../../src/worker/index.
 import { Gate } from '../support/gate.js';
 import { RealCluster, until, WAIT_MS } from '../support/real-cluster.js';
 
-const LARGE = 'x'.repeat(400 << 10);
+const LARGE = 'x'.repeat(520 << 10);
 let cluster: RealCluster;
 let client: Client;
 

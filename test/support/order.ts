@@ -3,7 +3,7 @@ import { expect } from 'vitest';
 import type { Client } from '../../src/client/index.js';
 
 /** Sizes of payloads, bytes: small, in a message of several HTTP/2 frames, and uploaded. */
-const SIZES = [10, 300 << 10, 10, 10, 200 << 10, 10, 10];
+const SIZES = [10, 520 << 10, 10, 300 << 10, 200 << 10, 10, 10];
 
 /**
  * Submits jobs of one function and key with each call and each size, without waiting in between, and checks the order in which

@@ -59,7 +59,7 @@ def convert(folder: Path, ctx: gearmesh.Context) -> None:
 @app.function("publish")
 async def publish(pages: int, step: gearmesh.Steps) -> list:
     first = await step.arun("begin", os.getpid)
-    scans = [bytes(300_000 * page) for page in range(pages)]
+    scans = [bytes(600_000 * page) for page in range(pages)]
     copies, approval = await asyncio.gather(
         step.amap("copy", echo, scans), step.await_signal("approval", 600)
     )

@@ -53,8 +53,8 @@ def test_results(tasks, start):
     deferred = tasks.add.using(run_after=datetime(2099, 1, 1, tzinfo=UTC)).enqueue(0, 0)
     worker = work(start, "--queue", "default", "--name", "w1")
 
-    result = finished(tasks.add.enqueue("x" * 300_000, "y"))
-    assert (result.status, result.worker_ids, len(result.return_value)) == ("SUCCESSFUL", ["w1"], 300_001)
+    result = finished(tasks.add.enqueue("x" * 600_000, "y"))
+    assert (result.status, result.worker_ids, len(result.return_value)) == ("SUCCESSFUL", ["w1"], 600_001)
     assert result.enqueued_at <= result.started_at <= result.finished_at
     assert finished(tasks.shout.enqueue("hey")).return_value == "HEY"
     assert [finished(tasks.query.enqueue()).return_value for _ in range(2)] == [False, False]

@@ -36,7 +36,7 @@ def has_ended(pid):
 
 def test_children_run_the_handlers_and_a_crash_costs_one_attempt(start, tmp_path):
     worker = work(start, "--processes", 2)
-    data = os.urandom(400_000)
+    data = os.urandom(600_000)
     assert shop.echo.run(data, timeout=WAIT) == data
     job = shop.pid.submit()
     assert job.result(WAIT) != worker.pid

@@ -280,7 +280,7 @@ def test_a_job_continues_in_other_processes(app, start):
     assert raised.value.reason == "ID_REUSED"
     start("-m", "gearmesh", "work", "shop:app", "--processes", 1, "--max-jobs-per-child", 3)
     first, last, *values = job.result(WAIT)
-    assert len({first, last, os.getpid()}) == 3 and values == [[0, 300_000], "early"]
+    assert len({first, last, os.getpid()}) == 3 and values == [[0, 600_000], "early"]
 
 
 def test_a_retry_repeats_only_the_failed_step(app):

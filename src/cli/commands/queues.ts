@@ -149,9 +149,9 @@ function resumeCommand(context: CliContext): CliCommand {
       }
       if (fn !== undefined) return setPaused(context, flags, fn, 'resume');
       return withClient(context, flags, async (client) => {
-        const { queues, revision } = await client.queues.resumeRestored({ signal: context.signal });
-        if (flags.json) printJson(context, { queues, revision });
-        else print(context, `${counted(queues, 'queue')} resumed`);
+        const { queues, revision, isExact } = await client.queues.resumeRestored({ signal: context.signal });
+        if (flags.json) printJson(context, { queues, revision, exact: isExact });
+        else print(context, `${isExact ? '' : 'at least '}${counted(queues, 'queue')} resumed`);
       });
     });
 }
@@ -200,9 +200,11 @@ function purgeCommand(context: CliContext): CliCommand {
           else print(context, `${fn}: ${counted(jobs, 'job')} would be deleted`);
           return;
         }
-        const { jobs, revision } = await client.queues.purge(fn, flags.state, { signal: context.signal });
-        if (flags.json) printJson(context, { function: fn, jobs, revision });
-        else print(context, `${fn}: ${counted(jobs, 'job')} deleted`);
+        const { jobs, revision, isExact } = await client.queues.purge(fn, flags.state, {
+          signal: context.signal,
+        });
+        if (flags.json) printJson(context, { function: fn, jobs, revision, exact: isExact });
+        else print(context, `${fn}: ${isExact ? '' : 'at least '}${counted(jobs, 'job')} deleted`);
       }),
     );
 }

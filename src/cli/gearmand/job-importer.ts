@@ -25,7 +25,7 @@ const SIZE_DECAY_DIVISOR = 64;
 const FOREGROUND_MAX = 1_000;
 /** Number of rejected jobs after which the import fails. So many rejections suggest a general problem, not invalid jobs. */
 const REFUSED_MAX = 10_000;
-/** A payload above this size is uploaded before its job is submitted, so later jobs could overtake that job. */
+/** A payload above this size may be uploaded before its job is submitted, so later jobs could overtake that job. */
 const LARGE_BYTES = 256 << 10;
 /** Error of the gearmand for a job that was cancelled while it was in transit. */
 const JOB_NOT_FOUND = Buffer.from('JOB_NOT_FOUND');

@@ -84,7 +84,7 @@ export class Access {
   /** Deletes a token and its grants, and ends its open streams. Rejects with NOT_FOUND. */
   revokeToken(name: string, options: CallOptions = {}): Promise<Withdrawal> {
     warnOfUnknown('access.revokeToken', options, CALL_OPTIONS);
-    return unary(this.#calls, AccessServiceService.revokeToken, { name }, options, 'repeatable');
+    return unary(this.#calls, AccessServiceService.revokeToken, { name }, options, 'consuming');
   }
 
   /** Returns all tokens, ascending by name. */
@@ -111,7 +111,7 @@ export class Access {
     warnOfUnknown('access.ungrant', grant, GRANT);
     warnOfUnknown('access.ungrant', options, CALL_OPTIONS);
     const request = { grant: this.#toGrant(grant) };
-    return unary(this.#calls, AccessServiceService.ungrant, request, options, 'repeatable');
+    return unary(this.#calls, AccessServiceService.ungrant, request, options, 'consuming');
   }
 
   /** Returns the grants of all namespaces, ascending by principal, role, namespace and function. */

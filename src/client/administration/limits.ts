@@ -70,7 +70,7 @@ export class Limits {
   /** Deletes a limit, and lets the jobs start that it holds. Rejects with NOT_FOUND. */
   async delete(name: string, options: CallOptions = {}): Promise<Change> {
     const request = converted(() => this.#named(name, options));
-    return unaryOfLevel6(this.#calls, QueueServiceService.deleteSharedLimit, request, options, 'repeatable');
+    return unaryOfLevel6(this.#calls, QueueServiceService.deleteSharedLimit, request, options, 'consuming');
   }
 
   /** Returns the limits of the namespace, each with those of its functions that the caller may see. */

@@ -21,7 +21,7 @@ import type {
   QueueInfo,
   ReadOptions,
 } from '../common/types.js';
-import { type Calls, unary } from '../connection/calls.js';
+import { type Calls, countingUnary, unary } from '../connection/calls.js';
 import { unaryOfLevel4, unaryOfLevel5 } from '../connection/feature-level.js';
 import { allItems, pages, toRead } from '../connection/reads.js';
 import {
@@ -113,26 +113,28 @@ export class Queues {
 
   /**
    * Resumes the queues that a restore from a backup has paused, in all namespaces, and resolves with their number. A queue that
-   * `pause` has paused stays paused. Needs the role `admin`.
+   * `pause` has paused stays paused. Needs the role `admin`. `isExact` is as for `purge`.
    */
-  resumeRestored(options: CallOptions = {}): Promise<Change & { readonly queues: number }> {
+  resumeRestored(
+    options: CallOptions = {},
+  ): Promise<Change & { readonly queues: number; readonly isExact: boolean }> {
     warnOfUnknown('queues.resumeRestored', options, CALL_OPTIONS);
-    return unary(this.#calls, QueueServiceService.resumeRestored, {}, options, 'repeatable');
+    return countingUnary(this.#calls, QueueServiceService.resumeRestored, {}, options);
   }
 
   /**
    * Deletes the jobs in the given states; the state `running` is not allowed. Resolves with the number of deleted jobs. Large
-   * queues are emptied in the background. If the call was retried after a lost connection, the number covers only the jobs that
-   * were left. Throws RangeError for an unknown state.
+   * queues are emptied in the background. If the call was retried after a lost connection, `isExact` is false: the number covers
+   * only the jobs that the last try found. Throws RangeError for an unknown state.
    */
   purge(
     fn: string | JobDefinition,
     states: readonly JobState[] = ['scheduled', 'queued'],
     options: CallOptions = {},
-  ): Promise<Change & { readonly jobs: number }> {
+  ): Promise<Change & { readonly jobs: number; readonly isExact: boolean }> {
     warnOfUnknown('queues.purge', options, CALL_OPTIONS);
     const request = { namespace: this.#namespace, function: functionName(fn), states: states.map(toState) };
-    return unary(this.#calls, QueueServiceService.purgeQueue, request, options, 'repeatable');
+    return countingUnary(this.#calls, QueueServiceService.purgeQueue, request, options);
   }
 
   /**
@@ -306,7 +308,7 @@ export class Queues {
   drop(fn: string | JobDefinition, options: CallOptions = {}): Promise<Change & { readonly jobs: number }> {
     warnOfUnknown('queues.drop', options, CALL_OPTIONS);
     const request = { namespace: this.#namespace, function: functionName(fn) };
-    return unary(this.#calls, QueueServiceService.dropQueue, request, options, 'repeatable');
+    return unary(this.#calls, QueueServiceService.dropQueue, request, options, 'consuming');
   }
 }
 

@@ -457,7 +457,7 @@ export interface JobChanges {
   readonly runAt?: Date;
   /** As `runAt`, counted from now, milliseconds. 0: at once. */
   readonly delayMs?: number;
-  /** Must fit into a message, by default 256 KiB. Its type determines the content type. Deletes the checkpoint. */
+  /** Must fit into a message, by default 512 KiB. Its type determines the content type. Deletes the checkpoint. */
   readonly payload?: PayloadInput;
   /** Requires `payload`. */
   readonly contentType?: string;

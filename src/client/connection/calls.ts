@@ -12,10 +12,10 @@ import type { Method } from './stream.js';
 
 /**
  * Whether a call may be retried after its connection was lost. `read`: the call changes nothing. `repeatable`: a
- * second call has no further effect, though its answer may differ. `once`: the call must not be sent again if it may
- * have been applied.
+ * second call has no further effect. `consuming`: a second call finds its subject gone and answers differently, so the call
+ * waits for a silent node until the connection fails. `once`: the call must not be sent again if it may have been applied.
  */
-export type RetrySafety = 'read' | 'repeatable' | 'once';
+export type RetrySafety = 'read' | 'repeatable' | 'consuming' | 'once';
 
 /** State that all unary calls of a client share: the current endpoint and the default time limit. */
 export interface Calls {
@@ -35,6 +35,7 @@ export async function unary<Q, R>(
   request: Q,
   options: CallOptions,
   retrySafety: RetrySafety,
+  delivery = new Delivery(),
 ): Promise<R> {
   const { cursor, standIn } = calls;
   if (standIn !== undefined) return standIn.call(method.path, request) as R;
@@ -43,14 +44,14 @@ export async function unary<Q, R>(
   const until = performance.now() + (options.timeoutMs ?? calls.timeoutMs);
   const full = new FullDisks(cursor.endpoints);
   const renewal = new Renewal(cursor);
-  const delivery = new Delivery();
+  const canMove = retrySafety === 'read' || retrySafety === 'repeatable';
   for (let tries = 0; ; tries++) {
     let endpoint = -1;
     try {
       const opened = await renewal.open(until, tries, signal);
       endpoint = opened.endpoint;
       if (retrySafety !== 'read') delivery.sent();
-      const answer = await callOnce(opened.client, method, bytes, until, signal, retrySafety !== 'once');
+      const answer = await callOnce(opened.client, method, bytes, until, signal, canMove);
       cursor.succeeded(endpoint);
       return answer;
     } catch (thrown) {
@@ -64,6 +65,18 @@ export async function unary<Q, R>(
       if (performance.now() >= until) throw delivery.withOutcome(error);
     }
   }
+}
+
+/** Sends a consuming call whose answer counts its effects. `isExact` is false if an earlier transmission may have had effects too. */
+export async function countingUnary<Q, R>(
+  calls: Calls,
+  method: Method<Q, R>,
+  request: Q,
+  options: CallOptions,
+): Promise<R & { readonly isExact: boolean }> {
+  const delivery = new Delivery();
+  const answer = await unary(calls, method, request, options, 'consuming', delivery);
+  return { ...answer, isExact: !delivery.mayBeRepeated };
 }
 
 const identity = (bytes: Buffer): Buffer => bytes;

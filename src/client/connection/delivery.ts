@@ -10,6 +10,11 @@ export class Delivery {
   /** True until the latest transmission has failed. */
   #isOpen = false;
 
+  /** True if more than one transmission may be applied. */
+  get mayBeRepeated(): boolean {
+    return this.unrefused > 1;
+  }
+
   /** Call this before each transmission. */
   sent(): void {
     this.unrefused++;

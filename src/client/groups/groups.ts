@@ -175,7 +175,7 @@ export class Groups {
    */
   async delete(groupId: string, options: CallOptions = {}): Promise<Change> {
     const request = this.#request(groupId, options, CALL_OPTIONS);
-    return unaryOfLevel5(this.#host.calls, GroupServiceService.deleteGroup, request, options, 'repeatable');
+    return unaryOfLevel5(this.#host.calls, GroupServiceService.deleteGroup, request, options, 'consuming');
   }
 
   /** Returns a group. Rejects with NOT_FOUND. `client.list({ groupId })` returns its members. */

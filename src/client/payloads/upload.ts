@@ -49,6 +49,12 @@ export function uploadError(error: GearmeshError, source: Source): GearmeshError
 const KEEP_ALIVE_MS = 10_000;
 const NO_BYTES = new Uint8Array(0);
 
+/** A finished upload: its size in bytes, its duration, and the limit for messages in its answer. */
+export interface Uploaded extends Pick<UploadPayloadResponse, 'payloadBytesMax'> {
+  readonly size: number;
+  readonly ms: number;
+}
+
 export interface UploadOptions {
   /** Longest time without progress, milliseconds. */
   readonly idleMs: number;
@@ -61,6 +67,7 @@ export interface UploadOptions {
    * Called when data was read or sent. With `allowsSilentSource`, also called regularly while the upload waits for the source.
    */
   onProgress?(): void;
+  onUploaded?(uploaded: Uploaded): void;
 }
 
 /**
@@ -69,13 +76,15 @@ export interface UploadOptions {
  */
 export async function upload(client: GrpcClient, source: Source, o: UploadOptions): Promise<Blob> {
   const reader = openReader(source);
+  const startedAt = performance.now();
   const call = new UploadCall(client, source, o);
   try {
     // Not awaited: the node, the time limit or the signal may end the call while the source is silent.
     void call.send(reader);
-    const { blob } = await call.answer;
+    const { blob, payloadBytesMax } = await call.answer;
     if (blob === undefined)
       throw new GearmeshError('INTERNAL', 'INTERNAL', 'the answer to an upload has no blob');
+    o.onUploaded?.({ size: blob.size, ms: performance.now() - startedAt, payloadBytesMax });
     return blob;
   } finally {
     call.close();

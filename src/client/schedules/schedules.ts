@@ -301,7 +301,7 @@ export class Schedules {
   delete(scheduleId: string, options: CallOptions = {}): Promise<Change> {
     warnOfUnknown('schedules.delete', options, CALL_OPTIONS);
     const request = { namespace: this.#namespace, scheduleId };
-    return unary(this.#calls, ScheduleServiceService.deleteSchedule, request, options, 'repeatable');
+    return unary(this.#calls, ScheduleServiceService.deleteSchedule, request, options, 'consuming');
   }
 
   #read(scheduleId: string, options: GetScheduleOptions): Promise<WireSchedule> {

@@ -106,6 +106,17 @@ export class BatchQueue {
     return jobs.length === 0 ? null : { jobs, atomic: false };
   }
 
+  /** Removes the unsettled jobs with medium payloads, and returns them. */
+  takeMedium(): PendingJob[] {
+    const taken = new Set([...this.unsettled()].filter((job) => job.isMedium));
+    this.#batches = this.#batches.map(({ jobs, atomic }) => ({
+      jobs: jobs.filter((job) => !taken.has(job)),
+      atomic,
+    }));
+    this.#size -= taken.size;
+    return [...taken];
+  }
+
   *unsettled(): Generator<PendingJob, void, undefined> {
     for (const { jobs } of this.#batches) for (const job of jobs) if (!job.settled) yield job;
   }

@@ -16,14 +16,15 @@ import { errorOfStatus, isRetryable } from '../connection/status.js';
 import { fromSubmitResult, timestampMs } from '../jobs/convert.js';
 import { collect, type DownloadTarget, download } from '../payloads/download.js';
 import type { Source } from '../payloads/source.js';
-import { isUploadRetryable, upload, uploadError } from '../payloads/upload.js';
+import { isUploadRetryable, type UploadOptions, upload, uploadError } from '../payloads/upload.js';
+import { MediumPayloads } from './medium.js';
 import type { Turn } from './order.js';
 import type { PendingJob } from './pending-jobs.js';
 import type { JobIdGenerator } from './ulid.js';
 
 /** Default size limit for payloads and results in memory, bytes. */
 export const PAYLOAD_BYTES_MAX = 64 << 20;
-/** Default of the cluster's limit for payloads in messages, bytes. */
+/** Size up to which a payload is sent in a message on any line, unless the cluster has a lower limit, bytes. */
 export const INLINE_BYTES = 256 << 10;
 /** Size of a payload that any practical limit permits in a message, bytes. */
 const SAFE_BYTES = 1 << 10;
@@ -33,7 +34,7 @@ export const INLINE_LIMIT = 'limits.payload-bytes-max';
 const TRIES_MAX = 10;
 const NO_BYTES = new Uint8Array(0);
 
-export interface TransferOptions {
+export interface TransferOptions extends Pick<UploadOptions, 'onUploaded'> {
   /** Longest time without progress, milliseconds. */
   readonly timeoutMs: number;
   /** True if time spent waiting for data from the source does not count towards `timeoutMs`. */
@@ -79,7 +80,7 @@ const DELAYS = new Set(['NO_LEADER', 'LIMIT_REACHED']);
 async function tryNodes<R>(
   cursor: Cursor,
   source: Source,
-  { timeoutMs, allowsSilentSource, outlastsDelays, signal, turn }: TransferOptions,
+  { timeoutMs, allowsSilentSource, outlastsDelays, signal, turn, onUploaded }: TransferOptions,
   delivery: Delivery,
   use: UseBlob<R>,
 ): Promise<R> {
@@ -99,6 +100,7 @@ async function tryNodes<R>(
         allowsSilentSource,
         signal,
         onProgress,
+        onUploaded,
       });
       await turn?.untilClear({ timeoutMs, signal });
       until = performance.now() + timeoutMs;
@@ -129,7 +131,8 @@ export class LargePayloads {
   readonly #namespace: string;
   readonly #timeoutMs: number;
   readonly #bytesMax: number;
-  /** Largest payload that is sent in a message, bytes. Adjusted when a server reports another limit. */
+  readonly medium = new MediumPayloads();
+  /** Largest payload that is always sent in a message, bytes. Adjusted when a server reports another limit. */
   inlineBytesMax = INLINE_BYTES;
   /** Largest payload that the cluster is expected to accept in a message, bytes. Lower until a node has answered. */
   safeBytesMax = SAFE_BYTES;
@@ -155,7 +158,8 @@ export class LargePayloads {
     if (!(error instanceof GearmeshError) || error.metadata.limit !== INLINE_LIMIT) return false;
     const limit = Number(error.metadata.value);
     if (!(limit > 0)) return false;
-    this.inlineBytesMax = this.safeBytesMax = limit;
+    this.confirmInlineLimit(limit);
+    this.medium.failed();
     return true;
   }
 
@@ -168,7 +172,8 @@ export class LargePayloads {
   /** Uploads a payload and submits its job. An id of the SDK is renewed after the upload, during which it could expire. */
   submit(job: PendingJob, source: Source): Promise<SubmitResult> {
     const { spec, call, turn } = job;
-    return uploadAndUse(this.#cursor, source, { ...call, turn }, job, async (opened, payloadBlob, until) => {
+    const transfer = { ...call, turn, onUploaded: this.medium.uploaded };
+    return uploadAndUse(this.#cursor, source, transfer, job, async (opened, payloadBlob, until) => {
       if (this.#level.isNeededFor(spec)) await this.#level.require(spec.function, call, levelOf(spec));
       job.renewId(this.#ids);
       for (;;) {
@@ -210,7 +215,12 @@ export class LargePayloads {
 
   /** Uploads the payload of a followed job to the given node. */
   upload(opened: Opened, source: Source, transfer: TransferOptions, onProgress: () => void): Promise<Blob> {
-    return upload(opened.client, source, { idleMs: transfer.timeoutMs, signal: transfer.signal, onProgress });
+    return upload(opened.client, source, {
+      idleMs: transfer.timeoutMs,
+      signal: transfer.signal,
+      onProgress,
+      onUploaded: this.medium.uploaded,
+    });
   }
 
   /** Streams the payload or result of a job. */

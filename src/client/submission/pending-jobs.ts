@@ -29,6 +29,8 @@ export abstract class PendingJob extends Delivery {
   #hasCorrectedId = false;
   /** True if the job is sent by a call of its own, which observes the signal and the time limit. */
   isApart = false;
+  /** True if the payload is uploaded once its message meets an obstacle. See `MediumPayloads`. */
+  isMedium = false;
   settled = false;
   /** Passes when the job is settled. Null if no later job waits for that. */
   turn: Turn | null = null;

@@ -68,7 +68,9 @@ export class Submissions {
       namespace,
       answered: (payloadBytesMax) => large.confirmInlineLimit(payloadBytesMax),
       upload: (job, error) => {
-        if (!large.learnInlineLimit(error)) return false;
+        const isHindered = job.isMedium && (error === null || error.metadata.limit === 'pending-bytes-max');
+        if (isHindered) large.medium.failed();
+        else if (!large.learnInlineLimit(error)) return false;
         job.turn ??= this.#order.take([job.spec]);
         job.leaveLane();
         this.#sendApart(job, bytesSource(job.spec.payload));
@@ -206,18 +208,21 @@ export class Submissions {
 
   #sendInTurn(job: PendingJob, turn: Turn): void {
     const { payload } = job.spec;
+    const { medium } = this.#large;
+    const isLarge = (): boolean => payload.length > this.#large.inlineBytesMax;
     const send = (): void => {
-      if (payload.length > this.#large.inlineBytesMax) {
+      if (isLarge() && !medium.fits(job)) {
         this.#sendApart(job, bytesSource(payload));
         return;
       }
+      if (isLarge()) medium.add(job);
       this.#enterLane(job);
-      // If the cluster may demand an upload, later jobs wait for its answer.
+      // If the job may yet need an upload, later jobs wait for its answer.
       if (payload.length > this.#large.safeBytesMax) return;
       job.turn = null;
       turn.pass();
     };
-    if (payload.length > this.#large.inlineBytesMax) send();
+    if (isLarge() && !medium.fits(job)) send();
     else this.#whenDue(turn, [job], send);
   }
 

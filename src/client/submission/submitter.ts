@@ -33,8 +33,8 @@ export interface SubmitterHost {
   readonly namespace: string;
   /** A node has answered with its limit for payloads in messages, bytes; 0 from an older node. */
   answered(payloadBytesMax: number): void;
-  /** Takes over a rejected job if its payload must be uploaded. Returns false for any other error. */
-  upload(job: PendingJob, error: GearmeshError): boolean;
+  /** Takes over a job if an upload avoids the error, otherwise returns false. Null: the stream was lost or too slow. */
+  upload(job: PendingJob, error: GearmeshError | null): boolean;
 }
 
 const isAny = (): boolean => true;
@@ -258,7 +258,8 @@ export class Submitter {
       this.#schedule();
     } else {
       this.#cursor.succeeded(this.#endpoint);
-      for (const job of batch.jobs) job.fail(error);
+      for (const job of batch.jobs)
+        if (!job.isMedium || job.settled || !this.#host.upload(job, error)) job.fail(error);
       if (this.#inFlight.size === 0) this.#fullDisks.reset();
     }
   }
@@ -358,6 +359,7 @@ export class Submitter {
     this.#inFlightJobs = 0;
     this.#queue.rewind();
     this.#isRefusedForDisk = false;
+    for (const job of this.#queue.takeMedium()) this.#host.upload(job, null);
     if (this.#queue.size > 0) void this.#open();
   }
 

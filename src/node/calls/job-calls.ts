@@ -4,7 +4,9 @@ import type { GearmeshError } from '../../state/errors.js';
 import type { Core } from '../../state/interface.js';
 import { limitReached } from '../../state/limits.js';
 import type { JobSpec, JobState } from '../../state/types.js';
-import { type BlobReferences, proposeWithBlobs } from '../blobs/references.js';
+import type { Blobs } from '../blobs/blobs.js';
+import { hasOtherForm, otherForm } from '../blobs/other-form.js';
+import { proposeWithBlobs } from '../blobs/references.js';
 import { refusalError } from '../contract/answers.js';
 import { relationsError } from '../contract/group-errors.js';
 import type { ReadOptions, SubmitOptions, SubmitResult } from '../contract/interface.js';
@@ -21,7 +23,7 @@ const ALL_OR_NOTHING_BYTES_MAX = BATCH_BYTES;
 type Mutable<T> = { -readonly [K in keyof T]: T[K] };
 
 export interface CallParts {
-  readonly blobs: BlobReferences;
+  readonly blobs: Blobs;
   readonly core: Core;
   readonly proposals: ProposalQueue;
   readonly reads: LinearizableReads;
@@ -47,12 +49,13 @@ export function submit(
   specs: readonly JobSpec[],
   options: SubmitOptions,
 ): Promise<SubmitResult[]> {
-  if (specs.every((spec) => spec.payloadBlob === null)) return submitAll(parts, namespace, specs, options);
+  const send = !options.allOrNothing && specs.some(hasOtherForm) ? submitInEitherForm : submitAll;
+  if (specs.every((spec) => spec.payloadBlob === null)) return send(parts, namespace, specs, options);
   return proposeWithBlobs<SubmitResult>(parts.blobs, {
     refs: specs.map((spec) => spec.payloadBlob),
     field: 'payload_blob',
     propose: (positions) =>
-      submitAll(
+      send(
         parts,
         namespace,
         positions.map((position) => specs[position]!),
@@ -83,6 +86,27 @@ export async function submitUnlessRefused(
     },
     (others) => submit(parts, namespace, others, options),
   );
+}
+
+/** As `submitAll`. The digest of a submission depends on the form of its payload, so ID_REUSED holds only if both forms get it. */
+async function submitInEitherForm(
+  parts: CallParts,
+  namespace: string,
+  specs: readonly JobSpec[],
+  options: SubmitOptions,
+): Promise<SubmitResult[]> {
+  const results = await submitAll(parts, namespace, specs, options);
+  for (const [i, spec] of specs.entries()) {
+    if (results[i]!.error?.code !== 'ID_REUSED' || !hasOtherForm(spec)) continue;
+    try {
+      const other = await otherForm(parts.blobs, spec, options.signal);
+      const [result] = await submitAll(parts, namespace, [other], options);
+      if (result!.error === null) results[i] = result!;
+    } catch (error) {
+      results[i] = failedResult(spec, error as GearmeshError);
+    }
+  }
+  return results;
 }
 
 async function submitAll(

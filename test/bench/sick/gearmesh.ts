@@ -11,7 +11,7 @@ import type { Condition, Role } from './conditions.js';
 import { measurePauses, PACE_MS, type Pauses } from './measure.js';
 
 /** Too large for the log. */
-const LARGE = Buffer.alloc(300_000, 'x');
+const LARGE = Buffer.alloc(600_000, 'x');
 const LARGE_PACE_MS = 150;
 const BALLAST = Array(100).fill({ function: 'ballast', payload: Buffer.alloc(1_000, 'x') });
 

@@ -258,7 +258,7 @@ def refusals():
     report("bad field", **refusal(lambda: JOBS[0].SubmitJob(empty, timeout=TIMEOUT)))
     unknown = job_pb2.GetJobRequest(job_id="01JZ0000000000000000000000")
     report("no job", **refusal(lambda: JOBS[1].GetJob(unknown, timeout=TIMEOUT)))
-    large = job_pb2.SubmitJobRequest(job=spec("py.large", bytes(256 * 1024 + 1)))
+    large = job_pb2.SubmitJobRequest(job=spec("py.large", bytes(512 * 1024 + 1)))
     report("too large", **refusal(lambda: JOBS[2].SubmitJob(large, timeout=TIMEOUT)))
 
 

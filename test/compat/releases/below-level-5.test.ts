@@ -74,7 +74,7 @@ it('below feature level 5, logs are dropped, checkpoints are rejected and a snoo
       if (ctx.attempt === 1) throw new Snooze(1, { pauseKey: true });
       if (ctx.attempt === 2) throw new Error('x'.repeat(5_000));
       refusal = await ctx.checkpoint(1).catch((error) => error);
-      return new Uint8Array(300_000);
+      return new Uint8Array(600_000);
     });
     onTestFinished(() => worker.stop({ timeoutMs: 0 }));
     await worker.start();

@@ -13,7 +13,7 @@ import { eventsOf, resultsOf, submissions } from './client.js';
 type Step = 'upload' | 'acceptance' | 'end' | 'download';
 
 /** Too large for a message. */
-const LARGE = 'x'.repeat(300_000);
+const LARGE = 'x'.repeat(600_000);
 
 const submit = (text: string): Request => ({ do: 'submit', function: 'f', payload: base64(text) });
 const run = (name: string): Request => ({ do: 'call', input: { name, numbers: [] } });

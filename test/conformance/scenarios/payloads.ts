@@ -1,14 +1,19 @@
 /** Scenarios of typed and of large payloads. The real node behind the scripted ones also serves the worker. */
 import { randomBytes } from 'node:crypto';
+import { status } from '@grpc/grpc-js';
 import { expect } from 'vitest';
+import { refusal } from '../../unit/client/scripted-node.js';
 import { type Adapter, base64 } from '../adapter-process.js';
 import type { Answer } from '../protocol.js';
 import type { Scenario, Scene } from '../scene.js';
-import type { ResponseOf, ScriptedNodes } from '../scripted-nodes.js';
+import type { RequestOf, ResponseOf, ScriptedNodes } from '../scripted-nodes.js';
 
 const LARGE_BYTES = 1_200_000;
 /** Size after which a transfer is cut. */
 const CUT_BYTES = 500_000;
+const CROWDED = refusal(status.RESOURCE_EXHAUSTED, 'LIMIT_REACHED', {
+  metadata: { limit: 'pending-bytes-max', outcome: 'NOT_APPLIED' },
+});
 
 /** Compares texts that are too long for the report of a difference. */
 function expectBytes(what: string, actual: string | undefined, expected: Uint8Array): void {
@@ -87,9 +92,48 @@ export const PAYLOADS: Record<string, Scenario> = {
     expect(cuts).toBe(2);
   },
 
+  async 'medium-payload'(scene) {
+    const nodes = await scene.scripted();
+    const adapter = await scene.adapter(nodes.environment);
+    const payload = base64(randomBytes(270 << 10));
+    let submitted = 0;
+    /** Returns the number of uploads of one more job. */
+    const submit = async (): Promise<number> => {
+      const from = nodes.calls.length;
+      expect((await adapter.submit({ payload })).is).toBe('done');
+      submitted++;
+      return nodes.calls.slice(from).filter(({ method }) => method === 'uploadPayload').length;
+    };
+    await scene.rule(async () => {
+      for (const obstacle of ['none', 'lost answer', 'full node']) {
+        let messages = 0;
+        let isMessage = false;
+        nodes.onRequest = (_, request) => {
+          isMessage = ((request as Partial<RequestOf<'submitJobs'>>).jobs?.[0]?.payload.length ?? 0) > 0;
+        };
+        nodes.onResponse = (call, response) => {
+          if (!isMessage) return;
+          messages++;
+          if (obstacle === 'lost answer') call.fail();
+          else if (obstacle === 'full node' && call.method === 'submitJobs') call.fail(CROWDED);
+          else if (obstacle === 'full node')
+            Object.assign(response as object, { results: [], error: CROWDED });
+        };
+        // On a busy machine, an upload can look like one on a slow line.
+        let uploads = 0;
+        for (let left = 10; left > 0 && messages === 0; left--) uploads = await submit();
+        expect({ messages, uploads }, obstacle).toEqual({
+          messages: 1,
+          uploads: obstacle === 'none' ? 0 : 1,
+        });
+      }
+      expect(await scene.jobs()).toHaveLength(submitted);
+    });
+  },
+
   async 'lowered-limit'(scene) {
     const { nodes, adapter } = await working(scene);
-    const result = randomBytes(CUT_BYTES);
+    const result = randomBytes(LARGE_BYTES / 2);
     nodes.onResponse = (call, response) => {
       const limits = call.method === 'work' ? (response as ResponseOf<'work'>).welcome?.limits : undefined;
       if (limits !== undefined) limits.payloadBytesMax = LARGE_BYTES;

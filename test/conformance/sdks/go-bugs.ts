@@ -73,6 +73,7 @@ export const GO_BUGS: Record<string, Edit[]> = {
   'feature-level': [edit('client.go', 'if level <= c.level.Load() || c.recorder != nil {', 'if true {')],
   json: [edit('function.go', 'Code: "INVALID_INPUT", Permanent: true', 'Code: "INVALID_INPUT"')],
   upload: [edit('large.go', 'r.moveOn(err) } else if !r.retry(ctx, err) {', 'r.moveOn(err) } else {')],
+  'medium-payload': [edit('client.go', 'job.medium = true', '')],
   'lowered-limit': [edit('outcomes.go', 'err.limit() == inlineLimit', 'false')],
   download: [edit('large.go', 'request.Offset = uint64(len(data))', '')],
   checksum: [edit('large.go', '!bytes.Equal(sum[:], blob.Sha256)', 'len(sum) == 0')],

@@ -77,6 +77,7 @@ export const PYTHON_BUGS: Record<string, readonly Edit[]> = {
 
   json: [codec('JSON = "application/json"', 'JSON = "text/plain"')],
   upload: [payloads('except GearmeshError as failed:', 'except KeyError as failed:')],
+  'medium-payload': [submit('tries.is_single = jobs[0]._is_medium', 'pass')],
   'lowered-limit': [session('(is_limit_lowered and outcome.result)', 'False')],
   download: [
     payloads(

@@ -103,6 +103,7 @@ export const TYPESCRIPT_BUGS: Sdk['bugs'] = {
 
   json: [inWorker('defined-handler', 'error instanceof MismatchError ?', 'false ?')],
   upload: [inClient('payloads/upload', 'isTransient || isRetryable(error) ||', 'isTransient ||')],
+  'medium-payload': [inClient('submission/medium', 'job.isMedium = true;')],
   'lowered-limit': [inWorker('outcomes', 'refusal.metadata.limit === INLINE_LIMIT', 'false')],
   download: [inClient('payloads/download', '{ ...target, part, offset }', '{ ...target, part, offset: 0 }')],
   checksum: [inClient('payloads/download', '!hash.digest().equals(sha256)', 'false')],

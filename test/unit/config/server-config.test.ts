@@ -187,7 +187,7 @@ describe('values of settings', () => {
   test('a new cluster starts with the defaults of the options, and each replicated setting has one option', () => {
     // When a release adds a setting, an existing cluster takes its value from `DEFAULT_SETTINGS`. That value must preserve the
     // behaviour of the cluster. A new cluster uses the defaults of the options instead, which may differ.
-    const changed = { retentionMs: 86_400_000, retainedBytesMax: 512 * 2 ** 20 };
+    const changed = { payloadBytesMax: 512 << 10, retentionMs: 86_400_000, retainedBytesMax: 512 * 2 ** 20 };
     expect(load().settings).toEqual({ ...DEFAULT_SETTINGS, ...changed });
     expect(new Set(Object.values(OPTION_OF_SETTING)).size).toBe(Object.keys(DEFAULT_SETTINGS).length);
   });

@@ -17,7 +17,10 @@ import { type Surface, surface } from './surface.js';
  * Defaults that were changed intentionally since a release. The key is a setting, or a command with its flag. The value is the
  * new default.
  */
-const CHANGED_DEFAULTS: Readonly<Record<string, string>> = { 'jobs.retention-ms': '1d' };
+const CHANGED_DEFAULTS: Readonly<Record<string, string>> = {
+  'jobs.retention-ms': '1d',
+  'limits.payload-bytes-max': '512KiB',
+};
 
 /** Commands whose JSON requires separate processes: the tests of the command line, the agent and the outbox check it. */
 const NOT_OBSERVED = ['gearmesh dev', 'gearmesh agent status', 'gearmesh outbox status'];

@@ -370,7 +370,7 @@ export interface Settings {
     | undefined;
   /**
    * Maximum size in bytes of a payload or result in a message. A larger one must be uploaded with UploadPayload. 1 to
-   * 524,288. Default 262,144.
+   * 524,288. Default 524,288.
    */
   payloadBytesMax?:
     | number

@@ -257,7 +257,7 @@ export interface JobError {
   code: string;
   /** Description of the error in plain text. Up to 4 KiB. */
   message: string;
-  /** Further data from the worker, in any format. Up to the cluster's limit for payloads in messages (default 256 KiB). */
+  /** Further data from the worker, in any format. Up to the cluster's limit for payloads in messages (default 512 KiB). */
   details: Uint8Array;
   /**
    * Stack trace with the chain of causes, in plain text. Up to 16 KiB. Without it, a `message` above its limit is also

@@ -143,7 +143,7 @@ export interface JobSpec {
   /** Name of the function to call. Required, 1 to 255 bytes. */
   function: string;
   /**
-   * Input of the function. Up to the cluster's limit for payloads in messages (default 256 KiB). Upload a larger payload
+   * Input of the function. Up to the cluster's limit for payloads in messages (default 512 KiB). Upload a larger payload
    * with UploadPayload and set `payload_blob`.
    */
   payload: Uint8Array;

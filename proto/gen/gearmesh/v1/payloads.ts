@@ -57,7 +57,15 @@ export interface UploadPayloadRequest {
 /** Response message for UploadPayload. */
 export interface UploadPayloadResponse {
   /** Reference to the uploaded bytes. Copy it unchanged into a JobSpec or an outcome. */
-  blob: Blob | undefined;
+  blob:
+    | Blob
+    | undefined;
+  /**
+   * The cluster's limit for payloads in messages, bytes. 0 below feature level 7. Otherwise, a submission with a payload
+   * between 256 and 512 KiB may be repeated with `payload` in place of `payload_blob`, or the reverse, except with
+   * `all_or_nothing`.
+   */
+  payloadBytesMax: number;
 }
 
 /** Request message for DownloadPayload. */
@@ -152,13 +160,16 @@ export const UploadPayloadRequest: MessageFns<UploadPayloadRequest> = {
 };
 
 function createBaseUploadPayloadResponse(): UploadPayloadResponse {
-  return { blob: undefined };
+  return { blob: undefined, payloadBytesMax: 0 };
 }
 
 export const UploadPayloadResponse: MessageFns<UploadPayloadResponse> = {
   encode(message: UploadPayloadResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.blob !== undefined) {
       Blob.encode(message.blob, writer.uint32(10).fork()).join();
+    }
+    if (message.payloadBytesMax !== 0) {
+      writer.uint32(16).uint32(message.payloadBytesMax);
     }
     return writer;
   },
@@ -184,6 +195,14 @@ export const UploadPayloadResponse: MessageFns<UploadPayloadResponse> = {
             message.blob = Blob.decode(reader, reader.uint32());
             continue;
           }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.payloadBytesMax = reader.uint32();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -202,6 +221,7 @@ export const UploadPayloadResponse: MessageFns<UploadPayloadResponse> = {
   fromPartial(object: DeepPartial<UploadPayloadResponse>): UploadPayloadResponse {
     const message = createBaseUploadPayloadResponse();
     message.blob = (object.blob !== undefined && object.blob !== null) ? Blob.fromPartial(object.blob) : undefined;
+    message.payloadBytesMax = object.payloadBytesMax ?? 0;
     return message;
   },
 };

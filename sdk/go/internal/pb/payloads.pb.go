@@ -126,10 +126,11 @@ func (x *UploadPayloadRequest) GetData() []byte {
 }
 
 type UploadPayloadResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Blob          *Blob                  `protobuf:"bytes,1,opt,name=blob,proto3" json:"blob,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	Blob            *Blob                  `protobuf:"bytes,1,opt,name=blob,proto3" json:"blob,omitempty"`
+	PayloadBytesMax uint32                 `protobuf:"varint,2,opt,name=payload_bytes_max,json=payloadBytesMax,proto3" json:"payload_bytes_max,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *UploadPayloadResponse) Reset() {
@@ -167,6 +168,13 @@ func (x *UploadPayloadResponse) GetBlob() *Blob {
 		return x.Blob
 	}
 	return nil
+}
+
+func (x *UploadPayloadResponse) GetPayloadBytesMax() uint32 {
+	if x != nil {
+		return x.PayloadBytesMax
+	}
+	return 0
 }
 
 type DownloadPayloadRequest struct {
@@ -312,9 +320,10 @@ const file_gearmesh_sdk_payloads_proto_rawDesc = "" +
 	"\x1bgearmesh/sdk/payloads.proto\x12\fgearmesh.sdk\x1a\x19gearmesh/sdk/common.proto\">\n" +
 	"\x14UploadPayloadRequest\x12\x12\n" +
 	"\x04size\x18\x01 \x01(\x04R\x04size\x12\x12\n" +
-	"\x04data\x18\x02 \x01(\fR\x04data\"?\n" +
+	"\x04data\x18\x02 \x01(\fR\x04data\"k\n" +
 	"\x15UploadPayloadResponse\x12&\n" +
-	"\x04blob\x18\x01 \x01(\v2\x12.gearmesh.sdk.BlobR\x04blob\"\xb5\x01\n" +
+	"\x04blob\x18\x01 \x01(\v2\x12.gearmesh.sdk.BlobR\x04blob\x12*\n" +
+	"\x11payload_bytes_max\x18\x02 \x01(\rR\x0fpayloadBytesMax\"\xb5\x01\n" +
 	"\x16DownloadPayloadRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x15\n" +
 	"\x06job_id\x18\x02 \x01(\tR\x05jobId\x12-\n" +

@@ -1,6 +1,7 @@
 """Transfers of payloads and results that are too large for a message."""
 
 import hashlib
+import time
 from collections.abc import Iterator
 from typing import Any
 
@@ -18,9 +19,11 @@ from gearmesh.v1.payloads_pb2 import (
     UploadPayloadResponse,
 )
 
-#: Default of the cluster's limit for payloads in messages.
+#: Size up to which a payload is sent in a message on any line, unless the cluster has a lower limit.
 INLINE_BYTES = 256 << 10
 _CHUNK_BYTES = 128 << 10
+#: Longest expected transfer time of a larger payload in a message, which shows no progress.
+_MESSAGE_SECONDS = 2.5
 
 
 def upload(transport: Transport, data: bytes, tries: Tries) -> Blob:
@@ -32,6 +35,7 @@ def upload(transport: Transport, data: bytes, tries: Tries) -> Blob:
             yield UploadPayloadRequest(size=size, data=data[at : at + _CHUNK_BYTES]).SerializeToString()
 
     while True:
+        start = time.perf_counter()
         try:
             with transport.calling(tries.link(tries.transfer_lane), len(data)) as channel:
                 invoke: Any = channel.stream_unary("/gearmesh.v1.PayloadService/UploadPayload")
@@ -40,9 +44,13 @@ def upload(transport: Transport, data: bytes, tries: Tries) -> Blob:
                 )
                 tries.stop.attach(call)
                 try:
-                    return UploadPayloadResponse.FromString(call.result()).blob
+                    response = UploadPayloadResponse.FromString(call.result())
                 finally:
                     call.cancel()
+            speed = len(data) / (time.perf_counter() - start)
+            room = speed * min(_MESSAGE_SECONDS, transport.settings.timeout / 4)
+            transport.medium_bytes = min(response.payload_bytes_max, int(room))
+            return response.blob
         except grpc.FutureCancelledError:
             error = connection_lost("the upload was cancelled")
         except GearmeshError as failed:

@@ -35,6 +35,7 @@ class Submission:
         "_disposition",
         "_error",
         "_upload",
+        "_is_medium",
         "_reuploads",
         "_renewals",
         "_earlier",
@@ -49,6 +50,8 @@ class Submission:
         self._error: GearmeshError | None = None
         #: Payload that is too large for `_spec`.
         self._upload: bytes | None = None
+        #: True during the one try of a payload above `INLINE_BYTES` in a message.
+        self._is_medium = False
         self._reuploads = 0
         #: Number of times that the SDK may still choose an id. 0 if the caller has chosen it.
         self._renewals = 0 if spec.id else 2
@@ -136,7 +139,9 @@ class Submitter:
     def _submit_batch(self, jobs: list[Submission], atomic: bool) -> None:
         transport = self.transport
         tries = Tries(transport, changes=True, timeout=self._timeout)
-        while jobs := self.prepare(jobs, tries, atomic=atomic):
+        # An atomic batch uploads its medium payloads, because it must fit into one log entry.
+        while jobs := self.prepare(jobs, tries, atomic=atomic, allows_medium=not atomic):
+            tries.is_single = jobs[0]._is_medium
             request = job_pb2.SubmitJobsRequest(
                 namespace=transport.settings.namespace,
                 jobs=[job._spec for job in jobs],
@@ -147,7 +152,11 @@ class Submitter:
             except GearmeshError as error:
                 if len(jobs) == 1 and self.repair(jobs[0], error, tries.in_doubt):
                     continue
-                raise
+                if not tries.is_single:
+                    raise
+                transport.medium_bytes = 0
+                tries.failed(error)
+                continue
             transport.observe(response.server_time)
             jobs = self._settle(jobs, response.results, tries, atomic)
 
@@ -178,7 +187,9 @@ class Submitter:
             tries.failed(temporary)
         return again
 
-    def prepare(self, jobs: list[Submission], tries: Tries, *, atomic: bool) -> list[Submission]:
+    def prepare(
+        self, jobs: list[Submission], tries: Tries, *, atomic: bool, allows_medium: bool = True
+    ) -> list[Submission]:
         """Checks the feature level, uploads large payloads and assigns ids. Returns the jobs to send."""
         for job in jobs:
             spec = job._spec
@@ -186,7 +197,11 @@ class Submitter:
                 if self._level < 5:
                     self._require_level(spec)
                 if job._upload is None and spec.ByteSize() > INLINE_BYTES:
-                    _move_to_upload(job)
+                    fits = INLINE_BYTES < len(spec.payload) <= self.transport.medium_bytes
+                    if fits and allows_medium and not job._is_medium:
+                        job._is_medium = True
+                    else:
+                        _move_to_upload(job)
                 if job._upload is not None and not spec.HasField("payload_blob"):
                     transfer = Tries(self.transport, changes=False, timeout=self._timeout, stop=tries.stop)
                     spec.payload_blob.CopyFrom(upload(self.transport, job._upload, transfer))
@@ -211,7 +226,8 @@ class Submitter:
             return True
         if error.reason == "ID_REUSED":
             return _use_earlier_payload(job)
-        if error.reason == "PAYLOAD_TOO_LARGE":
+        is_crowded = job._is_medium and error.metadata.get("limit") == "pending-bytes-max"
+        if error.reason == "PAYLOAD_TOO_LARGE" or is_crowded:
             return job._upload is None and _move_to_upload(job)
         # With `field`, the error is about a predecessor or group. Otherwise the node has lost the upload.
         if error.reason == "NOT_FOUND" and job._upload is not None and "field" not in error.metadata:
@@ -268,6 +284,7 @@ def _use_earlier_payload(job: Submission) -> bool:
 
 
 def _move_to_upload(job: Submission) -> bool:
+    job._is_medium = False
     job._upload = job._spec.payload or None
     job._spec.payload = b""
     return job._upload is not None
@@ -285,7 +302,7 @@ def reject(job: Submission, error: GearmeshError, in_doubt: bool) -> None:
 
 
 def _batches(jobs: Sequence[Submission]) -> Iterator[list[Submission]]:
-    """A job with an upload has its own batch, because it could overtake the others, or they it."""
+    """A job that may need an upload has its own batch, because it could overtake the others, or they it."""
     batch: list[Submission] = []
     total = 0
     for job in jobs:

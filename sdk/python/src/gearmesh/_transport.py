@@ -89,6 +89,8 @@ class Transport:
         self.is_closed = False
         #: Time limit for a call of an attempt. It is long because the failure would repeat the job.
         self.stall_seconds = max(settings.timeout, 300)
+        #: Size up to which a payload that is usually uploaded gets one try in a message. Uploads set it.
+        self.medium_bytes = 0
         #: Time of the cluster minus the local time, seconds.
         self._skew = 0.0
         #: Reentrant, because the garbage collector can end an abandoned stream in any thread.
@@ -227,6 +229,8 @@ class Transport:
                     invoke: Any = channel.unary_unary(f"/gearmesh.v1.{method}")
                     return response.FromString(invoke(body, timeout=tries.seconds(), metadata=tries.metadata))
             except GearmeshError as error:
+                if tries.is_single:
+                    raise
                 tries.failed(error)
 
     def stream(
@@ -272,6 +276,8 @@ class Tries:
     ) -> None:
         self.stop = stop or Stop()
         self.in_doubt = False
+        #: True if `Transport.call` leaves the next try to its caller.
+        self.is_single = False
         self.transfer_lane: Lane = "waits"
         self._transport = transport
         self._changes = changes

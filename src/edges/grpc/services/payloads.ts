@@ -21,6 +21,9 @@ import type { RequestStream, ResponseStream } from '../transport/call.js';
 import { findInput } from './inputs.js';
 import { findJob } from './job-steps.js';
 
+/** First feature level at which all nodes recognise a repeated payload both in a message and in a blob. */
+const EITHER_FORM_LEVEL = 7;
+
 export const payloadHandlers: Handlers<typeof PayloadServiceService> = {
   uploadPayload: (deps, requests) => new Upload(deps, requests).run(),
   downloadPayload,
@@ -59,7 +62,11 @@ class Upload {
       const blob = toBlob(await this.#finish());
       // A client that has disconnected never learns the id of the blob, so the blob is deleted.
       if (this.#requests.isEnded) this.#writer?.abort();
-      return { blob };
+      const { api } = this.#deps;
+      return {
+        blob,
+        payloadBytesMax: api.featureLevel() < EITHER_FORM_LEVEL ? 0 : api.settings().payloadBytesMax,
+      };
     } catch (error) {
       this.#writer?.abort();
       throw error;

@@ -13,7 +13,7 @@ import type {
   SessionPort,
   WorkerSession,
 } from '../../../node/contract/interface.js';
-import type { GearmeshError } from '../../../state/errors.js';
+import { GearmeshError } from '../../../state/errors.js';
 import { limitReached } from '../../../state/limits.js';
 import type { LeaseLostReason as Lost } from '../../../state/types.js';
 import { LEASE_LOST_REASONS, toAssignment } from '../convert/convert.js';
@@ -180,7 +180,7 @@ export class WorkPort implements SessionPort {
         done();
       },
       (thrown: unknown) => {
-        const error = toItemStatus(this.#deps, thrown);
+        const error = toItemStatus(this.#deps, temporaryIfCrowded(thrown));
         for (const { token } of outcomes)
           this.#frames.outcomeResult({ leaseToken: token, revision: '', error });
         done();
@@ -269,4 +269,12 @@ export class WorkPort implements SessionPort {
     this.#jobsSent();
     this.#flush();
   }
+}
+
+/** Workers send an outcome again after OUTCOME_UNKNOWN. After LIMIT_REACHED, they would fail an attempt that has succeeded. */
+function temporaryIfCrowded(error: unknown): unknown {
+  const isCrowded = error instanceof GearmeshError && error.metadata.limit === 'pending-bytes-max';
+  return isCrowded
+    ? new GearmeshError('OUTCOME_UNKNOWN', { message: `${error.message}: send the outcome again` })
+    : error;
 }

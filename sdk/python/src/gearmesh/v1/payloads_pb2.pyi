@@ -27,10 +27,12 @@ class UploadPayloadRequest(_message.Message):
     def __init__(self, size: _Optional[int] = ..., data: _Optional[bytes] = ...) -> None: ...
 
 class UploadPayloadResponse(_message.Message):
-    __slots__ = ("blob",)
+    __slots__ = ("blob", "payload_bytes_max")
     BLOB_FIELD_NUMBER: _ClassVar[int]
+    PAYLOAD_BYTES_MAX_FIELD_NUMBER: _ClassVar[int]
     blob: _common_pb2.Blob
-    def __init__(self, blob: _Optional[_Union[_common_pb2.Blob, _Mapping]] = ...) -> None: ...
+    payload_bytes_max: int
+    def __init__(self, blob: _Optional[_Union[_common_pb2.Blob, _Mapping]] = ..., payload_bytes_max: _Optional[int] = ...) -> None: ...
 
 class DownloadPayloadRequest(_message.Message):
     __slots__ = ("namespace", "job_id", "part", "offset", "lease_token")
