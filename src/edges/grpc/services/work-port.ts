@@ -45,6 +45,8 @@ export class WorkPort implements SessionPort {
   #isEnding = false;
   /** Number of received frames whose outcomes have no results yet. */
   #pendingOutcomes = 0;
+  /** Resolves when the latest outcomes are answered. */
+  #latestAnswer: Promise<void> | undefined;
   #lastSentMs: number;
   /** Credit of the worker. This field and the next three are totals since the stream began. */
   #workerCredit = 0;
@@ -168,7 +170,8 @@ export class WorkPort implements SessionPort {
       this.#pendingOutcomes--;
       this.#scheduleFlush();
     };
-    results.then(
+    const earlier = this.#latestAnswer;
+    this.#latestAnswer = results.then(
       (all) => {
         for (const { token, revision, error } of all) {
           this.#frames.outcomeResult(
@@ -179,8 +182,11 @@ export class WorkPort implements SessionPort {
         }
         done();
       },
-      (thrown: unknown) => {
-        const error = toItemStatus(this.#deps, temporaryIfCrowded(thrown));
+      async (thrown: unknown) => {
+        const reported = temporaryIfCrowded(thrown);
+        // The worker reconnects after this answer. Without the earlier answers, it would send the same burst again.
+        if (reported !== thrown) await earlier;
+        const error = toItemStatus(this.#deps, reported);
         for (const { token } of outcomes)
           this.#frames.outcomeResult({ leaseToken: token, revision: '', error });
         done();
