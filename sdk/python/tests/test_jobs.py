@@ -130,6 +130,15 @@ def test_large_payloads_and_results(app):
         ]
 
 
+def test_medium_payloads_go_in_messages_unless_their_list_is_atomic(app):
+    size = app.function("size")(lambda data: len(data))
+    data = bytes(400_000)
+    until(lambda: not stored(app, size.submit(data)).HasField("payload_blob"))
+    with Worker(app):
+        assert size.run(data, timeout=WAIT) == len(data)
+        assert [job.result(WAIT) for job in size.submit_many([data] * 3, atomic=True)] == [len(data)] * 3
+
+
 def test_a_cluster_with_lower_limits():
     app = gearmesh.App()
     double = app.function("double")(lambda data: data * 2)
