@@ -29,7 +29,7 @@ func (p *pool) upload(ctx context.Context, data []byte) (*pb.Blob, *Error) {
 			err = connectionLost("%s has received other bytes than were uploaded", r.node.address)
 		}
 		if err == nil {
-			p.medium.uploaded(len(data), time.Since(start), response.PayloadBytesMax)
+			p.medium.uploaded(len(data), time.Since(start), response.GetPayloadBytesMax())
 			return response.Blob, nil
 		}
 		if err.limit() == "blob-uploads-max" {

@@ -19,7 +19,7 @@ export class MediumPayloads {
   #bytesPerMs = 0;
   #unansweredBytes = 0;
 
-  readonly uploaded = ({ size, ms, payloadBytesMax }: Uploaded): void => {
+  readonly uploaded = ({ size, ms, payloadBytesMax = 0 }: Uploaded): void => {
     this.#limit = payloadBytesMax;
     this.#bytesPerMs = Math.max(this.#bytesPerMs, size / ms);
   };

@@ -61,11 +61,11 @@ export interface UploadPayloadResponse {
     | Blob
     | undefined;
   /**
-   * The cluster's limit for payloads in messages, bytes. 0 below feature level 7. Otherwise, a submission with a payload
+   * The cluster's limit for payloads in messages, bytes. Unset below feature level 7. Otherwise, a submission with a payload
    * between 256 and 512 KiB may be repeated with `payload` in place of `payload_blob`, or the reverse, except with
    * `all_or_nothing`.
    */
-  payloadBytesMax: number;
+  payloadBytesMax?: number | undefined;
 }
 
 /** Request message for DownloadPayload. */
@@ -160,7 +160,7 @@ export const UploadPayloadRequest: MessageFns<UploadPayloadRequest> = {
 };
 
 function createBaseUploadPayloadResponse(): UploadPayloadResponse {
-  return { blob: undefined, payloadBytesMax: 0 };
+  return { blob: undefined, payloadBytesMax: undefined };
 }
 
 export const UploadPayloadResponse: MessageFns<UploadPayloadResponse> = {
@@ -168,7 +168,7 @@ export const UploadPayloadResponse: MessageFns<UploadPayloadResponse> = {
     if (message.blob !== undefined) {
       Blob.encode(message.blob, writer.uint32(10).fork()).join();
     }
-    if (message.payloadBytesMax !== 0) {
+    if (message.payloadBytesMax !== undefined) {
       writer.uint32(16).uint32(message.payloadBytesMax);
     }
     return writer;
@@ -221,7 +221,7 @@ export const UploadPayloadResponse: MessageFns<UploadPayloadResponse> = {
   fromPartial(object: DeepPartial<UploadPayloadResponse>): UploadPayloadResponse {
     const message = createBaseUploadPayloadResponse();
     message.blob = (object.blob !== undefined && object.blob !== null) ? Blob.fromPartial(object.blob) : undefined;
-    message.payloadBytesMax = object.payloadBytesMax ?? 0;
+    message.payloadBytesMax = object.payloadBytesMax ?? undefined;
     return message;
   },
 };

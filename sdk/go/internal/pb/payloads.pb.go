@@ -128,7 +128,7 @@ func (x *UploadPayloadRequest) GetData() []byte {
 type UploadPayloadResponse struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
 	Blob            *Blob                  `protobuf:"bytes,1,opt,name=blob,proto3" json:"blob,omitempty"`
-	PayloadBytesMax uint32                 `protobuf:"varint,2,opt,name=payload_bytes_max,json=payloadBytesMax,proto3" json:"payload_bytes_max,omitempty"`
+	PayloadBytesMax *uint32                `protobuf:"varint,2,opt,name=payload_bytes_max,json=payloadBytesMax,proto3,oneof" json:"payload_bytes_max,omitempty"`
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -171,8 +171,8 @@ func (x *UploadPayloadResponse) GetBlob() *Blob {
 }
 
 func (x *UploadPayloadResponse) GetPayloadBytesMax() uint32 {
-	if x != nil {
-		return x.PayloadBytesMax
+	if x != nil && x.PayloadBytesMax != nil {
+		return *x.PayloadBytesMax
 	}
 	return 0
 }
@@ -320,10 +320,11 @@ const file_gearmesh_sdk_payloads_proto_rawDesc = "" +
 	"\x1bgearmesh/sdk/payloads.proto\x12\fgearmesh.sdk\x1a\x19gearmesh/sdk/common.proto\">\n" +
 	"\x14UploadPayloadRequest\x12\x12\n" +
 	"\x04size\x18\x01 \x01(\x04R\x04size\x12\x12\n" +
-	"\x04data\x18\x02 \x01(\fR\x04data\"k\n" +
+	"\x04data\x18\x02 \x01(\fR\x04data\"\x86\x01\n" +
 	"\x15UploadPayloadResponse\x12&\n" +
-	"\x04blob\x18\x01 \x01(\v2\x12.gearmesh.sdk.BlobR\x04blob\x12*\n" +
-	"\x11payload_bytes_max\x18\x02 \x01(\rR\x0fpayloadBytesMax\"\xb5\x01\n" +
+	"\x04blob\x18\x01 \x01(\v2\x12.gearmesh.sdk.BlobR\x04blob\x12/\n" +
+	"\x11payload_bytes_max\x18\x02 \x01(\rH\x00R\x0fpayloadBytesMax\x88\x01\x01B\x14\n" +
+	"\x12_payload_bytes_max\"\xb5\x01\n" +
 	"\x16DownloadPayloadRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x15\n" +
 	"\x06job_id\x18\x02 \x01(\tR\x05jobId\x12-\n" +
@@ -386,6 +387,7 @@ func file_gearmesh_sdk_payloads_proto_init() {
 		return
 	}
 	file_gearmesh_sdk_common_proto_init()
+	file_gearmesh_sdk_payloads_proto_msgTypes[1].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

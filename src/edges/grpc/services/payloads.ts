@@ -65,7 +65,7 @@ class Upload {
       const { api } = this.#deps;
       return {
         blob,
-        payloadBytesMax: api.featureLevel() < EITHER_FORM_LEVEL ? 0 : api.settings().payloadBytesMax,
+        payloadBytesMax: api.featureLevel() < EITHER_FORM_LEVEL ? undefined : api.settings().payloadBytesMax,
       };
     } catch (error) {
       this.#writer?.abort();
