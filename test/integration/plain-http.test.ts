@@ -828,7 +828,7 @@ describe('an adapter of a framework', () => {
     [{ key: null }, '[1].key: must be a string'],
     [{ payload: { a: 1 } }, '[1].payload: must be a string'],
     [{ payload_base64: '!' }, '[1].payload_base64: must be base 64'],
-    [{ payload: 'x'.repeat(600_000) }, 'submit this job alone'],
+    [{ payload: 'x'.repeat(600_000) }, 'the limit of a list of jobs'],
     ['text', '[1]: must be an object'],
     [{ group: 'missing' }, 'missing'],
     [{}, 'Idempotency-Key: would join'],
