@@ -230,8 +230,8 @@ describe.skipIf(!REQUIRED && PHP_MISSING)('PHP', () => {
     it('ends a try at its timeout, also in a blocking call', async (test) => {
       const app = await open(LARAVEL, test);
       await app.eval(`
-        dispatch(new Task('sleeps', ['sleep(600)', 'sleep(600)'], tries: 2, timeout: 1));
-        dispatch(new Task('blocks', [${BLOCK}], timeout: 1, failOnTimeout: true))`);
+        dispatch(new Task('sleeps', ['sleep(600)', 'sleep(600)'], tries: 2, timeout: 2));
+        dispatch(new Task('blocks', [${BLOCK}], timeout: 2, failOnTimeout: true))`);
       const workers = Array.from({ length: 4 }, () => app.start(...work));
       await Promise.all([app.noted('sleeps failed'), app.noted('blocks failed')]);
       await until(WAIT_MS, () => workers.filter(({ child }) => child.signalCode === 'SIGKILL').length >= 3);
