@@ -54,6 +54,17 @@ it('messages and uploads keep their order', async () => {
   await expectOrderOfSubmissions(await warm(), 'ordered', 'k');
 });
 
+it('a burst keeps its order when the node has no room for some of its messages', async () => {
+  const client = await warm();
+  const jobs = Array.from({ length: 30 }, (_, i) =>
+    client.submit('burst', PAYLOAD.subarray(i % 4 === 0 ? 200_000 : 0)),
+  );
+  const submitted = (await Promise.all(jobs)).map(({ jobId }) => jobId);
+  const listed: string[] = [];
+  for await (const { id } of client.list({ function: 'burst' })) listed.push(id);
+  expect(listed).toEqual(submitted);
+});
+
 it('bursts of payloads and of results may exceed pending-bytes-max', async () => {
   const client = await warm();
   const count = 24;

@@ -3,7 +3,7 @@ import type { PendingJob } from './pending-jobs.js';
 
 /** Largest number of jobs in a frame. */
 const FRAME_JOBS_MAX = 1_000;
-/** Approximate size limit of a frame, bytes. A larger job gets its own frame. */
+/** Approximate size limit of a frame, bytes. A larger job gets its own frame, and so does a medium payload. */
 export const FRAME_BYTES_MAX = 512 << 10;
 
 /** Jobs of one frame. `atomic`: a complete all-or-nothing list, which is neither split nor merged with other jobs. */
@@ -89,7 +89,11 @@ export class BatchQueue {
       for (const job of head.jobs) {
         if (!job.settled) {
           const isFull =
-            jobs.length > 0 && (jobs.length >= FRAME_JOBS_MAX || bytes + job.bytes > FRAME_BYTES_MAX);
+            jobs.length > 0 &&
+            (job.isMedium ||
+              jobs[0]!.isMedium ||
+              jobs.length >= FRAME_JOBS_MAX ||
+              bytes + job.bytes > FRAME_BYTES_MAX);
           if (isFull || !accepts(job)) break;
           jobs.push(job);
           bytes += job.bytes;

@@ -1,3 +1,4 @@
+import { settledWithin } from '../connection/backoff.js';
 import type { Uploaded } from '../payloads/upload.js';
 import type { PendingJob } from './pending-jobs.js';
 
@@ -7,14 +8,21 @@ const TRANSFER_MS_MAX = 2_500;
 const TIMEOUT_SHARE = 1 / 4;
 /** Largest total size of the unanswered medium payloads, bytes. A node reads no further in one stream. */
 const BYTES_MAX = 8 << 20;
+/** Highest limit for messages that a cluster can have, bytes. */
+const LIMIT_MAX = 512 << 10;
+
+const transferMs = ({ call }: PendingJob): number =>
+  Math.min(TRANSFER_MS_MAX, call.timeoutMs * TIMEOUT_SHARE);
 
 /**
  * Chooses the way of *medium* payloads: those above `INLINE_BYTES` that the cluster accepts in a message. A message costs the
  * cluster much less, but only an upload shows its progress. So they are uploaded until an upload has shown a fast line.
  */
 export class MediumPayloads {
-  /** Limit in the answer to the latest upload, bytes. */
-  #limit = 0;
+  /** Limit in the answer to the latest upload, bytes. Null before the first answer. */
+  #limit: number | null = null;
+  /** Resolves when the first job is settled. */
+  #first: Promise<unknown> | null = null;
   /** Speed of the fastest upload since the last failure of a message. */
   #bytesPerMs = 0;
   #unansweredBytes = 0;
@@ -29,10 +37,27 @@ export class MediumPayloads {
     this.#bytesPerMs = 0;
   }
 
+  /** Calls `action`, unless the job is settled before. A burst of a new client first waits briefly for the end of one upload. */
+  whenMeasured(job: PendingJob, action: () => void): void {
+    if (this.#limit !== null || job.spec.payload.length > LIMIT_MAX) action();
+    else if (this.#first === null) {
+      this.#first = new Promise((resolve) => job.whenSettled(resolve));
+      action();
+    } else void settledWithin(this.#first, transferMs(job)).then(() => job.settled || action());
+  }
+
   /** True if the job may be sent in a message now. */
-  fits({ spec: { payload }, call }: PendingJob): boolean {
-    const room = this.#bytesPerMs * Math.min(TRANSFER_MS_MAX, call.timeoutMs * TIMEOUT_SHARE);
-    return payload.length <= Math.min(this.#limit, Math.min(room, BYTES_MAX) - this.#unansweredBytes);
+  fits(job: PendingJob): boolean {
+    return this.fitsAlone(job) && job.spec.payload.length + this.#unansweredBytes <= this.#room(job);
+  }
+
+  /** True if the job may be sent in a message once the others are answered. */
+  fitsAlone(job: PendingJob): boolean {
+    return job.spec.payload.length <= Math.min(this.#limit ?? 0, this.#room(job));
+  }
+
+  #room(job: PendingJob): number {
+    return Math.min(BYTES_MAX, this.#bytesPerMs * transferMs(job));
   }
 
   /** Counts a job until it is settled. */

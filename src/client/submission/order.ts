@@ -105,6 +105,10 @@ export class Turn {
   readonly #onFinished: () => void;
   /** Number of unfinished turns directly ahead. */
   #ahead: number;
+  /** The only turn directly ahead, until it has finished. */
+  #previous: Turn | null;
+  #isLeading = false;
+  #mayFollow: (() => boolean) | null = null;
   #hasPassed = false;
   /** True once the turn has released its successors. */
   #isFinished = false;
@@ -116,6 +120,7 @@ export class Turn {
     this.order = order;
     const unfinished = ahead.filter((turn) => !turn.#isFinished);
     this.#ahead = unfinished.length;
+    this.#previous = unfinished.length === 1 ? unfinished[0]! : null;
     this.#onFinished = onFinished;
     for (const turn of unfinished) turn.#next.push(this);
   }
@@ -135,6 +140,27 @@ export class Turn {
     };
     this.whenDue(onDue);
     if (this.#ahead > 0) check();
+  }
+
+  /** A *leading* job is in a lane, and can leave it for an upload only together with the jobs that have followed it. */
+  setLeading(isLeading: boolean): void {
+    this.#isLeading = isLeading;
+    for (const next of this.#next) next.#tryToFollow();
+  }
+
+  /** Lets the action of `whenDue` run early, if the only turn ahead is leading and `mayFollow` returns true. */
+  follow(mayFollow: () => boolean): void {
+    this.#mayFollow = mayFollow;
+    this.#tryToFollow();
+  }
+
+  #tryToFollow(): void {
+    if (this.#previous === null || !this.#previous.#isLeading || this.#hasPassed || !this.#mayFollow?.())
+      return;
+    const action = this.#onDue;
+    this.#onDue = this.#mayFollow = null;
+    clearTimeout(this.#timer);
+    action?.();
   }
 
   /**
@@ -158,6 +184,7 @@ export class Turn {
   pass(): void {
     if (this.#hasPassed) return;
     this.#hasPassed = true;
+    this.#isLeading = false;
     clearTimeout(this.#timer);
     if (this.#ahead > 0) return;
     const finished = Turn.#finished;
@@ -167,6 +194,7 @@ export class Turn {
       turn.#onFinished();
       for (const next of turn.#next.splice(0)) {
         if (--next.#ahead > 0) continue;
+        next.#previous = null;
         clearTimeout(next.#timer);
         if (next.#hasPassed) finished.push(next);
         else next.#onDue?.();

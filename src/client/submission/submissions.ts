@@ -72,6 +72,7 @@ export class Submissions {
         if (isHindered) large.medium.failed();
         else if (!large.learnInlineLimit(error)) return false;
         job.turn ??= this.#order.take([job.spec]);
+        job.turn.setLeading(false);
         job.leaveLane();
         this.#sendApart(job, bytesSource(job.spec.payload));
         return true;
@@ -217,13 +218,22 @@ export class Submissions {
       }
       if (isLarge()) medium.add(job);
       this.#enterLane(job);
-      // If the job may yet need an upload, later jobs wait for its answer.
+      if (job.isMedium) turn.setLeading(true);
+      // If the job may yet need an upload, later jobs wait for its answer, except those with medium payloads.
       if (payload.length > this.#large.safeBytesMax) return;
       job.turn = null;
       turn.pass();
     };
-    if (isLarge() && !medium.fits(job)) send();
-    else this.#whenDue(turn, [job], send);
+    if (!isLarge()) {
+      this.#whenDue(turn, [job], send);
+      return;
+    }
+    medium.whenMeasured(job, () => {
+      if (!medium.fitsAlone(job)) return send();
+      this.#whenDue(turn, [job], send);
+      // A predecessor may be in another lane.
+      if (job.spec.after.length === 0) turn.follow(() => isLarge() && medium.fits(job));
+    });
   }
 
   #submitAtomic(jobs: PendingJob[]): void {

@@ -57,6 +57,17 @@ async function* chunksOf(bytes: Buffer, chunkBytes: number): AsyncGenerator<Buff
   for (let at = 0; at < bytes.length; at += chunkBytes) yield bytes.subarray(at, at + chunkBytes);
 }
 
+test('medium payloads follow one upload in messages, and are uploaded in order if their stream is lost', async () => {
+  const jobs = [1, 2, 3].map(() => client.submit('f', Buffer.alloc(LARGE_BYTES)));
+  await (await a.uploads.next()).take(undefined, 512 << 10);
+  const stream = await a.submits.next();
+  for (const _ of [2, 3]) expect((await stream.frames.next()).jobs[0]!.payload).toHaveLength(LARGE_BYTES);
+  a.kill();
+  for (const upload of [await b.uploads.next(), await b.uploads.next()].reverse()) await upload.take();
+  const ids = (await Promise.all(jobs)).map(({ jobId }) => jobId);
+  expect(submitted.map((request) => request.jobs[0]!.id)).toEqual(ids);
+});
+
 describe('a large payload', () => {
   test('is uploaded, then submitted as a blob', async () => {
     const bytes = randomBytes(LARGE_BYTES);

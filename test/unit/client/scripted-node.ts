@@ -146,10 +146,10 @@ export class Upload {
   }
 
   /** Receives the whole upload and answers it. Resolves with the blob of the answer and the bytes. */
-  async take(id = 'a'.repeat(32)) {
+  async take(id = 'a'.repeat(32), payloadBytesMax?: number) {
     const bytes = await this.whole;
     const blob = { id, size: bytes.length, sha256: createHash('sha256').update(bytes).digest() };
-    this.#answer(null, { blob });
+    this.#answer(null, { blob, payloadBytesMax });
     return { blob, bytes };
   }
 

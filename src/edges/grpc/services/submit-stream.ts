@@ -16,6 +16,8 @@ import { submitMany } from './submit.js';
 
 /** Number of answers that a client may leave unread before its stream is no longer read. */
 const UNWRITTEN_ANSWERS_MAX = 16;
+/** Size above which the SDKs upload a payload once its message has failed, bytes. */
+const MEDIUM_BYTES = 256 << 10;
 
 /** Frame whose answer was not sent yet. */
 interface Pending extends Pick<SubmitFrame, 'frameId' | 'keepOrder' | 'follow'> {
@@ -86,7 +88,8 @@ class SubmitSession {
       }).then(
         (results) =>
           this.#isInterrupted ? this.#fail(pending, interruptedError()) : this.#settle(pending, results),
-        (error: unknown) => this.#fail(pending, this.#isInterrupted ? interruptedError() : error),
+        (error: unknown) =>
+          this.#fail(pending, this.#isInterrupted || needsUpload(frame, error) ? interruptedError() : error),
       );
       this.#updateFlow();
     }
@@ -154,6 +157,12 @@ class SubmitSession {
       this.#duplex.fail(shuttingDownError());
     } else if (this.#followed.size === 0) this.#duplex.end();
   }
+}
+
+/** True if the client will upload the only payload of a frame for which the node has no room. Later frames must not overtake it. */
+function needsUpload({ keepOrder, allOrNothing, jobs }: SubmitFrame, error: unknown): boolean {
+  const isMedium = keepOrder && !allOrNothing && jobs.length === 1 && jobs[0]!.payload.length > MEDIUM_BYTES;
+  return isMedium && error instanceof GearmeshError && error.metadata.limit === 'pending-bytes-max';
 }
 
 /** True for the errors after which a client sends a job again. */
