@@ -23,7 +23,7 @@ export class MediumPayloads {
   #limit: number | null = null;
   /** Resolves when the first job is settled. */
   #first: Promise<unknown> | null = null;
-  /** Speed of the fastest upload since the last failure of a message. */
+  /** Speed of the fastest transfer since the last failure of a message. */
   #bytesPerMs = 0;
   #unansweredBytes = 0;
 
@@ -65,9 +65,13 @@ export class MediumPayloads {
     const { length } = job.spec.payload;
     job.isMedium = true;
     this.#unansweredBytes += length;
+    const sentAt = performance.now();
     job.whenSettled((end) => {
       this.#unansweredBytes -= length;
-      if (typeof end !== 'string' && end.outcome === 'UNKNOWN') this.failed();
+      if (typeof end !== 'string') {
+        if (end.outcome === 'UNKNOWN') this.failed();
+      } else if (!job.isApart)
+        this.#bytesPerMs = Math.max(this.#bytesPerMs, length / (performance.now() - sentAt));
     });
   }
 }
