@@ -36,6 +36,7 @@ const USED = [
     'RetryJob',
     'DeleteJob',
     'SignalJob',
+    'SendMessage',
   ].map((name) => `JobService.${name}`),
   ...['Work', 'SaveCheckpoint', 'ListInputs', 'RecordSteps'].map((name) => `WorkerService.${name}`),
 ];

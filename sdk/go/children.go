@@ -8,6 +8,9 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
+	"time"
+
+	"google.golang.org/protobuf/types/known/durationpb"
 
 	"gearmesh.invalid/sdk/go/internal/pb"
 )
@@ -38,17 +41,20 @@ func (d *Definition[In, Out]) Map(ctx context.Context, name string, inputs []In,
 			jobs := make([]*Submission, len(inputs))
 			for i, input := range inputs {
 				jobs[i] = d.Submission(input, options...)
-				if len(inputs) > 1 {
-					jobs[i].SetMetadata(inputDigestKey, digestOf(jobs[i].Payload))
-				}
+				jobs[i].SetMetadata(inputDigestKey, digestOf(jobs[i].Payload))
+				jobs[i].Delay = max(jobs[i].Delay, 0)
 			}
+			if timeout, ok := ctx.Value(timeoutKey{}).(time.Duration); ok {
+				s.record.Timeout = durationpb.New(timeout)
+			}
+			s.hasWorked.Store(true)
 			if err := s.submitChildren(ctx, jobs); err != nil {
 				return err
 			}
 		}
 		children, err := s.succeededChildren(len(inputs))
-		if len(children) > 1 {
-			children, err = inOrderOf(inputs, children)
+		if len(children) > 0 {
+			children, err = inOrderOf(s, inputs, children)
 		}
 		for i, child := range children {
 			content, err := child.content(s.leased)
@@ -67,6 +73,19 @@ func (d *Definition[In, Out]) Map(ctx context.Context, name string, inputs []In,
 	return results, nil
 }
 
+// Inherit gives a child the key and the priority of the job whose durable handler has this context.
+func Inherit(ctx context.Context) Option {
+	return func(s *Submission) {
+		b, ok := ctx.Value(scopeKey{}).(*branch)
+		if !ok {
+			s.err = errors.New("option Inherit: expected the context of a durable handler")
+			return
+		}
+		s.Key = cmp.Or(b.job.wire.Key, s.Key)
+		s.Priority = PriorityLevel(pb.Priority_PRIORITY_NORMAL - cmp.Or(b.job.wire.Priority, pb.Priority_PRIORITY_NORMAL))
+	}
+}
+
 func digestOf(input Payload) string {
 	sum := sha256.Sum256(input.Data)
 	return fmt.Sprintf("%x", sum[:8])
@@ -74,7 +93,7 @@ func digestOf(input Payload) string {
 
 // inOrderOf returns the child of each input, also if the inputs have another order than at the submission. If all have
 // changed, as by a deploy, each keeps the child at its index.
-func inOrderOf[In any](inputs []In, children []*Predecessor) ([]*Predecessor, error) {
+func inOrderOf[In any](s *step, inputs []In, children []*Predecessor) ([]*Predecessor, error) {
 	unused := map[string][]*Predecessor{}
 	for _, child := range children {
 		digest := child.Metadata[inputDigestKey]
@@ -89,6 +108,10 @@ func inOrderOf[In any](inputs []In, children []*Predecessor) ([]*Predecessor, er
 		}
 	}
 	if len(sorted) == 0 {
+		// Release 0.4.0 stored no digest for a single child.
+		if children[0].Metadata[inputDigestKey] != "" {
+			s.notify("its input has changed, and it returns the result for the earlier input: compute the input in a step")
+		}
 		return children, nil
 	}
 	if len(sorted) < len(children) {
@@ -167,6 +190,9 @@ func (s *step) succeededChildren(count int) ([]*Predecessor, error) {
 		child := cmp.Or(byID[s.childID(i)], new(Predecessor))
 		if children[i] = child; child.State != Succeeded {
 			cause := cmp.Or(child.Err, &JobError{Code: "NOT_FOUND", Message: "it was deleted, or its group ended before its submission"})
+			if cause.Code == "CANCELLED" && s.entry.DueAt != nil && endMs(s.entry) >= s.entry.DueAt.AsTime().UnixMilli() {
+				cause = &JobError{Code: "TIMEOUT", Message: "the timeout of the step has passed"}
+			}
 			message := fmt.Sprintf("job %s (index %d) has no result: %s", s.childID(i), i, cause.Message)
 			return nil, s.failed(&pb.JobError{Code: cause.Code, Message: message})
 		}

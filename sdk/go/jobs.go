@@ -3,6 +3,7 @@ package gearmesh
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"iter"
 	"strings"
@@ -85,7 +86,7 @@ type JobInfo struct {
 
 // StepInfo is a recorded step of a durable handler, or a signal to its job.
 type StepInfo struct {
-	// Kind is "run", "sleep", "wait", "call" or "signal".
+	// Kind is "run", "sleep", "wait", "call", "receive", "signal", an unread "message", or "cancel".
 	Kind, Name string
 	Waiting    bool
 	// Value is the result of a run, the number of children of a call, or the value of a signal. [Client.Jobs] omits it.
@@ -117,11 +118,19 @@ func stepInfos(journal *pb.Journal) (steps []StepInfo) {
 
 // Job reads a job without waiting for its end.
 func (c *Client) Job(ctx context.Context, id string) (*JobInfo, error) {
-	job, err := c.fullJob(ctx, id)
-	if err != nil {
-		return nil, err
+	for tries := 1; ; tries++ {
+		job, err := c.fullJob(ctx, id)
+		if err != nil {
+			return nil, err
+		}
+		if err = c.loadValues(ctx, id, job.Journal.GetEntries()); err == nil {
+			return jobInfo(job), nil
+		}
+		// A restart of the job may have removed the values meanwhile.
+		if !errors.Is(err, ErrNotFound) || tries == 3 {
+			return nil, err
+		}
 	}
-	return jobInfo(job), nil
 }
 
 func (c *Client) fullJob(ctx context.Context, id string) (*pb.Job, error) {

@@ -23,18 +23,20 @@ type journalWriter struct {
 	mu    sync.Mutex
 	queue []*queuedStep
 	calls int
+	// warned has the function and text of each warning that was logged.
+	warned sync.Map
 }
 
 type queuedStep struct {
 	record *pb.StepRecord
-	// entry is set before done receives nil.
-	entry *pb.JournalEntry
-	done  chan *Error
+	// result is set before done receives nil.
+	result *pb.StepResult
+	done   chan *Error
 }
 
-// recordStep tries until the context ends. The entry is nil for a new RUN.
-func (a *Assignment) recordStep(leased context.Context, record *pb.StepRecord) (*pb.JournalEntry, error) {
-	record.LeaseToken = a.wire.LeaseToken
+// recordStep tries until the context ends.
+func (a *Assignment) recordStep(leased context.Context, record *pb.StepRecord) (*pb.StepResult, error) {
+	record.LeaseToken, record.Round = a.wire.LeaseToken, new(a.wire.Journal.GetReplay().GetRound())
 	for j := &a.worker.journal; leased.Err() == nil; {
 		queued := &queuedStep{record: record, done: make(chan *Error, 1)}
 		j.mu.Lock()
@@ -47,8 +49,14 @@ func (a *Assignment) recordStep(leased context.Context, record *pb.StepRecord) (
 		case <-leased.Done():
 		case err := <-queued.done:
 			if err == nil {
-				a.hasStepped.Store(true)
-				return queued.entry, nil
+				a.hasStepped.CompareAndSwap(false, record.Name != "")
+			}
+			// A node of an older release rejects the new kinds, and ignores the timeout.
+			if err == nil && record.Timeout != nil && queued.result.Room == nil || err != nil && strings.Contains(err.Message, "RUN, SLEEP, WAIT or CALL") {
+				return nil, invalidStep("Receive, Restart, OnCancel and the timeout of children need feature level 7")
+			}
+			if err == nil {
+				return queued.result, a.loadValues(leased, queued.result.Entry)
 			}
 			if err.Reason != ErrTimedOut {
 				return nil, stepRejection(a.leaseError(err))
@@ -56,6 +64,33 @@ func (a *Assignment) recordStep(leased context.Context, record *pb.StepRecord) (
 		}
 	}
 	return nil, leaseEnded()
+}
+
+// loadValues tries until the context ends.
+func (a *Assignment) loadValues(leased context.Context, entries ...*pb.JournalEntry) error {
+	for {
+		if err := a.worker.client.loadValues(leased, a.wire.JobId, entries); err == nil || !isStall(leased, err) {
+			return err
+		}
+	}
+}
+
+// loadValues sets the value of the entries that have only its id.
+func (c *Client) loadValues(ctx context.Context, jobID string, entries []*pb.JournalEntry) error {
+	missing := slices.DeleteFunc(slices.Clone(entries), func(entry *pb.JournalEntry) bool { return entry.GetValueId() == "" })
+	for len(missing) > 0 {
+		request, response := &pb.ReadStepValuesRequest{Namespace: c.pool.namespace, JobId: jobID}, new(pb.ReadStepValuesResponse)
+		for _, entry := range missing {
+			request.ValueIds = append(request.ValueIds, *entry.ValueId)
+		}
+		if err := c.read(ctx, "PayloadService/ReadStepValues", request, response, needsLevel7); err != nil {
+			return err
+		}
+		for _, value := range response.Values {
+			missing[0].Value, missing[0].ValueId, missing = value, nil, missing[1:]
+		}
+	}
+	return nil
 }
 
 func (j *journalWriter) write(client *Client) {
@@ -71,7 +106,7 @@ func (j *journalWriter) write(client *Client) {
 		for i, queued := range batch {
 			err := failure
 			if err == nil {
-				if queued.entry = response.Results[i].Entry; response.Results[i].Error != nil {
+				if queued.result = response.Results[i]; response.Results[i].Error != nil {
 					err = statusError(response.Results[i].Error)
 					err.Message = strings.TrimPrefix(err.Message, fmt.Sprintf("step %q: ", queued.record.Name))
 				}
@@ -87,7 +122,7 @@ func (j *journalWriter) take() []*queuedStep {
 	defer j.mu.Unlock()
 	count := 0
 	for size := 0; count < min(len(j.queue), recordsMax) && size < recordBytesMax; count++ {
-		size += len(j.queue[count].record.Value)
+		size += len(j.queue[count].record.Value) + len(j.queue[count].record.Restart.GetPayload())
 	}
 	if count == 0 {
 		j.calls--

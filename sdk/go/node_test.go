@@ -35,6 +35,7 @@ func TestNode(t *testing.T) {
 	for name, test := range map[string]func(*testing.T, place){
 		"manage":      testManage,
 		"steps":       testSteps,
+		"long-steps":  testLongSteps,
 		"limit":       testSharedLimit,
 		"rows":        testRowChecks,
 		"options":     testOptions,

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 	"unicode"
 	"unicode/utf8"
@@ -18,8 +19,8 @@ import (
 )
 
 const (
-	journalBytesMax = 256 << 10
-	nameRule        = "of 1 to 200 bytes without control characters"
+	stepBytesMax = 1 << 20
+	nameRule     = "of 1 to 200 bytes without control characters"
 )
 
 var errWaiting = errors.New("gearmesh: the job waits for a step")
@@ -40,6 +41,15 @@ type replay struct {
 	leased          context.Context
 	stored, signals map[string]*pb.JournalEntry
 	running         sync.WaitGroup
+	// steps has the stored steps in the order of the journal, and positions their indexes.
+	steps     []*pb.JournalEntry
+	positions map[string]int
+	// deadline is that of the handler's context.
+	deadline time.Time
+	// cancelledAt is the number of steps before the cancellation, or -1.
+	cancelledAt int
+	// hasWorked is true once an action has run, or a child was submitted.
+	hasWorked atomic.Bool
 	// storing keeps steps from starting while earlier failures are being recorded.
 	storing sync.Mutex
 
@@ -49,17 +59,31 @@ type replay struct {
 	active map[string]bool
 	// end replaces the result of the handler. Once it is set, no step begins.
 	end error
+	// room is nil below feature level 7, and before the first record of a job. capacity is then unknown.
+	room *pb.JournalRoom
+	// count is the number of steps with those that have begun, and recorded that without them.
+	count, recorded, capacity int
+	// returnedAt has the stored steps that have returned. Nil: one that was expected has not come.
+	returnedAt map[string]time.Time
+	// lost has the steps at which the losers of races have stopped.
+	lost         []string
+	cleanUps     []func(context.Context) error
+	isCleaningUp bool
 }
 
-// branch is the handler, or one function of Parallel.
+// branch is the handler, or one function of Parallel or Race.
 type branch struct {
 	*replay
 	parent    *branch
 	hasJoined bool
 	waiting   []string
-	// failures are recorded only if the branch continues, so that a retry by hand repeats a step whose error has failed the job.
-	// That of an action is also recorded before a wait, because the continuation would run the action again.
-	failures []*pb.StepRecord
+	// lanes has one element for each enclosing race.
+	lanes []*lane
+	// next is the position after that of the latest stored step.
+	next int
+	// queued has failures and decisions. They are recorded only if the branch continues, so that a retry by hand repeats a step
+	// whose error has failed the job. All but the failures of children are also recorded before a wait.
+	queued []*pb.StepRecord
 }
 
 type step struct {
@@ -69,6 +93,10 @@ type step struct {
 	entry *pb.JournalEntry
 	// isNesting is true if a step inside the action was refused, so that its result is incomplete.
 	isNesting bool
+	// isCut is true if a race or a cancellation has stopped the step. Its branch then counts as waiting.
+	isCut bool
+	// recordedBefore is the number of recorded steps at its start, and position its own place among them.
+	recordedBefore, position int
 }
 
 func stepsUnsupported() *Error {
@@ -85,18 +113,48 @@ func durable(next HandlerFunc) HandlerFunc {
 		}
 		leased, cancel := a.whileLeased(context.WithoutCancel(ctx))
 		defer cancel()
-		r := &replay{job: a, leased: leased, active: map[string]bool{}}
-		r.stored, r.signals = map[string]*pb.JournalEntry{}, map[string]*pb.JournalEntry{}
-		for _, entry := range a.wire.Journal.GetEntries() {
-			if entry.Kind == pb.EntryKind_ENTRY_KIND_SIGNAL {
-				r.signals[entry.Name] = entry
-			} else {
-				r.stored[entry.Name] = entry
-			}
+		if err := a.loadValues(leased, a.wire.Journal.GetEntries()...); err != nil {
+			return err
 		}
+		r := newReplay(a, leased)
+		r.deadline, _ = ctx.Deadline()
 		root := &branch{replay: r}
-		return root.finish(next(context.WithValue(ctx, scopeKey{}, root), a))
+		err := next(context.WithValue(ctx, scopeKey{}, root), a)
+		if r.cancelledAt >= 0 {
+			err = root.cleanUp(ctx, err)
+		} else {
+			err = root.finish(err)
+		}
+		if next, ok := err.(*restart); ok {
+			err = r.restart(next)
+		}
+		if _, waits := err.(*suspension); !r.hasWorked.Load() && (waits || len(r.steps) > 0) {
+			a.worker.mu.Lock()
+			defer a.worker.mu.Unlock()
+			a.cost = cmp.Or(a.cost, new(uint32))
+		}
+		return err
 	}
+}
+
+func newReplay(a *Assignment, leased context.Context) *replay {
+	r := &replay{
+		job: a, leased: leased, cancelledAt: -1, room: a.wire.Journal.GetReplay().GetRoom(),
+		stored: map[string]*pb.JournalEntry{}, signals: map[string]*pb.JournalEntry{},
+		active: map[string]bool{}, positions: map[string]int{}, returnedAt: map[string]time.Time{},
+	}
+	for _, entry := range a.wire.Journal.GetEntries() {
+		switch entry.Kind {
+		case pb.EntryKind_ENTRY_KIND_SIGNAL:
+			r.signals[entry.Name] = entry
+		case pb.EntryKind_ENTRY_KIND_CANCEL:
+			r.cancelledAt = len(r.steps)
+		default:
+			r.stored[entry.Name], r.positions[entry.Name], r.steps = entry, len(r.steps), append(r.steps, entry)
+		}
+	}
+	r.count, r.recorded, r.capacity = len(r.steps), len(r.steps), len(r.steps)+int(r.room.GetSteps())
+	return r
 }
 
 // finish returns the end of the attempt, given the error of the handler.
@@ -111,17 +169,17 @@ func (b *branch) finish(err error) error {
 	isIgnored := b.waiting != nil
 	b.mu.Unlock()
 	b.running.Wait()
-	if end := b.stop(nil); end != nil && len(b.failures) > 0 {
+	if end := b.stop(nil); end != nil && len(b.queued) > 0 {
 		// The next attempt must not repeat an action that has failed for good.
 		if outcome := outcomeOf(end, nil, false); outcome.Error == nil || outcome.Retryable {
-			b.failures = slices.DeleteFunc(b.failures, func(record *pb.StepRecord) bool { return !isRun(record) })
-			return b.storeFailures()
+			b.queued = slices.DeleteFunc(b.queued, isCall)
+			return b.storeQueued()
 		}
 	}
 	if end := b.stop(nil); end != nil || err != nil && !isIgnored {
 		return cmp.Or(end, err)
 	}
-	if err := b.storeFailures(); err != nil || b.waiting == nil {
+	if err := b.storeQueued(); err != nil || b.waiting == nil {
 		return err
 	}
 	return &suspension{b.waiting}
@@ -188,24 +246,35 @@ func takeStep(ctx context.Context, kind pb.EntryKind, name string, act func(*ste
 	}
 	defer b.running.Done()
 	hasFailed := s.entry.GetErrorCode() != ""
-	if hasFailed {
+	if s.isCut = s.isHalted() || !s.enterRaces(); s.isCut {
+		err = errWaiting
+	} else if hasFailed {
 		err = &StepError{Step: name, Code: s.entry.ErrorCode, Message: s.entry.ErrorMessage}
-	} else if b.storeFailures() == nil {
+	} else if b.storeQueued() == nil {
 		b.guard(func() { err = act(s) })
+	}
+	if _, isFinal := err.(*StepError); isFinal && !hasFailed && isCall(s.record) && s.precedesCleanUp() {
+		err = errWaiting
+	}
+	if err != errWaiting {
+		s.yieldToWinner()
+	} else if deadline, ok := ctx.Deadline(); ok && !deadline.Equal(b.deadline) && !s.isCut {
+		s.notify("the deadline of a context cannot end a wait: use the timeout of the step")
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.active[name] = false
+	s.noteEnd(err)
 	switch failure, isFinal := err.(*StepError); {
 	case err == errWaiting:
-		if s.entry != nil {
+		if s.entry != nil || s.isCut {
 			b.waiting = append(b.waiting, name)
 		}
 	case isFinal:
 		// Each replay derives the failure of a wait from its signal.
-		if !hasFailed && kind != pb.EntryKind_ENTRY_KIND_WAIT && (b.refusal() == nil || isRun(s.record)) {
+		if !hasFailed && (kind == pb.EntryKind_ENTRY_KIND_RUN || isCall(s.record)) && (b.refusal() == nil || !isCall(s.record)) {
 			record := &pb.StepRecord{Kind: kind, Name: name, Duration: s.record.Duration, ErrorCode: failure.Code, ErrorMessage: failure.Message}
-			b.failures = append(b.failures, record)
+			b.queued = append(b.queued, record)
 		}
 	case err != nil:
 		b.end = cmp.Or(b.end, inStep(name, err))
@@ -227,6 +296,8 @@ func (s *step) begin() error {
 		err = invalidStep("the name occurs twice: in a loop, put the index into the name")
 	case s.entry != nil && s.entry.Kind != s.record.Kind:
 		err = changedStep("it is stored as a %s: give it a new name", kindOf(s.entry))
+	case s.entry == nil && s.room != nil && (s.count >= s.capacity || s.room.Steps == 0):
+		err = invalidStep("the job has reached %s: raise it and retry the job, or call Restart earlier", s.room.Limit)
 	}
 	for b := s.branch; b != nil; b = b.parent {
 		if b.hasJoined {
@@ -237,23 +308,26 @@ func (s *step) begin() error {
 		s.end = inStep(name, err)
 		return s.end
 	}
-	s.active[name] = true
+	if s.entry == nil {
+		s.count++
+	}
+	s.active[name], s.recordedBefore = true, s.recorded
 	s.running.Add(1)
 	return nil
 }
 
-// storeFailures records the failures after which the branch continues. It returns the end of the attempt, if there is one.
-func (b *branch) storeFailures() error {
+// storeQueued records the failures and decisions after which the branch continues. It returns the end of the attempt, if there is one.
+func (b *branch) storeQueued() error {
 	b.storing.Lock()
 	defer b.storing.Unlock()
 	var failures []*pb.StepRecord
 	b.mu.Lock()
 	for outer := b; outer != nil; outer = outer.parent {
-		failures, outer.failures = append(failures, outer.failures...), nil
+		failures, outer.queued = append(failures, outer.queued...), nil
 	}
 	b.mu.Unlock()
 	for _, failure := range failures {
-		if _, err := b.job.recordStep(b.leased, failure); err != nil {
+		if _, err := b.write(failure); err != nil {
 			return b.stop(inStep(failure.Name, err))
 		}
 	}
@@ -269,6 +343,12 @@ func (s *step) judge(ctx *watchedContext, err error) error {
 	s.mu.Lock()
 	refusal, isNesting := s.refusal(), s.isNesting
 	s.mu.Unlock()
+	if s.isCut = s.hasLost() && (err != nil || ctx.observed.Load()); s.isCut {
+		return errWaiting
+	}
+	if timeout, ok := context.Cause(ctx.Context).(*Failure); ok && timeout.Code == "TIMEOUT" && (err != nil || ctx.observed.Load()) {
+		err = timeout
+	}
 	// An errgroup ends the context when another step waits.
 	if isNesting || refusal != nil && (err != nil || ctx.observed.Load()) && ctx.Err() != nil {
 		return refusal
@@ -296,11 +376,29 @@ func (s *step) failed(cause *pb.JobError) error {
 }
 
 // store records the step, unless an earlier attempt has done so.
-func (s *step) store() (err error) {
-	if s.entry == nil {
-		s.entry, err = s.job.recordStep(s.leased, s.record)
+func (s *step) store() error {
+	if s.entry != nil {
+		return nil
 	}
+	s.record.Awaited = s.rivals()
+	result, err := s.write(s.record)
+	s.entry, s.position = result.GetEntry(), int(result.GetPosition())
+	s.noteRivals(result.GetEnded().GetEntries())
 	return err
+}
+
+func (r *replay) write(record *pb.StepRecord) (*pb.StepResult, error) {
+	result, err := r.job.recordStep(r.leased, record)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if result.GetRoom() != nil {
+		r.recorded = max(r.recorded, int(result.GetPosition())+min(len(record.Name), 1))
+		if r.room == nil {
+			r.capacity = r.recorded + int(result.Room.Steps)
+		}
+		r.room = result.Room
+	}
+	return result, err
 }
 
 // wait treats a time in the past as now.
@@ -315,7 +413,15 @@ func (s *step) wait(duration time.Duration) error {
 	return errWaiting
 }
 
-func isRun(record *pb.StepRecord) bool { return record.Kind == pb.EntryKind_ENTRY_KIND_RUN }
+func isCall(record *pb.StepRecord) bool { return record.Kind == pb.EntryKind_ENTRY_KIND_CALL }
+
+// notify writes a warning into the log of the job, and into that of the worker.
+func (s *step) notify(text string) {
+	s.job.Logf("warning: step %q: %s", s.record.Name, text)
+	if _, isKnown := s.job.worker.journal.warned.LoadOrStore(s.job.wire.Function+text, true); !isKnown {
+		s.job.worker.log.Warn("gearmesh: "+text, "function", s.job.wire.Function, "step", s.record.Name)
+	}
+}
 
 func isBadName(name string) bool {
 	return name == "" || len(name) > 200 || !utf8.ValidString(name) || strings.ContainsFunc(name, unicode.IsControl)

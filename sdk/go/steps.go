@@ -3,6 +3,7 @@ package gearmesh
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -17,7 +18,7 @@ import (
 )
 
 // HandleDurable makes a handler durable: it can pass its context to [RunStep], [Sleep], [WaitSignal], [Definition.Call],
-// [Definition.Map] and [Parallel]. It needs feature level 6.
+// [Definition.Map], [Receive], [Parallel] and [Race]. It needs feature level 6.
 //
 // After a wait or a failure, the handler starts again, and each recorded step returns its stored value. I/O, time and randomness
 // therefore belong inside steps. Each step needs a name of its own, of up to 200 bytes.
@@ -51,9 +52,16 @@ func RunStep[T any](ctx context.Context, name string, action func(ctx context.Co
 			return s.readValue(s.entry.Value, &out)
 		}
 		var result T
+		id := s.job.wire.JobId
+		if round := s.job.wire.Journal.GetReplay().GetRound(); round > 0 {
+			id = fmt.Sprint(id, ".", round)
+		}
+		ctx, cancel := s.actionContext(ctx)
+		defer cancel()
+		s.hasWorked.Store(true)
 		begin, inner := time.Now(), &watchedContext{Context: ctx, scope: s}
-		err := recovering(func(ctx context.Context, job *Assignment) (err error) {
-			result, err = action(ctx, job.wire.JobId+"/"+name)
+		err := recovering(func(ctx context.Context, _ *Assignment) (err error) {
+			result, err = action(ctx, id+"/"+name)
 			return err
 		})(inner, s.job)
 		s.record.Duration = durationpb.New(time.Since(begin))
@@ -67,8 +75,8 @@ func RunStep[T any](ctx context.Context, name string, action func(ctx context.Co
 		if err != nil {
 			return invalidStep("the result cannot be stored: %w", err)
 		}
-		if size := len(s.record.Value); size > journalBytesMax {
-			return invalidStep("the result has %d bytes, and all steps of a job may have %d: use Call", size, journalBytesMax)
+		if size := len(s.record.Value); size > stepBytesMax {
+			return invalidStep("the result has %d bytes, and a step may have %d: use Call", size, stepBytesMax)
 		}
 		if err := s.readValue(s.record.Value, &out); err != nil {
 			return err
@@ -90,7 +98,16 @@ func Sleep(ctx context.Context, name string, duration time.Duration) error {
 // came before the wait counts. It returns the name of the signal, or "" after the timeout. Unless target is nil, it decodes the
 // value of the signal into the value to which target points. If it does not fit, the error is a [*StepError].
 func WaitSignal(ctx context.Context, name string, timeout time.Duration, target any, signals ...string) (signal string, err error) {
-	err = takeStep(ctx, pb.EntryKind_ENTRY_KIND_WAIT, name, func(s *step) error {
+	return waitFor(ctx, pb.EntryKind_ENTRY_KIND_WAIT, name, timeout, target, signals)
+}
+
+// Receive is like [WaitSignal], for the oldest unread message of [Client.Send] that has one of these names.
+func Receive(ctx context.Context, name string, timeout time.Duration, target any, message string, others ...string) (string, error) {
+	return waitFor(ctx, pb.EntryKind_ENTRY_KIND_RECEIVE, name, timeout, target, append([]string{message}, others...))
+}
+
+func waitFor(ctx context.Context, kind pb.EntryKind, name string, timeout time.Duration, target any, signals []string) (signal string, err error) {
+	err = takeStep(ctx, kind, name, func(s *step) error {
 		if v := reflect.ValueOf(target); target != nil && (v.Kind() != reflect.Pointer || v.IsNil()) {
 			return invalidStep("target: expected nil or a pointer to a value, not %#v", target)
 		}
@@ -104,7 +121,11 @@ func WaitSignal(ctx context.Context, name string, timeout time.Duration, target 
 		if signal = s.entry.Signal; signal == "" || target == nil {
 			return nil
 		}
-		if err := s.readValue(cmp.Or(s.signals[signal], s.entry).Value, target); err != nil {
+		sent := s.signals[signal]
+		if sent != nil && kind == pb.EntryKind_ENTRY_KIND_RECEIVE {
+			sent = nil
+		}
+		if err := s.readValue(cmp.Or(sent, s.entry).Value, target); err != nil {
 			return s.failed(&pb.JobError{Code: "INVALID_SIGNAL", Message: fmt.Sprintf("signal %q: %v", signal, err)})
 		}
 		return nil
@@ -121,28 +142,49 @@ func Parallel(ctx context.Context, functions ...func(ctx context.Context) error)
 	if err != nil {
 		return err
 	}
-	branches, errs := make([]*branch, len(functions)), make([]error, len(functions))
-	var running sync.WaitGroup
-	for i, function := range functions {
-		branches[i] = &branch{replay: parent.replay, parent: parent}
-		running.Go(func() {
-			parent.guard(func() { errs[i] = function(context.WithValue(ctx, scopeKey{}, branches[i])) })
-		})
-	}
-	running.Wait()
+	branches, errs := parent.fork(ctx, functions, nil, func(int, bool) {})
 	parent.mu.Lock()
 	defer parent.mu.Unlock()
 	for _, b := range branches {
-		b.hasJoined, parent.waiting = true, append(parent.waiting, b.waiting...)
+		parent.waiting = append(parent.waiting, b.waiting...)
 	}
 	for i, b := range branches {
-		for _, failure := range b.failures {
-			if parent.waiting == nil || errs[i] == nil || isRun(failure) {
-				parent.failures = append(parent.failures, failure)
+		for _, failure := range b.queued {
+			if parent.waiting == nil || errs[i] == nil || !isCall(failure) {
+				parent.queued = append(parent.queued, failure)
 			}
 		}
 	}
 	return cmp.Or(parent.refusal(), cmp.Or(errs...))
+}
+
+// fork runs each function in a branch of its own, and waits for all. lanes is nil unless they race.
+func (b *branch) fork(ctx context.Context, functions []func(context.Context) error, lanes []*lane, returned func(i int, hasFinished bool)) ([]*branch, []error) {
+	branches, errs := make([]*branch, len(functions)), make([]error, len(functions))
+	var running sync.WaitGroup
+	b.mu.Lock()
+	for i, function := range functions {
+		inner := &branch{replay: b.replay, parent: b, lanes: b.lanes, next: b.next}
+		if branches[i] = inner; lanes != nil {
+			inner.lanes = append(slices.Clip(b.lanes), lanes[i])
+		}
+		running.Go(func() {
+			defer func() {
+				b.mu.Lock()
+				defer b.mu.Unlock()
+				returned(i, inner.refusal() == nil)
+			}()
+			b.guard(func() { errs[i] = function(context.WithValue(ctx, scopeKey{}, inner)) })
+		})
+	}
+	b.mu.Unlock()
+	running.Wait()
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for _, inner := range branches {
+		inner.hasJoined, b.next = true, max(b.next, inner.next)
+	}
+	return branches, errs
 }
 
 // Signal sends a signal with a JSON value, or with nil for none. A durable handler waits for it now or later. Signal returns the name
@@ -150,16 +192,28 @@ func Parallel(ctx context.Context, functions ...func(ctx context.Context) error)
 //
 // A job takes each name once: another value gets [ErrIDReused]. After the end of the job, the error is [ErrWrongState] or [ErrNotFound].
 func (c *Client) Signal(ctx context.Context, jobID, name string, value any) (step string, err error) {
-	return c.signal(ctx, &pb.SignalJobRequest{JobId: jobID, Name: name}, value)
+	return c.signal(ctx, &pb.SignalJobRequest{JobId: jobID, Name: name}, value, "")
 }
 
 // Signal is like [Client.Signal], for the unfinished job of the function that has this [UniqueKey].
 func (d *Definition[In, Out]) Signal(ctx context.Context, client *Client, uniqueKey, name string, value any) (step string, err error) {
-	return client.signal(ctx, &pb.SignalJobRequest{Function: d.name, UniqueKey: uniqueKey, Name: name}, value)
+	return client.signal(ctx, &pb.SignalJobRequest{Function: d.name, UniqueKey: uniqueKey, Name: name}, value, "")
 }
 
-func (c *Client) signal(ctx context.Context, request *pb.SignalJobRequest, value any) (string, error) {
-	err := errors.Join(checkText("jobID", request.JobId), checkText("uniqueKey", request.UniqueKey), checkText("name", request.Name))
+// Send is like [Client.Signal], for a message of up to 1 MiB that one [Receive] takes, in the order of arrival. A repetition with the
+// same id has no effect. For "", the client creates the id.
+func (c *Client) Send(ctx context.Context, jobID, name string, value any, id string) (step string, err error) {
+	return c.signal(ctx, &pb.SignalJobRequest{JobId: jobID, Name: name}, value, cmp.Or(id, rand.Text()))
+}
+
+// Send is like [Client.Send], for the unfinished job of the function that has this [UniqueKey].
+func (d *Definition[In, Out]) Send(ctx context.Context, client *Client, uniqueKey, name string, value any, id string) (step string, err error) {
+	return client.signal(ctx, &pb.SignalJobRequest{Function: d.name, UniqueKey: uniqueKey, Name: name}, value, cmp.Or(id, rand.Text()))
+}
+
+// signal sends a message if it gets an id.
+func (c *Client) signal(ctx context.Context, request *pb.SignalJobRequest, value any, id string) (string, error) {
+	err := errors.Join(checkText("jobID", request.JobId), checkText("uniqueKey", request.UniqueKey), checkText("name", request.Name), checkText("id", id))
 	if err == nil && value != nil {
 		var lost *loss
 		if request.Value, lost, err = marshal(value); err == nil && lost.isGone() {
@@ -173,7 +227,11 @@ func (c *Client) signal(ctx context.Context, request *pb.SignalJobRequest, value
 	}
 	request.Namespace = c.pool.namespace
 	response := new(pb.SignalJobResponse)
-	err = plain(c.call(ctx, "JobService/SignalJob", request, response, needsLevel6))
+	if id == "" {
+		err = plain(c.call(ctx, "JobService/SignalJob", request, response, needsLevel6))
+	} else {
+		err = plain(c.call(ctx, "JobService/SendMessage", &pb.SendMessageRequest{Message: request, Id: id}, response, needsLevel7))
+	}
 	return response.Step, err
 }
 

@@ -149,16 +149,21 @@ func TestStepsThatGiveUpAreNotRecorded(t *testing.T) {
 }
 
 func TestStepsWithMistakes(t *testing.T) {
-	large := strings.Repeat("x", 150<<10)
+	large := strings.Repeat("x", 600<<10)
 	for text, mistake := range map[string]func(context.Context){
 		"expected a name":  func(ctx context.Context) { store(ctx, "x\xff", 1) },
 		"cannot be stored": func(ctx context.Context) { store(ctx, "x", math.NaN()) },
 		"use Call":         func(ctx context.Context) { store(ctx, "x", large+large) },
-		"256 KiB together": func(ctx context.Context) { store(ctx, "a", large); store(ctx, "x", large) },
-		"365 days":         func(ctx context.Context) { gearmesh.Sleep(ctx, "x", 366*day) },
-		"target":           func(ctx context.Context) { gearmesh.WaitSignal(ctx, "x", day, "yes", "no") },
-		"unique key":       func(ctx context.Context) { count.Call(ctx, "x", 1, gearmesh.UniqueKey("k")) },
-		"index 1":          func(ctx context.Context) { send.Map(ctx, "x", []mail{ada, {}}) },
+		"limits.journal-steps-max": func(ctx context.Context) {
+			for i := range 1000 {
+				store(ctx, fmt.Sprint(i), i)
+			}
+			do(ctx, "x", func(context.Context) error { t.Error("the action has run"); return nil })
+		},
+		"365 days":   func(ctx context.Context) { gearmesh.Sleep(ctx, "x", 366*day) },
+		"target":     func(ctx context.Context) { gearmesh.WaitSignal(ctx, "x", day, "yes", "no") },
+		"unique key": func(ctx context.Context) { count.Call(ctx, "x", 1, gearmesh.UniqueKey("k")) },
+		"index 1":    func(ctx context.Context) { send.Map(ctx, "x", []mail{ada, {}}) },
 		"a step that waits": func(ctx context.Context) {
 			do(ctx, "x", func(context.Context) error { return gearmesh.Sleep(ctx, "a", day) })
 		},

@@ -52,6 +52,7 @@ export function onlyReadable<T extends OfFunction>({ judge }: Guard, objects: re
 export function offerBlobs(guard: Guard, job: JobView): JobView {
   guard.offerBlob(job.payloadBlob, 'readPayload', job);
   guard.offerBlob(job.resultBlob, 'readJobs', job);
+  for (const { blob = null } of job.journal ?? []) guard.offerBlob(blob, 'readPayload', job);
   return job;
 }
 

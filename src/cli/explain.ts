@@ -114,7 +114,9 @@ function ownReasons(job: JobInfo, { time, command }: Formats): Reason[] {
     case 'scheduled': {
       const steps = awaitedSteps(job).map((step): Reason => {
         const [name] = step.signals;
-        const send = name ? `; to send it: ${command({ name: 'jobs signal', args: [job.id, name] })}` : '';
+        const send = name
+          ? `; to send it: ${command({ name: step.kind === 'receive' ? 'jobs send' : 'jobs signal', args: [job.id, name] })}`
+          : '';
         const see = step.groupId && `: ${command({ name: 'groups get', args: [step.groupId] })}`;
         return {
           code: 'STEP',

@@ -120,10 +120,18 @@ function stepTable({ journal, finishedAt }: JobInfo, { time }: Formats): string 
     const value = kind === 'call' ? '' : errorLine({ code: '', message: entry.value });
     return [
       time(startedAt),
-      endedAt && kind !== 'signal' ? roughDuration(endedAt.getTime() - startedAt.getTime()) : '',
+      endedAt && !['signal', 'message', 'cancel'].includes(kind)
+        ? roughDuration(endedAt.getTime() - startedAt.getTime())
+        : '',
       kind,
       entry.name,
-      [entryText(entry, finishedAt ? null : `until ${time(entry.dueAt)}`), errorLine(entry.error) || value]
+      [
+        entryText(
+          entry,
+          finishedAt || (kind !== 'call' && !entry.dueAt) ? null : `until ${time(entry.dueAt)}`,
+        ),
+        errorLine(entry.error) || value,
+      ]
         .filter(Boolean)
         .join(': '),
     ];

@@ -6,7 +6,7 @@ import { Cluster } from './administration/cluster.js';
 import { hasNewCondition, type JobFilter, toFilter } from './administration/job-filter.js';
 import { Limits } from './administration/limits.js';
 import { Queues } from './administration/queues.js';
-import { type SignalTarget, sendSignal } from './administration/signals.js';
+import { type SendOptions, type SignalTarget, sendMessage, sendSignal } from './administration/signals.js';
 import {
   CLIENT_OPTIONS,
   FAILURES_OPTIONS,
@@ -51,6 +51,7 @@ import { Groups, type GroupsHost } from './groups/groups.js';
 import { Workflow, type WorkflowOptions } from './groups/workflow.js';
 import { converted, fromFailures, fromJob, toDuration } from './jobs/convert.js';
 import type { JobDefinition, PayloadAnd, WithInput } from './jobs/definition.js';
+import { getJob } from './payloads/step-values.js';
 import type { JobResult } from './results/result.js';
 import { Schedules } from './schedules/schedules.js';
 import { Intake, type JobInput, type Outlet } from './submission/intake.js';
@@ -323,7 +324,7 @@ export class Client {
   async get(jobId: string, options: GetOptions = {}): Promise<JobInfo> {
     warnOfUnknown('client.get', options, GET_OPTIONS);
     const request = { namespace: this.namespace, jobId, view: toView(options), ...toRead(options) };
-    return fromJob(await unary(this.#calls, JobServiceService.getJob, request, options, 'read'));
+    return fromJob(await getJob(this.#calls, request, options));
   }
 
   /** Iterates over jobs, oldest first by default. Pages are fetched on demand; `timeoutMs` applies to each page. */
@@ -388,6 +389,11 @@ export class Client {
    */
   signal(job: SignalTarget, name: string, value?: unknown, options: CallOptions = {}): Promise<SignalResult> {
     return sendSignal(this.#calls, this.namespace, { job, name, value }, options, this.#strictValues);
+  }
+
+  /** Sends a message with a JSON value of up to 1 MiB. One `step.receive` takes it, in the order of arrival. Rejects as `signal` does. */
+  send(job: SignalTarget, name: string, value?: unknown, options: SendOptions = {}): Promise<SignalResult> {
+    return sendMessage(this.#calls, this.namespace, { job, name, value }, options, this.#strictValues);
   }
 
   /** Deletes an ended job and its result. Rejects with WRONG_STATE if the job has not ended. */

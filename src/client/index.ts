@@ -26,7 +26,7 @@ export type { JobFilter } from './administration/job-filter.js';
 export type { Limits, SharedLimitChanges } from './administration/limits.js';
 export type { ListKeysOptions, ListQueuesOptions, Queues } from './administration/queues.js';
 export type { ClusterSettings } from './administration/settings.js';
-export type { SignalTarget } from './administration/signals.js';
+export type { SendOptions, SignalTarget } from './administration/signals.js';
 export {
   Client,
   type FailuresOptions,

@@ -180,7 +180,7 @@ export function entryJson(entry: JournalEntry, full: boolean): object {
     kind,
     name,
     state,
-    ...(full && { value }),
+    ...(full && { value, value_id: entry.valueId }),
     error,
     signals,
     signal,

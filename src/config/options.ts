@@ -3,6 +3,7 @@ import { DEFAULT_SETTINGS, type Settings } from '../state/types.js';
 import { DASHBOARD_OPTIONS } from './dashboard-options.js';
 import type { Option } from './option.js';
 import { address, bytes, choice, count, ms, name, onOff, optionalAddress, peers, text } from './option.js';
+import { RELATION_OPTIONS } from './relation-options.js';
 import { SECURITY_OPTIONS } from './security-options.js';
 
 const MiB = 2 ** 20;
@@ -412,26 +413,7 @@ export const OPTIONS = {
     ...SETTING_BOUNDS.keysMax,
     help: 'Maximum number of keys in use, in all functions together. A key is in use while it has unfinished jobs, settings of its own, a pause, a failed job that blocks it, or starts that count for a rate limit. Each key needs about 330 bytes of heap on every node.',
   }),
-  'limits.groups-max': count(initial.groupsMax, {
-    section: 'Limits',
-    ...SETTING_BOUNDS.groupsMax,
-    help: 'Maximum number of groups, including ended ones. Above 90 % of it, the groups that ended first are deleted before their retention is over. Each group needs about 1 KiB of heap on every node.',
-  }),
-  'limits.kept-jobs-max': count(initial.keptJobsMax, {
-    section: 'Limits',
-    ...SETTING_BOUNDS.keptJobsMax,
-    help: 'Maximum number of members of all groups that keep their results, such as workflows. Above 90 % of it, those that ended first are deleted before their retention is over.',
-  }),
-  'limits.cohorts-max': count(initial.cohortsMax, {
-    section: 'Limits',
-    ...SETTING_BOUNDS.cohortsMax,
-    help: 'Maximum number of cohorts of unfinished jobs with a group, a condition or a window. Jobs share a cohort if they have the same function, key, group and conditions. A cohort counts once for each condition, and needs about 1 KiB of heap on every node.',
-  }),
-  'limits.windows-max': count(initial.windowsMax, {
-    section: 'Limits',
-    ...SETTING_BOUNDS.windowsMax,
-    help: 'Maximum number of open windows of unique keys, which throttles and idempotency keys use. Each window needs about 65 bytes of memory on every node.',
-  }),
+  ...RELATION_OPTIONS,
   'limits.schedules-max': count(initial.schedulesMax, {
     section: 'Limits',
     ...SETTING_BOUNDS.schedulesMax,
@@ -478,6 +460,8 @@ export const OPTION_OF_SETTING = {
   keptJobsMax: 'limits.kept-jobs-max',
   cohortsMax: 'limits.cohorts-max',
   windowsMax: 'limits.windows-max',
+  journalStepsMax: 'limits.journal-steps-max',
+  journalBytesMax: 'limits.journal-bytes-max',
   schedulesMax: 'limits.schedules-max',
   blobBytesMax: 'limits.blob-bytes-max',
   blobsTotalBytesMax: 'limits.blobs-total-bytes-max',

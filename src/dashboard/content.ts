@@ -6,7 +6,7 @@ import { connection } from './connection.js';
 /** Pause between two parts, ms. A payload and a result together stay below the node's limit of messages. */
 const PAUSE_MS = 3_000 / LIMITS.messagesPerSecond;
 
-export type Part = Pick<Extract<Ask, { offset: number }>, 'do' | 'attempt' | 'startedAt'>;
+export type Part = Pick<Extract<Ask, { offset: number }>, 'do' | 'attempt' | 'position' | 'startedAt'>;
 
 /** The type of the result is never that of the job, so a browser cannot render it as a page. Rejects with the node's message. */
 export async function readContent(

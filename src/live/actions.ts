@@ -1,6 +1,7 @@
 import type { Clock } from '../base/clock.js';
 import { jobsAre, labelOf } from '../base/phrases.js';
 import type { CallOptions, NodeApi, ReadOptions } from '../node/contract/interface.js';
+import { deliverMessage } from '../node/contract/step-values.js';
 import { GearmeshError } from '../state/errors.js';
 import { type BlobRef, DEFAULT_NAMES, type JobView, type PriorityRank } from '../state/types.js';
 import { changeMany } from './bulk-actions.js';
@@ -18,6 +19,7 @@ export async function perform(api: NodeApi, clock: Clock, ask: Ask, call: CallOp
     case 'payload':
     case 'result':
     case 'checkpoint':
+    case 'step':
     case 'stack':
     case 'log':
       return { text: '', part: await readPart(api, ask, call) };
@@ -92,12 +94,13 @@ async function changeJob(api: NodeApi, ask: JobAsk, call: CallOptions): Promise<
     }
     case 'signal': {
       const { namespace, job: id, name, text } = ask;
-      const { step, value } = await api.change(
-        'signalJob',
-        { namespace, id, fn: '', uniqueKey: '', name, value: Buffer.from(text) },
-        call,
-      );
-      return sentence(signalText({ step, duplicate: value === 0 }));
+      const sent = { namespace, id, fn: '', uniqueKey: '', name, value: Buffer.from(text) };
+      const { journal = [] } = await api.getJob(namespace, id, { ...LOCAL, ...call });
+      const isMessage = journal.findLast(({ signals }) => signals.includes(name))?.kind === 'receive';
+      const { step, value } = await (isMessage
+        ? deliverMessage(api, sent, '', call)
+        : api.change('signalJob', sent, call));
+      return sentence(signalText({ step, duplicate: value === 0 }, isMessage ? 'message' : 'signal'));
     }
     case 'update-payload': {
       const payload = { value: Buffer.from(ask.text), contentType: undefined };
@@ -180,6 +183,10 @@ function contentOf(job: JobView, ask: PartAsk): [inline: Uint8Array | undefined,
   if (ask.do === 'payload') return [job.payload, job.payloadBlob];
   if (ask.do === 'result') return [job.result, job.resultBlob];
   if (ask.do === 'checkpoint') return [job.checkpoint?.value, null];
+  if (ask.do === 'step') {
+    const entry = job.journal?.[ask.position!];
+    return entry?.startedWall === ask.startedAt ? [entry?.value, entry?.blob ?? null] : [undefined, null];
+  }
   const owner =
     ask.attempt === undefined
       ? job

@@ -125,12 +125,14 @@ export type Ask =
   | { readonly do: 'transfer'; readonly to: string }
   /** Reads at most `LIMITS.partBytes` from byte `offset` on. */
   | {
-      readonly do: 'payload' | 'result' | 'checkpoint' | 'stack' | 'log';
+      readonly do: 'payload' | 'result' | 'checkpoint' | 'stack' | 'log' | 'step';
       readonly namespace: string;
       readonly job: string;
       readonly offset: number;
       /** Selects the attempt whose stack or log is read. Default: the latest. */
       readonly attempt?: number;
+      /** Position in the journal of the step whose value is read. */
+      readonly position?: number;
       readonly startedAt?: number;
     };
 

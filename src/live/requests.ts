@@ -107,7 +107,7 @@ const QUERIES: Readonly<Record<ViewName, Shape>> = {
     until: COUNT,
   }),
   failures: optional({ ...LIST, function: TEXT, job: ULID }),
-  job: { job: TEXT, ...optional({ namespace: TEXT }) },
+  job: { job: TEXT, ...optional({ namespace: TEXT, stepsBefore: COUNT }) },
   groups: optional({ ...LIST, state: oneOf(GROUP_STATES), parent: TEXT }),
   group: GROUP,
   workers: optional({ ...LIST, function: TEXT }),
@@ -150,6 +150,7 @@ const ASKS: Readonly<Record<Ask['do'], Shape>> = {
   payload: PART,
   result: PART,
   checkpoint: PART,
+  step: { ...PART, position: COUNT, startedAt: COUNT },
   stack: REPORT,
   log: REPORT,
 };

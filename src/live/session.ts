@@ -19,7 +19,7 @@ const UNSENT_BYTES_MAX = 262_144;
 /** Time limit of an action, including the wait for a leader. */
 const ASK_MS = 10_000;
 /** What the setting `dashboard-payloads` can forbid. */
-const PAYLOAD_ASKS: readonly Ask['do'][] = ['payload', 'result', 'checkpoint', 'update-payload'];
+const PAYLOAD_ASKS: readonly Ask['do'][] = ['payload', 'result', 'checkpoint', 'step', 'update-payload'];
 
 /** The connection to one browser. */
 export interface Link {

@@ -73,7 +73,7 @@ export type Query =
   | ({ readonly view: 'jobs' } & JobsQuery)
   /** `job`: only the failures with the error of this job. */
   | ({ readonly view: 'failures'; readonly function?: string; readonly job?: string } & ListQuery)
-  | { readonly view: 'job'; readonly job: string; readonly namespace?: string }
+  | { readonly view: 'job'; readonly job: string; readonly namespace?: string; readonly stepsBefore?: number }
   | ({ readonly view: 'groups' } & GroupsQuery & ListQuery)
   | { readonly view: 'group'; readonly namespace: string; readonly group: string }
   | ({ readonly view: 'workers' | 'schedules'; readonly function?: string } & ListQuery);
@@ -371,14 +371,18 @@ export interface JobDetail extends JobRow {
   /** Null unless the job has succeeded. */
   readonly result: Content | null;
   readonly checkpoint: Content | null;
-  /** The newest durable steps and signals, and the names of the signals for which the job waits. */
-  readonly journal: List<JournalRow> & { readonly signals: readonly string[] };
+  /** The steps from the position `first` up to `stepsBefore`, the awaited signals and messages, and the messages among them. */
+  readonly journal: List<JournalRow> & { readonly first: number } & Record<
+      'signals' | 'messages',
+      readonly string[]
+    >;
 }
 
 interface JournalRow extends Pick<AttemptRow, 'startedAt' | 'endedAt' | 'error'> {
   readonly title: string;
   readonly text: string;
   readonly hasEnded: boolean;
+  readonly valueBytes: number;
   readonly groupId: string;
 }
 

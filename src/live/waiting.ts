@@ -84,7 +84,7 @@ function* queueReasons(job: WaitingJob, queue: Queue, { counted, advice }: Wordi
     };
   } else if (paused)
     yield { code: 'QUEUE_PAUSED', text: `the queue is paused${advice?.['queue-paused'] ?? ''}` };
-  const step = job.journal?.findLast(({ kind }) => kind !== 'signal');
+  const step = job.journal?.findLast(({ kind }) => !['signal', 'message', 'cancel'].includes(kind));
   const durable = step ? ` with a durable handler, which must continue after the step "${step.name}"` : '';
   // A worker that leases jobs with single calls is not connected while it works.
   if (workers === 0 && running === 0) yield { code: 'NO_WORKER', text: `no worker offers ${fn}${durable}` };

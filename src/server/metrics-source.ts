@@ -120,7 +120,8 @@ function limits(config: ServerConfig, node: GearmeshNode, transport: NetworkTran
     sessionsMax: counts?.sessions,
     dedupeEntriesMax: counts?.dedupeEntries,
     keysMax: counts?.keys,
-    groupsMax: counts && Object.values(counts.groups).reduce((sum, groups) => sum + groups),
+    groupsMax:
+      counts && Object.values(counts.groups).reduce((sum, groups) => sum + groups, -counts.groupsOfParents),
     keptJobsMax: counts?.keptJobs,
     cohortsMax: counts?.cohorts,
     windowsMax: counts?.windows,

@@ -35,9 +35,10 @@ export function takeBlob(state: State, claim: BlobClaim): BlobRef {
 
 /** Releases the blobs of a job whose record is removed. */
 export function releaseBlobs(state: State, extras: Extras): void {
-  for (const ref of [extras.payloadBlob, extras.resultBlob]) {
-    if (ref === null) continue;
-    state.blobs.remove(ref);
-    state.effects.blobReleased(ref.id);
-  }
+  for (const ref of [extras.payloadBlob, extras.resultBlob]) if (ref !== null) releaseBlob(state, ref);
+}
+
+export function releaseBlob(state: State, ref: BlobRef): void {
+  state.blobs.remove(ref);
+  state.effects.blobReleased(ref.id);
 }

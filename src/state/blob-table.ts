@@ -47,8 +47,8 @@ export class BlobTable {
   }
 
   /** Adds the blobs of a record from a snapshot. */
-  restore(extras: Extras): void {
-    for (const ref of [extras.payloadBlob, extras.resultBlob]) {
+  restore(extras: Extras, ofSteps: readonly BlobRef[]): void {
+    for (const ref of [extras.payloadBlob, extras.resultBlob, ...ofSteps]) {
       if (ref === null) continue;
       if (this.has(ref.id)) throw new MalformedBytesError(`two jobs refer to the blob ${ref.id}`);
       this.add(ref);

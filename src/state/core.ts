@@ -433,6 +433,7 @@ class StateMachine implements Core {
       functions: state.functions.size,
       keys: state.keys.inUse,
       groups: { ...state.groups.byState },
+      groupsOfParents: state.groups.uncountedAt(state.level),
       keptJobs: state.groups.keptJobs,
       cohorts: state.cohorts.liveWeight,
       blockedJobs: state.cohorts.blockedJobs,

@@ -325,6 +325,8 @@ export interface Core {
     /** Keys in use. `keysMax` limits them. */
     readonly keys: number;
     readonly groups: Readonly<Record<GroupState, number>>;
+    /** Ended groups of jobs with steps that do not count for `groupsMax`. */
+    readonly groupsOfParents: number;
     /** What `keptJobsMax`, `cohortsMax` and `windowsMax` limit. */
     readonly keptJobs: number;
     readonly cohorts: number;

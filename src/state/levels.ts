@@ -56,6 +56,9 @@
  *   - A namespace that uses little of a common limit may exceed it (`reserves.ts`). The command `makeRoom`.
  *   - Snapshots can have spill files as packs.
  *   - An open gate with starts has a timer.
+ *   - Long-lived steps: the commands `extendJournal`, `sendMessage` and `restartJob`, two settings, and the clean-up after a cancellation.
+ *   - Children of steps: no retry after their parent has continued, and no deletion while it is unfinished. Their ended groups do
+ *     not count for `groupsMax`. The successors of a failed or cancelled parent wait for them.
  */
 export const FIRST_LEVEL = 1;
 

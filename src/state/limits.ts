@@ -12,13 +12,14 @@ type OtherLimit =
   | 'tokensMax'
   | 'grantsMax'
   | 'sharedCostMax'
-  | 'journalBytesMax'
+  | 'journalInlineBytesMax'
   | 'journalEntriesMax'
   | 'queueJobsMax';
 export type Limit = keyof Settings | OtherLimit;
 
 /** Name of a limit in errors, metrics and settings, for example limits.jobs-max. */
 export function limitName(limit: Limit): string {
+  if (limit === 'journalInlineBytesMax') return 'journal-bytes-max';
   const name = limit.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
   return Object.hasOwn(DEFAULT_SETTINGS, limit) ? `limits.${name}` : name;
 }
@@ -29,6 +30,8 @@ const NOT_RETRYABLE: ReadonlySet<Limit> = new Set([
   'allOrNothingBytesMax',
   'sharedCostMax',
   'journalBytesMax',
+  'journalStepsMax',
+  'journalInlineBytesMax',
   'journalEntriesMax',
   'tokensMax',
   'grantsMax',

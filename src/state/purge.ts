@@ -1,10 +1,12 @@
 import type { FunctionState } from './functions.js';
 import { deleteEnded } from './jobs/ended.js';
+import { setKept } from './jobs/ended-lists.js';
 import { CANCELLED, EXPIRED, QUEUED, SCHEDULED } from './jobs/fields.js';
 import { endWaiting } from './jobs/queueing.js';
 import { recordOf } from './jobs/record.js';
 import { reopen } from './matching/match.js';
 import type { State } from './state.js';
+import { isReadByParent } from './steps/children.js';
 import { CLOSES, purges, SWEEP, type Sweep } from './sweep.js';
 import type { PriorityRank } from './types.js';
 
@@ -95,6 +97,8 @@ function purgeFirst(state: State, sweep: Sweep, first: () => number): boolean {
     if (job.order > sweep.cursor) break;
     if (state.stepsLeft-- <= 0) return false;
     if (job.state <= QUEUED) removeWaiting(state, seq);
+    // Its new place is behind the selected jobs.
+    else if (isReadByParent(state, job)) setKept(state, job, true);
     else deleteEnded(state, seq);
   }
   return true;

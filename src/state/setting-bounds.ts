@@ -46,6 +46,9 @@ export const SETTING_BOUNDS: { readonly [K in keyof Settings]: Bounds } = {
   keptJobsMax: { min: 1, max: 1_000_000_000 },
   cohortsMax: { min: 1, max: 10_000_000 },
   windowsMax: { min: 1, max: 100_000_000 },
+  // An assignment with its journal must fit into one message.
+  journalStepsMax: { min: 1, max: 4_000 },
+  journalBytesMax: { min: KiB, max: GiB },
   attemptsKept: { min: 0, max: 100 },
   retainedBytesMax: { min: 0, max: 1_024 * GiB },
 };

@@ -39,6 +39,9 @@ export interface Settings {
   readonly windowsMax: number;
   /** Maximum number of cohorts with ties and live jobs. Each counts once for each of its conditions, and at least once. */
   readonly cohortsMax: number;
+  /** Number of steps, and size in bytes with all values, from which a journal is full. */
+  readonly journalStepsMax: number;
+  readonly journalBytesMax: number;
 }
 
 export const DEFAULT_SETTINGS: Settings = {
@@ -74,6 +77,8 @@ export const DEFAULT_SETTINGS: Settings = {
   groupsMax: 100_000,
   keptJobsMax: 200_000,
   windowsMax: 1_000_000,
+  journalStepsMax: 1_000,
+  journalBytesMax: 32 * 1024 * 1024,
   cohortsMax: 100_000,
 };
 

@@ -38,6 +38,7 @@ const INTRODUCED: Readonly<Record<number, readonly Key[]>> = {
   2: ['attemptsKept', 'retainedBytesMax'],
   4: ['keysMax'],
   5: ['groupsMax', 'keptJobsMax', 'cohortsMax', 'windowsMax'],
+  7: ['journalStepsMax', 'journalBytesMax'],
 };
 
 /** For each feature level: all settings that exist there, in the order of their numbers. */

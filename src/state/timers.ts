@@ -16,6 +16,7 @@ import { purgeEarly } from './purge.js';
 import { fireSchedule } from './schedules/fire.js';
 import { beginClose, releaseJobs } from './sessions-end.js';
 import type { State } from './state.js';
+import { expireChildren } from './steps/ending.js';
 import { addSweep, SWEEP } from './sweep.js';
 import { DELIVERY_LEVEL } from './types.js';
 
@@ -159,6 +160,7 @@ function fireWall(state: State, seq: number): void {
 function queueScheduled(state: State, job: JobRecord): void {
   if (purgeEarly(state, job.fn, job.seq)) return;
   state.pages.touch(job.page);
+  if (job.hasSteps) expireChildren(state, job);
   unqueue(state, job);
   queueAt(state, job, 0);
 }

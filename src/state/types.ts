@@ -6,7 +6,7 @@ import type { AfterView, InputPosition, Relations } from './groups/types.js';
 import type { Disposition, JobState } from './job-states.js';
 import type { SetReport } from './schedules/sets.js';
 import type { ScheduleOptions, ScheduleStatus } from './schedules/types.js';
-import type { EntryView } from './steps/types.js';
+import type { EntryView, ReplayView } from './steps/types.js';
 
 export * from './failure-types.js';
 export * from './flow/types.js';
@@ -205,6 +205,7 @@ export interface AssignedJob {
   readonly nominalWall?: number | undefined;
   readonly checkpoint?: Checkpoint | undefined;
   readonly journal?: readonly EntryView[] | undefined;
+  readonly replay?: ReplayView | undefined;
   /** Absent: 0. */
   readonly snoozes?: number | undefined;
   /** Absent: the job is in no group. */

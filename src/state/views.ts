@@ -16,7 +16,8 @@ import { isAtMostOnce, maxAttemptsOf, retryOf } from './jobs/retry-policy.js';
 import { waiterCount } from './jobs/waiters.js';
 import type { Session } from './matching/class.js';
 import type { State } from './state.js';
-import { journalView } from './steps/journal.js';
+import { entriesOf } from './steps/journal.js';
+import { journalView, replayView } from './steps/view.js';
 import {
   type AssignedJob,
   type Attempt,
@@ -69,6 +70,7 @@ export function jobView(state: State, seq: number): Complete<JobView> | null {
     nominalWall: assigned.nominalWall,
     checkpoint: assigned.checkpoint,
     journal: assigned.journal,
+    replay: assigned.replay,
     snoozes: assigned.snoozes,
     groupId: assigned.groupId,
     after: job.ties?.after.length ? afterView(state, job.ties.after) : undefined,
@@ -91,7 +93,7 @@ export function jobView(state: State, seq: number): Complete<JobView> | null {
       extras === null
         ? NO_PROGRESS
         : { numerator: extras.numerator, denominator: extras.denominator, message: extras.message },
-    cancelRequested: job.isCancelRequested,
+    cancelRequested: job.isCancelRequested || job.hasBegunCleanUp,
     cancelReason: extras?.cancelReason ?? '',
     result: outcome.result,
     resultBlob: extras?.resultBlob ?? null,
@@ -107,6 +109,7 @@ export function assignedJob(state: State, seq: number): Complete<AssignedJob> | 
   if (job === null) return null;
   const { fn, extras } = job;
   const scheduleId = job.cohort?.scheduleId || undefined;
+  const entries = extras?.journal ? entriesOf(job) : undefined;
   const payload = job.body(PAYLOAD);
   const submission: Exhaustive<Submission, keyof AssignedJob> = readSubmission(
     payload === 0 ? NO_BYTES : state.payloads.get(payload),
@@ -136,7 +139,8 @@ export function assignedJob(state: State, seq: number): Complete<AssignedJob> | 
     scheduleId,
     nominalWall: scheduleId === undefined ? undefined : Dedupe.time(job.idWord(0), job.idWord(1)),
     checkpoint: extras === null ? undefined : checkpointOf(job),
-    journal: extras?.journal ? journalView(state, job) : undefined,
+    journal: entries && journalView(state, job, entries),
+    replay: entries && replayView(state, job, entries),
     snoozes: extras?.snoozes || undefined,
     groupId: job.ties?.groupId || undefined,
   };

@@ -12,9 +12,12 @@ import { readJson } from '../client/jobs/schema.js';
 import { specOf } from '../client/submission/intake.js';
 import { JobIdGenerator } from '../client/submission/ulid.js';
 import { handlerOf } from '../worker/defined-handler.js';
+import { JobAbortedError } from '../worker/errors.js';
 import { withMiddleware } from '../worker/middleware.js';
-import { withSteps } from '../worker/steps/replay.js';
+import { CLEANED_UP } from '../worker/steps/replay.js';
+import { withSteps } from '../worker/steps/steps.js';
 import type { DurableHandler } from '../worker/steps/types.js';
+import { readThrown } from '../worker/thrown.js';
 import type { Handler } from '../worker/types.js';
 import { attempt, type HandlerReport, type RunHandlerOptions } from './attempt.js';
 import { MadeUpJournal, type Surroundings } from './made-up-journal.js';
@@ -69,17 +72,20 @@ export function runHandler(
 
 /** What a durable handler did. The fields of `HandlerReport` are those of its last attempt. */
 export interface StepsReport<Result = unknown> extends HandlerReport<Result> {
-  /** Names of the recorded steps, in order. */
+  /** Names of the recorded steps, in order, also those before a restart. */
   readonly steps: readonly string[];
   /** Time that the job has waited, without backoffs, milliseconds. */
   readonly elapsedMs: number;
+  /** True if the job has ended by `cancelAfterMs`, after its clean-up. `outcome` is then `failed`, with a JobAbortedError. */
+  readonly cancelled?: boolean;
 }
 
 /** Ends a test whose handler snoozes for ever. */
 const STARTS_MAX = 10_000;
 
 /**
- * As `runHandler`, for a durable handler. Runs attempts until the job ends, and skips the time between them.
+ * As `runHandler`, for a durable handler. Runs attempts until the job ends, and skips the time between them. The option
+ * `deploy` replaces the handler from a time on.
  *
  * @example
  * const report = await runSteps(order, fulfil, cart, { signals: { approval: { afterMs: 86_400_000 } } });
@@ -87,29 +93,58 @@ const STARTS_MAX = 10_000;
 export function runSteps<Fn extends string | JobDefinition>(
   fn: Fn,
   handler: NoInfer<DurableHandler<Fn>>,
-  ...rest: PayloadAnd<InputOf<Fn>, RunHandlerOptions & Surroundings>
+  ...rest: PayloadAnd<
+    InputOf<Fn>,
+    RunHandlerOptions &
+      Surroundings & {
+        readonly deploy?: { readonly afterMs: number; readonly handler: NoInfer<DurableHandler<Fn>> };
+      }
+  >
 ): Promise<StepsReport<ResultOf<Fn>>>;
 export async function runSteps(
   fn: string | JobDefinition,
   handler: unknown,
   payload?: unknown,
-  { signals, children, id = ids.next(), checkpoint, ...options }: RunHandlerOptions & Surroundings = {},
+  given: RunHandlerOptions &
+    Surroundings & { readonly deploy?: { readonly afterMs: number; readonly handler: unknown } } = {},
 ): Promise<StepsReport> {
-  const journal = converted(() => new MadeUpJournal({ signals, children }));
+  const {
+    signals,
+    messages,
+    children,
+    childMs,
+    cancelAfterMs,
+    deploy,
+    id = ids.next(),
+    checkpoint,
+    ...options
+  } = given;
+  const journal = converted(() => new MadeUpJournal({ signals, messages, children, childMs, cancelAfterMs }));
   journal.attempt = options.attempt ?? 1;
   for (let starts = 1, saved = checkpoint; ; starts++) {
+    const { restart } = journal;
+    const code = deploy !== undefined && journal.nowMs >= deploy.afterMs ? deploy.handler : handler;
     const report = await runOnce(
       fn,
-      handler,
+      code,
       payload,
       { ...options, id, checkpoint: saved, attempt: journal.attempt },
       journal,
     );
-    if (!report.willRetry || starts === STARTS_MAX)
-      return { ...report, steps: journal.entries.map(({ name }) => name), elapsedMs: journal.nowMs };
+    const end = (): StepsReport => ({ ...report, steps: journal.names, elapsedMs: journal.nowMs });
+    if (!report.willRetry || starts === STARTS_MAX) return end();
     if (report.outcome === 'failed') journal.attempt++;
-    journal.nowMs += report.retryAfterMs ?? 0;
-    saved = report.checkpoint;
+    const awaited = readThrown(report.error).suspension?.steps ?? [];
+    journal.wake(awaited, report.retryAfterMs ?? 0);
+    if (journal.isCancelled && (!journal.cleansUp || awaited[0] === CLEANED_UP))
+      return {
+        ...end(),
+        outcome: 'failed',
+        error: new JobAbortedError('cancelled', 'the job was cancelled'),
+        willRetry: false,
+        cancelled: true,
+      };
+    saved = journal.restart === restart ? report.checkpoint : undefined;
   }
 }
 
@@ -136,10 +171,15 @@ async function runOnce(
   );
   const wrapped = withMiddleware(
     options.middleware ?? [],
-    handlerOf(fn, journal ? withSteps(handler) : handler),
+    handlerOf(fn, journal ? withSteps(fn, handler) : handler),
   );
-  const { sent, report } = await attempt(spec, 'default', wrapped, options, journal);
-  if (sent.suspension) journal!.wake(sent.suspension.steps);
+  const { sent, report } = await attempt(
+    { ...spec, ...journal?.restart },
+    'default',
+    wrapped,
+    options,
+    journal,
+  );
   const { result: bytes, resultContentType: type } = sent;
   if (report.outcome !== 'succeeded') return { ...report, result: undefined };
   if (isDefinition(fn))

@@ -7,7 +7,7 @@ import { toDuration } from '../client/jobs/convert.js';
 import { functionName, isDefinition, type JobDefinition } from '../client/jobs/definition.js';
 import { handlerOf } from './defined-handler.js';
 import { type HandlerMiddleware, withMiddleware } from './middleware.js';
-import { withSteps } from './steps/replay.js';
+import { withSteps } from './steps/steps.js';
 import type { HandleOptions, Handler } from './types.js';
 
 interface Handled {
@@ -69,7 +69,7 @@ export class Functions {
     if (concurrency !== undefined) positive('concurrency', concurrency);
     if (runTimeoutMs !== undefined && runTimeoutMs !== 0) positive('runTimeoutMs', runTimeoutMs);
     this.#all.set(fn, {
-      handler: handlerOf(given, steps ? withSteps(handler) : handler),
+      handler: handlerOf(given, steps ? withSteps(fn, handler) : handler),
       steps,
       options: { concurrency, runTimeoutMs },
       update: this.#all.get(fn)?.update ?? this.#update,

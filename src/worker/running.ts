@@ -182,7 +182,8 @@ export class Running implements JobContext {
     const { steps } = this.#host;
     const lease = this.#lease();
     return {
-      entries: this.#journal?.entries ?? [],
+      journal: this.#journal ?? { entries: [] },
+      load: (entries) => steps.load(lease, this.job, entries),
       record: (step) => steps.record(lease, Object.assign(step, { leaseToken: this.leaseToken })),
       fill: (groupId, jobs) => steps.fill(lease, groupId, jobs),
       children: (step) => new Inputs({ ...this.#inputsHost(), step }, undefined, this.strictValues),

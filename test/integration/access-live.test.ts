@@ -105,6 +105,19 @@ const ASKS: Record<Ask['do'], readonly [readonly Admitted[], Subject]> = {
   payload: [READERS, queuedJob],
   result: [READERS, endedJob('done')],
   checkpoint: [READERS, reportedJob],
+  step: [
+    READERS,
+    async (fn) => {
+      const job = await http.submit(fn);
+      await client.send(job, 'chat', 'hello');
+      return {
+        job,
+        offset: 0,
+        position: 0,
+        startedAt: (await client.get(job)).journal![0]!.startedAt.getTime(),
+      };
+    },
+  ],
   stack: [READERS, reportedJob],
   log: [READERS, reportedJob],
   'run-now': [OWNERS, queuedJob],

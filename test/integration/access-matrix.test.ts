@@ -204,6 +204,11 @@ const ROWS: Readonly<Record<string, Row>> = {
       return { namespace, function: fn, uniqueKey: 'u', name: 's' };
     },
   },
+  'JobService/SendMessage': {
+    ...SUBMIT,
+    outside: 'NOT_FOUND',
+    request: async (t) => ({ message: { ...(await job(t)), name: 'm' } }),
+  },
   'JobService/RetryJob': { ...OPERATE, request: cancelledJob },
   'JobService/DeleteJob': { ...OPERATE, request: cancelledJob },
   'JobService/AcknowledgeJob': { ...OPERATE, request: failedJob },
@@ -319,6 +324,7 @@ const ROWS: Readonly<Record<string, Row>> = {
     request: async (t) => ({ ...(await job(t)), part: 'PAYLOAD_PART_PAYLOAD' }),
   },
   'PayloadService/DownloadPayload of a result': { ...READ, request: result },
+  'PayloadService/ReadStepValues': { ...READ, roles: LIMITED_ROLES, request: job },
   'QueueService/ListQueues': { ...LIST, request: (t) => queue(t).then(() => ({ allNamespaces: true })) },
   'QueueService/GetQueue': { ...READ, request: queue },
   'QueueService/PauseQueue': { ...OPERATE, request: queue },

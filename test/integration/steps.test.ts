@@ -1,3 +1,4 @@
+import { once } from 'node:events';
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
 import { type Client, defineJob } from '../../src/client/index.js';
 import { NonRetryableError, Worker } from '../../src/worker/index.js';
@@ -72,6 +73,7 @@ it('continues after the retry of a failed child, but never past a compensation',
   for (const fn of ['ship', 'sale']) await client.retryMany({ function: fn });
   expect(await resultOf(ids[0]!)).toBe(1);
   await expect(resultOf(ids[1]!)).rejects.toThrow('closed');
+  expect(await client.groups.get(`${ids[1]}/ship`)).toMatchObject({ state: 'failed' });
 });
 
 it('keeps workers without steps away until the last job with steps has ended, and cancels its children', async () => {
@@ -95,15 +97,105 @@ it('keeps workers without steps away until the last job with steps has ended, an
   expect(await client.groups.wait(`${jobId}/part`)).toMatchObject({ state: 'cancelled' });
 });
 
-it('names the step that exceeds the journal, and keeps the earlier ones', async () => {
+it('stores large values, and stops before the action for which the journal has no room', async () => {
+  const action = vi.fn(() => 'x'.repeat(1_000_000));
+  await client.cluster.changeSettings({ journalBytesMax: 2_500_000 });
   await newWorker()
     .durable('large', async (_, step) => {
-      for (const name of 'abc') await step.run(name, () => name.repeat(100_000));
+      let length = 0;
+      for (const name of 'abcd') length += (await step.run(name, action)).length;
+      return length;
     })
     .start();
   const { jobId } = await client.submit('large');
-  await expect(resultOf(jobId)).rejects.toThrow('step "c": the limit journal-bytes-max');
-  expect(await client.get(jobId)).toMatchObject({ attempt: 1, journal: [{ name: 'a' }, { name: 'b' }] });
+  await expect(resultOf(jobId)).rejects.toThrow('step "d": the job has reached limits.journal-bytes-max');
+  expect((await client.get(jobId, { view: 'full' })).journal!.map(({ value }) => value.length)).toEqual(
+    Array(3).fill(1_000_002),
+  );
+  await client.cluster.changeSettings({ journalBytesMax: 32 << 20 });
+  await client.retry(jobId);
+  expect([await resultOf(jobId), action.mock.calls.length]).toEqual([4_000_000, 4]);
+});
+
+it('lets a signal stop a loop of actions, and a sleep end an action, also in the replay', async () => {
+  await newWorker()
+    .durable('loop', async ({ id }, step) => {
+      let [turns, isStopped] = [0, false];
+      void step.wait('stop', { timeoutMs }).then(() => (isStopped = true));
+      while (!isStopped) await step.run(`turn-${++turns}`, () => turns === 3 && client.signal(id, 'stop'));
+      let finish = (_: string): void => {};
+      const slow = step.run('slow', () => new Promise<string>((resolve) => (finish = resolve)));
+      const winner = await Promise.race([slow, step.sleep('deadline', 20).then(() => 'late')]);
+      await step.run('react', () => finish('timely'));
+      await step.call('replay', 'unserved', 0, { timeoutMs: 200 }).catch(() => {});
+      return [turns, winner];
+    })
+    .start();
+  const { jobId } = await client.submit('loop');
+  expect(await resultOf(jobId)).toEqual([3, 'late']);
+  expect((await client.get(jobId)).journal!.at(-1)!.error).toMatchObject({ code: 'TIMEOUT' });
+});
+
+it('keeps unread messages and their ids through restarts with large inputs', async () => {
+  const chat = defineJob<string[], string>('chat');
+  const { jobId } = await client.submit(chat, [], { uniqueKey: 'ada' });
+  const send = (id: string, size = 150_000) =>
+    client.send({ function: chat, uniqueKey: 'ada' }, 'say', id.repeat(size), { id });
+  for (const id of 'abc') await send(id);
+  await newWorker()
+    .durable(chat, async ({ input }, step) => {
+      const { value } = await step.receive<string>('next', 'say', { timeoutMs });
+      return value === '' ? input.map((text) => text[149_999]).join('') : step.restart([...input, value!]);
+    })
+    .start();
+  await suspended(jobId);
+  expect(await send('a')).toMatchObject({ duplicate: true });
+  await expect(send('a', 1)).rejects.toMatchObject({ reason: 'ID_REUSED' });
+  expect(await send('d', 0)).toMatchObject({ step: 'next' });
+  expect(await resultOf(jobId)).toBe('abc');
+});
+
+it.each(['call', 'run'])(
+  'cleans up after a cancellation during a %s, when the work has ended',
+  async (kind) => {
+    const events: string[] = [];
+    const work = async ({ signal }: { signal: AbortSignal }) => {
+      events.push('working');
+      await once(signal, 'abort');
+      await client.cancel(jobId);
+      events.push('stopped');
+      signal.throwIfAborted();
+    };
+    const { jobId } = await client.submit('trip', '', { key: 'ada', priority: 'high' });
+    await newWorker()
+      .handle('book', (_, ctx) => work(ctx))
+      .handle('refund', (job) => events.push(`refund ${job.key} ${job.priority}`))
+      .durable('trip', async (_, step) => {
+        step.onCancel(() => step.call('refund', 'refund', 0, { inherit: true }));
+        await (kind === 'call' ? step.call('book', 'book') : step.run('book', work));
+      })
+      .start();
+    await expect.poll(() => events).toEqual(['working']);
+    await client.cancel(jobId, { reason: 'ill' });
+    await expect(resultOf(jobId)).rejects.toThrow('ill');
+    expect(events).toEqual(['working', 'stopped', 'refund ada high']);
+    await expect(client.retry(jobId)).rejects.toThrow('its undo has started');
+  },
+);
+
+it('runs races at feature level 6, and names the level that a message needs', async () => {
+  const old = await RealCluster.start({ nodes: 1, flags: ['--feature-level-max', '6'] });
+  const own = old.client();
+  onTestFinished(() => own.close().then(() => old.remove()));
+  await newWorker(old.endpoints)
+    .durable('order', async (_, step) => {
+      const winner = await Promise.race([step.sleep('a', timeoutMs), step.sleep('b', 1).then(() => 'b')]);
+      if (step.patched('new')) await step.receive(`after-${winner}`, 'chat', { timeoutMs });
+    })
+    .start();
+  await expect(own.run('order', '', { retry: { maxAttempts: 1 } }).result).rejects.toThrow(
+    /after-b.*needs feature level 7/,
+  );
 });
 
 it('rejects a child that would wait behind its parent in an ordered key', async () => {

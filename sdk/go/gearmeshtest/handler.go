@@ -74,6 +74,8 @@ type Report[Out any] struct {
 	// [RunSteps] sets Steps to the names of the recorded steps, and Elapsed to the time that the job has waited, without backoffs.
 	Steps   []string
 	Elapsed time.Duration
+	// Cancelled is true if the job has ended by [Cancel], after its clean-up. It then has failed with the code CANCELLED.
+	Cancelled bool
 
 	t          testing.TB
 	checkpoint *pb.Checkpoint

@@ -79,7 +79,7 @@ func (r *Recorder) Cancelled() []string {
 // SentSignal is a recorded signal. It has either a JobID, or a Function and a UniqueKey. Value is JSON, or empty.
 type SentSignal struct{ JobID, Function, UniqueKey, Name, Value string }
 
-// Signals returns the signals that the client has sent.
+// Signals returns the signals and messages that the client has sent.
 func (r *Recorder) Signals() []SentSignal {
 	r.cluster.mu.Lock()
 	defer r.cluster.mu.Unlock()
@@ -108,6 +108,9 @@ func (c *cluster) Submit(submission any, id string) {
 func (c *cluster) Call(request, response proto.Message) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if message, ok := request.(*pb.SendMessageRequest); ok {
+		request = message.Message
+	}
 	switch request := request.(type) {
 	case *pb.CancelJobRequest:
 		c.cancelled = append(c.cancelled, request.JobId)

@@ -152,7 +152,7 @@ async def raced(step):
         'inside the step "b"': lambda step: step.arun("b", lambda: step.asleep("x", 1)),
         "date would arrive as str.*the option type": lambda step: step.run("x", lambda: date.today()),
         "not JSON": lambda step: step.run("x", lambda: b"1"),
-        "use step.call": lambda step: step.run("x", lambda: "x" * 300_000),
+        "use step.call": lambda step: step.run("x", lambda: "x" * 1_100_000),
         "expected a function": lambda step: step.run("x", 3),
         "needs arun": lambda step: step.run("x", asyncio.sleep, 0),
         "timeout: expected": lambda step: step.wait("x", None),
@@ -161,7 +161,7 @@ async def raced(step):
         "the input of child": lambda step: step.map("x", child, ["one"]),
         "await each step": unawaited,
         "must use arun": blocking,
-        "without a race": raced,
+        "instead of a timer": raced,
     }.items(),
 )
 def test_a_mistake_names_its_step(message, mistake):
@@ -352,3 +352,148 @@ def test_a_durable_worker_needs_level_6():
         gearmesh.Worker(shop.app),
     ):
         pass
+
+
+@pytest.mark.parametrize("is_async", [False, True])
+def test_a_subscription_with_a_deploy_and_a_cancellation(is_async):
+    month, charges, invoices, refunds = 30 * DAY, [], [], []
+
+    def code(has_invoices):
+        def blocking(paid: int, step: Steps):
+            step.on_cancel(lambda: step.run("refund", refunds.append, paid))
+            step.on_cancel(lambda: step.sleep("notice", DAY))
+            for i in range(12):
+                step.run(f"charge-{i}", charges.append, step.id(f"charge-{i}"))
+                paid += 1
+                if has_invoices and step.patched(f"invoices-{i}"):
+                    step.run(f"invoice-{i}", invoices.append, paid)
+                step.sleep(f"month-{i}", month)
+            step.restart(paid)
+
+        async def concurrent(paid: int, step: Steps):
+            step.on_cancel(lambda: step.arun("refund", refunds.append, paid))
+            step.on_cancel(lambda: step.asleep("notice", DAY))
+            for i in range(12):
+                await step.arun(f"charge-{i}", charges.append, step.id(f"charge-{i}"))
+                paid += 1
+                if has_invoices and step.patched(f"invoices-{i}"):
+                    await step.arun(f"invoice-{i}", invoices.append, paid)
+                await step.asleep(f"month-{i}", month)
+            step.restart(paid)
+
+        return concurrent if is_async else blocking
+
+    report = run_steps(
+        durable(code(False)), 0, deploy_after=(116.5 * month, code(True)), cancel_after=119.5 * month
+    )
+    assert (report.cancelled, report.elapsed) == (True, 119.5 * month + DAY)
+    assert (len(charges), len(set(charges)), invoices, refunds) == (120, 120, [118, 119, 120], [120])
+
+
+def test_each_message_is_taken_once():
+    def handler(text: str, step: Steps):
+        if message := step.receive("next", "chat", 2 * DAY):
+            step.restart(text + message.value)
+        return text
+
+    messages = [("chat", "a", 0), ("chat", "b", 0), ("chat", "c", DAY)]
+    assert run_steps(durable(handler), ">", sent_messages=messages).result == ">abc"
+
+
+def test_timeouts_of_actions_and_children():
+    never = threading.Event()
+
+    async def handler(step: Steps):
+        steps = (
+            lambda: step.using(timeout=0.001).arun("async", asyncio.sleep, WAIT),
+            lambda: asyncio.to_thread(step.using(timeout=0.001).run, "blocking", never.wait),
+            lambda: step.using(timeout=DAY).acall("child", child, 1),
+        )
+        return [(await asyncio.gather(one(), return_exceptions=True))[0].code for one in steps]
+
+    report = run_steps(durable(handler, attempts=2), children={child: abs}, child_durations={child: 2 * DAY})
+    never.set()
+    assert (report.result, report.elapsed) == (["TIMEOUT"] * 3, DAY)
+
+
+def test_the_input_of_a_child_is_copied_at_the_call():
+    async def handler(step: Steps):
+        batch = []
+        return await asyncio.gather(*[batch.append(n) or step.amap(str(n), child, batch) for n in (1, 2)])
+
+    assert run_steps(durable(handler), children={child: abs}).result == [[1], [1, 2]]
+
+
+@pytest.mark.parametrize("cancels", [False, True])
+@pytest.mark.parametrize("days, winner", [(1, "pay"), (3, "deadline")])
+def test_a_failing_child_against_a_deadline(cancels, days, winner):
+    async def handler(step: Steps):
+        steps = {"pay": step.acall("pay", child, 1), "deadline": step.asleep("deadline", 2 * DAY)}
+        tasks = [asyncio.create_task(one, name=name) for name, one in steps.items()]
+        [done], [loser] = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
+        if cancels:
+            loser.cancel()
+        await step.asleep(f"after-{done.get_name()}", 9 * DAY)
+        return done.get_name()
+
+    report = run_steps(
+        durable(handler), children={child: lambda _: refuse()}, child_durations={child: days * DAY}
+    )
+    assert (report.result, report.steps[2:]) == (winner, [f"after-{winner}"])
+
+
+def test_a_timeout_of_asyncio_also_wins_the_replay():
+    async def handler(step: Steps):
+        finish = asyncio.Event()
+        try:
+            winner = await asyncio.wait_for(step.arun("slow", finish.wait), 0.05)
+        except TimeoutError:
+            winner = await step.arun("fallback", lambda: finish.set() or "fallback")
+        async with asyncio.timeout(WAIT):
+            await step.asleep("replay", DAY)
+        return winner
+
+    report = run_steps(durable(handler))
+    assert report.result == "fallback" and "cannot end a wait" in report.log[0]
+
+
+def test_a_signal_wins_a_race_after_a_caught_failure():
+    async def handler(step: Steps):
+        stop = asyncio.create_task(step.await_signal("stop", 30 * DAY))
+        with contextlib.suppress(StepError):
+            await step.arun("tool", refuse)
+        idle = asyncio.create_task(step.asleep("idle", 9 * DAY))
+        await asyncio.wait([stop, idle], return_when=asyncio.FIRST_COMPLETED)
+        return await step.arun("bye", stop.done)
+
+    report = run_steps(durable(handler), signals={"stop": True}, signal_delays={"stop": DAY})
+    assert (report.result, report.elapsed) == (True, DAY)
+
+
+def test_large_values_a_stopped_loop_and_a_clean_up(app):
+    seen, large = [], "x" * 300_000
+
+    @app.function("report")
+    def report(numbers: list[int], ctx: gearmesh.Context) -> None:
+        seen.append((ctx.key, numbers))
+
+    @app.function("f")
+    async def handler(step: Steps):
+        message, turns = await step.areceive("next", "chat", DAY), 0
+        text = await step.arun("large", lambda: message.value * 2)
+        step.on_cancel(lambda: step.using(inherit=True).acall("report", report, [len(text), turns]))
+        stop = asyncio.create_task(step.await_signal("stop", DAY))
+        while not stop.done():
+            turns += 1
+            await step.arun(str(turns), lambda turn: turn == 9 and job.asignal("stop"), turns)
+        await step.asleep("rest", DAY)
+
+    job = handler.using(key="tenant").submit()
+    job.send("chat", large, id="1"), job.send("chat", large, id="1")
+    assert [one.value for one in job.info().steps] == [large]
+    with gearmesh.Worker(app):
+        until(lambda: job.info().state == "scheduled")
+        job.cancel("enough")
+        with pytest.raises(gearmesh.JobFailed, match="enough"):
+            job.result(WAIT)
+    assert seen == [("tenant", [600_000, 9])]

@@ -8,24 +8,54 @@ import { type CliCommand, command } from '../command.js';
 import { type CliContext, print, printJson } from '../context.js';
 
 export function signalCommand(context: CliContext): CliCommand {
-  const signal = command('signal', 'Send a signal to a job with durable steps.')
+  const signal = command('signal', 'Send a signal to a job with durable steps.');
+  return sending(context, signal, 'signal', 'A job takes each name once.').example(
+    'gearmesh jobs signal 01JZ0000000000000000000000 approval true',
+    'Approve a job',
+  );
+}
+
+export function sendCommand(context: CliContext): CliCommand {
+  const send = command('send', 'Send a message to a job with durable steps.').option(
+    '--message-id <ID>',
+    'A repetition with this id has no effect.',
+  );
+  return sending(context, send, 'message', 'One step takes each message, in order.').example(
+    'gearmesh jobs send 01JZ0000000000000000000000 bid 120',
+    'Send the next bid',
+  );
+}
+
+function sending(
+  context: CliContext,
+  base: CliCommand,
+  what: 'signal' | 'message',
+  rule: string,
+): CliCommand {
+  const signal = base
     .argument('<job>', 'Id of the job; with --function, its unique key.')
-    .argument('<name>', 'Name of the signal. A job takes each name once.')
-    .argument('[value]', 'Value of the signal, as JSON.')
+    .argument('<name>', `Name of the ${what}. ${rule}`)
+    .argument('[value]', `Value of the ${what}, as JSON.`)
     .option('--function <FUNCTION>', 'Function of the job with this unique key.');
-  return addClusterFlags(signal)
-    .example('gearmesh jobs signal 01JZ0000000000000000000000 approval true', 'Approve a job')
-    .action(
-      (job: string, name: string, text: string | undefined, flags: ClusterFlags & { function?: string }) => {
-        const value = parsed(text);
-        return withClient(context, flags, async (client) => {
-          const target = flags.function === undefined ? job : { function: flags.function, uniqueKey: job };
-          const result = await client.signal(target, name, value, { signal: context.signal });
-          if (flags.json) printJson(context, signalJson(result));
-          else print(context, printable(signalText(result)));
-        });
-      },
-    );
+  return addClusterFlags(signal).action(
+    (
+      job: string,
+      name: string,
+      text: string | undefined,
+      flags: ClusterFlags & { function?: string; messageId?: string },
+    ) => {
+      const value = parsed(text);
+      return withClient(context, flags, async (client) => {
+        const target = flags.function === undefined ? job : { function: flags.function, uniqueKey: job };
+        const call = { signal: context.signal };
+        const result = await (what === 'signal'
+          ? client.signal(target, name, value, call)
+          : client.send(target, name, value, { ...call, id: flags.messageId }));
+        if (flags.json) printJson(context, signalJson(result));
+        else print(context, printable(signalText(result, what)));
+      });
+    },
+  );
 }
 
 function parsed(text: string | undefined): unknown {

@@ -17,7 +17,7 @@ import { oneOf, wholeNumber } from '../values.js';
 import { acknowledgeCommand, cancelCommand, deleteCommand, retryCommand } from './job-changes.js';
 import { explainCommand } from './job-explain.js';
 import { failuresCommand } from './job-failures.js';
-import { signalCommand } from './job-signal.js';
+import { sendCommand, signalCommand } from './job-signal.js';
 import { updateCommand } from './job-update.js';
 
 export function jobsCommand(context: CliContext): CliCommand {
@@ -31,6 +31,7 @@ export function jobsCommand(context: CliContext): CliCommand {
   jobs.addCommand(failuresCommand(context));
   jobs.addCommand(updateCommand(context));
   jobs.addCommand(signalCommand(context));
+  jobs.addCommand(sendCommand(context));
   jobs.addCommand(cancelCommand(context));
   jobs.addCommand(retryCommand(context));
   jobs.addCommand(acknowledgeCommand(context));
@@ -132,23 +133,45 @@ function getCommand(context: CliContext): CliCommand {
   )
     .option('--payload', 'Print only the payload, without formatting.')
     .option('--result', 'Print only the result, without formatting.')
+    .option('--step <NAME>', 'Print only the value of this durable step or signal, as JSON.')
     .example('gearmesh jobs get 01JZ0000000000000000000000', 'Show all details of a job')
     .example('gearmesh jobs get 01JZ0000000000000000000000 --result', 'Print the bytes of its result')
-    .action((id: string, flags: ClusterFlags & { readonly payload?: boolean; readonly result?: boolean }) =>
-      withClient(context, flags, async (client) => {
-        if (flags.payload && flags.result) {
-          throw new CliError('USAGE', '--payload and --result cannot be combined: omit one of them');
-        }
-        if (flags.payload || flags.result) {
-          const part = flags.payload ? 'payload' : 'result';
-          await new ContentPrinter(context).end(client.download(id, part, { signal: context.signal }));
-          return;
-        }
-        const job = await client.get(id, { view: 'full', signal: context.signal });
-        if (flags.json) printJson(context, jobJson(job, true));
-        else print(context, jobText(job, formatsOf(context, flags)));
-      }),
+    .action(
+      (
+        id: string,
+        flags: ClusterFlags & {
+          readonly payload?: boolean;
+          readonly result?: boolean;
+          readonly step?: string;
+        },
+      ) =>
+        withClient(context, flags, async (client) => {
+          if (flags.payload && flags.result) {
+            throw new CliError('USAGE', '--payload and --result cannot be combined: omit one of them');
+          }
+          if (flags.step !== undefined && (flags.payload || flags.result))
+            throw new CliError('USAGE', '--step cannot be combined with --payload or --result');
+          if (flags.payload || flags.result) {
+            const part = flags.payload ? 'payload' : 'result';
+            await new ContentPrinter(context).end(client.download(id, part, { signal: context.signal }));
+            return;
+          }
+          const job = await client.get(id, { view: 'full', signal: context.signal });
+          if (flags.step !== undefined) print(context, stepValue(job, flags.step));
+          else if (flags.json) printJson(context, jobJson(job, true));
+          else print(context, jobText(job, formatsOf(context, flags)));
+        }),
     );
+}
+
+function stepValue({ id, journal = [] }: JobInfo, name: string): string {
+  const named = journal.filter((entry) => entry.name === name);
+  const entry = named.find(({ kind }) => kind !== 'signal' && kind !== 'message') ?? named[0];
+  if (entry === undefined)
+    throw new CliError('USAGE', `--step: job ${id} has no step or signal ${JSON.stringify(name)}`);
+  const source =
+    entry.kind === 'wait' ? journal.find((one) => one.kind === 'signal' && one.name === entry.signal) : entry;
+  return source?.value ?? '';
 }
 
 function watchCommand(context: CliContext): CliCommand {

@@ -1,9 +1,10 @@
+import { randomUUID } from 'node:crypto';
 import { JobServiceService } from '../../../proto/gen/gearmesh/v1/job.js';
 import { CALL_OPTIONS, rejectUnknown } from '../common/known-options.js';
 import type { SignalResult } from '../common/step-types.js';
 import type { CallOptions } from '../common/types.js';
 import type { Calls } from '../connection/calls.js';
-import { unaryOfLevel6 } from '../connection/feature-level.js';
+import { unaryOfLevel6, unaryOfLevel7 } from '../connection/feature-level.js';
 import { converted } from '../jobs/convert.js';
 import { functionName, type JobDefinition } from '../jobs/definition.js';
 import { requiredText } from '../jobs/job-rules.js';
@@ -12,15 +13,16 @@ import { writeJson } from '../jobs/schema.js';
 /** The id of a job, or the function and unique key of an unfinished one. */
 export type SignalTarget = string | { readonly function: string | JobDefinition; readonly uniqueKey: string };
 
-export async function sendSignal(
-  calls: Calls,
-  namespace: string,
-  { job, name, value }: { job: SignalTarget; name: string; value: unknown },
-  options: CallOptions,
-  isStrict: boolean,
-): Promise<SignalResult> {
-  const request = converted(() => {
-    rejectUnknown('options', options, CALL_OPTIONS);
+/** Options of `client.send`. */
+export interface SendOptions extends CallOptions {
+  /** A repetition with this id has no effect. Up to 200 bytes. Default: a new id. */
+  readonly id?: string;
+}
+
+type Sent = { job: SignalTarget; name: string; value: unknown };
+
+function requestOf(namespace: string, { job, name, value }: Sent, isStrict: boolean) {
+  return converted(() => {
     const isById = typeof job !== 'object' || job === null;
     return {
       namespace,
@@ -31,5 +33,41 @@ export async function sendSignal(
       value: Buffer.from(writeJson(`signal "${name}"`, 'input', value, isStrict) ?? ''),
     };
   });
-  return unaryOfLevel6(calls, JobServiceService.signalJob, request, options, 'repeatable');
+}
+
+export async function sendSignal(
+  calls: Calls,
+  namespace: string,
+  signal: Sent,
+  options: CallOptions,
+  isStrict: boolean,
+): Promise<SignalResult> {
+  converted(() => rejectUnknown('options', options, CALL_OPTIONS));
+  return unaryOfLevel6(
+    calls,
+    JobServiceService.signalJob,
+    requestOf(namespace, signal, isStrict),
+    options,
+    'repeatable',
+  );
+}
+
+export async function sendMessage(
+  calls: Calls,
+  namespace: string,
+  message: Sent,
+  options: SendOptions,
+  isStrict: boolean,
+): Promise<SignalResult> {
+  const id = converted(() => {
+    rejectUnknown('options', options, { ...CALL_OPTIONS, id: true });
+    return requiredText('id', options.id ?? randomUUID());
+  });
+  return unaryOfLevel7(
+    calls,
+    JobServiceService.sendMessage,
+    { message: requestOf(namespace, message, isStrict), id },
+    options,
+    'repeatable',
+  );
 }

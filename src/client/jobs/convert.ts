@@ -331,7 +331,9 @@ export function fromAfter({ jobId, groupId, on, state }: WireAfter): AfterInfo {
 export function fromEntry({ errorCode: code, errorMessage: message, ...entry }: WireEntry): JournalEntry {
   return {
     ...entry,
-    kind: (['run', 'sleep', 'wait', 'call', 'signal'] as const)[entry.kind - 1]!,
+    kind: (['run', 'sleep', 'wait', 'call', 'signal', 'receive', 'message', 'cancel'] as const)[
+      entry.kind - 1
+    ]!,
     state: (['open', 'waiting', 'ended'] as const)[entry.state - 1]!,
     value: Buffer.from(entry.value).toString(),
     error: code === '' ? undefined : { code, message },

@@ -91,7 +91,7 @@ export function jobEdits(job: JobDetail): Edit[] {
     },
   };
   const signal: Edit = {
-    label: 'Send signal',
+    label: job.journal.messages.length > 0 ? 'Send message' : 'Send signal',
     confirm: 'Send',
     title: `Send a signal to ${name}`,
     description: 'The job continues with this value. A signal cannot be changed or withdrawn.',
@@ -106,7 +106,11 @@ export function jobEdits(job: JobDetail): Edit[] {
         throw new Error(`Value: enter valid JSON of up to ${bytes(PAYLOAD_MAX)}, or nothing.`);
       return {
         ask: { do: 'signal', namespace, job: id, name: chosen, text },
-        command: { name: 'jobs signal', args: [id, chosen, text].filter(Boolean), flags: { namespace } },
+        command: {
+          name: job.journal.messages.includes(chosen) ? 'jobs send' : 'jobs signal',
+          args: [id, chosen, text].filter(Boolean),
+          flags: { namespace },
+        },
       };
     },
   };

@@ -15,7 +15,7 @@ const CAUSE = /^(Caused by|Error \d+ of \d+): /;
 const FOREIGN_FRAME = /^\s+(at|File) .*(\bnode:|node_modules|site-packages)/;
 
 /** `head` precedes the text, because a stack need not repeat its error. */
-function Text({ kind, text, head }: { kind: Kind; text: string; head?: string }): VNode {
+function Text({ kind, text, head }: { kind: Kind | 'value'; text: string; head?: string }): VNode {
   const area = useRef<HTMLPreElement>(null);
   // A log follows its end, unless the user has scrolled up.
   const follows = useRef(kind === 'log');
@@ -32,7 +32,7 @@ function Text({ kind, text, head }: { kind: Kind; text: string; head?: string })
     // biome-ignore lint/a11y/noNoninteractiveTabindex: the keyboard must be able to scroll the text
     <pre ref={area} class="text report" tabIndex={0} onScroll={onScroll}>
       <span class="bad">{head}</span>
-      {kind === 'log'
+      {kind !== 'stack'
         ? text
         : text.split(/^/m).map((line, index) => (
             <span key={index} class={toneOf(line)}>
@@ -103,9 +103,31 @@ export function AttemptReport({
   of: AttemptRow;
   kind: Kind;
 }): VNode | null {
-  const { text, failure, read } = useWhole(job, { do: kind, attempt: of.number, startedAt: of.startedAt });
-  const size = kind === 'log' ? of.logBytes : of.stackBytes;
-  if (size === 0 || of.endedAt === 0) return null;
+  const size = of.endedAt === 0 ? 0 : kind === 'log' ? of.logBytes : of.stackBytes;
+  return (
+    <Folded
+      job={job}
+      kind={kind}
+      size={size}
+      part={{ do: kind, attempt: of.number, startedAt: of.startedAt }}
+    />
+  );
+}
+
+/** A text that is read when the user opens it. */
+export function Folded({
+  job,
+  kind,
+  size,
+  part,
+}: {
+  job: JobDetail;
+  kind: Kind | 'value';
+  size: number;
+  part: Part;
+}): VNode | null {
+  const { text, failure, read } = useWhole(job, part);
+  if (size === 0) return null;
   return (
     <details onToggle={(event) => event.currentTarget.open && text === undefined && read()}>
       <summary>

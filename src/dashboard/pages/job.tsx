@@ -1,4 +1,5 @@
 import type { ComponentChildren, VNode } from 'preact';
+import { useState } from 'preact/hooks';
 import { capitalized, counted, cut, labelOf } from '../../base/phrases.js';
 import type { AttemptRow, ErrorText, JobDetail, JobRow } from '../../live/view-types.js';
 import { ActionButtons } from '../actions/buttons.js';
@@ -17,11 +18,13 @@ import { age, useView } from '../view.js';
 import { SameFailures } from './failures.js';
 import { Conditions } from './job-conditions.js';
 import { JobContent } from './job-content.js';
-import { AttemptReport, ReportCard } from './job-reports.js';
+import { AttemptReport, Folded, ReportCard } from './job-reports.js';
 import { attemptsOf } from './jobs.js';
 
 export function JobPage({ params: { id = '', namespace } }: { params: Params }): VNode {
-  const view = useView({ view: 'job', job: id, namespace });
+  const [page, setPage] = useState<{ id: string; before: number | undefined }>();
+  const stepsBefore = page?.id === id ? page.before : undefined;
+  const view = useView({ view: 'job', job: id, namespace, stepsBefore });
   const job = view.data;
   const title = `Job ${shortId(id)}`;
   if (job === undefined) return <UnavailablePage title={title} view={view} />;
@@ -45,7 +48,7 @@ export function JobPage({ params: { id = '', namespace } }: { params: Params }):
         {job.state === 'failed' && <SameFailures job={job} />}
       </Card>
       {job.after.length > 0 && <Conditions of={job} />}
-      {job.journal.total > 0 && <Journal of={job} />}
+      {job.journal.total > 0 && <Journal key={id} of={job} onPage={(before) => setPage({ id, before })} />}
       {job.state !== 'succeeded' && job.state !== 'running' && (
         <ReportCard key={`stack ${job.startedAt}`} job={job} kind="stack" />
       )}
@@ -274,28 +277,56 @@ function History({ of: job }: { of: JobDetail }): VNode {
   );
 }
 
-function Journal({ of: { journal, namespace } }: { of: JobDetail }): VNode {
-  const hidden = journal.total - journal.rows.length;
+function Journal({
+  of: job,
+  onPage,
+}: {
+  of: JobDetail;
+  onPage(stepsBefore: number | undefined): void;
+}): VNode {
+  const { journal, namespace } = job;
+  const { first } = journal;
+  const tools = (
+    <div class="row">
+      {first > 0 && (
+        <button type="button" onClick={() => onPage(first)}>
+          {counted(first, 'earlier step')}
+        </button>
+      )}
+      {first + journal.rows.length < journal.total && (
+        <button type="button" onClick={() => onPage(undefined)}>
+          Latest steps
+        </button>
+      )}
+    </div>
+  );
   return (
-    <Card title="Steps">
+    <Card title="Steps" tools={tools}>
       <ol class="card-body">
-        {hidden > 0 && (
-          <Step tone="muted" title={`${counted(hidden, 'earlier step')}: see gearmesh jobs get`} at={0} />
+        {journal.rows.map(
+          ({ title, text, hasEnded, groupId, startedAt, endedAt, error, valueBytes }, index) => (
+            <Step
+              key={`${first + index} ${startedAt}`}
+              below={
+                <Folded
+                  job={job}
+                  kind="value"
+                  size={valueBytes}
+                  part={{ do: 'step', position: first + index, startedAt }}
+                />
+              }
+              tone={error ? 'bad' : !hasEnded ? 'accent' : 'muted'}
+              title={title}
+              at={startedAt}
+              error={error}
+            >
+              <small>
+                {groupId === '' ? text : <a href={groupHref(groupId, namespace)}>{text}</a>}
+                {endedAt > startedAt && ` Took ${duration(endedAt - startedAt)}.`}
+              </small>
+            </Step>
+          ),
         )}
-        {journal.rows.map(({ title, text, hasEnded, groupId, startedAt, endedAt, error }, index) => (
-          <Step
-            key={hidden + index}
-            tone={error ? 'bad' : !hasEnded ? 'accent' : 'muted'}
-            title={title}
-            at={startedAt}
-            error={error}
-          >
-            <small>
-              {groupId === '' ? text : <a href={groupHref(groupId, namespace)}>{text}</a>}
-              {endedAt > startedAt && ` Took ${duration(endedAt - startedAt)}.`}
-            </small>
-          </Step>
-        ))}
       </ol>
     </Card>
   );

@@ -64,7 +64,11 @@ const OWN_ROWS: readonly Row[] = [
     reportProgress: 'work',
     sendData: 'work',
   }),
-  ...rows(PayloadServiceService, { uploadPayload: 'upload', downloadPayload: 'readPayload' }),
+  ...rows(PayloadServiceService, {
+    uploadPayload: 'upload',
+    downloadPayload: 'readPayload',
+    readStepValues: 'readPayload',
+  }),
   ...rows(QueueServiceService, {
     listQueues: 'readQueues',
     getQueue: 'readQueues',

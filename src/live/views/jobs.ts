@@ -98,6 +98,11 @@ function canUpdate({ core }: ViewContext, job: JobView): boolean {
 
 const STEPS_SHOWN = 100;
 const SIGNALS_SHOWN = 32;
+const TITLES: Readonly<Record<string, string>> = {
+  signal: 'Signal ',
+  message: 'Message ',
+  cancel: 'Cancellation',
+};
 
 function actionsOf(context: ViewContext, job: JobView): JobAction[] {
   const { audience, core } = context;
@@ -118,8 +123,10 @@ function actionsOf(context: ViewContext, job: JobView): JobAction[] {
   ];
 }
 
-function signalsOf(job: JobView): string[] {
-  return [...new Set(awaitedSteps(job).flatMap(({ signals }) => signals))].slice(0, SIGNALS_SHOWN);
+function signalsOf(job: JobView, only?: 'receive'): string[] {
+  return [
+    ...new Set(awaitedSteps(job).flatMap(({ kind, signals }) => (kind === (only ?? kind) ? signals : []))),
+  ].slice(0, SIGNALS_SHOWN);
 }
 
 function editsOf(context: ViewContext, job: JobView): JobEdit[] {
@@ -157,7 +164,7 @@ function jobRow(context: ViewContext, job: JobView): JobRow {
 
 /** Fields of a job that its page gets in another form, and fields that the page does not show. */
 type Reshaped = 'payloadBlob' | 'contentType' | 'resultBlob' | 'resultContentType' | 'finishedWall' | 'held';
-type Internal = 'seq' | 'token' | 'session' | 'waiters' | 'createdUs' | 'startedUs';
+type Internal = 'replay' | 'seq' | 'token' | 'session' | 'waiters' | 'createdUs' | 'startedUs';
 type LeftOut =
   | 'scheduleId'
   | 'foreground'
@@ -168,7 +175,12 @@ type LeftOut =
   | 'dataCount';
 type ShownJob = Exhaustive<JobView, keyof JobDetail, Reshaped | Internal | LeftOut>;
 
-export function jobDetail(context: ViewContext, id: string, namespace: string | undefined): JobDetail {
+export function jobDetail(
+  context: ViewContext,
+  id: string,
+  namespace: string | undefined,
+  stepsBefore = Infinity,
+): JobDetail {
   const job: ShownJob | null = context.core.inspector.job(id);
   if (job === null || !accepts(namespace, job.namespace) || !context.audience.may('readJobs', job)) {
     throw new GearmeshError('NOT_FOUND', {
@@ -176,7 +188,7 @@ export function jobDetail(context: ViewContext, id: string, namespace: string | 
     });
   }
   for (let share = 1; ; share /= 2) {
-    const detail = detailOf(context, job, share);
+    const detail = detailOf(context, job, share, stepsBefore);
     if (share <= SHARE_MIN || Buffer.byteLength(JSON.stringify(detail)) <= ROW_BYTES_MAX) return detail;
   }
 }
@@ -195,11 +207,17 @@ function lastLines(log: Uint8Array, most: number): Uint8Array {
 }
 
 /** `share` scales the lengths of messages, stack and log. */
-function detailOf(context: ViewContext, job: JobView, share: number): JobDetail {
+function detailOf(context: ViewContext, job: JobView, share: number, stepsBefore: number): JobDetail {
   const { progress, checkpoint, earlierAttempts = [], journal = [] } = job;
   const { when } = wordingAt(context.board.now);
   const textOf = (entry: (typeof journal)[number]) =>
-    entryText(entry, job.finishedWall === 0 ? when('until', entry.dueWall) : null);
+    entryText(
+      entry,
+      job.finishedWall === 0 && (entry.kind === 'call' || entry.dueWall !== 0)
+        ? when('until', entry.dueWall)
+        : null,
+    );
+  const first = Math.max(0, Math.min(stepsBefore, journal.length) - Math.ceil(share * STEPS_SHOWN));
   const length = Math.ceil((share * MESSAGES_LENGTH) / (earlierAttempts.length + job.attempts.length + 1));
   const attemptRow = ({ number, worker, node, startedWall, endedWall, error, log }: Attempt): AttemptRow => ({
     number,
@@ -233,8 +251,11 @@ function detailOf(context: ViewContext, job: JobView, share: number): JobDetail 
     journal: {
       total: journal.length,
       signals: signalsOf(job),
-      rows: journal.slice(-Math.ceil(share * STEPS_SHOWN)).map((entry) => ({
-        title: entry.kind === 'signal' ? `Signal ${entry.name}` : entry.name,
+      messages: signalsOf(job, 'receive'),
+      first,
+      rows: journal.slice(first, stepsBefore).map((entry) => ({
+        title: `${TITLES[entry.kind] ?? ''}${entry.name}`,
+        valueBytes: context.payloads && entry.kind !== 'call' ? (entry.blob?.size ?? entry.value.length) : 0,
         text: sentence(textOf(entry)),
         hasEnded: entry.state === 'ended',
         groupId: entry.groupId,

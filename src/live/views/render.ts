@@ -47,7 +47,7 @@ export function* render(context: ViewContext, query: Query): Rendering {
     case 'failures':
       return yield* failures(context, query);
     case 'job':
-      return jobDetail(context, query.job, query.namespace);
+      return jobDetail(context, query.job, query.namespace, query.stepsBefore);
     case 'groups':
       return yield* groups(context, query);
     case 'group':

@@ -1,8 +1,10 @@
 import { ICU_ZONE_DATA } from '../../base/zone-data.js';
+import type { BlobClaim } from '../../state/blob-refs.js';
 import type { Command } from '../../state/commands/declare.js';
 import { setZone } from '../../state/commands/zone.js';
 import { GearmeshError } from '../../state/errors.js';
-import { AT_MOST_ONCE, AT_MOST_ONCE_LEVEL } from '../../state/types.js';
+import { AT_MOST_ONCE, AT_MOST_ONCE_LEVEL, type BlobRef } from '../../state/types.js';
+import { proposeWithBlobs } from '../blobs/references.js';
 import type { CallOptions, ChangeResult } from '../contract/interface.js';
 import type { Operation } from '../contract/operations/operation.js';
 import type { NodeOptions } from '../contract/options.js';
@@ -32,15 +34,49 @@ export class OperationCalls {
     this.zones = new OwnZones(parts.options.zoneData ?? ICU_ZONE_DATA, parts.options.clock);
   }
 
-  /** Proposes the command without a wait if the state has its level and its time zones, so that calls keep their order. */
-  async run<Request, Result>(
+  run<Request, Result>(
     operation: Operation<Request, Result>,
     request: Request,
     call: CallOptions,
   ): Promise<ChangeResult & Result> {
+    const ref = operation.blob?.(request);
+    return ref === undefined
+      ? this.#propose(operation, request, call)
+      : this.#withBlob(ref, call, (claim) => this.#propose(operation, request, call, claim));
+  }
+
+  async #withBlob<T>(
+    ref: BlobRef,
+    { signal }: CallOptions,
+    propose: (claim: BlobClaim) => Promise<T>,
+  ): Promise<T> {
+    const { blobs } = this.#parts.requireOpen().engine;
+    const once = () =>
+      propose({ ...ref, configuration: 0, wall: 0, ...blobs.claims.countOf(ref) }).then(
+        (result) => ({ result, error: null }),
+        (error: unknown) => (error instanceof GearmeshError ? { error } : Promise.reject(error)),
+      );
+    const [answer] = await proposeWithBlobs<{ result?: T; error: GearmeshError | null }>(blobs, {
+      refs: [ref],
+      field: 'result_blob',
+      propose: (positions) => Promise.all(positions.map(once)),
+      refused: (_, error) => ({ error }),
+      signal,
+    });
+    if (answer!.error !== null) throw answer!.error;
+    return answer!.result!;
+  }
+
+  /** Proposes the command without a wait if the state has its level and its time zones, so that calls keep their order. */
+  async #propose<Request, Result>(
+    operation: Operation<Request, Result>,
+    request: Request,
+    call: CallOptions,
+    claim?: BlobClaim,
+  ): Promise<ChangeResult & Result> {
     const { action, repeatable, plan: planOf } = operation;
     const { options, requireOpen, requireDiskSpace } = this.#parts;
-    const plan = planOf(request, { core: requireOpen().booted.core, random: options.random });
+    const plan = planOf(request, { core: requireOpen().booted.core, random: options.random, claim });
     const { command, target = {}, feature = 'this call', timings = [] } = plan;
     // Called again after each wait, because the node may have stopped or restarted its engine.
     const running = plan.needsDiskSpace === true ? requireDiskSpace : requireOpen;
@@ -87,7 +123,7 @@ export class OperationCalls {
     }).catch(async (error: unknown) => {
       if (!isPassing) throw error;
       await new Promise<void>((resolve) => options.clock.setTimer(PASSING_MS, resolve));
-      return this.run(operation, request, call);
+      return this.#propose(operation, request, call, claim);
     });
   }
 }

@@ -32,7 +32,7 @@ export function queueError(error: GearmeshError, fn: string): GearmeshError {
   const { code, outcome } = error;
   if (code === 'NOT_FOUND') return new GearmeshError(code, { message: `function ${fn} not found`, outcome });
   if (code !== 'WRONG_STATE') return error;
-  const message = `the function ${fn} has workers or unfinished jobs: stop its workers and purge its jobs first`;
+  const message = `the function ${fn} has workers or unfinished jobs: stop its workers and purge its jobs first, and let the parents of its jobs end`;
   return new GearmeshError(code, { message, outcome });
 }
 

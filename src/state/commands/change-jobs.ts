@@ -10,6 +10,7 @@ import { changeWaiting } from '../jobs/update.js';
 import { purgeEarly } from '../purge.js';
 import { record } from '../record-format.js';
 import type { State } from '../state.js';
+import { isReadByParent } from '../steps/children.js';
 import { BULK_ACTIONS, type CommandResult, REPAIR_LEVEL, STEP_LEVEL } from '../types.js';
 import { declare } from './declare.js';
 import { cancelLive, queueAgain, retryRefusal } from './jobs.js';
@@ -54,10 +55,11 @@ export const changeJobs = declare({
       if (job === null || job.fn.dropped || (states & (1 << job.state)) === 0) continue;
       if (job.revision > revisionMax || !hasError(job.extras?.error ?? null)) continue;
       if (action === 'cancel') {
+        if (job.hasBegunCleanUp && cancel.graceMs > 0) continue;
         if (job.state > RUNNING || (cancel.sparesHolders && holdsBack(state, job))) continue;
         cancelLive(state, job, cancel.reason, cancel.graceMs);
       } else if (action === 'delete') {
-        if (job.state <= RUNNING) continue;
+        if (job.state <= RUNNING || isReadByParent(state, job)) continue;
         deleteEnded(state, seq);
       } else if (action === 'acknowledge') {
         if (!acknowledgeFailure(state, job)) continue;

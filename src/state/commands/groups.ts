@@ -1,6 +1,6 @@
 import { text } from '../format.js';
 import { GROUP_OPTIONS, REACH } from '../groups/format.js';
-import { cancelGroup, closeGroup, deleteGroup, recount } from '../groups/lifecycle.js';
+import { cancelGroup, closeGroup, countedGroups, deleteGroup, recount } from '../groups/lifecycle.js';
 import { isWorkflow } from '../groups/roles.js';
 import { Group } from '../groups/table.js';
 import {
@@ -46,7 +46,7 @@ export const groupCreate = declare({
     if (parent === null && parentId !== '') object(state, 'NOT_FOUND', 'group');
     else if (parent?.hasEnded || parent?.isCancelled) object(state, 'WRONG_STATE', 'group');
     else if (parent?.path.length === GROUP_DEPTH_MAX) object(state, 'INVALID_FIELD', 'depth');
-    else if (state.lostData === null && exceeds(state, 'groupsMax', namespace, groups.rows.size))
+    else if (state.lostData === null && exceeds(state, 'groupsMax', namespace, countedGroups(state)))
       refuseLimit(state, 'groupsMax');
     else {
       const group = Object.assign(new Group(groups.rows.nextId), {

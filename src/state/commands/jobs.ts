@@ -4,9 +4,10 @@ import { count, f64, list, text } from '../format.js';
 import { TOTAL } from '../functions.js';
 import { decideConditions, isSuperseded, isUnmet, noteEnding } from '../groups/conditions.js';
 import { noteGuestEnding } from '../groups/guests.js';
+import { stopLingering } from '../groups/lifecycle.js';
 import { retryMember } from '../groups/members.js';
 import { isUndone, prepareRecall } from '../groups/repair.js';
-import { loseLease } from '../jobs/attempts.js';
+import { beginCleanUp, loseLease, needsCleanUp } from '../jobs/attempts.js';
 import { setTimer } from '../jobs/due.js';
 import { acknowledgeFailure, deleteEnded } from '../jobs/ended.js';
 import { unlistEnded } from '../jobs/ended-lists.js';
@@ -14,15 +15,17 @@ import { type Extras, newExtras } from '../jobs/extras.js';
 import { CANCELLED, FAILED, FLAG_CANCEL, QUEUED, RUNNING } from '../jobs/fields.js';
 import { attemptsIn } from '../jobs/history.js';
 import { start } from '../jobs/leases.js';
-import { addToTotal, clearRunner, enterState } from '../jobs/lifecycle.js';
+import { addToTotal, clearRunner, enterState, unqueue } from '../jobs/lifecycle.js';
 import { block, endWaiting, queue } from '../jobs/queueing.js';
 import { findRecord, type JobRecord, recordOf } from '../jobs/record.js';
 import { changeWaiters } from '../jobs/waiters.js';
 import { CORRECTED_LEVEL } from '../levels.js';
+import { purgeEarly } from '../purge.js';
 import { record } from '../record-format.js';
 import { exceeds } from '../reserves.js';
 import { ID } from '../shared-formats.js';
 import type { State } from '../state.js';
+import { isLeftByParent, isReadByParent } from '../steps/children.js';
 import { mixText } from '../tables/hash.js';
 import { type CommandResult, REPAIR_LEVEL } from '../types.js';
 import { uniqueHolder } from '../unique/holders.js';
@@ -64,7 +67,17 @@ export const cancel = declare({
 /** Cancels a job that has not ended. A job that is reserved ahead may have begun, so it is cancelled as a running job. */
 export function cancelLive(state: State, job: JobRecord, reason: string, graceMs: number): void {
   const { seq } = job;
-  if (job.isAhead) start(state, job);
+  // A repeated cancellation must not cut a clean-up short.
+  if (job.hasBegunCleanUp && graceMs > 0) return;
+  if (job.isAhead || (job.isReserved && needsCleanUp(job))) start(state, job);
+  if (job.state < RUNNING && needsCleanUp(job)) {
+    if (purgeEarly(state, job.fn, seq)) return;
+    state.pages.touch(job.page);
+    unqueue(state, job);
+    job.extras!.cancelReason = reason;
+    beginCleanUp(state, job);
+    return;
+  }
   if (job.state < RUNNING) {
     endWaiting(state, seq, CANCELLED, reason);
     return;
@@ -115,7 +128,9 @@ export function retryRefusal(state: State, job: JobRecord): Partial<CommandResul
   if (job.state < FAILED) return { refusal: 'WRONG_STATE' };
   if (job.ties !== null && isUnmet(decideConditions(state, job.ties)))
     return { refusal: 'WRONG_STATE', limit: 'after' };
-  if (isUndone(state, job)) return { refusal: 'WRONG_STATE', limit: 'undone' };
+  if (isLeftByParent(state, job)) return { refusal: 'WRONG_STATE', limit: 'parent' };
+  if (isUndone(state, job) || (job.state === CANCELLED && job.hasBegunCleanUp))
+    return { refusal: 'WRONG_STATE', limit: 'undone' };
   // Its payload is older than that of a job which may have run since.
   if (state.level >= CORRECTED_LEVEL && isSuperseded(job))
     return { refusal: 'WRONG_STATE', limit: 'superseded' };
@@ -164,6 +179,7 @@ export function queueAgain(state: State, job: JobRecord, isByHand = true): void 
   job.finishedWall = 0;
   addToTotal(state, fn, TOTAL.retried);
   enterState(state, job, QUEUED);
+  stopLingering(state, job);
   if (job.cohort !== null) state.cohorts.countLive(job.cohort, 1);
   if (job.key !== null) retryInKey(state, job, job.key);
   const isBlocked = job.ties !== null && (!isByHand || job.ties.isTemplate || job.cohort!.decision !== 'met');
@@ -179,7 +195,10 @@ function extrasAfterRetry(state: State, before: Extras): Extras | null {
   const journal = before.journal && { ...before.journal, awaited: null };
   const kept = { uniqueKey, retry, payloadBlob, history, log, checkpoint, journal, submissionDigest };
   if (Object.values(kept).every((value) => value === null || value === '')) return null;
-  return Object.assign(newExtras(), kept, { earlier: attemptsIn(history).length });
+  return Object.assign(newExtras(), kept, {
+    earlier: attemptsIn(history).length,
+    cancelReason: journal?.isCancelled ? before.cancelReason : '',
+  });
 }
 
 /** Acknowledges a failed job. Answer: `value` is 1 if it was unacknowledged. */
@@ -223,6 +242,10 @@ export const deleteJob = declare({
     }
     if (recordOf(state, seq).state <= RUNNING) {
       refuse(state, 'WRONG_STATE');
+      return;
+    }
+    if (isReadByParent(state, recordOf(state, seq))) {
+      answer(state, { refusal: 'WRONG_STATE', limit: 'parent' });
       return;
     }
     answer(state, { seq, value: 1 });

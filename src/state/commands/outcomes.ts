@@ -12,6 +12,7 @@ import { reportUse } from '../flow/shared.js';
 import type { LimitUse } from '../flow/types.js';
 import { bytes, list, readCount, text } from '../format.js';
 import {
+  endBetweenAttempts,
   endCancelled,
   failAttempt,
   requeueReleased,
@@ -27,7 +28,7 @@ import { removeCheckpoint } from '../jobs/reports.js';
 import { matchLater } from '../matching/availability.js';
 import { removeIfDone } from '../matching/classes.js';
 import type { State } from '../state.js';
-import { type JobError, type Refusal, UNSTARTED_REASON } from '../types.js';
+import { CLEANED_UP, type JobError, type Refusal, UNSTARTED_REASON } from '../types.js';
 import { grant } from './sessions.js';
 
 /** The outcome being applied; reused for the next one. */
@@ -169,7 +170,12 @@ function applyOutcome(state: State, seq: number): void {
     reportUse(state, job.fn.flow.shared, job, reported.limitUse);
   const session = unassign(state, job);
   answerOutcome(state, null, state.index);
-  if (reported.kind === OUTCOME.complete) {
+  const isDone =
+    reported.kind === OUTCOME.complete ||
+    (reported.kind === OUTCOME.suspend && reported.awaited[0] === CLEANED_UP);
+  if (isDone && job.hasBegunCleanUp) {
+    endBetweenAttempts(state, job, 'CANCELLED', job.extras!.cancelReason);
+  } else if (reported.kind === OUTCOME.complete) {
     job.dataCount = reported.dataCount;
     if (hasContent(reported.body)) {
       state.jobs.setBody(job, RESULT, state.payloads.put(reported.body), reported.body.length);

@@ -10,6 +10,7 @@ import { dropPurges } from '../purge.js';
 import { record } from '../record-format.js';
 import { QUEUE_DEFAULTS } from '../shared-formats.js';
 import type { State } from '../state.js';
+import { groupsRead } from '../steps/children.js';
 import { addSweep, CLOSES, SWEEP } from '../sweep.js';
 import { DEFAULT_NAMES, type QueueDefaults, REPAIR_LEVEL } from '../types.js';
 import { declare } from './declare.js';
@@ -126,6 +127,9 @@ export const purge = declare({
         if ((mask & (1 << number)) !== 0) value += fn.counts[number]!;
       }
       if (value > 0) addPurges(state, fn, mask);
+      if ((mask & (1 << SUCCEEDED)) !== 0)
+        for (const { counts, functions } of groupsRead(state, fn))
+          if (functions.length === 1) value -= counts.succeeded - counts.lostResults;
     }
     answer(state, { value });
   },
@@ -156,7 +160,7 @@ export const queueDrop = declare({
       refuse(state, 'NOT_FOUND');
       return;
     }
-    if (fn.live > 0 || fn.classes.length > 0) {
+    if (fn.live > 0 || fn.classes.length > 0 || groupsRead(state, fn).length > 0) {
       refuse(state, 'WRONG_STATE');
       return;
     }

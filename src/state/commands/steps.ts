@@ -1,36 +1,78 @@
-import { count, optional, text } from '../format.js';
-import { recount } from '../groups/lifecycle.js';
+import { releaseBlob, takeBlob } from '../blob-claims.js';
+import { BLOB_CLAIM } from '../blob-refs.js';
+import { count, list, optional, type ReadOf, text, u32 } from '../format.js';
+import { countedGroups, recount } from '../groups/lifecycle.js';
 import { Group } from '../groups/table.js';
 import { RUNNING } from '../jobs/fields.js';
 import { start } from '../jobs/leases.js';
 import { findRecord, type JobRecord } from '../jobs/record.js';
-import { record } from '../record-format.js';
+import { changeContent } from '../jobs/update.js';
+import { bit, flags, record, unless } from '../record-format.js';
 import { exceeds } from '../reserves.js';
 import { ID } from '../shared-formats.js';
 import type { State } from '../state.js';
+import { expireChildren, stopChildren } from '../steps/ending.js';
 import {
+  blobsOfSteps,
+  changeEntry,
+  changeHead,
   type Entry,
   entriesOf,
   groupIdOf,
+  headOf,
   NEW_ENTRY,
+  ownedGroup,
   storeEntries,
   toEntry,
   VALUE,
 } from '../steps/journal.js';
+import { carriedOver, receiverOf, takeMessage } from '../steps/messages.js';
+import {
+  claimRefusal,
+  entryRefusal,
+  fixedRefusal,
+  orderRefusal,
+  type Refused,
+  roomOf,
+} from '../steps/room.js';
 import { wakeIfReady } from '../steps/suspension.js';
-import { JOURNAL_BYTES_MAX, JOURNAL_ENTRIES_MAX, JOURNAL_LEVEL, SIGNAL_BYTES_MAX } from '../steps/types.js';
-import type { CommandResult } from '../types.js';
+import { isStep, JOURNAL_LEVEL, LONG_STEPS_LEVEL, type NewEntry } from '../steps/types.js';
 import { uniqueHolder } from '../unique/holders.js';
 import { declare } from './declare.js';
 import { findJob } from './job-id.js';
 import { answer, limitRefusal, refuse } from './result.js';
+import { contentWith } from './update-job.js';
 
 /** The owner of a group closes it, however long its next attempt takes to come. */
 const OWNED_IDLE_MS = 3_650 * 86_400_000;
 
+const CLAIM = optional(BLOB_CLAIM, undefined);
+
+/** Returns the job of a lease with steps. Otherwise answers with a refusal, and returns null. */
+function leasedJob(state: State, token: number): JobRecord | null {
+  const job = findRecord(state, state.tokens.get(token));
+  const session = job && state.sessions.get(job.session)!;
+  if (session !== null && (!session.isPoll || session.functions.some(({ steps }) => steps))) return job;
+  refuse(state, job === null ? 'LEASE_LOST' : 'WRONG_STATE');
+  return null;
+}
+
+/** The first record of a name stays; only a `call` can get an error later. */
+function isNews(known: Entry | undefined, step: NewEntry): boolean {
+  return known === undefined || (known.kind === 'call' && known.error === null && step.error !== null);
+}
+
+function storeProgress(state: State, job: JobRecord, entries: readonly Entry[]): void {
+  if (job.isReserved) start(state, job);
+  storeEntries(state, job, entries);
+  // Each step has all attempts of the job.
+  job.attempt = 1;
+  job.extras!.startDeadlineWall = 0;
+}
+
 /**
- * Adds a step to the journal of a leased job. The first record of a name stays; only a `call` can get an error later. Refusals:
- * ID_REUSED if the name has another kind, WRONG_STATE for a plain lease without steps. Answer: `value` is 1 if the journal changed.
+ * Adds a step to the journal of a leased job. Refusals: ID_REUSED if the name has another kind, WRONG_STATE for a plain lease without
+ * steps. Answer: `value` is 1 if the journal changed.
  */
 export const recordStep = declare({
   number: 83,
@@ -38,64 +80,180 @@ export const recordStep = declare({
   fields: record({ token: count, step: NEW_ENTRY }),
   answers: 1,
   apply(state, { token, step }) {
-    const job = findRecord(state, state.tokens.get(token));
-    if (job === null) return refuse(state, 'LEASE_LOST');
+    const job = leasedJob(state, token);
+    if (job === null) return;
     const { seq } = job;
-    const session = state.sessions.get(job.session)!;
-    if (session.isPoll && !session.functions.some(({ steps }) => steps)) return refuse(state, 'WRONG_STATE');
     const entries = entriesOf(job);
-    const at = entries.findIndex(({ kind, name }) => name === step.name && kind !== 'signal');
-    const known = entries[at];
+    const known = entries.find((one) => one.name === step.name && isStep(one));
+    if (known !== undefined && known.kind !== step.kind) return refuse(state, 'ID_REUSED');
+    if (!isNews(known, step)) return answer(state, { seq });
     if (known === undefined) entries.push(toEntry(step, state.wall));
-    else if (known.kind !== step.kind) return refuse(state, 'ID_REUSED');
-    else if (known.kind !== 'call' || known.error !== null || step.error === null)
-      return answer(state, { seq });
-    else entries[at] = toEntry({ ...known, error: step.error }, known.wall);
+    else changeEntry(entries, known, { error: step.error });
     const needsGroup = step.kind === 'call' && step.error === null;
-    const refusal = excess(entries, false) ?? (needsGroup ? createOwned(state, job, step.name) : null);
+    const refusal = fixedRefusal(entries, false) ?? (needsGroup ? createOwned(state, job, step.name) : null);
     if (refusal !== null) return answer(state, refusal);
-
-    if (job.isReserved) start(state, job);
-    if (!job.hasSteps) job.fn.jobsWithSteps++;
-    storeEntries(state, job, entries);
-    // Each step has all attempts of the job.
-    job.attempt = 1;
-    job.extras!.startDeadlineWall = 0;
+    storeProgress(state, job, entries);
     answer(state, { seq, value: 1 });
   },
 });
 
-/**
- * Adds a signal to the job with this id, or else with this unique key. The first signal of a name stays, and another value is
- * refused with ID_REUSED. Answer: `value` is 1 for a new signal.
- */
+/** See `StepRecord` in worker.proto. `claim` is the value of the step. */
+const EXTENSION = record(
+  { token: count },
+  flags({
+    round: unless(undefined, u32),
+    step: unless(undefined, NEW_ENTRY),
+    claim: unless(undefined, BLOB_CLAIM),
+    order: unless(undefined, VALUE),
+    cleansUp: bit,
+  }),
+);
+
+/** Replaces `recordStep`. The answer also has the position of the step as `epoch`, and the room as `limit` and `limitValue`. */
+export const extendJournal = declare({
+  number: 87,
+  level: LONG_STEPS_LEVEL,
+  fields: EXTENSION,
+  answers: 1,
+  apply(state, extension) {
+    const { token, round, step, order, cleansUp } = extension;
+    const job = leasedJob(state, token);
+    if (job === null) return;
+    if (round !== undefined && round !== headOf(job).round) return refuse(state, 'LEASE_LOST');
+    const entries = entriesOf(job);
+    const steps = entries.filter(isStep);
+    const at = steps.findIndex(({ name }) => name === step?.name);
+    const known = at < 0 ? undefined : steps[at];
+    if (known !== undefined && known.kind !== step!.kind) return refuse(state, 'ID_REUSED');
+    const isNew = step !== undefined && isNews(known, step);
+    if (order !== undefined) entries.push(toEntry({ kind: 'order', value: order }, state.wall));
+    const refusal =
+      (order && orderRefusal(state, entries)) ??
+      (isNew ? addStep(state, job, entries, known, extension) : null);
+    if (refusal !== null) return answer(state, refusal);
+    if (isNew) storeProgress(state, job, entries);
+    else if (order !== undefined) storeEntries(state, job, entries);
+    if (cleansUp) changeHead(state, job, { cleansUp, hasSteps: true });
+    expireChildren(state, job, entries);
+    const { steps: limitValue, limit } = roomOf(state, job, entries);
+    answer(state, {
+      seq: job.seq,
+      value: Number(isNew),
+      epoch: at < 0 ? steps.length : at,
+      limit,
+      limitValue,
+    });
+  },
+});
+
+/** Changes `entries`, or returns the refusal. */
+function addStep(
+  state: State,
+  job: JobRecord,
+  entries: Entry[],
+  known: Entry | undefined,
+  { step, claim, round }: ReadOf<typeof EXTENSION>,
+): Refused {
+  const { kind, name, error, signals } = step!;
+  if (known !== undefined) {
+    if (round !== undefined && isRepaired(state, job, known))
+      return { refusal: 'WRONG_STATE', limit: 'repaired' };
+    changeEntry(entries, known, { error });
+    return null;
+  }
+  const entry = toEntry(claim ? { ...step!, blob: claim } : step!, state.wall);
+  // The earlier step has usually lost a race, and would take a message that the handler never reads.
+  if (kind === 'receive' && receiverOf(state, job, entries, signals ?? [name]) !== null)
+    return { refusal: 'INVALID_FIELD', limit: 'receiver' };
+  const refusal =
+    entryRefusal(state, job, entries, entry) ??
+    claimRefusal(state, claim) ??
+    (kind === 'call' && error === null ? createOwned(state, job, name) : null);
+  if (refusal !== null) return refusal;
+  if (claim !== undefined) takeBlob(state, claim);
+  if (kind === 'receive') takeMessage(entries, name, signals ?? [name]);
+  entries.push(entry);
+  return null;
+}
+
+/** True if a retry of the children has overtaken the worker that read their failure. */
+function isRepaired(state: State, job: JobRecord, { name, value }: Entry): boolean {
+  const counts = ownedGroup(state, job, name)?.counts;
+  return (
+    counts !== undefined &&
+    (counts.live > 0 || `${counts.succeeded - counts.lostResults}` === Buffer.from(value).toString())
+  );
+}
+
+/** Begins the round after `round`, as `Restart` in worker.proto describes. The lease continues. `claim` is the payload. */
+export const restartJob = declare({
+  number: 88,
+  level: LONG_STEPS_LEVEL,
+  fields: record({
+    token: count,
+    round: u32,
+    value: VALUE,
+    contentType: text,
+    claim: CLAIM,
+    awaited: list(text),
+  }),
+  answers: 1,
+  apply(state, { token, round, value, contentType, claim, awaited }) {
+    const job = leasedJob(state, token);
+    if (job === null) return;
+    if (round + 1 === headOf(job).round) return answer(state, {});
+    if (round !== headOf(job).round) return answer(state, { refusal: 'INVALID_FIELD', limit: 'round' });
+    if (job.hasBegunCleanUp) return answer(state, { refusal: 'INVALID_FIELD', limit: 'cancelled' });
+    const refusal = claimRefusal(state, claim);
+    if (refusal !== null) return answer(state, refusal);
+    stopChildren(state, job, true);
+    const entries = carriedOver(entriesOf(job), new Set(awaited));
+    const kept = new Set(entries.map(({ blob }) => blob?.id));
+    for (const blob of blobsOfSteps(job)) if (!kept.has(blob.id)) releaseBlob(state, blob);
+    storeProgress(state, job, entries);
+    changeHead(state, job, { round: round + 1, hasSteps: true });
+    const { body } = contentWith(state, job, { value, contentType });
+    changeContent(state, job, job.priority, { body, blob: claim ? takeBlob(state, claim) : null });
+    answer(state, { value: 1 });
+  },
+});
+
+const SIGNAL = record({
+  namespace: text,
+  id: optional(ID, undefined),
+  fn: text,
+  uniqueKey: text,
+  name: text,
+  value: VALUE,
+});
+
+/** The job with this id, or else with this unique key. */
+function addressee(
+  state: State,
+  { namespace, id, fn: name, uniqueKey }: ReadOf<typeof SIGNAL>,
+): JobRecord | null {
+  if (id !== undefined) return findRecord(state, findJob(state, namespace, id));
+  const fn = state.functions.find(namespace, name);
+  return fn && findRecord(state, uniqueHolder(state, fn, uniqueKey));
+}
+
+/** The first signal of a name stays, and another value is refused with ID_REUSED. Answer: `value` is 1 for a new signal. */
 export const signalJob = declare({
   number: 84,
   level: JOURNAL_LEVEL,
-  fields: record({
-    namespace: text,
-    id: optional(ID, undefined),
-    fn: text,
-    uniqueKey: text,
-    name: text,
-    value: VALUE,
-  }),
+  fields: SIGNAL,
   answers: 1,
-  apply(state, { namespace, id, fn: fnName, uniqueKey, name, value }) {
-    const fn = state.functions.find(namespace, fnName);
-    const seq =
-      id !== undefined ? findJob(state, namespace, id) : fn === null ? 0 : uniqueHolder(state, fn, uniqueKey);
-    const job = findRecord(state, seq);
+  apply(state, signal) {
+    const job = addressee(state, signal);
     if (job === null) return refuse(state, 'NOT_FOUND');
+    const [{ seq }, { name, value }] = [job, signal];
     const entries = entriesOf(job);
     const known = entries.find((one) => one.kind === 'signal' && one.name === name);
     if (known !== undefined)
       return answer(state, Buffer.compare(known.value, value) === 0 ? { seq } : { refusal: 'ID_REUSED' });
     if (job.state > RUNNING) return refuse(state, 'WRONG_STATE');
-    entries.push(
-      toEntry({ kind: 'signal', name, value, durationMs: 0, signals: null, error: null }, state.wall),
-    );
-    const refusal = excess(entries, true);
+    entries.push(toEntry({ kind: 'signal', name, value }, state.wall));
+    const refusal = fixedRefusal(entries, true);
     if (refusal !== null) return answer(state, refusal);
     storeEntries(state, job, entries);
     wakeIfReady(state, job);
@@ -103,21 +261,43 @@ export const signalJob = declare({
   },
 });
 
-function excess(entries: readonly Entry[], ofSignals: boolean): Partial<CommandResult> | null {
-  const counted = entries.filter(({ kind }) => (kind === 'signal') === ofSignals);
-  const limitValue = ofSignals ? SIGNAL_BYTES_MAX : JOURNAL_BYTES_MAX;
-  if (counted.length > JOURNAL_ENTRIES_MAX)
-    return { refusal: 'LIMIT_REACHED', limit: 'journalEntriesMax', limitValue: JOURNAL_ENTRIES_MAX };
-  const bytes = counted.reduce((sum, { stored }) => sum + stored.length, 0);
-  return bytes > limitValue ? { refusal: 'LIMIT_REACHED', limit: 'journalBytesMax', limitValue } : null;
-}
+/** As `signalJob`, by `messageId` instead of the name. `claim` is the value. Answer: `limit` names the step that has taken it. */
+export const sendMessage = declare({
+  number: 89,
+  level: LONG_STEPS_LEVEL,
+  fields: record(SIGNAL, { messageId: text, digest: u32, claim: CLAIM }),
+  answers: 1,
+  apply(state, sent) {
+    const job = addressee(state, sent);
+    if (job === null) return refuse(state, 'NOT_FOUND');
+    const [{ seq }, { name, value, messageId: id, digest, claim }] = [job, sent];
+    const entries = entriesOf(job);
+    const known = entries.find(({ message }) => message?.id === id);
+    if (known !== undefined) {
+      const isSame = known.name === name && known.message!.digest === digest;
+      return answer(state, isSame ? { seq, limit: known.message!.takenBy ?? '' } : { refusal: 'ID_REUSED' });
+    }
+    if (job.state > RUNNING) return refuse(state, 'WRONG_STATE');
+    const takenBy = receiverOf(state, job, entries, [name]);
+    const entry = toEntry(
+      { kind: 'message', name, value, blob: claim, message: { id, digest, takenBy } },
+      state.wall,
+    );
+    const refusal = entryRefusal(state, job, entries, entry) ?? claimRefusal(state, claim);
+    if (refusal !== null) return answer(state, refusal);
+    if (claim !== undefined) takeBlob(state, claim);
+    storeEntries(state, job, [...entries, entry]);
+    wakeIfReady(state, job);
+    answer(state, { seq, value: 1, limit: takenBy ?? '' });
+  },
+});
 
 /** Creates the group of a `call`, or returns the refusal. */
-function createOwned(state: State, job: JobRecord, name: string): Partial<CommandResult> | null {
+function createOwned(state: State, job: JobRecord, name: string): Refused {
   const { groups } = state;
   const [{ namespace }, id] = [job.fn, groupIdOf(job, name)];
   if (groups.find(namespace, id) !== null) return { refusal: 'ID_REUSED' };
-  if (exceeds(state, 'groupsMax', namespace, groups.rows.size)) return limitRefusal(state, 'groupsMax');
+  if (exceeds(state, 'groupsMax', namespace, countedGroups(state))) return limitRefusal(state, 'groupsMax');
   const group = Object.assign(new Group(groups.rows.nextId), {
     seq: ++state.lastJob,
     namespace,

@@ -1,6 +1,6 @@
 import { ByteWriter } from '../../base/bytes.js';
 import { readSubmission, writeMeta } from '../bodies.js';
-import { bytes, count, oneOf, optional, type ReadOf, text } from '../format.js';
+import { bytes, count, oneOf, optional, text, type WrittenOf } from '../format.js';
 import { QUEUED } from '../jobs/fields.js';
 import { findRecord, type JobRecord } from '../jobs/record.js';
 import { type Content, changeWaiting, payloadBody } from '../jobs/update.js';
@@ -65,7 +65,11 @@ export const updateJob = declare({
 
 const scratch = new ByteWriter();
 
-function contentWith(state: State, job: JobRecord, payload: ReadOf<typeof PAYLOAD_CHANGE>): Content {
+export function contentWith(
+  state: State,
+  job: JobRecord,
+  payload: WrittenOf<typeof PAYLOAD_CHANGE>,
+): Content {
   const submission = readSubmission(payloadBody(state, job));
   scratch.reset();
   writeMeta(scratch, { ...submission, contentType: payload.contentType ?? submission.contentType });

@@ -5,6 +5,7 @@ import { jobId } from '../inspect/by-id.js';
 import { findRecord, recordOf } from '../jobs/record.js';
 import { exceeds } from '../reserves.js';
 import type { State } from '../state.js';
+import { LONG_STEPS_LEVEL } from '../steps/types.js';
 import type { FunctionName } from '../tables/function-order.js';
 import { mixId } from '../tables/hash.js';
 import type { Refusal, Settings } from '../types.js';
@@ -150,6 +151,7 @@ export function tiesOf(
     cleanUpDepth,
     isStep,
     isTemplate: after.some(({ on }) => on === 'each'),
+    isChild: state.level >= LONG_STEPS_LEVEL && Boolean(group?.ownerSeq),
   };
 }
 

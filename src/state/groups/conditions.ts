@@ -49,6 +49,11 @@ export function endingOf(job: JobRecord): JobEnding {
   return code === SKIP_CODES.skipped ? 'skipped' : code === SKIP_CODES.notNeeded ? 'notNeeded' : 'failed';
 }
 
+/** The ending that the successors of a job see. */
+export function awaitedEnding(job: JobRecord): JobEnding {
+  return job.extras?.journal?.lingers ? 'live' : endingOf(job);
+}
+
 /** The word of a tombstone that has the digest of the last outcome. For a job with ties and without an outcome, it has the ending. */
 export function outcomeWord(job: JobRecord): number {
   return job.ties !== null && job.lastToken === 0 ? ENDINGS.indexOf(endingOf(job)) : job.outcomeDigest;
@@ -58,7 +63,7 @@ export function outcomeWord(job: JobRecord): number {
 export function currentEnding(state: State, { seq, isGroup }: Condition): Ending {
   if (isGroup) return state.groups.get(seq)?.ending ?? 'failed';
   const job = findRecord(state, seq);
-  if (job !== null) return endingOf(job);
+  if (job !== null) return awaitedEnding(job);
   const tomb = state.dedupe.findSeq(seq);
   if (tomb?.state === SUCCEEDED) return 'succeeded';
   return tomb?.token === 0 && tomb.outcome !== 0 ? ENDINGS[tomb.outcome]! : 'failed';

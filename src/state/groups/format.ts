@@ -51,6 +51,8 @@ export interface Ties {
   readonly isStep: boolean;
   /** The jobs never run, but create the jobs of a fan-out. */
   readonly isTemplate: boolean;
+  /** True for the jobs of a durable step. Unlike the owner of their group, this outlasts the group. */
+  readonly isChild: boolean;
 }
 
 export const TIES: Format<Ties> = record(
@@ -61,5 +63,11 @@ export const TIES: Format<Ties> = record(
     delayMs: f64,
     windowMs: f64,
   },
-  flags({ readable: unless(null, list(text)), cleanUpDepth: unless(0, u8), isStep: bit, isTemplate: bit }),
+  flags({
+    readable: unless(null, list(text)),
+    cleanUpDepth: unless(0, u8),
+    isStep: bit,
+    isTemplate: bit,
+    isChild: bit,
+  }),
 );

@@ -1,5 +1,6 @@
-import { findRecord, recordOf } from '../jobs/record.js';
+import { findRecord, type JobRecord, recordOf } from '../jobs/record.js';
 import type { State } from '../state.js';
+import { changeHead, hasLiveChildren, headOf } from '../steps/journal.js';
 import { wakeIfReady } from '../steps/suspension.js';
 import { addSweep, SWEEP } from '../sweep.js';
 import { decide, endingOf, noteEnding } from './conditions.js';
@@ -40,8 +41,34 @@ export function recount(state: State, inner: Group, from: CountName | null, to: 
     }
     reviewGroup(state, group);
     noteEnding(state, group.seq, group.ending);
-    if (group.hasEnded && group.ownerSeq !== 0) wakeIfReady(state, findRecord(state, group.ownerSeq));
+    if (counts.live === 0 && group.ownerSeq !== 0) reviewOwner(state, group);
   }
+}
+
+function reviewOwner(state: State, group: Group): void {
+  const owner = findRecord(state, group.ownerSeq);
+  if (group.hasEnded) wakeIfReady(state, owner);
+  if (owner === null || !headOf(owner).lingers || hasLiveChildren(state, owner)) return;
+  // A chain of parents can be deeper than the stack, so the outermost call handles all of them.
+  const { released } = state.groups;
+  if (released.push(owner.seq) > 1) return;
+  for (const seq of released) stopLingering(state, recordOf(state, seq));
+  released.length = 0;
+}
+
+/** Lets the successors and the group of a job stop waiting for its children. */
+export function stopLingering(state: State, job: JobRecord): void {
+  if (!headOf(job).lingers) return;
+  changeHead(state, job, { lingers: false });
+  noteEnding(state, job.seq, endingOf(job));
+  const group = state.groups.get(job.ties?.groupSeq ?? 0);
+  // A restore with damaged pages has removed the count.
+  if (group !== null && group.counts.open > Number(group.isOpen)) recount(state, group, 'open', null);
+}
+
+/** Number of groups that count for `groupsMax`. */
+export function countedGroups({ groups, level }: State): number {
+  return groups.rows.size - groups.uncountedAt(level);
 }
 
 /** Counts a guest by the ending of its job. A stopped group does not wait for it. */
@@ -76,6 +103,8 @@ export function reviewGroup(state: State, group: Group): void {
     groups.byState[now]++;
     group.countedAs = now;
   }
+  if (group.hasEnded && group.ownerSeq !== 0) groups.endedOwned.add(group);
+  else groups.endedOwned.delete(group);
   leaveHeaps(state, group);
   const { seq, counts, activeUs, options } = group;
   if (group.cursor !== 0) group.stoppingHandle = groups.stopping.add(seq, seq);
@@ -193,9 +222,10 @@ export function fireGroups(state: State): void {
 }
 
 /** Seq of the ended group that must make room next; 0: none. */
-export function toEvict({ groups, settings, elapsedUs }: State, lacksMemory = false): number {
+export function toEvict(state: State, lacksMemory = false): number {
+  const { groups, settings, elapsedUs } = state;
   const [plain, keeping] = groups.ended;
-  const hasManyGroups = lacksMemory || groups.rows.size > settings.groupsMax * CROWDED;
+  const hasManyGroups = lacksMemory || countedGroups(state) > settings.groupsMax * CROWDED;
   if (!hasManyGroups && groups.keptJobs <= settings.keptJobsMax * CROWDED) return 0;
   const oldest = hasManyGroups && plain.due < keeping.due ? plain : keeping;
   return oldest.due + GROUP_RETENTION_MS_MIN * 1000 <= elapsedUs ? oldest.key : 0;

@@ -110,7 +110,8 @@ function stopGroup(state: State, group: Group): void {
     if (!cause) return false;
     // The cohort ends these jobs.
     if (job.isBlocked && (cause.windsDown || awaitsTurn(job.ties!, cause))) return false;
-    if (job.state < RUNNING && !cause.isCancelled) skip(state, job, 'skipped');
+    if (job.state < RUNNING && !cause.isCancelled && !job.extras?.journal?.cleansUp)
+      skip(state, job, 'skipped');
     else cancelLive(state, job, reasonOf(state, job.ties!, 'skipped'), state.settings.cancelGraceMs);
     return true;
   });

@@ -5,6 +5,7 @@ import type { Cohort } from '../flow/cohorts.js';
 import { f64, list, text, u8 } from '../format.js';
 import { bit, flags, record, unless } from '../record-format.js';
 import type { Pages } from '../snapshot/page.js';
+import { LONG_STEPS_LEVEL } from '../steps/types.js';
 import type { Hash64 } from '../tables/hash.js';
 import { hashEncoded, RowTable } from '../tables/row-table.js';
 import { TimerHeap } from '../tables/timer-heap.js';
@@ -163,6 +164,10 @@ export class GroupTable {
     failed: 0,
     cancelled: 0,
   };
+  /** The ended groups that a job owns. */
+  readonly endedOwned = new Set<Group>();
+  /** Seqs of the lingering owners whose last child has just ended. Empty between changes. */
+  readonly released: number[] = [];
   /** Number of members of all groups with `keep`. */
   keptJobs = 0;
   readonly keptByNamespace = new Counts();
@@ -173,6 +178,11 @@ export class GroupTable {
 
   constructor(pages: Pages) {
     this.rows = new RowTable<Group>(pages, 'groups', GROUP);
+  }
+
+  /** Number of groups that do not count for `groupsMax`. */
+  uncountedAt(level: number): number {
+    return level < LONG_STEPS_LEVEL ? 0 : this.endedOwned.size;
   }
 
   /** Oldest first. */
@@ -205,6 +215,7 @@ export class GroupTable {
   /** The group must be in no heap. */
   remove(group: Group): void {
     this.rows.remove(group);
+    this.endedOwned.delete(group);
     this.#bySeq.delete(group.seq);
     this.#byText.delete(`${group.namespace}\u0000${group.text}`);
     group.parent?.children?.delete(group);

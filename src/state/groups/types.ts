@@ -94,6 +94,7 @@ export type Objection =
   | 'outsider'
   | 'locked'
   | 'undone'
+  | 'parent'
   | 'superseded';
 
 export const GROUP_STATES = ['open', 'closed', 'succeeded', 'failed', 'cancelled'] as const;

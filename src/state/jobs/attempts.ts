@@ -6,6 +6,8 @@ import { CORRECTED_LEVEL } from '../levels.js';
 import type { Session } from '../matching/class.js';
 import { removeIfDone } from '../matching/classes.js';
 import type { State } from '../state.js';
+import { expireChildren, stopChildren } from '../steps/ending.js';
+import { changeHead, entriesOf, headOf, storeEntries, toEntry } from '../steps/journal.js';
 import { wakeWall } from '../steps/suspension.js';
 import { mix32 } from '../tables/hash.js';
 import {
@@ -17,7 +19,7 @@ import {
 } from '../types.js';
 import { followerOf, supersededBy } from '../unique/holders.js';
 import { end } from './ended.js';
-import { CANCELLED, EXPIRED, FAILED, QUEUED } from './fields.js';
+import { CANCELLED, EXPIRED, FAILED, FLAG_CANCEL, QUEUED } from './fields.js';
 import { unassign, uncountStart } from './leases.js';
 import { addToTotal, enterState, NOT_STARTED } from './lifecycle.js';
 import { queue, returnReserved, schedule } from './queueing.js';
@@ -101,7 +103,7 @@ export function returnUnstarted(state: State, job: JobRecord, wasAhead: boolean)
 /** Ends the job if a newer one with its unique key waits for it. */
 function supersede(state: State, job: JobRecord): boolean {
   const follower = followerOf(state, job);
-  if (follower === null) return false;
+  if (follower === null || job.hasBegunCleanUp) return false;
   state.jobsSuperseded++;
   endBetweenAttempts(state, job, SUPERSEDED, supersededBy(follower));
   return true;
@@ -114,7 +116,31 @@ export function endCancelled(state: State, job: JobRecord): void {
     message: job.ensureExtras().cancelReason,
     details: NO_BYTES,
   });
-  end(state, job, CANCELLED);
+  if (needsCleanUp(job)) beginCleanUp(state, job);
+  else end(state, job, CANCELLED);
+}
+
+export function needsCleanUp(job: JobRecord): boolean {
+  return headOf(job).cleansUp && !job.hasBegunCleanUp;
+}
+
+/** Cancels the children of a job that is in no list, and lets its handler run again after their end, with all attempts. */
+export function beginCleanUp(state: State, job: JobRecord): void {
+  storeEntries(state, job, [...entriesOf(job), toEntry({ kind: 'cancel' }, state.wall)]);
+  changeHead(state, job, { isCancelled: true, awaited: null });
+  Object.assign(job.extras!, { cancelDueUs: 0, startDeadlineWall: 0, droppable: false, error: null });
+  job.flags &= ~FLAG_CANCEL;
+  job.attempt = 0;
+  job.dueUs = 0;
+  stopChildren(state, job, false);
+  awaitSteps(state, job, [], wakeWall(state, job, []));
+}
+
+function awaitSteps(state: State, job: JobRecord, awaited: readonly string[], dueWall: number): void {
+  changeHead(state, job, { awaited });
+  job.runAtWall = dueWall;
+  schedule(state, job);
+  state.effects.job(job.seq, 'queued');
 }
 
 /**
@@ -155,7 +181,7 @@ function undoAttempt(state: State, job: JobRecord): boolean {
   return false;
 }
 
-function endBetweenAttempts(state: State, job: JobRecord, code: string, message: string): void {
+export function endBetweenAttempts(state: State, job: JobRecord, code: string, message: string): void {
   const extras = job.ensureExtras();
   extras.cancelReason = message;
   extras.error = { code, message, details: NO_BYTES };
@@ -174,14 +200,12 @@ export function snooze(state: State, job: JobRecord, delayMs: number): void {
 export function suspend(state: State, job: JobRecord, awaited: readonly string[]): void {
   const extras = job.ensureExtras();
   if (!undoAttempt(state, job)) return;
+  expireChildren(state, job);
   const dueWall = wakeWall(state, job, awaited);
   if (extras.journal === null || dueWall === state.wall) {
     waitAgain(state, job, 0, 'queued');
   } else if (!supersede(state, job)) {
-    extras.journal = { ...extras.journal, awaited };
-    job.runAtWall = dueWall;
-    schedule(state, job);
-    state.effects.job(job.seq, 'queued');
+    awaitSteps(state, job, awaited, dueWall);
   }
 }
 

@@ -17,7 +17,8 @@ function retainedBytes(state: State, job: JobRecord): number {
   const { extras } = job;
   if (extras === null) return bytes;
   const { page, seq, row } = job;
-  bytes += page.attachments.bytesOf(seq - page.first, page.attachmentIds(row));
+  bytes +=
+    page.attachments.bytesOf(seq - page.first, page.attachmentIds(row)) + (extras.journal?.blobBytes ?? 0);
   return bytes + (extras.payloadBlob?.size ?? 0) + (extras.resultBlob?.size ?? 0);
 }
 

@@ -1,13 +1,13 @@
 import { releaseBlobs } from '../blob-claims.js';
 import { endInKey, releaseOwner } from '../flow/job-steps.js';
 import { TOTAL } from '../functions.js';
-import { endingOf, isUnmet, noteEnding, outcomeWord } from '../groups/conditions.js';
+import { awaitedEnding, endingOf, isUnmet, noteEnding, outcomeWord } from '../groups/conditions.js';
 import { noteGuestEnding, removeGuest } from '../groups/guests.js';
 import { endMember, mustKeep } from '../groups/members.js';
 import { CORRECTED_LEVEL, SCOPE_LEVEL } from '../levels.js';
 import { repetitionDigestOfJob } from '../repetition.js';
 import type { State } from '../state.js';
-import { endSteps, stopChildren } from '../steps/ending.js';
+import { endSteps, lingerForChildren, removeSteps } from '../steps/ending.js';
 import { mixId, mixText } from '../tables/hash.js';
 import { FOLLOWED_RETENTION_MS_MIN, type QueueDefaults, REPAIR_LEVEL } from '../types.js';
 import { setTimer } from './due.js';
@@ -54,13 +54,14 @@ export function end(state: State, job: JobRecord, next: number): void {
   if (job.cohort !== null) state.cohorts.countLive(job.cohort, -1);
   if (job.key !== null) endInKey(state, job, job.key);
   if (job.fn.defaults !== null) takeDefaultRetention(job, job.fn.defaults);
+  if (extras !== null && job.hasSteps) lingerForChildren(state, job);
   if (job.ties !== null) {
     endMember(state, job);
     // Predecessors that are no longer kept have joined the lists meanwhile, and a restore sorts the lists by `order`.
     job.order = ++state.lastOrder;
   }
   if (job.ties !== null || state.predecessors.get(job.seq) !== undefined || state.guests.has(job.seq)) {
-    noteEnding(state, job.seq, endingOf(job));
+    noteEnding(state, job.seq, awaitedEnding(job));
     noteGuestEnding(state, job.seq, endingOf(job));
     if (mustKeep(state, job)) job.flags |= FLAG_KEPT;
   }
@@ -194,7 +195,7 @@ function replaceByTombstone(state: State, job: JobRecord): void {
   state.byState[was] = state.byState[was]! - 1;
   const { extras } = job;
   if (extras !== null) releaseBlobs(state, extras);
-  if (was !== SUCCEEDED && job.hasSteps) stopChildren(state, job, true);
+  if (extras?.journal) removeSteps(state, job);
   if (job.key !== null || job.cohort !== null) releaseOwner(state, job);
   if (state.guests.has(job.seq)) removeGuest(state, job.seq);
   state.jobs.remove(job);

@@ -27,6 +27,15 @@ export interface Extras {
     readonly id: number;
     readonly hasSteps: boolean;
     readonly awaited: readonly string[] | null;
+    /** Number of restarts. */
+    readonly round: number;
+    /** Size of the values that are blobs. */
+    readonly blobBytes: number;
+    /** True if the handler has a clean-up, and if a cancellation has begun it. */
+    readonly cleansUp: boolean;
+    readonly isCancelled: boolean;
+    /** True if the job has ended before its children. Its successors and its group wait for them. */
+    readonly lingers: boolean;
   } | null;
   snoozes: number;
   isFailureAcknowledged: boolean;
@@ -133,6 +142,20 @@ export const EXTRAS: Fields<Extras> = record(
   },
   flags({
     resultBlob: unless(null, BLOB_REF),
-    journal: unless(null, record({ id: u32 }, flags({ hasSteps: bit, awaited: unless(null, list(text)) }))),
+    journal: unless(
+      null,
+      record(
+        { id: u32 },
+        flags({
+          hasSteps: bit,
+          awaited: unless(null, list(text)),
+          round: unless(0, u32),
+          blobBytes: unless(0, f64),
+          cleansUp: bit,
+          isCancelled: bit,
+          lingers: bit,
+        }),
+      ),
+    ),
   }),
 );

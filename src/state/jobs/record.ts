@@ -188,6 +188,11 @@ export class JobRecord implements JobPlace {
     return this.extras?.journal?.hasSteps === true;
   }
 
+  /** True from the cancellation of a job with a clean-up on, also after its end. */
+  get hasBegunCleanUp(): boolean {
+    return this.extras?.journal?.isCancelled === true;
+  }
+
   get isKept(): boolean {
     return (this.flags & FLAG_KEPT) !== 0;
   }

@@ -49,7 +49,7 @@ export function changeWaiting(
 }
 
 /** The digest of a job is the checksum of its priority and its body, so repetitions need the digest of the submission apart. */
-function changeContent(
+export function changeContent(
   state: State,
   job: JobRecord,
   priority: PriorityRank,

@@ -16,6 +16,7 @@ import { joinClass } from '../matching/classes.js';
 import { closePurged } from '../purge.js';
 import { restoreScheduleTimers } from '../schedules/plan.js';
 import type { State } from '../state.js';
+import { blobsOfSteps } from '../steps/journal.js';
 import { mixId, mixText } from '../tables/hash.js';
 import type { PriorityRank } from '../types.js';
 import { BodyCheck } from './body-check.js';
@@ -169,7 +170,7 @@ function indexJob(state: State, job: JobRecord): void {
   state.byState[job.state] = state.byState[job.state]! + 1;
   state.ids.add(mixId(job.idWord(0), job.idWord(1), job.idWord(2), job.idWord(3)), job.seq);
   const { extras } = job;
-  if (extras !== null) state.blobs.restore(extras);
+  if (extras !== null) state.blobs.restore(extras, blobsOfSteps(job));
   if (job.hasSteps && job.state <= RUNNING) fn.jobsWithSteps++;
   const uniqueKey = extras?.uniqueKey ?? '';
   if (uniqueKey !== '' && job.state <= RUNNING) state.uniqueKeys.add(mixText(uniqueKey, fn.id), job.seq);

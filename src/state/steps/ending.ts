@@ -1,11 +1,23 @@
 /** The effects of the end and the deletion of a job with steps. */
-import { cancelGroup, reviewGroup } from '../groups/lifecycle.js';
+
+import { releaseBlob } from '../blob-claims.js';
+import { cancelGroup, recount, reviewGroup, stopLingering } from '../groups/lifecycle.js';
 import { CANCELLED, SUCCEEDED } from '../jobs/fields.js';
 import type { JobRecord } from '../jobs/record.js';
 import { announceJob } from '../matching/availability.js';
 import type { State } from '../state.js';
 import { addSweep, SWEEP } from '../sweep.js';
-import { entriesOf, ownedGroup } from './journal.js';
+import {
+  blobsOfSteps,
+  changeEntry,
+  changeHead,
+  entriesOf,
+  hasLiveChildren,
+  ownedGroup,
+  ownedGroups,
+  storeEntries,
+} from './journal.js';
+import { LONG_STEPS_LEVEL } from './types.js';
 
 /** A job that can be retried keeps its groups. After its failure, its children continue. */
 export function endSteps(state: State, job: JobRecord): void {
@@ -20,12 +32,38 @@ export function endSteps(state: State, job: JobRecord): void {
 
 /** Cancels the unfinished groups of a job. With `releases`, their retention begins. */
 export function stopChildren(state: State, job: JobRecord, releases: boolean): void {
-  for (const { kind, name } of entriesOf(job)) {
-    const group = kind === 'call' ? ownedGroup(state, job, name) : null;
-    if (group === null) continue;
+  for (const group of ownedGroups(state, job)) {
     state.groups.rows.touch(group);
     if (releases) group.parentSeq = 0;
     if (!group.hasEnded) cancelGroup(state, group, false);
     reviewGroup(state, group);
   }
+}
+
+/** Call it before the group of an ending job counts that end. The job then counts there as an open group, until `stopLingering`. */
+export function lingerForChildren(state: State, job: JobRecord): void {
+  if (state.level < LONG_STEPS_LEVEL || job.state === SUCCEEDED || !hasLiveChildren(state, job)) return;
+  changeHead(state, job, { lingers: true });
+  const group = state.groups.get(job.ties?.groupSeq ?? 0);
+  if (group !== null) recount(state, group, null, 'open');
+}
+
+/** Call it before the record of a job with a journal is removed. */
+export function removeSteps(state: State, job: JobRecord): void {
+  for (const blob of blobsOfSteps(job)) releaseBlob(state, blob);
+  stopLingering(state, job);
+  if (job.state !== SUCCEEDED) stopChildren(state, job, true);
+}
+
+/** Cancels the children whose timeout has passed. This happens once, so that a retry by hand can finish them. */
+export function expireChildren(state: State, job: JobRecord, entries = entriesOf(job)): void {
+  const groups = entries.flatMap((entry) => {
+    const { name, wall, timeoutMs = Infinity, hasExpired } = entry;
+    const group = hasExpired || wall + timeoutMs > state.wall ? null : ownedGroup(state, job, name);
+    if (group === null || group.isOpen || group.hasEnded) return [];
+    changeEntry(entries, entry, { hasExpired: true });
+    return group;
+  });
+  if (groups.length > 0) storeEntries(state, job, entries);
+  for (const group of groups) cancelGroup(state, group, false);
 }

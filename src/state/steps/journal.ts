@@ -3,12 +3,15 @@
  * follows from the entries and from the wall time, which never runs backward, so every replay finds the same end.
  */
 import { ByteReader, ByteWriter, NO_BYTES } from '../../base/bytes.js';
-import { count, type Format, f64, list, oneOf, text, u8 } from '../format.js';
+import { BLOB_REF } from '../blob-refs.js';
+import { constant, count, type Format, f64, list, oneOf, optional, text, u8, u32 } from '../format.js';
 import type { Group } from '../groups/table.js';
+import type { Extras } from '../jobs/extras.js';
 import type { JobRecord } from '../jobs/record.js';
 import { flags, record, unless } from '../record-format.js';
 import type { State } from '../state.js';
-import { ENTRY_KINDS, type EntryView, type NewEntry } from './types.js';
+import type { BlobRef } from '../types.js';
+import { ENTRY_KINDS, isStep, type NewEntry } from './types.js';
 
 /** Reads a view, not a copy. */
 export const VALUE: Format<Uint8Array> = {
@@ -21,6 +24,10 @@ export const NEW_ENTRY = record(
   flags({
     signals: unless(null, list(text, u8)),
     error: unless(null, record({ code: text, message: text })),
+    timeoutMs: unless(undefined, count),
+    blob: unless(undefined, BLOB_REF),
+    hasExpired: unless(undefined, constant(true)),
+    message: unless(undefined, record({ id: text, digest: u32, takenBy: optional(text, null) })),
   }),
 );
 const ENTRY = record(NEW_ENTRY, { wall: f64 });
@@ -29,6 +36,12 @@ export interface Entry extends NewEntry {
   /** Time of the record. */
   readonly wall: number;
   readonly stored: Uint8Array;
+  /** Set when the timeout of a `call` has cancelled its children. */
+  readonly hasExpired?: true | undefined;
+  /** `digest`: CRC-32 of the value. `takenBy`: name of the `receive`; '' for one of an earlier round; null: unread. */
+  readonly message?:
+    | { readonly id: string; readonly digest: number; readonly takenBy: string | null }
+    | undefined;
 }
 
 export function journalBytes({ page, extras }: JobRecord): Uint8Array {
@@ -47,28 +60,75 @@ export function entriesOf(job: JobRecord): Entry[] {
 
 const scratch = new ByteWriter();
 
-/** `stored` of the result is valid until the next call. */
-export function toEntry({ kind, name, value, durationMs, signals, error }: NewEntry, wall: number): Entry {
-  const entry = { kind, name, value, durationMs, signals, error, wall, stored: NO_BYTES as Uint8Array };
+export function toEntry(fields: Pick<Entry, 'kind'> & Partial<Entry>, wall: number): Entry {
+  const { kind, name = '', value = NO_BYTES, durationMs = 0, signals = null, error = null } = fields;
+  const { timeoutMs, blob, hasExpired, message } = fields;
+  const entry = {
+    kind,
+    name,
+    value,
+    durationMs,
+    signals,
+    error,
+    timeoutMs,
+    blob,
+    hasExpired,
+    message,
+    wall,
+    stored: NO_BYTES,
+  };
   scratch.reset();
   ENTRY.write(scratch, entry);
-  entry.stored = scratch.view();
+  entry.stored = Buffer.from(scratch.view());
   return entry;
+}
+
+export function changeEntry(entries: Entry[], entry: Entry, change: Partial<Entry>): void {
+  entries[entries.indexOf(entry)] = toEntry({ ...entry, ...change }, entry.wall);
+}
+
+type Head = NonNullable<Extras['journal']>;
+const NO_HEAD: Head = {
+  id: 0,
+  hasSteps: false,
+  awaited: null,
+  round: 0,
+  blobBytes: 0,
+  cleansUp: false,
+  isCancelled: false,
+  lingers: false,
+};
+
+/** The fields of a journal that are stored outside its attachment. */
+export function headOf(job: JobRecord): Head {
+  return job.extras?.journal ?? NO_HEAD;
+}
+
+export function changeHead(state: State, job: JobRecord, change: Partial<Head>): void {
+  state.pages.touch(job.page);
+  if (change.hasSteps && !job.hasSteps) job.fn.jobsWithSteps++;
+  job.ensureExtras().journal = { ...headOf(job), ...change };
 }
 
 export function storeEntries(state: State, job: JobRecord, entries: readonly Entry[]): void {
   const { page, seq } = job;
   state.pages.touch(page);
-  const extras = job.ensureExtras();
-  page.attachments.release(extras.journal?.id ?? 0);
-  const id = page.attachments.add(seq - page.first, Buffer.concat(entries.map(({ stored }) => stored)));
-  const hasSteps = entries.some(({ kind }) => kind !== 'signal');
-  extras.journal = { id, hasSteps, awaited: extras.journal?.awaited ?? null };
+  page.attachments.release(headOf(job).id);
+  changeHead(state, job, {
+    id: page.attachments.add(seq - page.first, Buffer.concat(entries.map(({ stored }) => stored))),
+    hasSteps: job.hasSteps || entries.some(isStep),
+    blobBytes: entries.reduce((sum, { blob }) => sum + (blob?.size ?? 0), 0),
+  });
   job.revision = state.index;
 }
 
+export function blobsOfSteps(job: JobRecord): BlobRef[] {
+  return headOf(job).blobBytes === 0 ? [] : entriesOf(job).flatMap(({ blob }) => blob ?? []);
+}
+
 export function groupIdOf(job: JobRecord, step: string): string {
-  return `${job.id}/${step}`;
+  const { round } = headOf(job);
+  return round === 0 ? `${job.id}/${step}` : `${job.id}.${round}/${step}`;
 }
 
 /** Null if the job no longer owns the group of this step. */
@@ -77,46 +137,10 @@ export function ownedGroup(state: State, job: JobRecord, step: string): Group | 
   return group?.ownerSeq === job.seq ? group : null;
 }
 
-export function journalView(state: State, job: JobRecord): EntryView[] {
-  // The waits of an ended job stay as they were at its end.
-  const now = job.finishedWall || state.wall;
-  const entries = entriesOf(job);
-  const signalAt = new Map<string, number>();
-  for (const [at, { kind, name }] of entries.entries()) if (kind === 'signal') signalAt.set(name, at);
-  return entries.map(({ kind, name, value, error, wall, durationMs, signals: names }, at): EntryView => {
-    const signals = kind === 'wait' ? (names ?? [name]) : [];
-    const view = {
-      kind,
-      name,
-      value,
-      error,
-      signals,
-      signal: '',
-      groupId: '',
-      startedWall: wall,
-      dueWall: 0,
-      endedWall: wall,
-      state: 'ended' as EntryView['state'],
-    };
-    if (kind === 'run') {
-      view.startedWall -= durationMs;
-    } else if (kind === 'call') {
-      view.groupId = groupIdOf(job, name);
-      const group = state.groups.find(job.fn.namespace, view.groupId);
-      view.endedWall = group?.finishedWall ?? 0;
-      if (error === null && group?.hasEnded === false) view.state = group.isOpen ? 'open' : 'waiting';
-    } else if (kind !== 'signal') {
-      view.dueWall = wall + durationMs;
-      const first = Math.min(...signals.map((one) => signalAt.get(one) ?? Infinity));
-      const signal = entries[first];
-      if (signal !== undefined && (first < at || signal.wall < view.dueWall)) {
-        view.signal = signal.name;
-        view.endedWall = Math.max(wall, signal.wall);
-      } else {
-        view.endedWall = view.dueWall <= now ? view.dueWall : 0;
-        if (view.endedWall === 0) view.state = 'waiting';
-      }
-    }
-    return view;
-  });
+export function ownedGroups(state: State, job: JobRecord): Group[] {
+  return entriesOf(job).flatMap(({ kind, name }) => (kind === 'call' && ownedGroup(state, job, name)) || []);
+}
+
+export function hasLiveChildren(state: State, job: JobRecord): boolean {
+  return ownedGroups(state, job).some(({ counts, isOpen }) => counts.live + counts.open > Number(isOpen));
 }

@@ -5,14 +5,23 @@ import { setTimer } from '../jobs/due.js';
 import { SCHEDULED } from '../jobs/fields.js';
 import { findRecord, type JobRecord } from '../jobs/record.js';
 import type { State } from '../state.js';
-import { journalView } from './journal.js';
+import { entriesOf, hasLiveChildren } from './journal.js';
+import { journalView } from './view.js';
 
-/** Wall ms at which the job must be queued; 0: only the end of a group wakes it. A step that is missing or open needs the handler. */
+/**
+ * Wall ms at which the job must be queued; 0: only the end of a group wakes it. A step that is missing or open needs the handler.
+ * Without awaited steps, the job waits for all its children, before its clean-up.
+ */
 export function wakeWall(state: State, job: JobRecord, awaited: readonly string[]): number {
+  if (awaited.length === 0 && job.hasBegunCleanUp) return hasLiveChildren(state, job) ? 0 : state.wall;
+  const entries = entriesOf(job);
+  const expired = new Set(entries.filter(({ hasExpired }) => hasExpired).map(({ name }) => name));
   const names = new Set(awaited);
-  const waiting = journalView(state, job).filter((step) => step.state === 'waiting' && names.has(step.name));
+  const waiting = journalView(state, job, entries).filter(
+    (step) => step.state === 'waiting' && names.has(step.name),
+  );
   if (waiting.length < names.size) return state.wall;
-  const first = Math.min(...waiting.map(({ dueWall }) => dueWall || Infinity));
+  const first = Math.min(...waiting.map(({ name, dueWall }) => (!expired.has(name) && dueWall) || Infinity));
   return first === Infinity ? 0 : first;
 }
 

@@ -2,17 +2,41 @@
 
 /** First feature level with journals. */
 export const JOURNAL_LEVEL = 6;
+/** First feature level with large values, messages, restarts, timeouts of children, and clean-up. */
+export const LONG_STEPS_LEVEL = 7;
 
-/** Limits of a journal, for its steps and for its signals apart. A page of 256 jobs is loaded with all its journals. */
+/**
+ * Limits of a journal, for its steps and for its signals apart. A page of 256 jobs is loaded with all its journals. From
+ * `LONG_STEPS_LEVEL` on, the values of steps and messages beyond these sizes are blobs.
+ */
 export const JOURNAL_ENTRIES_MAX = 1_000;
 export const JOURNAL_BYTES_MAX = 256 * 1024;
 export const SIGNAL_BYTES_MAX = 64 * 1024;
+export const STEP_VALUE_BYTES_MAX = 1024 * 1024;
+/** Steps that a clean-up may take in a full journal. */
+export const CLEAN_UP_STEPS = 100;
+/** A suspension for this name ends a clean-up, which has no result that would fit the schema of its job. */
+export const CLEANED_UP = 'gearmesh:cleaned-up';
 /** Leaves room for the id of the job in the id of a step's group. */
 export const STEP_NAME_BYTES_MAX = 200;
 
 /** The positions are part of the format. */
-export const ENTRY_KINDS = ['run', 'sleep', 'wait', 'call', 'signal'] as const;
+export const ENTRY_KINDS = [
+  'run',
+  'sleep',
+  'wait',
+  'call',
+  'signal',
+  'receive',
+  'message',
+  'cancel',
+  'order',
+] as const;
 export type EntryKind = (typeof ENTRY_KINDS)[number];
+
+export function isStep({ kind }: { readonly kind: string }): boolean {
+  return kind !== 'signal' && kind !== 'message' && kind !== 'cancel' && kind !== 'order';
+}
 
 /** A step as a worker reports it, or a signal. Signals have names of their own, apart from those of steps. */
 export interface NewEntry {
@@ -26,12 +50,16 @@ export interface NewEntry {
   readonly signals: readonly string[] | null;
   /** Failure of a `run` or `call` that the handler has caught. */
   readonly error: { readonly code: string; readonly message: string } | null;
+  /** Time after which the children of a `call` are cancelled. */
+  readonly timeoutMs?: number | undefined;
+  /** The value, if it is stored outside the journal. */
+  readonly blob?: { readonly id: string; readonly size: number; readonly digest: Uint8Array } | undefined;
 }
 
 /** `open`: the group of a `call` lacks members. `ended`: the handler can continue. */
 export type EntryState = 'open' | 'waiting' | 'ended';
 
-export interface EntryView extends Omit<NewEntry, 'durationMs' | 'signals'> {
+export interface EntryView extends Omit<NewEntry, 'durationMs' | 'signals' | 'timeoutMs'> {
   readonly state: EntryState;
   readonly signals: readonly string[];
   /** The signal that has ended a `wait`; '' before its end and after its timeout. */
@@ -42,4 +70,18 @@ export interface EntryView extends Omit<NewEntry, 'durationMs' | 'signals'> {
   readonly startedWall: number;
   readonly dueWall: number;
   readonly endedWall: number;
+}
+
+/** Number of steps that may still begin, and the setting that limits them. */
+export interface JournalRoom {
+  readonly steps: number;
+  readonly limit: 'journalStepsMax' | 'journalBytesMax';
+}
+
+/** See `ReplayState` in common.proto. */
+export interface ReplayView {
+  readonly round: number;
+  readonly order: readonly Uint8Array[];
+  readonly cleansUp: boolean;
+  readonly room: JournalRoom;
 }

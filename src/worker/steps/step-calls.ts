@@ -1,9 +1,14 @@
 import type { JournalEntry } from '../../../proto/gen/gearmesh/v1/common.js';
-import { type StepRecord, WorkerServiceService } from '../../../proto/gen/gearmesh/v1/worker.js';
+import { PayloadServiceService } from '../../../proto/gen/gearmesh/v1/payloads.js';
+import {
+  type StepRecord,
+  type StepResult,
+  WorkerServiceService,
+} from '../../../proto/gen/gearmesh/v1/worker.js';
 import { Client } from '../../client/client.js';
 import { GearmeshError } from '../../client/common/errors.js';
 import { errorOfStatus } from '../../client/connection/status.js';
-import type { JobDefinition } from '../../client/jobs/definition.js';
+import { loadValues } from '../../client/payloads/step-values.js';
 import type { JobInput } from '../../client/submission/intake.js';
 import { callWithLease, type Lease, STALL_MS } from '../lease-call.js';
 import type { WorkerOptions } from '../types.js';
@@ -16,7 +21,7 @@ const CHILDREN_MAX = 2_000;
 interface Pending {
   readonly lease: Lease;
   readonly step: StepRecord;
-  readonly resolve: (entry: JournalEntry | undefined) => void;
+  readonly resolve: (result: StepResult) => void;
   readonly reject: (error: unknown) => void;
 }
 
@@ -32,23 +37,36 @@ export class StepCalls {
     this.#options = options;
   }
 
-  record(lease: Lease, step: StepRecord): Promise<JournalEntry | undefined> {
+  record(lease: Lease, step: StepRecord): Promise<StepResult> {
     return new Promise((resolve, reject) => {
       if (this.#batch.push({ lease, step, resolve, reject }) === 1) setImmediate(() => void this.#send());
-      this.#bytes += step.value.length;
+      this.#bytes += step.value.length + (step.order?.length ?? 0) + (step.restart?.payload.length ?? 0);
       if (this.#batch.length === RECORDS_MAX || this.#bytes >= BYTES_MAX) void this.#send();
     });
   }
 
-  async fill(
-    { ended: signal }: Lease,
-    groupId: string,
-    jobs: readonly JobInput<string | JobDefinition>[],
+  load(
+    lease: Lease,
+    { namespace, id: jobId }: { namespace: string; id: string },
+    entries: readonly JournalEntry[],
   ): Promise<void> {
+    const { readStepValues } = PayloadServiceService;
+    return loadValues(entries, (valueIds) =>
+      callWithLease(
+        lease,
+        readStepValues,
+        { namespace, jobId, valueIds },
+        'read',
+        'the steps cannot be read',
+      ),
+    );
+  }
+
+  async fill({ ended: signal }: Lease, groupId: string, jobs: readonly JobInput[]): Promise<void> {
     const { name, concurrency, blockedMsMax, printFailures, resume, ...connection } = this.#options;
     this.#client ??= new Client(connection);
     for (let from = 0; from < jobs.length; from += CHILDREN_MAX) {
-      const results = await this.#client.submitMany(jobs.slice(from, from + CHILDREN_MAX) as JobInput[], {
+      const results = await this.#client.submitMany(jobs.slice(from, from + CHILDREN_MAX), {
         signal,
         timeoutMs: STALL_MS,
       });
@@ -80,8 +98,8 @@ export class StepCalls {
           'it cannot be stored',
         );
         for (const [i, { resolve, reject }] of batch.entries()) {
-          const { entry, error } = results[i]!;
-          if (error === undefined) resolve(entry);
+          const { error } = results[i]!;
+          if (error === undefined) resolve(results[i]!);
           else reject(errorOfStatus(error));
         }
         return;

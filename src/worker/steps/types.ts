@@ -1,5 +1,5 @@
-import type { JournalEntry } from '../../../proto/gen/gearmesh/v1/common.js';
-import type { StepRecord } from '../../../proto/gen/gearmesh/v1/worker.js';
+import type { Journal, JournalEntry } from '../../../proto/gen/gearmesh/v1/common.js';
+import type { StepRecord, StepResult } from '../../../proto/gen/gearmesh/v1/worker.js';
 import type { JobRules } from '../../client/common/rule-types.js';
 import type { JobOptions } from '../../client/common/types.js';
 import type { InputOf, JobDefinition, PayloadAnd } from '../../client/jobs/definition.js';
@@ -13,12 +13,17 @@ import type { Handler, JobOf } from '../types.js';
 /** Handler for `worker.durable`. It starts again after each wait or failure, so I/O, time and randomness belong inside steps. */
 export type DurableHandler<Fn extends string | JobDefinition = string> = (
   job: JobOf<Fn>,
-  step: Steps,
+  step: Steps<InputOf<Fn>>,
   ctx: JobContext,
 ) => ReturnType<Handler<Fn>>;
 
 /** Options of the jobs that a step submits. */
-export type ChildOptions = Omit<JobOptions, 'id' | 'uniqueKey' | keyof JobRules>;
+export type ChildOptions = Omit<JobOptions, 'id' | 'uniqueKey' | keyof JobRules> & {
+  /** Time after which unfinished children are cancelled. When they have ended, the step rejects with the code TIMEOUT. */
+  readonly timeoutMs?: number;
+  /** True: the children get the key and the priority of this job, unless the call sets them. Default false. */
+  readonly inherit?: boolean;
+};
 
 /** End of a wait: the earliest of its signals, or its timeout. */
 export type WaitResult<Value = unknown> =
@@ -29,20 +34,33 @@ type ResultOf<Fn> = Fn extends JobDefinition<never, unknown, never, infer Result
 
 /**
  * The steps of a job. Each needs a name of its own, of up to 200 bytes, by which later attempts find its result. Steps can run in
- * parallel with `Promise.all`. While a step waits, its promise does not settle, and the job holds no worker.
+ * parallel, and a race has the same winner in each replay. While a step waits, its promise does not settle, and the job holds no worker.
  */
-export interface Steps {
+export interface Steps<Next = unknown> {
   /**
    * Runs `action`, and stores its result as JSON. Until then the action can run again; `id` stays the same, as an idempotency key.
    * If it throws, the attempt fails. Rejects with StepError after the last attempt, or after a NonRetryableError.
+   *
+   * `timeoutMs` fails each run of the action that takes longer, with the code TIMEOUT. `signal` is aborted then, with `ctx.signal`,
+   * and if the handler returns without this step.
    */
-  run<T>(name: string, action: (step: { readonly id: string }) => T): Promise<Json<Awaited<T>>>;
+  run<T>(
+    name: string,
+    action: (step: { readonly id: string; readonly signal: AbortSignal }) => T,
+    options?: { readonly timeoutMs?: number },
+  ): Promise<Json<Awaited<T>>>;
   /** Waits for up to 365 days, counted from the first call. */
   sleep(name: string, ms: number): Promise<void>;
   /** Waits for the signal with the name of the step, or for the first of `signals`. A signal that came earlier counts. */
   wait<Value = unknown>(
     name: string,
     options: { readonly timeoutMs: number; readonly signals?: readonly string[] },
+  ): Promise<WaitResult<Value>>;
+  /** Takes the oldest unread message of `client.send` with one of these names, or waits for it. `signal` of the result is its name. */
+  receive<Value = unknown>(
+    name: string,
+    messages: string | readonly string[],
+    options: { readonly timeoutMs: number },
   ): Promise<WaitResult<Value>>;
   /** Submits a job, and waits for its result. Rejects with StepError if it does not succeed. */
   call<Fn extends string | JobDefinition>(
@@ -57,6 +75,15 @@ export interface Steps {
     payloads: readonly NoInfer<InputOf<Fn>>[],
     options?: ChildOptions,
   ): Promise<ResultOf<Fn>[]>;
+  /** Starts the handler afresh with this input and no steps. The job keeps its id, its options, and its unread messages and signals. */
+  restart(input: Next): Promise<never>;
+  /**
+   * Registers a clean-up, which can have steps. After a cancellation, and the end of all children, the handler is replayed up to its
+   * first unfinished step. The clean-ups then run, the latest first.
+   */
+  onCancel(cleanUp: () => unknown): void;
+  /** Guards new code: false if the job had passed this point before the call was deployed. The answer is recorded as a step. */
+  patched(name: string): boolean;
 }
 
 /**
@@ -77,10 +104,11 @@ export class StepError extends NonRetryableError {
 /** What the steps of one attempt need of the cluster. The methods reject with GearmeshError. */
 export interface StepStore {
   /** The journal at the start of the attempt. */
-  readonly entries: readonly JournalEntry[];
-  /** Resolves with the stored entry; undefined for a new RUN. */
-  record(step: Omit<StepRecord, 'leaseToken'>): Promise<JournalEntry | undefined>;
+  readonly journal: Journal;
+  /** Reads the values that are stored outside the journal into their entries. */
+  load(entries: readonly JournalEntry[]): Promise<void>;
+  record(step: Omit<StepRecord, 'leaseToken'>): Promise<StepResult>;
   /** Submits the members of a group, and closes it. */
-  fill(groupId: string, jobs: readonly JobInput<string | JobDefinition>[]): Promise<void>;
+  fill(groupId: string, jobs: readonly JobInput[], fn: string | JobDefinition): Promise<void>;
   children(step: string): AsyncIterable<Input>;
 }

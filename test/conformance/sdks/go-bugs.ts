@@ -36,7 +36,7 @@ export const GO_BUGS: Record<string, Edit[]> = {
   'late-success': [edit('attempt.go', 'message.Kind != pb.OutcomeKind_OUTCOME_KIND_COMPLETE &&', '')],
   cost: [edit('limits.go', 'cost >= 0', 'cost > 0')],
   steps: [edit('steps.go', 'if s.entry != nil {', 'if false {')],
-  replay: [edit('steps.go', 's.signals[signal], s.entry', 's.entry')],
+  replay: [edit('steps.go', 'sent, s.entry', 's.entry')],
   children: [edit('children.go', 'sum[6:]', 'sum[:]')],
   'not-started': [edit('outcomes.go', 'if !a.started {', 'if true {')],
   stop: [edit('worker.go', 'w.phase = phaseStopping w.functionsChanged()', 'w.phase = phaseStopping')],

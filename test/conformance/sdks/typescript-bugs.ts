@@ -55,9 +55,12 @@ export const TYPESCRIPT_BUGS: Sdk['bugs'] = {
   'late-success': [inWorker('worker', '|| mayHaveGivenUp')],
   cost: [inWorker('running', 'cost >= 0', 'cost > 0')],
   steps: [
-    inWorker('steps/replay', 'if (stored !== undefined) return { value: this.#decoded(stored.value) };'),
+    inWorker(
+      'steps/steps',
+      'if (step.entry !== undefined) return { value: this.#decoded(step.entry.value) };',
+    ),
   ],
-  replay: [inWorker('steps/replay', 'this.#signals.get(signal) ?? value', 'value')],
+  replay: [inWorker('steps/steps', 'sent ?? value', 'value')],
   children: [inWorker('steps/children', '0, 6)', '1, 6)')],
   'not-started': [inWorker('worker', 'running.isCalled ? STOPS : NOT_STARTED', 'NOT_STARTED')],
   'at-most-once': [['src/client/jobs/convert.ts', 'atMostOnce ? Attempts.AT_MOST_ONCE', 'atMostOnce ? 1']],

@@ -31,4 +31,16 @@ export const DURABLE_STEPS: readonly Mutant[] = [
     rule: 'a recorded step never runs again',
     edits: [{ text: 'if (this.lacksSteps(local)) return true;', replacement: '' }],
   },
+  {
+    ...SIMULATED,
+    name: 'restart forgets the ids of messages',
+    rule: 'a job gets each message once',
+    edits: [{ text: '[...ids.slice(-IDS_KEPT), ...unread]', replacement: 'unread' }],
+  },
+  {
+    ...SIMULATED,
+    name: 'message stays unread after its step',
+    rule: 'a job gets its messages in order',
+    edits: [{ text: 'message.takenBy === null || awaited.has(message.takenBy)', replacement: 'true' }],
+  },
 ];

@@ -87,7 +87,9 @@ export class Observer {
         const result = await api.change(name, request, call);
         if (name === 'cancelJob') {
           const { id } = request as RequestOf<'cancelJob'>;
-          this.#succeeded('cancel', ledger.submitted.get(id)!.spec.function, begin);
+          // The ledger lacks the jobs with durable steps.
+          const known = ledger.submitted.get(id);
+          if (known !== undefined) this.#succeeded('cancel', known.spec.function, begin);
         }
         return result;
       },

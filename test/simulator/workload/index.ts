@@ -11,6 +11,7 @@ import type { SetScribe } from '../journal/set-scribe.js';
 import type { Load } from '../plan.js';
 import { BulkOperator } from './bulk-operator.js';
 import { BurstClient } from './burst-client.js';
+import { ChatUser } from './chat-user.js';
 import { SimClient } from './client.js';
 import { QUICK_FUNCTIONS, WorkloadContext } from './context.js';
 import { CronClient } from './cron-client.js';
@@ -191,7 +192,8 @@ export class Workload {
     if (this.#cron !== null) context.runInBackground('scheduler', this.#cron.run());
     if (this.#sets !== null) context.runInBackground('scheduler', this.#sets.run());
     if (this.#bursts !== undefined) context.runInBackground('operator', this.#bursts.run());
-    if (context.loads.includes('steps')) context.runInBackground('operator', new StepUser(context).run());
+    if (context.loads.includes('steps'))
+      for (const User of [StepUser, ChatUser]) context.runInBackground('operator', new User(context).run());
     for (const user of Object.values(this.#related ?? {})) context.runInBackground('operator', user.run());
   }
 

@@ -58,6 +58,7 @@ export function stateOf(): StateReading {
       schedules: 10,
       groups: { open: 21, closed: 22, succeeded: 23, failed: 24, cancelled: 25 },
       blockedJobs: 26,
+      groupsOfParents: 0,
       keptJobs: 27,
       cohorts: 28,
       windows: 29,

@@ -154,6 +154,9 @@ async function repairOfJob(api: Responses): Promise<void> {
   for (const step of ['name=a', 'name=no&kind=wait&duration=1h'])
     await api.call('POST /v1/jobs/ID/steps', durable, `${lease}&${step}`);
   await api.call('GET /v1/jobs/ID/steps', durable, lease);
+  await api.call('POST /v1/send/FUNCTION', 'durable', 'unique=u&name=chat');
+  await api.call('POST /v1/jobs/ID/send', durable, 'name=chat&id=1', '1');
+  await api.call('POST /v1/jobs/ID/restart', durable, `${lease}&round=0`, 'next');
   await api.call('POST /v1/submit/FUNCTION', fn, 'backoff-jitter=0', 'text');
   const [id, first] = await api.lease(fn);
   const post = (action: string, query = '', body?: string): Promise<Headers> =>

@@ -450,7 +450,15 @@ export interface Settings {
     | number
     | undefined;
   /** Maximum number of open windows of unique keys. 1 to 100,000,000. Default 1,000,000. Requires feature level 5. */
-  windowsMax?: number | undefined;
+  windowsMax?:
+    | number
+    | undefined;
+  /** Number of durable steps of a job, and of its messages. 1 to 4,000. Default 1,000. Requires feature level 7. */
+  journalStepsMax?:
+    | number
+    | undefined;
+  /** Size in bytes of a job's journal from which no step begins. 1 KiB to 1 GiB. Default 32 MiB. Requires feature level 7. */
+  journalBytesMax?: number | undefined;
 }
 
 /** Request message for GetSettings. */
@@ -1995,6 +2003,8 @@ function createBaseSettings(): Settings {
     keptJobsMax: undefined,
     cohortsMax: undefined,
     windowsMax: undefined,
+    journalStepsMax: undefined,
+    journalBytesMax: undefined,
   };
 }
 
@@ -2095,6 +2105,12 @@ export const Settings: MessageFns<Settings> = {
     }
     if (message.windowsMax !== undefined) {
       writer.uint32(264).uint64(message.windowsMax);
+    }
+    if (message.journalStepsMax !== undefined) {
+      writer.uint32(272).uint64(message.journalStepsMax);
+    }
+    if (message.journalBytesMax !== undefined) {
+      writer.uint32(280).uint64(message.journalBytesMax);
     }
     return writer;
   },
@@ -2368,6 +2384,22 @@ export const Settings: MessageFns<Settings> = {
             message.windowsMax = longToNumber(reader.uint64());
             continue;
           }
+          case 34: {
+            if (tag !== 272) {
+              break;
+            }
+
+            message.journalStepsMax = longToNumber(reader.uint64());
+            continue;
+          }
+          case 35: {
+            if (tag !== 280) {
+              break;
+            }
+
+            message.journalBytesMax = longToNumber(reader.uint64());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2435,6 +2467,8 @@ export const Settings: MessageFns<Settings> = {
     message.keptJobsMax = object.keptJobsMax ?? undefined;
     message.cohortsMax = object.cohortsMax ?? undefined;
     message.windowsMax = object.windowsMax ?? undefined;
+    message.journalStepsMax = object.journalStepsMax ?? undefined;
+    message.journalBytesMax = object.journalBytesMax ?? undefined;
     return message;
   },
 };

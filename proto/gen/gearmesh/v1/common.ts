@@ -182,6 +182,12 @@ export enum EntryKind {
   CALL = 4,
   /** SIGNAL - A signal. It can have the name of a step. */
   SIGNAL = 5,
+  /** RECEIVE - Wait for the next message, with a timeout. This and the following kinds require feature level 7. */
+  RECEIVE = 6,
+  /** MESSAGE - A message that no step has taken. Assignments omit it. */
+  MESSAGE = 7,
+  /** CANCEL - Cancellation of a job with `cleans_up`. Earlier waits never end, and later steps belong to the clean-up. */
+  CANCEL = 8,
 }
 
 /** State of a journal entry. */
@@ -522,6 +528,28 @@ export interface Job_MetadataEntry {
 export interface Journal {
   /** Oldest first. */
   entries: JournalEntry[];
+  /** Only in an Assignment, from feature level 7 on. */
+  replay?: ReplayState | undefined;
+}
+
+/** What a worker needs for a replay, besides the entries. */
+export interface ReplayState {
+  /** Number of restarts of the job. */
+  round: number;
+  /** Each `StepRecord.order` of this round, oldest first. */
+  order: Uint8Array[];
+  /** True if a record had `cleans_up`. */
+  cleansUp: boolean;
+  /** Room at the time of the assignment. */
+  room: JournalRoom | undefined;
+}
+
+/** Room in a journal. A worker checks it before an action runs. */
+export interface JournalRoom {
+  /** Number of further steps that may begin. */
+  steps: number;
+  /** Name of the setting that limits them. */
+  limit: string;
 }
 
 /** A durable step or a signal. */
@@ -532,15 +560,15 @@ export interface JournalEntry {
   name: string;
   /** State at the time of the read. */
   state: EntryState;
-  /** JSON, or empty. A WAIT has the value of its signal only in the response of RecordSteps. */
+  /** JSON, or empty. A WAIT has the value of its signal only in the response of RecordSteps. A RECEIVE has that of its message. */
   value: Uint8Array;
   /** Code of a failure that the handler has caught. Empty: none. */
   errorCode: string;
   /** Message of that failure. */
   errorMessage: string;
-  /** WAIT: names of the signals that end it. */
+  /** WAIT, RECEIVE: names of the signals or messages that end it. */
   signals: string[];
-  /** WAIT: the earliest of them that came before `due_at`. Empty: none, so an ended wait has timed out. */
+  /** WAIT, RECEIVE: the earliest of them that came before `due_at`. Empty: none, so an ended wait has timed out. */
   signal: string;
   /** CALL: id of the group of the children. */
   groupId: string;
@@ -548,12 +576,16 @@ export interface JournalEntry {
   startedAt:
     | Timestamp
     | undefined;
-  /** End of a SLEEP, or timeout of a WAIT. */
+  /** End of a SLEEP, or timeout of a WAIT, RECEIVE or CALL. */
   dueAt:
     | Timestamp
     | undefined;
   /** End of the step. Absent: none so far, or unknown. */
-  endedAt: Timestamp | undefined;
+  endedAt:
+    | Timestamp
+    | undefined;
+  /** Set if the value is stored outside the journal. Ignore `value`, and call ReadStepValues. */
+  valueId?: string | undefined;
 }
 
 function createBaseBlob(): Blob {
@@ -2250,13 +2282,16 @@ export const Job_MetadataEntry: MessageFns<Job_MetadataEntry> = {
 };
 
 function createBaseJournal(): Journal {
-  return { entries: [] };
+  return { entries: [], replay: undefined };
 }
 
 export const Journal: MessageFns<Journal> = {
   encode(message: Journal, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.entries) {
       JournalEntry.encode(v!, writer.uint32(10).fork()).join();
+    }
+    if (message.replay !== undefined) {
+      ReplayState.encode(message.replay, writer.uint32(18).fork()).join();
     }
     return writer;
   },
@@ -2282,6 +2317,14 @@ export const Journal: MessageFns<Journal> = {
             message.entries.push(JournalEntry.decode(reader, reader.uint32()));
             continue;
           }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.replay = ReplayState.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2300,6 +2343,169 @@ export const Journal: MessageFns<Journal> = {
   fromPartial(object: DeepPartial<Journal>): Journal {
     const message = createBaseJournal();
     message.entries = object.entries?.map((e) => JournalEntry.fromPartial(e)) || [];
+    message.replay = (object.replay !== undefined && object.replay !== null)
+      ? ReplayState.fromPartial(object.replay)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseReplayState(): ReplayState {
+  return { round: 0, order: [], cleansUp: false, room: undefined };
+}
+
+export const ReplayState: MessageFns<ReplayState> = {
+  encode(message: ReplayState, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.round !== 0) {
+      writer.uint32(8).uint32(message.round);
+    }
+    for (const v of message.order) {
+      writer.uint32(18).bytes(v!);
+    }
+    if (message.cleansUp !== false) {
+      writer.uint32(24).bool(message.cleansUp);
+    }
+    if (message.room !== undefined) {
+      JournalRoom.encode(message.room, writer.uint32(34).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ReplayState {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseReplayState();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.round = reader.uint32();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.order.push(reader.bytes());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.cleansUp = reader.bool();
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.room = JournalRoom.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<ReplayState>): ReplayState {
+    return ReplayState.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ReplayState>): ReplayState {
+    const message = createBaseReplayState();
+    message.round = object.round ?? 0;
+    message.order = object.order?.map((e) => e) || [];
+    message.cleansUp = object.cleansUp ?? false;
+    message.room = (object.room !== undefined && object.room !== null)
+      ? JournalRoom.fromPartial(object.room)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseJournalRoom(): JournalRoom {
+  return { steps: 0, limit: "" };
+}
+
+export const JournalRoom: MessageFns<JournalRoom> = {
+  encode(message: JournalRoom, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.steps !== 0) {
+      writer.uint32(8).uint32(message.steps);
+    }
+    if (message.limit !== "") {
+      writer.uint32(18).string(message.limit);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): JournalRoom {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseJournalRoom();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.steps = reader.uint32();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.limit = reader.string(true);
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<JournalRoom>): JournalRoom {
+    return JournalRoom.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<JournalRoom>): JournalRoom {
+    const message = createBaseJournalRoom();
+    message.steps = object.steps ?? 0;
+    message.limit = object.limit ?? "";
     return message;
   },
 };
@@ -2318,6 +2524,7 @@ function createBaseJournalEntry(): JournalEntry {
     startedAt: undefined,
     dueAt: undefined,
     endedAt: undefined,
+    valueId: undefined,
   };
 }
 
@@ -2358,6 +2565,9 @@ export const JournalEntry: MessageFns<JournalEntry> = {
     }
     if (message.endedAt !== undefined) {
       Timestamp.encode(message.endedAt, writer.uint32(98).fork()).join();
+    }
+    if (message.valueId !== undefined) {
+      writer.uint32(106).string(message.valueId);
     }
     return writer;
   },
@@ -2471,6 +2681,14 @@ export const JournalEntry: MessageFns<JournalEntry> = {
             message.endedAt = Timestamp.decode(reader, reader.uint32());
             continue;
           }
+          case 13: {
+            if (tag !== 106) {
+              break;
+            }
+
+            message.valueId = reader.string(true);
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2506,6 +2724,7 @@ export const JournalEntry: MessageFns<JournalEntry> = {
     message.endedAt = (object.endedAt !== undefined && object.endedAt !== null)
       ? Timestamp.fromPartial(object.endedAt)
       : undefined;
+    message.valueId = object.valueId ?? undefined;
     return message;
   },
 };

@@ -774,7 +774,7 @@ export interface SignalJobRequest {
   value: Uint8Array;
 }
 
-/** Response message for SignalJob. */
+/** Response message for SignalJob and SendMessage. */
 export interface SignalJobResponse {
   /** Id of the job. */
   jobId: string;
@@ -784,6 +784,16 @@ export interface SignalJobResponse {
   duplicate: boolean;
   /** Log position of the change. Opaque. */
   revision: string;
+}
+
+/** Request message for SendMessage. */
+export interface SendMessageRequest {
+  /** Job, name and value. The value has up to 1 MiB. Required. */
+  message:
+    | SignalJobRequest
+    | undefined;
+  /** A repetition with this id has no effect, and other content is rejected with ID_REUSED. Up to 200 bytes. Default: a new id. */
+  id: string;
 }
 
 function createBaseJobSpec(): JobSpec {
@@ -4629,6 +4639,75 @@ export const SignalJobResponse: MessageFns<SignalJobResponse> = {
   },
 };
 
+function createBaseSendMessageRequest(): SendMessageRequest {
+  return { message: undefined, id: "" };
+}
+
+export const SendMessageRequest: MessageFns<SendMessageRequest> = {
+  encode(message: SendMessageRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.message !== undefined) {
+      SignalJobRequest.encode(message.message, writer.uint32(10).fork()).join();
+    }
+    if (message.id !== "") {
+      writer.uint32(18).string(message.id);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): SendMessageRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseSendMessageRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.message = SignalJobRequest.decode(reader, reader.uint32());
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.id = reader.string(true);
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<SendMessageRequest>): SendMessageRequest {
+    return SendMessageRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<SendMessageRequest>): SendMessageRequest {
+    const message = createBaseSendMessageRequest();
+    message.message = (object.message !== undefined && object.message !== null)
+      ? SignalJobRequest.fromPartial(object.message)
+      : undefined;
+    message.id = object.id ?? "";
+    return message;
+  },
+};
+
 /** Submits, follows, reads and changes jobs. */
 export type JobServiceService = typeof JobServiceService;
 export const JobServiceService = {
@@ -4767,6 +4846,19 @@ export const JobServiceService = {
     responseSerialize: (value: SignalJobResponse): Buffer => toBuffer(SignalJobResponse, value),
     responseDeserialize: (value: Buffer): SignalJobResponse => fromBuffer(SignalJobResponse, value),
   },
+  /**
+   * Sends a message to an unfinished job. One RECEIVE step takes it, in the order of arrival. Requires feature level 7. Errors: as
+   * for SignalJob.
+   */
+  sendMessage: {
+    path: "/gearmesh.v1.JobService/SendMessage" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: SendMessageRequest): Buffer => toBuffer(SendMessageRequest, value),
+    requestDeserialize: (value: Buffer): SendMessageRequest => fromBuffer(SendMessageRequest, value),
+    responseSerialize: (value: SignalJobResponse): Buffer => toBuffer(SignalJobResponse, value),
+    responseDeserialize: (value: Buffer): SignalJobResponse => fromBuffer(SignalJobResponse, value),
+  },
   /** Deletes a job that has ended, and its result. Errors: as for CancelJob. */
   deleteJob: {
     path: "/gearmesh.v1.JobService/DeleteJob" as const,
@@ -4891,6 +4983,11 @@ export interface JobServiceServer extends UntypedServiceImplementation {
    * feature level 6. Errors: ID_REUSED for another value, LIMIT_REACHED, and as for CancelJob.
    */
   signalJob: handleUnaryCall<SignalJobRequest, SignalJobResponse>;
+  /**
+   * Sends a message to an unfinished job. One RECEIVE step takes it, in the order of arrival. Requires feature level 7. Errors: as
+   * for SignalJob.
+   */
+  sendMessage: handleUnaryCall<SendMessageRequest, SignalJobResponse>;
   /** Deletes a job that has ended, and its result. Errors: as for CancelJob. */
   deleteJob: handleUnaryCall<DeleteJobRequest, DeleteJobResponse>;
   /**
@@ -5071,6 +5168,25 @@ export interface JobServiceClient extends Client {
   ): ClientUnaryCall;
   signalJob(
     request: SignalJobRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: SignalJobResponse) => void,
+  ): ClientUnaryCall;
+  /**
+   * Sends a message to an unfinished job. One RECEIVE step takes it, in the order of arrival. Requires feature level 7. Errors: as
+   * for SignalJob.
+   */
+  sendMessage(
+    request: SendMessageRequest,
+    callback: (error: ServiceError | null, response: SignalJobResponse) => void,
+  ): ClientUnaryCall;
+  sendMessage(
+    request: SendMessageRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: SignalJobResponse) => void,
+  ): ClientUnaryCall;
+  sendMessage(
+    request: SendMessageRequest,
     metadata: Metadata,
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: SignalJobResponse) => void,

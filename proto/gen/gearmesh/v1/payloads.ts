@@ -12,9 +12,11 @@ import {
   Client,
   type ClientOptions,
   type ClientReadableStream,
+  type ClientUnaryCall,
   type ClientWritableStream,
   type handleClientStreamingCall,
   type handleServerStreamingCall,
+  type handleUnaryCall,
   makeGenericClientConstructor,
   type Metadata,
   type ServiceError,
@@ -90,6 +92,22 @@ export interface DownloadPayloadResponse {
   sha256: Uint8Array;
   /** Next bytes. Empty only in the first message. */
   data: Uint8Array;
+}
+
+/** Request message for ReadStepValues. */
+export interface ReadStepValuesRequest {
+  /** Namespace of the job. Default `default`. */
+  namespace: string;
+  /** Id of the job. Required. */
+  jobId: string;
+  /** `value_id` of entries in its journal. */
+  valueIds: string[];
+}
+
+/** Response message for ReadStepValues. */
+export interface ReadStepValuesResponse {
+  /** The values of the first ids: at least one, and up to 2 MiB. Ask again for the others. */
+  values: Uint8Array[];
 }
 
 function createBaseUploadPayloadRequest(): UploadPayloadRequest {
@@ -408,6 +426,140 @@ export const DownloadPayloadResponse: MessageFns<DownloadPayloadResponse> = {
   },
 };
 
+function createBaseReadStepValuesRequest(): ReadStepValuesRequest {
+  return { namespace: "", jobId: "", valueIds: [] };
+}
+
+export const ReadStepValuesRequest: MessageFns<ReadStepValuesRequest> = {
+  encode(message: ReadStepValuesRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.namespace !== "") {
+      writer.uint32(10).string(message.namespace);
+    }
+    if (message.jobId !== "") {
+      writer.uint32(18).string(message.jobId);
+    }
+    for (const v of message.valueIds) {
+      writer.uint32(26).string(v!);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ReadStepValuesRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseReadStepValuesRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.namespace = reader.string(true);
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.jobId = reader.string(true);
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.valueIds.push(reader.string(true));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<ReadStepValuesRequest>): ReadStepValuesRequest {
+    return ReadStepValuesRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ReadStepValuesRequest>): ReadStepValuesRequest {
+    const message = createBaseReadStepValuesRequest();
+    message.namespace = object.namespace ?? "";
+    message.jobId = object.jobId ?? "";
+    message.valueIds = object.valueIds?.map((e) => e) || [];
+    return message;
+  },
+};
+
+function createBaseReadStepValuesResponse(): ReadStepValuesResponse {
+  return { values: [] };
+}
+
+export const ReadStepValuesResponse: MessageFns<ReadStepValuesResponse> = {
+  encode(message: ReadStepValuesResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.values) {
+      writer.uint32(10).bytes(v!);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ReadStepValuesResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseReadStepValuesResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.values.push(reader.bytes());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<ReadStepValuesResponse>): ReadStepValuesResponse {
+    return ReadStepValuesResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ReadStepValuesResponse>): ReadStepValuesResponse {
+    const message = createBaseReadStepValuesResponse();
+    message.values = object.values?.map((e) => e) || [];
+    return message;
+  },
+};
+
 /**
  * Streams payloads and results of up to `blob_bytes_max` bytes (cluster setting, default 64 MiB) to and from a node. The
  * node never holds a whole payload or result in memory.
@@ -454,6 +606,18 @@ export const PayloadServiceService = {
       toBuffer(DownloadPayloadResponse, value),
     responseDeserialize: (value: Buffer): DownloadPayloadResponse => fromBuffer(DownloadPayloadResponse, value),
   },
+  /** Returns values of durable steps and messages that have a `value_id`. Errors: INVALID_FIELD, NOT_FOUND, NO_LEADER. */
+  readStepValues: {
+    path: "/gearmesh.v1.PayloadService/ReadStepValues" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: ReadStepValuesRequest): Buffer =>
+      toBuffer(ReadStepValuesRequest, value),
+    requestDeserialize: (value: Buffer): ReadStepValuesRequest => fromBuffer(ReadStepValuesRequest, value),
+    responseSerialize: (value: ReadStepValuesResponse): Buffer =>
+      toBuffer(ReadStepValuesResponse, value),
+    responseDeserialize: (value: Buffer): ReadStepValuesResponse => fromBuffer(ReadStepValuesResponse, value),
+  },
 } as const;
 
 export interface PayloadServiceServer extends UntypedServiceImplementation {
@@ -478,6 +642,8 @@ export interface PayloadServiceServer extends UntypedServiceImplementation {
    * client has read nothing for 30 s; continue with `offset`), NO_LEADER, SHUTTING_DOWN.
    */
   downloadPayload: handleServerStreamingCall<DownloadPayloadRequest, DownloadPayloadResponse>;
+  /** Returns values of durable steps and messages that have a `value_id`. Errors: INVALID_FIELD, NOT_FOUND, NO_LEADER. */
+  readStepValues: handleUnaryCall<ReadStepValuesRequest, ReadStepValuesResponse>;
 }
 
 export interface PayloadServiceClient extends Client {
@@ -525,6 +691,22 @@ export interface PayloadServiceClient extends Client {
     metadata?: Metadata,
     options?: Partial<CallOptions>,
   ): ClientReadableStream<DownloadPayloadResponse>;
+  /** Returns values of durable steps and messages that have a `value_id`. Errors: INVALID_FIELD, NOT_FOUND, NO_LEADER. */
+  readStepValues(
+    request: ReadStepValuesRequest,
+    callback: (error: ServiceError | null, response: ReadStepValuesResponse) => void,
+  ): ClientUnaryCall;
+  readStepValues(
+    request: ReadStepValuesRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: ReadStepValuesResponse) => void,
+  ): ClientUnaryCall;
+  readStepValues(
+    request: ReadStepValuesRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: ReadStepValuesResponse) => void,
+  ): ClientUnaryCall;
 }
 
 export const PayloadServiceClient = makeGenericClientConstructor(

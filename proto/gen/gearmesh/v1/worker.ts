@@ -31,6 +31,7 @@ import {
   JobState,
   Journal,
   JournalEntry,
+  JournalRoom,
   Priority,
   Progress,
 } from "./common.js";
@@ -780,7 +781,7 @@ export interface SendDataResponse {
 
 /** A suspended job is SCHEDULED until one of these steps is no longer WAITING. */
 export interface Suspension {
-  /** Names of recorded steps, 1 to 1,000. */
+  /** Names of steps, 1 to 4,100. A name that is not recorded queues the job. */
   steps: string[];
 }
 
@@ -791,32 +792,71 @@ export interface RecordStepsRequest {
 }
 
 /**
- * A durable step. A job has up to 1,000, with up to 256 KiB together.
+ * A durable step. The settings `journal_steps_max` and `journal_bytes_max` limit the steps of a job.
  *
  * A new CALL creates an open group with `keep`, which the job owns. Submit the children to it, and close it. So that a later attempt
  * can repeat this, the id of the child at position N has the first 16 bytes of the SHA-256 of `GROUP_ID/N`, with the milliseconds
- * of `started_at` in place of the first 6. The SDKs give each of several children the metadata `input-hash`, the first 16 hexadecimal
+ * of `started_at` in place of the first 6. The SDKs give each child the metadata `input-hash`, the first 16 hexadecimal
  * digits of the SHA-256 of its payload. A replay finds the child of each input by it.
  */
 export interface StepRecord {
   /** Token of the lease. Required. */
   leaseToken: number;
-  /** Any kind but SIGNAL. */
+  /** RUN, SLEEP, WAIT, CALL or RECEIVE. With `round` also UNSPECIFIED, which records no step. */
   kind: EntryKind;
   /** Name of the step, 1 to 200 bytes. */
   name: string;
-  /** JSON, or empty. RUN: the result. CALL: the number of children. */
+  /** JSON, or empty. RUN: the result, up to 1 MiB. CALL: the number of children. */
   value: Uint8Array;
-  /** RUN: how long the work took. SLEEP, WAIT: time from now, up to 365 days; required. */
+  /** RUN: how long the work took. SLEEP, WAIT, RECEIVE: time from now, up to 365 days; required. */
   duration:
     | Duration
     | undefined;
-  /** WAIT: names of up to 16 signals. Default: the name of the step. */
+  /** WAIT, RECEIVE: names of up to 16 signals or messages. Default: the name of the step. */
   signals: string[];
   /** RUN, CALL: code of a failure after which the handler continues. A stored CALL can get it later. */
   errorCode: string;
   /** Message of that failure. Cut to 4 KiB. */
   errorMessage: string;
+  /**
+   * `ReplayState.round` of the assignment, or 0. It declares that the worker reads `value_id`. Without it, and below feature
+   * level 7, all values of a job have up to 256 KiB together. The following fields require that level.
+   */
+  round?:
+    | number
+    | undefined;
+  /** CALL: time after which unfinished children are cancelled, up to 365 days. The step ends when they have ended. */
+  timeout?:
+    | Duration
+    | undefined;
+  /** JSON that later assignments return unchanged. The SDKs store the order in which parallel steps have continued the handler. */
+  order?:
+    | Uint8Array
+    | undefined;
+  /**
+   * From now on, a cancellation adds the entry CANCEL. The job runs again when its children have ended, and ends as CANCELLED
+   * with its completion, or with a suspension for the name `gearmesh:cleaned-up`.
+   */
+  cleansUp?:
+    | boolean
+    | undefined;
+  /** Steps whose ends the handler has not got. The result has those that have ended. */
+  awaited?:
+    | Suspension
+    | undefined;
+  /** Begins the next round, instead of a step. Suspend the job afterwards. */
+  restart?: Restart | undefined;
+}
+
+/**
+ * Gives a job a new payload, removes its steps, and cancels its children. Messages and signals stay unless a step that is not
+ * `awaited` has used them.
+ */
+export interface Restart {
+  /** Up to 1 MiB. */
+  payload: Uint8Array;
+  /** Media type of the payload. */
+  contentType: string;
 }
 
 /** Response message for RecordSteps. */
@@ -832,7 +872,19 @@ export interface StepResult {
     | JournalEntry
     | undefined;
   /** INVALID_FIELD, LEASE_LOST, LIMIT_REACHED, WRONG_STATE, or ID_REUSED if the name has another kind. */
-  error: Status | undefined;
+  error:
+    | Status
+    | undefined;
+  /** Room after this record. Absent below feature level 7, as are the following fields. */
+  room?:
+    | JournalRoom
+    | undefined;
+  /** Number of steps before this one in the journal. */
+  position?:
+    | number
+    | undefined;
+  /** The `awaited` steps that have ended. */
+  ended?: Journal | undefined;
 }
 
 function createBaseWorkFrame(): WorkFrame {
@@ -5340,6 +5392,12 @@ function createBaseStepRecord(): StepRecord {
     signals: [],
     errorCode: "",
     errorMessage: "",
+    round: undefined,
+    timeout: undefined,
+    order: undefined,
+    cleansUp: undefined,
+    awaited: undefined,
+    restart: undefined,
   };
 }
 
@@ -5368,6 +5426,24 @@ export const StepRecord: MessageFns<StepRecord> = {
     }
     if (message.errorMessage !== "") {
       writer.uint32(66).string(message.errorMessage);
+    }
+    if (message.round !== undefined) {
+      writer.uint32(72).uint32(message.round);
+    }
+    if (message.timeout !== undefined) {
+      Duration.encode(message.timeout, writer.uint32(82).fork()).join();
+    }
+    if (message.order !== undefined) {
+      writer.uint32(90).bytes(message.order);
+    }
+    if (message.cleansUp !== undefined) {
+      writer.uint32(96).bool(message.cleansUp);
+    }
+    if (message.awaited !== undefined) {
+      Suspension.encode(message.awaited, writer.uint32(106).fork()).join();
+    }
+    if (message.restart !== undefined) {
+      Restart.encode(message.restart, writer.uint32(114).fork()).join();
     }
     return writer;
   },
@@ -5449,6 +5525,54 @@ export const StepRecord: MessageFns<StepRecord> = {
             message.errorMessage = reader.string(true);
             continue;
           }
+          case 9: {
+            if (tag !== 72) {
+              break;
+            }
+
+            message.round = reader.uint32();
+            continue;
+          }
+          case 10: {
+            if (tag !== 82) {
+              break;
+            }
+
+            message.timeout = Duration.decode(reader, reader.uint32());
+            continue;
+          }
+          case 11: {
+            if (tag !== 90) {
+              break;
+            }
+
+            message.order = reader.bytes();
+            continue;
+          }
+          case 12: {
+            if (tag !== 96) {
+              break;
+            }
+
+            message.cleansUp = reader.bool();
+            continue;
+          }
+          case 13: {
+            if (tag !== 106) {
+              break;
+            }
+
+            message.awaited = Suspension.decode(reader, reader.uint32());
+            continue;
+          }
+          case 14: {
+            if (tag !== 114) {
+              break;
+            }
+
+            message.restart = Restart.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -5476,6 +5600,85 @@ export const StepRecord: MessageFns<StepRecord> = {
     message.signals = object.signals?.map((e) => e) || [];
     message.errorCode = object.errorCode ?? "";
     message.errorMessage = object.errorMessage ?? "";
+    message.round = object.round ?? undefined;
+    message.timeout = (object.timeout !== undefined && object.timeout !== null)
+      ? Duration.fromPartial(object.timeout)
+      : undefined;
+    message.order = object.order ?? undefined;
+    message.cleansUp = object.cleansUp ?? undefined;
+    message.awaited = (object.awaited !== undefined && object.awaited !== null)
+      ? Suspension.fromPartial(object.awaited)
+      : undefined;
+    message.restart = (object.restart !== undefined && object.restart !== null)
+      ? Restart.fromPartial(object.restart)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseRestart(): Restart {
+  return { payload: new Uint8Array(0), contentType: "" };
+}
+
+export const Restart: MessageFns<Restart> = {
+  encode(message: Restart, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.payload.length !== 0) {
+      writer.uint32(10).bytes(message.payload);
+    }
+    if (message.contentType !== "") {
+      writer.uint32(18).string(message.contentType);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): Restart {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseRestart();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.payload = reader.bytes();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.contentType = reader.string(true);
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<Restart>): Restart {
+    return Restart.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<Restart>): Restart {
+    const message = createBaseRestart();
+    message.payload = object.payload ?? new Uint8Array(0);
+    message.contentType = object.contentType ?? "";
     return message;
   },
 };
@@ -5536,7 +5739,7 @@ export const RecordStepsResponse: MessageFns<RecordStepsResponse> = {
 };
 
 function createBaseStepResult(): StepResult {
-  return { entry: undefined, error: undefined };
+  return { entry: undefined, error: undefined, room: undefined, position: undefined, ended: undefined };
 }
 
 export const StepResult: MessageFns<StepResult> = {
@@ -5546,6 +5749,15 @@ export const StepResult: MessageFns<StepResult> = {
     }
     if (message.error !== undefined) {
       Status.encode(message.error, writer.uint32(18).fork()).join();
+    }
+    if (message.room !== undefined) {
+      JournalRoom.encode(message.room, writer.uint32(26).fork()).join();
+    }
+    if (message.position !== undefined) {
+      writer.uint32(32).uint32(message.position);
+    }
+    if (message.ended !== undefined) {
+      Journal.encode(message.ended, writer.uint32(42).fork()).join();
     }
     return writer;
   },
@@ -5579,6 +5791,30 @@ export const StepResult: MessageFns<StepResult> = {
             message.error = Status.decode(reader, reader.uint32());
             continue;
           }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.room = JournalRoom.decode(reader, reader.uint32());
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.position = reader.uint32();
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.ended = Journal.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -5601,6 +5837,13 @@ export const StepResult: MessageFns<StepResult> = {
       : undefined;
     message.error = (object.error !== undefined && object.error !== null)
       ? Status.fromPartial(object.error)
+      : undefined;
+    message.room = (object.room !== undefined && object.room !== null)
+      ? JournalRoom.fromPartial(object.room)
+      : undefined;
+    message.position = object.position ?? undefined;
+    message.ended = (object.ended !== undefined && object.ended !== null)
+      ? Journal.fromPartial(object.ended)
       : undefined;
     return message;
   },

@@ -478,6 +478,9 @@ const (
 	EntryKind_ENTRY_KIND_WAIT        EntryKind = 3
 	EntryKind_ENTRY_KIND_CALL        EntryKind = 4
 	EntryKind_ENTRY_KIND_SIGNAL      EntryKind = 5
+	EntryKind_ENTRY_KIND_RECEIVE     EntryKind = 6
+	EntryKind_ENTRY_KIND_MESSAGE     EntryKind = 7
+	EntryKind_ENTRY_KIND_CANCEL      EntryKind = 8
 )
 
 // Enum value maps for EntryKind.
@@ -489,6 +492,9 @@ var (
 		3: "ENTRY_KIND_WAIT",
 		4: "ENTRY_KIND_CALL",
 		5: "ENTRY_KIND_SIGNAL",
+		6: "ENTRY_KIND_RECEIVE",
+		7: "ENTRY_KIND_MESSAGE",
+		8: "ENTRY_KIND_CANCEL",
 	}
 	EntryKind_value = map[string]int32{
 		"ENTRY_KIND_UNSPECIFIED": 0,
@@ -497,6 +503,9 @@ var (
 		"ENTRY_KIND_WAIT":        3,
 		"ENTRY_KIND_CALL":        4,
 		"ENTRY_KIND_SIGNAL":      5,
+		"ENTRY_KIND_RECEIVE":     6,
+		"ENTRY_KIND_MESSAGE":     7,
+		"ENTRY_KIND_CANCEL":      8,
 	}
 )
 
@@ -1662,6 +1671,7 @@ func (x *Job) GetLeaseEndsAt() *timestamppb.Timestamp {
 type Journal struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Entries       []*JournalEntry        `protobuf:"bytes,1,rep,name=entries,proto3" json:"entries,omitempty"`
+	Replay        *ReplayState           `protobuf:"bytes,2,opt,name=replay,proto3,oneof" json:"replay,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1703,6 +1713,133 @@ func (x *Journal) GetEntries() []*JournalEntry {
 	return nil
 }
 
+func (x *Journal) GetReplay() *ReplayState {
+	if x != nil {
+		return x.Replay
+	}
+	return nil
+}
+
+type ReplayState struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Round         uint32                 `protobuf:"varint,1,opt,name=round,proto3" json:"round,omitempty"`
+	Order         [][]byte               `protobuf:"bytes,2,rep,name=order,proto3" json:"order,omitempty"`
+	CleansUp      bool                   `protobuf:"varint,3,opt,name=cleans_up,json=cleansUp,proto3" json:"cleans_up,omitempty"`
+	Room          *JournalRoom           `protobuf:"bytes,4,opt,name=room,proto3" json:"room,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReplayState) Reset() {
+	*x = ReplayState{}
+	mi := &file_gearmesh_sdk_common_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReplayState) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReplayState) ProtoMessage() {}
+
+func (x *ReplayState) ProtoReflect() protoreflect.Message {
+	mi := &file_gearmesh_sdk_common_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReplayState.ProtoReflect.Descriptor instead.
+func (*ReplayState) Descriptor() ([]byte, []int) {
+	return file_gearmesh_sdk_common_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *ReplayState) GetRound() uint32 {
+	if x != nil {
+		return x.Round
+	}
+	return 0
+}
+
+func (x *ReplayState) GetOrder() [][]byte {
+	if x != nil {
+		return x.Order
+	}
+	return nil
+}
+
+func (x *ReplayState) GetCleansUp() bool {
+	if x != nil {
+		return x.CleansUp
+	}
+	return false
+}
+
+func (x *ReplayState) GetRoom() *JournalRoom {
+	if x != nil {
+		return x.Room
+	}
+	return nil
+}
+
+type JournalRoom struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Steps         uint32                 `protobuf:"varint,1,opt,name=steps,proto3" json:"steps,omitempty"`
+	Limit         string                 `protobuf:"bytes,2,opt,name=limit,proto3" json:"limit,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *JournalRoom) Reset() {
+	*x = JournalRoom{}
+	mi := &file_gearmesh_sdk_common_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *JournalRoom) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*JournalRoom) ProtoMessage() {}
+
+func (x *JournalRoom) ProtoReflect() protoreflect.Message {
+	mi := &file_gearmesh_sdk_common_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use JournalRoom.ProtoReflect.Descriptor instead.
+func (*JournalRoom) Descriptor() ([]byte, []int) {
+	return file_gearmesh_sdk_common_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *JournalRoom) GetSteps() uint32 {
+	if x != nil {
+		return x.Steps
+	}
+	return 0
+}
+
+func (x *JournalRoom) GetLimit() string {
+	if x != nil {
+		return x.Limit
+	}
+	return ""
+}
+
 type JournalEntry struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Kind          EntryKind              `protobuf:"varint,1,opt,name=kind,proto3,enum=gearmesh.sdk.EntryKind" json:"kind,omitempty"`
@@ -1717,13 +1854,14 @@ type JournalEntry struct {
 	StartedAt     *timestamppb.Timestamp `protobuf:"bytes,10,opt,name=started_at,json=startedAt,proto3" json:"started_at,omitempty"`
 	DueAt         *timestamppb.Timestamp `protobuf:"bytes,11,opt,name=due_at,json=dueAt,proto3" json:"due_at,omitempty"`
 	EndedAt       *timestamppb.Timestamp `protobuf:"bytes,12,opt,name=ended_at,json=endedAt,proto3" json:"ended_at,omitempty"`
+	ValueId       *string                `protobuf:"bytes,13,opt,name=value_id,json=valueId,proto3,oneof" json:"value_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *JournalEntry) Reset() {
 	*x = JournalEntry{}
-	mi := &file_gearmesh_sdk_common_proto_msgTypes[11]
+	mi := &file_gearmesh_sdk_common_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1735,7 +1873,7 @@ func (x *JournalEntry) String() string {
 func (*JournalEntry) ProtoMessage() {}
 
 func (x *JournalEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_gearmesh_sdk_common_proto_msgTypes[11]
+	mi := &file_gearmesh_sdk_common_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1748,7 +1886,7 @@ func (x *JournalEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JournalEntry.ProtoReflect.Descriptor instead.
 func (*JournalEntry) Descriptor() ([]byte, []int) {
-	return file_gearmesh_sdk_common_proto_rawDescGZIP(), []int{11}
+	return file_gearmesh_sdk_common_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *JournalEntry) GetKind() EntryKind {
@@ -1833,6 +1971,13 @@ func (x *JournalEntry) GetEndedAt() *timestamppb.Timestamp {
 		return x.EndedAt
 	}
 	return nil
+}
+
+func (x *JournalEntry) GetValueId() string {
+	if x != nil && x.ValueId != nil {
+		return *x.ValueId
+	}
+	return ""
 }
 
 var File_gearmesh_sdk_common_proto protoreflect.FileDescriptor
@@ -1974,9 +2119,19 @@ const file_gearmesh_sdk_common_proto_rawDesc = "" +
 	"\r_at_most_onceB\n" +
 	"\n" +
 	"\b_journalB\x10\n" +
-	"\x0e_lease_ends_at\"?\n" +
+	"\x0e_lease_ends_at\"\x82\x01\n" +
 	"\aJournal\x124\n" +
-	"\aentries\x18\x01 \x03(\v2\x1a.gearmesh.sdk.JournalEntryR\aentries\"\xcb\x03\n" +
+	"\aentries\x18\x01 \x03(\v2\x1a.gearmesh.sdk.JournalEntryR\aentries\x126\n" +
+	"\x06replay\x18\x02 \x01(\v2\x19.gearmesh.sdk.ReplayStateH\x00R\x06replay\x88\x01\x01B\t\n" +
+	"\a_replay\"\x85\x01\n" +
+	"\vReplayState\x12\x14\n" +
+	"\x05round\x18\x01 \x01(\rR\x05round\x12\x14\n" +
+	"\x05order\x18\x02 \x03(\fR\x05order\x12\x1b\n" +
+	"\tcleans_up\x18\x03 \x01(\bR\bcleansUp\x12-\n" +
+	"\x04room\x18\x04 \x01(\v2\x19.gearmesh.sdk.JournalRoomR\x04room\"9\n" +
+	"\vJournalRoom\x12\x14\n" +
+	"\x05steps\x18\x01 \x01(\rR\x05steps\x12\x14\n" +
+	"\x05limit\x18\x02 \x01(\tR\x05limit\"\xf8\x03\n" +
 	"\fJournalEntry\x12+\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x17.gearmesh.sdk.EntryKindR\x04kind\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12.\n" +
@@ -1992,7 +2147,9 @@ const file_gearmesh_sdk_common_proto_rawDesc = "" +
 	"started_at\x18\n" +
 	" \x01(\v2\x1a.google.protobuf.TimestampR\tstartedAt\x121\n" +
 	"\x06due_at\x18\v \x01(\v2\x1a.google.protobuf.TimestampR\x05dueAt\x125\n" +
-	"\bended_at\x18\f \x01(\v2\x1a.google.protobuf.TimestampR\aendedAt*^\n" +
+	"\bended_at\x18\f \x01(\v2\x1a.google.protobuf.TimestampR\aendedAt\x12\x1e\n" +
+	"\bvalue_id\x18\r \x01(\tH\x00R\avalueId\x88\x01\x01B\v\n" +
+	"\t_value_id*^\n" +
 	"\bPriority\x12\x18\n" +
 	"\x14PRIORITY_UNSPECIFIED\x10\x00\x12\x11\n" +
 	"\rPRIORITY_HIGH\x10\x01\x12\x13\n" +
@@ -2044,14 +2201,17 @@ const file_gearmesh_sdk_common_proto_rawDesc = "" +
 	"\x1bCONDITION_STATE_UNSPECIFIED\x10\x00\x12\x18\n" +
 	"\x14CONDITION_STATE_OPEN\x10\x01\x12\x17\n" +
 	"\x13CONDITION_STATE_MET\x10\x02\x12\x19\n" +
-	"\x15CONDITION_STATE_UNMET\x10\x03*\x92\x01\n" +
+	"\x15CONDITION_STATE_UNMET\x10\x03*\xd9\x01\n" +
 	"\tEntryKind\x12\x1a\n" +
 	"\x16ENTRY_KIND_UNSPECIFIED\x10\x00\x12\x12\n" +
 	"\x0eENTRY_KIND_RUN\x10\x01\x12\x14\n" +
 	"\x10ENTRY_KIND_SLEEP\x10\x02\x12\x13\n" +
 	"\x0fENTRY_KIND_WAIT\x10\x03\x12\x13\n" +
 	"\x0fENTRY_KIND_CALL\x10\x04\x12\x15\n" +
-	"\x11ENTRY_KIND_SIGNAL\x10\x05*o\n" +
+	"\x11ENTRY_KIND_SIGNAL\x10\x05\x12\x16\n" +
+	"\x12ENTRY_KIND_RECEIVE\x10\x06\x12\x16\n" +
+	"\x12ENTRY_KIND_MESSAGE\x10\a\x12\x15\n" +
+	"\x11ENTRY_KIND_CANCEL\x10\b*o\n" +
 	"\n" +
 	"EntryState\x12\x1b\n" +
 	"\x17ENTRY_STATE_UNSPECIFIED\x10\x00\x12\x14\n" +
@@ -2072,7 +2232,7 @@ func file_gearmesh_sdk_common_proto_rawDescGZIP() []byte {
 }
 
 var file_gearmesh_sdk_common_proto_enumTypes = make([]protoimpl.EnumInfo, 10)
-var file_gearmesh_sdk_common_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
+var file_gearmesh_sdk_common_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
 var file_gearmesh_sdk_common_proto_goTypes = []any{
 	(Priority)(0),                 // 0: gearmesh.sdk.Priority
 	(JobState)(0),                 // 1: gearmesh.sdk.JobState
@@ -2095,57 +2255,61 @@ var file_gearmesh_sdk_common_proto_goTypes = []any{
 	(*After)(nil),                 // 18: gearmesh.sdk.After
 	(*Job)(nil),                   // 19: gearmesh.sdk.Job
 	(*Journal)(nil),               // 20: gearmesh.sdk.Journal
-	(*JournalEntry)(nil),          // 21: gearmesh.sdk.JournalEntry
-	nil,                           // 22: gearmesh.sdk.Job.MetadataEntry
-	(*durationpb.Duration)(nil),   // 23: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil), // 24: google.protobuf.Timestamp
+	(*ReplayState)(nil),           // 21: gearmesh.sdk.ReplayState
+	(*JournalRoom)(nil),           // 22: gearmesh.sdk.JournalRoom
+	(*JournalEntry)(nil),          // 23: gearmesh.sdk.JournalEntry
+	nil,                           // 24: gearmesh.sdk.Job.MetadataEntry
+	(*durationpb.Duration)(nil),   // 25: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil), // 26: google.protobuf.Timestamp
 }
 var file_gearmesh_sdk_common_proto_depIdxs = []int32{
-	23, // 0: gearmesh.sdk.RetryPolicy.initial_backoff:type_name -> google.protobuf.Duration
-	23, // 1: gearmesh.sdk.RetryPolicy.max_backoff:type_name -> google.protobuf.Duration
-	24, // 2: gearmesh.sdk.Attempt.started_at:type_name -> google.protobuf.Timestamp
-	24, // 3: gearmesh.sdk.Attempt.ended_at:type_name -> google.protobuf.Timestamp
+	25, // 0: gearmesh.sdk.RetryPolicy.initial_backoff:type_name -> google.protobuf.Duration
+	25, // 1: gearmesh.sdk.RetryPolicy.max_backoff:type_name -> google.protobuf.Duration
+	26, // 2: gearmesh.sdk.Attempt.started_at:type_name -> google.protobuf.Timestamp
+	26, // 3: gearmesh.sdk.Attempt.ended_at:type_name -> google.protobuf.Timestamp
 	12, // 4: gearmesh.sdk.Attempt.error:type_name -> gearmesh.sdk.JobError
 	5,  // 5: gearmesh.sdk.Held.reason:type_name -> gearmesh.sdk.HeldReason
-	23, // 6: gearmesh.sdk.Held.per:type_name -> google.protobuf.Duration
-	24, // 7: gearmesh.sdk.Held.until:type_name -> google.protobuf.Timestamp
+	25, // 6: gearmesh.sdk.Held.per:type_name -> google.protobuf.Duration
+	26, // 7: gearmesh.sdk.Held.until:type_name -> google.protobuf.Timestamp
 	6,  // 8: gearmesh.sdk.After.on:type_name -> gearmesh.sdk.On
 	7,  // 9: gearmesh.sdk.After.state:type_name -> gearmesh.sdk.ConditionState
 	1,  // 10: gearmesh.sdk.Job.state:type_name -> gearmesh.sdk.JobState
 	0,  // 11: gearmesh.sdk.Job.priority:type_name -> gearmesh.sdk.Priority
-	22, // 12: gearmesh.sdk.Job.metadata:type_name -> gearmesh.sdk.Job.MetadataEntry
+	24, // 12: gearmesh.sdk.Job.metadata:type_name -> gearmesh.sdk.Job.MetadataEntry
 	11, // 13: gearmesh.sdk.Job.retry:type_name -> gearmesh.sdk.RetryPolicy
-	23, // 14: gearmesh.sdk.Job.run_timeout:type_name -> google.protobuf.Duration
-	24, // 15: gearmesh.sdk.Job.start_deadline:type_name -> google.protobuf.Timestamp
-	23, // 16: gearmesh.sdk.Job.result_retention:type_name -> google.protobuf.Duration
+	25, // 14: gearmesh.sdk.Job.run_timeout:type_name -> google.protobuf.Duration
+	26, // 15: gearmesh.sdk.Job.start_deadline:type_name -> google.protobuf.Timestamp
+	25, // 16: gearmesh.sdk.Job.result_retention:type_name -> google.protobuf.Duration
 	15, // 17: gearmesh.sdk.Job.attempts:type_name -> gearmesh.sdk.Attempt
-	24, // 18: gearmesh.sdk.Job.created_at:type_name -> google.protobuf.Timestamp
-	24, // 19: gearmesh.sdk.Job.due_at:type_name -> google.protobuf.Timestamp
-	24, // 20: gearmesh.sdk.Job.started_at:type_name -> google.protobuf.Timestamp
-	24, // 21: gearmesh.sdk.Job.finished_at:type_name -> google.protobuf.Timestamp
+	26, // 18: gearmesh.sdk.Job.created_at:type_name -> google.protobuf.Timestamp
+	26, // 19: gearmesh.sdk.Job.due_at:type_name -> google.protobuf.Timestamp
+	26, // 20: gearmesh.sdk.Job.started_at:type_name -> google.protobuf.Timestamp
+	26, // 21: gearmesh.sdk.Job.finished_at:type_name -> google.protobuf.Timestamp
 	13, // 22: gearmesh.sdk.Job.progress:type_name -> gearmesh.sdk.Progress
 	12, // 23: gearmesh.sdk.Job.error:type_name -> gearmesh.sdk.JobError
 	10, // 24: gearmesh.sdk.Job.payload_blob:type_name -> gearmesh.sdk.Blob
 	10, // 25: gearmesh.sdk.Job.result_blob:type_name -> gearmesh.sdk.Blob
-	24, // 26: gearmesh.sdk.Job.nominal_at:type_name -> google.protobuf.Timestamp
+	26, // 26: gearmesh.sdk.Job.nominal_at:type_name -> google.protobuf.Timestamp
 	16, // 27: gearmesh.sdk.Job.held:type_name -> gearmesh.sdk.Held
 	17, // 28: gearmesh.sdk.Job.place:type_name -> gearmesh.sdk.PlaceInLine
 	15, // 29: gearmesh.sdk.Job.earlier_attempts:type_name -> gearmesh.sdk.Attempt
 	14, // 30: gearmesh.sdk.Job.checkpoint:type_name -> gearmesh.sdk.Checkpoint
 	18, // 31: gearmesh.sdk.Job.after:type_name -> gearmesh.sdk.After
 	20, // 32: gearmesh.sdk.Job.journal:type_name -> gearmesh.sdk.Journal
-	24, // 33: gearmesh.sdk.Job.lease_ends_at:type_name -> google.protobuf.Timestamp
-	21, // 34: gearmesh.sdk.Journal.entries:type_name -> gearmesh.sdk.JournalEntry
-	8,  // 35: gearmesh.sdk.JournalEntry.kind:type_name -> gearmesh.sdk.EntryKind
-	9,  // 36: gearmesh.sdk.JournalEntry.state:type_name -> gearmesh.sdk.EntryState
-	24, // 37: gearmesh.sdk.JournalEntry.started_at:type_name -> google.protobuf.Timestamp
-	24, // 38: gearmesh.sdk.JournalEntry.due_at:type_name -> google.protobuf.Timestamp
-	24, // 39: gearmesh.sdk.JournalEntry.ended_at:type_name -> google.protobuf.Timestamp
-	40, // [40:40] is the sub-list for method output_type
-	40, // [40:40] is the sub-list for method input_type
-	40, // [40:40] is the sub-list for extension type_name
-	40, // [40:40] is the sub-list for extension extendee
-	0,  // [0:40] is the sub-list for field type_name
+	26, // 33: gearmesh.sdk.Job.lease_ends_at:type_name -> google.protobuf.Timestamp
+	23, // 34: gearmesh.sdk.Journal.entries:type_name -> gearmesh.sdk.JournalEntry
+	21, // 35: gearmesh.sdk.Journal.replay:type_name -> gearmesh.sdk.ReplayState
+	22, // 36: gearmesh.sdk.ReplayState.room:type_name -> gearmesh.sdk.JournalRoom
+	8,  // 37: gearmesh.sdk.JournalEntry.kind:type_name -> gearmesh.sdk.EntryKind
+	9,  // 38: gearmesh.sdk.JournalEntry.state:type_name -> gearmesh.sdk.EntryState
+	26, // 39: gearmesh.sdk.JournalEntry.started_at:type_name -> google.protobuf.Timestamp
+	26, // 40: gearmesh.sdk.JournalEntry.due_at:type_name -> google.protobuf.Timestamp
+	26, // 41: gearmesh.sdk.JournalEntry.ended_at:type_name -> google.protobuf.Timestamp
+	42, // [42:42] is the sub-list for method output_type
+	42, // [42:42] is the sub-list for method input_type
+	42, // [42:42] is the sub-list for extension type_name
+	42, // [42:42] is the sub-list for extension extendee
+	0,  // [0:42] is the sub-list for field type_name
 }
 
 func init() { file_gearmesh_sdk_common_proto_init() }
@@ -2156,13 +2320,15 @@ func file_gearmesh_sdk_common_proto_init() {
 	file_gearmesh_sdk_common_proto_msgTypes[1].OneofWrappers = []any{}
 	file_gearmesh_sdk_common_proto_msgTypes[6].OneofWrappers = []any{}
 	file_gearmesh_sdk_common_proto_msgTypes[9].OneofWrappers = []any{}
+	file_gearmesh_sdk_common_proto_msgTypes[10].OneofWrappers = []any{}
+	file_gearmesh_sdk_common_proto_msgTypes[13].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_gearmesh_sdk_common_proto_rawDesc), len(file_gearmesh_sdk_common_proto_rawDesc)),
 			NumEnums:      10,
-			NumMessages:   13,
+			NumMessages:   15,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -2094,6 +2094,58 @@ func (x *SignalJobResponse) GetRevision() string {
 	return ""
 }
 
+type SendMessageRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Message       *SignalJobRequest      `protobuf:"bytes,1,opt,name=message,proto3" json:"message,omitempty"`
+	Id            string                 `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SendMessageRequest) Reset() {
+	*x = SendMessageRequest{}
+	mi := &file_gearmesh_sdk_job_proto_msgTypes[22]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SendMessageRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SendMessageRequest) ProtoMessage() {}
+
+func (x *SendMessageRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_gearmesh_sdk_job_proto_msgTypes[22]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SendMessageRequest.ProtoReflect.Descriptor instead.
+func (*SendMessageRequest) Descriptor() ([]byte, []int) {
+	return file_gearmesh_sdk_job_proto_rawDescGZIP(), []int{22}
+}
+
+func (x *SendMessageRequest) GetMessage() *SignalJobRequest {
+	if x != nil {
+		return x.Message
+	}
+	return nil
+}
+
+func (x *SendMessageRequest) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
 var File_gearmesh_sdk_job_proto protoreflect.FileDescriptor
 
 const file_gearmesh_sdk_job_proto_rawDesc = "" +
@@ -2292,7 +2344,10 @@ const file_gearmesh_sdk_job_proto_rawDesc = "" +
 	"\x06job_id\x18\x01 \x01(\tR\x05jobId\x12\x12\n" +
 	"\x04step\x18\x02 \x01(\tR\x04step\x12\x1c\n" +
 	"\tduplicate\x18\x03 \x01(\bR\tduplicate\x12\x1a\n" +
-	"\brevision\x18\x04 \x01(\tR\brevision*\\\n" +
+	"\brevision\x18\x04 \x01(\tR\brevision\"^\n" +
+	"\x12SendMessageRequest\x128\n" +
+	"\amessage\x18\x01 \x01(\v2\x1e.gearmesh.sdk.SignalJobRequestR\amessage\x12\x0e\n" +
+	"\x02id\x18\x02 \x01(\tR\x02id*\\\n" +
 	"\vUniqueScope\x12\x1c\n" +
 	"\x18UNIQUE_SCOPE_UNSPECIFIED\x10\x00\x12\x15\n" +
 	"\x11UNIQUE_SCOPE_LIVE\x10\x01\x12\x18\n" +
@@ -2317,7 +2372,7 @@ const file_gearmesh_sdk_job_proto_rawDesc = "" +
 	"\bJobOrder\x12\x19\n" +
 	"\x15JOB_ORDER_UNSPECIFIED\x10\x00\x12\x1a\n" +
 	"\x16JOB_ORDER_OLDEST_FIRST\x10\x01\x12\x1a\n" +
-	"\x16JOB_ORDER_NEWEST_FIRST\x10\x022\xa9\x05\n" +
+	"\x16JOB_ORDER_NEWEST_FIRST\x10\x022\xfb\x05\n" +
 	"\n" +
 	"JobService\x12N\n" +
 	"\fSubmitStream\x12\x19.gearmesh.sdk.SubmitFrame\x1a\x1f.gearmesh.sdk.SubmitFrameResult(\x010\x01\x12C\n" +
@@ -2326,7 +2381,8 @@ const file_gearmesh_sdk_job_proto_rawDesc = "" +
 	"\bListJobs\x12\x1d.gearmesh.sdk.ListJobsRequest\x1a\x1e.gearmesh.sdk.ListJobsResponse\x12L\n" +
 	"\tCancelJob\x12\x1e.gearmesh.sdk.CancelJobRequest\x1a\x1f.gearmesh.sdk.CancelJobResponse\x12I\n" +
 	"\bRetryJob\x12\x1d.gearmesh.sdk.RetryJobRequest\x1a\x1e.gearmesh.sdk.RetryJobResponse\x12L\n" +
-	"\tSignalJob\x12\x1e.gearmesh.sdk.SignalJobRequest\x1a\x1f.gearmesh.sdk.SignalJobResponse\x12L\n" +
+	"\tSignalJob\x12\x1e.gearmesh.sdk.SignalJobRequest\x1a\x1f.gearmesh.sdk.SignalJobResponse\x12P\n" +
+	"\vSendMessage\x12 .gearmesh.sdk.SendMessageRequest\x1a\x1f.gearmesh.sdk.SignalJobResponse\x12L\n" +
 	"\tDeleteJob\x12\x1e.gearmesh.sdk.DeleteJobRequest\x1a\x1f.gearmesh.sdk.DeleteJobResponse\x12L\n" +
 	"\tUpdateJob\x12\x1e.gearmesh.sdk.UpdateJobRequest\x1a\x1f.gearmesh.sdk.UpdateJobResponseB\\B\bJobProtoP\x01Z#gearmesh.invalid/sdk/go/internal/pb\xaa\x02\vGearmesh.V1\xca\x02\vGearmesh\\V1\xea\x02\fGearmesh::V1b\x06proto3"
 
@@ -2343,7 +2399,7 @@ func file_gearmesh_sdk_job_proto_rawDescGZIP() []byte {
 }
 
 var file_gearmesh_sdk_job_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_gearmesh_sdk_job_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
+var file_gearmesh_sdk_job_proto_msgTypes = make([]protoimpl.MessageInfo, 25)
 var file_gearmesh_sdk_job_proto_goTypes = []any{
 	(UniqueScope)(0),              // 0: gearmesh.sdk.UniqueScope
 	(Disposition)(0),              // 1: gearmesh.sdk.Disposition
@@ -2371,96 +2427,100 @@ var file_gearmesh_sdk_job_proto_goTypes = []any{
 	(*UpdateJobResponse)(nil),     // 23: gearmesh.sdk.UpdateJobResponse
 	(*SignalJobRequest)(nil),      // 24: gearmesh.sdk.SignalJobRequest
 	(*SignalJobResponse)(nil),     // 25: gearmesh.sdk.SignalJobResponse
-	nil,                           // 26: gearmesh.sdk.JobSpec.MetadataEntry
-	nil,                           // 27: gearmesh.sdk.JobFilter.MetadataEntry
-	(Priority)(0),                 // 28: gearmesh.sdk.Priority
-	(*timestamppb.Timestamp)(nil), // 29: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),   // 30: google.protobuf.Duration
-	(*RetryPolicy)(nil),           // 31: gearmesh.sdk.RetryPolicy
-	(*Blob)(nil),                  // 32: gearmesh.sdk.Blob
-	(*After)(nil),                 // 33: gearmesh.sdk.After
-	(JobState)(0),                 // 34: gearmesh.sdk.JobState
-	(*Status)(nil),                // 35: gearmesh.sdk.Status
-	(Consistency)(0),              // 36: gearmesh.sdk.Consistency
-	(*Progress)(nil),              // 37: gearmesh.sdk.Progress
-	(*JobError)(nil),              // 38: gearmesh.sdk.JobError
-	(JobView)(0),                  // 39: gearmesh.sdk.JobView
-	(*Job)(nil),                   // 40: gearmesh.sdk.Job
+	(*SendMessageRequest)(nil),    // 26: gearmesh.sdk.SendMessageRequest
+	nil,                           // 27: gearmesh.sdk.JobSpec.MetadataEntry
+	nil,                           // 28: gearmesh.sdk.JobFilter.MetadataEntry
+	(Priority)(0),                 // 29: gearmesh.sdk.Priority
+	(*timestamppb.Timestamp)(nil), // 30: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),   // 31: google.protobuf.Duration
+	(*RetryPolicy)(nil),           // 32: gearmesh.sdk.RetryPolicy
+	(*Blob)(nil),                  // 33: gearmesh.sdk.Blob
+	(*After)(nil),                 // 34: gearmesh.sdk.After
+	(JobState)(0),                 // 35: gearmesh.sdk.JobState
+	(*Status)(nil),                // 36: gearmesh.sdk.Status
+	(Consistency)(0),              // 37: gearmesh.sdk.Consistency
+	(*Progress)(nil),              // 38: gearmesh.sdk.Progress
+	(*JobError)(nil),              // 39: gearmesh.sdk.JobError
+	(JobView)(0),                  // 40: gearmesh.sdk.JobView
+	(*Job)(nil),                   // 41: gearmesh.sdk.Job
 }
 var file_gearmesh_sdk_job_proto_depIdxs = []int32{
-	26, // 0: gearmesh.sdk.JobSpec.metadata:type_name -> gearmesh.sdk.JobSpec.MetadataEntry
-	28, // 1: gearmesh.sdk.JobSpec.priority:type_name -> gearmesh.sdk.Priority
-	29, // 2: gearmesh.sdk.JobSpec.run_at:type_name -> google.protobuf.Timestamp
-	30, // 3: gearmesh.sdk.JobSpec.delay:type_name -> google.protobuf.Duration
-	31, // 4: gearmesh.sdk.JobSpec.retry:type_name -> gearmesh.sdk.RetryPolicy
-	30, // 5: gearmesh.sdk.JobSpec.run_timeout:type_name -> google.protobuf.Duration
-	29, // 6: gearmesh.sdk.JobSpec.start_deadline:type_name -> google.protobuf.Timestamp
-	30, // 7: gearmesh.sdk.JobSpec.result_retention:type_name -> google.protobuf.Duration
-	32, // 8: gearmesh.sdk.JobSpec.payload_blob:type_name -> gearmesh.sdk.Blob
-	33, // 9: gearmesh.sdk.JobSpec.after:type_name -> gearmesh.sdk.After
+	27, // 0: gearmesh.sdk.JobSpec.metadata:type_name -> gearmesh.sdk.JobSpec.MetadataEntry
+	29, // 1: gearmesh.sdk.JobSpec.priority:type_name -> gearmesh.sdk.Priority
+	30, // 2: gearmesh.sdk.JobSpec.run_at:type_name -> google.protobuf.Timestamp
+	31, // 3: gearmesh.sdk.JobSpec.delay:type_name -> google.protobuf.Duration
+	32, // 4: gearmesh.sdk.JobSpec.retry:type_name -> gearmesh.sdk.RetryPolicy
+	31, // 5: gearmesh.sdk.JobSpec.run_timeout:type_name -> google.protobuf.Duration
+	30, // 6: gearmesh.sdk.JobSpec.start_deadline:type_name -> google.protobuf.Timestamp
+	31, // 7: gearmesh.sdk.JobSpec.result_retention:type_name -> google.protobuf.Duration
+	33, // 8: gearmesh.sdk.JobSpec.payload_blob:type_name -> gearmesh.sdk.Blob
+	34, // 9: gearmesh.sdk.JobSpec.after:type_name -> gearmesh.sdk.After
 	5,  // 10: gearmesh.sdk.JobSpec.unique:type_name -> gearmesh.sdk.Unique
 	0,  // 11: gearmesh.sdk.Unique.scope:type_name -> gearmesh.sdk.UniqueScope
-	30, // 12: gearmesh.sdk.Unique.max_delay:type_name -> google.protobuf.Duration
-	30, // 13: gearmesh.sdk.Unique.window:type_name -> google.protobuf.Duration
+	31, // 12: gearmesh.sdk.Unique.max_delay:type_name -> google.protobuf.Duration
+	31, // 13: gearmesh.sdk.Unique.window:type_name -> google.protobuf.Duration
 	1,  // 14: gearmesh.sdk.SubmitResult.disposition:type_name -> gearmesh.sdk.Disposition
-	34, // 15: gearmesh.sdk.SubmitResult.state:type_name -> gearmesh.sdk.JobState
-	29, // 16: gearmesh.sdk.SubmitResult.server_time:type_name -> google.protobuf.Timestamp
-	35, // 17: gearmesh.sdk.SubmitResult.error:type_name -> gearmesh.sdk.Status
+	35, // 15: gearmesh.sdk.SubmitResult.state:type_name -> gearmesh.sdk.JobState
+	30, // 16: gearmesh.sdk.SubmitResult.server_time:type_name -> google.protobuf.Timestamp
+	36, // 17: gearmesh.sdk.SubmitResult.error:type_name -> gearmesh.sdk.Status
 	4,  // 18: gearmesh.sdk.SubmitFrame.jobs:type_name -> gearmesh.sdk.JobSpec
 	6,  // 19: gearmesh.sdk.SubmitFrameResult.results:type_name -> gearmesh.sdk.SubmitResult
-	29, // 20: gearmesh.sdk.SubmitFrameResult.server_time:type_name -> google.protobuf.Timestamp
-	35, // 21: gearmesh.sdk.SubmitFrameResult.error:type_name -> gearmesh.sdk.Status
+	30, // 20: gearmesh.sdk.SubmitFrameResult.server_time:type_name -> google.protobuf.Timestamp
+	36, // 21: gearmesh.sdk.SubmitFrameResult.error:type_name -> gearmesh.sdk.Status
 	9,  // 22: gearmesh.sdk.SubmitFrameResult.events:type_name -> gearmesh.sdk.FollowedEvent
 	11, // 23: gearmesh.sdk.FollowedEvent.event:type_name -> gearmesh.sdk.JobEvent
-	35, // 24: gearmesh.sdk.FollowedEvent.error:type_name -> gearmesh.sdk.Status
-	36, // 25: gearmesh.sdk.WatchJobRequest.consistency:type_name -> gearmesh.sdk.Consistency
+	36, // 24: gearmesh.sdk.FollowedEvent.error:type_name -> gearmesh.sdk.Status
+	37, // 25: gearmesh.sdk.WatchJobRequest.consistency:type_name -> gearmesh.sdk.Consistency
 	2,  // 26: gearmesh.sdk.JobEvent.kind:type_name -> gearmesh.sdk.JobEventKind
-	34, // 27: gearmesh.sdk.JobEvent.state:type_name -> gearmesh.sdk.JobState
-	37, // 28: gearmesh.sdk.JobEvent.progress:type_name -> gearmesh.sdk.Progress
-	38, // 29: gearmesh.sdk.JobEvent.error:type_name -> gearmesh.sdk.JobError
-	29, // 30: gearmesh.sdk.JobEvent.retry_at:type_name -> google.protobuf.Timestamp
+	35, // 27: gearmesh.sdk.JobEvent.state:type_name -> gearmesh.sdk.JobState
+	38, // 28: gearmesh.sdk.JobEvent.progress:type_name -> gearmesh.sdk.Progress
+	39, // 29: gearmesh.sdk.JobEvent.error:type_name -> gearmesh.sdk.JobError
+	30, // 30: gearmesh.sdk.JobEvent.retry_at:type_name -> google.protobuf.Timestamp
 	1,  // 31: gearmesh.sdk.JobEvent.disposition:type_name -> gearmesh.sdk.Disposition
-	29, // 32: gearmesh.sdk.JobEvent.server_time:type_name -> google.protobuf.Timestamp
-	32, // 33: gearmesh.sdk.JobEvent.result_blob:type_name -> gearmesh.sdk.Blob
-	39, // 34: gearmesh.sdk.GetJobRequest.view:type_name -> gearmesh.sdk.JobView
-	36, // 35: gearmesh.sdk.GetJobRequest.consistency:type_name -> gearmesh.sdk.Consistency
-	34, // 36: gearmesh.sdk.JobFilter.states:type_name -> gearmesh.sdk.JobState
-	27, // 37: gearmesh.sdk.JobFilter.metadata:type_name -> gearmesh.sdk.JobFilter.MetadataEntry
-	29, // 38: gearmesh.sdk.JobFilter.since:type_name -> google.protobuf.Timestamp
-	29, // 39: gearmesh.sdk.JobFilter.until:type_name -> google.protobuf.Timestamp
-	34, // 40: gearmesh.sdk.ListJobsRequest.states:type_name -> gearmesh.sdk.JobState
-	39, // 41: gearmesh.sdk.ListJobsRequest.view:type_name -> gearmesh.sdk.JobView
-	36, // 42: gearmesh.sdk.ListJobsRequest.consistency:type_name -> gearmesh.sdk.Consistency
+	30, // 32: gearmesh.sdk.JobEvent.server_time:type_name -> google.protobuf.Timestamp
+	33, // 33: gearmesh.sdk.JobEvent.result_blob:type_name -> gearmesh.sdk.Blob
+	40, // 34: gearmesh.sdk.GetJobRequest.view:type_name -> gearmesh.sdk.JobView
+	37, // 35: gearmesh.sdk.GetJobRequest.consistency:type_name -> gearmesh.sdk.Consistency
+	35, // 36: gearmesh.sdk.JobFilter.states:type_name -> gearmesh.sdk.JobState
+	28, // 37: gearmesh.sdk.JobFilter.metadata:type_name -> gearmesh.sdk.JobFilter.MetadataEntry
+	30, // 38: gearmesh.sdk.JobFilter.since:type_name -> google.protobuf.Timestamp
+	30, // 39: gearmesh.sdk.JobFilter.until:type_name -> google.protobuf.Timestamp
+	35, // 40: gearmesh.sdk.ListJobsRequest.states:type_name -> gearmesh.sdk.JobState
+	40, // 41: gearmesh.sdk.ListJobsRequest.view:type_name -> gearmesh.sdk.JobView
+	37, // 42: gearmesh.sdk.ListJobsRequest.consistency:type_name -> gearmesh.sdk.Consistency
 	3,  // 43: gearmesh.sdk.ListJobsRequest.order:type_name -> gearmesh.sdk.JobOrder
 	13, // 44: gearmesh.sdk.ListJobsRequest.filter:type_name -> gearmesh.sdk.JobFilter
-	40, // 45: gearmesh.sdk.ListJobsResponse.jobs:type_name -> gearmesh.sdk.Job
-	30, // 46: gearmesh.sdk.CancelJobRequest.grace:type_name -> google.protobuf.Duration
-	28, // 47: gearmesh.sdk.UpdateJobRequest.priority:type_name -> gearmesh.sdk.Priority
-	29, // 48: gearmesh.sdk.UpdateJobRequest.run_at:type_name -> google.protobuf.Timestamp
-	30, // 49: gearmesh.sdk.UpdateJobRequest.delay:type_name -> google.protobuf.Duration
-	7,  // 50: gearmesh.sdk.JobService.SubmitStream:input_type -> gearmesh.sdk.SubmitFrame
-	10, // 51: gearmesh.sdk.JobService.WatchJob:input_type -> gearmesh.sdk.WatchJobRequest
-	12, // 52: gearmesh.sdk.JobService.GetJob:input_type -> gearmesh.sdk.GetJobRequest
-	14, // 53: gearmesh.sdk.JobService.ListJobs:input_type -> gearmesh.sdk.ListJobsRequest
-	16, // 54: gearmesh.sdk.JobService.CancelJob:input_type -> gearmesh.sdk.CancelJobRequest
-	18, // 55: gearmesh.sdk.JobService.RetryJob:input_type -> gearmesh.sdk.RetryJobRequest
-	24, // 56: gearmesh.sdk.JobService.SignalJob:input_type -> gearmesh.sdk.SignalJobRequest
-	20, // 57: gearmesh.sdk.JobService.DeleteJob:input_type -> gearmesh.sdk.DeleteJobRequest
-	22, // 58: gearmesh.sdk.JobService.UpdateJob:input_type -> gearmesh.sdk.UpdateJobRequest
-	8,  // 59: gearmesh.sdk.JobService.SubmitStream:output_type -> gearmesh.sdk.SubmitFrameResult
-	11, // 60: gearmesh.sdk.JobService.WatchJob:output_type -> gearmesh.sdk.JobEvent
-	40, // 61: gearmesh.sdk.JobService.GetJob:output_type -> gearmesh.sdk.Job
-	15, // 62: gearmesh.sdk.JobService.ListJobs:output_type -> gearmesh.sdk.ListJobsResponse
-	17, // 63: gearmesh.sdk.JobService.CancelJob:output_type -> gearmesh.sdk.CancelJobResponse
-	19, // 64: gearmesh.sdk.JobService.RetryJob:output_type -> gearmesh.sdk.RetryJobResponse
-	25, // 65: gearmesh.sdk.JobService.SignalJob:output_type -> gearmesh.sdk.SignalJobResponse
-	21, // 66: gearmesh.sdk.JobService.DeleteJob:output_type -> gearmesh.sdk.DeleteJobResponse
-	23, // 67: gearmesh.sdk.JobService.UpdateJob:output_type -> gearmesh.sdk.UpdateJobResponse
-	59, // [59:68] is the sub-list for method output_type
-	50, // [50:59] is the sub-list for method input_type
-	50, // [50:50] is the sub-list for extension type_name
-	50, // [50:50] is the sub-list for extension extendee
-	0,  // [0:50] is the sub-list for field type_name
+	41, // 45: gearmesh.sdk.ListJobsResponse.jobs:type_name -> gearmesh.sdk.Job
+	31, // 46: gearmesh.sdk.CancelJobRequest.grace:type_name -> google.protobuf.Duration
+	29, // 47: gearmesh.sdk.UpdateJobRequest.priority:type_name -> gearmesh.sdk.Priority
+	30, // 48: gearmesh.sdk.UpdateJobRequest.run_at:type_name -> google.protobuf.Timestamp
+	31, // 49: gearmesh.sdk.UpdateJobRequest.delay:type_name -> google.protobuf.Duration
+	24, // 50: gearmesh.sdk.SendMessageRequest.message:type_name -> gearmesh.sdk.SignalJobRequest
+	7,  // 51: gearmesh.sdk.JobService.SubmitStream:input_type -> gearmesh.sdk.SubmitFrame
+	10, // 52: gearmesh.sdk.JobService.WatchJob:input_type -> gearmesh.sdk.WatchJobRequest
+	12, // 53: gearmesh.sdk.JobService.GetJob:input_type -> gearmesh.sdk.GetJobRequest
+	14, // 54: gearmesh.sdk.JobService.ListJobs:input_type -> gearmesh.sdk.ListJobsRequest
+	16, // 55: gearmesh.sdk.JobService.CancelJob:input_type -> gearmesh.sdk.CancelJobRequest
+	18, // 56: gearmesh.sdk.JobService.RetryJob:input_type -> gearmesh.sdk.RetryJobRequest
+	24, // 57: gearmesh.sdk.JobService.SignalJob:input_type -> gearmesh.sdk.SignalJobRequest
+	26, // 58: gearmesh.sdk.JobService.SendMessage:input_type -> gearmesh.sdk.SendMessageRequest
+	20, // 59: gearmesh.sdk.JobService.DeleteJob:input_type -> gearmesh.sdk.DeleteJobRequest
+	22, // 60: gearmesh.sdk.JobService.UpdateJob:input_type -> gearmesh.sdk.UpdateJobRequest
+	8,  // 61: gearmesh.sdk.JobService.SubmitStream:output_type -> gearmesh.sdk.SubmitFrameResult
+	11, // 62: gearmesh.sdk.JobService.WatchJob:output_type -> gearmesh.sdk.JobEvent
+	41, // 63: gearmesh.sdk.JobService.GetJob:output_type -> gearmesh.sdk.Job
+	15, // 64: gearmesh.sdk.JobService.ListJobs:output_type -> gearmesh.sdk.ListJobsResponse
+	17, // 65: gearmesh.sdk.JobService.CancelJob:output_type -> gearmesh.sdk.CancelJobResponse
+	19, // 66: gearmesh.sdk.JobService.RetryJob:output_type -> gearmesh.sdk.RetryJobResponse
+	25, // 67: gearmesh.sdk.JobService.SignalJob:output_type -> gearmesh.sdk.SignalJobResponse
+	25, // 68: gearmesh.sdk.JobService.SendMessage:output_type -> gearmesh.sdk.SignalJobResponse
+	21, // 69: gearmesh.sdk.JobService.DeleteJob:output_type -> gearmesh.sdk.DeleteJobResponse
+	23, // 70: gearmesh.sdk.JobService.UpdateJob:output_type -> gearmesh.sdk.UpdateJobResponse
+	61, // [61:71] is the sub-list for method output_type
+	51, // [51:61] is the sub-list for method input_type
+	51, // [51:51] is the sub-list for extension type_name
+	51, // [51:51] is the sub-list for extension extendee
+	0,  // [0:51] is the sub-list for field type_name
 }
 
 func init() { file_gearmesh_sdk_job_proto_init() }
@@ -2480,7 +2540,7 @@ func file_gearmesh_sdk_job_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_gearmesh_sdk_job_proto_rawDesc), len(file_gearmesh_sdk_job_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   24,
+			NumMessages:   25,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

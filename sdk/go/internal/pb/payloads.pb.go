@@ -313,6 +313,110 @@ func (x *DownloadPayloadResponse) GetData() []byte {
 	return nil
 }
 
+type ReadStepValuesRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Namespace     string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	JobId         string                 `protobuf:"bytes,2,opt,name=job_id,json=jobId,proto3" json:"job_id,omitempty"`
+	ValueIds      []string               `protobuf:"bytes,3,rep,name=value_ids,json=valueIds,proto3" json:"value_ids,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReadStepValuesRequest) Reset() {
+	*x = ReadStepValuesRequest{}
+	mi := &file_gearmesh_sdk_payloads_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReadStepValuesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReadStepValuesRequest) ProtoMessage() {}
+
+func (x *ReadStepValuesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_gearmesh_sdk_payloads_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReadStepValuesRequest.ProtoReflect.Descriptor instead.
+func (*ReadStepValuesRequest) Descriptor() ([]byte, []int) {
+	return file_gearmesh_sdk_payloads_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *ReadStepValuesRequest) GetNamespace() string {
+	if x != nil {
+		return x.Namespace
+	}
+	return ""
+}
+
+func (x *ReadStepValuesRequest) GetJobId() string {
+	if x != nil {
+		return x.JobId
+	}
+	return ""
+}
+
+func (x *ReadStepValuesRequest) GetValueIds() []string {
+	if x != nil {
+		return x.ValueIds
+	}
+	return nil
+}
+
+type ReadStepValuesResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Values        [][]byte               `protobuf:"bytes,1,rep,name=values,proto3" json:"values,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReadStepValuesResponse) Reset() {
+	*x = ReadStepValuesResponse{}
+	mi := &file_gearmesh_sdk_payloads_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReadStepValuesResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReadStepValuesResponse) ProtoMessage() {}
+
+func (x *ReadStepValuesResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_gearmesh_sdk_payloads_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReadStepValuesResponse.ProtoReflect.Descriptor instead.
+func (*ReadStepValuesResponse) Descriptor() ([]byte, []int) {
+	return file_gearmesh_sdk_payloads_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *ReadStepValuesResponse) GetValues() [][]byte {
+	if x != nil {
+		return x.Values
+	}
+	return nil
+}
+
 var File_gearmesh_sdk_payloads_proto protoreflect.FileDescriptor
 
 const file_gearmesh_sdk_payloads_proto_rawDesc = "" +
@@ -335,15 +439,22 @@ const file_gearmesh_sdk_payloads_proto_rawDesc = "" +
 	"\x17DownloadPayloadResponse\x12\x12\n" +
 	"\x04size\x18\x01 \x01(\x04R\x04size\x12\x16\n" +
 	"\x06sha256\x18\x02 \x01(\fR\x06sha256\x12\x12\n" +
-	"\x04data\x18\x03 \x01(\fR\x04data*v\n" +
+	"\x04data\x18\x03 \x01(\fR\x04data\"i\n" +
+	"\x15ReadStepValuesRequest\x12\x1c\n" +
+	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x15\n" +
+	"\x06job_id\x18\x02 \x01(\tR\x05jobId\x12\x1b\n" +
+	"\tvalue_ids\x18\x03 \x03(\tR\bvalueIds\"0\n" +
+	"\x16ReadStepValuesResponse\x12\x16\n" +
+	"\x06values\x18\x01 \x03(\fR\x06values*v\n" +
 	"\vPayloadPart\x12\x1c\n" +
 	"\x18PAYLOAD_PART_UNSPECIFIED\x10\x00\x12\x18\n" +
 	"\x14PAYLOAD_PART_PAYLOAD\x10\x01\x12\x17\n" +
 	"\x13PAYLOAD_PART_RESULT\x10\x02\x12\x16\n" +
-	"\x12PAYLOAD_PART_INPUT\x10\x032\xce\x01\n" +
+	"\x12PAYLOAD_PART_INPUT\x10\x032\xab\x02\n" +
 	"\x0ePayloadService\x12Z\n" +
 	"\rUploadPayload\x12\".gearmesh.sdk.UploadPayloadRequest\x1a#.gearmesh.sdk.UploadPayloadResponse(\x01\x12`\n" +
-	"\x0fDownloadPayload\x12$.gearmesh.sdk.DownloadPayloadRequest\x1a%.gearmesh.sdk.DownloadPayloadResponse0\x01BaB\rPayloadsProtoP\x01Z#gearmesh.invalid/sdk/go/internal/pb\xaa\x02\vGearmesh.V1\xca\x02\vGearmesh\\V1\xea\x02\fGearmesh::V1b\x06proto3"
+	"\x0fDownloadPayload\x12$.gearmesh.sdk.DownloadPayloadRequest\x1a%.gearmesh.sdk.DownloadPayloadResponse0\x01\x12[\n" +
+	"\x0eReadStepValues\x12#.gearmesh.sdk.ReadStepValuesRequest\x1a$.gearmesh.sdk.ReadStepValuesResponseBaB\rPayloadsProtoP\x01Z#gearmesh.invalid/sdk/go/internal/pb\xaa\x02\vGearmesh.V1\xca\x02\vGearmesh\\V1\xea\x02\fGearmesh::V1b\x06proto3"
 
 var (
 	file_gearmesh_sdk_payloads_proto_rawDescOnce sync.Once
@@ -358,24 +469,28 @@ func file_gearmesh_sdk_payloads_proto_rawDescGZIP() []byte {
 }
 
 var file_gearmesh_sdk_payloads_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_gearmesh_sdk_payloads_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
+var file_gearmesh_sdk_payloads_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
 var file_gearmesh_sdk_payloads_proto_goTypes = []any{
 	(PayloadPart)(0),                // 0: gearmesh.sdk.PayloadPart
 	(*UploadPayloadRequest)(nil),    // 1: gearmesh.sdk.UploadPayloadRequest
 	(*UploadPayloadResponse)(nil),   // 2: gearmesh.sdk.UploadPayloadResponse
 	(*DownloadPayloadRequest)(nil),  // 3: gearmesh.sdk.DownloadPayloadRequest
 	(*DownloadPayloadResponse)(nil), // 4: gearmesh.sdk.DownloadPayloadResponse
-	(*Blob)(nil),                    // 5: gearmesh.sdk.Blob
+	(*ReadStepValuesRequest)(nil),   // 5: gearmesh.sdk.ReadStepValuesRequest
+	(*ReadStepValuesResponse)(nil),  // 6: gearmesh.sdk.ReadStepValuesResponse
+	(*Blob)(nil),                    // 7: gearmesh.sdk.Blob
 }
 var file_gearmesh_sdk_payloads_proto_depIdxs = []int32{
-	5, // 0: gearmesh.sdk.UploadPayloadResponse.blob:type_name -> gearmesh.sdk.Blob
+	7, // 0: gearmesh.sdk.UploadPayloadResponse.blob:type_name -> gearmesh.sdk.Blob
 	0, // 1: gearmesh.sdk.DownloadPayloadRequest.part:type_name -> gearmesh.sdk.PayloadPart
 	1, // 2: gearmesh.sdk.PayloadService.UploadPayload:input_type -> gearmesh.sdk.UploadPayloadRequest
 	3, // 3: gearmesh.sdk.PayloadService.DownloadPayload:input_type -> gearmesh.sdk.DownloadPayloadRequest
-	2, // 4: gearmesh.sdk.PayloadService.UploadPayload:output_type -> gearmesh.sdk.UploadPayloadResponse
-	4, // 5: gearmesh.sdk.PayloadService.DownloadPayload:output_type -> gearmesh.sdk.DownloadPayloadResponse
-	4, // [4:6] is the sub-list for method output_type
-	2, // [2:4] is the sub-list for method input_type
+	5, // 4: gearmesh.sdk.PayloadService.ReadStepValues:input_type -> gearmesh.sdk.ReadStepValuesRequest
+	2, // 5: gearmesh.sdk.PayloadService.UploadPayload:output_type -> gearmesh.sdk.UploadPayloadResponse
+	4, // 6: gearmesh.sdk.PayloadService.DownloadPayload:output_type -> gearmesh.sdk.DownloadPayloadResponse
+	6, // 7: gearmesh.sdk.PayloadService.ReadStepValues:output_type -> gearmesh.sdk.ReadStepValuesResponse
+	5, // [5:8] is the sub-list for method output_type
+	2, // [2:5] is the sub-list for method input_type
 	2, // [2:2] is the sub-list for extension type_name
 	2, // [2:2] is the sub-list for extension extendee
 	0, // [0:2] is the sub-list for field type_name
@@ -394,7 +509,7 @@ func file_gearmesh_sdk_payloads_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_gearmesh_sdk_payloads_proto_rawDesc), len(file_gearmesh_sdk_payloads_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   4,
+			NumMessages:   6,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -2069,6 +2069,12 @@ type StepRecord struct {
 	Signals       []string               `protobuf:"bytes,6,rep,name=signals,proto3" json:"signals,omitempty"`
 	ErrorCode     string                 `protobuf:"bytes,7,opt,name=error_code,json=errorCode,proto3" json:"error_code,omitempty"`
 	ErrorMessage  string                 `protobuf:"bytes,8,opt,name=error_message,json=errorMessage,proto3" json:"error_message,omitempty"`
+	Round         *uint32                `protobuf:"varint,9,opt,name=round,proto3,oneof" json:"round,omitempty"`
+	Timeout       *durationpb.Duration   `protobuf:"bytes,10,opt,name=timeout,proto3,oneof" json:"timeout,omitempty"`
+	Order         []byte                 `protobuf:"bytes,11,opt,name=order,proto3,oneof" json:"order,omitempty"`
+	CleansUp      *bool                  `protobuf:"varint,12,opt,name=cleans_up,json=cleansUp,proto3,oneof" json:"cleans_up,omitempty"`
+	Awaited       *Suspension            `protobuf:"bytes,13,opt,name=awaited,proto3,oneof" json:"awaited,omitempty"`
+	Restart       *Restart               `protobuf:"bytes,14,opt,name=restart,proto3,oneof" json:"restart,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2159,6 +2165,100 @@ func (x *StepRecord) GetErrorMessage() string {
 	return ""
 }
 
+func (x *StepRecord) GetRound() uint32 {
+	if x != nil && x.Round != nil {
+		return *x.Round
+	}
+	return 0
+}
+
+func (x *StepRecord) GetTimeout() *durationpb.Duration {
+	if x != nil {
+		return x.Timeout
+	}
+	return nil
+}
+
+func (x *StepRecord) GetOrder() []byte {
+	if x != nil {
+		return x.Order
+	}
+	return nil
+}
+
+func (x *StepRecord) GetCleansUp() bool {
+	if x != nil && x.CleansUp != nil {
+		return *x.CleansUp
+	}
+	return false
+}
+
+func (x *StepRecord) GetAwaited() *Suspension {
+	if x != nil {
+		return x.Awaited
+	}
+	return nil
+}
+
+func (x *StepRecord) GetRestart() *Restart {
+	if x != nil {
+		return x.Restart
+	}
+	return nil
+}
+
+type Restart struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Payload       []byte                 `protobuf:"bytes,1,opt,name=payload,proto3" json:"payload,omitempty"`
+	ContentType   string                 `protobuf:"bytes,2,opt,name=content_type,json=contentType,proto3" json:"content_type,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Restart) Reset() {
+	*x = Restart{}
+	mi := &file_gearmesh_sdk_worker_proto_msgTypes[27]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Restart) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Restart) ProtoMessage() {}
+
+func (x *Restart) ProtoReflect() protoreflect.Message {
+	mi := &file_gearmesh_sdk_worker_proto_msgTypes[27]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Restart.ProtoReflect.Descriptor instead.
+func (*Restart) Descriptor() ([]byte, []int) {
+	return file_gearmesh_sdk_worker_proto_rawDescGZIP(), []int{27}
+}
+
+func (x *Restart) GetPayload() []byte {
+	if x != nil {
+		return x.Payload
+	}
+	return nil
+}
+
+func (x *Restart) GetContentType() string {
+	if x != nil {
+		return x.ContentType
+	}
+	return ""
+}
+
 type RecordStepsResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Results       []*StepResult          `protobuf:"bytes,1,rep,name=results,proto3" json:"results,omitempty"`
@@ -2168,7 +2268,7 @@ type RecordStepsResponse struct {
 
 func (x *RecordStepsResponse) Reset() {
 	*x = RecordStepsResponse{}
-	mi := &file_gearmesh_sdk_worker_proto_msgTypes[27]
+	mi := &file_gearmesh_sdk_worker_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2180,7 +2280,7 @@ func (x *RecordStepsResponse) String() string {
 func (*RecordStepsResponse) ProtoMessage() {}
 
 func (x *RecordStepsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gearmesh_sdk_worker_proto_msgTypes[27]
+	mi := &file_gearmesh_sdk_worker_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2193,7 +2293,7 @@ func (x *RecordStepsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordStepsResponse.ProtoReflect.Descriptor instead.
 func (*RecordStepsResponse) Descriptor() ([]byte, []int) {
-	return file_gearmesh_sdk_worker_proto_rawDescGZIP(), []int{27}
+	return file_gearmesh_sdk_worker_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *RecordStepsResponse) GetResults() []*StepResult {
@@ -2207,13 +2307,16 @@ type StepResult struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Entry         *JournalEntry          `protobuf:"bytes,1,opt,name=entry,proto3" json:"entry,omitempty"`
 	Error         *Status                `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
+	Room          *JournalRoom           `protobuf:"bytes,3,opt,name=room,proto3,oneof" json:"room,omitempty"`
+	Position      *uint32                `protobuf:"varint,4,opt,name=position,proto3,oneof" json:"position,omitempty"`
+	Ended         *Journal               `protobuf:"bytes,5,opt,name=ended,proto3,oneof" json:"ended,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *StepResult) Reset() {
 	*x = StepResult{}
-	mi := &file_gearmesh_sdk_worker_proto_msgTypes[28]
+	mi := &file_gearmesh_sdk_worker_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2225,7 +2328,7 @@ func (x *StepResult) String() string {
 func (*StepResult) ProtoMessage() {}
 
 func (x *StepResult) ProtoReflect() protoreflect.Message {
-	mi := &file_gearmesh_sdk_worker_proto_msgTypes[28]
+	mi := &file_gearmesh_sdk_worker_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2238,7 +2341,7 @@ func (x *StepResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StepResult.ProtoReflect.Descriptor instead.
 func (*StepResult) Descriptor() ([]byte, []int) {
-	return file_gearmesh_sdk_worker_proto_rawDescGZIP(), []int{28}
+	return file_gearmesh_sdk_worker_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *StepResult) GetEntry() *JournalEntry {
@@ -2251,6 +2354,27 @@ func (x *StepResult) GetEntry() *JournalEntry {
 func (x *StepResult) GetError() *Status {
 	if x != nil {
 		return x.Error
+	}
+	return nil
+}
+
+func (x *StepResult) GetRoom() *JournalRoom {
+	if x != nil {
+		return x.Room
+	}
+	return nil
+}
+
+func (x *StepResult) GetPosition() uint32 {
+	if x != nil && x.Position != nil {
+		return *x.Position
+	}
+	return 0
+}
+
+func (x *StepResult) GetEnded() *Journal {
+	if x != nil {
+		return x.Ended
 	}
 	return nil
 }
@@ -2464,7 +2588,7 @@ const file_gearmesh_sdk_worker_proto_rawDesc = "" +
 	"Suspension\x12\x14\n" +
 	"\x05steps\x18\x01 \x03(\tR\x05steps\"D\n" +
 	"\x12RecordStepsRequest\x12.\n" +
-	"\x05steps\x18\x01 \x03(\v2\x18.gearmesh.sdk.StepRecordR\x05steps\"\x99\x02\n" +
+	"\x05steps\x18\x01 \x03(\v2\x18.gearmesh.sdk.StepRecordR\x05steps\"\xe0\x04\n" +
 	"\n" +
 	"StepRecord\x12\x1f\n" +
 	"\vlease_token\x18\x01 \x01(\x04R\n" +
@@ -2476,13 +2600,39 @@ const file_gearmesh_sdk_worker_proto_rawDesc = "" +
 	"\asignals\x18\x06 \x03(\tR\asignals\x12\x1d\n" +
 	"\n" +
 	"error_code\x18\a \x01(\tR\terrorCode\x12#\n" +
-	"\rerror_message\x18\b \x01(\tR\ferrorMessage\"I\n" +
+	"\rerror_message\x18\b \x01(\tR\ferrorMessage\x12\x19\n" +
+	"\x05round\x18\t \x01(\rH\x00R\x05round\x88\x01\x01\x128\n" +
+	"\atimeout\x18\n" +
+	" \x01(\v2\x19.google.protobuf.DurationH\x01R\atimeout\x88\x01\x01\x12\x19\n" +
+	"\x05order\x18\v \x01(\fH\x02R\x05order\x88\x01\x01\x12 \n" +
+	"\tcleans_up\x18\f \x01(\bH\x03R\bcleansUp\x88\x01\x01\x127\n" +
+	"\aawaited\x18\r \x01(\v2\x18.gearmesh.sdk.SuspensionH\x04R\aawaited\x88\x01\x01\x124\n" +
+	"\arestart\x18\x0e \x01(\v2\x15.gearmesh.sdk.RestartH\x05R\arestart\x88\x01\x01B\b\n" +
+	"\x06_roundB\n" +
+	"\n" +
+	"\b_timeoutB\b\n" +
+	"\x06_orderB\f\n" +
+	"\n" +
+	"_cleans_upB\n" +
+	"\n" +
+	"\b_awaitedB\n" +
+	"\n" +
+	"\b_restart\"F\n" +
+	"\aRestart\x12\x18\n" +
+	"\apayload\x18\x01 \x01(\fR\apayload\x12!\n" +
+	"\fcontent_type\x18\x02 \x01(\tR\vcontentType\"I\n" +
 	"\x13RecordStepsResponse\x122\n" +
-	"\aresults\x18\x01 \x03(\v2\x18.gearmesh.sdk.StepResultR\aresults\"j\n" +
+	"\aresults\x18\x01 \x03(\v2\x18.gearmesh.sdk.StepResultR\aresults\"\x91\x02\n" +
 	"\n" +
 	"StepResult\x120\n" +
 	"\x05entry\x18\x01 \x01(\v2\x1a.gearmesh.sdk.JournalEntryR\x05entry\x12*\n" +
-	"\x05error\x18\x02 \x01(\v2\x14.gearmesh.sdk.StatusR\x05error*\x90\x01\n" +
+	"\x05error\x18\x02 \x01(\v2\x14.gearmesh.sdk.StatusR\x05error\x122\n" +
+	"\x04room\x18\x03 \x01(\v2\x19.gearmesh.sdk.JournalRoomH\x00R\x04room\x88\x01\x01\x12\x1f\n" +
+	"\bposition\x18\x04 \x01(\rH\x01R\bposition\x88\x01\x01\x120\n" +
+	"\x05ended\x18\x05 \x01(\v2\x15.gearmesh.sdk.JournalH\x02R\x05ended\x88\x01\x01B\a\n" +
+	"\x05_roomB\v\n" +
+	"\t_positionB\b\n" +
+	"\x06_ended*\x90\x01\n" +
 	"\vOutcomeKind\x12\x1c\n" +
 	"\x18OUTCOME_KIND_UNSPECIFIED\x10\x00\x12\x19\n" +
 	"\x15OUTCOME_KIND_COMPLETE\x10\x01\x12\x15\n" +
@@ -2517,7 +2667,7 @@ func file_gearmesh_sdk_worker_proto_rawDescGZIP() []byte {
 }
 
 var file_gearmesh_sdk_worker_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_gearmesh_sdk_worker_proto_msgTypes = make([]protoimpl.MessageInfo, 31)
+var file_gearmesh_sdk_worker_proto_msgTypes = make([]protoimpl.MessageInfo, 32)
 var file_gearmesh_sdk_worker_proto_goTypes = []any{
 	(OutcomeKind)(0),               // 0: gearmesh.sdk.OutcomeKind
 	(LeaseLostReason)(0),           // 1: gearmesh.sdk.LeaseLostReason
@@ -2548,22 +2698,24 @@ var file_gearmesh_sdk_worker_proto_goTypes = []any{
 	(*Suspension)(nil),             // 26: gearmesh.sdk.Suspension
 	(*RecordStepsRequest)(nil),     // 27: gearmesh.sdk.RecordStepsRequest
 	(*StepRecord)(nil),             // 28: gearmesh.sdk.StepRecord
-	(*RecordStepsResponse)(nil),    // 29: gearmesh.sdk.RecordStepsResponse
-	(*StepResult)(nil),             // 30: gearmesh.sdk.StepResult
-	nil,                            // 31: gearmesh.sdk.Assignment.MetadataEntry
-	nil,                            // 32: gearmesh.sdk.Input.MetadataEntry
-	(*durationpb.Duration)(nil),    // 33: google.protobuf.Duration
-	(*Progress)(nil),               // 34: gearmesh.sdk.Progress
-	(*JobError)(nil),               // 35: gearmesh.sdk.JobError
-	(*Blob)(nil),                   // 36: gearmesh.sdk.Blob
-	(*timestamppb.Timestamp)(nil),  // 37: google.protobuf.Timestamp
-	(Priority)(0),                  // 38: gearmesh.sdk.Priority
-	(*Checkpoint)(nil),             // 39: gearmesh.sdk.Checkpoint
-	(*Journal)(nil),                // 40: gearmesh.sdk.Journal
-	(JobState)(0),                  // 41: gearmesh.sdk.JobState
-	(*Status)(nil),                 // 42: gearmesh.sdk.Status
-	(EntryKind)(0),                 // 43: gearmesh.sdk.EntryKind
-	(*JournalEntry)(nil),           // 44: gearmesh.sdk.JournalEntry
+	(*Restart)(nil),                // 29: gearmesh.sdk.Restart
+	(*RecordStepsResponse)(nil),    // 30: gearmesh.sdk.RecordStepsResponse
+	(*StepResult)(nil),             // 31: gearmesh.sdk.StepResult
+	nil,                            // 32: gearmesh.sdk.Assignment.MetadataEntry
+	nil,                            // 33: gearmesh.sdk.Input.MetadataEntry
+	(*durationpb.Duration)(nil),    // 34: google.protobuf.Duration
+	(*Progress)(nil),               // 35: gearmesh.sdk.Progress
+	(*JobError)(nil),               // 36: gearmesh.sdk.JobError
+	(*Blob)(nil),                   // 37: gearmesh.sdk.Blob
+	(*timestamppb.Timestamp)(nil),  // 38: google.protobuf.Timestamp
+	(Priority)(0),                  // 39: gearmesh.sdk.Priority
+	(*Checkpoint)(nil),             // 40: gearmesh.sdk.Checkpoint
+	(*Journal)(nil),                // 41: gearmesh.sdk.Journal
+	(JobState)(0),                  // 42: gearmesh.sdk.JobState
+	(*Status)(nil),                 // 43: gearmesh.sdk.Status
+	(EntryKind)(0),                 // 44: gearmesh.sdk.EntryKind
+	(*JournalEntry)(nil),           // 45: gearmesh.sdk.JournalEntry
+	(*JournalRoom)(nil),            // 46: gearmesh.sdk.JournalRoom
 }
 var file_gearmesh_sdk_worker_proto_depIdxs = []int32{
 	3,  // 0: gearmesh.sdk.WorkFrame.hello:type_name -> gearmesh.sdk.WorkerHello
@@ -2575,15 +2727,15 @@ var file_gearmesh_sdk_worker_proto_depIdxs = []int32{
 	25, // 6: gearmesh.sdk.WorkFrame.logs:type_name -> gearmesh.sdk.AppendLogRequest
 	4,  // 7: gearmesh.sdk.WorkerHello.functions:type_name -> gearmesh.sdk.WorkerFunction
 	5,  // 8: gearmesh.sdk.WorkerHello.resume:type_name -> gearmesh.sdk.ResumeSession
-	33, // 9: gearmesh.sdk.WorkerHello.heartbeat_interval:type_name -> google.protobuf.Duration
-	33, // 10: gearmesh.sdk.WorkerFunction.run_timeout:type_name -> google.protobuf.Duration
-	34, // 11: gearmesh.sdk.LeaseProgress.progress:type_name -> gearmesh.sdk.Progress
+	34, // 9: gearmesh.sdk.WorkerHello.heartbeat_interval:type_name -> google.protobuf.Duration
+	34, // 10: gearmesh.sdk.WorkerFunction.run_timeout:type_name -> google.protobuf.Duration
+	35, // 11: gearmesh.sdk.LeaseProgress.progress:type_name -> gearmesh.sdk.Progress
 	0,  // 12: gearmesh.sdk.JobOutcome.kind:type_name -> gearmesh.sdk.OutcomeKind
-	35, // 13: gearmesh.sdk.JobOutcome.error:type_name -> gearmesh.sdk.JobError
-	33, // 14: gearmesh.sdk.JobOutcome.retry_after:type_name -> google.protobuf.Duration
-	36, // 15: gearmesh.sdk.JobOutcome.result_blob:type_name -> gearmesh.sdk.Blob
-	33, // 16: gearmesh.sdk.JobOutcome.pause_key:type_name -> google.protobuf.Duration
-	33, // 17: gearmesh.sdk.JobOutcome.pause_limit:type_name -> google.protobuf.Duration
+	36, // 13: gearmesh.sdk.JobOutcome.error:type_name -> gearmesh.sdk.JobError
+	34, // 14: gearmesh.sdk.JobOutcome.retry_after:type_name -> google.protobuf.Duration
+	37, // 15: gearmesh.sdk.JobOutcome.result_blob:type_name -> gearmesh.sdk.Blob
+	34, // 16: gearmesh.sdk.JobOutcome.pause_key:type_name -> google.protobuf.Duration
+	34, // 17: gearmesh.sdk.JobOutcome.pause_limit:type_name -> google.protobuf.Duration
 	26, // 18: gearmesh.sdk.JobOutcome.suspension:type_name -> gearmesh.sdk.Suspension
 	4,  // 19: gearmesh.sdk.FunctionsChanged.functions:type_name -> gearmesh.sdk.WorkerFunction
 	12, // 20: gearmesh.sdk.ServeFrame.welcome:type_name -> gearmesh.sdk.Welcome
@@ -2593,46 +2745,51 @@ var file_gearmesh_sdk_worker_proto_depIdxs = []int32{
 	20, // 24: gearmesh.sdk.ServeFrame.cancels:type_name -> gearmesh.sdk.CancelRequest
 	21, // 25: gearmesh.sdk.ServeFrame.drain:type_name -> gearmesh.sdk.Drain
 	22, // 26: gearmesh.sdk.ServeFrame.redirect:type_name -> gearmesh.sdk.Redirect
-	33, // 27: gearmesh.sdk.Welcome.heartbeat_interval:type_name -> google.protobuf.Duration
-	33, // 28: gearmesh.sdk.Welcome.session_grace:type_name -> google.protobuf.Duration
+	34, // 27: gearmesh.sdk.Welcome.heartbeat_interval:type_name -> google.protobuf.Duration
+	34, // 28: gearmesh.sdk.Welcome.session_grace:type_name -> google.protobuf.Duration
 	13, // 29: gearmesh.sdk.Welcome.limits:type_name -> gearmesh.sdk.WorkerLimits
-	37, // 30: gearmesh.sdk.Welcome.server_time:type_name -> google.protobuf.Timestamp
-	31, // 31: gearmesh.sdk.Assignment.metadata:type_name -> gearmesh.sdk.Assignment.MetadataEntry
-	37, // 32: gearmesh.sdk.Assignment.deadline:type_name -> google.protobuf.Timestamp
-	38, // 33: gearmesh.sdk.Assignment.priority:type_name -> gearmesh.sdk.Priority
-	37, // 34: gearmesh.sdk.Assignment.created_at:type_name -> google.protobuf.Timestamp
-	36, // 35: gearmesh.sdk.Assignment.payload_blob:type_name -> gearmesh.sdk.Blob
-	37, // 36: gearmesh.sdk.Assignment.nominal_at:type_name -> google.protobuf.Timestamp
-	39, // 37: gearmesh.sdk.Assignment.checkpoint:type_name -> gearmesh.sdk.Checkpoint
-	40, // 38: gearmesh.sdk.Assignment.journal:type_name -> gearmesh.sdk.Journal
+	38, // 30: gearmesh.sdk.Welcome.server_time:type_name -> google.protobuf.Timestamp
+	32, // 31: gearmesh.sdk.Assignment.metadata:type_name -> gearmesh.sdk.Assignment.MetadataEntry
+	38, // 32: gearmesh.sdk.Assignment.deadline:type_name -> google.protobuf.Timestamp
+	39, // 33: gearmesh.sdk.Assignment.priority:type_name -> gearmesh.sdk.Priority
+	38, // 34: gearmesh.sdk.Assignment.created_at:type_name -> google.protobuf.Timestamp
+	37, // 35: gearmesh.sdk.Assignment.payload_blob:type_name -> gearmesh.sdk.Blob
+	38, // 36: gearmesh.sdk.Assignment.nominal_at:type_name -> google.protobuf.Timestamp
+	40, // 37: gearmesh.sdk.Assignment.checkpoint:type_name -> gearmesh.sdk.Checkpoint
+	41, // 38: gearmesh.sdk.Assignment.journal:type_name -> gearmesh.sdk.Journal
 	17, // 39: gearmesh.sdk.ListInputsResponse.inputs:type_name -> gearmesh.sdk.Input
-	41, // 40: gearmesh.sdk.Input.state:type_name -> gearmesh.sdk.JobState
-	32, // 41: gearmesh.sdk.Input.metadata:type_name -> gearmesh.sdk.Input.MetadataEntry
-	36, // 42: gearmesh.sdk.Input.result_blob:type_name -> gearmesh.sdk.Blob
-	35, // 43: gearmesh.sdk.Input.error:type_name -> gearmesh.sdk.JobError
-	42, // 44: gearmesh.sdk.OutcomeResult.error:type_name -> gearmesh.sdk.Status
+	42, // 40: gearmesh.sdk.Input.state:type_name -> gearmesh.sdk.JobState
+	33, // 41: gearmesh.sdk.Input.metadata:type_name -> gearmesh.sdk.Input.MetadataEntry
+	37, // 42: gearmesh.sdk.Input.result_blob:type_name -> gearmesh.sdk.Blob
+	36, // 43: gearmesh.sdk.Input.error:type_name -> gearmesh.sdk.JobError
+	43, // 44: gearmesh.sdk.OutcomeResult.error:type_name -> gearmesh.sdk.Status
 	1,  // 45: gearmesh.sdk.LeaseLost.reason:type_name -> gearmesh.sdk.LeaseLostReason
-	33, // 46: gearmesh.sdk.CancelRequest.grace:type_name -> google.protobuf.Duration
-	39, // 47: gearmesh.sdk.SaveCheckpointRequest.checkpoint:type_name -> gearmesh.sdk.Checkpoint
+	34, // 46: gearmesh.sdk.CancelRequest.grace:type_name -> google.protobuf.Duration
+	40, // 47: gearmesh.sdk.SaveCheckpointRequest.checkpoint:type_name -> gearmesh.sdk.Checkpoint
 	28, // 48: gearmesh.sdk.RecordStepsRequest.steps:type_name -> gearmesh.sdk.StepRecord
-	43, // 49: gearmesh.sdk.StepRecord.kind:type_name -> gearmesh.sdk.EntryKind
-	33, // 50: gearmesh.sdk.StepRecord.duration:type_name -> google.protobuf.Duration
-	30, // 51: gearmesh.sdk.RecordStepsResponse.results:type_name -> gearmesh.sdk.StepResult
-	44, // 52: gearmesh.sdk.StepResult.entry:type_name -> gearmesh.sdk.JournalEntry
-	42, // 53: gearmesh.sdk.StepResult.error:type_name -> gearmesh.sdk.Status
-	2,  // 54: gearmesh.sdk.WorkerService.Work:input_type -> gearmesh.sdk.WorkFrame
-	23, // 55: gearmesh.sdk.WorkerService.SaveCheckpoint:input_type -> gearmesh.sdk.SaveCheckpointRequest
-	27, // 56: gearmesh.sdk.WorkerService.RecordSteps:input_type -> gearmesh.sdk.RecordStepsRequest
-	15, // 57: gearmesh.sdk.WorkerService.ListInputs:input_type -> gearmesh.sdk.ListInputsRequest
-	11, // 58: gearmesh.sdk.WorkerService.Work:output_type -> gearmesh.sdk.ServeFrame
-	24, // 59: gearmesh.sdk.WorkerService.SaveCheckpoint:output_type -> gearmesh.sdk.SaveCheckpointResponse
-	29, // 60: gearmesh.sdk.WorkerService.RecordSteps:output_type -> gearmesh.sdk.RecordStepsResponse
-	16, // 61: gearmesh.sdk.WorkerService.ListInputs:output_type -> gearmesh.sdk.ListInputsResponse
-	58, // [58:62] is the sub-list for method output_type
-	54, // [54:58] is the sub-list for method input_type
-	54, // [54:54] is the sub-list for extension type_name
-	54, // [54:54] is the sub-list for extension extendee
-	0,  // [0:54] is the sub-list for field type_name
+	44, // 49: gearmesh.sdk.StepRecord.kind:type_name -> gearmesh.sdk.EntryKind
+	34, // 50: gearmesh.sdk.StepRecord.duration:type_name -> google.protobuf.Duration
+	34, // 51: gearmesh.sdk.StepRecord.timeout:type_name -> google.protobuf.Duration
+	26, // 52: gearmesh.sdk.StepRecord.awaited:type_name -> gearmesh.sdk.Suspension
+	29, // 53: gearmesh.sdk.StepRecord.restart:type_name -> gearmesh.sdk.Restart
+	31, // 54: gearmesh.sdk.RecordStepsResponse.results:type_name -> gearmesh.sdk.StepResult
+	45, // 55: gearmesh.sdk.StepResult.entry:type_name -> gearmesh.sdk.JournalEntry
+	43, // 56: gearmesh.sdk.StepResult.error:type_name -> gearmesh.sdk.Status
+	46, // 57: gearmesh.sdk.StepResult.room:type_name -> gearmesh.sdk.JournalRoom
+	41, // 58: gearmesh.sdk.StepResult.ended:type_name -> gearmesh.sdk.Journal
+	2,  // 59: gearmesh.sdk.WorkerService.Work:input_type -> gearmesh.sdk.WorkFrame
+	23, // 60: gearmesh.sdk.WorkerService.SaveCheckpoint:input_type -> gearmesh.sdk.SaveCheckpointRequest
+	27, // 61: gearmesh.sdk.WorkerService.RecordSteps:input_type -> gearmesh.sdk.RecordStepsRequest
+	15, // 62: gearmesh.sdk.WorkerService.ListInputs:input_type -> gearmesh.sdk.ListInputsRequest
+	11, // 63: gearmesh.sdk.WorkerService.Work:output_type -> gearmesh.sdk.ServeFrame
+	24, // 64: gearmesh.sdk.WorkerService.SaveCheckpoint:output_type -> gearmesh.sdk.SaveCheckpointResponse
+	30, // 65: gearmesh.sdk.WorkerService.RecordSteps:output_type -> gearmesh.sdk.RecordStepsResponse
+	16, // 66: gearmesh.sdk.WorkerService.ListInputs:output_type -> gearmesh.sdk.ListInputsResponse
+	63, // [63:67] is the sub-list for method output_type
+	59, // [59:63] is the sub-list for method input_type
+	59, // [59:59] is the sub-list for extension type_name
+	59, // [59:59] is the sub-list for extension extendee
+	0,  // [0:59] is the sub-list for field type_name
 }
 
 func init() { file_gearmesh_sdk_worker_proto_init() }
@@ -2648,13 +2805,15 @@ func file_gearmesh_sdk_worker_proto_init() {
 	file_gearmesh_sdk_worker_proto_msgTypes[12].OneofWrappers = []any{}
 	file_gearmesh_sdk_worker_proto_msgTypes[13].OneofWrappers = []any{}
 	file_gearmesh_sdk_worker_proto_msgTypes[23].OneofWrappers = []any{}
+	file_gearmesh_sdk_worker_proto_msgTypes[26].OneofWrappers = []any{}
+	file_gearmesh_sdk_worker_proto_msgTypes[29].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_gearmesh_sdk_worker_proto_rawDesc), len(file_gearmesh_sdk_worker_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   31,
+			NumMessages:   32,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

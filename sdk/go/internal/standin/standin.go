@@ -29,3 +29,6 @@ var (
 	Encode func(value any) (data []byte, contentType string, err error)
 	Decode func(data []byte, contentType string, target any) error
 )
+
+// CleanedUp is the name in the suspension that ends a clean-up: see StepRecord in worker.proto.
+const CleanedUp = "gearmesh:cleaned-up"

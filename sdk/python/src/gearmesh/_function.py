@@ -14,7 +14,7 @@ from gearmesh._context import Context, current
 from gearmesh._detached import Detached, made_current
 from gearmesh._errors import BatchError, GearmeshError, JobFailed
 from gearmesh._handler import Arguments, Definition, Handlers
-from gearmesh._job import Job, deadline_of, result_of, send_signal
+from gearmesh._job import Job, deadline_of, result_of, send_message, send_signal
 from gearmesh._options import Options, Template, merged
 from gearmesh._outbox_row import Row, row_of
 from gearmesh._schedules import Schedule, Timing
@@ -174,6 +174,14 @@ class Function(Generic[In, Out]):
 
     async def asignal(self, name: str, value: Any = None, *, unique: str | int) -> str:
         return await in_thread(lambda: self.signal(name, value, unique=unique))
+
+    def send(self, name: str, value: Any = None, *, unique: str | int, id: str | None = None) -> str:
+        """Like `Job.send`, for the unfinished job with this unique key. Raises NOT_FOUND."""
+        key = key_text("unique", unique)
+        return send_message(self._client, name, value, id, function=self.name, unique_key=key)
+
+    async def asend(self, name: str, value: Any = None, *, unique: str | int, id: str | None = None) -> str:
+        return await in_thread(lambda: self.send(name, value, unique=unique, id=id))
 
     @takes_arguments("paused", *Timing.__annotations__)
     def schedule(self, input: In = _NONE, /, *, paused: bool = False, **timing: Unpack[Timing]) -> Schedule:

@@ -13,7 +13,7 @@ from gearmesh._codec import JSON, Codec
 from gearmesh._context import Context
 from gearmesh._errors import InvalidPayload, PermanentError
 from gearmesh._signature import Signature
-from gearmesh._steps.replay import Replay
+from gearmesh._steps.parallel import AsyncReplay
 from gearmesh._steps.steps import Steps
 from gearmesh.v1.worker_pb2 import Assignment, JobOutcome
 
@@ -78,8 +78,8 @@ class Definition:
         except InvalidPayload as error:
             raise PermanentError(str(error), code="INVALID_INPUT") from None
         if self.signature.steps is not None:
-            arguments[self.signature.steps] = Steps(replay := Replay(ctx))
-            return replay.through(partial(self.signature.call, self.handler, arguments, ctx))
+            arguments[self.signature.steps] = Steps(replay := AsyncReplay(ctx), self._encode_arguments)
+            return replay.through(partial(self.signature.call, self.handler, arguments, ctx), self.is_async)
         return self.signature.call(self.handler, arguments, ctx)
 
     def decode(self, payload: bytes, content_type: str) -> Any:
@@ -113,6 +113,9 @@ class Definition:
         if not content_type and self._default is not None and self._default is not _NO_DEFAULT:
             return b"null", JSON, None
         return payload, content_type, received
+
+    def _encode_arguments(self, args: tuple[Any, ...], kwargs: Mapping[str, Any]) -> tuple[bytes, str, Any]:
+        return self.encode(Arguments(args, kwargs), self.strict_values)
 
     def _bound(self, given: Any) -> dict[str, Any]:
         if isinstance(given, tuple | Mapping):

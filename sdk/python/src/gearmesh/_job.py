@@ -3,6 +3,7 @@
 import contextlib
 import math
 import time
+import uuid
 from collections.abc import AsyncIterator, Iterator, Mapping
 from dataclasses import dataclass
 from datetime import datetime
@@ -11,7 +12,7 @@ from typing import Any, Generic, Literal, TypeVar, cast
 from gearmesh._client import Client
 from gearmesh._codec import JSON, Codec, untyped
 from gearmesh._errors import Failure, GearmeshError, InvalidPayload, JobFailed, TimedOut
-from gearmesh._payloads import download
+from gearmesh._payloads import download, load_values
 from gearmesh._status import connection_lost
 from gearmesh._submit import Disposition
 from gearmesh._threads import Stop, in_thread
@@ -37,7 +38,16 @@ STATES: dict[int, State] = {
     6: "cancelled",
     7: "expired",
 }
-_STEP_KINDS = {1: "run", 2: "sleep", 3: "wait", 4: "call", 5: "signal"}
+_STEP_KINDS = {
+    1: "run",
+    2: "sleep",
+    3: "wait",
+    4: "call",
+    5: "signal",
+    6: "receive",
+    7: "message",
+    8: "cancel",
+}
 _KINDS: dict[int, EventKind] = {
     2: "queued",
     3: "started",
@@ -85,7 +95,7 @@ class StepInfo:
     """A durable step, or a signal that has arrived."""
 
     name: str
-    #: "run", "sleep", "wait", "call" or "signal".
+    #: "run", "sleep", "wait", "call", "receive", "signal", an unread "message", or "cancel".
     kind: str
     has_ended: bool
     #: Plain JSON: the result of a run, the value of a signal, or the number of children.
@@ -158,7 +168,7 @@ class Job(Generic[Out]):
             stop.set()
 
     def info(self) -> JobInfo:
-        return info_of(read_job(self._client._transport(), self.id))
+        return info_of(_with_values(self._client._transport(), self.id))
 
     async def ainfo(self) -> JobInfo:
         return await in_thread(self.info)
@@ -186,6 +196,13 @@ class Job(Generic[Out]):
 
     async def asignal(self, name: str, value: Any = None) -> str:
         return await in_thread(lambda: self.signal(name, value))
+
+    def send(self, name: str, value: Any = None, *, id: str | None = None) -> str:
+        """Like `signal`, for a message that one `Steps.receive` takes. A repeated `id` has no effect."""
+        return send_message(self._client, name, value, id, job_id=self.id)
+
+    async def asend(self, name: str, value: Any = None, *, id: str | None = None) -> str:
+        return await in_thread(lambda: self.send(name, value, id=id))
 
     def retry(self) -> None:
         """Queues a failed, cancelled or expired job again, with all its attempts. Raises WRONG_STATE."""
@@ -221,11 +238,33 @@ class _Once(Tries):
         super().failed(error)
 
 
+def _signal(client: Client, name: str, value: Any, **target: str) -> job_pb2.SignalJobRequest:
+    data = untyped().json(value, f"the signal {name}", client._strict_values)
+    namespace = client._transport().settings.namespace
+    return job_pb2.SignalJobRequest(namespace=namespace, name=text("name", name), value=data, **target)
+
+
 def send_signal(client: Client, name: str, value: Any, **target: str) -> str:
-    data, transport = untyped().json(value, f"the signal {name}", client._strict_values), client._transport()
-    namespace = transport.settings.namespace
-    request = job_pb2.SignalJobRequest(namespace=namespace, name=text("name", name), value=data, **target)
-    return transport.call("JobService/SignalJob", request, job_pb2.SignalJobResponse).step
+    request = _signal(client, name, value, **target)
+    return client._transport().call("JobService/SignalJob", request, job_pb2.SignalJobResponse).step
+
+
+def send_message(client: Client, name: str, value: Any, id: str | None, **target: str) -> str:
+    id = uuid.uuid4().hex if id in (None, "") else text("id", id)
+    request = job_pb2.SendMessageRequest(message=_signal(client, name, value, **target), id=id)
+    return client._transport().call("JobService/SendMessage", request, job_pb2.SignalJobResponse).step
+
+
+def _with_values(transport: Transport, job_id: str, tries: int = 3) -> common_pb2.Job:
+    job = read_job(transport, job_id)
+    try:
+        load_values(transport, job_id, list(job.journal.entries))
+    except GearmeshError as error:
+        # A restart of the job has removed the values meanwhile.
+        if error.reason != "NOT_FOUND" or tries == 1:
+            raise
+        return _with_values(transport, job_id, tries - 1)
+    return job
 
 
 def info_of(job: common_pb2.Job) -> JobInfo:

@@ -10,11 +10,13 @@ import grpc
 from gearmesh._errors import GearmeshError
 from gearmesh._status import connection_lost
 from gearmesh._transport import Transport, Tries
-from gearmesh.v1.common_pb2 import Blob
+from gearmesh.v1.common_pb2 import Blob, JournalEntry
 from gearmesh.v1.payloads_pb2 import (
     DownloadPayloadRequest,
     DownloadPayloadResponse,
     PayloadPart,
+    ReadStepValuesRequest,
+    ReadStepValuesResponse,
     UploadPayloadRequest,
     UploadPayloadResponse,
 )
@@ -94,3 +96,17 @@ def download(
     if hashlib.sha256(data).digest() != blob.sha256:
         raise GearmeshError(f"the bytes of job {job_id} do not match their SHA-256", "DATA_LOSS")
     return data
+
+
+def load_values(
+    transport: Transport, job_id: str, entries: list[JournalEntry], tries: Tries | None = None
+) -> None:
+    """Sets `value` of the steps that have only its id."""
+    missing = [entry for entry in entries if entry.value_id]
+    while missing:
+        ids = [entry.value_id for entry in missing]
+        request = ReadStepValuesRequest(namespace=transport.settings.namespace, job_id=job_id, value_ids=ids)
+        for value in transport.call(
+            "PayloadService/ReadStepValues", request, ReadStepValuesResponse, tries
+        ).values:
+            missing.pop(0).value = value

@@ -16,7 +16,6 @@ import { limitReached } from '../../../state/limits.js';
 import {
   CHECKPOINT_BYTES_MAX,
   type FunctionSpec,
-  JOURNAL_ENTRIES_MAX,
   JOURNAL_LEVEL,
   type JobError,
   KEY_PAUSE_MS_MAX,
@@ -25,7 +24,7 @@ import {
   STACK_BYTES_MAX,
 } from '../../../state/types.js';
 import { DURATION_MS_MAX, NAME_BYTES_MAX, TEXT_BYTES_MAX } from '../limits.js';
-import { checkStepName } from '../services/journal.js';
+import { checkAwaited } from '../services/journal.js';
 import type { Checker } from './validate.js';
 import { blobTooLarge, checkBlob, payloadTooLarge } from './validate-payload.js';
 
@@ -138,11 +137,12 @@ function convertOutcome(
       return { kind: 'release', jobId, token, reason: checker.text('reason', input.reason, TEXT_BYTES_MAX) };
     case OutcomeKind.SNOOZE:
       if (input.suspension !== undefined) {
-        const { steps } = input.suspension;
-        if (steps.length === 0 || steps.length > JOURNAL_ENTRIES_MAX)
-          checker.add('suspension.steps', `must have 1 to ${JOURNAL_ENTRIES_MAX} names`);
-        else for (const step of steps) checkStepName(checker, 'suspension.steps', step);
-        return { kind: 'suspend', jobId, token, steps: [...new Set(steps)] };
+        return {
+          kind: 'suspend',
+          jobId,
+          token,
+          steps: checkAwaited(checker, 'suspension.steps', input.suspension.steps, 1),
+        };
       }
       return {
         kind: 'snooze',

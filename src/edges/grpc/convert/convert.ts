@@ -36,7 +36,7 @@ import {
   type RetryPolicy,
   type ScheduleView,
 } from '../../../state/types.js';
-import { toJournal } from '../services/journal.js';
+import { toJournal, toReplay } from '../services/journal.js';
 import { toAfter } from './after-convert.js';
 import { toFlow, toHeld, toPlace, toSharedLimit } from './flow-convert.js';
 import { toRevision } from './revision.js';
@@ -149,7 +149,7 @@ export function toChosenRetry(retry: RetryPolicy | null): ProtoRetry | undefined
 }
 
 /** Fields of a job that only the server uses, and fields that `Job` has in another form. */
-type Internal = 'createdUs' | 'startedUs' | 'session' | 'waiters';
+type Internal = 'replay' | 'createdUs' | 'startedUs' | 'session' | 'waiters';
 type Reshaped = 'seq' | 'token' | 'maxAttempts' | 'retentionMs';
 
 export function toJob(
@@ -267,7 +267,8 @@ export function hasProgress(job: JobView): boolean {
 export type NotAssigned = 'seq' | 'state' | 'runTimeoutMs' | 'createdUs' | 'startedWall' | 'revision';
 
 export function toAssignment(assignment: Assignment): Complete<ProtoAssignment> {
-  const job: Exhaustive<AssignedJob, keyof ProtoAssignment, NotAssigned | 'id' | 'token'> = assignment.job;
+  const job: Exhaustive<AssignedJob, keyof ProtoAssignment, NotAssigned | 'replay' | 'id' | 'token'> =
+    assignment.job;
   return {
     leaseToken: assignment.token,
     jobId: job.id,
@@ -288,7 +289,7 @@ export function toAssignment(assignment: Assignment): Complete<ProtoAssignment> 
     scheduleId: job.scheduleId ?? '',
     nominalAt: toTimestampIfSet(job.nominalWall ?? 0),
     checkpoint: job.checkpoint,
-    journal: job.journal && toJournal(job.journal, true),
+    journal: job.journal && toReplay(job.journal, job.replay),
     snoozes: job.snoozes ?? 0,
     groupId: job.groupId ?? '',
   };

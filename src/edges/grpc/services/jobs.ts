@@ -23,7 +23,7 @@ import type { Call } from '../transport/call.js';
 import { changeJobs } from './change-jobs.js';
 import { listFailures } from './failures.js';
 import { runJob, watchJob } from './follow.js';
-import { signalJob } from './journal.js';
+import { sendMessage, signalJob } from './journal.js';
 import { submitJob, submitJobs } from './submit.js';
 import { submitStream } from './submit-stream.js';
 import { updateJob } from './update-job.js';
@@ -37,6 +37,7 @@ export const jobHandlers: Handlers<typeof JobServiceService> = {
   getJob,
   listJobs,
   cancelJob,
+  sendMessage: ({ api }, request, { signal }) => sendMessage(api, new Checker(), request, { signal }),
   signalJob: ({ api }, request, { signal }) => signalJob(api, new Checker(), request, { signal }),
   retryJob: changeById('retryJob'),
   deleteJob: changeById('deleteJob'),

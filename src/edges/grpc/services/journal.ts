@@ -2,35 +2,51 @@
 import { isUtf8 } from 'node:buffer';
 import { status } from '@grpc/grpc-js';
 import {
-  type EntryKind,
+  EntryKind,
   EntryState,
   type Journal,
   type JournalEntry,
+  type JournalRoom as WireRoom,
 } from '../../../../proto/gen/gearmesh/v1/common.js';
-import type { SignalJobRequest, SignalJobResponse } from '../../../../proto/gen/gearmesh/v1/job.js';
+import {
+  type SendMessageRequest,
+  SignalJobRequest,
+  type SignalJobResponse,
+} from '../../../../proto/gen/gearmesh/v1/job.js';
 import type {
   RecordStepsRequest,
   RecordStepsResponse,
   StepRecord,
+  StepResult,
 } from '../../../../proto/gen/gearmesh/v1/worker.js';
 import { NO_BYTES } from '../../../base/bytes.js';
 import { cutText } from '../../../base/cut-text.js';
 import { inDoubt } from '../../../node/contract/in-doubt.js';
 import type { CallOptions, NodeApi } from '../../../node/contract/interface.js';
+import { deliverMessage, inlineOrBlob } from '../../../node/contract/step-values.js';
 import type { GearmeshError } from '../../../state/errors.js';
+import { limitName } from '../../../state/limits.js';
+import { SETTING_BOUNDS } from '../../../state/setting-bounds.js';
 import {
+  CLEAN_UP_STEPS,
   ENTRY_KINDS,
   type EntryView,
+  isStep,
   JOURNAL_BYTES_MAX,
+  type JournalRoom,
+  LONG_STEPS_LEVEL,
+  type NewEntry,
+  type ReplayView,
   SIGNAL_BYTES_MAX,
   STEP_NAME_BYTES_MAX,
+  STEP_VALUE_BYTES_MAX,
 } from '../../../state/types.js';
 import { Checker, invalid } from '../checks/validate.js';
 import { toRevision } from '../convert/revision.js';
 import { toTimestampIfSet } from '../convert/time.js';
 import type { Deps } from '../deps.js';
 import { toItemStatus } from '../errors.js';
-import { DURATION_MS_MAX, TEXT_BYTES_MAX, UNIQUE_KEY_BYTES_MAX } from '../limits.js';
+import { DURATION_MS_MAX, NAME_BYTES_MAX, TEXT_BYTES_MAX, UNIQUE_KEY_BYTES_MAX } from '../limits.js';
 import type { Call } from '../transport/call.js';
 
 /** An answer can repeat a stored value, so this also bounds the size of a response. */
@@ -52,6 +68,7 @@ function toEntry(view: EntryView, hasValue: boolean): JournalEntry {
     startedAt: toTimestampIfSet(view.startedWall),
     dueAt: toTimestampIfSet(view.dueWall),
     endedAt: toTimestampIfSet(view.endedWall),
+    valueId: hasValue ? view.blob?.id : undefined,
   };
 }
 
@@ -59,45 +76,77 @@ export function toJournal(entries: readonly EntryView[], hasValues: boolean): Jo
   return { entries: entries.map((entry) => toEntry(entry, hasValues)) };
 }
 
-export function checkStepName(checker: Checker, field: string, name: string): string {
+/** Not JSON, so that a worker which ignores `value_id` fails, and does not continue with an empty value. */
+const NEEDS_NEWER_SDK = Buffer.from('upgrade the SDK');
+
+/** The journal in an assignment. */
+export function toReplay(views: readonly EntryView[], replay: ReplayView | undefined): Journal {
+  const { entries } = toJournal(
+    views.filter(({ kind }) => kind !== 'message'),
+    true,
+  );
+  for (const entry of entries) if (entry.valueId !== undefined) entry.value = NEEDS_NEWER_SDK;
+  return { entries, replay: replay && { ...replay, order: [...replay.order], room: toRoom(replay.room) } };
+}
+
+const LIMIT_NAMES = {
+  journalStepsMax: limitName('journalStepsMax'),
+  journalBytesMax: limitName('journalBytesMax'),
+};
+
+function toRoom({ steps, limit }: JournalRoom): WireRoom {
+  return { steps, limit: LIMIT_NAMES[limit] };
+}
+
+const AWAITED_MAX = SETTING_BOUNDS.journalStepsMax.max + CLEAN_UP_STEPS;
+
+export function checkAwaited(
+  checker: Checker,
+  field: string,
+  steps: readonly string[],
+  least: number,
+): string[] {
+  if (steps.length < least || steps.length > AWAITED_MAX)
+    checker.add(field, `must have ${least} to ${AWAITED_MAX} names`);
+  else for (const step of steps) checkStepName(checker, field, step);
+  return [...new Set(steps)];
+}
+
+function checkStepName(checker: Checker, field: string, name: string): string {
   return checker.name(field, checker.text(field, name, STEP_NAME_BYTES_MAX));
 }
 
 /** A stored value that is not JSON would fail every later attempt. */
-function checkValue(checker: Checker, value: Uint8Array, bytesMax: number): Uint8Array {
+function checkValue(checker: Checker, value: Uint8Array, bytesMax: number, field = 'value'): Uint8Array {
   try {
-    if (value.length > bytesMax) checker.add('value', `has ${value.length} bytes, the limit is ${bytesMax}`);
-    else if (!isUtf8(value)) checker.add('value', 'must be UTF-8');
+    if (value.length > bytesMax) checker.add(field, `has ${value.length} bytes, the limit is ${bytesMax}`);
+    else if (!isUtf8(value)) checker.add(field, 'must be UTF-8');
     else if (value.length > 0)
       JSON.parse(Buffer.from(value.buffer, value.byteOffset, value.length).toString());
   } catch {
-    checker.add('value', 'must be JSON, or empty');
+    checker.add(field, 'must be JSON, or empty');
   }
   return value;
 }
 
-/** Resolves with the stored entry; undefined for a new RUN. */
-export async function recordStep(
-  api: NodeApi,
-  checker: Checker,
-  input: StepRecord,
-  call: CallOptions,
-): Promise<JournalEntry | undefined> {
+function checkStep(checker: Checker, input: StepRecord, bytesMax: number): NewEntry {
   const { signals, errorCode, errorMessage } = input;
   const kind = ENTRY_KINDS[input.kind - 1] ?? 'signal';
-  const isTimed = kind === 'sleep' || kind === 'wait';
-  if (kind === 'signal') checker.add('kind', 'must be RUN, SLEEP, WAIT or CALL');
+  const hasSignals = kind === 'wait' || kind === 'receive';
+  const isTimed = kind === 'sleep' || hasSignals;
+  if (!isStep({ kind })) checker.add('kind', 'must be RUN, SLEEP, WAIT, CALL or RECEIVE');
+  if (kind !== 'call' && input.timeout !== undefined) checker.add('timeout', 'needs the kind CALL');
   if (isTimed && input.duration === undefined) checker.add('duration', 'is required');
   if (isTimed && errorCode !== '') checker.add('error_code', 'needs the kind RUN or CALL');
   if (errorCode === '' && errorMessage !== '') checker.add('error_code', 'is required with a message');
-  if (signals.length > (kind === 'wait' ? SIGNALS_MAX : 0))
-    checker.add('signals', `needs the kind WAIT, and at most ${SIGNALS_MAX} names`);
+  if (signals.length > (hasSignals ? SIGNALS_MAX : 0))
+    checker.add('signals', `needs the kind WAIT or RECEIVE, and at most ${SIGNALS_MAX} names`);
   else for (const name of signals) checkStepName(checker, 'signals', name);
-  const token = checker.token('lease_token', input.leaseToken);
-  const step = {
+  return {
     kind,
     name: checkStepName(checker, 'name', input.name),
-    value: checkValue(checker, input.value, isTimed ? 0 : JOURNAL_BYTES_MAX),
+    value: checkValue(checker, input.value, isTimed ? 0 : bytesMax),
+    timeoutMs: input.timeout && checker.duration('timeout', input.timeout, 0, DURATION_MS_MAX, 0),
     durationMs: checker.duration('duration', input.duration, 0, DURATION_MS_MAX, 0),
     signals: signals.length === 0 ? null : signals,
     error:
@@ -105,9 +154,53 @@ export async function recordStep(
         ? null
         : { code: checker.name('error_code', errorCode), message: cutText(errorMessage, TEXT_BYTES_MAX) },
   };
+}
+
+/** `readsBlobs`: true if the worker reads values by their ids. */
+export async function recordStep(
+  api: NodeApi,
+  checker: Checker,
+  input: StepRecord,
+  call: CallOptions,
+  readsBlobs = input.round !== undefined,
+): Promise<StepResult> {
+  const { round, restart, cleansUp } = input;
+  const token = checker.token('lease_token', input.leaseToken);
+  const awaited = input.awaited ? checkAwaited(checker, 'awaited.steps', input.awaited.steps, 0) : [];
+  if (restart !== undefined) {
+    const { payload } = restart;
+    const contentType = checker.text('restart.content_type', restart.contentType, NAME_BYTES_MAX);
+    if (round === undefined) checker.add('round', 'is required for a restart');
+    if (payload.length > STEP_VALUE_BYTES_MAX)
+      checker.add('restart.payload', `has ${payload.length} bytes, the limit is ${STEP_VALUE_BYTES_MAX}`);
+    checker.throwIfInvalid();
+    await inlineOrBlob(api, payload, api.settings().payloadBytesMax, call, (value, blob) =>
+      api.change('restartJob', { token, round: round!, value, blob, contentType, awaited }, call),
+    );
+    return { entry: undefined, error: undefined };
+  }
+  const mayBeBlob = readsBlobs && api.featureLevel() >= LONG_STEPS_LEVEL;
+  const hasStep = input.kind !== EntryKind.UNSPECIFIED || round === undefined;
+  const step = hasStep
+    ? checkStep(checker, input, mayBeBlob ? STEP_VALUE_BYTES_MAX : JOURNAL_BYTES_MAX)
+    : undefined;
+  const order = input.order?.length
+    ? checkValue(checker, input.order, JOURNAL_BYTES_MAX, 'order')
+    : undefined;
   checker.throwIfInvalid();
-  const { entry } = await api.change('recordStep', { token, step }, call);
-  return entry === null ? undefined : toEntry(entry, true);
+  const request = { token, round, step, order, cleansUp, awaited };
+  const { entry, ended, position, room } = await (step && mayBeBlob
+    ? inlineOrBlob(api, step.value, JOURNAL_BYTES_MAX, call, (value, blob) =>
+        api.change('recordStep', blob ? { ...request, step: { ...step, value }, blob } : request, call),
+      )
+    : api.change('recordStep', request, call));
+  return {
+    entry: entry === null ? undefined : toEntry(entry, true),
+    error: undefined,
+    room: room && toRoom(room),
+    position: room && position,
+    ended: ended.length === 0 ? undefined : toJournal(ended, true),
+  };
 }
 
 export async function recordSteps(
@@ -118,26 +211,18 @@ export async function recordSteps(
   if (steps.length > RECORDS_MAX) throw invalid('steps', `has more than ${RECORDS_MAX} elements`);
   const checker = new Checker();
   const results = steps.map((step) =>
-    recordStep(deps.api, checker, step, { signal }).then(
-      (entry) => ({ entry, error: undefined }),
-      (thrown: unknown) => {
-        const error = toItemStatus(deps, thrown);
-        // The client must repeat the whole call, at another node. Other steps may have been recorded.
-        if (error.code === status.UNAVAILABLE || error.code === status.ABORTED)
-          throw inDoubt(thrown as GearmeshError);
-        return { entry: undefined, error };
-      },
-    ),
+    recordStep(deps.api, checker, step, { signal }).catch((thrown: unknown) => {
+      const error = toItemStatus(deps, thrown);
+      // The client must repeat the whole call, at another node. Other steps may have been recorded.
+      if (error.code === status.UNAVAILABLE || error.code === status.ABORTED)
+        throw inDoubt(thrown as GearmeshError);
+      return { entry: undefined, error };
+    }),
   );
   return { results: await Promise.all(results) };
 }
 
-export async function signalJob(
-  api: NodeApi,
-  checker: Checker,
-  input: SignalJobRequest,
-  call: CallOptions,
-): Promise<SignalJobResponse> {
+function checkSignal(checker: Checker, input: SignalJobRequest, bytesMax: number) {
   const isById = input.jobId !== '';
   if (isById ? input.function + input.uniqueKey !== '' : input.function === '' || input.uniqueKey === '')
     checker.add('job_id', 'is required, or else both function and unique_key');
@@ -147,9 +232,34 @@ export async function signalJob(
     fn: checker.optionalName('function', input.function),
     uniqueKey: checker.text('unique_key', input.uniqueKey, UNIQUE_KEY_BYTES_MAX),
     name: checkStepName(checker, 'name', input.name),
-    value: checkValue(checker, input.value, SIGNAL_BYTES_MAX),
+    value: checkValue(checker, input.value, bytesMax),
   };
   checker.throwIfInvalid();
-  const { jobId, step, value, revision } = await api.change('signalJob', request, call);
+  return request;
+}
+
+export async function signalJob(
+  api: NodeApi,
+  checker: Checker,
+  input: SignalJobRequest,
+  call: CallOptions,
+): Promise<SignalJobResponse> {
+  const { jobId, step, value, revision } = await api.change(
+    'signalJob',
+    checkSignal(checker, input, SIGNAL_BYTES_MAX),
+    call,
+  );
+  return { jobId, step, duplicate: value === 0, revision: toRevision(revision) };
+}
+
+export async function sendMessage(
+  api: NodeApi,
+  checker: Checker,
+  input: SendMessageRequest,
+  call: CallOptions,
+): Promise<SignalJobResponse> {
+  const id = checker.text('id', input.id, STEP_NAME_BYTES_MAX);
+  const message = checkSignal(checker, input.message ?? SignalJobRequest.create(), STEP_VALUE_BYTES_MAX);
+  const { jobId, step, value, revision } = await deliverMessage(api, message, id, call);
   return { jobId, step, duplicate: value === 0, revision: toRevision(revision) };
 }

@@ -3,6 +3,8 @@ import {
   type DownloadPayloadResponse,
   PayloadPart,
   type PayloadServiceService,
+  type ReadStepValuesRequest,
+  type ReadStepValuesResponse,
   type UploadPayloadRequest,
   type UploadPayloadResponse,
 } from '../../../../proto/gen/gearmesh/v1/payloads.js';
@@ -17,7 +19,7 @@ import { toBlob } from '../convert/convert.js';
 import type { Deps } from '../deps.js';
 import { CHUNK_BYTES_MAX } from '../limits.js';
 import type { Handlers } from '../transport/add-service.js';
-import type { RequestStream, ResponseStream } from '../transport/call.js';
+import type { Call, RequestStream, ResponseStream } from '../transport/call.js';
 import { findInput } from './inputs.js';
 import { findJob } from './job-steps.js';
 
@@ -27,6 +29,7 @@ const EITHER_FORM_LEVEL = 7;
 export const payloadHandlers: Handlers<typeof PayloadServiceService> = {
   uploadPayload: (deps, requests) => new Upload(deps, requests).run(),
   downloadPayload,
+  readStepValues,
 };
 
 /** One upload. Only its latest message is in memory. */
@@ -155,6 +158,40 @@ async function downloadPayload(
     await waitForReader(deps, out);
   }
   out.end();
+}
+
+/** Bounds the files that one call reads. */
+const VALUES_MAX = 256;
+
+async function readStepValues(
+  { api, limits }: Deps,
+  request: ReadStepValuesRequest,
+  { signal }: Call,
+): Promise<ReadStepValuesResponse> {
+  const checker = new Checker();
+  const namespace = checker.namespace('namespace', request.namespace);
+  const id = checker.jobId('job_id', request.jobId);
+  checker.throwIfInvalid();
+  const refsOf = ({ journal = [] }: JobView) => {
+    const byId = new Map(journal.map(({ blob }) => [blob?.id, blob]));
+    return request.valueIds.slice(0, VALUES_MAX).map((valueId) => byId.get(valueId));
+  };
+  const read: JobReadOptions = { consistency: 'eventual', minRevision: 0, signal, payloadOnly: true };
+  const job = await findJob(api, namespace, id, read, (found) =>
+    refsOf(found).includes(undefined)
+      ? new GearmeshError('NOT_FOUND', { message: `job ${id} no longer has these steps: read it again` })
+      : null,
+  );
+  const values: Buffer[] = [];
+  let bytes = 0;
+  for (const ref of refsOf(job)) {
+    if (bytes >= limits.pageBytes) break;
+    const chunks: Uint8Array[] = [];
+    for await (const chunk of api.readBlob(ref!, 0, { signal })) chunks.push(chunk);
+    values.push(Buffer.concat(chunks));
+    bytes += ref!.size;
+  }
+  return { values };
 }
 
 const NO_BYTES = new Uint8Array(0);

@@ -68,6 +68,8 @@ const NUMBERS: { readonly [K in NumberKey]: NumberSetting } = {
   keptJobsMax: number('keptJobsMax', 'kept_jobs_max'),
   cohortsMax: number('cohortsMax', 'cohorts_max'),
   windowsMax: number('windowsMax', 'windows_max'),
+  journalStepsMax: number('journalStepsMax', 'journal_steps_max'),
+  journalBytesMax: number('journalBytesMax', 'journal_bytes_max'),
 };
 
 const DURATION_KEYS = Object.keys(DURATIONS) as DurationKey[];

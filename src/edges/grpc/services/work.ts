@@ -3,7 +3,7 @@ import type { Timer } from '../../../base/clock.js';
 import type { SessionOutcome, WorkerSession } from '../../../node/contract/interface.js';
 import { GearmeshError } from '../../../state/errors.js';
 import { SETTING_BOUNDS } from '../../../state/setting-bounds.js';
-import { JOURNAL_BYTES_MAX, JOURNAL_LEVEL } from '../../../state/types.js';
+import { JOURNAL_BYTES_MAX, JOURNAL_LEVEL, LONG_STEPS_LEVEL } from '../../../state/types.js';
 import { Checker } from '../checks/validate.js';
 import {
   checkData,
@@ -155,7 +155,12 @@ class WorkStream {
         functionsMax: settings.functionsPerSessionMax,
         frameBytesMax: limits.messageBytesMax,
         blobBytesMax: settings.blobBytesMax,
-        journalBytesMax: api.featureLevel() < JOURNAL_LEVEL ? undefined : JOURNAL_BYTES_MAX,
+        journalBytesMax:
+          api.featureLevel() < JOURNAL_LEVEL
+            ? undefined
+            : api.featureLevel() < LONG_STEPS_LEVEL
+              ? JOURNAL_BYTES_MAX
+              : api.settings().journalBytesMax,
       },
       serverTime: toTimestamp(api.wallMs()),
     });

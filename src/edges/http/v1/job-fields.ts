@@ -104,7 +104,7 @@ type Reshaped =
   | 'payload'
   | 'payloadBlob'
   | 'contentType';
-type LeftOut = 'journal' | 'namespace' | 'priority' | 'uniqueKey' | 'createdWall';
+type LeftOut = 'journal' | 'replay' | 'namespace' | 'priority' | 'uniqueKey' | 'createdWall';
 
 export function assignmentHeaders({ job, token, attempt, deadlineWall }: Assignment): Headers {
   const meta = job.metadata.map((pair) => pair.map(encodeURIComponent).join('=')).join('&');

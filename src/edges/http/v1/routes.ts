@@ -33,7 +33,7 @@ import {
 import { listFailures, listJobs } from './lists.js';
 import { getDemand, getQueue } from './queues.js';
 import { APPLY_OPTIONS, applySet } from './schedules.js';
-import { addStep, getSteps, signal } from './steps.js';
+import { addStep, getSteps, restartJob, signal } from './steps.js';
 import { run, submit } from './submissions.js';
 
 export interface Route {
@@ -68,6 +68,8 @@ export const ROUTES: readonly Route[] = [
   post('/v1/jobs/ID/cancel', 'cancel', cancel, ['grace']),
   post('/v1/jobs/ID/signal', 'submit', signal('jobId'), ['name']),
   post('/v1/signal/FUNCTION', 'submit', signal('function'), ['unique', 'name']),
+  post('/v1/jobs/ID/send', 'submit', signal('jobId', 'message'), ['name', 'id']),
+  post('/v1/send/FUNCTION', 'submit', signal('function', 'message'), ['unique', 'name', 'id']),
   postEmpty('/v1/jobs/ID/retry', 'operate', changeJob('retry'), []),
   postEmpty('/v1/jobs/ID/acknowledge', 'operate', changeJob('acknowledge'), []),
   postEmpty('/v1/jobs/ID/delete', 'operate', changeJob('delete'), []),
@@ -126,10 +128,13 @@ export const ROUTES: readonly Route[] = [
     'kind',
     'duration',
     'signal',
+    'timeout',
+    'clean-up',
     'error',
     'message',
   ]),
-  get('/v1/jobs/ID/steps', 'work', getSteps, ['lease']),
+  get('/v1/jobs/ID/steps', 'work', getSteps, ['lease', 'value']),
+  post('/v1/jobs/ID/restart', 'work', restartJob, ['lease', 'round']),
   get('/v1/jobs/ID/inputs', 'work', listInputs, ['lease', 'page', 'step']),
   get('/v1/jobs/ID/input', 'work', getInput, ['lease', 'job']),
 ];

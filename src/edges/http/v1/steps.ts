@@ -1,19 +1,35 @@
 /** Durable steps and signals. */
 import { EntryKind } from '../../../../proto/gen/gearmesh/v1/common.js';
+import { StepRecord } from '../../../../proto/gen/gearmesh/v1/worker.js';
 import { fromEntry } from '../../../client/jobs/convert.js';
 import { entryJson, signalJson } from '../../../client/json-shapes.js';
-import { JOURNAL_BYTES_MAX, SIGNAL_BYTES_MAX } from '../../../state/types.js';
-import { recordStep, signalJob, toJournal } from '../../grpc/services/journal.js';
+import { GearmeshError } from '../../../state/errors.js';
+import { SIGNAL_BYTES_MAX, STEP_VALUE_BYTES_MAX } from '../../../state/types.js';
+import { recordStep, sendMessage, signalJob, toJournal } from '../../grpc/services/journal.js';
 import type { Call } from './call.js';
-import { readInline } from './content.js';
+import { readInline, sendContent } from './content.js';
 import { leasedJob, readToken } from './leases.js';
 import { json, noContent, type Reply } from './responses.js';
 
-const KINDS = { run: EntryKind.RUN, sleep: EntryKind.SLEEP, wait: EntryKind.WAIT, call: EntryKind.CALL };
+const KINDS = {
+  run: EntryKind.RUN,
+  sleep: EntryKind.SLEEP,
+  wait: EntryKind.WAIT,
+  call: EntryKind.CALL,
+  receive: EntryKind.RECEIVE,
+};
 
-export async function getSteps(call: Call): Promise<Reply> {
-  const { journal = [] } = await leasedJob(call, readToken(call), 'linearizable');
+export async function getSteps(call: Call): Promise<Reply | null> {
+  const valueId = call.options.read('value');
+  const { journal = [], replay } = await leasedJob(call, readToken(call), 'linearizable');
+  if (valueId !== undefined) {
+    const entry = journal.find(({ blob }) => blob?.id === valueId);
+    if (entry === undefined)
+      throw new GearmeshError('NOT_FOUND', { message: 'no step of the job has this value_id' });
+    return sendContent(call, { bytes: entry.value, blob: entry.blob! }, 'application/json', {});
+  }
   return json(200, {
+    round: replay?.round ?? 0,
     journal: toJournal(journal, true).entries.map((entry) => entryJson(fromEntry(entry), true)),
   });
 }
@@ -24,27 +40,53 @@ export async function addStep(call: Call): Promise<Reply> {
     kind: options.readChoice('kind', KINDS) ?? EntryKind.RUN,
     name: options.read('name') ?? '',
     duration: options.readDuration('duration'),
+    timeout: options.readDuration('timeout'),
+    cleansUp: options.readChoice('clean-up', { true: true, false: false }),
     signals: [...options.readAll('signal')],
     errorCode: options.read('error') ?? '',
     errorMessage: options.read('message') ?? '',
     leaseToken: readToken(call),
-    value: await readInline(call, JOURNAL_BYTES_MAX, 'the value of a step'),
+    value: await readInline(call, STEP_VALUE_BYTES_MAX, 'the value of a step'),
   };
   await leasedJob(call, record.leaseToken, 'eventual');
-  const entry = await exchange.step((step) => recordStep(api, options, record, step));
+  const { entry } = await exchange.step((step) => recordStep(api, options, record, step, true));
   return entry === undefined ? noContent() : json(200, entryJson(fromEntry(entry), true));
 }
 
+export async function restartJob(call: Call): Promise<Reply> {
+  const { exchange, api, options } = call;
+  const round = options.read('round') ?? '';
+  if (!/^\d{1,9}$/.test(round)) options.add('round', 'must be the round of the journal');
+  const leaseToken = readToken(call);
+  const payload = await readInline(call, STEP_VALUE_BYTES_MAX, 'the payload of a restart');
+  const { contentType } = await leasedJob(call, leaseToken, 'eventual');
+  const record = StepRecord.create({ leaseToken, round: Number(round), restart: { payload, contentType } });
+  await exchange.step((step) => recordStep(api, options, record, step));
+  return noContent();
+}
+
 /** `by`: what the path names. */
-export function signal(by: 'jobId' | 'function'): (call: Call) => Promise<Reply> {
+export function signal(
+  by: 'jobId' | 'function',
+  what: 'signal' | 'message' = 'signal',
+): (call: Call) => Promise<Reply> {
   return async (call) => {
     const { exchange, api, options, namespace, target } = call;
     const uniqueKey = options.read('unique') ?? '';
     if (by === 'function' && uniqueKey === '') options.add('unique', 'is required');
     const name = options.read('name') ?? '';
-    options.throwIfInvalid();
-    const value = await readInline(call, SIGNAL_BYTES_MAX, 'the value of a signal');
+    const id = options.read('id') ?? '';
+    const value = await readInline(
+      call,
+      what === 'signal' ? SIGNAL_BYTES_MAX : STEP_VALUE_BYTES_MAX,
+      `the value of a ${what}`,
+    );
     const request = { namespace, jobId: '', function: '', [by]: target, uniqueKey, name, value };
-    return json(200, signalJson(await exchange.step((step) => signalJob(api, options, request, step))));
+    const result = await exchange.step((step) =>
+      what === 'signal'
+        ? signalJob(api, options, request, step)
+        : sendMessage(api, options, { message: request, id }, step),
+    );
+    return json(200, signalJson(result));
   };
 }

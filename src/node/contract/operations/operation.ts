@@ -1,10 +1,11 @@
 import type { Timing } from '../../../base/cron-timing.js';
 import type { Random } from '../../../base/random.js';
 import type { Scope } from '../../../state/access/types.js';
+import type { BlobClaim } from '../../../state/blob-refs.js';
 import type { Command } from '../../../state/commands/declare.js';
 import type { GearmeshError } from '../../../state/errors.js';
 import type { Core } from '../../../state/interface.js';
-import type { CommandResult, JobSpec } from '../../../state/types.js';
+import type { BlobRef, CommandResult, JobSpec } from '../../../state/types.js';
 import type { Permission } from '../permissions.js';
 
 /** Names a job or a schedule. */
@@ -40,7 +41,12 @@ export interface Operation<Request, Result> {
    */
   readonly repeatable: false | 'same effect' | 'same answer';
   /** Throws a GearmeshError for an invalid request. */
-  readonly plan: (request: Request, node: { readonly core: Core; readonly random: Random }) => Plan<Result>;
+  readonly plan: (
+    request: Request,
+    node: { readonly core: Core; readonly random: Random; readonly claim?: BlobClaim | undefined },
+  ) => Plan<Result>;
+  /** The blob to which a request refers. `plan` gets it as `claim`, with the proof that a majority stores it. */
+  readonly blob?: (request: Request) => BlobRef | undefined;
 }
 
 /** How a node carries out one request. */

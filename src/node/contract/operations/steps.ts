@@ -1,71 +1,193 @@
 import type { FieldsOf } from '../../../state/commands/declare.js';
-import { recordStep, signalJob } from '../../../state/commands/steps.js';
+import {
+  extendJournal,
+  recordStep,
+  restartJob,
+  sendMessage,
+  signalJob,
+} from '../../../state/commands/steps.js';
 import { GearmeshError } from '../../../state/errors.js';
-import type { EntryView } from '../../../state/types.js';
-import type { Operation } from './operation.js';
+import { limitReached } from '../../../state/limits.js';
+import {
+  type BlobRef,
+  type CommandResult,
+  type EntryView,
+  isStep,
+  JOURNAL_BYTES_MAX,
+  type JournalRoom,
+  LONG_STEPS_LEVEL,
+} from '../../../state/types.js';
+import type { Operation, Subject } from './operation.js';
 
-/** Returns a `Plan.explain` whose messages begin with `subject`. */
+/** Returns a `Plan.explain` whose messages begin with `subject`. `texts` has them by limit or by code. */
 function explaining(subject: string, texts: Readonly<Record<string, string>>) {
-  return ({ code, message, outcome, metadata, retryAfterMs }: GearmeshError): GearmeshError =>
+  return (
+    { code, message, outcome, metadata, retryAfterMs }: GearmeshError,
+    { limit }: CommandResult,
+  ): GearmeshError =>
     new GearmeshError(code, {
-      message: `${subject}: ${texts[code] ?? message}`,
+      message: `${subject}: ${texts[limit] ?? texts[code] ?? message}${CURES[limit] ?? ''}`,
       outcome,
       metadata,
       retryAfterMs,
     });
 }
 
+const RESTART = ': raise it, or let the handler restart earlier';
+const CURES: Readonly<Record<string, string>> = { journalStepsMax: RESTART, journalBytesMax: RESTART };
+
 const NOT_RECORDED = {
   ID_REUSED: 'the name belongs to a step of another kind, or to an existing group',
   WRONG_STATE: 'the job was leased without the option steps',
+  journalInlineBytesMax: `steps of more than ${JOURNAL_BYTES_MAX} bytes together need feature level 7, and an SDK that supports it`,
+  repaired: 'its failed children have been retried meanwhile',
+  receiver:
+    'an earlier step still waits for these messages: await that step, and use its timeout instead of a race',
+  round: 'the job is in another round',
+  cancelled: 'a clean-up cannot restart its job',
 };
 
-/** `entry` is null for a new `run`, which is stored as it was sent. That of a `wait` has the value of its signal. */
-const record: Operation<FieldsOf<typeof recordStep>, { readonly entry: EntryView | null }> = {
+/** For a larger value, the node checks the room in its own state first, so that a refused value does not pass through the log. */
+const UNCHECKED_BYTES = 8 * 1024;
+
+/** `blob` replaces the value. */
+type WithBlob<Fields> = Omit<Fields, 'claim'> & { readonly blob?: BlobRef | undefined };
+
+const ON_LEASE = {
   permission: 'work',
   repeatable: 'same answer',
-  subject: ({ token }) => ({ kind: 'lease', token }),
+  subject: ({ token }: { readonly token: number }): Subject => ({ kind: 'lease', token }),
+  blob: ({ blob }: WithBlob<unknown>) => blob,
   action: null,
-  plan: ({ token, step }) => ({
-    command: recordStep({ token, step }),
-    feature: 'a step',
-    explain: explaining(`step "${step.name}"`, NOT_RECORDED),
-    result({ seq, value: isNew }, core) {
-      if (isNew === 1 && step.kind === 'run') return { entry: null };
-      const journal = core.assignedJob(seq)!.journal!;
-      const entry = journal.find(({ kind, name }) => kind === step.kind && name === step.name)!;
-      const { value } = journal.find(({ kind, name }) => kind === 'signal' && name === entry.signal) ?? entry;
-      return { entry: { ...entry, value } };
-    },
-  }),
+} as const;
+
+type Extension = WithBlob<Omit<FieldsOf<typeof extendJournal>, 'cleansUp'>> & {
+  readonly cleansUp?: boolean | undefined;
+  readonly awaited?: readonly string[];
 };
 
-/** `step`: the first wait that the signal has ended; '' if there is none so far. */
-const signal: Operation<FieldsOf<typeof signalJob>, { readonly jobId: string; readonly step: string }> = {
-  permission: 'submit',
-  repeatable: 'same effect',
-  subject: ({ namespace, id, fn }) =>
-    id === undefined ? { kind: 'function', namespace, fn } : { kind: 'job', namespace, id },
-  action: null,
-  plan(request) {
-    const { id, fn, uniqueKey, name } = request;
+/** See `StepResult` in worker.proto. `entry` is null for a new `run`, which is stored as it was sent. */
+type Recorded = {
+  readonly entry: EntryView | null;
+  readonly ended: readonly EntryView[];
+  readonly position: number;
+  readonly room: JournalRoom | undefined;
+};
+
+const record: Operation<Extension, Recorded> = {
+  ...ON_LEASE,
+  plan({ token, round, step, order, cleansUp = false, awaited = [] }, { core, claim }) {
+    const isPlain =
+      step !== undefined &&
+      step.kind !== 'receive' &&
+      step.timeoutMs === undefined &&
+      !(order || cleansUp || claim);
+    const isOld = isPlain && core.level < LONG_STEPS_LEVEL;
+    if (!isOld && step !== undefined && step.value.length > UNCHECKED_BYTES) {
+      const others =
+        core
+          .assignedJob(core.seqOfToken(token))
+          ?.journal?.filter(({ kind, name }) => kind === 'run' && name !== step.name) ?? [];
+      if (others.reduce((sum, { value }) => sum + value.length, step.value.length) > JOURNAL_BYTES_MAX)
+        throw limitReached('journalInlineBytesMax', JOURNAL_BYTES_MAX, NOT_RECORDED.journalInlineBytesMax);
+    }
     return {
-      command: signalJob(request),
-      feature: 'a signal',
-      explain: explaining(`signal "${name}"`, {
-        NOT_FOUND:
-          id === undefined
-            ? `${fn} has no unfinished job with the unique key ${uniqueKey}`
-            : `job ${id} not found`,
-        WRONG_STATE: `job ${id} has already ended`,
-        ID_REUSED: 'the job already has this signal, with another value',
-      }),
-      result({ seq }, core) {
-        const job = core.assignedJob(seq)!;
-        return { jobId: job.id, step: job.journal!.find((step) => step.signal === name)?.name ?? '' };
+      command: isOld
+        ? recordStep({ token, step })
+        : extendJournal({ token, round, step, claim, order, cleansUp }),
+      feature: isOld ? 'a step' : 'a message, a timeout of children or a clean-up',
+      explain: explaining(step ? `step "${step.name}"` : 'the journal', NOT_RECORDED),
+      result({ seq, value: isNew, epoch: position, limit, limitValue }, after) {
+        const room = isOld ? undefined : { steps: limitValue, limit: limit as JournalRoom['limit'] };
+        const hasEntry = step !== undefined && (isNew === 0 || step.kind !== 'run');
+        if (!hasEntry && awaited.length === 0) return { entry: null, ended: [], position, room };
+        const journal = after.assignedJob(seq)!.journal ?? [];
+        const withSignal = (entry: EntryView): EntryView => {
+          const signal =
+            entry.kind === 'wait' &&
+            journal.find(({ kind, name }) => kind === 'signal' && name === entry.signal);
+          return signal ? { ...entry, value: signal.value } : entry;
+        };
+        const [steps, names] = [journal.filter(isStep), new Set(awaited)];
+        return {
+          entry: hasEntry ? withSignal(steps.find(({ name }) => name === step.name)!) : null,
+          ended: steps.filter(({ name, state }) => state === 'ended' && names.has(name)).map(withSignal),
+          position,
+          room,
+        };
       },
     };
   },
 };
 
-export const STEP_OPERATIONS = { recordStep: record, signalJob: signal };
+const restart: Operation<WithBlob<FieldsOf<typeof restartJob>>, unknown> = {
+  ...ON_LEASE,
+  plan: (request, { claim }) => ({
+    command: restartJob({ ...request, claim }),
+    feature: 'a restart',
+    explain: explaining('step "restart"', NOT_RECORDED),
+  }),
+};
+
+type Signal = FieldsOf<typeof signalJob>;
+/** `step`: the first wait that the signal or message has ended; '' if there is none so far. */
+type Delivered = { readonly jobId: string; readonly step: string };
+
+const TO_JOB = {
+  permission: 'submit',
+  repeatable: 'same effect',
+  subject: ({ namespace, id, fn }: Signal): Subject =>
+    id === undefined ? { kind: 'function', namespace, fn } : { kind: 'job', namespace, id },
+  action: null,
+} as const;
+
+function notDelivered(what: 'signal' | 'message', { id, fn, uniqueKey, name }: Signal) {
+  return explaining(`${what} "${name}"`, {
+    NOT_FOUND:
+      id === undefined
+        ? `${fn} has no unfinished job with the unique key ${uniqueKey}`
+        : `job ${id} not found`,
+    WRONG_STATE: `job ${id} has already ended`,
+    ID_REUSED:
+      what === 'signal'
+        ? 'the job already has this signal, with another value'
+        : 'the job already has another message with this id',
+    journalInlineBytesMax: 'all signals of a job can have 64 KiB together: send messages instead',
+    journalEntriesMax: 'a job can have 1,000 signals: send messages instead',
+  });
+}
+
+const signal: Operation<Signal, Delivered> = {
+  ...TO_JOB,
+  plan: (request) => ({
+    command: signalJob(request),
+    feature: 'a signal',
+    explain: notDelivered('signal', request),
+    result({ seq }, core) {
+      const job = core.assignedJob(seq)!;
+      return {
+        jobId: job.id,
+        step: job.journal!.find((step) => step.kind === 'wait' && step.signal === request.name)?.name ?? '',
+      };
+    },
+  }),
+};
+
+const message: Operation<WithBlob<FieldsOf<typeof sendMessage>>, Delivered> = {
+  ...TO_JOB,
+  blob: ON_LEASE.blob,
+  plan: (request, { claim }) => ({
+    command: sendMessage({ ...request, claim }),
+    feature: 'a message',
+    needsDiskSpace: true,
+    explain: notDelivered('message', request),
+    result: ({ seq, limit: step }, core) => ({ jobId: core.assignedJob(seq)!.id, step }),
+  }),
+};
+
+export const STEP_OPERATIONS = {
+  recordStep: record,
+  restartJob: restart,
+  signalJob: signal,
+  sendMessage: message,
+};

@@ -65,6 +65,7 @@ const NOT_RETRIED = [
   'SetQueueFlow',
   'SetKeyLimits',
   'SignalJob',
+  'SendMessage',
   'RecordSteps',
   'SetSharedLimit',
   'DeleteSharedLimit',

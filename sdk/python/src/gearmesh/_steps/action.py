@@ -1,33 +1,49 @@
 """The action of `Steps.run`, and the storage of its result."""
 
+import asyncio
+import contextvars
 import inspect
 import time
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
+from concurrent import futures
 from typing import Any
 
 from gearmesh._annotations import annotated, resolved
 from gearmesh._codec import JSON, Codec, exactly, in_json, warn
 from gearmesh._compare import Comparison
 from gearmesh._errors import InvalidPayload, control_of, described
-from gearmesh._steps.replay import Done, Replay, Turn, inside
-from gearmesh._threads import in_thread
+from gearmesh._steps.order import Done, Turn
+from gearmesh._steps.replay import Replay, inside
+from gearmesh._threads import in_thread, spawn
 from gearmesh.v1.common_pb2 import ENTRY_KIND_RUN
 from gearmesh.v1.worker_pb2 import StepRecord
 
-_VALUE_BYTES_MAX = 256 << 10
+_VALUE_BYTES_MAX = 1 << 20
 #: A larger result omits the values of its unset fields, which could fill the journal.
 _DEFAULTS_BYTES_MAX = 16 << 10
 _ADVICE = "the option type or the annotation of the action sets the type"
 
 
+class _TimedOut(TimeoutError):
+    def __init__(self, seconds: float | None) -> None:
+        super().__init__(f"it has not ended within {seconds} s")
+
+
+# The name of an exception is the code of its attempt.
+_TimedOut.__name__ = "TIMEOUT"
+
+
 class Action:
-    def __init__(self, replay: Replay, name: str, action: Callable[..., Any], type: Any) -> None:
+    def __init__(
+        self, replay: Replay, name: str, action: Callable[..., Any], type: Any, timeout: float | None
+    ) -> None:
         if not callable(action):
             raise TypeError("expected a function, not its result")
         self._replay = replay
         self._action = action
+        self._timeout = timeout
         self._codec = _codec_of(action) if type is None else exactly(in_json(type))
-        self._stored = replay.stored.get(name)
+        self._stored = replay.journal.stored.get(name)
         self._step = StepRecord(kind=ENTRY_KIND_RUN, name=name)
 
     def run(self, args: tuple[Any, ...]) -> Turn:
@@ -35,7 +51,7 @@ class Action:
             return self._read(self._stored.value)
         try:
             with self:
-                result = self._action(*args)
+                result = self._action(*args) if self._timeout is None else self._in_thread(args)
         except BaseException as error:
             return self._raised(error)
         if inspect.iscoroutine(result):
@@ -50,12 +66,36 @@ class Action:
             with self:
                 result = self._action(*args)
                 if inspect.isawaitable(result):
-                    result = await result
+                    result = await (result if self._timeout is None else self._in_time(result))
         except BaseException as error:
             return self._raised(error)
         return await in_thread(lambda: self._store(result))
 
+    def _in_thread(self, args: tuple[Any, ...]) -> Any:
+        """Nothing can stop a blocking action, so it is left behind after the timeout."""
+        future: futures.Future[Any] = futures.Future()
+
+        def run() -> None:
+            try:
+                future.set_result(self._action(*args))
+            except BaseException as error:
+                future.set_exception(error)
+
+        spawn("step", contextvars.copy_context().run, run).join(self._timeout)
+        if not future.done():
+            raise _TimedOut(self._timeout)
+        return future.result()
+
+    async def _in_time(self, action: Awaitable[Any]) -> Any:
+        try:
+            async with asyncio.timeout(self._timeout) as limit:
+                return await action
+        finally:
+            if limit.expired():
+                raise _TimedOut(self._timeout)
+
     def __enter__(self) -> None:
+        self._replay.has_worked = True
         self._token, self._started = inside.set((self._replay, self._step.name)), time.monotonic()
 
     def __exit__(self, *exception: object) -> None:
@@ -82,14 +122,13 @@ class Action:
             raise ValueError(f"{error} ({_ADVICE})") from None
         if len(value) > _VALUE_BYTES_MAX:
             raise ValueError(
-                f"the result has {len(value)} bytes, and all steps of a job may have {_VALUE_BYTES_MAX}: "
-                "use step.call"
+                f"the result has {len(value)} bytes, and a step may have {_VALUE_BYTES_MAX}: use step.call"
             )
         done = self._read(value)
         # The handler continues with the stored form, while type checkers see the type of the action.
         if change := Comparison(False, False, False).change(result, done.value):
             warn(subject, f'step "{self._step.name}": {change} ({_ADVICE})')
-        self._replay.record(self._step)
+        self._replay.journal.record_and_ask(self._step)
         return done
 
     def _raised(self, error: BaseException) -> Turn:

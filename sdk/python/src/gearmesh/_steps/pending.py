@@ -1,5 +1,6 @@
 """What the steps of an `async` handler return."""
 
+import inspect
 from collections.abc import Callable, Coroutine, Generator
 from typing import Any, NoReturn
 
@@ -11,6 +12,9 @@ class Pending(Coroutine[Any, Any, Any]):
         self._inner, self._misused = inner, misused
 
     def __bool__(self) -> bool:
+        # The text of a task tests its coroutine.
+        if inspect.getcoroutinestate(self._inner) != inspect.CORO_CREATED:
+            return True
         self.close()
         self._misused()
 

@@ -56,6 +56,8 @@ class Report(Generic[Out]):
     steps: list[str] = field(default_factory=list)
     elapsed: timedelta = timedelta()
     _result: Any = field(default=None, repr=False)
+    #: True if the job has ended by its cancellation, after its clean-up. `outcome` is then "failed".
+    cancelled: bool = False
 
     @property
     def result(self) -> Out:

@@ -85,6 +85,9 @@ class EntryKind(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     ENTRY_KIND_WAIT: _ClassVar[EntryKind]
     ENTRY_KIND_CALL: _ClassVar[EntryKind]
     ENTRY_KIND_SIGNAL: _ClassVar[EntryKind]
+    ENTRY_KIND_RECEIVE: _ClassVar[EntryKind]
+    ENTRY_KIND_MESSAGE: _ClassVar[EntryKind]
+    ENTRY_KIND_CANCEL: _ClassVar[EntryKind]
 
 class EntryState(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     __slots__ = ()
@@ -140,6 +143,9 @@ ENTRY_KIND_SLEEP: EntryKind
 ENTRY_KIND_WAIT: EntryKind
 ENTRY_KIND_CALL: EntryKind
 ENTRY_KIND_SIGNAL: EntryKind
+ENTRY_KIND_RECEIVE: EntryKind
+ENTRY_KIND_MESSAGE: EntryKind
+ENTRY_KIND_CANCEL: EntryKind
 ENTRY_STATE_UNSPECIFIED: EntryState
 ENTRY_STATE_OPEN: EntryState
 ENTRY_STATE_WAITING: EntryState
@@ -373,13 +379,35 @@ class Job(_message.Message):
     def __init__(self, id: _Optional[str] = ..., namespace: _Optional[str] = ..., function: _Optional[str] = ..., state: _Optional[_Union[JobState, str]] = ..., priority: _Optional[_Union[Priority, str]] = ..., payload: _Optional[bytes] = ..., payload_size: _Optional[int] = ..., content_type: _Optional[str] = ..., metadata: _Optional[_Mapping[str, str]] = ..., traceparent: _Optional[str] = ..., unique_key: _Optional[str] = ..., foreground: bool = ..., retry: _Optional[_Union[RetryPolicy, _Mapping]] = ..., run_timeout: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., start_deadline: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., result_retention: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., attempt: _Optional[int] = ..., attempts: _Optional[_Iterable[_Union[Attempt, _Mapping]]] = ..., lease_token: _Optional[int] = ..., created_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., due_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., started_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., finished_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., progress: _Optional[_Union[Progress, _Mapping]] = ..., cancel_requested: bool = ..., cancel_reason: _Optional[str] = ..., result: _Optional[bytes] = ..., result_size: _Optional[int] = ..., result_content_type: _Optional[str] = ..., error: _Optional[_Union[JobError, _Mapping]] = ..., data_count: _Optional[int] = ..., gearman_handle: _Optional[str] = ..., revision: _Optional[str] = ..., payload_blob: _Optional[_Union[Blob, _Mapping]] = ..., result_blob: _Optional[_Union[Blob, _Mapping]] = ..., key: _Optional[str] = ..., schedule_id: _Optional[str] = ..., nominal_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., held: _Optional[_Union[Held, _Mapping]] = ..., place: _Optional[_Union[PlaceInLine, _Mapping]] = ..., error_signature: _Optional[str] = ..., earlier_attempts: _Optional[_Iterable[_Union[Attempt, _Mapping]]] = ..., log: _Optional[str] = ..., checkpoint: _Optional[_Union[Checkpoint, _Mapping]] = ..., snoozes: _Optional[int] = ..., unacknowledged: bool = ..., after: _Optional[_Iterable[_Union[After, _Mapping]]] = ..., group_id: _Optional[str] = ..., at_most_once: bool = ..., journal: _Optional[_Union[Journal, _Mapping]] = ..., lease_ends_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ...) -> None: ...
 
 class Journal(_message.Message):
-    __slots__ = ("entries",)
+    __slots__ = ("entries", "replay")
     ENTRIES_FIELD_NUMBER: _ClassVar[int]
+    REPLAY_FIELD_NUMBER: _ClassVar[int]
     entries: _containers.RepeatedCompositeFieldContainer[JournalEntry]
-    def __init__(self, entries: _Optional[_Iterable[_Union[JournalEntry, _Mapping]]] = ...) -> None: ...
+    replay: ReplayState
+    def __init__(self, entries: _Optional[_Iterable[_Union[JournalEntry, _Mapping]]] = ..., replay: _Optional[_Union[ReplayState, _Mapping]] = ...) -> None: ...
+
+class ReplayState(_message.Message):
+    __slots__ = ("round", "order", "cleans_up", "room")
+    ROUND_FIELD_NUMBER: _ClassVar[int]
+    ORDER_FIELD_NUMBER: _ClassVar[int]
+    CLEANS_UP_FIELD_NUMBER: _ClassVar[int]
+    ROOM_FIELD_NUMBER: _ClassVar[int]
+    round: int
+    order: _containers.RepeatedScalarFieldContainer[bytes]
+    cleans_up: bool
+    room: JournalRoom
+    def __init__(self, round: _Optional[int] = ..., order: _Optional[_Iterable[bytes]] = ..., cleans_up: bool = ..., room: _Optional[_Union[JournalRoom, _Mapping]] = ...) -> None: ...
+
+class JournalRoom(_message.Message):
+    __slots__ = ("steps", "limit")
+    STEPS_FIELD_NUMBER: _ClassVar[int]
+    LIMIT_FIELD_NUMBER: _ClassVar[int]
+    steps: int
+    limit: str
+    def __init__(self, steps: _Optional[int] = ..., limit: _Optional[str] = ...) -> None: ...
 
 class JournalEntry(_message.Message):
-    __slots__ = ("kind", "name", "state", "value", "error_code", "error_message", "signals", "signal", "group_id", "started_at", "due_at", "ended_at")
+    __slots__ = ("kind", "name", "state", "value", "error_code", "error_message", "signals", "signal", "group_id", "started_at", "due_at", "ended_at", "value_id")
     KIND_FIELD_NUMBER: _ClassVar[int]
     NAME_FIELD_NUMBER: _ClassVar[int]
     STATE_FIELD_NUMBER: _ClassVar[int]
@@ -392,6 +420,7 @@ class JournalEntry(_message.Message):
     STARTED_AT_FIELD_NUMBER: _ClassVar[int]
     DUE_AT_FIELD_NUMBER: _ClassVar[int]
     ENDED_AT_FIELD_NUMBER: _ClassVar[int]
+    VALUE_ID_FIELD_NUMBER: _ClassVar[int]
     kind: EntryKind
     name: str
     state: EntryState
@@ -404,4 +433,5 @@ class JournalEntry(_message.Message):
     started_at: _timestamp_pb2.Timestamp
     due_at: _timestamp_pb2.Timestamp
     ended_at: _timestamp_pb2.Timestamp
-    def __init__(self, kind: _Optional[_Union[EntryKind, str]] = ..., name: _Optional[str] = ..., state: _Optional[_Union[EntryState, str]] = ..., value: _Optional[bytes] = ..., error_code: _Optional[str] = ..., error_message: _Optional[str] = ..., signals: _Optional[_Iterable[str]] = ..., signal: _Optional[str] = ..., group_id: _Optional[str] = ..., started_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., due_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., ended_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ...) -> None: ...
+    value_id: str
+    def __init__(self, kind: _Optional[_Union[EntryKind, str]] = ..., name: _Optional[str] = ..., state: _Optional[_Union[EntryState, str]] = ..., value: _Optional[bytes] = ..., error_code: _Optional[str] = ..., error_message: _Optional[str] = ..., signals: _Optional[_Iterable[str]] = ..., signal: _Optional[str] = ..., group_id: _Optional[str] = ..., started_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., due_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., ended_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., value_id: _Optional[str] = ...) -> None: ...

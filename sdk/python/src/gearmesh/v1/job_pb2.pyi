@@ -567,3 +567,11 @@ class SignalJobResponse(_message.Message):
     duplicate: bool
     revision: str
     def __init__(self, job_id: _Optional[str] = ..., step: _Optional[str] = ..., duplicate: bool = ..., revision: _Optional[str] = ...) -> None: ...
+
+class SendMessageRequest(_message.Message):
+    __slots__ = ("message", "id")
+    MESSAGE_FIELD_NUMBER: _ClassVar[int]
+    ID_FIELD_NUMBER: _ClassVar[int]
+    message: SignalJobRequest
+    id: str
+    def __init__(self, message: _Optional[_Union[SignalJobRequest, _Mapping]] = ..., id: _Optional[str] = ...) -> None: ...

@@ -25,7 +25,7 @@ _sym_db = _symbol_database.Default()
 from gearmesh.v1 import common_pb2 as gearmesh_dot_v1_dot_common__pb2
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x1agearmesh/v1/payloads.proto\x12\x0bgearmesh.v1\x1a\x18gearmesh/v1/common.proto\"2\n\x14UploadPayloadRequest\x12\x0c\n\x04size\x18\x01 \x01(\x04\x12\x0c\n\x04\x64\x61ta\x18\x02 \x01(\x0c\"n\n\x15UploadPayloadResponse\x12\x1f\n\x04\x62lob\x18\x01 \x01(\x0b\x32\x11.gearmesh.v1.Blob\x12\x1e\n\x11payload_bytes_max\x18\x02 \x01(\rH\x00\x88\x01\x01\x42\x14\n\x12_payload_bytes_max\"\x88\x01\n\x16\x44ownloadPayloadRequest\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\x0e\n\x06job_id\x18\x02 \x01(\t\x12&\n\x04part\x18\x03 \x01(\x0e\x32\x18.gearmesh.v1.PayloadPart\x12\x0e\n\x06offset\x18\x04 \x01(\x04\x12\x13\n\x0blease_token\x18\x05 \x01(\x04\"E\n\x17\x44ownloadPayloadResponse\x12\x0c\n\x04size\x18\x01 \x01(\x04\x12\x0e\n\x06sha256\x18\x02 \x01(\x0c\x12\x0c\n\x04\x64\x61ta\x18\x03 \x01(\x0c*v\n\x0bPayloadPart\x12\x1c\n\x18PAYLOAD_PART_UNSPECIFIED\x10\x00\x12\x18\n\x14PAYLOAD_PART_PAYLOAD\x10\x01\x12\x17\n\x13PAYLOAD_PART_RESULT\x10\x02\x12\x16\n\x12PAYLOAD_PART_INPUT\x10\x03\x32\xca\x01\n\x0ePayloadService\x12X\n\rUploadPayload\x12!.gearmesh.v1.UploadPayloadRequest\x1a\".gearmesh.v1.UploadPayloadResponse(\x01\x12^\n\x0f\x44ownloadPayload\x12#.gearmesh.v1.DownloadPayloadRequest\x1a$.gearmesh.v1.DownloadPayloadResponse0\x01\x42TB\rPayloadsProtoP\x01Z\x16gearmesh/v1;gearmeshv1\xaa\x02\x0bGearmesh.V1\xca\x02\x0bGearmesh\\V1\xea\x02\x0cGearmesh::V1b\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x1agearmesh/v1/payloads.proto\x12\x0bgearmesh.v1\x1a\x18gearmesh/v1/common.proto\"2\n\x14UploadPayloadRequest\x12\x0c\n\x04size\x18\x01 \x01(\x04\x12\x0c\n\x04\x64\x61ta\x18\x02 \x01(\x0c\"n\n\x15UploadPayloadResponse\x12\x1f\n\x04\x62lob\x18\x01 \x01(\x0b\x32\x11.gearmesh.v1.Blob\x12\x1e\n\x11payload_bytes_max\x18\x02 \x01(\rH\x00\x88\x01\x01\x42\x14\n\x12_payload_bytes_max\"\x88\x01\n\x16\x44ownloadPayloadRequest\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\x0e\n\x06job_id\x18\x02 \x01(\t\x12&\n\x04part\x18\x03 \x01(\x0e\x32\x18.gearmesh.v1.PayloadPart\x12\x0e\n\x06offset\x18\x04 \x01(\x04\x12\x13\n\x0blease_token\x18\x05 \x01(\x04\"E\n\x17\x44ownloadPayloadResponse\x12\x0c\n\x04size\x18\x01 \x01(\x04\x12\x0e\n\x06sha256\x18\x02 \x01(\x0c\x12\x0c\n\x04\x64\x61ta\x18\x03 \x01(\x0c\"M\n\x15ReadStepValuesRequest\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\x0e\n\x06job_id\x18\x02 \x01(\t\x12\x11\n\tvalue_ids\x18\x03 \x03(\t\"(\n\x16ReadStepValuesResponse\x12\x0e\n\x06values\x18\x01 \x03(\x0c*v\n\x0bPayloadPart\x12\x1c\n\x18PAYLOAD_PART_UNSPECIFIED\x10\x00\x12\x18\n\x14PAYLOAD_PART_PAYLOAD\x10\x01\x12\x17\n\x13PAYLOAD_PART_RESULT\x10\x02\x12\x16\n\x12PAYLOAD_PART_INPUT\x10\x03\x32\xa5\x02\n\x0ePayloadService\x12X\n\rUploadPayload\x12!.gearmesh.v1.UploadPayloadRequest\x1a\".gearmesh.v1.UploadPayloadResponse(\x01\x12^\n\x0f\x44ownloadPayload\x12#.gearmesh.v1.DownloadPayloadRequest\x1a$.gearmesh.v1.DownloadPayloadResponse0\x01\x12Y\n\x0eReadStepValues\x12\".gearmesh.v1.ReadStepValuesRequest\x1a#.gearmesh.v1.ReadStepValuesResponseBTB\rPayloadsProtoP\x01Z\x16gearmesh/v1;gearmeshv1\xaa\x02\x0bGearmesh.V1\xca\x02\x0bGearmesh\\V1\xea\x02\x0cGearmesh::V1b\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
@@ -33,8 +33,8 @@ _builder.BuildTopDescriptorsAndMessages(DESCRIPTOR, 'gearmesh.v1.payloads_pb2', 
 if not _descriptor._USE_C_DESCRIPTORS:
   _globals['DESCRIPTOR']._loaded_options = None
   _globals['DESCRIPTOR']._serialized_options = b'B\rPayloadsProtoP\001Z\026gearmesh/v1;gearmeshv1\252\002\013Gearmesh.V1\312\002\013Gearmesh\\V1\352\002\014Gearmesh::V1'
-  _globals['_PAYLOADPART']._serialized_start=443
-  _globals['_PAYLOADPART']._serialized_end=561
+  _globals['_PAYLOADPART']._serialized_start=564
+  _globals['_PAYLOADPART']._serialized_end=682
   _globals['_UPLOADPAYLOADREQUEST']._serialized_start=69
   _globals['_UPLOADPAYLOADREQUEST']._serialized_end=119
   _globals['_UPLOADPAYLOADRESPONSE']._serialized_start=121
@@ -43,6 +43,10 @@ if not _descriptor._USE_C_DESCRIPTORS:
   _globals['_DOWNLOADPAYLOADREQUEST']._serialized_end=370
   _globals['_DOWNLOADPAYLOADRESPONSE']._serialized_start=372
   _globals['_DOWNLOADPAYLOADRESPONSE']._serialized_end=441
-  _globals['_PAYLOADSERVICE']._serialized_start=564
-  _globals['_PAYLOADSERVICE']._serialized_end=766
+  _globals['_READSTEPVALUESREQUEST']._serialized_start=443
+  _globals['_READSTEPVALUESREQUEST']._serialized_end=520
+  _globals['_READSTEPVALUESRESPONSE']._serialized_start=522
+  _globals['_READSTEPVALUESRESPONSE']._serialized_end=562
+  _globals['_PAYLOADSERVICE']._serialized_start=685
+  _globals['_PAYLOADSERVICE']._serialized_end=978
 # @@protoc_insertion_point(module_scope)

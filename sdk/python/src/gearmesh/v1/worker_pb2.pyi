@@ -598,7 +598,7 @@ class RecordStepsRequest(_message.Message):
     def __init__(self, steps: _Optional[_Iterable[_Union[StepRecord, _Mapping]]] = ...) -> None: ...
 
 class StepRecord(_message.Message):
-    __slots__ = ("lease_token", "kind", "name", "value", "duration", "signals", "error_code", "error_message")
+    __slots__ = ("lease_token", "kind", "name", "value", "duration", "signals", "error_code", "error_message", "round", "timeout", "order", "cleans_up", "awaited", "restart")
     LEASE_TOKEN_FIELD_NUMBER: _ClassVar[int]
     KIND_FIELD_NUMBER: _ClassVar[int]
     NAME_FIELD_NUMBER: _ClassVar[int]
@@ -607,6 +607,12 @@ class StepRecord(_message.Message):
     SIGNALS_FIELD_NUMBER: _ClassVar[int]
     ERROR_CODE_FIELD_NUMBER: _ClassVar[int]
     ERROR_MESSAGE_FIELD_NUMBER: _ClassVar[int]
+    ROUND_FIELD_NUMBER: _ClassVar[int]
+    TIMEOUT_FIELD_NUMBER: _ClassVar[int]
+    ORDER_FIELD_NUMBER: _ClassVar[int]
+    CLEANS_UP_FIELD_NUMBER: _ClassVar[int]
+    AWAITED_FIELD_NUMBER: _ClassVar[int]
+    RESTART_FIELD_NUMBER: _ClassVar[int]
     lease_token: int
     kind: _common_pb2.EntryKind
     name: str
@@ -615,7 +621,21 @@ class StepRecord(_message.Message):
     signals: _containers.RepeatedScalarFieldContainer[str]
     error_code: str
     error_message: str
-    def __init__(self, lease_token: _Optional[int] = ..., kind: _Optional[_Union[_common_pb2.EntryKind, str]] = ..., name: _Optional[str] = ..., value: _Optional[bytes] = ..., duration: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., signals: _Optional[_Iterable[str]] = ..., error_code: _Optional[str] = ..., error_message: _Optional[str] = ...) -> None: ...
+    round: int
+    timeout: _duration_pb2.Duration
+    order: bytes
+    cleans_up: bool
+    awaited: Suspension
+    restart: Restart
+    def __init__(self, lease_token: _Optional[int] = ..., kind: _Optional[_Union[_common_pb2.EntryKind, str]] = ..., name: _Optional[str] = ..., value: _Optional[bytes] = ..., duration: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., signals: _Optional[_Iterable[str]] = ..., error_code: _Optional[str] = ..., error_message: _Optional[str] = ..., round: _Optional[int] = ..., timeout: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., order: _Optional[bytes] = ..., cleans_up: bool = ..., awaited: _Optional[_Union[Suspension, _Mapping]] = ..., restart: _Optional[_Union[Restart, _Mapping]] = ...) -> None: ...
+
+class Restart(_message.Message):
+    __slots__ = ("payload", "content_type")
+    PAYLOAD_FIELD_NUMBER: _ClassVar[int]
+    CONTENT_TYPE_FIELD_NUMBER: _ClassVar[int]
+    payload: bytes
+    content_type: str
+    def __init__(self, payload: _Optional[bytes] = ..., content_type: _Optional[str] = ...) -> None: ...
 
 class RecordStepsResponse(_message.Message):
     __slots__ = ("results",)
@@ -624,9 +644,15 @@ class RecordStepsResponse(_message.Message):
     def __init__(self, results: _Optional[_Iterable[_Union[StepResult, _Mapping]]] = ...) -> None: ...
 
 class StepResult(_message.Message):
-    __slots__ = ("entry", "error")
+    __slots__ = ("entry", "error", "room", "position", "ended")
     ENTRY_FIELD_NUMBER: _ClassVar[int]
     ERROR_FIELD_NUMBER: _ClassVar[int]
+    ROOM_FIELD_NUMBER: _ClassVar[int]
+    POSITION_FIELD_NUMBER: _ClassVar[int]
+    ENDED_FIELD_NUMBER: _ClassVar[int]
     entry: _common_pb2.JournalEntry
     error: _status_pb2.Status
-    def __init__(self, entry: _Optional[_Union[_common_pb2.JournalEntry, _Mapping]] = ..., error: _Optional[_Union[_status_pb2.Status, _Mapping]] = ...) -> None: ...
+    room: _common_pb2.JournalRoom
+    position: int
+    ended: _common_pb2.Journal
+    def __init__(self, entry: _Optional[_Union[_common_pb2.JournalEntry, _Mapping]] = ..., error: _Optional[_Union[_status_pb2.Status, _Mapping]] = ..., room: _Optional[_Union[_common_pb2.JournalRoom, _Mapping]] = ..., position: _Optional[int] = ..., ended: _Optional[_Union[_common_pb2.Journal, _Mapping]] = ...) -> None: ...

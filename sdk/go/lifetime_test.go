@@ -1,0 +1,130 @@
+package gearmesh_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	gearmesh "gearmesh.invalid/sdk/go"
+	"gearmesh.invalid/sdk/go/gearmeshtest"
+)
+
+func codeOf(err error) string {
+	if failed, ok := errors.AsType[*gearmesh.StepError](err); ok {
+		return failed.Code
+	}
+	return ""
+}
+
+func TestStepsOfASubscription(t *testing.T) {
+	const month = 30 * day
+	charges, invoices, refunds := map[string]int{}, []int{}, []int{}
+	code := func(hasInvoices bool) func(context.Context, *gearmesh.Job[int]) (int, error) {
+		return func(ctx context.Context, job *gearmesh.Job[int]) (int, error) {
+			paid := job.Input
+			gearmesh.OnCancel(ctx, func(ctx context.Context) error {
+				gearmesh.Sleep(ctx, "notice", day)
+				return do(ctx, "refund", func(context.Context) error { refunds = append(refunds, paid); return nil })
+			})
+			for i := range 12 {
+				gearmesh.RunStep(ctx, fmt.Sprint("charge-", i), func(_ context.Context, id string) (int, error) { charges[id]++; return 0, nil })
+				if paid++; hasInvoices && gearmesh.Patched(ctx, fmt.Sprint("invoices-", i)) {
+					do(ctx, fmt.Sprint("invoice-", i), func(context.Context) error { invoices = append(invoices, paid); return nil })
+				}
+				if err := gearmesh.Sleep(ctx, fmt.Sprint("month-", i), month); err != nil {
+					return 0, err
+				}
+			}
+			return 0, fulfil.Restart(ctx, paid)
+		}
+	}
+	report := gearmeshtest.RunSteps(t, fulfil, code(false), gearmeshtest.Attempt[int]{},
+		gearmeshtest.Deploy(116*month+day, code(true)), gearmeshtest.Cancel(119*month+day))
+	equal(t, []any{report.Cancelled, len(charges), invoices, refunds}, []any{true, 120, []int{118, 119, 120}, []int{120}})
+}
+
+func TestStepsTakeEachMessageOnce(t *testing.T) {
+	report := gearmeshtest.RunSteps(t, fulfil, func(ctx context.Context, job *gearmesh.Job[int]) (int, error) {
+		var digit int
+		if name, err := gearmesh.Receive(ctx, "next", 2*day, &digit, "chat"); name == "" {
+			return job.Input, err
+		}
+		return 0, fulfil.Restart(ctx, 10*job.Input+digit)
+	}, gearmeshtest.Attempt[int]{}, gearmeshtest.Message("chat", 0, 1), gearmeshtest.Message("chat", 0, 2), gearmeshtest.Message("chat", day, 3))
+	equal(t, report.Result, 123)
+}
+
+func TestStepsKeepTheWinnerOfARace(t *testing.T) {
+	for want, takes := range map[string]time.Duration{"mail-0SOLD_OUT": day, "mail-1": 3 * day} {
+		report := runSteps(t, func(ctx context.Context) error {
+			winner, err := gearmesh.Race(ctx, "race",
+				func(ctx context.Context) error { _, err := count.Call(ctx, "pay", 1); return err },
+				func(ctx context.Context) error { return gearmesh.Sleep(ctx, "deadline", 2*day) })
+			return gearmesh.Sleep(ctx, fmt.Sprint("mail-", winner, codeOf(err)), 9*day)
+		}, gearmeshtest.Child(count, func(int) (int, error) { return 0, soldOut(t.Context()) }), gearmeshtest.ChildDuration(count, takes))
+		equal(t, []any{report.Result, report.Steps[2:]}, []any{1, []string{"race", want}})
+	}
+}
+
+func TestStepsWithTimeouts(t *testing.T) {
+	var codes string
+	report := runSteps(t, func(ctx context.Context) error {
+		slow := do(gearmesh.StepTimeout(ctx, time.Millisecond), "slow", func(ctx context.Context) error { <-ctx.Done(); return nil })
+		_, late := count.Call(gearmesh.StepTimeout(ctx, day), "late", 1)
+		codes = codeOf(slow) + " " + codeOf(late)
+		return nil
+	}, gearmeshtest.Child(count, func(int) (int, error) { return 0, nil }), gearmeshtest.ChildDuration(count, 2*day))
+	equal(t, []any{codes, report.Elapsed}, []any{"TIMEOUT TIMEOUT", day})
+}
+
+// testLongSteps has large values, a signal that stops a loop of actions, a restart, a message and a clean-up.
+func testLongSteps(t *testing.T, p place) {
+	ctx, large := t.Context(), strings.Repeat("x", 300_000)
+	var turns atomic.Int32
+	events := make(chan string, 9)
+	count.Handle(p.worker, func(_ context.Context, job *gearmesh.Job[int]) (int, error) {
+		events <- fmt.Sprint(job.Key, job.Priority, job.Input)
+		return 0, nil
+	})
+	fulfil.Handle(p.worker, func(ctx context.Context, job *gearmesh.Job[int]) (int, error) {
+		var text string
+		if job.Input > 0 {
+			gearmesh.OnCancel(ctx, func(ctx context.Context) error {
+				_, err := count.Call(ctx, "report", job.Input+len(text), gearmesh.Inherit(ctx))
+				return err
+			})
+			gearmesh.Receive(ctx, "next", day, &text, "chat")
+			do(ctx, "ready", func(context.Context) error { events <- "ready"; return nil })
+			return 0, gearmesh.Sleep(ctx, "rest", day)
+		}
+		text, _ = gearmesh.RunStep(ctx, "large", func(context.Context, string) (string, error) { return large, nil })
+		gearmesh.Race(ctx, "race", func(ctx context.Context) error {
+			_, err := gearmesh.WaitSignal(ctx, "stop", day, nil)
+			return err
+		}, func(ctx context.Context) (err error) {
+			for i := 0; err == nil; i++ {
+				err = do(ctx, fmt.Sprint(i), func(ctx context.Context) (err error) {
+					if turns.Add(1) == 9 {
+						_, err = p.client.Signal(ctx, job.ID, "stop", nil)
+					}
+					return err
+				})
+			}
+			return err
+		})
+		return 0, fulfil.Restart(ctx, len(text))
+	}, gearmesh.HandleDurable())
+	ticket := must(fulfil.Submit(ctx, p.client, 0, gearmesh.Key("tenant"), gearmesh.Priority(gearmesh.High)))
+	must(p.client.Send(ctx, ticket.ID, "chat", large, ""))
+	equal(t, len(must(p.client.Job(ctx, ticket.ID)).Steps[0].Value), 300_002)
+	gearmeshtest.RunWorker(t, p.worker)
+	equal(t, <-events, "ready")
+	is(t, p.client.Cancel(ctx, ticket.ID, "enough"), nil)
+	_, err := ticket.Result(ctx)
+	contains(t, err, "enough")
+	equal(t, []any{<-events, turns.Load()}, []any{"tenant1 600000", int32(9)})
+}

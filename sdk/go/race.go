@@ -1,0 +1,204 @@
+package gearmesh
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"math"
+	"slices"
+	"sync"
+	"time"
+
+	"gearmesh.invalid/sdk/go/internal/pb"
+)
+
+// verdict is the recorded value of a race. Lost has the steps at which the other functions have stopped.
+type verdict struct {
+	Winner int      `json:"winner"`
+	Lost   []string `json:"lost"`
+}
+
+// race is one call of Race. The mutex of the replay guards its fields.
+type race struct {
+	// stored is nil unless an earlier attempt has decided the race.
+	stored *verdict
+	// replayed is done when each function has returned, or has reached a new step.
+	replayed sync.WaitGroup
+	// open ends when a function has finished.
+	open context.Context
+	// waiting has the steps of all functions that wait. hasNews is true if one has ended since, which only a replay can use.
+	waiting []string
+	hasNews bool
+}
+
+// lane is one function of a race.
+type lane struct {
+	*race
+	index  int
+	arrive func()
+	// endMs is the latest end of its steps. Those of this attempt come after all others.
+	endMs int64
+}
+
+// Race is a step that runs each function in a goroutine, as [Parallel] does. It returns the index and the error of the one that
+// finishes first, which is the same in each replay. The others stop at their next step, and the contexts of their actions end.
+//
+// The functions must wait only in steps. A wait wins when the running action has returned, so limit that with [StepTimeout]. The
+// index is -1 while the job waits.
+func Race(ctx context.Context, name string, functions ...func(ctx context.Context) error) (int, error) {
+	parent, entry, err := decision(ctx, name)
+	if err != nil {
+		return -1, err
+	}
+	r := new(race)
+	if len(functions) == 0 {
+		return -1, parent.stop(inStep(name, invalidStep("expected at least one function")))
+	}
+	if entry != nil && (json.Unmarshal(entry.Value, &r.stored) != nil || r.stored == nil || uint(r.stored.Winner) >= uint(len(functions))) {
+		return -1, parent.stop(inStep(name, changedStep("it is stored with other functions: give it a new name")))
+	}
+	open, finish := context.WithCancel(context.Background())
+	defer finish()
+	r.open = open
+	r.replayed.Add(len(functions))
+	lanes := make([]*lane, len(functions))
+	for i := range lanes {
+		lanes[i] = &lane{race: r, index: i, arrive: sync.OnceFunc(r.replayed.Done)}
+	}
+	branches, errs := parent.fork(ctx, functions, lanes, func(i int, hasFinished bool) {
+		if hasFinished && r.stored == nil {
+			finish()
+		}
+		lanes[i].arrive()
+	})
+	parent.mu.Lock()
+	defer parent.mu.Unlock()
+	found := verdict{Winner: -1}
+	for i, b := range branches {
+		found.Lost, parent.queued = append(found.Lost, b.waiting...), append(parent.queued, b.queued...)
+		if b.waiting == nil && !r.hasNews && (found.Winner < 0 || lanes[i].endMs < lanes[found.Winner].endMs) {
+			found.Winner = i
+		}
+	}
+	winner := cmp.Or(r.stored, &found).Winner
+	if winner < 0 {
+		parent.waiting = append(parent.waiting, found.Lost...)
+	} else {
+		parent.waiting = append(parent.waiting, branches[winner].waiting...)
+	}
+	if err := parent.refusal(); err != nil {
+		return -1, err
+	}
+	parent.lost = append(parent.lost, found.Lost...)
+	for _, outer := range parent.lanes {
+		outer.waiting = slices.DeleteFunc(outer.waiting, func(name string) bool { return slices.Contains(found.Lost, name) })
+	}
+	if r.stored == nil {
+		value, _ := json.Marshal(found)
+		parent.queued = append(parent.queued, &pb.StepRecord{Kind: pb.EntryKind_ENTRY_KIND_RUN, Name: name, Value: value})
+	}
+	return winner, errs[winner]
+}
+
+// enterRaces returns false if the step must not begin, because its function has lost or may have lost.
+func (s *step) enterRaces() bool {
+	isNew := s.entry == nil || s.entry.State == pb.EntryState_ENTRY_STATE_OPEN
+	for _, l := range slices.Backward(s.lanes) {
+		if l.stored != nil && l.stored.Winner != l.index && (isNew || slices.Contains(l.stored.Lost, s.record.Name)) {
+			return false
+		}
+		if l.stored == nil && isNew {
+			l.arrive()
+			l.replayed.Wait()
+		}
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return !isNew || !s.hasLost() && !slices.ContainsFunc(s.lanes, func(l *lane) bool { return l.hasNews })
+}
+
+func (s *step) hasLost() bool {
+	return slices.ContainsFunc(s.lanes, func(l *lane) bool { return l.open.Err() != nil })
+}
+
+// rivals returns the steps that wait in the enclosing races, or nil.
+func (s *step) rivals() *pb.Suspension {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if len(s.lanes) == 0 {
+		return nil
+	}
+	return &pb.Suspension{Steps: slices.Clone(s.lanes[0].waiting)}
+}
+
+func (s *step) noteRivals(ended []*pb.JournalEntry) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, l := range s.lanes {
+		for _, entry := range ended {
+			l.hasNews = l.hasNews || l.stored == nil && slices.Contains(l.waiting, entry.Name)
+		}
+	}
+}
+
+// noteEnd needs the mutex.
+func (s *step) noteEnd(err error) {
+	name := s.record.Name
+	if position, isStored := s.positions[name]; isStored {
+		s.next = position + 1
+		if s.returnedAt != nil {
+			s.returnedAt[name] = time.Now()
+		}
+	}
+	for _, l := range s.lanes {
+		switch {
+		case err == errWaiting && !s.isCut:
+			l.waiting = append(l.waiting, name)
+		case err != errWaiting && s.entry != nil:
+			l.endMs = max(l.endMs, endMs(s.entry))
+		case err != errWaiting:
+			l.endMs = math.MaxInt64/2 + time.Now().UnixMicro()
+		}
+	}
+}
+
+func endMs(entry *pb.JournalEntry) int64 { return entry.EndedAt.AsTime().UnixMilli() }
+
+const (
+	// winnerLead is the time in which a select can take the first of several steps in plain goroutines.
+	winnerLead = 2 * time.Millisecond
+	// winnerWaitMax bounds the wait for a step that a deploy may have removed.
+	winnerWaitMax = time.Second
+)
+
+// yieldToWinner delays a step of a plain goroutine until the step that has ended first beside it has had its lead. Nothing
+// shows when a goroutine has reacted, so only Race is certain to keep its winner.
+func (s *step) yieldToWinner() {
+	if s.parent != nil {
+		return
+	}
+	if s.stored[s.record.Name] == nil {
+		if s.position > s.recordedBefore {
+			time.Sleep(winnerLead)
+		}
+		return
+	}
+	winner, startMs := s.entry, s.entry.StartedAt.AsTime().UnixMilli()
+	for at, other := range s.steps {
+		if ms := endMs(other); ms > startMs && (ms < endMs(winner) || ms == endMs(winner) && at < s.positions[winner.Name]) {
+			winner = other
+		}
+	}
+	for begin := time.Now(); winner != s.entry; time.Sleep(winnerLead / 4) {
+		s.mu.Lock()
+		if time.Since(begin) > winnerWaitMax {
+			s.returnedAt = nil
+		}
+		at, hasReturned := s.returnedAt[winner.Name]
+		isFree := s.returnedAt == nil || s.refusal() != nil
+		s.mu.Unlock()
+		if isFree || hasReturned && time.Since(at) >= winnerLead {
+			return
+		}
+	}
+}

@@ -1,0 +1,291 @@
+"""The steps of an `async` handler, which can run in parallel."""
+
+import asyncio
+import contextlib
+import inspect
+import math
+import threading
+import time
+from collections.abc import Awaitable, Callable, Coroutine
+from typing import Any
+
+from gearmesh._context import Context
+from gearmesh._errors import GearmeshError, Interrupted, StepError, Suspension
+from gearmesh._steps.order import Step, Turn
+from gearmesh._steps.pending import Pending
+from gearmesh._steps.replay import CLEANED_UP, Halted, Replay, Returned
+from gearmesh._threads import in_thread
+from gearmesh.v1.common_pb2 import ENTRY_KIND_CALL, ENTRY_KIND_RUN, ENTRY_STATE_OPEN, EntryKind
+from gearmesh.v1.worker_pb2 import StepRecord
+
+#: Turns of the event loop without a new step, after which the handler is idle. A nested `gather` takes 3.
+_QUIET_TURNS = 50
+#: Seconds after which the handler has had the chance to begin further steps.
+_TURN = 0.005
+#: While an action runs, seconds between the questions whether a parallel step has ended, or one that is due.
+_ASK, _OVERDUE = 1.0, 0.1
+#: Longest wait for a late step, which a deploy may have removed.
+_LATE_MAX = 60
+
+
+class AsyncReplay(Replay):
+    def __init__(self, ctx: Context) -> None:
+        super().__init__(ctx)
+        self._started = time.monotonic()
+        self._active: dict[asyncio.Task[None], Step] = {}
+        #: Counts the calls of `_check_idle`. Only the latest takes effect.
+        self._checks = 0
+        #: True from a step's end until the handler has had the chance to react.
+        self._is_in_turn = True
+        self._timer: asyncio.TimerHandle | None = None
+        self._asking: asyncio.Task[None] | None = None
+        #: Set when the attempt has its end, and no step is active.
+        self._idle = asyncio.Event()
+
+    def through(self, handler: Callable[[], Any], is_async: bool) -> Any:
+        """Returns or raises the outcome of the attempt. Returns a coroutine if the handler does."""
+        result, unloaded = None, [one for one in self.journal.stored.values() if one.value_id]
+        if not is_async:
+            self.journal.load(unloaded)
+        try:
+            result = handler()
+            if isinstance(result, Coroutine):
+                return self._athrough(result, is_async and bool(unloaded))
+            self._returned(Returned())
+        except BaseException as error:
+            self._raised(error)
+        if isinstance(self._end, Halted):
+            self._clean_up()
+        return self._conclude(result)
+
+    async def _athrough(self, handler: Awaitable[Any], must_load: bool) -> Any:
+        self._thread, journal = threading.get_ident(), self.journal
+        if must_load:
+            await in_thread(lambda: journal.load(journal.stored.values()))
+        result = await self._until_idle(handler, Returned())
+        if isinstance(self._end, Halted):
+            # The other branches unwind first.
+            for _ in range(_QUIET_TURNS):
+                await asyncio.sleep(0)
+            self._idle.clear()
+            await self._until_idle(self._aclean_up(), Suspension([CLEANED_UP]))
+        # The next attempt must not repeat an action that has failed for good.
+        journal.queued += [step for step in self._held.values() if step.kind == ENTRY_KIND_RUN]
+        if not isinstance(self._end, Returned):
+            journal.queue_order()
+        if journal.queued or (isinstance(self._end, Returned) and self._end.restart):
+            return await in_thread(lambda: self._conclude(result))
+        return self._conclude(result)
+
+    async def _aclean_up(self) -> None:
+        for clean_up in self._begin_clean_up():
+            if inspect.isawaitable(result := clean_up()):
+                await result
+
+    async def _until_idle(self, code: Awaitable[Any], end: BaseException) -> Any:
+        result = None
+        try:
+            result = await code
+            self._returned(end)
+        except BaseException as error:
+            self._raised(error)
+        try:
+            if self._active and self.ctx._ending is None:
+                await asyncio.wait(self._active)
+        finally:
+            while self._active:
+                for task in self._active:
+                    task.cancel()
+                # The worker repeats its cancellation while an action swallows it.
+                try:
+                    await asyncio.wait(self._active)
+                except asyncio.CancelledError:
+                    continue
+            self._check_idle()
+        return result
+
+    def atake(
+        self, kind: EntryKind, name: str, act: Callable[[], Awaitable[Turn]]
+    ) -> Coroutine[Any, Any, Any]:
+        """Claims the name at once, so that a missing `await` is noticed."""
+        self._claim(kind, name)
+        text = "its result is used without await"
+        return Pending(
+            self._join(kind, name, act), lambda: self._abort(StepError(name, "INVALID_STEP", text))
+        )
+
+    async def _join(self, kind: EntryKind, name: str, act: Callable[[], Awaitable[Turn]]) -> Any:
+        step = Step(kind, name, act, asyncio.current_task())
+        if self._end is None:
+            self._begin(step)
+            try:
+                await step.passed.wait()
+            except asyncio.CancelledError:
+                await self._abandon(step)
+                raise
+        # An enclosing action must end, because the attempt waits for it.
+        if self._end is not None and not self._outer():
+            self._check_idle()
+            await self._idle.wait()
+            # asyncio would log the end of each task that the handler has not awaited.
+            step.task.add_done_callback(lambda task: task.cancelled() or task.exception())
+        return self._deliver(name, step.turn)
+
+    def _begin(self, step: Step) -> None:
+        late_ms = None if self._is_in_turn else math.ceil((time.monotonic() - self._started) * 1000)
+        self._is_in_turn, self._unseen[step.name] = True, self._turns
+        is_deferred = self._order.begin(step, step.name not in self.journal.stored, late_ms)
+        if self._halts(step.name):
+            step.phase = "halted"
+        elif not is_deferred:
+            self._start(step)
+        if step.phase in ("active", "loading") and len(self._order.pending) == 1:
+            # Nothing is due before its end, so a sequence of steps needs no idle turns.
+            self._checks += 1
+            self._later(_TURN, self._check_idle)
+            return
+        self._check_idle()
+
+    def _start(self, step: Step, overtakes: bool = False) -> None:
+        """In its own task, a step is stored even if a task group cancels its caller."""
+        entry = self.journal.entries.get(step.name)
+        step.phase = "active" if entry is None or entry.state == ENTRY_STATE_OPEN else "loading"
+        task = asyncio.create_task(self._perform(step, overtakes), context=step.context)
+        self._active[task] = step
+        task.add_done_callback(self._performed)
+
+    async def _abandon(self, step: Step) -> None:
+        step.is_abandoned, self._is_in_turn = True, False
+        self._review(step)
+        if self.ctx._ending is not None:
+            self.stop(self.ctx._ending)
+            for task in [task for task, own in self._active.items() if own is step]:
+                task.cancel()
+                await asyncio.wait([task])
+        self._check_idle()
+
+    def _review(self, step: Step) -> None:
+        """An abandoned step counts only while its action or its children run, which delay a failure."""
+        is_running = step.phase in ("active", "loading") or (step.phase, step.kind) == (
+            "waiting",
+            ENTRY_KIND_CALL,
+        )
+        if (step.is_abandoned and not is_running) or (self._halts(step.name) and step.phase == "held"):
+            step.phase = "halted"
+            self._order.ahead.discard(step.name)
+
+    async def _perform(self, step: Step, overtakes: bool) -> None:
+        name, journal = step.name, self.journal
+        try:
+            if self._prepare(name):
+                journal.queue_order()
+                if journal.queued:
+                    await in_thread(journal.flush)
+            step.turn = self._stored_failure(name) or await step.act()
+        except BaseException as error:
+            self._broken(name, error)
+        if step.kind != ENTRY_KIND_RUN and name in journal.entries:
+            step.end_ms = journal.entries[name].ended_at.ToMilliseconds() - (overtakes << 53)
+        step.position = journal.positions.get(name, math.inf)
+        step.phase = (
+            "waiting" if step.turn is None else "held" if isinstance(step.turn, StepError) else "ready"
+        )
+        if step.phase == "held" and name not in self._held:
+            self._order.ahead.add(name)
+        self._review(step)
+
+    def _performed(self, task: "asyncio.Task[None]") -> None:
+        step = self._active.pop(task)
+        # Without another branch, an action need not wait until the handler is idle.
+        is_alone = (
+            step.kind == ENTRY_KIND_RUN and len(self._unseen) == 1 and step.position < len(self._called)
+        )
+        is_plain = step.phase == "ready" and not self.ctx._assignment.journal.replay.order
+        self._check_idle(0 if is_alone and is_plain else _QUIET_TURNS)
+
+    def _check_idle(self, turns: int = _QUIET_TURNS) -> None:
+        self._checks += 1
+        if self._timer is not None:
+            self._timer.cancel()
+        self._count_down(self._checks, turns)
+
+    def _count_down(self, check: int, turns: int) -> None:
+        if check != self._checks:
+            return
+        if self._end is not None:
+            if not self._active:
+                self._idle.set()
+                for step in self._order.pending.values():
+                    step.passed.set()
+        elif turns:
+            asyncio.get_running_loop().call_soon(self._count_down, check, turns - 1)
+        elif self._advance():
+            self._check_idle()
+
+    def _advance(self) -> bool:
+        """Continues the handler or ends the attempt. Returns false if it must wait for something else."""
+        order, journal, self._is_in_turn = self._order, self.journal, False
+        while journal.news:
+            entry = journal.news.pop(0)
+            if (step := order.pending.get(entry.name)) and step.phase == "waiting":
+                journal.entries[entry.name] = entry
+                self._start(step, overtakes=True)
+        if self.ctx._ending is not None and order.having("deferred"):
+            self.stop(self.ctx._ending)
+        elif late := order.missing():
+            # A timer of the handler that has won a race must win again.
+            self._later(min(order.late[late][0] * 1.5 / 1000, _LATE_MAX) + _ASK, lambda: self._give_up(late))
+        elif released := order.released():
+            for step in released:
+                self._start(step)
+            return True
+        elif due := order.due(journal.room is not None):
+            for step in due:
+                self._queue_failure(step.name)
+            self._may_leave |= due[0].kind not in (ENTRY_KIND_RUN, ENTRY_KIND_CALL) and bool(order.pending)
+            self._is_in_turn = True
+            due[0].passed.set()
+        else:
+            self._rest(order.having("waiting"))
+        return self._is_in_turn or self._end is not None
+
+    def _rest(self, waiting: list[Step]) -> None:
+        if self._active:
+            if waiting and self.journal.room and self.ctx._ending is None:
+                dues = [self.journal.entries[s.name].due_at for s in waiting if s.kind != ENTRY_KIND_CALL]
+                left = min((due.ToMilliseconds() / 1000 - time.time() for due in dues), default=_ASK)
+                self._later(min(_ASK, left + 0.001) if left > 0 else _OVERDUE, self._ask)
+        elif all(step.is_abandoned for step in self._order.pending.values()):
+            return
+        elif waiting:
+            self._warn_of_timeout(waiting)
+            self.stop(Suspension([step.name for step in waiting]))
+        elif self._is_before_clean_up:
+            self.stop(Halted())
+
+    def _warn_of_timeout(self, waiting: list[Step]) -> None:
+        """Only the standard event loop shows its timers."""
+        names = {step.task: step.name for step in waiting}
+        for timer in getattr(asyncio.get_running_loop(), "_scheduled", ()):
+            owner = getattr(getattr(timer, "_callback", None), "__self__", None)
+            if isinstance(owner, asyncio.Timeout) and (name := names.get(getattr(owner, "_task", None))):
+                self.notify(name, "a timeout of asyncio cannot end a wait: use the timeout of the step")
+
+    def _later(self, delay: float, call: Callable[[], None]) -> None:
+        if self._timer is not None:
+            self._timer.cancel()
+        self._timer = asyncio.get_running_loop().call_later(delay, call)
+
+    def _give_up(self, name: str) -> None:
+        self.notify(name, "it has not begun as in the first run, so a race may have another winner")
+        self._order.late.clear()
+        self._check_idle()
+
+    def _ask(self) -> None:
+        async def ask() -> None:
+            # The record of the action reports a lasting error.
+            with contextlib.suppress(GearmeshError, Interrupted):
+                await in_thread(lambda: self.journal.record_and_ask(StepRecord()))
+            self._check_idle()
+
+        self._asking = asyncio.create_task(ask())

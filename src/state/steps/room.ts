@@ -1,0 +1,91 @@
+/** The limits of a journal. */
+import { blobLimit, blobRefusal } from '../blob-claims.js';
+import type { BlobClaim } from '../blob-refs.js';
+import { limitRefusal } from '../commands/result.js';
+import type { JobRecord } from '../jobs/record.js';
+import type { State } from '../state.js';
+import type { CommandResult } from '../types.js';
+import type { Entry } from './journal.js';
+import {
+  CLEAN_UP_STEPS,
+  isStep,
+  JOURNAL_BYTES_MAX,
+  JOURNAL_ENTRIES_MAX,
+  type JournalRoom,
+  SIGNAL_BYTES_MAX,
+} from './types.js';
+
+export type Refused = Partial<CommandResult> | null;
+
+/** A value of up to this size is never a blob, whose reference would save nothing. */
+const SMALL_BYTES = 128;
+/** Bytes in the attachment for each permitted step, besides the inline values. */
+const BYTES_PER_STEP = 512;
+/** Bytes in the attachment of a full journal for the actions that have begun, and again for a clean-up. */
+const SPARE_BYTES = 64 * 1024;
+
+function inlineBytes(entries: readonly Entry[]): number {
+  return entries.reduce((sum, { stored }) => sum + stored.length, 0);
+}
+
+function inlineRefusal(counted: readonly Entry[], limitValue: number): Refused {
+  return inlineBytes(counted) > limitValue
+    ? { refusal: 'LIMIT_REACHED', limit: 'journalInlineBytesMax', limitValue }
+    : null;
+}
+
+/** Checks the fixed limits: those of signals, and those of steps below `LONG_STEPS_LEVEL`. */
+export function fixedRefusal(entries: readonly Entry[], ofSignals: boolean): Refused {
+  const counted = entries.filter(({ kind }) => (kind === 'signal') === ofSignals);
+  if (counted.length > JOURNAL_ENTRIES_MAX)
+    return { refusal: 'LIMIT_REACHED', limit: 'journalEntriesMax', limitValue: JOURNAL_ENTRIES_MAX };
+  return inlineRefusal(counted, ofSignals ? SIGNAL_BYTES_MAX : JOURNAL_BYTES_MAX);
+}
+
+/** With `hasBegun`, the sizes have a margin, so that the values of running actions are not lost. */
+export function roomOf(
+  { settings }: State,
+  job: JobRecord,
+  entries: readonly Entry[],
+  hasBegun = false,
+): JournalRoom {
+  const { journalStepsMax, journalBytesMax } = settings;
+  const margins = Number(hasBegun) + (job.hasBegunCleanUp ? 2 : 0);
+  const inline = inlineBytes(entries);
+  if (entries.reduce((sum, { blob }) => sum + (blob?.size ?? 0), inline) >= journalBytesMax * (1 + margins))
+    return { steps: 0, limit: 'journalBytesMax' };
+  const inlineMax =
+    JOURNAL_BYTES_MAX + 2 * SIGNAL_BYTES_MAX + journalStepsMax * BYTES_PER_STEP + margins * SPARE_BYTES;
+  const steps = journalStepsMax + (job.hasBegunCleanUp ? CLEAN_UP_STEPS : 0) - entries.filter(isStep).length;
+  return { steps: inline < inlineMax ? Math.max(0, steps) : 0, limit: 'journalStepsMax' };
+}
+
+/** Checks a new step or message. After the limit `journalInlineBytesMax`, the node sends the value again as a blob. */
+export function entryRefusal(state: State, job: JobRecord, entries: readonly Entry[], entry: Entry): Refused {
+  const isMessage = entry.kind === 'message';
+  const { steps, limit } = roomOf(state, job, entries, !isMessage);
+  // A message for which the last step waits must still arrive.
+  if (steps === 0 && !entry.message?.takenBy) return limitRefusal(state, limit);
+  if (!isMessage)
+    return entry.value.length > SMALL_BYTES
+      ? inlineRefusal([...entries.filter(isStep), entry], JOURNAL_BYTES_MAX)
+      : null;
+  const messages = [...entries.filter(({ message }) => message && message.takenBy !== ''), entry];
+  if (messages.length > state.settings.journalStepsMax && !entry.message!.takenBy)
+    return limitRefusal(state, 'journalStepsMax');
+  return entry.value.length > SMALL_BYTES ? inlineRefusal(messages, SIGNAL_BYTES_MAX) : null;
+}
+
+/** Checks the records of the order. They have room of their own, because the last permitted step can need one. */
+export function orderRefusal(state: State, entries: readonly Entry[]): Refused {
+  const bytes = inlineBytes(entries.filter(({ kind }) => kind === 'order'));
+  return bytes > SPARE_BYTES + (state.settings.journalStepsMax * BYTES_PER_STEP) / 2
+    ? limitRefusal(state, 'journalStepsMax')
+    : null;
+}
+
+export function claimRefusal(state: State, claim: BlobClaim | undefined): Refused {
+  if (claim === undefined) return null;
+  const [limit, refusal] = [blobLimit(state, claim), blobRefusal(state, claim)];
+  return limit === null ? refusal && { refusal } : limitRefusal(state, limit);
+}

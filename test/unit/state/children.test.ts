@@ -1,0 +1,119 @@
+/** The children, messages and clean-up of jobs with durable steps. */
+import { expect, it } from 'vitest';
+import { deleteJob } from '../../../src/state/commands/jobs.js';
+import { extendJournal } from '../../../src/state/commands/steps.js';
+import { LONG_STEPS_LEVEL, type NewEntry, type Settings } from '../../../src/state/types.js';
+import { restored, run } from './failure-fixture.js';
+import { asFunction, type CoreFixture, SECRET } from './fixture.js';
+import { idOf, settle } from './flow-fixture.js';
+import {
+  atStepLevel,
+  cancelJob,
+  dependent,
+  failJob,
+  fate,
+  groupState,
+  member,
+  on,
+  onGroup,
+  retryJob,
+} from './group-fixture.js';
+
+function withParent(settings: Partial<Settings> = {}) {
+  const f = atStepLevel(settings);
+  const functions = [{ ...asFunction('f'), steps: true as const }];
+  f.do((b) => b.level(LONG_STEPS_LEVEL));
+  f.do((b) =>
+    b.sessionOpen({
+      namespace: 'default',
+      name: 'w',
+      secretDigest: SECRET,
+      resumable: true,
+      functions,
+      credit: 99,
+      reserves: false,
+    }),
+  );
+  return { f, parent: f.submit() };
+}
+
+function record(f: CoreFixture, seq: number, fields: Partial<NewEntry>, cleansUp = false) {
+  const step = {
+    kind: 'call',
+    name: 'c',
+    value: Buffer.from('1'),
+    durationMs: 0,
+    signals: null,
+    error: null,
+    ...fields,
+  } as const;
+  return run(f, extendJournal({ token: f.token(seq), round: 0, step, cleansUp })).refusal;
+}
+
+function childOf(f: CoreFixture, parent: number, name = 'c', cleansUp = false): number {
+  expect(record(f, parent, { name }, cleansUp)).toBeNull();
+  const child = member(f, `${idOf(f, parent)}/${name}`);
+  onGroup(f, 'close', `${idOf(f, parent)}/${name}`);
+  return child;
+}
+
+const suspend = (f: CoreFixture, job: number) =>
+  settle(f, job, (seq, token) => ({ kind: 'suspend', seq, token, steps: ['c'] }));
+const error = { code: 'BROKEN', message: '' };
+
+it('either the retry of a child or the reaction of its parent happens, also after the deletion of the group', () => {
+  const { f, parent } = withParent();
+  const [child, group] = [childOf(f, parent), `${idOf(f, parent)}/c`];
+  failJob(f, child);
+  expect([retryJob(f, child), record(f, parent, { error })]).toEqual([null, 'WRONG_STATE']);
+  failJob(f, child);
+  expect([record(f, parent, { error }), retryJob(f, child)]).toEqual([null, 'WRONG_STATE']);
+  settle(f, parent);
+  onGroup(f, 'delete', group);
+  expect([groupState(f, group), retryJob(restored(f), child)]).toEqual(['gone', 'WRONG_STATE']);
+});
+
+it.each([false, true])('a clean-up waits for the grandchildren (in the handler: %s)', (cleansUp) => {
+  const { f: before, parent } = withParent();
+  const cleanUp = cleansUp ? parent : dependent(before, on(before, parent, 'failed'));
+  const child = childOf(before, parent, 'c', cleansUp);
+  const grandchild = childOf(before, child);
+  for (const seq of [child, parent]) suspend(before, seq);
+  cancelJob(before, parent);
+  const f = restored(before);
+  f.advance(1);
+  expect([child, grandchild, cleanUp].map((seq) => fate(f, seq))).toEqual([
+    'CANCELLED',
+    'running',
+    'scheduled',
+  ]);
+  settle(f, grandchild);
+  f.advance(1);
+  expect(fate(f, cleanUp)).toBe('running');
+});
+
+it('the ended children of an unfinished job use no room for groups, and outlast a purge', () => {
+  const { f, parent } = withParent({ groupsMax: 2 });
+  const [child] = [...'abcde'].map((name) => {
+    const seq = childOf(f, parent, name);
+    settle(f, seq);
+    return seq;
+  });
+  const purged = () => f.do((b) => b.purge('default', 'f', ['succeeded'])).results.get(0)!.value;
+  expect([purged(), run(f, deleteJob({ namespace: 'default', id: idOf(f, child!) })).refusal]).toEqual([
+    0,
+    'WRONG_STATE',
+  ]);
+  expect(record(restored(f), parent, { name: 'f' })).toBeNull();
+  settle(f, parent);
+  expect(purged()).toBe(6);
+});
+
+it('only one step at a time waits for a message', () => {
+  const { f, parent } = withParent();
+  const receive = (name: string) =>
+    record(f, parent, { kind: 'receive', name, signals: ['chat'], durationMs: 10 });
+  expect([receive('a'), receive('b')]).toEqual([null, 'INVALID_FIELD']);
+  f.advance(10);
+  expect(receive('b')).toBeNull();
+});

@@ -1,0 +1,151 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import { expect, it, vi } from 'vitest';
+import { defineJob } from '../../../src/client/index.js';
+import { runSteps } from '../../../src/testing/index.js';
+import {
+  type DurableHandler,
+  NonRetryableError,
+  type StepError,
+  type Steps,
+} from '../../../src/worker/index.js';
+
+const DAY = 86_400_000;
+const MONTH = 30 * DAY;
+const run = (handler: (step: Steps) => Promise<unknown>, options = {}) =>
+  runSteps(defineJob('order'), (_, step) => handler(step), undefined, options);
+const codeOf = ({ code }: StepError) => code;
+const refuse = () => Promise.reject(new NonRetryableError('no'));
+
+it('carries a subscription of 120 months through a deploy and a cancellation', async () => {
+  const subscription = defineJob<number, never>('subscription');
+  const [charges, invoices, refunds]: [string[], number[], number[]] = [[], [], []];
+  const code =
+    (hasInvoices: boolean): DurableHandler<typeof subscription> =>
+    async ({ input }, step) => {
+      let paid = input;
+      step.onCancel(async () => {
+        await step.sleep('notice', DAY);
+        await step.run('refund', () => refunds.push(paid));
+      });
+      for (let month = 0; month < 12; month++) {
+        await step.run(`charge-${month}`, ({ id }) => charges.push(id));
+        paid++;
+        if (hasInvoices && step.patched(`invoices-${month}`))
+          await step.run(`invoice-${month}`, () => invoices.push(paid));
+        await step.sleep(`month-${month}`, MONTH);
+      }
+      return step.restart(paid);
+    };
+  const report = await runSteps(subscription, code(false), 0, {
+    deploy: { afterMs: 116.5 * MONTH, handler: code(true) },
+    cancelAfterMs: 119.5 * MONTH,
+  });
+  expect(report).toMatchObject({ cancelled: true, elapsedMs: 119.5 * MONTH + DAY });
+  expect([charges.length, new Set(charges).size, invoices, refunds]).toEqual([
+    120,
+    120,
+    [118, 119, 120],
+    [120],
+  ]);
+});
+
+it('takes each message once and in order, across restarts', async () => {
+  const messages = [0, 0, DAY].map((afterMs, value) => ({ name: 'chat', value, afterMs }));
+  const report = await runSteps(
+    defineJob<string, string>('chat'),
+    async ({ input }, step) => {
+      const { timedOut, value } = await step.receive('next', 'chat', { timeoutMs: 2 * DAY });
+      return timedOut ? input : step.restart(input + value);
+    },
+    '>',
+    { messages },
+  );
+  expect(report.result).toBe('>012');
+});
+
+it('copies the input of a child at the call, and reports a later change', async () => {
+  let starts = 0;
+  const report = await run(
+    (step) => {
+      const mail = { to: '' };
+      return Promise.all(
+        ['ada', `bob ${++starts}`].map((to, i) => step.call(`${i}`, 'echo', Object.assign(mail, { to }))),
+      );
+    },
+    { children: { echo: ({ to }: { to: string }) => to } },
+  );
+  expect(report).toMatchObject({
+    result: ['ada', 'bob 1'],
+    logs: [expect.stringContaining('step "1": its input has changed')],
+    cost: 0,
+  });
+});
+
+it('runs finally after a failed attempt, also in a branch that is not awaited yet', async () => {
+  let [locks, tries] = [0, 0];
+  const report = await run(async (step) => {
+    const locked = async (name: string, action: () => unknown) => {
+      locks++;
+      await step.run(name, action).finally(() => locks--);
+    };
+    const later = locked('slow', () => sleep(5));
+    await locked('flaky', () => ++tries > 2 || Promise.reject(new Error('down')));
+    await later;
+  });
+  expect([report.outcome, locks, tries]).toEqual(['succeeded', 0, 3]);
+});
+
+it('times out actions and children, and takes a time in the past as now', async () => {
+  const signals: AbortSignal[] = [];
+  const report = await run(
+    async (step) => [
+      await step
+        .run('hangs', ({ signal }) => new Promise(() => signals.push(signal)), { timeoutMs: 1 })
+        .catch(codeOf),
+      await step.map('late', 'f', [1], { timeoutMs: DAY }).catch(codeOf),
+      await step.call('timely', 'f', 1, { timeoutMs: 3 * DAY, delayMs: -1 }),
+      await step.wait('past', { timeoutMs: -1 }),
+    ],
+    { maxAttempts: 2, children: { f: () => 7 }, childMs: { f: 2 * DAY } },
+  );
+  expect(report).toMatchObject({ result: ['TIMEOUT', 'TIMEOUT', 7, { timedOut: true }], elapsedMs: 3 * DAY });
+  expect(signals.map(({ aborted }) => aborted)).toEqual([true, true]);
+});
+
+it('lets a timer that has won a race win the replay', async () => {
+  const report = await run(async (step) => {
+    let finish = (_: string): void => {};
+    const winner = await Promise.race([
+      step.run('slow', () => new Promise<string>((resolve) => (finish = resolve))),
+      sleep(20, 'timer'),
+    ]);
+    await step.run(`after-${winner}`, () => finish('action'));
+    await step.sleep('replay', 1);
+    return winner;
+  });
+  expect(report.result).toBe('timer');
+});
+
+it('lets a signal win a race after a caught failure', async () => {
+  const report = await run(
+    async (step) => {
+      const stop = step.wait('stop', { timeoutMs: MONTH }).then(() => 'stopped');
+      await step.run('tool', refuse).catch(codeOf);
+      const winner = await Promise.race([stop, step.sleep('idle', 9 * DAY)]);
+      return step.run('bye', () => winner);
+    },
+    { signals: { stop: { afterMs: DAY } } },
+  );
+  expect(report).toMatchObject({ result: 'stopped', elapsedMs: DAY });
+});
+
+it('reports a full journal before the action runs', async () => {
+  const action = vi.fn();
+  const report = await run(async (step) => {
+    for (let i = 0; ; i++) await step.run(`${i}`, action);
+  });
+  expect([action.mock.calls.length, report.error?.message]).toEqual([
+    1_000,
+    expect.stringContaining('limits.journal-steps-max'),
+  ]);
+});
