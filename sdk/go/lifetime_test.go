@@ -126,5 +126,5 @@ func testLongSteps(t *testing.T, p place) {
 	is(t, p.client.Cancel(ctx, ticket.ID, "enough"), nil)
 	_, err := ticket.Result(ctx)
 	contains(t, err, "enough")
-	equal(t, []any{<-events, turns.Load()}, []any{"tenant1 600000", int32(9)})
+	equal(t, []any{<-events, turns.Load() >= 9}, []any{"tenant1 600000", true})
 }

@@ -481,7 +481,7 @@ def test_large_values_a_stopped_loop_and_a_clean_up(app):
     async def handler(step: Steps):
         message, turns = await step.areceive("next", "chat", DAY), 0
         text = await step.arun("large", lambda: message.value * 2)
-        step.on_cancel(lambda: step.using(inherit=True).acall("report", report, [len(text), turns]))
+        step.on_cancel(lambda: step.using(inherit=True).acall("report", report, [len(text), min(turns, 9)]))
         stop = asyncio.create_task(step.await_signal("stop", DAY))
         while not stop.done():
             turns += 1

@@ -83,8 +83,8 @@ export class Replay {
   readonly #rejected: Step[] = [];
   /** True if a wait has ended beside other steps. It then wins each later race at once. */
   #hasWinner = false;
-  /** True from a call of the handler until it has had the chance to react. */
-  #isInTurn = true;
+  /** True while the handler reacts to a step, and not to a timer or I/O. */
+  #isInTurn = false;
   #isAdvancing = false;
   #askTimer: NodeJS.Timeout | undefined;
   #lateTimer: NodeJS.Timeout | undefined;
@@ -233,12 +233,19 @@ export class Replay {
 
   #begin(step: Step): void {
     const lateMs = this.#isInTurn ? null : Math.ceil(performance.now() - this.#startMs);
-    this.#isInTurn = true;
+    this.#beginTurn();
     const isDeferred = this.#order.begin(step, step.entry === undefined, lateMs);
     if (this.#isBeforeCleanUp && !this.journal.hasEndedBeforeCancel(step.name)) step.phase = 'halted';
     else if (isDeferred) step.act = AsyncResource.bind(step.act);
     else void this.#perform(step);
     this.#checkIdle();
+  }
+
+  #beginTurn(): void {
+    if (this.#isInTurn) return;
+    this.#isInTurn = true;
+    // This runs after all reactions to promises, and before any timer.
+    void Promise.resolve().then(() => process.nextTick(() => (this.#isInTurn = false)));
   }
 
   /** Never rejects. */
@@ -339,7 +346,6 @@ export class Replay {
   #advance(): void {
     const order = this.#order;
     this.#isAdvancing = false;
-    this.#isInTurn = false;
     if (this.ctx.aborted !== null && order.in('deferred').length > 0) this.#stop({ error: this.ctx.aborted });
     if (this.#end !== null || this.#awaitsLateStep()) return;
     const released = order.released();
@@ -362,7 +368,7 @@ export class Replay {
   #deliver(step: Step): void {
     const turn = step.turn!;
     this.#turns++;
-    this.#isInTurn = true;
+    this.#beginTurn();
     this.#hasWinner ||=
       step.kind !== EntryKind.RUN && step.kind !== EntryKind.CALL && this.#order.pending.size > 0;
     if (this.journal.stored.has(step.name)) this.#latest = step.name;

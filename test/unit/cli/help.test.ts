@@ -47,6 +47,7 @@ test('the list of commands is complete', () => {
     'jobs failures',
     'jobs update',
     'jobs signal',
+    'jobs send',
     'jobs cancel',
     'jobs retry',
     'jobs acknowledge',
