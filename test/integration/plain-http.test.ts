@@ -913,6 +913,8 @@ describe('access', () => {
       'payload',
       'signal',
       'signal',
+      'send',
+      'send',
       'groups',
       'groups/GROUP/close',
     ],
@@ -927,6 +929,7 @@ describe('access', () => {
       'GET checkpoint',
       'steps',
       'GET steps',
+      'restart',
       'GET inputs',
       'GET input',
     ],
@@ -955,13 +958,15 @@ describe('access', () => {
         {
           run: 'wait=0',
           signal: options.includes('unique') ? 'name=s&unique=u' : 'name=s',
+          send: options.includes('unique') ? 'name=s&unique=u' : 'name=s',
           update: 'delay=0',
           defaults: 'attempts=2',
           groups: `parent=${fn}`,
           'GET groups': `name=${fn}`,
         }[name] ?? ofFunction;
       const call = options.includes('lease')
-        ? to(action).replace('POST', method) + (name === 'steps' ? '&name=s' : input && `&job=${input}`)
+        ? to(action).replace('POST', method) +
+          ({ steps: '&name=s', restart: '&round=0' }[name] ?? (input && `&job=${input}`))
         : `${method} ${path
             .slice('/v1/'.length)
             .replace('ID', id)
