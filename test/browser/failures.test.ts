@@ -204,7 +204,7 @@ describe.skipIf(NO_CHROMIUM)('a night without the mail server', () => {
   test('shows the steps of a job, and sends the signal for which it waits', async () => {
     const { tab, shop } = stage;
     const worker = new Worker({ endpoints: stage.cluster.endpoints }).durable('contract', async (_, step) => {
-      await step.run('draft', () => 1);
+      await step.run('draft', () => 'first draft');
       return (await step.wait<number>('review', { signals: ['yes', 'no'], timeoutMs: 86_400_000 })).value;
     });
     onTestFinished(() => worker.stop());
@@ -212,6 +212,8 @@ describe.skipIf(NO_CHROMIUM)('a night without the mail server', () => {
     const { jobId } = await shop.client.submit('contract');
     await tab.go('job', { id: jobId });
     await tab.shows(/The step "review" waits for the signal "yes" or "no".*draft.*Succeeded/);
+    await tab.page.locator('summary', { hasText: 'Value' }).click();
+    await tab.shows('"first draft"');
     await tab.inspect('night-steps');
     await tab.button('Send signal').click();
     await tab.page.getByLabel('Signal', { exact: true }).selectOption('no');

@@ -29,6 +29,10 @@ const DIFFERENCES = [
   'unit/client/values.test.ts: each loss is reported with its path',
   'unit/client/values.test.ts: rejects a cycle and half of a character',
   'unit/client/values.test.ts: rejects an integer that would be rounded, unless the schema drops it',
+  // Large values, options of an action, and the losers of a race are now accepted.
+  ...['the result has 300002 bytes', 'expected no options', 'the handler returned before its end'].map(
+    (text) => `unit/worker/steps.test.ts: fails the job, whatever the handler catches: ${text}`,
+  ),
 ];
 
 it('the last release passes its own tests with the present code', { timeout: LIMIT_MS }, async () => {
@@ -50,6 +54,14 @@ it('the last release passes its own tests with the present code', { timeout: LIM
     });
   for (const path of ['node_modules', 'dist']) symlinkSync(join(ROOT, path), join(cwd, path), 'dir');
   extractReleased(releasesWithSdk('go').at(-1)!, RELEASED, cwd);
+  // These two cases expect the earlier size of a journal, and would fail the whole package.
+  const steps = join(cwd, 'sdk/go/steps_test.go');
+  writeFileSync(
+    steps,
+    readFileSync(steps, 'utf8')
+      .replace('150<<10', '600<<10')
+      .replace(/.*"256 KiB together".*\n/, ''),
+  );
   writeFileSync(join(cwd, 'vitest.config.mjs'), `export default ${JSON.stringify({ test: SETTINGS })};`);
 
   const args = ['node_modules/vitest/vitest.mjs', 'run', '--reporter=json', '--outputFile=report.json'];
