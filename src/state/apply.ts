@@ -106,6 +106,7 @@ export function applyEntry(state: State, index: number, entry: Uint8Array, effec
   if (state.restoredWall === Number.POSITIVE_INFINITY) state.restoredWall = state.wall;
   state.stepsLeft = state.settings.sweepSteps;
   state.assignmentsLeft = state.settings.sweepSteps * ASSIGNMENTS_PER_STEP;
+  state.sleepingPages.packQuiet(state.elapsedUs);
   fireDue(state);
   runSweeps(state);
   for (let left = reader.u32(); left > 0; left--) {

@@ -18,6 +18,7 @@ import { RecentFailures } from './inspect/failures.js';
 import { FailureGroups } from './jobs/failure-groups.js';
 import { U_FIELDS, U_ID } from './jobs/fields.js';
 import { RetainedJobs } from './jobs/retained.js';
+import { SleepingPages } from './jobs/sleeping-pages.js';
 import { SpillPolicy } from './jobs/spill-policy.js';
 import { SpilledBodies } from './jobs/spilled-bodies.js';
 import { JobList, JobTable } from './jobs/table.js';
@@ -103,6 +104,7 @@ export class State {
   readonly payloads: SpilledBodies;
   /** Node-local: moves pages of `jobs` to disk. */
   readonly spillPolicy: SpillPolicy;
+  readonly sleepingPages = new SleepingPages();
   readonly schedules: ScheduleTable;
   readonly functions = new FunctionTable(this.pages);
   readonly keys = new KeyTable(this.pages);

@@ -138,6 +138,7 @@ export function beginCleanUp(state: State, job: JobRecord): void {
 
 function awaitSteps(state: State, job: JobRecord, awaited: readonly string[], dueWall: number): void {
   changeHead(state, job, { awaited });
+  state.sleepingPages.add(job.page);
   job.runAtWall = dueWall;
   schedule(state, job);
   state.effects.job(job.seq, 'queued');

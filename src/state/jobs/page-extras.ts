@@ -3,10 +3,11 @@ import { EXTRAS, type Extras, extrasBytes, newExtras } from './extras.js';
 
 const LENGTH_BYTES = 4;
 const scratch = new ByteWriter();
+const packing = new ByteWriter();
 
 /**
- * The extras of the jobs of one page, by row. After a load from disk, they stay encoded until their job is used, because a job that
- * becomes due in random order would otherwise decode and encode those of its 255 neighbours.
+ * The extras of the jobs of one page, by row. After a load from disk or `pack`, they stay encoded until their job is used, because a
+ * job that becomes due in random order would otherwise decode and encode those of its 255 neighbours.
  */
 export class PageExtras {
   /** A number is the offset in `#block` of the encoded extras, which follow their length. Those never have waiters. */
@@ -14,6 +15,8 @@ export class PageExtras {
   /** Never modified. Released with the last encoded row. */
   #block = NO_BYTES;
   #encodedRows = 0;
+  /** Number of rows that have become objects since the latest `pack`. */
+  unpacked = 0;
   readonly #memoryUse: { bytes: number };
 
   constructor(capacity: number, memoryUse: { bytes: number }) {
@@ -40,6 +43,7 @@ export class PageExtras {
   set(row: number, extras: Extras | null): void {
     const before = this.#rows[row] ?? null;
     this.#rows[row] = extras;
+    if (extras !== null) this.unpacked++;
     this.#memoryUse.bytes += extrasBytes(extras);
     if (typeof before !== 'number') this.#memoryUse.bytes -= extrasBytes(before);
     else if (--this.#encodedRows === 0) this.#setBlock(NO_BYTES);
@@ -47,6 +51,22 @@ export class PageExtras {
 
   clear(): void {
     for (let row = 0; row < this.#rows.length; row++) this.set(row, null);
+  }
+
+  /** Encodes all rows without waiters. No `Extras` of the page may be in use. */
+  pack(): void {
+    const rows = [...this.#rows.keys()].filter((row) => this.has(row) && !hasWaiters(this.#rows[row]!));
+    packing.reset();
+    for (const row of rows) {
+      const at = packing.length + LENGTH_BYTES;
+      packing.bytes(this.encoded(row));
+      this.set(row, null);
+      this.#rows[row] = at;
+    }
+    // A part of the shared pool of small buffers would keep all of it in memory.
+    this.#setBlock(Buffer.from(new Uint8Array(packing.view()).buffer));
+    this.#encodedRows = rows.length;
+    this.unpacked = 0;
   }
 
   /** The stored form of a row that has extras. Valid until the next call. */

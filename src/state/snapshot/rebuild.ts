@@ -119,6 +119,7 @@ export function* rebuild(state: State): Iterable<void> {
     session.stamp = stamp;
   }
   state.lastStamp = lastStamp;
+  yield* state.sleepingPages.packAll();
 }
 
 /** Moves pages to disk to get below the memory limit again. Needed because linking jobs into lists loads their pages. */
@@ -171,6 +172,7 @@ function indexJob(state: State, job: JobRecord): void {
   state.ids.add(mixId(job.idWord(0), job.idWord(1), job.idWord(2), job.idWord(3)), job.seq);
   const { extras } = job;
   if (extras !== null) state.blobs.restore(extras, blobsOfSteps(job));
+  if (extras?.journal?.awaited) state.sleepingPages.add(job.page);
   if (job.hasSteps && job.state <= RUNNING) fn.jobsWithSteps++;
   const uniqueKey = extras?.uniqueKey ?? '';
   if (uniqueKey !== '' && job.state <= RUNNING) state.uniqueKeys.add(mixText(uniqueKey, fn.id), job.seq);

@@ -26,8 +26,8 @@ const BUGS = [
   [
     'a begun job is cancelled as queued',
     'is cancelled as a running',
-    'if (job.isAhead) start(state, job); if (job.state',
-    'if (job.state',
+    'job.isAhead || (job.isReserved &&',
+    '(job.isReserved &&',
   ],
   ['a resumed job stays reserved', 'a resumed session', 'if (job.isAhead) start(state, job); else', ''],
   ['an update does not wait', 'takes an update', 'value === RESERVED_AHEAD', 'false'],

@@ -63,8 +63,8 @@ export const REPAIRS: readonly Mutant[] = [
     faults: ['snapshot', 'crash'],
     edits: [
       {
-        text: 'length, crc, payer, references }',
-        replacement: 'length, crc, payer, references: references + 1 }',
+        text: '[references, crc, payer',
+        replacement: '[references + 1, crc, payer',
       },
     ],
   },

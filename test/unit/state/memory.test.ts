@@ -1,9 +1,13 @@
-import { setFlagsFromString } from 'node:v8';
+import { queryObjects, setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { describe, expect, it } from 'vitest';
+import { recordStep } from '../../../src/state/commands/steps.js';
 import { createCore, encodeEntry, encodeNodeUp } from '../../../src/state/index.js';
 import { createBodyStore } from '../../../src/storage/index.js';
-import { CoreFixture, RecordedEffects } from './fixture.js';
+import { restored } from './failure-fixture.js';
+import { asFunction, CoreFixture, RecordedEffects, SECRET } from './fixture.js';
+import { submitMany } from './flow-fixture.js';
+import { atStepLevel } from './group-fixture.js';
 
 const JOBS = 120_000;
 const JOBS_PER_ENTRY = 500;
@@ -50,4 +54,47 @@ describe('memory', () => {
     expect((bufferBytes() - before) / JOBS).toBeLessThan(230);
     expect(payloads.bytes).toBe(JOBS * 104);
   });
+});
+
+it('a sleeping job holds no objects besides those of its page, also after a restore', () => {
+  const count = 10_240;
+  const f = atStepLevel();
+  const functions = [{ ...asFunction('f'), steps: true as const }];
+  const objects = (): number => queryObjects(Object, { format: 'count' });
+  const before = objects();
+  for (let first = 1; first <= count; first += 512) {
+    f.do((b) =>
+      b.sessionOpen({
+        namespace: 'default',
+        name: 'w',
+        secretDigest: SECRET,
+        resumable: true,
+        functions,
+        credit: 512,
+        reserves: false,
+      }),
+    );
+    submitMany(f, 512, () => ({ payload: Buffer.alloc(0) }));
+    f.do((b) => {
+      for (let seq = first; seq < first + 512; seq++) {
+        const token = f.token(seq);
+        const step = {
+          kind: 'sleep',
+          name: 'rest',
+          value: Buffer.alloc(0),
+          durationMs: 1e9 + seq,
+          signals: null,
+          error: null,
+        } as const;
+        recordStep({ token, step }).encode(b);
+        b.outcomes(0, 0, 0, [{ kind: 'suspend', seq, token, steps: ['rest'] }]);
+      }
+    });
+  }
+  for (let seconds = 0; seconds < 30; seconds++) f.advance(1_000);
+  const other = restored(f);
+  const perJob = (objects() - before) / (2 * count);
+  expect(perJob).toBeLessThan(0.2);
+  expect(f.core.job(777)).toMatchObject({ state: 'scheduled', journal: [{ name: 'rest' }] });
+  expect(other.core.job(777)).toEqual(f.core.job(777));
 });
