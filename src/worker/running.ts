@@ -119,10 +119,11 @@ export class Running implements JobContext {
 
   get signal(): AbortSignal {
     this.hasUsedSignal = true;
-    return this.#signal();
+    return this.innerSignal();
   }
 
-  #signal(): AbortSignal {
+  /** As `signal`, for a use that does not concern the result of the whole handler. */
+  innerSignal(): AbortSignal {
     this.#abort ??= aborted(this.aborted);
     return this.#abort.signal;
   }
@@ -148,7 +149,7 @@ export class Running implements JobContext {
     // A dropped chunk keeps its number, so that clients notice the gap.
     outbox.data(this.leaseToken, this.#chunks++, typeof chunk === 'string' ? bytes : Buffer.from(bytes));
     this.#host.produced();
-    return outbox.untilRoom(this.#signal());
+    return outbox.untilRoom(this.innerSignal());
   }
 
   /** A getter, so that the function can be passed on as a logger. */

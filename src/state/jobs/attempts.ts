@@ -1,7 +1,7 @@
 import { NO_BYTES } from '../../base/bytes.js';
 import { TOTAL } from '../functions.js';
 import { SUPERSEDED } from '../groups/conditions.js';
-import { indexMember } from '../groups/members.js';
+import { groupOf, indexMember } from '../groups/members.js';
 import { CORRECTED_LEVEL } from '../levels.js';
 import type { Session } from '../matching/class.js';
 import { removeIfDone } from '../matching/classes.js';
@@ -129,6 +129,7 @@ export function beginCleanUp(state: State, job: JobRecord): void {
   storeEntries(state, job, [...entriesOf(job), toEntry({ kind: 'cancel' }, state.wall)]);
   changeHead(state, job, { isCancelled: true, awaited: null });
   Object.assign(job.extras!, { cancelDueUs: 0, startDeadlineWall: 0, droppable: false, error: null });
+  for (const group of groupOf(state, job)?.path ?? []) group.retrying?.delete(job.seq);
   job.flags &= ~FLAG_CANCEL;
   job.attempt = 0;
   job.dueUs = 0;

@@ -52,7 +52,9 @@ export class Order<Step extends Place> {
   }
 
   in(...phases: Place['phase'][]): Step[] {
-    return [...this.pending.values()].filter(({ phase }) => phases.includes(phase));
+    const found: Step[] = [];
+    for (const step of this.pending.values()) if (phases.includes(step.phase)) found.push(step);
+    return found;
   }
 
   /** Adds a step, and returns true if it must be deferred. `lateMs` is null if the handler has begun it in direct reaction to another. */

@@ -159,23 +159,16 @@ class ReplayedSteps implements Steps {
     const { ctx, journal } = replay;
     const own = new AbortController();
     let signal = null as AbortSignal | null;
-    let timer: NodeJS.Timeout | undefined;
     const id = `${ctx.job.id}${journal.round === 0 ? '' : `.${journal.round}`}/${step.name}`;
     const scope = { replay, name: step.name, mistake: null };
     step.abort = () => own.abort(new AttemptEnded());
     replay.hasWorked = true;
-    const result = await new Promise((resolve, reject) => {
-      const expire = (): void => {
-        const error = Object.assign(new Error(`it has not ended within ${timeoutMs} ms`), {
-          code: 'TIMEOUT',
-        });
-        reject(error);
-        own.abort(error);
-      };
-      if (timeoutMs !== undefined) timer = setTimeout(expire, timerMs(timeoutMs));
-      const context = new ActionContext(id, () => (signal ??= AbortSignal.any([ctx.signal, own.signal])));
-      Promise.resolve(inside.run(scope, action, context)).then(resolve, reject);
-    }).finally(() => clearTimeout(timer));
+    const context = new ActionContext(
+      id,
+      () => (signal ??= AbortSignal.any([ctx.innerSignal(), own.signal])),
+    );
+    const running = inside.run(scope, action, context);
+    const result = await (timeoutMs === undefined ? running : within(timeoutMs, running, own));
     throwIfOutcome(result);
     // Without its inner step, the result is incomplete.
     if (scope.mistake !== null) throw scope.mistake;
@@ -245,6 +238,20 @@ class ReplayedSteps implements Steps {
     const { job, strictValues } = this.#replay.ctx;
     return readJson(job.function, 'result', undefined, decodeText(value), strictValues);
   }
+}
+
+/** Rejects after the timeout, also if the action ignores its signal. */
+function within(timeoutMs: number, running: unknown, controller: AbortController): Promise<unknown> {
+  return new Promise((resolve, reject) => {
+    const timer = setTimeout(() => {
+      const error = Object.assign(new Error(`it has not ended within ${timeoutMs} ms`), { code: 'TIMEOUT' });
+      reject(error);
+      controller.abort(error);
+    }, timerMs(timeoutMs));
+    void Promise.resolve(running)
+      .then(resolve, reject)
+      .then(() => clearTimeout(timer));
+  });
 }
 
 /** A time in the past means now. */

@@ -149,3 +149,16 @@ it('reports a full journal before the action runs', async () => {
     expect.stringContaining('limits.journal-steps-max'),
   ]);
 });
+
+it('records an action that ends after a cancellation, unless it has read its own signal', async () => {
+  const cancel = new AbortController();
+  const report = await run(
+    (step) =>
+      Promise.all([
+        step.run('aware', ({ signal }) => sleep(1).then(() => signal.aborted)),
+        step.run('charge', () => cancel.abort()),
+      ]),
+    { signal: cancel.signal },
+  );
+  expect(report.steps).toEqual(['charge']);
+});
